@@ -110,7 +110,7 @@ type Config struct {
 
 	// AccessLog has each request logged at level info. Otherwise it is at level debug.
 	AccessLog bool
-	// TrustedProxies are the proxies whose X-Forwarded-For the log believes. Nothing else does.
+	// TrustedProxies are the proxies whose X-Forwarded-For names the client: in the log, of a session, of a failed login. Not for ACLs.
 	TrustedProxies []netip.Prefix
 
 	// Metrics counts requests; nil counts nothing. Package httpapi/metrics has the one for Prometheus.

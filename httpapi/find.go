@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -28,6 +29,8 @@ const (
 	findSlice = 500 * time.Microsecond
 	// znodeWork is what a znode is to that, besides its data.
 	znodeWork = 256
+	// findQuiet is how long nothing was written until a search that is alone stops resting.
+	findQuiet = 100 * time.Millisecond
 	// findPause is how long what was found may wait for more.
 	findPause = 20 * time.Millisecond
 )
@@ -49,6 +52,8 @@ type search struct {
 	until   time.Time
 	busy    time.Time // since when it did not rest
 	flushed time.Time
+	zxid    znode.Zxid // the newest that it has seen,
+	written time.Time  // and when that changed last
 }
 
 // getFind answers GET /v1/find{path}: the znodes whose name or data has a text, as they are found.
@@ -61,10 +66,10 @@ func (a *API) getFind(req *request) error {
 		if err := req.countAsStream(); err != nil {
 			return err
 		}
-		defer a.finds.Add(-1)
-		if a.finds.Add(1) > MaxFinds {
-			return refuse(wire.Throttled, strconv.Itoa(MaxFinds)+" searches are under way already")
+		if err := a.beginFind(); err != nil {
+			return err
 		}
+		defer a.endFind()
 	}
 	state, err := req.state()
 	if err != nil {
@@ -77,7 +82,7 @@ func (a *API) getFind(req *request) error {
 	case !req.may(n, acl.Read):
 		return noAuth(s.top, state.Zxid)
 	}
-	s.tree = state.Tree
+	s.tree, s.zxid = state.Tree, state.Zxid
 	req.setZxid(state.Zxid)
 	h := req.Header()
 	h["Content-Type"], h["Cache-Control"], h["X-Content-Type-Options"] = typeNDJSON, noStore, noSniff
@@ -88,6 +93,25 @@ func (a *API) getFind(req *request) error {
 	return s.run()
 }
 
+// beginFind counts a search as under way until endFind, or refuses it.
+func (a *API) beginFind() error {
+	if a.finds.Add(1) > MaxFinds {
+		a.endFind()
+		return refuse(wire.Throttled, strconv.Itoa(MaxFinds)+" searches are under way already")
+	}
+	return nil
+}
+
+func (a *API) endFind() { a.finds.Add(-1) }
+
+// parseNeedle reads the parameter text.
+func parseNeedle(text string) (needle, error) {
+	if text == "" || len(text) > MaxFindTextBytes || !utf8.ValidString(text) {
+		return needle{}, badArguments("text is what to look for, from 1 to " + strconv.Itoa(MaxFindTextBytes) + " bytes of UTF-8")
+	}
+	return newNeedle(text), nil
+}
+
 // read reads the parameters.
 func (s *search) read() (err error) {
 	req := s.req
@@ -95,10 +119,10 @@ func (s *search) read() (err error) {
 		return err
 	}
 	text, _ := req.query.get("text")
-	if text == "" || len(text) > MaxFindTextBytes || !utf8.ValidString(text) {
-		return badArguments("text is what to look for, from 1 to " + strconv.Itoa(MaxFindTextBytes) + " bytes of UTF-8")
+	if s.text, err = parseNeedle(text); err != nil {
+		return err
 	}
-	s.text, s.paths = newNeedle(text), strings.Contains(text, "/")
+	s.paths = strings.Contains(text, "/")
 	switch in, ok := req.query.get("in"); {
 	case !ok || in == "name,data":
 		s.names, s.data = true, true
@@ -190,7 +214,11 @@ func (s *search) rest() (late bool, err error) {
 		s.flushed = now
 	}
 	if busy := now.Sub(s.busy); busy >= findSlice {
-		time.Sleep(min(busy, maxRest))
+		if s.hasCompany(now) {
+			time.Sleep(min(busy, maxRest))
+		} else {
+			runtime.Gosched()
+		}
 		s.busy = time.Now()
 	}
 	select {
@@ -201,6 +229,15 @@ func (s *search) rest() (late bool, err error) {
 	default:
 		return now.After(s.until), nil
 	}
+}
+
+// hasCompany says whether others need the processor: another search, or writers. Where there is only one, anybody may.
+func (s *search) hasCompany(now time.Time) bool {
+	api := s.req.api
+	if state, err := api.cfg.Reader.State(); err == nil && state.Zxid != s.zxid {
+		s.zxid, s.written = state.Zxid, now
+	}
+	return now.Sub(s.written) < findQuiet || api.finds.Load() > 1 || runtime.GOMAXPROCS(0) == 1
 }
 
 // write sends what is gathered.

@@ -40,6 +40,7 @@ func (a *API) getLimits(req *request) error {
 
 		Sessions:                znode.MaxSessions,
 		SessionEphemerals:       znode.MaxSessionEphemerals,
+		SessionNameBytes:        znode.MaxSessionNameBytes,
 		SessionWatches:          znode.MaxSessionWatches,
 		Watches:                 znode.MaxWatches,
 		Keepalives:              MaxKeepalives,

@@ -55,14 +55,14 @@ func (a *API) getLock(req *request) error {
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), n.Path().String())
-	w.appendPlaces(s.Tree, n.Path(), q, limit)
+	w.appendPlaces(s, n.Path(), q, limit)
 	w.b = strconv.AppendInt(append(w.b, `,"places":`...), int64(q.Len()), 10)
 	w.b = append(codec.AppendStat(append(w.b, `,"stat":`...), &stat), '}', '\n')
 	return w.end()
 }
 
 // appendPlaces is the holders and those who wait, at most limit of them together unless that is 0.
-func (w *streamed) appendPlaces(t *znode.Tree, lock znode.Path, q *queue.Queue, limit int) {
+func (w *streamed) appendPlaces(s *znode.State, lock znode.Path, q *queue.Queue, limit int) {
 	w.b = append(w.b, `,"holders":[`...)
 	written, before, waits := 0, 0, false
 	for p, holds := range q.All {
@@ -75,8 +75,8 @@ func (w *streamed) appendPlaces(t *znode.Tree, lock znode.Path, q *queue.Queue, 
 		if !w.comma(before) {
 			return
 		}
-		n := t.Get(lock.Child(p.Name))
-		w.b = appendPlace(w.b, n, p, w.req.may(n, acl.Read))
+		n := s.Tree.Get(lock.Child(p.Name))
+		w.b = appendPlace(w.b, n, s.Sessions.Get(n.Owner()), p, w.req.may(n, acl.Read))
 		written++
 		before++
 	}
@@ -86,8 +86,8 @@ func (w *streamed) appendPlaces(t *znode.Tree, lock znode.Path, q *queue.Queue, 
 	w.b = append(w.b, ']')
 }
 
-// appendPlace is wire.LockPlace. The data of a place that may not be read is left out.
-func appendPlace(b []byte, n *znode.Znode, p queue.Place, data bool) []byte {
+// appendPlace is wire.LockPlace, of a session or of nil. The data of a place that may not be read is left out.
+func appendPlace(b []byte, n *znode.Znode, of *znode.Session, p queue.Place, data bool) []byte {
 	b = codec.AppendString(append(b, `{"path":`...), n.Path().String())
 	b = codec.AppendString(append(b, `,"owner":`...), n.Owner().String())
 	if p.Holder != "" {
@@ -105,6 +105,9 @@ func appendPlace(b []byte, n *znode.Znode, p queue.Place, data bool) []byte {
 	b = strconv.AppendInt(append(b, `,"since":`...), n.Stat().Ctime, 10)
 	if data {
 		b = codec.AppendValue(append(b, ','), n.Data())
+	}
+	if of != nil {
+		b = appendLabel(b, of.Label)
 	}
 	return append(b, '}')
 }

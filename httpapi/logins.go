@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"net"
 	"net/netip"
 	"runtime"
 	"strconv"
@@ -200,11 +199,7 @@ const ipv6Site = 64
 
 // loginAddr is the address that failed logins are counted by: behind a trusted proxy the client's.
 func (req *request) loginAddr() string {
-	text := req.api.clientOf(req.r)
-	if text == "" {
-		text, _, _ = net.SplitHostPort(req.r.RemoteAddr)
-	}
-	return site(text)
+	return site(req.clientAddr().String())
 }
 
 // site is an address, or the network of IPv6 that it is in.

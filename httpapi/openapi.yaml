@@ -1419,6 +1419,13 @@ paths:
         have it, so do not rely on them). It takes its ephemeral znodes and its watches with it, in one transaction.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
+        - name: name
+          in: query
+          description: |
+            What people see it as: up to 128 bytes of UTF-8 without control characters. It need not be unique. 503 `behind` until all
+            members are of a version that knows names.
+          schema: {type: string, maxLength: 128}
+          example: billing-7
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -1452,10 +1459,25 @@ paths:
       tags: [sessions]
       summary: The sessions that are alive
       description: |
-        By public name, oldest first. `expires_in_ms` is what the leader says; null where it does not within a second.
+        Oldest first, or as `sort` says. `expires_in_ms` is what the leader says; null where it does not within a second. With `text` or
+        another order it counts as a search (`finds` in /v1/limits). Znodes that the caller may not read are neither found nor counted.
       parameters:
         - {$ref: "#/components/parameters/rows"}
         - {$ref: "#/components/parameters/afterSession"}
+        - name: text
+          in: query
+          description: Only sessions with this in their owner, name or address, or in the path of an ephemeral, whatever the case of ASCII letters.
+          schema: {type: string, minLength: 1, maxLength: 256}
+        - name: sort
+          in: query
+          description: "`opened`, `name`, `from`, `timeout` or `ephemerals` (how many); with `-` before it the greatest first."
+          schema: {type: string, pattern: "^-?(opened|name|from|timeout|ephemerals)$"}
+          example: name
+        - name: include
+          in: query
+          description: With `holds` each row says which ephemeral znodes its session has.
+          schema: {type: string, pattern: "^holds$"}
+          example: holds
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -2196,7 +2218,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Limits"}
-              example: {path_bytes: 4096, path_depth: 128, data_bytes: 1048576, txn_ops: 1024, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 10000, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
+              example: {path_bytes: 4096, path_depth: 128, data_bytes: 1048576, txn_ops: 1024, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 10000, session_name_bytes: 128, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "410": {$ref: "#/components/responses/Gone"}
@@ -2579,8 +2601,9 @@ components:
     afterSession:
       name: after
       in: query
-      description: Only sessions opened after the one of that public name.
-      schema: {$ref: "#/components/schemas/Owner"}
+      description: What `next` was on the page before. Without `sort` it is a public name, and those opened after that one are listed.
+      schema: {type: string, pattern: "^s[1-9][0-9]*([.][^\\n]+)?$"}
+      example: s17
     afterWatch:
       name: after
       in: query
@@ -3418,6 +3441,12 @@ components:
       type: string
       pattern: "^s[1-9][0-9]*$"
       example: s17
+    SessionLabel:
+      description: The name that the client gave its session; not there if it gave none.
+      type: string
+    SessionFrom:
+      description: The IP address that the session was opened from; not there if a member was of a version then that does not keep it.
+      type: string
     WatchMode:
       type: string
       enum: [data, exists, children, persistent, persistent_recursive]
@@ -3468,6 +3497,8 @@ components:
         timeout_ms: {type: integer, minimum: 100}
         expires_in_ms: {$ref: "#/components/schemas/ExpiresIn"}
         opened: {type: integer, minimum: 0, description: In ms since the Unix epoch.}
+        name: {$ref: "#/components/schemas/SessionLabel"}
+        from: {$ref: "#/components/schemas/SessionFrom"}
         ephemerals: {type: array, items: {type: string}, description: "The paths of its ephemeral znodes, sorted."}
         watches: {type: array, items: {$ref: "#/components/schemas/Watch"}}
     Sessions:
@@ -3486,6 +3517,15 @@ components:
               timeout_ms: {type: integer, minimum: 100}
               expires_in_ms: {$ref: "#/components/schemas/ExpiresIn"}
               opened: {type: integer, minimum: 0}
+              name: {$ref: "#/components/schemas/SessionLabel"}
+              from: {$ref: "#/components/schemas/SessionFrom"}
+              holds:
+                type: object
+                additionalProperties: false
+                required: [ephemerals, first]
+                properties:
+                  ephemerals: {type: integer, minimum: 0, description: How many it has.}
+                  first: {type: array, maxItems: 3, items: {type: string}, description: The paths of the first of them.}
         next: {type: string, description: "What to pass as `after` for the next page; empty on the last."}
     LockHeld:
       type: object
@@ -3523,6 +3563,8 @@ components:
         path: {type: string}
         owner: {type: string, description: "The public name of the session; empty for a znode that is not ephemeral."}
         holder: {type: string}
+        name: {$ref: "#/components/schemas/SessionLabel"}
+        from: {$ref: "#/components/schemas/SessionFrom"}
         mode: {type: string, enum: [exclusive, shared]}
         limit: {type: integer, minimum: 1}
         fencing_token: {$ref: "#/components/schemas/Zxid"}
@@ -3749,7 +3791,7 @@ components:
       description: Sizes in bytes, times in ms.
       type: object
       additionalProperties: {type: integer, minimum: 0}
-      required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]
+      required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_name_bytes, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]
     Restored:
       type: object
       additionalProperties: false

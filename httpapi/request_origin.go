@@ -41,6 +41,16 @@ func (a *API) clientOf(r *http.Request) string {
 	return client
 }
 
+// clientAddr is the address of the client, for people and for limits, never for ACLs. It is not valid if there is none.
+func (req *request) clientAddr() netip.Addr {
+	addr, err := netip.ParseAddr(req.api.clientOf(req.r))
+	if err != nil {
+		peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
+		addr = peer.Addr()
+	}
+	return addr.Unmap().WithZone("")
+}
+
 // trusts says whether an address is that of a trusted proxy.
 func (a *API) trusts(host string) bool {
 	if len(a.cfg.TrustedProxies) == 0 {

@@ -24,7 +24,8 @@ func TestMain(m *testing.M) {
 	for _, media := range []string{"application/x-ndjson", "text/event-stream", "text/html", "text/javascript", "text/css", "image/svg+xml"} { // which to kin-openapi are text
 		openapi3filter.RegisterBodyDecoder(media, openapi3filter.RegisteredBodyDecoder("text/plain"))
 	}
-	goleak.VerifyTestMain(m)
+	// net/http waits half a second before it closes a connection that it refused.
+	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
 // hang is when a test that waits for the server fails, and not the whole run. It bounds whole streams, of many thousand lines on a slow

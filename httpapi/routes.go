@@ -33,8 +33,8 @@ func (a *API) route() {
 	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "limit"}})
 	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, params: []string{"holder"}})
 
-	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout"}})
-	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, params: []string{"consistency", "limit", "after"}})
+	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
+	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, keyed: true})
 	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, showsNothing: true})

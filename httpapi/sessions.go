@@ -137,6 +137,9 @@ func (a *API) postSession(req *request) error {
 		return err
 	}
 	op := znode.OpenSessionOp(key, timeout.Milliseconds())
+	if op.Session.Label, err = req.label(); err != nil {
+		return err
+	}
 	if req.key != "" {
 		op.Session.Seal = sealID(req.key, id)
 	}
@@ -160,6 +163,23 @@ func (a *API) postSession(req *request) error {
 	req.setZxid(res.Zxid)
 	req.Header()["Location"] = []string{"/v1/sessions/" + s.Owner.String()}
 	return req.writeValue(http.StatusCreated, &wire.SessionOpened{ID: text, Owner: s.Owner.String(), TimeoutMs: s.Timeout})
+}
+
+// label is that of a session to open. Until all members know labels there is none, and whoever gave a name is told so.
+func (req *request) label() (znode.Label, error) {
+	name, _ := req.query.get("name")
+	l := znode.Label{Name: name}
+	if from := req.clientAddr(); from.IsValid() {
+		l.From = from.String()
+	}
+	if err := l.Validate(); err != nil {
+		return l, badArguments(err.Error())
+	}
+	err := req.api.checkRules("a session with a name", znode.SixthRules)
+	if err != nil && name == "" {
+		return znode.Label{}, nil
+	}
+	return l, err
 }
 
 // ofNone says that a problem is about no znode: what is refused about a session has no path.
@@ -258,52 +278,16 @@ func appendSessionRow(b []byte, s *znode.Session, leases []command.Lease) []byte
 	} else {
 		b = strconv.AppendInt(b, max(0, leases[0].ExpiresIn), 10)
 	}
-	return strconv.AppendInt(append(b, `,"opened":`...), s.Opened, 10)
+	return appendLabel(strconv.AppendInt(append(b, `,"opened":`...), s.Opened, 10), s.Label)
 }
 
-// getSessions answers GET /v1/sessions: those that are alive, by public name, oldest first.
-func (a *API) getSessions(req *request) error {
-	limit, err := req.limit(defaultRows, maxRows)
-	if err != nil {
-		return err
+// appendLabel is the fields name and from, where there are such.
+func appendLabel(b []byte, l znode.Label) []byte {
+	if l.Name != "" {
+		b = codec.AppendString(append(b, `,"name":`...), l.Name)
 	}
-	var after znode.Owner
-	if v, ok := req.query.get("after"); ok {
-		if after, ok = znode.ParseOwner(v); !ok {
-			return badArguments("after is the public name of a session, like s17, not " + quoted(v))
-		}
+	if l.From != "" {
+		b = codec.AppendString(append(b, `,"from":`...), l.From)
 	}
-	s, err := req.state()
-	if err != nil {
-		return err
-	}
-	var page []*znode.Session
-	var owners []znode.Owner
-	next := ""
-	for one := range s.Sessions.All(after) {
-		if len(page) == limit {
-			next = page[limit-1].Owner.String()
-			req.linkNext("/v1/sessions", next)
-			break
-		}
-		page, owners = append(page, one), append(owners, one.Owner)
-	}
-	leases := req.leases(owners)
-	req.setZxid(s.Zxid)
-	w := req.begin(http.StatusOK)
-	defer w.free()
-	w.b = append(w.b, `{"sessions":[`...)
-	for i, one := range page {
-		if !w.comma(i) {
-			break
-		}
-		var its []command.Lease
-		if leases != nil {
-			its = leases[i : i+1]
-		}
-		w.b = append(appendSessionRow(append(w.b, '{'), one, its), '}')
-	}
-	w.b = codec.AppendString(append(w.b, `],"next":`...), next)
-	w.b = append(w.b, '}', '\n')
-	return w.end()
+	return b
 }

@@ -12,6 +12,7 @@ import (
 type createCmd struct {
 	clientFlags
 	sessionFlags
+	openFlags
 	keyFlags
 	Path           string         `arg:"" help:"The znode; with --sequential what comes before the number, such as /queue/job-." completes:"znode"`
 	Data           string         `arg:"" optional:"" help:"The data (none by default): the argument itself, - for standard input, @file for a file, @@x for @x."`
@@ -52,7 +53,7 @@ func (cmd *createCmd) Run(ctx context.Context, con *console) error {
 		}
 		return cmd.advise(cmd.create(ctx, writer, con, data))
 	}
-	s, err := openSession(ctx, c, cmd.SessionTimeout)
+	s, err := cmd.openSession(ctx, c, cmd.SessionTimeout)
 	if err != nil {
 		return err
 	}
@@ -67,6 +68,8 @@ func (cmd *createCmd) check() error {
 		return usagef("--mode is persistent, container or persistent_with_ttl, not %s; there are --sequential and --ephemeral, too", cmd.Mode)
 	case cmd.SessionTimeout != 0 && !own:
 		return usagef("--session-timeout is for --ephemeral without a session (--session, HOLT_SESSION)")
+	case cmd.SessionName != "" && !own:
+		return usagef("--session-name is for --ephemeral without a session (--session, HOLT_SESSION)")
 	case cmd.IdempotencyKey != nil && own:
 		return usagef("--idempotency-key with --ephemeral needs a session (--session, HOLT_SESSION): one of this command's own is another each time")
 	case cmd.TTL != nil && (*cmd.TTL <= 0 || *cmd.TTL%time.Millisecond != 0):

@@ -25,6 +25,7 @@ const (
 
 // runFlags are the flags of the verbs that run a command for as long as a session lasts.
 type runFlags struct {
+	openFlags
 	SessionTimeout time.Duration `placeholder:"TIME" help:"How long the lock, or the znode, outlives this command if it is killed (30s, if not given)."`
 }
 
@@ -116,7 +117,7 @@ func (f *runFlags) during(ctx context.Context, flags *clientFlags, args []string
 		return err
 	}
 	defer c.Close()
-	s, err := openSession(ctx, c, f.SessionTimeout)
+	s, err := f.openSession(ctx, c, f.SessionTimeout)
 	if err != nil {
 		return notRun(err)
 	}

@@ -92,7 +92,7 @@ func (cmd *queueTakeCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
-	s, err := openSession(ctx, c, cmd.SessionTimeout)
+	s, err := cmd.openSession(ctx, c, cmd.SessionTimeout)
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,7 @@ type sessionCmd struct {
 type sessionOpenCmd struct {
 	clientFlags
 	keyFlags
+	openFlags
 	SessionTimeout time.Duration `placeholder:"TIME" help:"How long it lives without being renewed, such as 10s; the server has limits, and a default of 30s."`
 	Keep           bool          `help:"Renew it until interrupted, then close it. Exit code 7 if it is over before that."`
 }
@@ -57,7 +58,7 @@ func (cmd *sessionOpenCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	s, err := openSession(ctx, writer, cmd.SessionTimeout)
+	s, err := cmd.openSession(ctx, writer, cmd.SessionTimeout)
 	if err != nil {
 		return cmd.advise(err)
 	}
@@ -76,11 +77,16 @@ func (cmd *sessionOpenCmd) Run(ctx context.Context, con *console) error {
 	return hold(ctx, s, err)
 }
 
-func openSession(ctx context.Context, c *client.Client, timeout time.Duration) (*client.Session, error) {
+// openFlags are the flags of the verbs that open a session.
+type openFlags struct {
+	SessionName string `placeholder:"NAME" help:"What people see the session as, in lists of sessions and in the queues of locks."`
+}
+
+func (f *openFlags) openSession(ctx context.Context, c *client.Client, timeout time.Duration) (*client.Session, error) {
 	if timeout < 0 {
 		return nil, usagef("--session-timeout must be more than 0")
 	}
-	return c.OpenSession(ctx, timeout)
+	return c.OpenNamedSession(ctx, f.SessionName, timeout)
 }
 
 // hold keeps a session until ctx ends, unless there was an error already, and closes it. Being interrupted is no error.

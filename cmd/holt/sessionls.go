@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -9,6 +10,7 @@ import (
 
 type sessionLsCmd struct {
 	clientFlags
+	Long bool `short:"l" help:"Also the address that each was opened from, and its name."`
 }
 
 // Run prints a line for each session, as the pages come.
@@ -25,13 +27,21 @@ func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 		if cmd.JSON {
 			err = writeJSON(con.out, s)
 		} else {
-			_, err = fmt.Fprintf(con.out, "%-10s %8s %8s  %s\n", s.Owner, span(&s.TimeoutMs), span(s.ExpiresInMs), stamp(s.Opened))
+			_, err = fmt.Fprintln(con.out, cmd.line(&s))
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (cmd *sessionLsCmd) line(s *wire.SessionRow) string {
+	line := fmt.Sprintf("%-10s %8s %8s  %s", s.Owner, span(&s.TimeoutMs), span(s.ExpiresInMs), stamp(s.Opened))
+	if cmd.Long {
+		line += fmt.Sprintf("  %-15s  %s", cmp.Or(s.From, "-"), cmp.Or(s.Name, "-"))
+	}
+	return line
 }
 
 // span is a length of time in ms for people; "?" where no leader can say.
@@ -70,6 +80,9 @@ func (cmd *sessionShowCmd) Run(ctx context.Context, con *console) error {
 func writeSession(con *console, s *wire.Session) error {
 	type line struct{ name, is string }
 	lines := []line{{"owner", s.Owner}, {"timeout", span(&s.TimeoutMs)}, {"expires_in", span(s.ExpiresInMs)}, {"opened", stamp(s.Opened)}}
+	if s.Name != "" {
+		lines = append(lines, line{"name", s.Name})
+	}
 	for _, p := range s.Ephemerals {
 		lines = append(lines, line{"ephemeral", p})
 	}

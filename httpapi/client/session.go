@@ -61,9 +61,18 @@ type Session struct {
 // itself. Of a Keyed Client, whose key is then no less a secret than the session's id, it gives the session that was opened
 // with that key before; SessionExpired if it is over.
 func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Session, error) {
-	q := &call{method: http.MethodPost, prefix: sessionsPrefix, write: true, secret: true, limit: MaxJSONAnswer}
+	return c.OpenNamedSession(ctx, "", timeout)
+}
+
+// OpenNamedSession is OpenSession with a name, such as "billing-7", by which people know it in lists of sessions and
+// in the queues of locks. It need not be unique; "" is none.
+func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time.Duration) (*Session, error) {
+	q := &call{method: http.MethodPost, prefix: sessionsPrefix, query: url.Values{}, write: true, secret: true, limit: MaxJSONAnswer}
 	if timeout != 0 {
-		q.query = url.Values{"timeout": {timeout.String()}}
+		q.query.Set("timeout", timeout.String())
+	}
+	if name != "" {
+		q.query.Set("name", name)
 	}
 	base := &Client{shared: c.shared, keyless: c.keyless}
 	a, err := (&Client{shared: c.shared, key: c.key, keyless: c.keyless}).do(ctx, q)

@@ -33,4 +33,6 @@ type LockPlace struct {
 	Since        int64  `json:"since"` // when it took its place, in ms since 1970
 	Data         string `json:"data"`
 	Encoding     string `json:"encoding"`
+	Name         string `json:"name,omitempty"` // of its session
+	From         string `json:"from,omitempty"` // the IP address that its session was opened from
 }

@@ -28,6 +28,8 @@ type Session struct {
 	TimeoutMs   int64    `json:"timeout_ms"`
 	ExpiresInMs *int64   `json:"expires_in_ms"`
 	Opened      int64    `json:"opened"`
+	Name        string   `json:"name,omitempty"` // what its client calls it
+	From        string   `json:"from,omitempty"` // the IP address that it was opened from
 	Ephemerals  []string `json:"ephemerals"`
 	Watches     []Watch  `json:"watches"`
 }
@@ -38,6 +40,15 @@ type SessionRow struct {
 	TimeoutMs   int64  `json:"timeout_ms"`
 	ExpiresInMs *int64 `json:"expires_in_ms"`
 	Opened      int64  `json:"opened"`
+	Name        string `json:"name,omitempty"`  // what its client calls it
+	From        string `json:"from,omitempty"`  // the IP address that it was opened from
+	Holds       *Holds `json:"holds,omitempty"` // with include=holds
+}
+
+// Holds is how many ephemeral znodes a session has that the caller may read, and the paths of the first three.
+type Holds struct {
+	Ephemerals int      `json:"ephemerals"`
+	First      []string `json:"first"`
 }
 
 // Sessions answers GET /v1/sessions. Next is "" on the last page, else what to pass as after.

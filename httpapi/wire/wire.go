@@ -268,6 +268,7 @@ type Limits struct {
 
 	Sessions                int64 `json:"sessions"`
 	SessionEphemerals       int64 `json:"session_ephemerals"`
+	SessionNameBytes        int64 `json:"session_name_bytes"`
 	SessionWatches          int64 `json:"session_watches"`
 	Watches                 int64 `json:"watches"`
 	Keepalives              int64 `json:"keepalives"`

@@ -10,10 +10,10 @@ import (
 
 // LogVersion is the newest version of what may stand in the log that this program reads; it reads all before it. Version 1 had
 // transactions only, version 2 has Mark, Verdict and RestoreStep. Each version since has new rules, and behind a NewRules what these bring with
-// them: version 3 the second, version 4 the third, version 5 the fourth, version 6 the fifth.
+// them: version 3 the second, version 4 the third, version 5 the fourth, version 6 the fifth, version 7 the sixth.
 //
 // A leader proposes what came with a version only once every member has said that it reads that.
-const LogVersion = 6
+const LogVersion = 7
 
 // beforeRules is the version of the log in which all goes by the first rules.
 const beforeRules = 2

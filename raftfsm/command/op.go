@@ -22,8 +22,11 @@ const (
 // opACL is a bit of an op's mode, since all of its flags mean something: an ACL follows. Only that of a load can be open to all.
 const opACL = 0x80
 
-// sessionOpBytes is at least what an op says about a session.
-const sessionOpBytes = len(znode.SessionKey{}) + 4*binary.MaxVarintLen64 + 2 + len(znode.Seal{})
+// opLabel is another bit of the mode: the label of a session to open follows.
+const opLabel = 0x40
+
+// sessionOpBytes is at least what an op says about a session, without the text of its label.
+const sessionOpBytes = len(znode.SessionKey{}) + 4*binary.MaxVarintLen64 + 2*binary.MaxVarintLen16 + 2 + len(znode.Seal{})
 
 func appendOp(b []byte, op *znode.Op) []byte {
 	var flags byte
@@ -59,6 +62,9 @@ func appendOp(b []byte, op *znode.Op) []byte {
 	if !op.ACL.IsOpen() || op.WithACL {
 		mode |= opACL
 	}
+	if op.Session != nil && op.Session.Label != (znode.Label{}) {
+		mode |= opLabel
+	}
 	b = append(b, byte(op.Kind), mode, flags)
 	b = appendString(b, op.Path.String())
 	b = appendString(b, op.Data)
@@ -69,22 +75,30 @@ func appendOp(b []byte, op *znode.Op) []byte {
 			b = binary.AppendUvarint(b, uint64(t.Czxid))
 		}
 	}
-	if s := op.Session; s != nil {
-		b = append(b, s.Key[:]...)
-		b = binary.AppendUvarint(b, uint64(s.Owner))
-		b = binary.AppendUvarint(b, uint64(s.Timeout))
-		b = binary.AppendUvarint(b, s.Term)
-		b = binary.AppendUvarint(b, uint64(s.Used))
-		b = append(b, byte(s.Reason), byte(s.Watch))
-		if flags&opSeal != 0 {
-			b = append(b, s.Seal[:]...)
-		}
+	if op.Session != nil {
+		b = appendSessionOp(b, op.Session, mode, flags)
 	}
 	if flags&opNumber != 0 {
 		b = binary.AppendUvarint(b, number)
 	}
 	if mode&opACL != 0 {
 		b = appendString(b, op.ACL.Encoded())
+	}
+	return b
+}
+
+func appendSessionOp(b []byte, s *znode.SessionOp, mode, flags byte) []byte {
+	b = append(b, s.Key[:]...)
+	b = binary.AppendUvarint(b, uint64(s.Owner))
+	b = binary.AppendUvarint(b, uint64(s.Timeout))
+	b = binary.AppendUvarint(b, s.Term)
+	b = binary.AppendUvarint(b, uint64(s.Used))
+	b = append(b, byte(s.Reason), byte(s.Watch))
+	if flags&opSeal != 0 {
+		b = append(b, s.Seal[:]...)
+	}
+	if mode&opLabel != 0 {
+		b = appendString(appendString(b, s.Label.Name), s.Label.From)
 	}
 	return b
 }
@@ -116,7 +130,7 @@ func (r *reader) ops(t *znode.Txn) error {
 func (r *reader) op(op *znode.Op) error {
 	op.Kind = znode.Kind(r.byte())
 	mode, flags := r.byte(), r.byte()
-	op.Mode = znode.Mode(mode &^ opACL)
+	op.Mode = znode.Mode(mode &^ (opACL | opLabel))
 	path := r.str()
 	op.Data = r.str()
 	if flags&opIf != 0 {
@@ -132,14 +146,7 @@ func (r *reader) op(op *znode.Op) error {
 	op.Absent, op.Parents = flags&opAbsent != 0, flags&opParents != 0
 	op.Recursive, op.Replace = flags&opRecursive != 0, flags&opReplace != 0
 	if flags&opSession != 0 {
-		s := &znode.SessionOp{}
-		copy(s.Key[:], r.take(len(s.Key)))
-		s.Owner, s.Timeout, s.Term, s.Used = znode.Owner(r.num()), int64(r.num()), r.num(), znode.Zxid(r.num())
-		s.Reason, s.Watch = znode.Reason(r.byte()), znode.WatchMode(r.byte())
-		if flags&opSeal != 0 {
-			copy(s.Seal[:], r.take(len(s.Seal)))
-		}
-		op.Session = s
+		op.Session = r.sessionOp(mode, flags)
 	}
 	if flags&opNumber != 0 {
 		if number := r.num(); op.Kind == znode.Raise {
@@ -155,7 +162,7 @@ func (r *reader) op(op *znode.Op) error {
 			return malformed("an op has no sound ACL")
 		}
 	}
-	if r.bad || flags&opSeal != 0 && flags&opSession == 0 {
+	if r.bad || (flags&opSeal != 0 || mode&opLabel != 0) && flags&opSession == 0 {
 		return malformed("an op is cut short or has flags that do not fit")
 	}
 	var err error
@@ -170,4 +177,19 @@ func (r *reader) op(op *znode.Op) error {
 		return malformed("%v", err)
 	}
 	return nil
+}
+
+func (r *reader) sessionOp(mode, flags byte) *znode.SessionOp {
+	s := &znode.SessionOp{}
+	copy(s.Key[:], r.take(len(s.Key)))
+	s.Owner, s.Timeout, s.Term, s.Used = znode.Owner(r.num()), int64(r.num()), r.num(), znode.Zxid(r.num())
+	s.Reason, s.Watch = znode.Reason(r.byte()), znode.WatchMode(r.byte())
+	if flags&opSeal != 0 {
+		copy(s.Seal[:], r.take(len(s.Seal)))
+	}
+	if mode&opLabel != 0 {
+		s.Label = znode.Label{Name: r.str(), From: r.str()}
+		r.bad = r.bad || s.Label == znode.Label{} // which is not written
+	}
+	return s
 }

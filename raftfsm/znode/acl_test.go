@@ -225,7 +225,7 @@ func TestACLsAreInTheState(t *testing.T) {
 		t.Errorf("the list is in the state %d times", bytes.Count(b, []byte(long.Encoded())))
 	}
 	again := decode(t, r.encoded())
-	if again.Format() != 6 || again.Tree.Get(path("/c")).ACL() != long || again.Digest() != r.Digest() || !bytes.Equal(encode(t, again), r.encoded()) {
+	if again.Format() != stateVersion || again.Tree.Get(path("/c")).ACL() != long || again.Digest() != r.Digest() || !bytes.Equal(encode(t, again), r.encoded()) {
 		t.Errorf("read again, it is another, of format %d", again.Format())
 	}
 	records, _ := again.History.After(3)

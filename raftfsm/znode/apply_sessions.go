@@ -48,6 +48,9 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	t := m.changeSessions()
 	t.forget(m.now - TombstoneTime)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z}
+	if m.rules >= SixthRules { // else no snapshot has room for it
+		s.Label = op.Session.Label.clone()
+	}
 	t.open(s)
 	return OpResult{Session: s, Seal: op.Session.Seal}
 }

@@ -17,6 +17,8 @@ func (d *decoder) rules(s *State) error {
 		return corrupt("it has ACLs in its history by rules %d", rules)
 	case rules > uint64(NewestRules):
 		return fmt.Errorf("%w: it goes by rules %d, this knows those up to %d", ErrLaterFormat, rules, NewestRules)
+	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels):
+		return corrupt("it goes by rules %d in format %d", rules, d.version)
 	}
 	s.Rules = Rules(rules)
 	var last *SpentWatch

@@ -48,10 +48,32 @@ func (d *decoder) live(newest Zxid, now int64) error {
 			Zxid(s.Owner) > s.Used || s.Used > newest {
 			return corrupt("session %s cannot be", s.Owner)
 		}
+		if d.version >= formatLabels {
+			if err := d.label(s); err != nil {
+				return err
+			}
+		}
 		d.sessions.open(s)
 		last = s.Owner
 	}
 	return d.bad
+}
+
+func (d *decoder) label(s *Session) error {
+	name, err := d.str(MaxSessionNameBytes)
+	if err != nil {
+		return err
+	}
+	s.Label.Name = string(name)
+	from, err := d.str(maxAddressBytes)
+	if err != nil {
+		return err
+	}
+	s.Label.From = string(from)
+	if err := s.Label.Validate(); err != nil {
+		return corrupt("session %s: %v", s.Owner, err)
+	}
+	return nil
 }
 
 func (d *decoder) ended(newest Zxid, now int64) error {

@@ -98,6 +98,9 @@ const (
 func (s *Session) hash() uint64 {
 	var h hashing
 	h.add(hashSession, xxhash.Sum64(s.Key[:]), uint64(s.Owner), uint64(s.Timeout), uint64(s.Opened), uint64(s.Used))
+	if s.Label != (Label{}) { // there is none where a program reads the log that does not know them
+		h.add(xxhash.Sum64String(s.Label.Name), xxhash.Sum64String(s.Label.From))
+	}
 	return h.sum()
 }
 

@@ -21,10 +21,12 @@ import (
 //
 // Numbers are uvarints. Equal states give equal bytes on every member, however they came to them. Version 1 had neither
 // sessions nor history, version 2 neither outcomes nor containers, and version 3, which is still written of a state that was never
-// restored, no restore; version 4 is written as long as the rules are the first, and version 5 before there can be ACLs. All are still read.
+// restored, no restore; version 4 is written as long as the rules are the first, version 5 before there can be ACLs, and version 6
+// before sessions have labels. All are still read.
 const (
 	stateMagic     = "holtstate"
-	stateVersion   = 6
+	stateVersion   = 7
+	formatLabels   = 7
 	formatACLs     = 6
 	formatRules    = 5
 	formatRestored = 4
@@ -72,7 +74,7 @@ func (s *State) Encode(w io.Writer) error {
 			return e.err
 		}
 	}
-	e.sessions(s.Sessions)
+	e.sessions(s.Sessions, s.formatVersion() >= formatLabels)
 	e.history(&s.History)
 	e.outcomes(&s.Outcomes)
 	if s.formatVersion() > formatOutcomes {
@@ -95,6 +97,8 @@ func (s *State) Encode(w io.Writer) error {
 // formatVersion is that of the encoding of s.
 func (s *State) formatVersion() byte {
 	switch {
+	case s.Rules >= SixthRules:
+		return formatLabels
 	case s.Rules >= FourthRules || s.Tree.Guarded():
 		return formatACLs
 	case s.Rules > FirstRules:
@@ -189,12 +193,15 @@ func (e *encoder) appendACL(b []byte, l acl.List) []byte {
 }
 
 // sessions writes the table. Ephemerals are not in it: the znodes say whose they are.
-func (e *encoder) sessions(s *Sessions) {
+func (e *encoder) sessions(s *Sessions, labels bool) {
 	e.byte(sectionSessions)
 	e.num(uint64(s.live.Len()))
 	s.live.Scan(func(n *Session) bool {
 		e.write(n.Key[:])
 		e.write(appendNums(e.buf[:0], uint64(n.Owner), uint64(n.Timeout), uint64(n.Opened), uint64(n.Used)))
+		if labels {
+			e.write(appendString(appendString(e.buf[:0], n.Label.Name), n.Label.From))
+		}
 		return e.err == nil
 	})
 	e.num(uint64(len(s.endings)))

@@ -17,6 +17,8 @@ const (
 
 	// MaxSessions bounds the sessions that are alive.
 	MaxSessions = 250_000
+	// MaxSessionNameBytes bounds the name that a client gives its session.
+	MaxSessionNameBytes = 128
 	// MaxSessionEphemerals bounds the ephemeral znodes of one session: they go in one transaction.
 	MaxSessionEphemerals = 10_000
 	// MaxSessionWatches bounds the watches of one session.

@@ -301,8 +301,10 @@ func (op *Op) validateSession() error {
 		return fmt.Errorf("unknown kind of watch %d", s.Watch)
 	case op.Kind != OpenSession && s.Seal != Seal{}:
 		return fmt.Errorf("%s seals nothing", op.Kind)
+	case op.Kind != OpenSession && s.Label != Label{}:
+		return fmt.Errorf("%s takes no label", op.Kind)
 	}
-	return nil
+	return s.Label.Validate()
 }
 
 // Txn is a transaction: its ops happen in this order, each seeing those before it, all of them or none, at one zxid and

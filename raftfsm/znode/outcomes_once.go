@@ -24,7 +24,7 @@ func NewOnce(key string, txn *Txn) *Once {
 }
 
 // Fingerprint tells transactions that are meant to be the same from others. The key and the seal of a session to open are not in it:
-// they are new with each request.
+// they are new with each request. Nor is its address, since a request may come again another way.
 func (t *Txn) Fingerprint() (print [16]byte) {
 	p := printer{h: sha256.New()}
 	if t.Session != nil {
@@ -79,6 +79,9 @@ func (p *printer) op(op *Op) {
 		p.nums(uint64(s.Owner), uint64(s.Timeout), uint64(s.Reason), s.Term, uint64(s.Used), uint64(s.Watch))
 		if op.Kind != OpenSession {
 			p.h.Write(s.Key[:])
+		}
+		if s.Label.Name != "" {
+			p.str(s.Label.Name)
 		}
 	}
 }

@@ -16,9 +16,11 @@ const (
 	FourthRules
 	// FifthRules: a Load may say which ACL the znode has (see Op.WithACL).
 	FifthRules
+	// SixthRules: a session has a Label.
+	SixthRules
 
 	// NewestRules are the newest that this program knows.
-	NewestRules = FifthRules
+	NewestRules = SixthRules
 )
 
 // SetRules has what follows carried out by these rules, unless it is already by newer ones. It has no zxid.

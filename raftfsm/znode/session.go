@@ -33,7 +33,8 @@ type Session struct {
 	Timeout int64 // ms without renewal after which the session may be ended
 	Opened  int64 // ms since the Unix epoch
 	// Used is the zxid of the last transaction by which the session changed anything, at first that of its opening.
-	Used Zxid
+	Used  Zxid
+	Label Label
 }
 
 // Reason is why a session ended.
@@ -86,6 +87,8 @@ type SessionOp struct {
 	Watch WatchMode
 	// Seal, of OpenSession, is kept with the outcome and given again; zero if the transaction is not kept.
 	Seal Seal
+	// Label, of OpenSession.
+	Label Label
 }
 
 // Seal is the id of a session in a form that only who has the Idempotency-Key of its opening can read: the id itself is not

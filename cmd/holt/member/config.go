@@ -78,7 +78,7 @@ type Config struct {
 	PprofAddr string `help:"Address for profiles of the process (/debug/pprof/). It must be a loopback address, since profiles show data. [nowhere]" placeholder:"HOST:PORT"`
 	AccessLog bool   `help:"Log each request as one line, at level info."`
 
-	TrustedProxies []string `help:"Addresses and CIDRs of proxies whose X-Forwarded-For names the client in the access log, and where failed logins are counted. It is used for nothing else." placeholder:"CIDR"`
+	TrustedProxies []string `help:"Addresses and CIDRs of proxies whose X-Forwarded-For names the client in the access log, in the list of sessions, and where failed logins are counted. It is used for nothing else." placeholder:"CIDR"`
 }
 
 func defaults() Config {
