@@ -52,7 +52,7 @@ interface View {
 
 /** What a search finds; excerpt: where it is in the data. */
 interface Found { path: string; in: "name" | "data"; offset?: number; excerpt?: string }
-type Find = (app: App, path: string, text: string, signal: AbortSignal, found: (it: Found) => void) => Promise<{ count: number; more: boolean }>
+type Find = (app: App, path: string, text: string, signal: AbortSignal, found: (it: Found) => void) => Promise<boolean>
 
 interface Toast { close(): void }
 
@@ -60,6 +60,7 @@ interface Shell {
   main: HTMLElement // where the view stands
   member(name: string): void // which one it is that answers
   tools: HTMLElement // of the header: where the state light stands
+  footer: HTMLElement
   curl(lines: string[]): void // the lines that do what the view does
   announce(text: string): void // to screen readers
   toast(text: string, options?: { kind?: "good" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast
@@ -82,6 +83,7 @@ interface App {
   store: import("./static/store.js").Store
   selection: Selection_
   guards: Set<() => string> // each says what would be lost, or ""
+  unsaved?(): string | undefined // the text in the editor, if it is not saved
   readOnly(): boolean
 }
 
@@ -217,7 +219,11 @@ interface Subtree {
 
 // Seeing.
 
-interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number }
+interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] } }
+interface LockPlace {
+  path: string; owner: string; name?: string; from?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
+  data?: string; encoding?: "utf8" | "base64"
+}
 interface WholeSession extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
 interface Watch { owner: string; path: string; mode: string }
 /** An element that shows what is read; lost may give other words for what went wrong. */
@@ -230,6 +236,7 @@ interface Listed {
   label: string
   noun: [one: string, more: string]
   columns: string[]
+  wide?: boolean // on a narrow screen its cells stand below each other
   url(): string // of the page that is shown
   rows(body: any): any[] // in an answer
   key(row: any): string

@@ -18,7 +18,7 @@ import (
 // Of the files as they are served, uncompressed: MaxFirstBytes bounds what a browser loads before it shows the tree, MaxBytes all of them
 // together but the library that the first edit loads, which MaxLibraryBytes bounds.
 const (
-	MaxFirstBytes   = 220 << 10
+	MaxFirstBytes   = 212 << 10
 	MaxBytes        = 300 << 10
 	MaxLibraryBytes = 400 << 10
 )

@@ -39,7 +39,7 @@ func TestWhoMay(t *testing.T) {
 	d.Fill("User", "root")
 	d.Fill("Password", "wrong")
 	p.Press("Enter")
-	d.See("The user or the password is wrong.")
+	d.See("Wrong user name or password.")
 	d.Fill("User", "ann")
 	d.Fill("Password", "pä:ss")
 	p.Press("Enter")
@@ -60,19 +60,19 @@ func TestWhoMay(t *testing.T) {
 		t.Errorf("downloaded %q", got)
 	}
 
-	p.Click("tab", "Who may")
+	p.Click("tab", "ACL")
 	p.See("User ann")
-	p.Click("button", "Change who may")
-	d = p.Within("dialog", "Who may")
-	p.AxeInBoth("who may")
+	p.Click("button", "Edit ACL")
+	d = p.Within("dialog", "ACL")
+	p.AxeInBoth("ACL")
 	d.Click("button", "Add")
 	d.Click("button", "Save")
-	p.Within("table", "Who may").See("Everybody")
+	p.Within("table", "ACL").See("Everybody")
 	p.AxeInBoth("the list of who may")
 
 	p.Click("button", "ann")
 	p.Click("button", "Sign out")
-	p.See("You may not set its data, create below it, delete below it, change who may.", "You may not change this list.")
+	p.See("You may not edit its data, create children, delete children, edit its ACL.", "You may not edit this ACL.")
 	if p.Has("button", "Edit") {
 		t.Error("what one may not do is offered")
 	}

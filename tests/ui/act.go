@@ -15,6 +15,11 @@ import (
 // Click clicks, once it is there, enabled and not covered.
 func (p *Page) Click(role, name string) {
 	p.t.Helper()
+	if p.keyboard {
+		p.reach(query{role, name})
+		p.Press("Enter")
+		return
+	}
 	p.clicks(query{role, name}, input.MouseButtonLeft, 1, 0)
 }
 
@@ -123,7 +128,11 @@ func (p *Page) place(e element) (x, y float64, err error) {
 // Fill replaces what a field holds, at once, as pasting does.
 func (p *Page) Fill(name, text string) {
 	p.t.Helper()
-	p.clicks(query{fields, name}, input.MouseButtonLeft, 1, 0)
+	if p.keyboard {
+		p.reach(query{fields, name})
+	} else {
+		p.clicks(query{fields, name}, input.MouseButtonLeft, 1, 0)
+	}
 	p.Press("Control+a")
 	if text == "" {
 		p.Press("Delete")

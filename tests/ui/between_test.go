@@ -161,7 +161,7 @@ func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	p.Click("button", "Edit")
 	p.Fill("Data of /config", "new")
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	p.Gone("textbox", "Data of /config")
 	if n.Load() != 4 {
@@ -183,16 +183,16 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 			p.Click("button", "Edit")
 			p.Fill("Data of /config", c.mine)
 			p.Press("Control+s")
-			d := p.Within("dialog", "Save this?")
+			d := p.Within("dialog", "Save changes?")
 			lost := b.loseWrites()
 			d.Click("button", "Save")
 			giveUp(p, lost)
 			d.See("this may or may not have been saved")
 			b.nothing()
 			d.Click("button", "Cancel")
-			p.See("What you wrote is there, as version 1.")
+			p.See("Your text is saved as version 1.")
 			p.Press("Control+s")
-			p.See("Nothing was changed.")
+			p.See("No changes to save.")
 		})
 	}
 }
@@ -211,12 +211,12 @@ func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	lost := b.loseWrites()
 	d.Click("button", "Delete")
 	giveUp(p, lost)
-	d.See("this may or may not have been saved", "Nothing is there any more.")
+	d.See("this may or may not have been saved", "Already deleted.")
 	b.nothing()
 	d.Click("button", "Cancel")
-	p.See("Nobody knows yet whether /one went.")
+	p.See("No answer came, so /one may or may not have been deleted.")
 	p.Within("log", "Messages").Click("button", "Undo")
-	p.See("1 znode back.")
+	p.See("1 znode restored.")
 	if _, _, body := m.Get("/v1/znodes/one"); body != "precious" {
 		t.Errorf("it holds %q", body)
 	}
@@ -229,7 +229,7 @@ func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	put(t, m, "/app/one", "")
 	b := stand(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "one")
 	come, leave := b.holdWrite()
@@ -239,7 +239,7 @@ func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	p.Gone("textbox", "Name")
 	b.nothing()
 	close(leave)
-	p.Within("dialog", "Create a znode").See("There is a znode of that name already.")
+	p.Within("dialog", "Create a znode").See("A znode with that name already exists.")
 }
 
 // Something in between answers in place of the server: what it says is not taken for the server's word. web/tests/api.test.js has it
@@ -260,7 +260,7 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	})
 	b.CloseClientConnections()
 	put(t, m, "/app/one", "after")
-	p.See("before", "Reconnecting", "No live updates just now")
+	p.See("before", "Reconnecting", "No live updates")
 	p.Find("treeitem", "one")
 	p.Click("button", "Refresh")
 	p.See("The server does not answer.")
@@ -285,7 +285,7 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 		return true
 	})
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
-	p.See("data", "Connecting", "No live updates just now")
+	p.See("data", "Connecting", "No live updates")
 	b.nothing()
 	b.CloseClientConnections()
 	p.See("Live · zxid", "Up to date.")
@@ -300,14 +300,14 @@ func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 	p.Click("button", "Edit")
 	p.Fill("Data of /config", "mine")
 	p.Press("Control+s")
-	d := p.Within("dialog", "Save this?")
-	d.See("Over version 0")
+	d := p.Within("dialog", "Save changes?")
+	d.See("Replaces version 0")
 	if _, err := m.Client().Delete(t.Context(), "/config", client.Any()); err != nil {
 		t.Fatal(err)
 	}
 	put(t, m, "/config", "theirs")
 	d.Click("button", "Save")
-	p.Within("dialog", "Changed by somebody else").See("theirs", "mine", "Now there is version 0")
+	p.Within("dialog", "Changed by someone else").See("theirs", "mine", "the current one is 0")
 	if _, _, body := m.Get("/v1/znodes/config"); body != "theirs" {
 		t.Errorf("it holds %q", body)
 	}
@@ -371,7 +371,7 @@ func TestAnImportIsLeft(t *testing.T) {
 	<-come
 	p.Answer(true)
 	d.Click("button", "Cancel")
-	d.See("this may or may not have been saved", "Known to be loaded: 0 made", "Import again to go on")
+	d.See("this may or may not have been saved", "Imported so far: 0 made", "Import again to continue")
 	b.nothing()
 	close(leave)
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "new" {

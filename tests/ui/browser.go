@@ -17,6 +17,9 @@ type Browser struct {
 // headlessShell is Chromium without the windows around its pages, in Debian a package of its own: a story costs half as much in it.
 const headlessShell = "chromium-headless-shell"
 
+// PlainHost is 127.0.0.1 by a name, which a browser does not trust as it does its own machine: a page there has no clipboard.
+const PlainHost = "plain.test"
+
 // Program is the option for the shell, if there is one.
 func Program() []chromedp.ExecAllocatorOption {
 	path, err := exec.LookPath(headlessShell)
@@ -32,6 +35,8 @@ func Start() (*Browser, error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU,
 		chromedp.Flag("disable-quic", true),
+		chromedp.Flag("no-proxy-server", true),
+		chromedp.Flag("host-resolver-rules", "MAP "+PlainHost+" 127.0.0.1"),
 		chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("enable-precise-memory-info", true),
 		chromedp.Flag("blink-settings", "primaryHoverType=2,availableHoverTypes=2,primaryPointerType=4,availablePointerTypes=4"), // a mouse is at hand

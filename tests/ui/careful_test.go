@@ -24,7 +24,7 @@ func TestAnImportOverWhatChanged(t *testing.T) {
 	d.See("1 changed")
 	put(t, m, "/app/one", "two")
 	d.Click("button", "Import")
-	d.See("It changed since it was shown")
+	d.See("The tree changed since the preview")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "two" {
 		t.Errorf("it holds %q", body)
 	}
@@ -38,7 +38,7 @@ func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/app", "")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "one")
 	d.Fill("Data", "typed")
@@ -57,10 +57,10 @@ func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 	p.Fill("Data of /app", "mine")
 	for range 3 {
 		p.Press("Control+s")
-		p.Within("dialog", "Save this?").See("Over version 0")
+		p.Within("dialog", "Save changes?").See("Replaces version 0")
 		p.Answer(false) // the second one is for the editor
 		p.Press("Escape", "Escape")
-		p.Gone("dialog", "Save this?")
+		p.Gone("dialog", "Save changes?")
 	}
 	p.Value("Data of /app", "mine")
 }
@@ -105,7 +105,7 @@ func TestEveryWayOutIsGuarded(t *testing.T) {
 		p.Until("it is still there after "+way.name, `location.hash.startsWith("#/tree/app/one")`)
 	}
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	if got := p.Asked(asked); len(got) != asked {
 		t.Errorf("asked %d times: %s", len(got), strings.Join(got, "\n"))
@@ -123,7 +123,7 @@ func TestTooLargeForAZnode(t *testing.T) {
 	choose(p, ".znode", "big.bin", strings.Repeat("\x00", 2<<20))
 	p.Gone("textbox", "Data of /big")
 	p.Click("button", "Save…")
-	d := p.Within("dialog", "Save this?")
+	d := p.Within("dialog", "Save changes?")
 	d.Click("button", "Save")
 	d.See("That is too large.")
 	if _, _, body := m.Get("/v1/znodes/big"); body != "old" {
@@ -142,10 +142,10 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
 	ephemeral := func(name string) {
 		p.Within("navigation", "Path").Click("link", "app")
-		p.Click("button", "Create below")
+		p.Click("button", "Create child")
 		d := p.Within("dialog", "Create a znode")
 		d.Fill("Name", name)
-		d.Choose("Kind", "ephemeral")
+		d.Choose("Mode", "ephemeral")
 		d.Click("button", "Create")
 		p.Find("treeitem", name+" ephemeral")
 	}
@@ -156,7 +156,7 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 	}
 	p.Gone("treeitem", "one")
 	ephemeral("two")
-	p.See("The session of this page, " + owner + ", is over")
+	p.See("This page's session " + owner + " has ended")
 }
 
 // A reading from before a save that arrives after it is not taken for a change by somebody else.
@@ -189,7 +189,7 @@ func TestAReadingFromBeforeTheSave(t *testing.T) {
 	put(t, m, "/config/child", "") // it is read again
 	<-come
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save and keep editing")
+	p.Within("dialog", "Save changes?").Click("button", "Save and keep editing")
 	p.See("Editing version 1")
 	close(leave)
 	put(t, m, "/config/another", "")

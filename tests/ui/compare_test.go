@@ -100,7 +100,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.Focused("combobox", "B: path")
 	p.Value("A: path", "/app")
 	p.Press("Enter")
-	p.See("Give the path of another znode, or choose a file.")
+	p.See("Enter a second path, or choose a file.")
 	p.Paste("/copy")
 	p.Press("Enter")
 	p.Click("button", "Copy to B: config/motd")
@@ -123,7 +123,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.Focused("button", "only in A config/empty")
 
 	p.Click("button", "Copy all to B…")
-	d := p.Within("dialog", "Copy all that is listed to B")
+	d := p.Within("dialog", "Copy all listed differences to B")
 	d.See("25 znodes created", "4 znodes changed", "4 znodes deleted", "6 ephemerals left out")
 	p.AxeInBoth("copying all")
 	d.Click("button", "Copy and delete")
@@ -132,11 +132,12 @@ func TestDifferencesAreCopied(t *testing.T) {
 	if out, err := exec.Command(bin.Path, "diff", "--no-ephemerals", "--endpoints", m.URL, "/app", "/copy").CombinedOutput(); err != nil {
 		t.Errorf("they still differ: %v\n%s", err, out)
 	}
-	p.Click("checkbox", "Leave out ephemerals")
+	p.Click("checkbox", "Skip ephemerals")
 	p.Click("button", "Compare")
 	p.See("They are equal: ")
 	p.Click("button", "Undo…")
-	p.Within("dialog", "Undo a delete").Click("button", "Put back")
+	p.Within("dialog", "Undo a delete").Click("button", "Undo")
+	p.Gone("dialog", "Undo a delete") // the message may still be that of the undo before
 	p.See("Undone.")
 	holds("/copy/config/motd", "new\n")
 	holds("/copy/only/here/\U0001f600", "new\n")
@@ -147,7 +148,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	}
 	p.Click("button", "Compare again")
 	p.Click("button", "Copy to B: config/motd")
-	p.See("You may not do that.")
+	p.See("Permission denied.")
 	holds("/copy/config/motd", "new\n")
 	p.Click("button", "Read-only")
 	p.See("This page is read-only, so nothing can be copied.")
@@ -201,4 +202,31 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	p.See("znodes so far.")
 	p.Click("button", "Stop")
 	p.See("Stopped. Only ")
+}
+
+// From a comparison to the editor, on any screen.
+func TestADifferenceIsCopiedAndEdited(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		put(t, m, "/test/db", "host=test.internal\nport=5433\n")
+		put(t, m, "/live/db", "host=live.internal\nport=5432\n")
+		p := chromium.Open(t, m.URL+"/ui/#/compare?a=/test&b=/live", o)
+		p.Click("button", "changed db")
+		p.See("port=5433", "port=5432")
+		looksRight(p, "a difference")
+		p.Click("button", "Copy to B: db")
+		p.See("/live/db changed.")
+		p.Go(m.URL + "/ui/?#/tree/live/db")
+		p.Click("button", "Edit")
+		p.Focused("textbox", "Data of /live/db")
+		p.Click("button", "Find")
+		p.Focused("textbox", "Find")
+		p.Type("test")
+		p.Fill("Replace with", "live")
+		p.Click("button", "Replace all")
+		looksRight(p, "the editor")
+		p.Press("Control+s")
+		p.Within("dialog", "Save changes?").Click("button", "Save")
+		p.See("Version 2, modified ", "host=live.internal port=5433")
+	})
 }

@@ -138,18 +138,18 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/up/one?tab=stat", Options{})
-	p.See("It goes with its session.", "Its data was not set since it was made.", "It goes when that session ends.", "curl -I "+m.URL+"/v1/znodes/up/one")
+	p.See("Deleted when its session ends.", "Its data was never modified.", "Deleted when that session ends.", "curl -I "+m.URL+"/v1/znodes/up/one")
 	p.AxeInBoth("the stat")
 	if _, err := s.Client().Put(context.Background(), "/up/one", []byte("x"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	p.See("Its data was set once since it was made.")
+	p.See("Its data was modified once.")
 	p.Within("table", "Stat").Click("link", s.Owner)
 	p.See("Session " + s.Owner)
 	p.Back()
 	p.Within("navigation", "Path").Click("link", "up")
 	p.Click("tab", "Watches")
-	p.See("1 watch", "always, for itself and its children's names")
+	p.See("1 watch", "on every change to it or its list of children")
 	p.AxeInBoth("the watches of a znode")
 	p.Press("Home")
 	p.Until("tabs are moved among by keys", `document.querySelector("[role=tab][aria-selected=true]").textContent == "Data"`)
@@ -165,7 +165,7 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	if _, err := m.Client().Delete(context.Background(), "/gone", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	p.See("Deleted at zxid 2.", "This is its last known value", "its last words")
+	p.See("This znode was deleted.", "This is its last known value", "its last words")
 	p.Gone("button", "Edit")
 	p.AxeInBoth("a deleted znode")
 	p.Click("button", "Create it again")

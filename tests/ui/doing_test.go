@@ -16,17 +16,17 @@ func TestZnodesAreCreated(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
 	d := p.Within("dialog", "Create a znode")
 	create := func() {
-		p.Click("button", "Create below")
+		p.Click("button", "Create child")
 		p.Find("dialog", "Create a znode")
 	}
 	create()
 	p.AxeInBoth("creating")
 	p.Focused("textbox", "Name")
 	d.Click("button", "Create")
-	d.See("It needs a name.")
+	d.See("Enter a name.")
 	d.Fill("Name", "a/../b")
 	d.Click("button", "Create")
-	d.See(". and .. are no names.")
+	d.See(". and .. are not allowed as names.")
 	d.Fill("Name", "one")
 	d.Fill("Data", "hello")
 	d.See("/app/one")
@@ -39,9 +39,9 @@ func TestZnodesAreCreated(t *testing.T) {
 	create()
 	d.Fill("Name", "one")
 	d.Click("button", "Create")
-	d.See("There is a znode of that name already.")
+	d.See("A znode with that name already exists.")
 	d.Fill("Name", "job-")
-	d.Choose("Kind", "persistent sequential")
+	d.Choose("Mode", "persistent sequential")
 	d.Click("button", "Create")
 	p.See("Created as job-0000000001.")
 	p.Find("treeitem", "job-0000000001")
@@ -49,10 +49,10 @@ func TestZnodesAreCreated(t *testing.T) {
 	p.Within("navigation", "Path").Click("link", "app")
 	create()
 	d.Fill("Name", "deep/er")
-	d.Choose("Kind", "persistent with ttl")
+	d.Choose("Mode", "persistent with ttl")
 	d.Fill("TTL", "90")
 	d.Choose("Unit", "minutes")
-	d.Click("checkbox", "Make parents that are missing")
+	d.Click("checkbox", "Create missing parents")
 	d.Click("button", "Create")
 	p.See("/app/deep/er created.")
 	p.Find("treeitem", "er TTL 1 h 30 min")
@@ -60,8 +60,8 @@ func TestZnodesAreCreated(t *testing.T) {
 	p.Within("navigation", "Path").Click("link", "app")
 	create()
 	d.Fill("Name", "alive")
-	d.Choose("Kind", "ephemeral")
-	d.See("ends when the page is closed or reloaded")
+	d.Choose("Mode", "ephemeral")
+	d.See("reloading this page ends its session")
 	p.AxeInBoth("creating an ephemeral")
 	d.Click("button", "Create")
 	p.Find("treeitem", "alive ephemeral")
@@ -87,7 +87,7 @@ func TestZnodesAreDeleted(t *testing.T) {
 	p.Gone("treeitem", "motd")
 	p.Until("its parent is shown", `location.hash.startsWith("#/tree/app/config?") || location.hash == "#/tree/app/config"`)
 	p.Within("log", "Messages").Click("button", "Undo")
-	p.See("1 znode back.")
+	p.See("1 znode restored.")
 	p.Find("treeitem", "motd")
 
 	// With all below it: only after the name was typed.
@@ -101,8 +101,8 @@ func TestZnodesAreDeleted(t *testing.T) {
 	p.See("/app/config and all below deleted.")
 	p.Gone("treeitem", "config")
 	p.Click("button", "Undo…")
-	p.Within("dialog", "Undo a delete").Click("button", "Put back")
-	p.See("8 znodes back.")
+	p.Within("dialog", "Undo a delete").Click("button", "Undo")
+	p.See("8 znodes restored.")
 	p.NotSee("/app/config and all below deleted.") // nothing is offered twice
 	p.Find("treeitem", "config 7 children")
 	if s := m.Status("/v1/znodes/app/config/key"); s != 200 {
@@ -121,7 +121,7 @@ func TestADeleteOfWhatChanged(t *testing.T) {
 	d.See("/one")
 	put(t, m, "/one", "new")
 	d.Click("button", "Delete")
-	d.See("Somebody else changed it in the meantime.")
+	d.See("Someone else changed it in the meantime.")
 	d.Click("button", "Delete")
 	p.See("/one deleted.")
 }
@@ -160,17 +160,17 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	d := p.Within("dialog", "Move a znode")
 	d.See("8 znodes with")
 	p.AxeInBoth("moving")
-	d.Fill("To the path", "/app/config/inside")
+	d.Fill("New path", "/app/config/inside")
 	d.Click("button", "Move")
-	d.See("It needs another path, and cannot move below itself.")
-	d.Fill("To the path", "/app/settings")
+	d.See("Enter a different path. A znode cannot move below itself.")
+	d.Fill("New path", "/app/settings")
 	d.Click("button", "Move")
 	p.See("/app/config is moved to /app/settings.")
 	p.Find("treeitem", "settings 7 children")
 	p.Gone("treeitem", "config")
 	p.Click("button", "Duplicate")
 	d = p.Within("dialog", "Duplicate a znode")
-	p.Value("To the path", "/app/settings-copy")
+	p.Value("New path", "/app/settings-copy")
 	d.See("8 znodes with")
 	d.Click("button", "Duplicate")
 	p.See("/app/settings is copied to /app/settings-copy.")
@@ -182,7 +182,7 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	// Ephemerals cannot be moved, and it says why.
 	p.Go(m.URL + "/ui/#/tree/app/election")
 	p.Click("button", "Move")
-	p.Within("dialog", "Move a znode").See("Ephemerals belong to their sessions")
+	p.Within("dialog", "Move a znode").See("Ephemerals of other sessions cannot be moved")
 }
 
 // A file is looked at before it is loaded: what is new, changed, in conflict, skipped, the same.
@@ -200,7 +200,7 @@ func TestAnExportIsImported(t *testing.T) {
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
 	d.Click("button", "Import")
-	d.See("Choose a file that can be loaded first.")
+	d.See("Choose a valid export file first.")
 	choose(p, "dialog", "app.ndjson", string(exported))
 	d.See("1 new", "0 changed", "1 conflicting", "6 skipped", "the same", "/app/config/motd")
 	p.AxeInBoth("the preview of an import")
@@ -216,7 +216,7 @@ func TestAnExportIsImported(t *testing.T) {
 	// A damaged file says where.
 	p.Click("button", "Import")
 	choose(p, "dialog", "app.ndjson", `{"path":"/x","mode":"persistent","data":"","encoding":"utf8"}`+"\nnonsense\n")
-	d.See("Line 2: It is no JSON object with a path.")
+	d.See("Line 2: Not a JSON object with a path.")
 }
 
 // Where the page is read-only nothing that writes is offered.
@@ -225,8 +225,8 @@ func TestReadOnly(t *testing.T) {
 	m := serve(t, map[string]string{"HOLT_UI_READ_ONLY": "true"})
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
-	p.See("data", "Read-only: this page changes nothing.")
-	for _, name := range []string{"Edit", "Create below", "Create", "Import", "Delete", "Move", "Duplicate"} {
+	p.See("data", "This page is read-only.")
+	for _, name := range []string{"Edit", "Create child", "Create", "Import", "Delete", "Move", "Duplicate"} {
 		p.Gone("button", name)
 	}
 	p.Click("treeitem", "one")

@@ -61,7 +61,7 @@ func TestAnEditorForCode(t *testing.T) {
 		at(".znodepane").bottom - at(".cm-editor").bottom < 110 && at(".znodepane").bottom - at(".znode").bottom < 1
 	}`)
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	if _, _, body := m.Get("/v1/znodes/web.json"); body != now {
 		t.Errorf("it holds %q", body)
@@ -78,11 +78,11 @@ func TestTheEditorIsNotLoaded(t *testing.T) {
 	block(p, "*://*:*/ui/codemirror.js")
 	p.Click("button", "Edit")
 	p.Focused("textbox", "Data of /one")
-	p.See("Its line ends are mixed; a change makes them alike.")
+	p.See("Mixed line endings become uniform if you edit.")
 	p.Press("Control+s")
-	p.See("Nothing was changed.")
+	p.See("No changes to save.")
 	p.Fill("Data of /one", "plain")
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 }

@@ -60,7 +60,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	p.See("The server does not answer.")
 	block(p)
 	p.Click("button", "Try again")
-	p.See("No session, as of")
+	p.See("No sessions, as of")
 
 	// What is not a place of the page leads to the tree.
 	p.Go(m.URL + "/ui/#/nowhere/at/all")
@@ -72,7 +72,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	p.Go(m.URL + "/ui/#/sessions/never")
 	p.See("The server did not understand the request.")
 	p.Go(m.URL + "/ui/#/sessions/s99")
-	p.See("This session is over.")
+	p.See("This session has ended.")
 	p.Go(m.URL + "/ui/#/tree/one?tab=nothing&open=nonsense&open=/gone/away&sort=nothing")
 	p.See("data")
 }
@@ -84,10 +84,10 @@ func TestAWriteWithoutALeaderIsSentAgain(t *testing.T) {
 	at := c.Followers()[0]
 	put(t, at, "/app", "")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/app?open=/app", Options{})
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "job-")
-	d.Choose("Kind", "persistent sequential")
+	d.Choose("Mode", "persistent sequential")
 	leader := c.Leader()
 	leader.Kill()
 	d.Click("button", "Create")

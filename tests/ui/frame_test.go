@@ -70,6 +70,7 @@ func TestWhatIsDownloaded(t *testing.T) {
 		Name            string
 		DecodedBodySize int
 	}](p, `[...performance.getEntriesByType("navigation"), ...performance.getEntriesByType("resource")]
+		.filter(e => !e.name.startsWith(location.origin) || !(e.startTime >= performance.getEntriesByName("rest")[0]?.startTime))
 		.map(e => ({name: e.name, decodedBodySize: e.decodedBodySize}))`)
 	total := 0
 	for _, f := range files {

@@ -12,7 +12,7 @@ func TestTheFocusAfterActing(t *testing.T) {
 	p.See("Friday at noon")
 	p.Within("navigation", "Path").Click("link", "config")
 	p.Focused("heading", "config")
-	p.Click("button", "Create below")
+	p.Within("group", "Actions").Click("button", "Create child")
 	p.Fill("Name", "new")
 	p.Press("Enter")
 	p.See("/app/config/new created.")
@@ -64,7 +64,7 @@ func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 		// What a refused copy says stays long enough to be measured. The window need not have the focus for it.
 		Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no")), document.execCommand = () => false,
 			[...document.querySelectorAll("main button")].find((b) => b.textContent === "Copy path").click(), true`)
-		p.See("The browser does not let the page copy this")
+		p.See("The browser blocked copying")
 		const slack = "1" // pixels: browsers place things between them
 		p.Until("it lies above the footer", `(() => {
 			const a = document.querySelector(".toasts").getBoundingClientRect(), b = document.querySelector("footer").getBoundingClientRect()
@@ -155,15 +155,15 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	m := serve(t, nil)
 	s := hold(t, m, "/up")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "also-up")
-	d.Choose("Kind", "ephemeral")
-	d.Choose("Session", "Another session, by its id")
-	d.Fill("Id of the session", "too short")
+	d.Choose("Mode", "ephemeral")
+	d.Choose("Session", "Another session")
+	d.Fill("Session id", "too short")
 	d.Click("button", "Create")
-	d.See("The id of a session has 32 characters.")
-	d.Fill("Id of the session", string(s.ID))
+	d.See("A session id has 32 characters.")
+	d.Fill("Session id", string(s.ID))
 	d.NotSee(string(s.ID)) // nor in the curl line
 	d.Click("button", "Create")
 	p.See("/also-up created.")

@@ -142,7 +142,7 @@ func TestHostileData(t *testing.T) {
 				p.Click("button", "Load it anyway")
 			}
 			p.See(c.see)
-			ways := p.Within("group", "How to look at it").Names("button")
+			ways := p.Within("group", "View as").Names("button")
 			for _, way := range append(ways, ways[:min(len(ways), 1)]...) { // and back, as the choice is kept
 				p.Click("button", way)
 			}
@@ -170,8 +170,8 @@ func TestALongLine(t *testing.T) {
 	p.Press("End")
 	p.Paste("!")
 	p.Press("Control+s")
-	d := p.Within("dialog", "Save this?")
-	d.See("Over version 0")
+	d := p.Within("dialog", "Save changes?")
+	d.See("Replaces version 0")
 	d.Click("button", "Save")
 	p.See("Saved: version 1.")
 	unharmed(p)
@@ -198,12 +198,12 @@ func TestAFloodDoesNotFillThePage(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/events", Options{})
 	p.See("Following /")
 	count(t, m, "/flood", 6000)
-	p.See("of at most 5,000", "older lines fell off")
+	p.See("of at most 5,000", "older lines dropped")
 	p.Click("button", "Pause")
 	count(t, m, "/flood", 12_000) // more than wait
 	p.Click("button", "Resume")
-	p.Fill("Only paths with this text", "none of them")
-	p.See("Something may be missing here")
+	p.Fill("Filter by path", "none of them")
+	p.See("Events may be missing here")
 	if heap := p.Metric("JSHeapUsedSize"); heap > 50<<20 {
 		t.Errorf("%.1f MiB of heap", heap/(1<<20))
 	}

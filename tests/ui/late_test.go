@@ -68,7 +68,7 @@ func TestAListOfAnotherPath(t *testing.T) {
 		t.Errorf("under the other path stands %q", shown)
 	}
 	close(leave)
-	p.See("No watch, as of")
+	p.See("No watches, as of")
 }
 
 // Who looks at packed data in hexadecimal before it is unpacked goes on to do so.
@@ -113,7 +113,7 @@ func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	put(t, m, "/one", "new")
 	<-come
 	p.See("Live · zxid 2")
-	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "Up to date.") || !strings.Contains(shown, "it may have changed since.") {
+	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "Up to date.") || !strings.Contains(shown, "this may be out of date.") {
 		t.Errorf("before it was read again the page said %q", shown)
 	}
 	close(leave)

@@ -117,9 +117,9 @@ func TestTheLinesOfTheDialogsWork(t *testing.T) {
 		}
 		p.Press("Escape")
 	}
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	p.Fill("Name", "it's $HOME; `id`")
-	p.Choose("Kind", "persistent with ttl")
+	p.Choose("Mode", "persistent with ttl")
 	run(lines(p)[0], "201")
 	p.Find("treeitem", "it's $HOME; `id`")
 
@@ -140,7 +140,7 @@ func TestTheLinesOfTheDialogsWork(t *testing.T) {
 	p.Go(m.URL + "/ui/#/tree/app/config")
 	p.Click("button", "Move")
 	p.Within("dialog", "Move a znode").See("znodes with")
-	p.Fill("To the path", "/app/moved")
+	p.Fill("New path", "/app/moved")
 	run(lines(p)[0], "200")
 	harness.Eventually(t, Patience, "it is moved", func() bool {
 		return m.Status("/v1/znodes/app/moved/motd") == 200 && m.Status("/v1/znodes/app/config") == 404

@@ -31,7 +31,7 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 	heardRow(bob, "/app/one ● changed")
 
 	// One of them does it in the page.
-	bob.Click("button", "Create below")
+	bob.Click("button", "Create child")
 	d := bob.Within("dialog", "Create a znode")
 	d.Fill("Name", "two")
 	d.Click("button", "Create")
@@ -111,27 +111,33 @@ func goesOnWith(p *Page, gone string) {
 }
 
 // The member that served the page is killed: another takes over, in the same view, with what was typed, and nothing is missed.
-func TestAnotherMemberTakesOver(t *testing.T) {
-	t.Parallel()
+func TestAnotherMemberTakesOver(t *testing.T) { eachWay(t, anotherMemberTakesOver) }
+
+func anotherMemberTakesOver(t *testing.T, o Options) {
 	c := bin.NewCluster(t, 3, nil).Start()
 	at, other := c.Members[0], c.Members[1]
 	put(t, other, "/app/one", "before")
-	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
+	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", o)
 	p.See("before", "Live · zxid")
 	p.Click("button", "Edit")
 	p.Fill("Data of /app/one", "typed before it died")
 	knowsMembers(p)
+	isWhole(p)
 	at.Kill()
 	put(t, other, "/app/during", "")
 	goesOnWith(p, "a")
-	p.AxeInBoth("after another took over")
-	p.Find("treeitem", "during")
+	looksRight(p, "after another took over")
 	p.Value("Data of /app/one", "typed before it died")
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	put(t, other, "/app/later", "")
+	p.Focused("button", "Edit")
+	toTree(p)
+	p.Find("treeitem", "during")
 	p.Find("treeitem", "later")
+	p.Click("link", "Sessions")
+	p.See("No sessions")
 }
 
 // A member that stays away: the page says since when, and that writes do not get through.
@@ -141,15 +147,16 @@ func TestTheMemberIsGone(t *testing.T) {
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
 	p.See("data", "Live · zxid")
+	isWhole(p)
 	m.Kill()
 	p.See("Offline: as of")
 	p.AxeInBoth("offline")
-	p.See("data", "No live updates just now")
+	p.See("data", "No live updates")
 	p.Click("link", "Sessions")
 	p.See("The server does not answer.")
 	p.AxeInBoth("a view that cannot be read")
 	m.Start().Ready()
-	p.See("Live · zxid", "No session, as of")
+	p.See("Live · zxid", "No sessions, as of")
 }
 
 // Where the servers no longer know all that happened, the page reads again and does not pretend.
@@ -269,10 +276,10 @@ func TestThePagesOwnSession(t *testing.T) {
 	m := serve(t, nil)
 	put(t, m, "/app", "")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
 	d.Fill("Name", "me")
-	d.Choose("Kind", "ephemeral")
+	d.Choose("Mode", "ephemeral")
 	d.Click("button", "Create")
 	p.Find("treeitem", "me ephemeral")
 	p.Click("button", "Session s")

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/cdproto/css"
 	"github.com/chromedp/cdproto/dom"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/network"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/cdproto/performance"
 	"github.com/chromedp/chromedp"
@@ -35,6 +36,7 @@ type Size struct{ Width, Height int64 }
 var (
 	Desktop = Size{1280, 800}
 	Phone   = Size{390, 844}
+	Zoomed  = Size{640, 400} // Desktop at 200 %
 )
 
 // Options of a page.
@@ -42,6 +44,7 @@ type Options struct {
 	Size     Size // Desktop if not told
 	Dark     bool // the preferred colour scheme
 	NoScript bool // scripts are switched off
+	Keyboard bool // Click and Fill go by Tab, arrows and Enter, without a mouse
 }
 
 // Page is a tab, or with Within a part of one.
@@ -51,12 +54,13 @@ type Page struct {
 }
 
 type tab struct {
-	t       testing.TB
-	ctx     context.Context
-	faults  *faults
-	dialogs *dialogs
-	folder  string // of what it downloaded
-	scripts bool   // whether they run
+	t        testing.TB
+	ctx      context.Context
+	faults   *faults
+	dialogs  *dialogs
+	folder   string // of what it downloaded
+	scripts  bool   // whether they run
+	keyboard bool
 }
 
 // Open opens a URL as a person who was never here. The page is closed with the test.
@@ -73,7 +77,7 @@ func (p *Page) Tab(url string, o Options) *Page {
 
 func open(t testing.TB, parent context.Context, url string, o Options, more ...chromedp.ContextOption) *Page {
 	t.Helper()
-	b := &tab{t: t, faults: &faults{}, folder: t.TempDir(), scripts: !o.NoScript}
+	b := &tab{t: t, faults: &faults{}, folder: t.TempDir(), scripts: !o.NoScript, keyboard: o.Keyboard}
 	b.dialogs = &dialogs{faults: b.faults, opened: make(chan *page.EventJavascriptDialogOpening, maxDialogs)}
 	ctx, leave := chromedp.NewContext(parent, append(more, chromedp.WithListener(b.faults.hear), chromedp.WithListener(b.dialogs.hear))...)
 	b.ctx = ctx
@@ -99,6 +103,7 @@ func open(t testing.TB, parent context.Context, url string, o Options, more ...c
 	// needs them.
 	do(p, css.Disable, cdp.Empty{})
 	do(p, dom.Disable, cdp.Empty{})
+	do(p, network.Disable, cdp.Empty{}) // nor the events of each request
 	if !b.scripts {
 		do(p, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
 	}

@@ -12,7 +12,7 @@ func TestAllByKeyboard(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Find("treeitem", "app")
 	p.Press("Tab")
-	p.Focused("link", "To the content")
+	p.Focused("link", "Skip to content")
 	p.Press("Enter")
 	tabTo(p, "the tree", `document.activeElement.getAttribute("role") == "tree"`)
 	p.Press("ArrowDown", "ArrowRight")
@@ -30,7 +30,7 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Press("Control+a")
 	p.Type("by keyboard")
 	p.Press("Control+s")
-	p.Find("dialog", "Save this?")
+	p.Find("dialog", "Save changes?")
 	tabTo(p, "the button that saves", `document.activeElement.textContent == "Save"`)
 	p.Press("Enter")
 	p.See("Saved: version 1.")
@@ -103,7 +103,7 @@ func TestANarrowScreen(t *testing.T) {
 	}
 	for _, view := range []struct{ name, place, see string }{
 		{"a znode", "#/tree/app/config/database", "db.internal"},
-		{"the stat", "#/tree/app/config/database?tab=stat", "Its data was not set since it was made."},
+		{"the stat", "#/tree/app/config/database?tab=stat", "Its data was never modified."},
 		{"sessions", "#/sessions", "4 sessions"},
 		{"a session", "#/sessions/" + s.Owner, "1 ephemeral znode"},
 		{"watches", "#/watches", "No watch"},
@@ -128,7 +128,7 @@ func TestANarrowScreen(t *testing.T) {
 	p.Find("textbox", "Data of /app/config/motd")
 	fits("the editor")
 	p.Click("button", "Stop editing")
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	p.Find("dialog", "Create a znode")
 	fits("a dialog")
 	p.Press("Escape")
@@ -168,11 +168,11 @@ func TestReadOnlyByChoice(t *testing.T) {
 	p.Find("button", "Edit")
 	p.Click("button", "Read-only")
 	p.Gone("button", "Edit")
-	p.Gone("button", "Create")
+	p.Gone("button", "Create child")
 	p.Reload()
 	p.See("data")
 	p.Gone("button", "Edit")
 	p.Click("button", "Read-only")
 	p.Find("button", "Edit")
-	p.Find("button", "Create")
+	p.Find("button", "Create child")
 }

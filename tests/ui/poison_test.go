@@ -33,7 +33,7 @@ func TestHashesThatAreNoPlaces(t *testing.T) {
 				text, err := evaluate[string](p, `document.querySelector("main").innerText`)
 				return err == nil && len(text) > 20, text
 			})
-			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "made a mistake") {
+			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "went wrong in this page") {
 				t.Errorf("%.80s shows %.300s", hash, text)
 			}
 			unharmed(p)

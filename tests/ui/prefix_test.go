@@ -34,7 +34,7 @@ func TestThePageBelowAPath(t *testing.T) {
 	p.Click("button", "Edit")
 	p.Fill("Data of /hello", "mine")
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").Click("button", "Save")
+	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 	put(t, m, "/hello", "theirs")
 	p.See("theirs")

@@ -17,10 +17,10 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	p.Click("button", "Move")
 	d := p.Within("dialog", "Move a znode")
 	d.See("3 znodes with")
-	d.Fill("To the path", "/moved")
+	d.Fill("New path", "/moved")
 	put(t, m, "/app/two", "new")
 	d.Click("button", "Move")
-	d.See("Somebody else changed it in the meantime.")
+	d.See("Someone else changed it in the meantime.")
 	d.See("3 znodes with")
 	put(t, m, "/app/three", "")
 	d.Click("button", "Move")
@@ -44,11 +44,11 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	d.See("4 znodes with")
 	put(t, m, "/moved/one", "newer")
 	d.Click("button", "Duplicate")
-	d.See("Somebody else changed it in the meantime.")
+	d.See("Someone else changed it in the meantime.")
 	d.See("4 znodes with")
 	put(t, m, "/moved-copy", "there already")
 	d.Click("button", "Duplicate")
-	d.See("There is a znode of that name already.")
+	d.See("A znode with that name already exists.")
 	if _, _, body := m.Get("/v1/znodes/moved-copy"); body != "there already" {
 		t.Errorf("it holds %q", body)
 	}
@@ -67,19 +67,19 @@ func TestAnUndoWhereAnotherIs(t *testing.T) {
 	put(t, m, "/app/one", "of another")
 	p.Click("button", "Undo…")
 	d := p.Within("dialog", "Undo a delete")
-	d.Click("button", "Put back")
-	d.See("There is a znode of that name already.")
+	d.Click("button", "Undo")
+	d.See("A znode with that name already exists.")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "of another" {
 		t.Errorf("it holds %q", body)
 	}
 	if _, err := m.Client().DeleteTree(t.Context(), "/app", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	d.Click("button", "Put back")
+	d.Click("button", "Undo")
 	d.See("There is no such znode.") // its parent
 	put(t, m, "/app", "")
-	d.Click("button", "Put back")
-	p.See("1 znode back.")
+	d.Click("button", "Undo")
+	p.See("1 znode restored.")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "precious" {
 		t.Errorf("it holds %q", body)
 	}

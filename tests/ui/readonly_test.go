@@ -31,10 +31,10 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	p.Fill("Data of /two", "other")
 	p.Click("button", "Read-only")
 	p.Click("button", "Save…")
-	p.See("This page is read-only: it changes nothing.")
+	p.See("This page is read-only.")
 	p.Within("log", "Messages").Click("button", "Undo")
 	p.Click("button", "Undo…")
-	p.Within("dialog", "Undo a delete").Click("button", "Put back")
+	p.Within("dialog", "Undo a delete").Click("button", "Undo")
 	p.Within("dialog", "Undo a delete").See("This page is read-only")
 	p.Within("dialog", "Undo a delete").Click("button", "Close")
 

@@ -48,13 +48,13 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 
 	p.Click("button", "Kill…")
 	ask := p.Within("dialog", "Kill session "+first.Owner+"?")
-	ask.See("2 ephemeral znodes and 1 watch go with it", "/up/one", "There is no undo", "curl -X DELETE")
+	ask.See("2 ephemeral znodes and 1 watch will be deleted", "/up/one", "This cannot be undone", "curl -X DELETE")
 	p.AxeInBoth("the question before a kill")
 	ask.Click("button", "Cancel")
 	p.Gone("dialog", "Kill session "+first.Owner+"?")
 	p.Click("button", "Kill…")
 	ask.Click("button", "Kill "+first.Owner)
-	p.See("Session "+first.Owner+" is over.", "This session is over. An operator killed it.", "1 session, as of")
+	p.See("Session "+first.Owner+" was killed.", "This session has ended. An operator killed it.", "1 session, as of")
 	p.Gone("link", first.Owner)
 	p.Find("link", second.Owner)
 	select {
@@ -78,7 +78,7 @@ func TestASessionEndsUnderThePage(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Click("button", "Refresh")
-	p.See("This session is over. Whoever held it closed it.", "No session, as of")
+	p.See("This session has ended. Its client closed it.", "No sessions, as of")
 	p.Gone("button", "Kill…")
 }
 
@@ -92,7 +92,7 @@ func TestSessionsOfAMemberThatIsGone(t *testing.T) {
 	p.See("Live · zxid") // its worker is here, too
 	m.Kill()
 	p.Click("button", "Refresh")
-	p.See("Not refreshed since", "The server does not answer.", "not known now")
+	p.See("Not refreshed since", "The server does not answer.", "unknown")
 	m.Start().Ready()
-	p.NotSee("Not refreshed since", "not known now")
+	p.NotSee("Not refreshed since", "unknown")
 }

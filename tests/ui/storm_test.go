@@ -44,7 +44,7 @@ func TestAQuorumIsLost(t *testing.T) {
 			m.Kill()
 		}
 	}
-	p.See("No leader: read-only", "No live updates just now")
+	p.See("No leader: read-only", "No live updates")
 	p.AxeInBoth("no leader")
 	p.Click("button", "Delete")
 	d := p.Within("dialog", "Delete a znode")
@@ -183,7 +183,7 @@ func TestTheWorkerDies(t *testing.T) {
 	}
 	put(t, m, "/one", "after")
 	p.See("after", "Live · zxid")
-	for _, wanted := range []string{"Reconnecting", "No live updates just now"} { // which may have been over soon
+	for _, wanted := range []string{"Reconnecting", "No live updates"} { // which may have been over soon
 		if !Eval[bool](p, "said.includes("+quote(wanted)+")") {
 			t.Errorf("the page did not say %q", wanted)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -157,16 +158,22 @@ func TestTheTreeIsSorted(t *testing.T) {
 	}
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	awaitRows(p, "/ 3 children", "a", "b", "c")
-	for _, s := range []struct{ by, order string }{{"Created", "b a c"}, {"Modified", "a c b"}, {"Size", "c b a"}, {"Version", "a c b"}, {"Name", "a b c"}} {
+	for _, s := range []struct{ by, order string }{
+		{"Created", `b \d.*; a \d.*; c \d.*`}, {"Modified", `a \d.*; c \d.*; b \d.*`}, {"Size", "c 1 byte; b 5 bytes; a 20 bytes"},
+		{"Version", "a version 0; c version 0; b version 1"}, {"Name", "a; b; c"},
+	} {
 		p.Choose("Sort by", s.by)
-		awaitRows(p, append([]string{"/ 3 children"}, strings.Fields(s.order)...)...)
+		p.until("the rows are "+s.order, func() (bool, string) {
+			got := strings.Join(rows(p), "; ")
+			return regexp.MustCompile("^/ 3 children; " + s.order + "$").MatchString(got), got
+		})
 	}
 	p.Click("button", "Ascending")
 	awaitRows(p, "/ 3 children", "c", "b", "a")
 	p.Choose("Sort by", "Size")
 	p.Until("it is in the URL", `location.hash.includes("sort=size") && location.hash.includes("desc=1")`)
 	p.Reload()
-	awaitRows(p, "/ 3 children", "a", "b", "c")
+	awaitRows(p, "/ 3 children", "a 20 bytes", "b 5 bytes", "c 1 byte")
 }
 
 // Ctrl+K goes to any path, completing names.

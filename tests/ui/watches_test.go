@@ -20,13 +20,13 @@ func TestWatchesAreSeen(t *testing.T) {
 		}
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/watches", Options{})
-	p.See("3 watches", "always, for all that is below it", "once, when its data is set or it is deleted",
-		"Member a serves ", "streams and long polls now", "curl '"+m.URL+"/v1/watches?limit=200'")
+	p.See("3 watches", "on every change at or below it", "once, when it is modified or deleted",
+		"Member a serves ", "including this page's", "curl '"+m.URL+"/v1/watches?limit=200'")
 	p.AxeInBoth("watches")
 
 	p.Fill("Only watches at this path", "app")
 	p.Press("Enter")
-	p.See("A path begins with /.")
+	p.See("A path must start with /.")
 	p.Fill("Only watches at this path", "/app/one")
 	p.Click("button", "Show")
 	p.See("1 watch", "curl '"+m.URL+"/v1/watches?path=/app/one&limit=200'")

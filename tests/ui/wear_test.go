@@ -36,7 +36,7 @@ func TestThePageDoesNotGrow(t *testing.T) {
 			Eval[bool](p, "location.hash = "+quote(place)+", true")
 			p.Until("it is "+place, "!document.querySelector('main').textContent.includes('Loading…')")
 		}
-		p.Click("button", "Create below")
+		p.Click("button", "Create child")
 		p.Press("Escape")
 		p.Click("button", "Edit")
 		p.Click("button", "Stop editing")
@@ -90,7 +90,7 @@ func TestPackedDataAndFiles(t *testing.T) {
 	p.See("unpacked; saving packs it with gzip again")
 	p.Fill("Data of /app/config/bundle", "{\"compressed\": \"still\"}\n")
 	p.Press("Control+s")
-	d := p.Within("dialog", "Save this?")
+	d := p.Within("dialog", "Save changes?")
 	d.Click("button", "Save")
 	p.See("Saved: version 1.", `"still"`)
 	_, _, body := m.Get("/v1/znodes/app/config/bundle")
@@ -113,7 +113,7 @@ func TestPackedDataAndFiles(t *testing.T) {
 	if _, _, body := m.Get("/v1/znodes/app/config/motd"); body != data {
 		t.Errorf("it holds %d other bytes", len(body))
 	}
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	p.Fill("Name", "logo")
 	choose(p, "dialog", "logo.bin", data)
 	p.Within("dialog", "Create a znode").Click("button", "Create")

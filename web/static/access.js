@@ -8,9 +8,9 @@ import { asProblem, problemBox } from "./problems.js"
 
 /** @typedef {{scheme: string, id: string, perms: string}} Entry */
 
-const perms = /** @type {[string, string][]} */ ([["r", "Read"], ["w", "Set data"], ["c", "Create below"], ["d", "Delete below"], ["a", "Set this list"]])
-const kinds = /** @type {[string, string, string][]} */ ([["world", "Everybody", ""], ["auth", "Me, as I am signed in", ""], ["ip", "An address or a range", "10.0.0.0/8"],
-  ["digest", "A user, by the hash", "user:hash, as holt acl get and whoami show it"], ["x509", "A certificate", "CN=name"]])
+const perms = /** @type {[string, string][]} */ ([["r", "Read"], ["w", "Edit data"], ["c", "Create children"], ["d", "Delete children"], ["a", "Edit ACL"]])
+const kinds = /** @type {[string, string, string][]} */ ([["world", "Everybody", ""], ["auth", "Me (the signed-in user)", ""], ["ip", "IP address or range", "10.0.0.0/8"],
+  ["digest", "User and password hash", "user:hash, as holt acl get and whoami show it"], ["x509", "A certificate", "CN=name"]])
 
 /** nameOf says who an entry is about. @param {Entry} e */
 export function nameOf({ scheme, id }) {
@@ -26,8 +26,8 @@ export function accessOf(app, path) {
     try {
       const answer = await app.api.ask("GET", app.api.url("/v1/acl", path))
       const { acl, may } = await answer.json()
-      fill(element, table(acl), h("p", { class: "quiet" }, "It is of this znode alone, not of what is below."),
-        !app.readOnly() && (may.includes("a") ? button("Change who may", () => edit(app, path, acl, answer.etag, read)) : h("p", { class: "notice" }, "You may not change this list.")))
+      fill(element, table(acl), h("p", { class: "quiet" }, "This ACL applies to this znode only. Children have their own."),
+        !app.readOnly() && (may.includes("a") ? button("Edit ACL", () => edit(app, path, acl, answer.etag, read)) : h("p", { class: "notice" }, "You may not edit this ACL.")))
     } catch (err) {
       fill(element, problemBox(err, read))
     }
@@ -37,7 +37,7 @@ export function accessOf(app, path) {
 }
 
 /** @param {Entry[]} acl */
-const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": "Who may" }, h("thead", null, h("tr", null, h("th", null, "Who"), perms.map(([, text]) => h("th", null, text)))),
+const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": "ACL" }, h("thead", null, h("tr", null, h("th", null, "Who"), perms.map(([, text]) => h("th", null, text)))),
   h("tbody", null, acl.map((e) => h("tr", null, h("th", { scope: "row", title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(nameOf(e)))), perms.map(([p]) => h("td", null, e.perms.includes(p) ? "yes" : "no")))))))
 
 /** edit asks for another list. @param {App} app @param {string} path @param {Entry[]} acl @param {string} tag @param {() => void} changed */
@@ -65,19 +65,19 @@ function edit(app, path, acl, tag, changed) {
       } }), " ", text)), button("Remove", () => { list = list.filter((o) => o !== e); draw() })))))
   }
   async function save() {
-    must(kind, !list.length && "A list has at least one entry.")
-    must(body, list.some((e) => !e.perms) && "Each entry permits something; remove those that do not.")
-    must(body, !list.some((e) => e.perms.includes("a")) && !confirm("Nobody on this list may change it again. Save it anyway?") && "Nobody could change it again.")
+    must(kind, !list.length && "Add at least one entry.")
+    must(body, list.some((e) => !e.perms) && "Give each entry a permission, or remove it.")
+    must(body, !list.some((e) => e.perms.includes("a")) && !confirm("Nobody will be able to edit this ACL again. Save it anyway?") && "Not saved: nobody could edit this ACL again.")
     try {
       await app.api.write("PUT", app.api.url("/v1/acl", path), { json: { acl: list }, headers: { "If-Match": tag } })
     } catch (err) {
-      must(body, asProblem(err).code === "bad_version" && "Somebody changed the list meanwhile. Close this and look again.")
+      must(body, asProblem(err).code === "bad_version" && "Someone else changed this ACL. Close this dialog to see it.")
       throw err
     }
-    app.shell.toast("Saved who may.", { kind: "good" })
+    app.shell.toast("ACL saved.", { kind: "good" })
     changed()
   }
   hint()
   draw()
-  openDialog({ title: "Who may", wide: true, buttons: [{ label: "Save", kind: "main", run: save }], body: [h("p", null, shown(path)), body, h("div", { class: "row" }, kind, id, button("Add", add))] })
+  openDialog({ title: "ACL", wide: true, buttons: [{ label: "Save", kind: "main", run: save }], body: [h("p", null, shown(path)), body, h("div", { class: "row" }, kind, id, button("Add", add))] })
 }

@@ -97,7 +97,7 @@ export class Api {
    * server does it once. It is known when the answer is here whole.
    * @param {string} method @param {string} url @param {Ask} [ask] */
   async write(method, url, ask = {}) {
-    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only: it changes nothing." })
+    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
     const key = freshKey()
     const until = Date.now() + WRITE_TIME
     let unknown = false // whether an attempt may have been carried out
@@ -126,7 +126,7 @@ async function whole(body) {
   try {
     return await body
   } catch {
-    throw new Problem({ code: "unreachable", detail: "Its answer broke off." })
+    throw new Problem({ code: "unreachable", detail: "The response was cut off." })
   }
 }
 
@@ -161,8 +161,13 @@ export function dataOf(bytes) {
     const data = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes)
     return { data, encoding: /** @type {"utf8"} */ ("utf8") }
   } catch {
-    let s = ""
-    for (let i = 0; i < bytes.length; i += 8192) s += String.fromCharCode(...bytes.subarray(i, i + 8192))
-    return { data: btoa(s), encoding: /** @type {"base64"} */ ("base64") }
+    return { data: base64(bytes), encoding: /** @type {"base64"} */ ("base64") }
   }
+}
+
+/** @param {Uint8Array} bytes */
+export function base64(bytes) {
+  let s = ""
+  for (let i = 0; i < bytes.length; i += 8192) s += String.fromCharCode(...bytes.subarray(i, i + 8192))
+  return btoa(s)
 }

@@ -46,9 +46,9 @@ function members(c) {
       m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${span(m.uptime_ms)}`] : [bad("cannot be reached"), "", "", "", ""])])
   return [
     c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` leads in term ${count(c.term)}. `, quorum(c.members))
-      : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Nothing can be written, and no session expires; reads go on, but may be old. A majority of the voters elects one as soon as they reach each other: see that they run, and reach the raft addresses below."),
-    table("Members", rows, ["Member", "Role", "Address", "State", "zxid", "Disk free", "Last snapshot", "Runs"]),
-    quiet(`As member ${visible(c.name)} knows it, ${at(Date.now())}, at zxid ${count(c.zxid)}.`),
+      : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale. Check that most voters are running and can reach the raft addresses below."),
+    table("Members", rows, ["Member", "Role", "Address", "State", "zxid", "Disk free", "Last snapshot", "Version, uptime"]),
+    quiet(`Reported by member ${visible(c.name)}, ${at(Date.now())}.`),
   ]
 }
 
@@ -67,7 +67,7 @@ const counted = (/** @type {Sample["labels"]} */ l) => !/^\/(metrics|ui|readyz|l
 function meters() {
   const perSecond = (/** @type {number} */ n) => `${count(Math.round(n * 10) / 10)}/s`
   const requests = chart("Requests", [""], perSecond)
-  const latency = chart("Time to answer", ["p50", "p99"], (n) => (n < 0.001 ? `${Math.round(n * 1e6)} µs` : span(n * 1000)))
+  const latency = chart("Latency", ["p50", "p99"], (n) => (n < 0.001 ? `${Math.round(n * 1e6)} µs` : span(n * 1000)))
   const writes = chart("Transactions", [""], perSecond)
   let last = /** @type {Sample[]} */ ([])
   let time = 0
@@ -101,15 +101,15 @@ export function clusterView(app) {
   app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits")].map((url) => curl("GET", url)))
   return {
     element: h("section", { class: "page" }, h("h2", null, "Cluster"), part("Members", EVERY, () => api.get("/v1/cluster", undefined, verbose), members), drawn.element,
-      quiet(`Of ${name} alone, each two seconds; without streams and this page's reading of metrics.`),
-      h("div", { class: "pair" }, part(`What ${name} does`, METRICS_EVERY, () => metrics(app), (samples) => {
+      quiet(`Member ${name} only, every two seconds. Streams and these measurements are not counted.`),
+      h("div", { class: "pair" }, part(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
         drawn.add(samples)
         return facts(samples)
       }), part(`Is ${name} ready?`, EVERY, () => api.get("/readyz", undefined, verbose).catch((err) => {
         if (err.told?.checks) return err.told
         throw err
       }), (told) => [
-        h("p", null, told.ok ? "Yes: it takes requests." : bad("No: requests should not be sent to it now.")),
+        h("p", null, told.ok ? "Yes: it takes requests." : bad("No: do not send it requests.")),
         table("Checks", told.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "good" : bad("fails"), visible(c.detail)])),
       ])), folded),
     update() {},

@@ -42,7 +42,7 @@ export function compareView(app, place) {
   const { route, shell, live } = app
   const a = pathInput(app, () => {}), b = pathInput(app, () => { file.value = "" })
   const file = h("input", { type: "file", onchange: () => { if (file.files?.length) b.e.value = "" } })
-  const ephemerals = check("Leave out ephemerals"), counters = check("Compare the counters of sequential names")
+  const ephemerals = check("Skip ephemerals"), counters = check("Compare sequence counters")
   const trouble = h("p", { class: "trouble", role: "alert" }), status = h("p", { role: "status" }), body = h("div"), news = h("div")
   const stop = button("Stop", () => running.abort())
   let running = new AbortController(), shownFor = ""
@@ -58,7 +58,7 @@ export function compareView(app, place) {
     for (const { e } of [a, b]) e.value = meant(e.value) || e.value
     try {
       must(a.e, mistake(a.e.value))
-      must(b.e, !file.files?.length && (b.e.value ? mistake(b.e.value) : "Give the path of another znode, or choose a file."))
+      must(b.e, !file.files?.length && (b.e.value ? mistake(b.e.value) : "Enter a second path, or choose a file."))
     } catch (err) {
       return fill(trouble, sentence(err))
     }
@@ -104,7 +104,7 @@ export function compareView(app, place) {
     if (!c) return
     const n = c.counts, differ = n.added + n.removed + n.changed
     status.textContent = !c.whole ? `Stopped. Only ${many(total(c), "znode")} were compared.` : differ ? "" : `They are equal: ${many(n.same, "znode")}.`
-    fill(news, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unread > 0 && h("p", { class: "notice" }, `You may not read ${many(c.unread, "znode")} of them, nor what is below: what is told to be on one side alone may be on both.`),
+    fill(news, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unread > 0 && h("p", { class: "notice" }, `You may not read ${many(c.unread, "znode")}, or anything below. Znodes listed on one side only may exist on both.`),
       differ > HELD_MAX && h("p", { class: "notice" }, `The first ${count(HELD_MAX)} differences are listed. Compare a part of the trees to see the others.`),
       c.whole && c.old() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
   }
@@ -130,9 +130,9 @@ export function compareView(app, place) {
     else (a.e.value ? b.e : a.e).focus()
   }
   const element = h("section", { class: "page compare" }, h("h2", null, "Compare"),
-    h("form", { class: "card", onsubmit: submit }, h("div", { class: "two" }, h("div", null, field("A: path", a.e), a.list), h("div", null, field("B: path", b.e), b.list, field("Or an export in a file", file, "Drop it here, or choose."))),
+    h("form", { class: "card", onsubmit: submit }, h("div", { class: "two" }, h("div", null, field("A: path", a.e), a.list), h("div", null, field("B: path", b.e), b.list, field("Or an export file", file, "Choose a file, or drop it here."))),
       h("div", { class: "row" }, h("button", { class: "main" }, "Compare"), button("Swap A and B", () => { [a.e.value, b.e.value] = [b.e.value, a.e.value]; file.value = "" }), ephemerals.element, counters.element), trouble),
-    h("div", { class: "row" }, status, stop), news, body)
+    h("div", { class: "row" }, stop, status), news, body)
   stop.hidden = true
   const quiet = live.listen((m) => {
     if (!c || m.kind === "state") return

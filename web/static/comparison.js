@@ -78,7 +78,7 @@ export class Exported {
       transform(/** @type {Bytes} */ chunk, control) {
         const end = chunk.lastIndexOf(10)
         run = end < 0 ? run + chunk.length : chunk.length - end - 1
-        if (run > LINE_LIMIT) control.error((wrong.text = "It is no export: a line is too long."))
+        if (run > LINE_LIMIT) control.error((wrong.text = "Not an export file: a line is too long."))
         else control.enqueue(chunk)
       },
       flush: (control) => control.enqueue(new Uint8Array([10])), // some editors end the last line without
@@ -126,7 +126,7 @@ export class Comparison {
     this.running = true
     try {
       await this.read(this.found, signal, tell)
-      if (!this.sides.a.root || !this.sides.b.root) throw refusal("The file has no lines.")
+      if (!this.sides.a.root || !this.sides.b.root) throw refusal("The file is empty.")
       this.whole = true
     } finally {
       this.running = false
@@ -232,7 +232,7 @@ export class Comparison {
         const { one, i } = held[n]
         if (before(side.at, one.at)) continue
         if (side.at !== one.at || !unchanged(one[which], side.kept())) break
-        if ((size += side.node.data.length) > most) throw refusal("That is too much data for one transaction. List fewer of them.")
+        if ((size += side.node.data.length) > most) throw refusal("Too much data for one transaction. Filter the list.")
         lines[i].push(side.node)
         n++
       }

@@ -6,7 +6,7 @@ import { many } from "./time.js"
 import { hunksView } from "./diff.js"
 import { merge3, merged } from "./merge.js"
 
-const words = { mine: "Changed by you", theirs: "Changed by them", both: "Changed by both, to the same" }
+const words = { mine: "Changed by you", theirs: "Changed by them", both: "Same change by both" }
 
 /** conflictDialog asks what to do when somebody changed the text while it was edited. Nothing is written here. @param {Conflict} c */
 export function conflictDialog(c) {
@@ -19,8 +19,8 @@ export function conflictDialog(c) {
   const state = h("p", { role: "status" })
   const tell = () => {
     const open = choices.filter((x) => !x).length
-    state.textContent = !put ? "They cannot be put together line by line: take one." : !choices.length ? "The changes do not touch: Merge keeps both." :
-      open ? `${many(choices.length, "conflict")}, ${open} to decide.` : "All conflicts are decided."
+    state.textContent = !put ? "These cannot be merged line by line. Choose one." : !choices.length ? "No conflicts. Merge keeps both changes." :
+      open ? `${many(choices.length, "conflict")}, ${open} unresolved.` : "All conflicts are resolved."
   }
   const chooser = () => {
     const i = choices.push(undefined) - 1
@@ -37,13 +37,13 @@ export function conflictDialog(c) {
   })
   tell()
   const d = openDialog({
-    title: "Changed by somebody else", wide: true, closed: c.closed,
-    body: [h("p", null, c.about), state, h("div", { class: "sides heads" }, ["Base: what you began with", "M, mine: what you wrote", "T, theirs: what is there now"].map((t) => h("h3", null, t))),
+    title: "Changed by someone else", wide: true, closed: c.closed,
+    body: [h("p", null, c.about), state, h("div", { class: "sides heads" }, ["Base: what you started from", "M, mine: what you wrote", "T, theirs: what is there now"].map((t) => h("h3", null, t))),
       hunksView("Base, mine and theirs", shown)],
     buttons: [{ label: "Merge", kind: "main", run() {
       const decided = choices.flatMap((x) => x || [])
       if (decided.length === choices.length) return c.merge(merged(hunks, decided).join("\n"))
-      d.trouble("Decide each conflict first.")
+      d.trouble("Resolve each conflict first.")
       return false
     } }, { label: "Take theirs", run: c.take }, { label: "Keep editing", run() {} }],
   })

@@ -37,11 +37,11 @@ export function hand(e, text) {
   e.preventDefault()
 }
 
-/** part is what of an element is selected. @param {Range} range @param {Element} e */
+/** part is what of an element is selected. A drag, or a triple click, often ends beyond it. @param {Range} range @param {Element} e */
 export function part(range, e) {
   const within = document.createRange()
   within.selectNodeContents(e)
   if (e.contains(range.startContainer)) within.setStart(range.startContainer, range.startOffset)
   if (e.contains(range.endContainer)) within.setEnd(range.endContainer, range.endOffset)
-  return within.toString()
+  return within
 }

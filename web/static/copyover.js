@@ -42,13 +42,13 @@ export async function copyOver(k, all) {
   const n = all.reduce((sum, one) => sum + (one.change === "changed" ? 2 : c.branch(one).length), 0), large = n > most.txn_ops
   try {
     if (all.length > 1) {
-      if (large) throw refusal(`That is too much at once: one transaction takes ${count(most.txn_ops)} changes. List fewer of them, or copy a branch by itself.`)
+      if (large) throw refusal(`That is too much at once: one transaction takes ${count(most.txn_ops)} changes. Filter the list, or copy one branch at a time.`)
       const will = await c.several(other(to), all, most.txn_bytes / 2, signal), is = await c.several(to, all, most.txn_bytes / 2, signal)
       await carry(k, all.map((one, i) => step(k, one, will[i], is[i])), `${many(all.length, "difference")} copied.`)
       return true
     }
     const alone = d.change === "changed"
-    if (large && !d[other(to)]) throw refusal(`These are ${many(n, "znode")}, and here at most ${count(most.txn_ops)} can be deleted. Delete it in the tree.`)
+    if (large && !d[other(to)]) throw refusal(`This branch has ${many(n, "znode")}; the limit here is ${count(most.txn_ops)}. Delete it in the tree.`)
     const one = step(k, d, await c.lines(other(to), d, alone, signal), await c.lines(to, d, alone, signal))
     if (one.made.length && (large || bytesIn(one.made) > most.txn_bytes / 2)) await load(k, one)
     else await carry(k, [one], said(one))
@@ -74,7 +74,7 @@ function step({ c, to }, d, will, is) {
   const path = place(c.sides[to].root, d.at)
   if (!will.length) return { path, ops: is.map((l) => ({ op: "delete", path: l.path, version: l.stat?.version, czxid: l.stat?.czxid })).reverse(), back: () => [], gone: is, made: [] }
   const secret = [...will, ...(anew(d) ? is : [])].find(hidden)
-  if (secret) throw refusal(`Only who may change the ACL of ${secret.path} can copy it. Sign in as such a user.`)
+  if (secret) throw refusal(`To copy ${secret.path}, sign in as a user who may edit its ACL.`)
   if (!is.length) {
     const made = parted(will, "").kept, ops = creates(made, mover(made[0].path, path))
     return { path, ops, back: (stats) => ops.map((o, i) => ({ op: "delete", path: o.path, version: stats[i].version, czxid: stats[i].czxid })).reverse(), gone: [], made }
@@ -97,7 +97,7 @@ async function carry({ app, undone }, steps, text) {
   try {
     stats = (await (await txn(app, steps.flatMap((s) => s.ops))).json()).results.map((/** @type {any} */ r) => r.stat)
   } catch (err) {
-    if (asProblem(err).code === "outcome_unknown" && gone.length && small) offerUndo(app, copy, `Nobody knows yet whether ${trees.length > 1 ? many(gone.length, "znode") : gone[0].path} went.`, true)
+    if (asProblem(err).code === "outcome_unknown" && gone.length && small) offerUndo(app, copy, `No answer came, so ${trees.length > 1 ? many(gone.length, "znode") : gone[0].path} may or may not have been deleted.`, true)
     throw err
   }
   let n = 0

@@ -55,7 +55,7 @@ export function openDialog(d) {
     onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), leave() } }, form)
   function leave() {
     const lost = d.guard ? d.guard() : ""
-    if (!lost || confirm(`${lost}\n\nClose and lose that?`)) close()
+    if (!lost || confirm(`${lost}\n\nClose anyway?`)) close()
   }
   function close() {
     if (!element.isConnected) return

@@ -89,7 +89,7 @@ export function hunksView(label, hunks) {
     if (!same || most <= first + last + 1) return [head, block(0, left + most)]
     return [first > 0 && block(0, first), h("p", { class: "quiet" }, `… ${many(most - first - last, "equal line")}`), last > 0 && block(most - last, most)]
   })
-  return h("div", { class: "diff", tabindex: 0, role: "region", "aria-label": label }, rows, left <= 0 && h("p", { class: "quiet" }, "… There is more than is shown."))
+  return h("div", { class: "diff", tabindex: 0, role: "region", "aria-label": label }, rows, left <= 0 && h("p", { class: "quiet" }, "… The rest is not shown."))
 }
 
 /** diffView shows what differs between two texts. @param {string} before @param {string} after */

@@ -33,7 +33,7 @@ function formatted(texts) {
 /** What else may differ, in words. @type {Record<string, [string, (z: TreeLine) => any]>} */
 const others = {
   mode: ["Mode", (z) => z.mode.replaceAll("_", " ")], ttl: ["TTL", (z) => z.ttl_ms ? span(z.ttl_ms) : "none"], counter: ["Children ever created", (z) => count(z.created)],
-  acl: ["Who may", (z) => h("ul", null, (z.acl || []).map((e) => h("li", { title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(nameOf(e))), ` ${e.perms}`)))],
+  acl: ["ACL", (z) => h("ul", null, (z.acl || []).map((e) => h("li", { title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(nameOf(e))), ` ${e.perms}`)))],
 }
 
 /** differenceView reads both sides and shows them. @param {Comparison} c @param {Difference} d @param {AbortSignal} signal @param {() => void} again compares it anew */
@@ -54,7 +54,7 @@ export function differenceView(c, d, signal, again) {
 /** @param {Difference} d @param {TreeLine} a @param {TreeLine} b */
 function both({ what }, a, b) {
   const rows = what.filter((w) => others[w]).map((w) => [others[w][0], ...[a, b].map(others[w][1])])
-  return rows.length > 0 && h("div", { class: "scroll" }, h("table", { "aria-label": "What else differs" }, h("thead", null, h("tr", null, ["", "A", "B"].map((t) => t ? h("th", null, t) : h("td")))),
+  return rows.length > 0 && h("div", { class: "scroll" }, h("table", { "aria-label": "Other differences" }, h("thead", null, h("tr", null, ["", "A", "B"].map((t) => t ? h("th", null, t) : h("td")))),
     h("tbody", null, rows.map(([name, x, y]) => h("tr", null, h("th", { scope: "row" }, name), h("td", null, x), h("td", null, y))))))
 }
 

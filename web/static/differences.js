@@ -19,7 +19,7 @@ const PAGE = 200 // rows that are added at once
 const signs = { added: "+", removed: "−", changed: "~" }
 const names = { added: "only in B", removed: "only in A", changed: "changed" }
 const kinds = /** @type {Difference["change"][]} */ (["added", "removed", "changed"])
-const words = /** @type {Record<string, string>} */ ({ ttl: "TTL", acl: "who may" })
+const words = /** @type {Record<string, string>} */ ({ ttl: "TTL", acl: "ACL" })
 
 /** nameOf is what a difference is called: its path below what is compared. @param {Difference} d */
 const nameOf = (d) => d.at.slice(1) || "the znode itself"
@@ -117,7 +117,7 @@ export function differenceList(app, c, told, anew) {
     const n = (/** @type {(d: Difference) => boolean} */ are) => ds.flatMap((d) => c.branch(d)).filter(are).length, gone = n((d) => !d[other(to)])
     const does = /** @type {[number, string][]} */ ([[n((d) => !d[to] && d[other(to)]?.mode !== "ephemeral"), "created"], [n((d) => d.change === "changed"), "changed"], [gone, "deleted"]])
     const out = n((d) => !d[to] && d[other(to)]?.mode === "ephemeral")
-    openDialog({ title: `Copy all that is listed to ${to.toUpperCase()}`, buttons: ds.length ? [{ label: gone ? "Copy and delete" : "Copy", kind: gone ? "danger" : "main", run }] : [],
+    openDialog({ title: `Copy all listed differences to ${to.toUpperCase()}`, buttons: ds.length ? [{ label: gone ? "Copy and delete" : "Copy", kind: gone ? "danger" : "main", run }] : [],
       body: [h("p", null, "In ", shown(c.sides[to].root), ds.length ? ":" : " nothing would change."), h("ul", null, does.map(([k, what]) => k > 0 && h("li", null, `${many(k, "znode")} ${what}`))),
         out > 0 && h("p", { class: "notice" }, `${many(out, "ephemeral")} left out: they belong to their sessions.`), stay > 0 && h("p", { class: "notice" }, `${many(stay, "difference")} left as ${stay > 1 ? "they are" : "it is"}. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
     async function run() {
@@ -146,7 +146,7 @@ export function differenceList(app, c, told, anew) {
       } catch (err) {
         if (!signal.aborted) app.shell.problem(err)
       }
-      await c.again(d, signal).catch(() => {}) // what is not known now stays as it was
+      await c.again(d, signal).catch(() => {}) // what is unknown stays as it was
       busy = false
       e.ariaBusy = null
       replace(d, e)

@@ -5,6 +5,7 @@ import { mayWrite } from "./act.js"
 import { bytesOf } from "./api.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
+import { withParents } from "./missing.js"
 import { visible } from "./path.js"
 import { asProblem } from "./problems.js"
 import { count, size } from "./time.js"
@@ -52,12 +53,12 @@ export class Editor {
     this.place = h("div", { class: "area" }, this.area.element)
     this.hex = h("div")
     this.mistakes = h("div", { "aria-live": "polite" })
-    this.kinds = h("select", { "aria-label": "Kind", onchange: () => { this.kind = this.kinds.value; this.check() } },
+    this.kinds = h("select", { "aria-label": "Syntax", onchange: () => { this.kind = this.kinds.value; this.check() } },
       /** @type {const} */ (["text", "json", "yaml", "xml", "properties"]).map((k) => h("option", { value: k }, kinds[k])))
     this.formatter = h("button", { type: "button", onclick: () => {
       this.area.value = this.check().format?.(this.area.value) ?? this.area.value
     } }, "Format")
-    this.finder = h("button", { type: "button", hidden: true, title: "Control+F", onclick: () => this.area.find() }, "Find")
+    this.finder = h("button", { type: "button", hidden: true, title: "Ctrl+F", onclick: () => this.area.find() }, "Find")
     this.chosen = h("input", { type: "file", onchange: () => this.replace() })
     this.element = h("div", { onkeydown: (/** @type {KeyboardEvent} */ e) => this.key(e), ondrop: (/** @type {DragEvent} */ e) => this.drop(e) }, this.title, this.notice,
       h("div", { class: "row" }, h("button", { type: "button", class: "main", onclick: () => this.review() }, "Save…"),
@@ -65,6 +66,7 @@ export class Editor {
       this.place, this.hex, this.mistakes)
     this.guard = () => (this.dirty() ? `The changes to ${visible(path)} are not saved.` : "")
     app.guards.add(this.guard)
+    app.unsaved = () => (!this.stopped && this.dirty() ? this.mine().text : undefined)
     /** Wherever the focus is. @param {KeyboardEvent} e */
     this.saves = (e) => {
       if (!(e.ctrlKey || e.metaKey) || e.key.toLowerCase() !== "s" || /** @type {Element} */ (e.target).closest("dialog")) return
@@ -106,7 +108,7 @@ export class Editor {
     this.kind = this.kinds.value ||= "text"
     const end = lineEnd(text || "")
     this.title.textContent = `Editing version ${count(base.version)}${base.packed ? ", unpacked; saving packs it with gzip again" : ""}. ` +
-      (end === "\n" ? "" : end ? "Lines end in CR LF, and stay so." : `Its line ends are mixed${this.area.exact ? ", and stay so." : "; a change makes them alike."}`)
+      (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.exact ? "are kept." : "become uniform if you edit."}`)
     this.check()
   }
 
@@ -156,7 +158,7 @@ export class Editor {
 
   leave() {
     const lost = this.guard()
-    if (!lost || confirm(`${lost}\n\nStop editing and lose them?`)) this.close()
+    if (!lost || confirm(`${lost}\n\nDiscard your changes?`)) this.close()
   }
 
   check() {
@@ -198,15 +200,15 @@ export class Editor {
   review() {
     const { base, app, heard } = this
     if (this.busy || !mayWrite(app)) return
-    if (heard === null || !this.dirty()) return void app.shell.toast(heard === null ? "It is deleted: create it again, or stop editing." : "Nothing was changed.")
+    if (heard === null || !this.dirty()) return void app.shell.toast(heard === null ? "This znode was deleted. Create it again, or stop editing." : "No changes to save.")
     if (heard) return void this.conflict()
     const wrong = this.check().found
     const mine = this.mine()
     this.busy = true
     openDialog({
-      title: "Save this?", wide: true, closed: () => this.free(),
-      body: [wrong.length > 0 && h("div", { class: "notice" }, "It has mistakes. Save it anyway?", mistakeList(wrong)),
-        h("p", { class: "quiet" }, `Over version ${count(base.version)} and no other: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(look(base), look(mine))],
+      title: "Save changes?", wide: true, closed: () => this.free(),
+      body: [wrong.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", mistakeList(wrong)),
+        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(look(base), look(mine))],
       buttons: [{ label: wrong.length ? "Save anyway" : "Save", kind: wrong.length ? "danger" : "main", run: () => this.save(false) }, { label: "Save and keep editing", run: () => this.save(true) }],
     })
   }
@@ -218,13 +220,13 @@ export class Editor {
     this.focus()
   }
 
-  /** save writes it. @param {boolean} keeps whether editing goes on @param {boolean} [again] whether the znode is made again */
-  async save(keeps, again) {
+  /** save writes it. @param {boolean} keeps whether editing goes on @param {boolean} [again] whether the znode is made again @param {boolean} [parents] with those that are missing */
+  async save(keeps, again, parents) {
     const mine = this.mine()
     try {
       const body = mine.packed ? await pack(mine.bytes) : mine.bytes
       const { mode = "persistent", ttl_ms = 0 } = (again && this.was) || {}
-      const url = this.app.api.url("/v1/znodes", this.path, again ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "" } : {})
+      const url = this.app.api.url("/v1/znodes", this.path, again ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", parents } : {})
       const answer = await this.app.api.write("PUT", url, { body, headers: again ? { "If-None-Match": "*" } : { "If-Match": this.base.tag } })
       const { stat } = await answer.json()
       this.base = { ...mine, tag: answer.etag, version: stat.version }
@@ -253,7 +255,7 @@ export class Editor {
   remake() {
     if (this.busy) return
     this.busy = true
-    this.save(false, true).catch(this.app.shell.problem).finally(() => this.free())
+    withParents(this.path, (parents) => this.save(false, true, parents)).catch(this.app.shell.problem).finally(() => this.free())
   }
 
   /** changed is told of each reading, and of null when the znode is gone. @param {Reading | null} now */
@@ -267,9 +269,9 @@ export class Editor {
     const { heard } = this
     /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
     const say = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
-    if (heard === null) return say(`It was deleted meanwhile.${this.was?.stat.ephemeral_owner ? " It was ephemeral; made again it stays." : ""}`, "Create it again with this", () => this.remake())
+    if (heard === null) return say(`This znode was deleted while you were editing.${this.was?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.remake())
     if (!heard) return
-    const { mzxid, version } = heard.znode.stat
+    const { version } = heard.znode.stat
     if (heard.tag === this.base.tag) {
       this.heard = undefined
       return fill(this.notice)
@@ -278,11 +280,11 @@ export class Editor {
     if (this.busy || this.heard !== heard) return
     if (theirs && alike(theirs, this.mine())) {
       this.rebase(heard, theirs, theirs)
-      say(`What you wrote is there, as version ${count(version)}.`)
-    } else if (this.dirty() || !theirs) say(`Somebody changed it meanwhile, at zxid ${count(mzxid)}: it has version ${count(version)} now.`, "Compare", () => this.conflict())
+      say(`Your text is saved as version ${count(version)}.`)
+    } else if (this.dirty() || !theirs) say(`Someone else saved version ${count(version)} while you were editing.`, "Compare", () => this.conflict())
     else {
       this.rebase(heard, theirs, theirs)
-      say(`Somebody changed it at zxid ${count(mzxid)}. You had changed nothing: this is the new version.`)
+      say(`Someone else saved version ${count(version)}. You had no changes, so it is shown here.`)
     }
   }
 
@@ -303,7 +305,7 @@ export class Editor {
       if (alike(theirs, mine)) return this.free()
       const whole = [base, mine, theirs].some((d) => d.text === undefined)
       conflictDialog({ base: look(base), mine: look(mine), theirs: look(theirs), whole, take: () => this.rebase(now, theirs, theirs), closed: () => this.free(),
-        about: `You began with version ${count(base.version)}. Now there is version ${count(znode.stat.version)}, of zxid ${count(znode.stat.mzxid)}. Nothing of yours is saved yet.`,
+        about: `You started from version ${count(base.version)}; the current one is ${count(znode.stat.version)}. Your changes are not saved yet.`,
         merge: (text) => this.rebase(now, theirs, !whole ? { ...theirs, text, bytes: new TextEncoder().encode(text) } : text === look(mine) ? mine : theirs) })
     } catch (err) {
       if (this.stopped) return

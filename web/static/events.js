@@ -15,9 +15,9 @@ const SHOW_EVERY = 200
 
 const types = ["NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged"]
 const gaps = /** @type {Record<string, string>} */ ({
-  history: "the server does not remember that far back",
-  lagged: "more happened than could be taken in",
-  paused: "more happened in the pause than is kept",
+  history: "the server's history does not go back that far",
+  lagged: "too many events at once",
+  paused: "too many events while paused",
   restored: "the cluster was restored from a backup",
 })
 
@@ -41,7 +41,7 @@ export class EventLog {
   /** follow begins, or goes on with another path. @param {string} path "" stops */
   follow(path) {
     if (path === this.path) return
-    if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `From here on ${visible(path)} and below.` })
+    if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visible(path)} and below.` })
     this.path = path
     this.since = Date.now()
     this.live.want("events", path ? { paths: [path], recursive: true } : null)
@@ -57,7 +57,7 @@ export class EventLog {
   /** @param {LiveMessage} m */
   hear(m) {
     if (this.path && m.kind === "events") for (const e of m.events) if (isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
-    if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Something may be missing here: ${gaps[m.reason] || visible(m.reason)}.` })
+    if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${gaps[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 
@@ -95,13 +95,13 @@ export function eventsView(app, place) {
 
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick) => h("button", { type: "button", onclick }, text)
   const stop = button("Stop", () => log.follow(""))
-  const form = askPath("Follow what is below this path", "Follow", (path) => {
+  const form = askPath("Path to follow", "Follow", (path) => {
     app.route.note({ path: path || "/" })
     log.follow(path || "/")
   }, stop)
   form.field.value = log.path
-  const type = h("select", { "aria-label": "Only events of this type", onchange: show }, h("option", { value: "" }, "All types"), types.map((t) => h("option", null, t)))
-  const text = h("input", { type: "search", "aria-label": "Only paths with this text", placeholder: "part of a path", oninput: show })
+  const type = h("select", { "aria-label": "Event type", onchange: show }, h("option", { value: "" }, "All types"), types.map((t) => h("option", null, t)))
+  const text = h("input", { type: "search", "aria-label": "Filter by path", placeholder: "part of a path", oninput: show })
   const order = h("select", { "aria-label": "Order", onchange: show }, ["Newest first", "Newest last"].map((t) => h("option", null, t)))
   const state = quiet()
   const rows = h("tbody")
@@ -124,11 +124,11 @@ export function eventsView(app, place) {
     more.hidden = all.length <= most
     stop.hidden = !log.path
     state.textContent = [
-      log.path ? `Following ${visible(log.path)} and what is below it since ${at(log.since)}, also while you look at other sections.` : "Nothing is followed.",
-      log.path && /^(conn|resu|off)/.test(live.state.name) && "No connection: what happens now is told later.",
-      live.paused && `Paused; ${many(live.waiting, "change waits", "changes wait")}.`,
-      `${many(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} of them chosen` : ""}.`,
-      log.fell > 0 && `${many(log.fell, "older line")} fell off.`].filter(Boolean).join(" ")
+      log.path ? `Following ${visible(log.path)} and below since ${at(log.since)}. This continues in other sections.` : "Not following any path.",
+      log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
+      live.paused && `Paused; ${many(live.waiting, "change")} waiting.`,
+      `${many(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
+      log.fell > 0 && `${many(log.fell, "older line")} dropped.`].filter(Boolean).join(" ")
     app.shell.curl([curl("GET", app.api.url("/v1/watch", log.path || "/", { recursive: true }), { flags: ["-N"] })])
   }
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }

@@ -14,9 +14,9 @@ const ALIVE = "/hello-alive"
  * @type {Step[]} */
 const steps = [
   [`A znode has a path, data and children. Create one at ${PATH}.`, "Create", "NodeCreated", PATH, "POST", {}, "Hello"],
-  ["Change its data. Watch its row in the tree: it says “changed” as soon as the server does, whoever changed it. Try it from a terminal as well.",
+  ["Change its data, here or from a terminal. Its row in the tree says “changed” at once.",
     "Change", "NodeDataChanged", PATH, "PUT", {}, "Hello again"],
-  ["An ephemeral znode lives as long as a session: that is how programs say that they are there. This one goes when you close the page.",
+  ["An ephemeral znode lives as long as a session. Programs use one to show that they are running. This one is deleted when you close the page.",
     "Create an ephemeral", "NodeCreated", ALIVE, "POST", { "Holt-Session": "ID" }, "here"],
   [`Delete ${PATH}.`, "Delete", "NodeDeleted", PATH, "DELETE", {}],
 ]
@@ -27,8 +27,8 @@ export function firstRun(app, leave) {
   const unseen = new Set() // steps that were done all the same
   const { api, shell } = app
   const list = h("ol", { class: "steps" }), title = h("h2")
-  const element = h("section", { class: "firstrun", "aria-label": "First steps" }, title, h("p", null, "Four steps show what holt is for. Press the buttons, or type the lines."), list,
-    h("button", { type: "button", onclick: leave }, "Leave the steps"))
+  const element = h("section", { class: "firstrun", "aria-label": "First steps" }, title, h("p", null, "Four steps show what holt is for. Use the buttons, or run the commands."), list,
+    h("button", { type: "button", onclick: leave }, "Close the tour"))
   /** @param {Step} s */
   const url = ([, , , path]) => api.url("/v1/znodes", path, path === ALIVE ? { mode: "ephemeral" } : {})
   /** @param {Step} s */

@@ -1,6 +1,6 @@
-// JSON as it is written: numbers keep their digits, and a key that is there twice is shown twice.
+// JSON as it is written: numbers keep their digits, and a key that appears twice is shown twice.
 
-import { hand } from "./copy.js"
+import { hand, part } from "./copy.js"
 import { h } from "./dom.js"
 import { problemAt, shown } from "./text.js"
 import { count } from "./time.js"
@@ -29,7 +29,7 @@ function token(text, i) {
 
 /** What is waited for, in words. */
 const wants = /** @type {Record<string, string>} */ ({
-  value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma, or the end of what is open", end: "nothing more" })
+  value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "nothing more" })
 
 /** jsonProblems are the first error of a JSON text, and the keys that are there twice. @param {string} text */
 export function jsonProblems(text) {
@@ -47,7 +47,7 @@ export function jsonProblems(text) {
       if (kind === "{" || kind === "[") open.push(kind === "{" ? new Set() : null)
       want = kind === "{" ? "firstKey" : kind === "[" ? "first" : open.length ? "after" : "end"
     } else if (/key/i.test(want) && kind === '"') {
-      if (keys?.has(raw) && found.length < PROBLEMS) found.push({ ...problemAt(text, start, `The key ${shown(raw.slice(0, PREVIEW))} is there twice; most programs take the last.`), mild: true })
+      if (keys?.has(raw) && found.length < PROBLEMS) found.push({ ...problemAt(text, start, `The key ${shown(raw.slice(0, PREVIEW))} appears twice; most programs take the last.`), mild: true })
       keys?.add(raw)
       want = "colon"
     } else if (want === "colon" && kind === ":") want = "value"
@@ -55,8 +55,8 @@ export function jsonProblems(text) {
     else if (kind === (keys ? "}" : "]") && /after|first/.test(want)) {
       open.pop()
       want = open.length ? "after" : "end"
-    } else return [...found, problemAt(text, start, raw === '"' ? "The string does not end on its line, or holds an escape that there is not." :
-      `Expected ${wants[want]}, but ${kind ? `there is ${shown(raw.slice(0, 20))}` : "the text ends"}.`)]
+    } else return [...found, problemAt(text, start, raw === '"' ? "Unclosed string or invalid escape." :
+      `Expected ${wants[want]}, but ${kind ? `found ${shown(raw.slice(0, 20))}` : "the text ends"}.`)]
   }
 }
 
@@ -103,10 +103,11 @@ export function jsonView(text) {
   const places = new WeakMap()
   /** copied gives what is selected as JSON, with the signs that are not shown; part of one value is as it is seen. @param {ClipboardEvent} e */
   function copied(e) {
-    const range = getSelection()?.getRangeAt(0)
+    const selected = getSelection()?.getRangeAt(0)
+    const range = selected && part(selected, view)
     const over = range?.commonAncestorContainer
     const near = over instanceof Element ? over.closest("ul, li") : null
-    if (!range || !near || !view.contains(near)) return
+    if (!range || range.collapsed || !near || !view.contains(near)) return
     const items = near.localName === "li" ? [near] : [...near.children].filter((li) => places.has(li) && range.intersectsNode(li))
     const [first, last] = [items[0], items.at(-1)].map((li) => li && places.get(li))
     if (first && last) hand(e, jsonFormat(text.slice(first[0], last[1])))
@@ -138,7 +139,7 @@ export function jsonView(text) {
       places.set(li, [m.from, m.end])
       list.append(li)
     }
-    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + LEVEL) } }, `More than ${count(n + LEVEL)}`)
+    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + LEVEL) } }, `Show more (${count(n + LEVEL)} shown)`)
     if (next > 0) list.append(h("li", null, more))
   }
   const all = item(token(text, 0)[1], text.length, "")

@@ -1,10 +1,10 @@
 // Tables of what the server lists a page at a time, and what is in them.
 
 import { h, fill, freshId } from "./dom.js"
-import { input, shown } from "./act.js"
-import { mistake } from "./path.js"
+import { input, shortened, shown } from "./act.js"
+import { meant, mistake } from "./path.js"
 import { link } from "./route.js"
-import { at, count, many } from "./time.js"
+import { at, many } from "./time.js"
 import { keep, poll } from "./poll.js"
 
 // Rows at once.
@@ -18,11 +18,20 @@ export const quiet = (...words) => h("p", { class: "quiet" }, words)
 /** @param {string} path */
 export const toZnode = (path) => h("a", { href: link("tree", path) }, shown(path))
 
+/** toShort is toZnode on one line. @param {string} path @param {string} [text] */
+export const toShort = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, shortened(text))
+
 /** @param {...any} content */
 export const cell = (...content) => h("td", null, content)
 
 /** head is that of a table. @param {string[]} columns */
 export const head = (columns) => h("thead", null, h("tr", null, columns.map((c) => h("th", { scope: "col" }, c))))
+
+/** labelled has each cell of a row know its column: where a table is too wide, its cells stand below each other. @param {string[]} columns @param {HTMLElement} row */
+export function labelled(columns, row) {
+  columns.forEach((name, i) => row.children[i].setAttribute("data-label", name))
+  return row
+}
 
 /** askPath is a form for a path. @param {string} label @param {string} name of its button @param {(path: string) => void} go @param {...any} more */
 export function askPath(label, name, go, ...more) {
@@ -30,6 +39,7 @@ export function askPath(label, name, go, ...more) {
   const wrong = h("p", { class: "trouble", role: "alert" })
   const element = h("form", { class: "row", onsubmit: (/** @type {Event} */ e) => {
     e.preventDefault()
+    field.value = meant(field.value) || field.value
     const bad = field.value && mistake(field.value)
     fill(wrong, bad)
     if (!bad) go(field.value)
@@ -41,18 +51,15 @@ export function askPath(label, name, go, ...more) {
 export function listing(app, l) {
   const asOf = quiet()
   const rows = h("tbody")
-  const table = h("table", { "aria-label": l.label }, head(l.columns), rows)
+  const table = h("table", { class: l.wide && "wide", "aria-label": l.label }, head(l.columns), rows)
   const pages = h("p", { class: "row" })
-  const { element, now } = poll(EVERY, async () => {
-    const a = await app.api.ask("GET", l.url())
-    return { zxid: a.zxid, got: await a.json() }
-  }, ({ zxid, got }, body) => {
+  const { element, now } = poll(EVERY, async () => (await app.api.ask("GET", l.url())).json(), (got, body) => {
     const list = l.rows(got)
     const after = l.after()
     if (!table.isConnected) fill(body, table, pages)
-    keep(rows, list, l.key, l.make, l.renew)
+    keep(rows, list, l.key, (r) => labelled(l.columns, l.make(r)), l.renew)
     table.hidden = !list.length
-    fill(asOf, `${list.length ? many(list.length, ...l.noun) : `No ${l.noun[0]}`}${after || got.next ? " on this page" : ""}, as of ${at(Date.now())}, zxid ${count(zxid)}.`)
+    fill(asOf, `${list.length ? many(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || got.next ? " on this page" : ""}, as of ${at(Date.now())}.`)
     fill(pages, after && h("a", { href: l.link() }, "First page"), got.next && h("a", { href: l.link(got.next) }, "Next page"))
   }, (_, body) => l.stale?.(body))
   element.prepend(h("div", { class: "row" }, asOf, h("button", { type: "button", class: "small push", onclick: now }, "Refresh")))

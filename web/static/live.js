@@ -290,6 +290,7 @@ export class Live {
     const { server } = this.api
     const ask = async (/** @type {string} */ url) => {
       const r = await fetch(url + "/v1/cluster", { signal: AbortSignal.timeout(LATE), cache: "no-store" })
+      if (!r.headers.has("Holt-Zxid")) throw new Error("something else answered, as a proxy does")
       return { url, name: String((await r.json()).name) }
     }
     try {

@@ -40,7 +40,7 @@ export function loginButton(app) {
   const button = h("button", { type: "button", class: "small", onclick: () => askLogin(app) })
   const draw = () => {
     button.textContent = visible(userOf(app.api.login)) || "Sign in"
-    button.title = app.api.login ? "Signed in. Who that is, and signing out" : "Nobody is signed in"
+    button.title = app.api.login ? "Show your identity, or sign out" : "Not signed in"
   }
   addEventListener("holt-login", draw)
   draw()

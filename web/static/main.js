@@ -4,9 +4,9 @@ import { Api } from "./api.js"
 import { settings as makeSettings } from "./settings.js"
 import { Router, link } from "./route.js"
 import { makeShell } from "./shell.js"
-import { asProblem, Problem, problemBox } from "./problems.js"
+import { asProblem, notLoaded, problemBox } from "./problems.js"
 import { fill, h } from "./dom.js"
-import { visible } from "./path.js"
+import { serverUrl, visible } from "./path.js"
 import { Live } from "./live.js"
 import { Store } from "./store.js"
 import { stateLight } from "./statelight.js"
@@ -14,14 +14,15 @@ import { kept, loginButton } from "./login.js"
 import { openPalette } from "./palette.js"
 import { makeSelection } from "./rows.js"
 import { treeView } from "./treeview.js"
-import { sessionsView } from "./sessions.js"
-import { watchesView } from "./watches.js"
-import { eventsView } from "./events.js"
-import { clusterView } from "./cluster.js"
+import { elsewhere, sameView } from "./elsewhere.js"
 
-/** @type {Record<Place["section"], (app: App, place: Place) => View>} */
-const views = { tree: treeView, sessions: sessionsView, watches: watchesView, events: eventsView, cluster: clusterView, compare: later(() => import("./compareview.js").then((m) => m.compareView)) }
-const others = [() => import("./signin.js"), () => import("./access.js")]
+/** The views that the first does without. */
+const sections = {
+  sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
+  events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
+  compare: async () => (await import("./compareview.js")).compareView,
+}
+const others = [...Object.values(sections), () => import("./signin.js"), () => import("./access.js"), () => import("./lock.js")]
 const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", compare: "Compare" }
 
 const AGAIN = 3000 // ms until the page tries to start once more
@@ -50,14 +51,13 @@ async function configuration(api) {
   }
 }
 
-/** later is a view whose module loads when it is shown. @param {() => Promise<(app: App, place: Place) => View>} load @returns {(app: App, place: Place) => View} */
-function later(load) {
-  return (app, place) => {
-    let view = /** @type {View | null} */ (null), closed = false
-    const element = h("section", null)
-    load().then((make) => { if (!closed) element.replaceWith((view = make(app, app.route.place)).element) }, () => fill(element, problemBox(new Problem({ code: "unreachable" }), () => app.route.moved(place))))
-    return { element, update: (to) => view?.update(to), close() { closed = true; view?.close() } }
-  }
+/** later is a view whose module loads when it is shown. @param {App} app @param {Promise<(app: App, place: Place) => View>} module @returns {View} */
+function later(app, module) {
+  let view = /** @type {View | null} */ (null), closed = false
+  const element = h("section", null)
+  module.then((make) => { if (!closed) element.replaceWith((view = make(app, app.route.place)).element) }, () => fill(element, notLoaded()))
+    .catch((err) => fill(element, problemBox(err, () => location.reload())))
+  return { element, update: (to) => view?.update(to), close() { closed = true; view?.close() } }
 }
 
 async function start() {
@@ -82,12 +82,14 @@ async function start() {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
   live.moved = (name) => {
-    shell.toast(visible(`${config.member} does not answer. The page goes on with ${name}.`), { ms: AWAY })
+    shell.toast(visible(`Member ${config.member} does not answer. Switched to ${name}.`), { ms: AWAY })
     shell.member(visible(name))
     app.route.moved(app.route.place)
   }
   stateLight(app, shell.tools)
   shell.tools.append(loginButton(app))
+  shell.footer.prepend(elsewhere(app))
+  addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(sameView(api.server))))
   addEventListener("click", (e) => download(app, e))
 
   /** @type {View | null} */
@@ -103,7 +105,7 @@ async function start() {
         shell.curl([])
       }
       if (view) view.update(place)
-      else fill(shell.main, (view = views[place.section](app, place)).element)
+      else fill(shell.main, (view = place.section === "tree" ? treeView(app, place) : later(app, sections[place.section]())).element)
     } catch (err) {
       section = ""
       fill(shell.main, problemBox(err, () => location.reload()))
@@ -112,7 +114,10 @@ async function start() {
   }
   app.route.moved(app.route.place)
   listenToKeys(app, shell)
-  setTimeout(() => others.forEach((get) => get().catch(() => {})), REST)
+  setTimeout(() => {
+    performance.mark("rest")
+    Promise.all(others.map((get) => get())).then(() => performance.mark("whole"), () => {})
+  }, REST)
 }
 
 /** download saves what a link of the server's leads to, where the browser alone would ask as nobody, or a member that is gone. @param {App} app @param {MouseEvent} e */

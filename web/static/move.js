@@ -21,7 +21,7 @@ function place(app, path, moves) {
   if (!mayWrite(app)) return
   const own = ownSession(app), box = curlBox(), label = moves ? "Move" : "Duplicate"
   const notes = h("div")
-  const to = input(moves ? path : path + "-copy"), parents = check("Make parents that are missing")
+  const to = input(moves ? path : path + "-copy"), parents = check("Create missing parents")
   // What is made, once it is read.
   let lines = /** @type {TreeLine[]} */ ([])
   let reading = Promise.resolve()
@@ -35,11 +35,11 @@ function place(app, path, moves) {
     const most = await limits(app)
     const tree = await readTree(app, path, { znodes: most.txn_ops / 2, bytes: most.txn_bytes })
     const { kept, lost } = parted(tree.lines, own.owner)
-    if (lost.length && (moves || !kept.length)) throw refusal(`Ephemerals belong to their sessions, which alone can make them again: ${some(lost)}`)
+    if (lost.length && (moves || !kept.length)) throw refusal(`Ephemerals of other sessions cannot be moved: ${some(lost)}`)
     lines = kept
-    fill(notes, h("p", null, `${many(kept.length, "znode")} with ${size(bytesIn(kept))} of data, as of zxid ${tree.zxid}. If any of it changes meanwhile, nothing is done. Versions and times begin anew.`),
+    fill(notes, h("p", null, `${many(kept.length, "znode")} with ${size(bytesIn(kept))} of data. If any of them changes first, nothing is done. Versions and timestamps are reset.`),
       lost.length > 0 && h("p", { class: "notice" }, `${many(lost.length, "ephemeral")} of other sessions left out.`),
-      kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names stay as they are, and the numbers go on from there."))
+      kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names and their counters are kept."))
     draw()
   }
   const json = () => transaction(lines, path, to.value, moves, parents.box.checked)
@@ -49,9 +49,9 @@ function place(app, path, moves) {
   }
   async function run() {
     await reading
-    if (!lines.length) throw refusal("It cannot be done as it is.")
+    if (!lines.length) throw refusal("Not possible: see above.")
     must(to, mistake(to.value))
-    must(to, (to.value === path || moves && isBelow(to.value, path)) && "It needs another path, and cannot move below itself.")
+    must(to, (to.value === path || moves && isBelow(to.value, path)) && "Enter a different path. A znode cannot move below itself.")
     const place = to.value // more may be typed meanwhile
     try {
       await txn(app, json().ops, ephemeral() ? own.id : "")
@@ -66,7 +66,7 @@ function place(app, path, moves) {
   }
   openDialog({
     title: `${label} a znode`, buttons: [{ label, kind: "main", run }],
-    body: [h("div", { oninput: draw }, h("p", null, shown(path), " with all below it"), field("To the path", to), parents.element, notes), box.element],
+    body: [h("div", { oninput: draw }, h("p", null, shown(path), " and everything below it"), field("New path", to), parents.element, notes), box.element],
   })
   look()
 }

@@ -62,7 +62,7 @@ function make(app) {
   }
   /** @param {string} why "" if the reader wanted it */
   function ended(why) {
-    if (why) app.shell.toast(`The session of this page, ${s.owner}, is over, and its ephemeral znodes are gone. ${why}`, { kind: "bad", ms: 60000 })
+    if (why) app.shell.toast(`This page's session ${s.owner} has ended, and its ephemeral znodes are gone. ${why}`, { kind: "bad", ms: 60000 })
     clearTimeout(timer)
     s.id = s.owner = ""
     chip.remove()
@@ -75,7 +75,7 @@ function make(app) {
     }
     const d = openDialog({
       title: `Session ${owner}`, buttons: app.readOnly() ? [] : [{ label: "Close the session", kind: "danger", run: close }],
-      body: [h("p", null, "Closing or reloading the page ends it, and its ephemeral znodes go. ", h("a", { href: link("sessions", owner), onclick: () => d.close() }, "What it holds"))],
+      body: [h("p", null, "Closing or reloading the page ends it and deletes its ephemeral znodes. ", h("a", { href: link("sessions", owner), onclick: () => d.close() }, "What it holds"))],
     })
   }
   addEventListener("pagehide", () => {

@@ -1,21 +1,29 @@
 // Going to a path that one types, with completion of its last name; or to what is found when one types anything else.
 
-import { reads } from "./act.js"
+import { nearest } from "./act.js"
 import { createDialog } from "./doing.js"
 import { field, fill, freshId, h } from "./dom.js"
 import { openDialog } from "./dialog.js"
-import { ancestors, base, join, meant, mistake, parent, unescaped, visible } from "./path.js"
+import { base, join, meant, mistake, parent, unescaped, visible } from "./path.js"
+import { notified } from "./notify.js"
 import { asProblem, sentence } from "./problems.js"
-import { recent } from "./recent.js"
+import { bookmarks, recent } from "./recent.js"
 import { link } from "./route.js"
-import { find, FOUND_MAX, marked } from "./search.js"
+import { find, marked } from "./search.js"
 import { count, many } from "./time.js"
 
 const OFFERED = 20
-const PAUSE = 120 // ms after a key
+const PAUSE = 50 // ms after a key
 
 /** An offer is a path; next is what Tab makes of it.
  * @typedef {{path: string, text: any, note?: any, next?: string, create?: boolean}} Offer */
+
+/** known are the paths that the reader has to do with, each once. @param {App} app @returns {Offer[]} */
+function known(app) {
+  const lists = Object.entries({ bookmark: bookmarks(app), notifying: [...notified.keys()] })
+  return [...new Set([...lists.flatMap(([, paths]) => paths), ...recent(app)])].map((path) =>
+    ({ path, text: visible(path), note: lists.filter(([, paths]) => paths.includes(path)).map(([name]) => name).join(", ") || "recent" }))
+}
 
 /** openPalette asks for a path, or for what to look for at and below one, and goes there. @param {App} app @param {string} [below] */
 export function openPalette(app, below = "/") {
@@ -28,14 +36,14 @@ export function openPalette(app, below = "/") {
   let asking = new AbortController()
   const list = h("ul", { role: "listbox", id: freshId("paths"), class: "offers", "aria-label": "Paths" })
   const said = h("span", { role: "status" })
-  const stop = h("button", { type: "button", class: "small", hidden: true, onclick: () => asking.abort("stop") }, "Stop")
+  const stop = h("button", { type: "button", class: "small", hidden: true, onclick: () => { asking.abort("stop"); input.focus() } }, "Stop")
   const input = h("input", { class: "path", role: "combobox", autofocus: true, autocomplete: "off", spellcheck: "false", placeholder: "/path/of/a/znode, or words to find",
     "aria-autocomplete": "list", "aria-controls": list.id, oninput: () => ask(PAUSE), onkeydown: pressed })
-  const places = [...new Set(["/", below, app.route.place.path || "/"])]
+  const places = [...new Set(["/", below, app.route.place.section === "tree" ? app.route.place.path : "/"])]
   const where = h("select", { "aria-label": "Search below", onchange: () => ask(0) }, places.map((p) => h("option", { value: p }, p === "/" ? "everywhere" : "below " + visible(p))))
   where.value = below
-  const dialog = openDialog({ title: "Go to a path, or search", body: [field("Path or words", input), places.length > 1 && h("p", { class: "row quiet" }, "Words are looked for", where),
-    list, h("p", { class: "row quiet" }, said, stop)], buttons: [{ label: "Go", kind: "main", run: enter }], closed: () => ask(-1) })
+  const dialog = openDialog({ title: "Go to a path, or search", body: [field("Path or words", input), places.length > 1 && h("p", { class: "row quiet" }, "Search", where),
+    h("p", { class: "row quiet progress" }, stop, said), list], buttons: [{ label: "Go", kind: "main", run: enter }], closed: () => ask(-1) })
   ask(0)
 
   /** typed is the path that was typed, or "" if it is something to look for. */
@@ -56,7 +64,7 @@ export function openPalette(app, below = "/") {
     const dir = parent(text)
     const prefix = text === "/" ? "" : base(text)
     let trouble = "", missing = ""
-    const found = /** @type {Offer[]} */ (text === "/" ? recent(app).map((path) => ({ path, text: visible(path), note: "recent" })) : [])
+    const found = text === "/" ? known(app) : []
     try {
       const { children, next } = await app.api.get("/v1/children", dir, { query: { prefix, limit: OFFERED, include: "stat" }, signal })
       for (const { name, stat: { num_children: n } } of children) {
@@ -64,27 +72,21 @@ export function openPalette(app, below = "/") {
         found.push({ path, text: visible(name), note: n ? `${count(n)} below` : "", next: n ? path + "/" : path })
       }
       if (prefix && children[0]?.name !== prefix) missing = text
-      trouble = next ? `The first ${OFFERED}.` : missing && !children.length ? `There is nothing at ${text}.` : ""
+      trouble = next ? `Showing the first ${OFFERED}.` : missing && !children.length ? `There is nothing at ${text}.` : ""
     } catch (err) {
       if (asProblem(err).code === "no_node") missing = text
       trouble = missing ? `There is nothing at ${dir}.` : sentence(err)
     }
-    const near = missing && trouble.startsWith("There is nothing at") && parent(missing) !== "/" ? await nearest(missing) : ""
+    const near = missing && !found.length ? await nearest(app, missing) : ""
     if (signal.aborted) return
     clear(missing)
     if (!absent) dialog.trouble("")
     found.forEach(offer)
-    if (absent && unescaped(absent) !== absent) offer({ path: unescaped(absent), text: visible(unescaped(absent)), note: "unescaped" })
-    if (near) offer({ path: near, text: visible(near), note: "the nearest that exists" })
-    if (absent && !app.readOnly() && !mistake(absent)) offer({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near && "and the parents that are missing" })
+    const decoded = near !== "" && near === unescaped(missing)
+    if (near) offer({ path: near, text: visible(near), note: decoded ? "decoded" : "nearest parent" })
+    if (decoded) choose(0)
+    if (absent && !app.readOnly() && !mistake(absent)) offer({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near !== dir && !decoded && "with its missing parents" })
     fill(said, visible(trouble))
-  }
-  /** nearest is the last above a path that exists, unless that is its parent. @param {string} path */
-  async function nearest(path) {
-    const above = ancestors(path)
-    const { results } = await reads(app, above.map((p) => ({ op: "exists", path: p }))).catch(() => ({ results: [] }))
-    const last = above.filter((_, i) => results[i]?.exists).at(-1)
-    return last && last !== parent(path) ? last : ""
   }
   /** search has the server look for a text, and offers what it finds as it comes. @param {string} text @param {AbortSignal} signal */
   async function search(text, signal) {
@@ -95,13 +97,13 @@ export function openPalette(app, below = "/") {
     fill(said, "Searching…")
     stop.hidden = false
     try {
-      const { more } = await find(app, where.value, text, signal, ({ path, excerpt }) => {
+      const more = await find(app, where.value, text, signal, ({ path, excerpt }) => {
         if (signal.aborted) return
         begin()
         offer({ path, text: marked(path, text), note: excerpt !== undefined && marked(excerpt.replace(/\s+/g, " ").trim(), text) })
       })
       begin()
-      fill(said, offers.length ? `${so()} found.${more ? ` Of names, and of data, the first ${FOUND_MAX} are shown: type more.` : ""}` : "Nothing was found.")
+      fill(said, offers.length ? `${so()} found.${more ? " There may be more: narrow the search." : ""}` : "No matches.")
     } catch (err) {
       if (signal.aborted && signal.reason !== "stop") return
       begin()
@@ -147,11 +149,14 @@ export function openPalette(app, below = "/") {
   function enter() {
     const offer = offers[at] || (typed() ? undefined : offers[0])
     const path = offer?.path || typed().replace(/(.)\/+$/, "$1")
-    const wrong = !path ? "Nothing is found yet." : mistake(path) || (path === absent && !offer ? "There is nothing there." : "")
+    const wrong = !path ? "No matches yet." : mistake(path) || (path === absent && !offer ? "There is nothing there." : "")
     dialog.trouble(wrong)
     if (path === absent) ask(0) // it may have been made since
     if (offer?.create) setTimeout(createDialog, 0, app, parent(path), { name: base(path), parents: true })
-    else if (!wrong) app.route.go(link("tree", path))
+    else if (!wrong) {
+      app.route.go(link("tree", path))
+      dispatchEvent(new Event("holt-show"))
+    }
     return !wrong
   }
 }

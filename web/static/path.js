@@ -42,12 +42,12 @@ export function serverUrl() {
 
 /** mistake says what is wrong with a path that somebody typed, or "". The server has the last word. @param {string} path */
 export function mistake(path) {
-  if (!path.startsWith("/")) return "A path begins with /."
-  if (path !== "/" && path.endsWith("/")) return "A path does not end in /."
+  if (!path.startsWith("/")) return "A path must start with /."
+  if (path !== "/" && path.endsWith("/")) return "A path cannot end with /."
   const names = path === "/" ? [] : path.slice(1).split("/")
-  if (names.includes("")) return "Between two / there is a name."
-  if (names.includes(".") || names.includes("..")) return ". and .. are no names."
-  if (/[\0-\x1f\x7f-\x9f\ue000-\uf8ff\ufff0-\uffff\p{Cs}]/u.test(path)) return "The path holds a character that names may not have."
+  if (names.includes("")) return "A path cannot contain //."
+  if (names.includes(".") || names.includes("..")) return ". and .. are not allowed as names."
+  if (/[\0-\x1f\x7f-\x9f\ue000-\uf8ff\ufff0-\uffff\p{Cs}]/u.test(path)) return "The path contains a character that is not allowed."
   return ""
 }
 
@@ -55,12 +55,14 @@ export function mistake(path) {
  * none: then it is something to look for. @param {string} text */
 export function meant(text) {
   const s = text.trim()
-  const url = /#\/tree(\/[^?\s"']*|(?![^?\s]))/.exec(s) || /\/v1\/(?:znodes|children|tree|acl|find|locks|watch)(\/[^?\s"']*|(?![^?\s"']))/.exec(s)
+  const url = /#\/tree(\/[^?\s"']*|(?![^?\s]))/.exec(s) || (s[0] !== "/" && /\/v1\/(?:znodes|children|tree|acl|find|locks|watch)(\/[^?\s"']*|(?![^?\s"']))/.exec(s))
   if (url) return unescaped(url[1]) || "/"
-  const quoted = /^(["'`])(\/.*)\1[,;]?$/.exec(s)
-  if (quoted) return quoted[2]
   if (s[0] === "/") return s.replace(/(.)[,;:]$/, "$1")
-  return /[\s=:]/.test(s) ? /(?:^|[\s="'(\[])(\/[^\s"'),;\]]*)/.exec(s)?.[1] || "" : ""
+  const quoted = /^(["'`])(\/.*)\1[,;]?$/.exec(s) || /(["'`])(\/.*?)\1/.exec(s.replaceAll("\\/", "/").replace(/[“”]/g, '"'))
+  if (quoted) return quoted[2]
+  const escaped = /(?:^|[\s="'])(%2f[^\s"'&,;]*)/i.exec(s)
+  if (escaped) return unescaped("/" + escaped[1].slice(3))
+  return /[\s="'(\[](\/[^\s"'),;\]]*)/.exec(s)?.[1].replace(/(.)[.:]$/, "$1") || ""
 }
 
 /** unescaped is a path without percent-encoding, or as it is if it has none that is whole. @param {string} path */
@@ -85,3 +87,6 @@ export function sequence(name) {
   const m = /(\d{10,19})$/.exec(name)
   return m ? Number(m[1]) : -1
 }
+
+/** inQueue says whether a znode is a place in the queue of a lock, as holt, Curator and kazoo name them. @param {Znode} z */
+export const inQueue = (z) => !!z.stat.ephemeral_owner && /(lock|latch)[-_]+\d{10,}$/.test(z.path)

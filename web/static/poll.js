@@ -11,18 +11,20 @@ export function poll(ms, read, show, lost) {
   const body = h("div", { class: "scroll" })
   const element = h("div", null, trouble, body)
   let seen = 0
-  // Of the newest reading; older ones do not count.
-  let turn = 0
+  // Of the newest reading, and of the newest that was answered: older answers do not count.
+  let turn = 0, answered = 0
   async function now() {
     const mine = ++turn
     try {
       const got = await read()
-      if (mine !== turn) return
+      if (mine < answered) return
+      answered = mine
       seen = Date.now()
       fill(trouble)
       show(got, body)
     } catch (err) {
       if (mine !== turn) return
+      answered = mine
       fill(trouble, lost?.(err, body) || (seen ? h("p", { class: "notice", role: "status" }, `Not refreshed since ${at(seen)}. ${sentence(err)}`) : problemBox(err, now)))
     }
     wait(mine)

@@ -18,33 +18,33 @@ export class Problem extends Error {
 
 /** What it means and what to do, by code. */
 const words = /** @type {Record<string, [string, string]>} */ ({
-  bad_arguments: ["The server did not understand the request.", "Correct what it names and try again."],
-  invalid_acl: ["This list is not valid.", "Correct it and try again."],
-  auth_failed: ["The sign-in was wrong.", "Sign in again."],
-  no_auth: ["You may not do that.", "Sign in as somebody who may, or ask whoever owns it."],
-  cross_origin: ["The server refused a request of another site.", "Open this page at the address of the server."],
+  bad_arguments: ["The server did not understand the request.", "Correct it and try again."],
+  invalid_acl: ["This ACL is not valid.", "Correct it and try again."],
+  auth_failed: ["Sign-in failed.", "Sign in again."],
+  no_auth: ["Permission denied.", "Sign in as a user with access."],
+  cross_origin: ["The server refused a request from another site.", "Open this page at the address of the server."],
   wrong_host: ["The server does not accept requests for this host name.", "Use its own name, or add this one to HOLT_ALLOWED_HOSTS."],
   no_node: ["There is no such znode.", "It may have been deleted since you saw it."],
   no_watch: ["There is no such watch.", "It may have fired already."],
   no_route: ["The server has nothing at that address.", "It may be older than this page: reload."],
   method_not_allowed: ["The server does not do that here.", "It may be older than this page: reload."],
-  node_exists: ["There is a znode of that name already.", "Choose another name, or open that one."],
+  node_exists: ["A znode with that name already exists.", "Choose another name, or open that one."],
   not_empty: ["The znode has children.", "Delete it with everything below it, or delete the children first."],
-  no_children_for_ephemerals: ["An ephemeral znode has no children.", "Choose another parent."],
-  session_expired: ["The session is over, and its ephemeral znodes are gone.", "Open a new one."],
-  bad_version: ["Somebody else changed it in the meantime.", "Look at the new value, then decide again."],
-  too_large: ["That is too large.", "Make it smaller, or divide it."],
-  idempotency_mismatch: ["The same key came with another request.", "Try again."],
+  no_children_for_ephemerals: ["An ephemeral znode cannot have children.", "Choose another parent."],
+  session_expired: ["The session has ended, and its ephemeral znodes are gone.", "Open a new one."],
+  bad_version: ["Someone else changed it in the meantime.", "Check the new value and try again."],
+  too_large: ["That is too large.", "Make it smaller, or split it."],
+  idempotency_mismatch: ["The idempotency key was used for a different request.", "Try again."],
   precondition_required: ["The server accepts only changes that name the version they replace.", "Read the znode, then change it."],
   throttled: ["The server is busy.", "Wait a moment and try again."],
-  internal: ["Something went wrong in the server.", "Its log says more. Try again."],
+  internal: ["Something went wrong in the server.", "Check its log, and try again."],
   not_implemented: ["The server cannot do that yet.", "A newer version may."],
   no_leader: ["The cluster has no leader just now, so nothing can be written.", "It elects one by itself while a majority of its members is up. Try again in a moment."],
-  behind: ["This member is behind what you have seen.", "Try again in a moment."],
+  behind: ["This member is still catching up.", "Try again in a moment."],
   shutting_down: ["This member is shutting down.", "Reload the page, or open another member."],
   outcome_unknown: ["No answer came, so this may or may not have been saved.", "Check the value before saving again."],
   quota_exceeded: ["A quota is used up.", "Delete something first."],
-  disk_full: ["The disk of the cluster is full; only deletes are taken.", "Delete something, or make room."],
+  disk_full: ["The cluster's disk is full. Only deletes work.", "Delete something, or make room."],
   unreachable: ["The server does not answer.", "Check that it runs and that you can reach it. The page keeps trying."],
   not_holt: ["Something between this page and the server, such as a proxy, refused that.", "It may want you to sign in first."],
   cancelled: ["Stopped.", ""],
@@ -54,7 +54,7 @@ const words = /** @type {Record<string, [string, string]>} */ ({
 export function asProblem(err) {
   if (err instanceof Problem) return err
   console.warn("holt: ", err)
-  return new Problem({ code: "page", detail: "The page made a mistake. Reload it; if it comes again, report it.", title: String(err) })
+  return new Problem({ code: "page", detail: "Something went wrong in this page. Reload it, and report it if it happens again.", title: String(err) })
 }
 
 /** sentence says what went wrong, in one line. @param {unknown} err */
@@ -73,3 +73,6 @@ export function problemBox(err, again) {
     h("p", { class: "quiet" }, p.status ? `${p.status} ` : "", h("code", null, p.code), p.path ? [" at ", h("bdi", null, visible(p.path))] : null),
     again && h("button", { type: "button", onclick: again }, "Try again"))
 }
+
+/** notLoaded stands in place of a part of the page that did not come. A browser does not ask for a module twice, so only a reload helps. */
+export const notLoaded = () => problemBox(new Problem({ code: "not_loaded", detail: "This part of the page could not be loaded." }), () => dispatchEvent(new Event("holt-reload")))

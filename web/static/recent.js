@@ -1,21 +1,39 @@
-// The paths that were shown lately.
+// The paths that were shown lately, and bookmarks. The browser keeps both.
+
+import { mistake } from "./path.js"
+import { VALUE_LIMIT } from "./settings.js"
 
 const RECENT = 20 // paths
-const RECENT_LENGTH = 4000 // characters of all of them, as settings keep
 
-/** recent are the paths that were shown, the latest first. @param {App} app @returns {string[]} */
-export function recent(app) {
+/** @param {App} app @param {string} name of the setting @returns {string[]} */
+function kept(app, name) {
   try {
-    return JSON.parse(app.settings.get("recent", "[]")).map(String)
+    return JSON.parse(app.settings.get(name, "[]")).map(String).filter((/** @type {string} */ p) => !mistake(p))
   } catch {
     return []
   }
 }
 
+/** recent are the paths that were shown, the latest first. @param {App} app */
+export const recent = (app) => kept(app, "recent")
+
 /** remember notes that a path was shown. @param {App} app @param {string} path */
 export function remember(app, path) {
   if (path === "/") return
   const list = [path, ...recent(app).filter((p) => p !== path)].slice(0, RECENT)
-  while (JSON.stringify(list).length > RECENT_LENGTH) list.pop()
+  while (JSON.stringify(list).length > VALUE_LIMIT) list.pop()
   app.settings.set("recent", JSON.stringify(list))
+}
+
+/** @param {App} app */
+export const bookmarks = (app) => kept(app, "bookmarks")
+
+/** toggleBookmark sets one, or removes it. @type {OnPath} */
+export function toggleBookmark(app, path) {
+  const all = new Set(bookmarks(app))
+  const added = !all.delete(path) && all.add(path)
+  const text = JSON.stringify([...all].sort())
+  if (text.length > VALUE_LIMIT) return void app.shell.toast("Too many bookmarks. Remove one first.", { kind: "bad" })
+  app.settings.set("bookmarks", text)
+  if (added) app.shell.toast("Bookmarked. Search (Ctrl+K) lists your bookmarks.")
 }

@@ -79,13 +79,13 @@ export function removeDialog(app, paths) {
     typed.value = ""
     const notes = [
       owned.length > 0 && `Ephemeral, of session ${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and others" : ""}, which may not expect this.`,
-      word && "What changes below meanwhile goes too: only the top is checked.",
-      !small && "Too much to be undone.",
-      !fits && !huge && "Too much for one transaction: they go one after the other.",
+      word && "Znodes added or changed below it in the meantime are deleted too.",
+      !small && "Too large to undo.",
+      !fits && !huge && "Too large for one transaction: they are deleted one by one.",
     ]
-    fill(body, h("p", null, n ? `${many(n, "znode")} with ${size(bytes)} of data:` : "Nothing is there any more."),
+    fill(body, h("p", null, n ? `${many(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
       pathList(items.map((x) => x.path + (x.below ? ` and ${count(x.below)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
-      huge ? h("div", { class: "problem" }, shown(huge.path), ` is too much: one delete takes ${count(most.tree_delete)} znodes. A terminal does it in steps, which is not atomic: `,
+      huge ? h("div", { class: "problem" }, shown(huge.path), ` is too large: the limit is ${count(most.tree_delete)} znodes. This command deletes it in steps, not atomically: `,
         h("code", null, `holt rm -r --batch ${quote(huge.path)}`)) : word && field(`Type ${word} to delete`, typed))
     if (huge) items = []
     box.say(...(items.length ? [curl(...request(app, items))] : []))
@@ -93,7 +93,7 @@ export function removeDialog(app, paths) {
   }
 
   async function run() {
-    if (!items.length) throw refusal("Nothing can be deleted, or not yet.")
+    if (!items.length) throw refusal("Cannot delete: see above.")
     must(typed, typed.value !== word && `Type ${word} to confirm.`)
     const all = items
     const copy = small ? await takeCopy(app, all).catch(async (err) => { await again(); throw err }) : null
@@ -101,7 +101,7 @@ export function removeDialog(app, paths) {
     const of = (/** @type {Doomed[]} */ some) => copy && { ...copy, trees: copy.trees.filter((t) => some.find((i) => i.path === t[0].path)) }
     const went = (/** @type {string} */ p) => gone.find((i) => isBelow(p, i.path))
     unmark(app, went)
-    if (unknown.length) offerUndo(app, of(unknown), `Nobody knows yet whether ${unknown.length === 1 ? unknown[0].path : many(unknown.length, "znode")} went.`, true)
+    if (unknown.length) offerUndo(app, of(unknown), `No answer came, so ${unknown.length === 1 ? unknown[0].path : many(unknown.length, "znode")} may or may not have been deleted.`, true)
     if (gone.length) offerUndo(app, of(gone), `${gone.length === 1 ? gone[0].path : many(gone.length, "znode")}${total(gone) > gone.length ? " and all below" : ""} deleted.`)
     const here = app.route.place.section === "tree" && went(app.route.place.path)
     if (here) visit(app, parent(here.path))

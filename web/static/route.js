@@ -50,7 +50,7 @@ export class Router {
     addEventListener("hashchange", () => {
       if (location.hash === this.hash) return
       const lost = this.loss()
-      if (lost && !confirm(`${lost}\n\nLeave it and lose that?`)) {
+      if (lost && !confirm(`${lost}\n\nLeave anyway?`)) {
         history.pushState(null, "", this.hash || "#")
         this.moved(this.place) // who meant to go elsewhere hears that it is not to be
         return

@@ -1,10 +1,11 @@
 // One row of the tree, and the marks on rows.
 
+import { shortened } from "./act.js"
 import { freshId, h } from "./dom.js"
-import { sequence, visible } from "./path.js"
+import { sequence } from "./path.js"
 import { sentence } from "./problems.js"
 import { link } from "./route.js"
-import { count, span } from "./time.js"
+import { brief, count, size, span } from "./time.js"
 
 export const ROW = 28 // px high, as in style.css
 export const FLASH = 2500 // ms that a change shows
@@ -41,8 +42,11 @@ export const opens = (item) => item.open || !!item.row?.stat.num_children
 
 /** badges are what is to be said of a znode besides its name. That it is sequential, its name alone tells. @param {Row} row */
 function badges({ mode, name, stat, ttl_ms, shut }) {
-  return [shut && "no access", stat.ephemeral_owner && "ephemeral of ", sequence(name) >= 0 && "sequential", mode.endsWith("ttl") && "TTL " + span(ttl_ms), mode === "container" && mode].filter(Boolean)
+  return [stat.ephemeral_owner ? "ephemeral of " : sequence(name) >= 0 && "sequential", shut && "no access", mode.endsWith("ttl") && "TTL " + span(ttl_ms), mode === "container" && mode].filter(Boolean)
 }
+
+/** values say what rows are sorted by, where a row does not show it anyway. @type {Partial<Record<Sort["by"], (s: Stat) => string>>} */
+const values = { created: (s) => brief(s.ctime), modified: (s) => brief(s.mtime), version: (s) => `version ${count(s.version)}`, size: (s) => size(s.data_length) }
 
 /** set writes an attribute if it is another. @param {Element} e @param {string} name @param {string | number | boolean | null} value null: none */
 function set(e, name, value) {
@@ -61,13 +65,15 @@ export class TreeRow {
     const part = (/** @type {string} */ cls, hidden = false) => h("span", { class: cls, "aria-hidden": hidden && "true" })
     this.twisty = part("twisty", true)
     this.tick = part("tick", true)
-    this.name = h("bdi")
+    this.name = part("name")
+    this.named = "" // what that shows
+    this.value = part("value")
     this.kids = part("kids")
     this.word = part("spoken")
     this.tags = part("tags")
     this.news = part("changed")
     this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, "…")
-    this.element = h("div", { role: "treeitem", id: freshId("row") }, this.twisty, this.tick, this.name, " ", this.kids, this.word, " ", this.tags, this.news, this.more)
+    this.element = h("div", { role: "treeitem", id: freshId("row") }, this.twisty, this.tick, this.name, " ", this.kids, this.word, " ", this.tags, this.news, " ", this.value, this.more)
     this.key = ""
     this.at = 0 // which row it is
     this.top = -1
@@ -81,7 +87,7 @@ export class TreeRow {
   }
 
   /** patch shows an item, and says whether it shows a change that will fade.
-   * @param {import("./flat.js").Item} item @param {{marked: boolean, shown: boolean, active: boolean, now: number}} look */
+   * @param {import("./flat.js").Item} item @param {{marked: boolean, shown: boolean, active: boolean, now: number, by?: Sort["by"]}} look */
   patch(item, look) {
     const { row, note } = item
     const e = this.element
@@ -105,7 +111,10 @@ export class TreeRow {
     if (e.style.paddingInlineStart !== pad) e.style.paddingInlineStart = pad
     write(this.twisty, opens(item) ? (item.open ? "▾" : "▸") : "")
     write(this.tick, look.marked ? "✓" : "")
-    write(this.name, row ? visible(row.name) : note ? said(note) : "…")
+    const name = row ? row.name : note ? said(note) : "…"
+    if (this.named !== name) this.name.replaceChildren(row ? shortened(name) : name)
+    this.named = name
+    write(this.value, (stat && look.by && !row.shut && values[look.by]?.(stat)) || "")
     write(this.kids, n ? count(n) : "")
     write(this.word, n ? (n > 1 ? " children" : " child") : "")
     write(this.news, flash && stat ? (stat.czxid === Math.max(stat.mzxid, stat.pzxid) ? "● new" : "● changed") : "")
@@ -123,5 +132,5 @@ export class TreeRow {
 /** said is what a note says. @param {Directory} d */
 function said(d) {
   if (d.status === "gone") return "deleted"
-  return d.status === "failed" ? `${sentence(d.problem)} Enter tries again.` : "loading…"
+  return d.status === "failed" ? `${sentence(d.problem)} Press Enter to try again.` : "loading…"
 }

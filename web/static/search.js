@@ -5,32 +5,27 @@ import { Problem } from "./problems.js"
 import { h } from "./dom.js"
 
 const TIMEOUT = 60000 // ms of one search; the server gives up before
-export const FOUND_MAX = 100 // by name, and as many in the data
+const FOUND_MAX = 100 // in names and data, and then as many more in names
 
-/** find looks for a text at and below a path, by name first, then in the data. It tells each znode once, and gives how many there are and whether
- * there may be more. @type {Find} */
+/** find looks for a text at and below a path, in one pass through the tree. When it has found enough it goes on in names alone, so that a word
+ * which much data has does not hide the znode of that name. It gives whether there may be more. @type {Find} */
 export async function find(app, path, text, signal, found) {
-  const seen = new Set()
-  let more = false
-  for (const where of ["name", "data"]) {
-    const answer = await app.api.ask("GET", findUrl(app, path, text, where), { signal, timeout: TIMEOUT })
+  /** part searches on behind a path, and gives where it stopped; "" at the end. @param {string} where @param {string} after */
+  async function part(where, after) {
+    const answer = await app.api.ask("GET", app.api.url("/v1/find", path, { text, in: where, limit: FOUND_MAX, after }), { signal, timeout: TIMEOUT })
     let end = null
     for await (const line of linesOf(answer.body, signal)) {
       const it = JSON.parse(line)
       if ("looked" in it) end = it
-      else if (!seen.has(it.path)) {
-        seen.add(it.path)
-        found(it)
-      }
+      else found(it)
     }
-    if (!end) throw new Problem({ code: "unreachable", detail: "Its answer broke off." })
-    more ||= end.next !== ""
+    if (!end) throw new Problem({ code: "unreachable", detail: "The response was cut off." })
+    return end.next
   }
-  return { count: seen.size, more }
+  const next = await part("name,data", "")
+  if (next) await part("name", next)
+  return next !== ""
 }
-
-/** @param {App} app @param {string} path @param {string} text @param {string} [where] */
-export const findUrl = (app, path, text, where) => app.api.url("/v1/find", path, { text, in: where, limit: where && FOUND_MAX })
 
 /** linesOf is a body line by line, as it comes. @param {ReadableStream<Bytes> | null} body @param {AbortSignal} signal */
 export async function* linesOf(body, signal) {
@@ -48,7 +43,7 @@ export async function* linesOf(body, signal) {
       if (done) return
     }
   } catch (err) {
-    throw new Problem(signal.aborted ? { code: "cancelled" } : { code: "unreachable", detail: "Its answer broke off." })
+    throw new Problem(signal.aborted ? { code: "cancelled" } : { code: "unreachable", detail: "The response was cut off." })
   } finally {
     signal.removeEventListener("abort", stop)
     stop()

@@ -1,21 +1,27 @@
 // The sessions that are alive, and what the chosen one has.
 
-import { h, fill } from "./dom.js"
+import { field, fill, h } from "./dom.js"
 import { link } from "./route.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
-import { many, span } from "./time.js"
-import { pathList, shown } from "./act.js"
-import { moment } from "./stat.js"
+import { count, many, span } from "./time.js"
+import { input, pathList, shortened, shown } from "./act.js"
+import { age, moment } from "./stat.js"
 import { keep, poll } from "./poll.js"
-import { cell, EVERY, listing, PAGE, quiet, toZnode } from "./listing.js"
+import { cell, EVERY, listing, PAGE, quiet, toShort, toZnode } from "./listing.js"
 import { ownSession } from "./own-session.js"
 
+const PAUSE = 250 // ms after a key in the filter
+const FILTER_MAX = 256 // characters
+
+/** The orders, as the server calls them. */
+const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most held", timeout: "Shortest timeout" }
+
 const ends = /** @type {Record<string, string>} */ ({
-  expired: "It expired: nobody renewed it for as long as its timeout.",
-  closed: "Whoever held it closed it.",
+  expired: "It was not renewed in time.",
+  closed: "Its client closed it.",
   killed: "An operator killed it.",
-  unknown: "It ended long ago, or there never was one of that name.",
+  unknown: "It ended long ago, or never existed.",
 })
 
 /** countdown is what a session has left, running on until it is told anew. @param {HTMLElement} e @param {number | null} ms */
@@ -27,7 +33,7 @@ function countdown(e, ms) {
 /** @param {HTMLElement} e of countdown */
 function run(e) {
   const left = Number(e.dataset.until) - performance.now()
-  e.textContent = !e.dataset.until ? "unknown: no leader says" : left > 0 ? span(Math.ceil(left / 1000) * 1000) : "any moment"
+  e.textContent = !e.dataset.until ? "unknown: no leader" : left > 0 ? span(Math.ceil(left / 1000) * 1000) : "any moment"
 }
 
 /** @param {HTMLElement} within @returns {NodeListOf<HTMLElement>} */
@@ -37,7 +43,7 @@ const countdowns = (within) => within.querySelectorAll("[data-until]")
 function stale(within) {
   for (const e of countdowns(within)) {
     delete e.dataset.until
-    e.textContent = "not known now"
+    e.textContent = "unknown"
   }
 }
 
@@ -52,13 +58,13 @@ function part(one, more) {
 }
 
 /** mine marks the session of this page. @param {App} app @param {string} owner */
-const mine = (app, owner) => ownSession(app).owner === owner && h("span", { class: "badge" }, "this page's")
+const mine = (app, owner) => ownSession(app).owner === owner && h("span", { class: "badge" }, "this page")
 
 /** @param {App} app @param {string} owner */
 const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(owner))
 
-/** detail is what one session has. @param {App} app @param {string} owner @param {() => void} ended */
-function detail(app, owner, ended) {
+/** detail is what one session has. @param {App} app @param {string} owner @param {() => void} ended @param {() => void} close */
+function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
   const left = h("strong")
   const facts = h("p")
@@ -67,11 +73,11 @@ function detail(app, owner, ended) {
   let last = /** @type {WholeSession | null} */ (null)
   const button = h("button", { type: "button", class: "danger small", hidden: true, onclick: () => last && !app.readOnly() && openDialog({
     title: `Kill session ${owner}?`,
-    body: [h("p", null, `${many(last.ephemerals.length, "ephemeral znode")} and ${many(last.watches.length, "watch", "watches")} go with it, in one transaction. There is no undo.`),
+    body: [h("p", null, `${many(last.ephemerals.length, "ephemeral znode")} and ${many(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
       pathList(last.ephemerals), h("pre", { tabindex: 0 }, curl("DELETE", url))],
     buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async () => {
       await app.api.write("DELETE", url)
-      app.shell.toast(`Session ${owner} is over.`, { kind: "good" })
+      app.shell.toast(`Session ${owner} was killed.`, { kind: "good" })
       now()
     } }],
   }) }, "Kill…")
@@ -79,7 +85,7 @@ function detail(app, owner, ended) {
     if (!last) fill(body, facts, h("div", { class: "pair" }, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
-    fill(facts, "Opened ", moment(s.opened), ". Its timeout is ", span(s.timeout_ms), "; without a renewal it expires in ", left, ".")
+    fill(facts, s.name && [h("strong", null, shown(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", span(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
     ephemerals.show(s.ephemerals.map((path) => ({ path })))
     watches.show(s.watches)
@@ -90,44 +96,63 @@ function detail(app, owner, ended) {
     if (last) ended()
     last = null
     fill(body)
-    return h("p", { class: "notice", role: "status" }, "This session is over. ", ends[err.told.reason], " Its ephemeral znodes and watches are gone.")
+    return h("p", { class: "notice", role: "status" }, "This session has ended. ", ends[err.told.reason], " Its ephemeral znodes and watches are gone.")
   })
-  return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", shown(owner)), mine(app, owner), h("span", { class: "push" }), button, h("a", { href: link("sessions") }, "Close")), element)
+  return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", shown(owner)), mine(app, owner), h("span", { class: "push" }), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")), element)
+}
+
+/** held names the first ephemerals of a session. @param {Element} td @param {Session} s */
+function held(td, { holds: { ephemerals, first } = { ephemerals: 0, first: [] } }) {
+  const more = ephemerals > first.length ? [`and ${count(ephemerals - first.length)} more`] : []
+  keep(td, [...first, ...more], String, (text) => h("div", null, text[0] === "/" ? toShort(text) : text))
+}
+
+/** @param {HTMLElement} row @param {Session} s */
+function renew(row, s) {
+  held(row.children[3], s)
+  countdown(/** @type {HTMLElement} */ (row.children[6]), s.expires_in_ms)
+  return row
 }
 
 /** @param {App} app @param {Place} place @returns {View} */
 export function sessionsView(app, place) {
-  const after = () => place.query.get("after") || undefined
-  const url = () => app.api.url("/v1/sessions", undefined, { limit: PAGE, after: after() })
+  const query = () => Object.fromEntries(["text", "sort", "after"].map((name) => [name, place.query.get(name) || undefined]))
+  const url = () => app.api.url("/v1/sessions", undefined, { limit: PAGE, include: "holds", ...query() })
+  const filter = input(query().text || "", { type: "search", maxlength: FILTER_MAX, placeholder: "name, address or path", size: 26, oninput: () => {
+    clearTimeout(typing)
+    typing = window.setTimeout(ask, PAUSE)
+  } })
+  const sort = h("select", { onchange: ask }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
   const make = () => listing(app, {
-    label: "Sessions, oldest first", noun: ["session", "sessions"], columns: ["Session", "Opened", "Timeout", "Expires in, if not renewed"], url, after, stale,
-    rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", place.path, { after }),
-    renew: (row, s) => countdown(/** @type {HTMLElement} */ (row.lastElementChild), s.expires_in_ms),
-    make: (/** @type {Session} */ s) => {
-      const left = cell()
-      countdown(left, s.expires_in_ms)
-      return h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, { after: after() }) }, s.owner), " ", mine(app, s.owner)), cell(moment(s.opened)), cell(span(s.timeout_ms)), left)
-    },
+    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Opened", "Timeout", "Expires in"], wide: true, url, stale, renew,
+    after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", place.path, { ...query(), after }),
+    make: (/** @type {Session} */ s) => renew(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", mine(app, s.owner)),
+      cell(s.name && shortened(s.name)), cell(s.from), cell(), cell(age(s.opened)), cell(span(s.timeout_ms)), cell()), s),
   })
-  let list = make()
+  let list = make(), typing = 0
   const chosen = h("div"), page = h("div", null, list.element)
   const element = h("section", { class: "page" }, h("h2", null, "Sessions"),
-    quiet("A session holds ephemeral znodes and watches for a client, until it is closed or not renewed for its timeout."), chosen, page)
-  function choose() {
-    fill(chosen, place.path && detail(app, place.path, () => list.now()))
+    quiet("A session holds a client's locks, ephemeral znodes and watches. It ends when it is closed, or not renewed in time."), chosen,
+    h("div", { class: "row" }, field("Filter", filter), field("Sort by", sort)), page)
+  function ask() {
+    app.route.note({ text: filter.value.trim(), sort: sort.value, after: "" })
+    update(app.route.place)
+  }
+  /** @param {Place} to */
+  function update(to) {
+    const was = url(), other = to.path !== place.path || !chosen.firstElementChild
+    place = to
+    const { text = "", sort: by = "" } = query()
+    if (was !== url()) { // what is there is of another list
+      fill(page, (list = make()).element)
+      if (text !== filter.value.trim()) filter.value = text
+    }
+    sort.value = by
+    if (other) fill(chosen, place.path && detail(app, place.path, () => list.now(), () => app.route.go(link("sessions", "", query()))))
+    if (other && place.path) chosen.scrollIntoView({ block: "nearest" })
     app.shell.curl([url(), ...(place.path ? [urlOf(app, place.path)] : [])].map((u) => curl("GET", u)))
   }
   const timer = setInterval(() => countdowns(element).forEach(run), 1000)
-  choose()
-  return {
-    element,
-    update(to) {
-      const was = place
-      place = to
-      choose()
-      // What is there is of another page.
-      if (was.query.get("after") !== to.query.get("after")) fill(page, (list = make()).element)
-    },
-    close: () => clearInterval(timer),
-  }
+  update(place)
+  return { element, update, close() { clearInterval(timer); clearTimeout(typing) } }
 }

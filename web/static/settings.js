@@ -2,7 +2,7 @@
 
 import { serverUrl } from "./path.js"
 
-const VALUE_LIMIT = 4096 // characters
+export const VALUE_LIMIT = 4096 // characters
 
 /** prefix is what the names of all that is kept begin with. Servers below paths of one host share what the browser keeps there, and are not to switch
  * each other's read-only off. */

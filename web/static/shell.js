@@ -16,9 +16,10 @@ const sections = /** @type {[Place["section"], string][]} */ ([
 /** Keys, as the help shows them. */
 const keys = [
   ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s w e c", "Outside the tree: tree, sessions, watches, events, cluster"], ["p", "Outside the tree: pause or resume the live view"],
-  ["↑ ↓", "Move in the tree"], ["→ ←", "Open, close; to the child, to the parent"], ["Home End", "First, last row"],
-  ["letters", "Typed quickly: the next row that begins with them"], ["/", "Search below the znode"], ["*", "Open all on this level"], ["Enter", "Show the znode"],
-  ["Space", "Mark, to change several at once"], ["Shift+F10", "All that can be done with it"], ["Alt+N", "Create below"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],
+  ["↑ ↓", "Move in the tree"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
+  ["letters", "Jump to a name by typing it"], ["/", "Search below the znode"], ["*", "Expand all on this level"], ["Enter", "Show the znode"],
+  ["Space", "Mark, to change several at once"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],
+  ["Ctrl+F", "In the editor: find and replace"], ["Escape", "In the editor: let Tab leave it; twice: stop editing"],
 ]
 
 /** makeShell builds the frame and puts it into the page. @param {Config} config @param {Settings} settings @returns {Shell & {at(s: string): void, help(): void}} */
@@ -30,8 +31,9 @@ export function makeShell(config, settings) {
   const spoken = h("div", { class: "spoken", "aria-live": "polite", role: "status" })
   const toasts = h("div", { class: "toasts", role: "log", "aria-label": "Messages", "aria-live": "polite" })
   const lines = h("div", { class: "lines-of-curl", tabindex: 0, role: "region", "aria-label": "The same with curl" })
-  const footer = h("details", { class: "curl", open: settings.get("curl", innerWidth > 720 ? "open" : "") === "open", ontoggle: () => settings.set("curl", footer.open ? "open" : "closed") },
+  const curls = h("details", { class: "curl", open: settings.get("curl", innerWidth > 720 ? "open" : "") === "open", ontoggle: () => settings.set("curl", curls.open ? "open" : "closed") },
     h("summary", null, "The same with curl"), lines)
+  const footer = h("footer", null, curls)
   const banner = config.banner ? h("aside", { class: `banner ${config.banner_colour}`, "aria-label": "This cluster" }, config.banner) : null
 
   /** @type {Shell["toast"]} */
@@ -58,7 +60,7 @@ export function makeShell(config, settings) {
   /** @type {Shell["copy"]} */
   async function copy(text) {
     if (await copyText(text)) toast("Copied.", { ms: 5000 })
-    else toast("The browser does not let the page copy this: " + visible(text), { ms: 3 * TOAST_MS })
+    else toast("The browser blocked copying: " + visible(text), { ms: 3 * TOAST_MS })
   }
   function help() {
     openDialog({ title: "Keys", buttons: [], body: [h("table", null, h("tbody", null, keys.map(([k, what]) =>
@@ -76,19 +78,19 @@ export function makeShell(config, settings) {
   showScheme()
 
   fill(document.body,
-    h("a", { class: "skip", href: "#main", onclick: (/** @type {Event} */ e) => { e.preventDefault(); main.focus() } }, "To the content"),
+    h("a", { class: "skip", href: "#main", onclick: (/** @type {Event} */ e) => { e.preventDefault(); main.focus() } }, "Skip to content"),
     banner,
     h("header", null,
       h("h1", null, h("a", { href: link("tree", "/") }, "holt"), " ", member),
       h("nav", { "aria-label": "Sections" }, links),
       tools, h("div", { class: "tools" }, schemeButton, h("button", { type: "button", class: "small", "aria-label": "Keys and help", onclick: help }, "?"))),
-    main, h("footer", null, footer), toasts, spoken)
+    main, footer, toasts, spoken)
 
   return {
     member(name) {
       config.member = member.textContent = name
     },
-    main, tools, toast, help, copy,
+    main, tools, footer, toast, help, copy,
     curl(list) {
       const all = list.join("\n")
       if (lines.dataset.all === all) return

@@ -8,35 +8,35 @@ import { basic, signIn, userOf } from "./login.js"
 import { visible } from "./path.js"
 import { asProblem, sentence } from "./problems.js"
 
-const schemes = /** @type {Record<string, string>} */ ({ super: "May everything", digest: "User", ip: "Address", x509: "Certificate", world: "Everybody" })
+const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", digest: "User", ip: "Address", x509: "Certificate", world: "Everybody" })
 
 /** loginDialog says who one is and lets one become somebody else. @param {App} app */
 export function loginDialog(app) {
   const user = input(userOf(app.api.login), { autocomplete: "username", autofocus: true })
   const password = h("input", { type: "password", autocomplete: "current-password" })
-  const now = h("div", null, h("p", { role: "status" }, "Asking…"))
+  const now = h("div", null, h("p", { role: "status" }, "Loading…"))
   /** @type {import("./dialog.js").DialogButton[]} */
   const buttons = [{ label: "Sign in", kind: "main", run: become }]
   if (app.api.login) buttons.push({ label: "Sign out", run: () => signIn(app, "") })
   openDialog({ title: app.api.login ? "You are signed in" : "Sign in", buttons, body: [
-    field("User", user), field("Password", password, "The same user with another password is somebody else, unless the server has a list of users."),
-    h("h3", null, "Who the server takes you for"), now, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login)] : [] }))] })
+    field("User", user), field("Password", password, "Unless the server has a user list, a mistyped password signs you in as a different identity."),
+    h("h3", null, "Your identities"), now, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login)] : [] }))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(now, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
       h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))))
   }, (err) => fill(now, h("p", { class: "trouble" }, sentence(err))))
 
   async function become() {
-    must(user, !user.value && "It needs a user.")
-    must(user, user.value.includes(":") && "A user has no colon.")
+    must(user, !user.value && "Enter a user name.")
+    must(user, user.value.includes(":") && "A user name cannot contain a colon.")
     const login = basic(user.value, password.value)
     try {
       await app.api.get("/v1/whoami", undefined, { headers: { Authorization: login } })
     } catch (err) {
-      must(password, asProblem(err).code === "auth_failed" && "The user or the password is wrong.")
+      must(password, asProblem(err).code === "auth_failed" && "Wrong user name or password.")
       throw err
     }
     signIn(app, login)
-    app.shell.toast(`You are ${visible(user.value)} now.`, { kind: "good" })
+    app.shell.toast(`Signed in as ${visible(user.value)}.`, { kind: "good" })
   }
 }

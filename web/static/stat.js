@@ -8,30 +8,33 @@ import { ago, at, count, many, span } from "./time.js"
 const AGO_EVERY = 10000
 let ticking = 0
 
-/** moment is a time on the reader's clock and beside now, kept right while it is shown. @param {number} ms since the Unix epoch */
-export function moment(ms) {
+/** moment is a time on the reader's clock and beside now. @param {number} ms since the Unix epoch */
+export const moment = (ms) => [at(ms), " (", age(ms), ")"]
+
+/** age is a time beside now, kept right while it is shown. @param {number} ms */
+export function age(ms) {
   ticking ||= window.setInterval(() => {
     for (const e of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("time[data-ms]"))) e.textContent = ago(Number(e.dataset.ms))
   }, AGO_EVERY)
-  return [at(ms), " (", h("time", { datetime: new Date(ms).toISOString(), "data-ms": ms }, ago(ms)), ")"]
+  return h("time", { datetime: new Date(ms).toISOString(), title: at(ms), "data-ms": ms }, ago(ms))
 }
 
 /** @param {number} n */
 const times = (n) => n === 1 ? "once" : `${count(n)} times`
 /** @param {number} n */
-const set = (n) => (n ? `set ${times(n)}` : "not set") + " since it was made"
+const set = (n) => (n ? `modified ${times(n)}` : "never modified")
 /** @param {number} ms */
-const when = (ms) => ms ? moment(ms) : "It was there from the start."
+const when = (ms) => ms ? moment(ms) : "With the cluster."
 
 /** @param {Mode} mode */
-const meaning = (mode) => (mode.startsWith("eph") ? "It goes with its session." : mode === "container" ? "It goes by itself some time after its last child."
-  : mode.endsWith("ttl") ? "It goes by itself when its data is not set for its TTL." : "It stays until somebody deletes it.") + (mode.includes("seq") ? " The server numbered it." : "")
+const meaning = (mode) => (mode.startsWith("eph") ? "Deleted when its session ends." : mode === "container" ? "Deleted shortly after its last child."
+  : mode.endsWith("ttl") ? "Deleted when not modified within its TTL." : "It stays until it is deleted.") + (mode.includes("seq") ? " The server numbered it." : "")
 
 /** @param {Znode} z */
 function due(z) {
   if (!z.ttl_ms) return ""
   const over = moment(z.stat.mtime + z.ttl_ms)
-  return z.stat.num_children ? ["Its children keep it; else it is due ", over, "."] : ["It is due ", over, ", unless its data is set."]
+  return z.stat.num_children ? ["Kept while it has children. Otherwise it expires ", over, "."] : ["Expires ", over, ", unless it is modified."]
 }
 
 /** lines are the rows of the table. @param {Znode} z @returns {[fields: string, label: string, value: any, words: any][]} */
@@ -43,12 +46,12 @@ function lines(z) {
     ["version", "Data version", count(s.version), `Its data was ${set(s.version)}.`],
     ["data_length", "Data", many(s.data_length, "byte"), ""],
     ["num_children", "Children", count(s.num_children), ""],
-    ["cversion", "Children version", count(s.cversion), s.cversion ? `Children were made or deleted ${times(s.cversion)}.` : "No child was ever made or deleted."],
+    ["cversion", "Children version", count(s.cversion), s.cversion ? `Children were created or deleted ${times(s.cversion)}.` : "It never had children."],
     ["aversion", "ACL version", count(s.aversion), `Its ACL was ${set(s.aversion)}.`],
     ["czxid, ctime", "Created", "zxid " + count(s.czxid), when(s.ctime)],
-    ["mzxid, mtime", "Data last set", "zxid " + count(s.mzxid), s.mzxid === s.czxid ? "Not since it was made." : when(s.mtime)],
-    ["pzxid", "Children last changed", "zxid " + count(s.pzxid), s.pzxid === s.czxid ? "Not since it was made." : "Then a child was made or deleted."],
-    ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "It goes when that session ends." : "It belongs to no session."],
+    ["mzxid, mtime", "Modified", "zxid " + count(s.mzxid), s.mzxid === s.czxid ? "Never." : when(s.mtime)],
+    ["pzxid", "Children last changed", "zxid " + count(s.pzxid), s.pzxid === s.czxid ? "Never." : "A child was created or deleted."],
+    ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "Deleted when that session ends." : "It belongs to no session."],
     ["ttl_ms", "TTL", z.ttl_ms ? span(z.ttl_ms) : "none", due(z)],
   ]
 }

@@ -20,7 +20,7 @@ export function stateLight(app, place) {
   const text = h("span", null)
   const light = h("span", { class: "light" }, h("span", { class: "dot", "aria-hidden": "true" }), text)
   const pause = h("button", { type: "button", class: "small", onclick: () => (live.paused ? live.resume() : live.pause()) })
-  const lock = h("button", { type: "button", class: "small", title: app.config.read_only ? "This server offers reading only." : "Hides everything that makes changes",
+  const lock = h("button", { type: "button", class: "small", title: app.config.read_only ? "This server's page is read-only." : "Hides everything that makes changes",
     "aria-disabled": app.config.read_only, onclick: toggle }, "Read-only")
   function toggle() {
     if (app.config.read_only) return
@@ -37,7 +37,7 @@ export function stateLight(app, place) {
     fill(text, words(s, live.paused, live.waiting))
     light.dataset.state = name
     light.title = `${text.textContent}. Member ${app.config.member}, ${s.leader === "?" ? "leader not known yet" : s.leader ? `leader ${s.leader}` : "no leader"}.` +
-      (s.partial ? " More is open than one stream follows: reload what matters, or close something." : "")
+      (s.partial ? " Too much is open for live updates. Collapse some znodes." : "")
     if (s.name === "live" && !live.paused) delete document.body.dataset.stale
     else document.body.dataset.stale = "yes"
     fill(pause, live.paused ? "Resume" : "Pause")

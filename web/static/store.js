@@ -60,7 +60,7 @@ export class Store {
     const d = this.dirs.get(path)
     if (!d) return "It is not open."
     if (sort.by !== "name") {
-      if (d.count > SORT_MAX) return `More than ${SORT_MAX} children are sorted by their names only.`
+      if (d.count > SORT_MAX) return `More than ${SORT_MAX} children can only be sorted by name.`
       let all = d.count
       for (const o of this.dirs.values()) if (o !== d && o.size !== PAGE) all += o.count
       if (all > SORTED_MAX) return "Too many rows are sorted already: close something, or sort by name."

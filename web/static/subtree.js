@@ -13,7 +13,7 @@ const MISTAKES_LIMIT = 100
 // Paths that are named in a sentence.
 const SOME = 5
 const OPEN = '[{"scheme":"world","id":"anyone","perms":"cdrwa"}]' // the ACL that a znode has if none is told
-const NO_OBJECT = "It is no JSON object with a path."
+const NO_OBJECT = "Not a JSON object with a path."
 
 /** refusal is a no of the page itself. @type {Subtree["refusal"]} */
 export const refusal = (text) => new Problem({ code: "not_here", detail: text })
@@ -28,7 +28,7 @@ export async function amount(app, path, signal) {
 export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES_LIMIT, signal } = {}) {
   const is = await amount(app, path, signal)
   if (is.znodes > znodes || is.bytes > bytes) {
-    throw refusal(`${path} is ${many(is.znodes, "znode")} of ${size(is.bytes)}. Here at most ${many(znodes, "znode")} of ${size(bytes)} are possible; the export of one znode takes any.`)
+    throw refusal(`${path} is ${many(is.znodes, "znode")} of ${size(is.bytes)}. The limit here is ${many(znodes, "znode")} of ${size(bytes)}. Exporting a single branch has no limit.`)
   }
   const answer = await app.api.ask("GET", app.api.url("/v1/tree", path, { include: "data" }), { signal, timeout: 300000 })
   return { lines: (await answer.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: answer.zxid }
@@ -70,7 +70,7 @@ export function parseLines(text) {
       if (typeof one === "string") v = JSON.parse(one)
       no = mistakeIn(v, above)
     } catch (err) {
-      no = err instanceof SyntaxError ? NO_OBJECT : "Its data is no base64."
+      no = err instanceof SyntaxError ? NO_OBJECT : "The data is not valid base64."
     }
     if (no && mistakes.push({ line: i + 1, text: no }) >= MISTAKES_LIMIT) break
     if (no) continue
@@ -85,13 +85,13 @@ export function parseLines(text) {
 export function mistakeIn(v, above) {
   if (typeof v?.path !== "string") return NO_OBJECT
   if (mistake(v.path)) return mistake(v.path)
-  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return "Its mode is none."
-  if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "It has no data. An export has it with include=data."
+  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return "Unknown mode."
+  if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
   if (v.encoding === "base64") bytesOf(v)
   while (above.length && !isBelow(v.path, above[above.length - 1])) above.pop()
   const top = above[above.length - 1]
-  if (top === v.path) return `${top} is there twice.`
-  return top && parent(v.path) !== top ? `The line of ${parent(v.path)} is missing before it.` : ""
+  if (top === v.path) return `${top} appears twice.`
+  return top && parent(v.path) !== top ? `Its parent ${parent(v.path)} must come first.` : ""
 }
 
 /** compare foretells what a load does to what is there. @type {Subtree["compare"]} */
@@ -103,9 +103,9 @@ export function compare(lines, move, there, replace) {
     const path = move(l.path), now = at.get(path)
     const fate = (/** @type {Fate} */ kind, why = "") => ({ path, kind, why })
     if (l.mode === "ephemeral") under = path
-    if (under && isBelow(path, under)) return fate("skipped", "ephemeral, or below one: its session makes it")
+    if (under && isBelow(path, under)) return fate("skipped", "ephemerals are not imported")
     if (!now) return fate("new", size(bytesIn([l])))
-    if (path !== "/" && (l.mode !== now.mode || l.ttl_ms !== now.ttl_ms)) return fate("conflict", "a znode of another kind or TTL is there")
+    if (path !== "/" && (l.mode !== now.mode || l.ttl_ms !== now.ttl_ms)) return fate("conflict", "exists with a different mode or TTL")
     if (l.encoding === now.encoding ? l.data === now.data : String(bytesOf(l)) === String(bytesOf(now))) return fate("same")
     return fate(replace ? "changed" : "conflict", `${size(bytesIn([now]))} there, ${size(bytesIn([l]))} in the file`)
   })

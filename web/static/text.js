@@ -53,7 +53,7 @@ function trueText(range, code, text) {
 export function textView(text, paint = (line) => line) {
   const code = h("div", { class: "code", translate: "no", oncopy: (/** @type {ClipboardEvent} */ e) => {
     const range = getSelection()?.getRangeAt(0)
-    if (range && code.contains(range.commonAncestorContainer)) hand(e, trueText(range, code, text))
+    if (range && !range.collapsed) hand(e, trueText(range, code, text))
   } })
   const more = h("button", { type: "button", onclick: grow })
   const crlf = lineEnd(text) === "\r\n"
@@ -69,7 +69,7 @@ export function textView(text, paint = (line) => line) {
       at = last ? end + 1 : at + PIECE
     }
     more.hidden = at >= text.length
-    more.textContent = `Show more: ${count(at)} of ${count(text.length)} characters are here`
+    more.textContent = `Show more: ${count(at)} of ${count(text.length)} characters shown`
   }
   grow()
   return h("div", null, code, more)
@@ -79,6 +79,6 @@ export function textView(text, paint = (line) => line) {
 export function oddities(text) {
   const end = lineEnd(text)
   const long = text.length > PIECE && text.split("\n").some((l) => l.length > PIECE)
-  return (end === "\n" ? "" : end ? "Lines end in CR LF. " : "Not all lines end alike. ") + (long ? `Lines of more than ${count(PIECE)} characters are shown in pieces. ` : "") +
+  return (end === "\n" ? "" : end ? "Lines end in CR LF. " : "Mixed line endings. ") + (long ? `Lines of more than ${count(PIECE)} characters are shown in pieces. ` : "") +
     (shown(text.replace(/[\r\n]/g, "")).includes("\u2039U+") ? "Invisible characters are shown as \u2039U+202E\u203a." : "")
 }

@@ -2,6 +2,7 @@
 
 const relative = new Intl.RelativeTimeFormat("en", { numeric: "auto" })
 const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" })
+const day = new Intl.DateTimeFormat(undefined, { dateStyle: "short", timeStyle: "short" })
 const numbers = new Intl.NumberFormat("en")
 const steps = /** @type {[Intl.RelativeTimeFormatUnit, number][]} */ ([
   ["second", 1e3], ["minute", 6e4], ["hour", 36e5], ["day", 864e5], ["month", 2592e6], ["year", 31536e6]])
@@ -18,6 +19,9 @@ export function ago(ms, now = Date.now()) {
 export function at(ms) {
   return local.format(ms)
 }
+
+/** brief is the same where there is little room. @param {number} ms */
+export const brief = (ms) => day.format(ms)
 
 /** span is a length of time: 1.5 s, 3 min, 2 h 5 min. @param {number} ms */
 export function span(ms) {

@@ -29,7 +29,7 @@ const save = (href, name) => h("a", { href, download: name + ".ndjson" }).click(
 export function exportSelection(app, paths) {
   const tops = topmost(paths).sort()
   if (tops.length === 1) return save(exportLink(app, tops[0]), base(tops[0]).replace("/", "root"))
-  const stop = new AbortController(), status = wait("With all below, each as of a zxid of its own.")
+  const stop = new AbortController(), status = wait("Includes everything below them. Each branch is read separately.")
   async function run() {
     let all = new Blob(), znodes = 0
     for (const path of tops) {
@@ -51,11 +51,11 @@ export function exportSelection(app, paths) {
 
 /** readFile takes a file apart. @param {File} file */
 async function readFile(file) {
-  const much = "That is too much for the page. In a terminal, holt import loads any."
+  const much = "Too large for the browser. Use holt import."
   if (file.size > BYTES_LIMIT) throw refusal(much)
   const { trees, mistakes } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer()))
   const n = trees.flat().length
-  if (!mistakes.length && (!n || n > ZNODES_LIMIT)) throw refusal(n ? much : "The file has no lines.")
+  if (!mistakes.length && (!n || n > ZNODES_LIMIT)) throw refusal(n ? much : "The file is empty.")
   return { trees, mistakes }
 }
 
@@ -92,7 +92,7 @@ async function load(app, plan, tell, signal) {
     return words()
   } catch (err) {
     add(err instanceof Problem && err.told.loaded)
-    throw refusal(`${sentence(err)} Known to be loaded: ${words()}Import again to go on: what is as in the file is left alone.`)
+    throw refusal(`${sentence(err)} Imported so far: ${words()}Import again to continue.`)
   } finally {
     clearInterval(timer)
   }
@@ -102,7 +102,7 @@ async function load(app, plan, tell, signal) {
 export function importDialog(app, path) {
   if (!mayWrite(app)) return
   const box = curlBox(), view = h("div", null), stop = new AbortController()
-  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = check("Replace data that differs (else only add)")
+  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = check("Replace data that differs")
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", turn = 0, loading = false
   // Of what is shown; "" while nothing is.
   let seen = ""
@@ -120,7 +120,7 @@ export function importDialog(app, path) {
       const read = await readFile(f)
       if (mine !== turn) return // another was chosen
       if (read.mistakes.length) {
-        return fill(view, h("div", { class: "problem" }, "The file cannot be loaded as it is:", h("ul", { class: "paths" }, read.mistakes.map((m) => h("li", null, `Line ${m.line}: `, shown(m.text))))))
+        return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.mistakes.map((m) => h("li", null, `Line ${m.line}: `, shown(m.text))))))
       }
       trees = read.trees
     } catch (err) {
@@ -143,20 +143,20 @@ export function importDialog(app, path) {
   }
   const look = () => foretell(app, trees, move, replace.box.checked, stop.signal).catch((err) => ({ rows: problemBox(err, preview), state: "" }))
   async function run() {
-    must(file, !trees.length && "Choose a file that can be loaded first.")
+    must(file, !trees.length && "Choose a valid export file first.")
     must(to, mistake(to.value))
     const looked = seen
     // What is changed in the dialog from here on is of the next time.
     const plan = trees.map((tree) => ({ tree, path: move(tree[0].path), url: url(tree) }))
     if (replace.box.checked && (!looked || (await look()).state !== looked)) {
       await preview()
-      throw refusal(looked ? "It changed since it was shown. Look again before you replace it."
-        : "What would be replaced could not be shown, so nothing was. In a terminal, holt import replaces it unseen.")
+      throw refusal(looked ? "The tree changed since the preview. Check the new preview first."
+        : "No preview is available, so nothing was replaced. Use holt import to replace without one.")
     }
     loading = true
     try {
       result = [h("p", null, await load(app, plan, (t) => { if (loading) d.trouble(t) }, stop.signal))]
-      result.push(h("p", null, "Now the file and the tree compare so:"), (await look()).rows)
+      result.push(h("p", null, "The file and the tree now:"), (await look()).rows)
     } catch (err) {
       await preview()
       throw err
@@ -166,13 +166,13 @@ export function importDialog(app, path) {
   }
   const d = openDialog({
     title: "Import", wide: true, buttons: [{ label: "Import", kind: "main", run }],
-    guard: () => (loading ? "The import is under way. What is loaded stays." : ""),
+    guard: () => (loading ? "The import is running. Znodes already imported will stay." : ""),
     closed: () => {
       stop.abort()
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
-    body: [field("File", file, "An export, or a list of its lines. Drop it here, or choose."),
-      h("div", { onchange: preview }, field("To", to, "Where the first znode comes to; of several trees, what is above them."), replace.element), view, box.element],
+    body: [field("File", file, "Choose an export file, or drop it here."),
+      h("div", { onchange: preview }, field("To", to, "Path for the file's top znode. If it has several, their parent."), replace.element), view, box.element],
   })
 }
 

@@ -96,7 +96,8 @@ export class Tree {
     for (const [i, item] of [...items].reverse()) {
       const r = this.rows.get(item.key) || spare.pop() || new TreeRow()
       const active = i === this.cursor.at
-      if (r.patch(item, { marked: this.app.selection.has(item.path), shown: item.path === this.shown, active, now: performance.now() })) fading = true
+      const by = this.app.store.directory(item.dir)?.sort.by
+      if (r.patch(item, { marked: this.app.selection.has(item.path), shown: item.path === this.shown, active, now: performance.now(), by })) fading = true
       this.rows.set(item.key, r)
       r.at = i
       r.move(i * ROW - this.v + this.top)

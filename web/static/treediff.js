@@ -75,13 +75,13 @@ export class Side {
 
   /** @param {string} text */
   parse(text) {
-    let v, no = "It is no line of an export."
+    let v, no = "Not a line of an export."
     try {
       v = JSON.parse(text)
       if (v?.data !== undefined) v.encoding ??= "utf8"
       no = this.live ? "" : mistakeIn(v, [])
     } catch (err) {
-      if (!(err instanceof SyntaxError)) no = "Its data is no base64."
+      if (!(err instanceof SyntaxError)) no = "The data is not valid base64."
     }
     if (no) throw this.wrong(no)
     return v
@@ -93,7 +93,7 @@ export class Side {
     this.root ||= n.path
     if (!isBelow(n.path, this.root)) throw this.wrong(`${n.path} is not below ${this.root}.`)
     const at = n.path === this.root ? "" : n.path.slice(this.root === "/" ? 0 : this.root.length)
-    if (!first && !before(this.at, at)) throw this.wrong(`${n.path} comes behind ${place(this.root, this.at)}. An export has another order.`)
+    if (!first && !before(this.at, at)) throw this.wrong(`${n.path} is out of order: it belongs before ${place(this.root, this.at)}.`)
     this.node = n
     this.at = at
     if (!this.live) return

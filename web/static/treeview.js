@@ -1,11 +1,12 @@
 // The section of the tree: the tree at the left, the znode that is shown at the right.
 
 import { curl } from "./curl.js"
+import { SORT_MAX } from "./directory.js"
 import { createDialog, duplicateDialog, exportSelection, importDialog, moveDialog, removeDialog } from "./doing.js"
 import { fill, freshId, h } from "./dom.js"
 import { firstRun } from "./firstrun.js"
 import { openPalette } from "./palette.js"
-import { ancestors, parent, visible } from "./path.js"
+import { ancestors, inQueue, parent, visible } from "./path.js"
 import { remember } from "./recent.js"
 import { link } from "./route.js"
 import { count, many } from "./time.js"
@@ -36,6 +37,8 @@ export function treeView(app, place) {
   let edits = "" // a path that is to be edited when it is shown
   /** The directories that do not take the order. @type {Set<string>} */
   const refused = new Set()
+  /** Those that are locks: in place of names, their queue is their order. @type {WeakSet<Directory>} */
+  const locks = new WeakSet()
   /** The first steps, while they are taken; null when they are not needed. @type {ReturnType<typeof firstRun> | null | undefined} */
   let tour
 
@@ -44,7 +47,7 @@ export function treeView(app, place) {
   const by = h("select", { "aria-label": "Sort by", onchange: () => resort({ ...sort, by: /** @type {Sort["by"]} */ (by.value) }) },
     sorts.map((value) => h("option", { value }, value[0].toUpperCase() + value.slice(1))))
   const way = button("", () => resort({ ...sort, descending: !sort.descending }))
-  const writes = [button("Create", () => createDialog(app, path())), button("Import", () => importDialog(app, path()))]
+  const writes = [button("Create child", () => createDialog(app, path())), button("Import", () => importDialog(app, path()))]
   const again = button("↻", () => tree.flat.paths().forEach((p) => store.refresh(p))), goTo = button("Search", () => openPalette(app))
   again.ariaLabel = again.title = "Refresh"
   goTo.title = "Go to a path, or search: Ctrl+K or ⌘K"
@@ -77,7 +80,7 @@ export function treeView(app, place) {
   /** @param {number} at @param {number} n @param {string} dir */
   function placed(at, n, dir) {
     const d = store.directory(dir)
-    const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates just now. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
+    const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
       (d?.status === "ready" ? `${visible(dir)} has ${many(d.count, "child", "children")}.` : "")
     if (status.textContent !== text) status.textContent = text
     firstSteps()
@@ -96,8 +99,12 @@ export function treeView(app, place) {
     way.ariaLabel = way.title = sort.descending ? "Descending" : "Ascending"
     for (const p of tree.flat.paths()) {
       const d = store.directory(p)
-      if (d?.status !== "ready" || refused.has(p) || (d.sort.by === sort.by && d.sort.descending === sort.descending)) continue
-      const why = store.sortBy(p, { ...sort })
+      if (d?.status !== "ready" || refused.has(p)) continue
+      const [first] = d.loadedRows()
+      if (first && inQueue(first)) locks.add(d)
+      const key = sort.by === "name" && locks.has(d) && d.count <= SORT_MAX ? "sequence" : sort.by
+      if (d.sort.by === key && d.sort.descending === sort.descending) continue
+      const why = store.sortBy(p, { ...sort, by: key })
       if (!why) continue
       refused.add(p)
       shell.toast(`${visible(p)} is sorted by name. ${why}`)
@@ -135,7 +142,7 @@ export function treeView(app, place) {
   /** command does what a key means, or offers all that can be done with a znode. @param {string} key @param {string} p */
   function command(key, p) {
     const all = /** @type {[string, string, () => void][]} */ ([
-      ["n", "Create below", () => createDialog(app, p)], ["e", "Edit", () => { edits = p; show(p); if (p === path()) update(route.place) }], ["", "Duplicate", () => duplicateDialog(app, p)],
+      ["n", "Create child", () => createDialog(app, p)], ["e", "Edit", () => { edits = p; show(p); if (p === path()) update(route.place) }], ["", "Duplicate", () => duplicateDialog(app, p)],
       ["m", "Move", () => moveDialog(app, p)], ["Delete", "Delete", () => removeDialog(app, key === "Delete" && selection.list().length ? selection.list() : [p])],
       ["/", "Search below", () => openPalette(app, p)], ["x", "Compare with…", () => route.go(link("compare", "", { a: p }))], ["x", "Export", () => exportSelection(app, [p])], ["x", selection.has(p) ? "Unmark" : "Mark", () => tree.mark(p)], ["x", "Copy path", () => shell.copy(p)], ["x", "Copy curl", () => shell.copy(curl("GET", app.api.url("/v1/znodes", p)))],
     ]).filter(([k], i) => k === "x" || k === "/" || (!app.readOnly() && (i < 2 || p !== "/")))
@@ -168,8 +175,8 @@ export function treeView(app, place) {
     update(route.place)
   }
   const stops = [selection.listen(offered), store.listen(({ kind, path: p }) => {
-    if (kind !== "status") return
-    if (p !== "/" && store.directory(p)?.status === "gone") {
+    if (kind === "rows") return
+    if (kind === "status" && p !== "/" && store.directory(p)?.status === "gone") {
       tree.shut(p)
       shell.announce(`${visible(p)} was deleted`)
     }
@@ -184,6 +191,8 @@ export function treeView(app, place) {
     pane.begin(path())
     update(route.place)
   }
+  const turn = () => { element.dataset.pane = "znode" }
+  addEventListener("holt-show", turn)
   addEventListener("holt-readonly", locked)
   addEventListener("holt-login", renewed)
   offered()
@@ -192,6 +201,7 @@ export function treeView(app, place) {
   return {
     element, update,
     close() {
+      removeEventListener("holt-show", turn)
       removeEventListener("holt-readonly", locked)
       removeEventListener("holt-login", renewed)
       stops.forEach((stop) => stop())

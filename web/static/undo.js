@@ -56,8 +56,8 @@ async function undo(app, copy) {
   const state = all.get(app)
   if (state && !(state.copies = state.copies.filter((c) => c !== copy)).length) state.chip.remove()
   copy.undone?.()
-  done(app, copy.ops?.length ? "Undone." : `${many(kept.length, "znode")} back. Versions and times begin anew.` +
-    (lost.length ? ` Ephemerals are not, as only their sessions make them: ${some(lost)}` : ""))
+  done(app, copy.ops?.length ? "Undone." : `${many(kept.length, "znode")} restored. Versions and timestamps are reset.` +
+    (lost.length ? ` Ephemerals cannot be restored: ${some(lost)}` : ""))
   for (const tree of copy.trees) await keepNumbers(app, tree, tree[0].path)
 }
 
@@ -67,7 +67,7 @@ export function undoDialog(app) {
   const d = openDialog({
     title: "Undo a delete", buttons: [],
     body: [h("p", null, "Kept while the page is open."),
-      copies.map((c) => h("div", { class: "card" }, h("p", null, `${many(c.trees.flat().length, "znode")} as of zxid ${c.zxid}, copied ${ago(c.at)}`), pathList(c.trees.map((t) => t[0].path)),
-        button("Put back", () => undo(app, c).then(d.close, (err) => d.trouble(sentence(err))))))],
+      copies.map((c) => h("div", { class: "card" }, h("p", null, `${many(c.trees.flat().length, "znode")}, deleted ${ago(c.at)}`), pathList(c.trees.map((t) => t[0].path)),
+        button("Undo", () => undo(app, c).then(d.close, (err) => d.trouble(sentence(err))))))],
   })
 }

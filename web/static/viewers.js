@@ -1,5 +1,6 @@
 // How data is looked at: what kind it is, shown pretty or as it is stored.
 
+import { base64 } from "./api.js"
 import { fill, h } from "./dom.js"
 import { size } from "./time.js"
 import { oddities, textOf, textView } from "./text.js"
@@ -7,6 +8,7 @@ import { jsonFormat, jsonProblems, jsonView } from "./json.js"
 import { xmlFormat, xmlTokens } from "./xml.js"
 import { yamlPaint, yamlProblems } from "./yaml.js"
 import { hexView } from "./hex.js"
+import { imageType, imageView } from "./image.js"
 import { isGzip, unpack } from "./gzip.js"
 
 // Characters that tell YAML from prose.
@@ -19,7 +21,7 @@ export const kinds = { text: "Text", json: "JSON", yaml: "YAML", xml: "XML", pro
 const forms = {
   json: { mistakes: jsonProblems, checks: "Valid JSON.", format: jsonFormat },
   xml: { mistakes: (text) => xmlTokens(text).problems, checks: "Well-formed XML.", format: xmlFormat },
-  yaml: { mistakes: yamlProblems, checks: "No mistakes found in the YAML." },
+  yaml: { mistakes: yamlProblems, checks: "No YAML errors found." },
 }
 
 /** check lists what is wrong with a text of a kind, says what was looked for, and gives what indents it if it can be.
@@ -32,7 +34,7 @@ export function check(kind, text) {
     if (text.trim()) found = mistakes(text)
   } catch {
     // Expressions have a stack, too.
-    found.push({ line: 1, column: 1, message: "It is too large to be checked." })
+    found.push({ line: 1, column: 1, message: "Too large to check." })
   }
   return { found, checks, format: found.every((m) => m.mild) ? format : undefined }
 }
@@ -61,24 +63,25 @@ export function viewer(app, bytes, inner) {
   const { kind, text } = detect(bytes)
   if (kind === "empty") return h("p", { class: "quiet" }, "No data: 0 bytes.")
   const { found, format } = check(kind, text || "")
-  const ways = [kind === "gzip" && !inner ? "Unpacked" : "", format ? "Pretty" : "", text === undefined ? "" : "As stored", "Hex"].filter(Boolean)
+  const image = imageType(bytes), setting = "view." + (image ? "image" : kind)
+  const ways = [image ? "Image" : "", kind === "gzip" && !inner ? "Unpacked" : "", format ? "Pretty" : "", text === undefined ? "" : "As stored", "Hex"].filter(Boolean)
   const body = h("div")
   const note = h("p", { class: "quiet" })
-  const buttons = ways.map((w) => h("button", { type: "button", class: "small", onclick: () => { app.settings.set("view." + kind, w); show(w) } }, w))
+  const buttons = ways.map((w) => h("button", { type: "button", class: "small", onclick: () => { app.settings.set(setting, w); show(w) } }, w))
   /** @param {string} way */
   function show(way) {
     ways.forEach((w, i) => buttons[i].setAttribute("aria-pressed", String(w === way)))
-    const shown = way === "Hex" ? undefined : text
+    const shown = way === "Hex" || way === "Image" ? undefined : text
     note.textContent = (way === "Pretty" ? "Formatted for reading. " : "") + oddities(shown || "")
     // A place of its own, since it may come when another way is chosen.
     const later = h("div")
     if (way === "Unpacked") inside(app, bytes, later)
-    fill(body, way === "Unpacked" ? later : shown === undefined ? hexView(bytes) : way === "As stored" ? textView(shown, kind === "yaml" ? yamlPaint : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
+    fill(body, way === "Unpacked" ? later : way === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : way === "As stored" ? textView(shown, kind === "yaml" ? yamlPaint : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
   }
-  const chosen = app.settings.get("view." + kind)
+  const chosen = app.settings.get(setting)
   show(ways.includes(chosen) ? chosen : ways[0])
-  return h("div", { class: "viewer" }, h("p", { class: "row" }, `${kinds[kind]}, ${size(bytes.length)}`, h("span", { role: "group", "aria-label": "How to look at it", class: "row" }, buttons),
-      text !== undefined && h("button", { type: "button", class: "small", title: "Exactly as it is stored", onclick: () => app.shell.copy(text) }, "Copy data")),
+  return h("div", { class: "viewer" }, h("p", { class: "row" }, `${image?.replace("+xml", "").toUpperCase() || kinds[kind]}, ${size(bytes.length)}`, h("span", { role: "group", "aria-label": "View as", class: "row" }, buttons),
+      h("button", { type: "button", class: "small", title: "Exactly as it is stored", onclick: () => app.shell.copy(text ?? base64(bytes)) }, text === undefined ? "Copy as base64" : "Copy data")),
     mistakeList(found), note, body)
 }
 

@@ -13,11 +13,11 @@ import { poll } from "./poll.js"
 const STREAMS_EVERY = 15000
 
 const modes = /** @type {Record<string, string>} */ ({
-  data: "once, when its data is set or it is deleted",
-  exists: "once, when it is made, set or deleted",
-  children: "once, when a child is made or deleted, or it is itself",
-  persistent: "always, for itself and its children's names",
-  persistent_recursive: "always, for all that is below it",
+  data: "once, when it is modified or deleted",
+  exists: "once, when it is created, modified or deleted",
+  children: "once, when it gains or loses a child, or is deleted",
+  persistent: "on every change to it or its list of children",
+  persistent_recursive: "on every change at or below it",
 })
 
 /** @param {App} app @param {string} path "" for all @param {string} [after] */
@@ -33,7 +33,7 @@ const table = (app, path, after) => listing(app, {
 
 /** watchersOf lists who watches one znode, as long as it is in the page. @param {App} app @param {string} path @returns {HTMLElement} */
 export const watchersOf = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
-  quiet("Those of sessions, at this very path. Streams, and recursive watches of znodes above, are not listed."))
+  quiet("Session watches on this exact path. Streams and recursive watches on parents are not listed."))
 
 /** @param {App} app @param {Place} place @returns {View} */
 export function watchesView(app, place) {
@@ -43,7 +43,7 @@ export function watchesView(app, place) {
   const form = askPath("Only watches at this path", "Show", (path) => app.route.go(link("watches", "", { path })), all)
   const list = h("div")
   const streams = poll(STREAMS_EVERY, () => metrics(app), (samples, body) => fill(body,
-    quiet(`Streams leave no trace and are not listed. Member ${visible(app.config.member)} serves ${many(sum(samples, "holt_streams"), "stream or long poll", "streams and long polls")} now, this page's own among them.`)))
+    quiet(`Streams are not listed. Member ${visible(app.config.member)} serves ${many(sum(samples, "holt_streams"), "stream or long poll", "streams and long polls")}, including this page's.`)))
   function said() {
     form.field.value = path()
     all.hidden = !path()

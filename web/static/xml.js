@@ -27,14 +27,14 @@ export function xmlTokens(text) {
       const last = open.pop()
       return !last ? `</${name}> closes nothing.` : last.name !== name ? `</${name}> closes <${last.name}> of line ${problemAt(text, last.start, "").line}.` : ""
     }
-    if (raw.startsWith("<!--") && raw.slice(4, -3).includes("--")) return "A comment does not hold --."
+    if (raw.startsWith("<!--") && raw.slice(4, -3).includes("--")) return "A comment cannot contain --."
     declared ||= raw.startsWith("<!D")
-    if (!open.length && (kind === "cdata" || (kind === "text" && raw.replace("\ufeff", "").trim()))) return "Text stands within an element."
-    if (/^<\?xml\s/.test(raw) && start > 1) return "<?xml …?> stands at the very beginning."
+    if (!open.length && (kind === "cdata" || (kind === "text" && raw.replace("\ufeff", "").trim()))) return "Text must be inside an element."
+    if (/^<\?xml\s/.test(raw) && start > 1) return "<?xml …?> must come first."
     const element = kind === "open" || kind === "empty"
     const names = (element && raw.match(attributes)?.map((a) => a.split("=", 1)[0].trim())) || []
-    if (new Set(names).size < names.length) return "An attribute is there twice."
-    return element && !open.length && roots++ ? "There is one element around all others; this is a second." : ""
+    if (new Set(names).size < names.length) return "An attribute appears twice."
+    return element && !open.length && roots++ ? "Only one root element is allowed." : ""
   }
   for (let i = 0; i < text.length; ) {
     scan.lastIndex = i
@@ -43,16 +43,16 @@ export function xmlTokens(text) {
     const raw = m ? m[0] : ""
     const kind = g.open ? (g.empty ? "empty" : "open") : g.close ? "close" : g.text ? "text" : g.cdata ? "cdata" : "other"
     const token = { kind, start: i, end: (i += raw.length), name: g.open || g.close || "" }
-    const mistake = m ? wrong(token, raw) : "This is no tag, comment or text, or does not end. The sign itself is written &lt;, and attributes name=\"value\"."
+    const mistake = m ? wrong(token, raw) : "Invalid or unclosed tag. Write < as &lt; and attributes as name=\"value\"."
     if (mistake) return { tokens, problems: [...problems, problemAt(text, token.start, mistake)] }
     if (kind === "open") open.push(token)
     for (const r of (g.open || g.text) && raw.includes("&") ? raw.matchAll(reference) : []) {
-      if (!(declared && r[1]) && problems.length < PROBLEMS) problems.push(problemAt(text, token.start + r.index, r[1] ? `${r[0]} is not known.` : "& is written &amp;."))
+      if (!(declared && r[1]) && problems.length < PROBLEMS) problems.push(problemAt(text, token.start + r.index, r[1] ? `${r[0]} is not known.` : "Write & as &amp;."))
     }
     tokens.push(token)
   }
   const left = open.at(-1)
-  if (left || !roots) problems.push(problemAt(text, left ? left.start : text.length, left ? `<${left.name}> is not closed.` : "There is no element."))
+  if (left || !roots) problems.push(problemAt(text, left ? left.start : text.length, left ? `<${left.name}> is not closed.` : "The root element is missing."))
   return { tokens, problems }
 }
 

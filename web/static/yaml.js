@@ -29,9 +29,9 @@ export function yamlProblems(text) {
       // A list may stand at the indentation of the key that it belongs to.
       levels.pop()
       last = levels.at(-1)
-      if (last?.indent !== indent) say(indent + 1, "A key among the items of a list.")
-    } else if (last?.indent !== indent && levels.length < depth) say(indent + 1, "The indentation is that of no line above.")
-    else if (last?.keys && last.indent < indent && full) say(indent + 1, "Deeper than the key above, which has its value already.")
+      if (last?.indent !== indent) say(indent + 1, "Expected a list item, found a key.")
+    } else if (last?.indent !== indent && levels.length < depth) say(indent + 1, "The indentation matches no line above.")
+    else if (last?.keys && last.indent < indent && full) say(indent + 1, "Unexpected indentation: the key above already has a value.")
     if (last?.indent === indent && !last.keys === !keys) return last
     full = false
     return levels[levels.push({ indent, keys }) - 1]
@@ -52,7 +52,7 @@ export function yamlProblems(text) {
       } else if (c === "#" && (i === 0 || /\s/.test(raw[i - 1]))) return
       else if (/\S/.test(c)) {
         if ((fresh && /["'[{]/.test(c)) || (last && /[[{]/.test(c))) open.push({ sign: c, line: n, column: i + 1 })
-        else if (last && /[\]}]/.test(c) && open.pop()?.sign !== (c === "]" ? "[" : "{")) say(i + 1, `${c} closes a bracket of the other kind.`)
+        else if (last && /[\]}]/.test(c) && open.pop()?.sign !== (c === "]" ? "[" : "{")) say(i + 1, `${c} does not match the open bracket.`)
         fresh = open.length > 0 && /[[{,:]/.test(c)
       }
     }
@@ -64,7 +64,7 @@ export function yamlProblems(text) {
     if (open.length) values(raw, 0, 0)
     else if (indent === raw.length || raw[indent] === "#" || (block >= 0 && indent > block) || raw[0] === "%") continue
     else if (/^(---|\.\.\.)(\s|$)/.test(raw)) levels.length = 0, (full = false), (block = -1)
-    else if (raw.slice(0, indent).includes("\t")) say(raw.indexOf("\t") + 1, "A tab in the indentation; YAML takes spaces only.")
+    else if (raw.slice(0, indent).includes("\t")) say(raw.indexOf("\t") + 1, "Indent with spaces, not tabs.")
     else {
       block = -1
       let at = indent
@@ -73,7 +73,7 @@ export function yamlProblems(text) {
       if (m) {
         const { keys } = level(at, new Set())
         const key = m[1].trimEnd()
-        if (key !== "<<" && keys?.has(key)) say(at + 1, `The key ${key} is there twice.`)
+        if (key !== "<<" && keys?.has(key)) say(at + 1, `The key ${key} appears twice.`)
         keys?.add(key)
         full = /^\s*[^\s#&!]/.test(raw.slice(at + m[0].length))
       }

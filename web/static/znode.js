@@ -1,9 +1,9 @@
 // One znode: what is in it, its stat, who watches it, and what can be done with it. It follows the znode while it is shown.
 
 import { fill, h, tabs } from "./dom.js"
-import { ancestors, base, parent, visible } from "./path.js"
+import { ancestors, base, inQueue, parent, visible } from "./path.js"
 import { bytesOf } from "./api.js"
-import { asProblem, Problem, problemBox, sentence } from "./problems.js"
+import { asProblem, notLoaded, Problem, problemBox, sentence } from "./problems.js"
 import { askLogin } from "./login.js"
 import { curl } from "./curl.js"
 import { link } from "./route.js"
@@ -11,7 +11,9 @@ import { at, count, size, span } from "./time.js"
 import { viewer } from "./viewers.js"
 import { Editor } from "./editor.js"
 import { statTable } from "./stat.js"
-import { watchersOf } from "./watches.js"
+import { createAgain, instead } from "./missing.js"
+import { notified, toggleNotify } from "./notify.js"
+import { bookmarks, toggleBookmark } from "./recent.js"
 import { createDialog, duplicateDialog, exportLink, moveDialog, removeDialog } from "./doing.js"
 
 // Bytes that are loaded without being asked for.
@@ -25,10 +27,10 @@ const AGAIN = 3000
 // How long a change is marked, in ms.
 const FLASH = 1600
 
-const tabList = [{ id: "data", text: "Data" }, { id: "stat", text: "Stat" }, { id: "watches", text: "Watches" }, { id: "access", text: "Who may" }]
+const tabList = [{ id: "data", text: "Data" }, { id: "stat", text: "Stat" }, { id: "lock", text: "Lock" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }]
 
 /** What one may not do, by the letter of the permission. */
-const denied = /** @type {[string, string][]} */ ([["w", "set its data"], ["c", "create below it"], ["d", "delete below it"], ["a", "change who may"]])
+const denied = /** @type {[string, string][]} */ ([["w", "edit its data"], ["c", "create children"], ["d", "delete children"], ["a", "edit its ACL"]])
 
 /** znodePane is the part of the page that shows one znode. @param {App} app */
 export function znodePane(app) {
@@ -47,8 +49,6 @@ class Pane {
     this.status = "loading"
     // What went wrong with the last reading.
     this.problem = /** @type {unknown} */ (null)
-    // The zxid of the state in which it is gone.
-    this.deletedAt = 0
     // The zxid of the last that was told of it.
     this.told = 0
     // Whether data is loaded however large.
@@ -69,10 +69,11 @@ class Pane {
     this.editing = /** @type {Editor | null} */ (null)
     /** The tabs that were made. @type {Record<string, HTMLElement>} */
     this.made = {}
+    this.queue = /** @type {ReturnType<Poll> | null} */ (null)
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
     this.badges = h("p", { class: "badges" })
-    this.actions = h("div", { class: "row", role: "group", "aria-label": "What to do with it" })
+    this.actions = h("div", { class: "row", role: "group", "aria-label": "Actions" })
     this.note = h("div", { role: "status" })
     this.asOf = h("p", { class: "quiet" })
     this.tabs = tabs("The znode", tabList, "data", (id) => this.pick(id))
@@ -111,7 +112,7 @@ class Pane {
       // If it is older than what was read, it was made again since.
       else if (c.zxid > this.seen.zxid) {
         this.stopReading()
-        this.gone(c.zxid)
+        this.gone()
       }
     }), this.app.live.listen((m) => {
       if (m.kind === "state" && m.state.name === "live" && Date.now() - this.failedAt > PAUSE) this.retry()
@@ -133,10 +134,10 @@ class Pane {
     this.reading = null
   }
 
-  /** gone is told that the znode is not there. @param {number} zxid of the state that says so */
-  gone(zxid) {
+  /** gone is told that the znode is not there. */
+  gone() {
     this.status = this.seen ? "deleted" : "missing"
-    this.deletedAt = zxid
+    delete this.made.lock
     this.problem = null
     this.editing?.changed(null)
     this.app.shell.announce(`${visible(this.path)} ${this.seen ? "was deleted" : "does not exist"}`)
@@ -161,7 +162,7 @@ class Pane {
       const p = asProblem(err)
       const at = Number(p.told.zxid || this.app.api.zxid)
       // Else it may have been made since, and is read again.
-      if (p.code === "no_node") return at < this.told && this.again ? undefined : this.gone(at)
+      if (p.code === "no_node") return at < this.told && this.again ? undefined : this.gone()
       const known = /** @type {any} */ (this.problem)?.code === p.code
       this.problem = p
       this.failedAt = Date.now()
@@ -201,6 +202,7 @@ class Pane {
     if (!this.editing && (this.status !== "ready" || before?.tag !== now.tag || before.bytes !== now.bytes)) delete this.made.data
     Object.assign(this, { seen: now, status: "ready", problem: null })
     delete this.made.stat
+    if (this.made.lock) this.queue?.now()
     this.editing?.changed(now)
     this.render()
     this.ask(now)
@@ -231,8 +233,8 @@ class Pane {
 
   /** turn shows a tab. @param {string} id */
   turn(id) {
-    // Watches are not followed while they are not shown.
-    if (id !== this.tab) delete this.made.watches
+    // Lists are not followed while they are not shown.
+    if (id !== this.tab) for (const list of ["watches", "lock"]) delete this.made[list]
     this.tab = id
     this.tabs.mark(id)
     this.render()
@@ -242,7 +244,7 @@ class Pane {
   async edit() {
     const { path, app, seen } = this
     if (this.editing || app.readOnly()) return
-    if (!this.may.includes("w")) return app.shell.toast("You may not set the data of this znode.")
+    if (!this.may.includes("w")) return app.shell.toast("You may not edit this znode.")
     this.wanted = !seen?.bytes
     this.agreed = true
     if (!seen?.bytes) return this.read()
@@ -292,18 +294,19 @@ class Pane {
     if (of === this.headOf) return
     this.headOf = of
     fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `of session ${owner}`),
-      z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${span(z.ttl_ms)}`)])
+      inQueue(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${span(z.ttl_ms)}`)])
     const writes = ready && !app.readOnly()
     /** @param {string} text @param {() => void} onclick @param {boolean} [is] */
     const button = (text, onclick, is = writes && path !== "/") => is && h("button", { type: "button", class: text === "Delete" ? "danger" : "plain", onclick }, text)
     const file = base(path).replace("/", "root")
     const focused = this.actions.contains(document.activeElement)
     const no = denied.filter(([p]) => !this.may.includes(p)).map(([, text]) => text)
-    fill(this.actions, button("Edit", () => this.edit(), writes && !this.editing && this.may.includes("w")), button("Create below", () => createDialog(app, path), writes && !owner && this.may.includes("c")),
+    fill(this.actions, button("Edit", () => this.edit(), writes && !this.editing && this.may.includes("w")), button("Create child", () => createDialog(app, path), writes && !owner && this.may.includes("c")),
       button("Duplicate", () => duplicateDialog(app, path)), button("Move", () => moveDialog(app, path)), button("Delete", () => removeDialog(app, [path])),
       ready && [h("a", { class: "button", href: exportLink(app, path), download: file + ".ndjson" }, "Export"),
         h("a", { class: "button", href: app.api.url("/v1/znodes", path), download: file }, "Download raw")],
-      button("Copy path", () => app.shell.copy(this.path), true), app.readOnly() ? h("span", { class: "quiet" }, "Read-only: this page changes nothing.") : ready && no.length > 0 && h("span", { class: "quiet" }, `You may not ${no.join(", ")}.`))
+      button("Copy path", () => app.shell.copy(this.path), true), toggle("Bookmark", () => bookmarks(app).includes(path), () => toggleBookmark(app, path)),
+      toggle("Notify me", () => notified.has(path), () => toggleNotify(app, path)), app.readOnly() ? h("span", { class: "quiet" }, "This page is read-only.") : ready && no.length > 0 && h("span", { class: "quiet" }, `You may not ${no.join(", ")}.`))
     if (focused) this.heading.focus()
   }
 
@@ -311,58 +314,56 @@ class Pane {
     /** @param {string} text @param {string} label @param {() => void} onclick */
     const say = (text, label, onclick) => fill(this.note, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
     const again = () => this.read()
+    const make = () => createAgain(this.app, this.path, this.seen, () => this.path && this.read())
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
     if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
-    else if (this.status === "missing") say("There is no znode at this path.", create, () => this.create())
+    else if (this.status === "missing") say("There is no znode at this path.", create, make)
     else if (this.problem instanceof Problem && this.problem.code === "no_auth") say("You may not read this znode.", "Sign in", () => askLogin(this.app))
     else if (this.status === "failed") fill(this.note, problemBox(this.problem, again))
-    else if (this.status === "deleted") say(`Deleted at zxid ${count(this.deletedAt)}. This is its last known value.`, create && create + " again", () => this.create())
+    else if (this.status === "deleted") say(`This znode was deleted. This is its last known value.`, create && create + " again", make)
     else if (this.problem) say(`It could not be refreshed, so this may be out of date. ${sentence(this.problem)}`, "Try again", again)
     else fill(this.note)
-  }
-
-  /** create makes it again as it was last seen, or asks what to make. */
-  async create() {
-    const { app, path, seen } = this
-    if (!seen?.bytes || seen.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: seen?.znode.mode, parents: true })
-    const { mode, ttl_ms } = seen.znode
-    try {
-      const url = app.api.url("/v1/znodes", path, { mode: mode.replace("_sequential", ""), ttl: ttl_ms ? `${ttl_ms}ms` : "" })
-      await app.api.write("PUT", url, { body: seen.bytes, headers: { "If-None-Match": "*" } })
-      this.read()
-    } catch (err) {
-      app.shell.problem(err)
-    }
+    if (this.status === "missing") this.note.append(instead(this.app, this.path))
   }
 
   renderAsOf() {
     const { live } = this.app
     const now = this.status === "ready" && !this.problem && live.state.name === "live" && !(Number(this.seen?.zxid) < this.told)
-    const { version = 0, mtime = 0 } = this.seen?.znode.stat || {}
-    this.asOf.textContent = this.seen ? `Version ${count(version)}${mtime ? `, set ${at(mtime)}` : ""}. ` + (this.status === "deleted" ? "" : !now ? "No live updates just now: it may have changed since." : live.paused ? "Paused: it may have changed since." : "Up to date.") : ""
+    this.asOf.textContent = !this.seen || this.status === "deleted" ? "" : !now ? "No live updates: this may be out of date." : live.paused ? "Paused: this may be out of date." : "Up to date."
   }
 
   /** make makes the content of the tab. @param {Reading} seen */
   make({ znode, bytes }) {
-    if (this.tab === "watches") return watchersOf(this.app, this.path)
-    if (this.tab === "access") return this.access()
-    if (this.tab === "stat") return statTable(this.app, znode)
-    return bytes ? viewer(this.app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(znode.stat.data_length)}. `,
-      h("button", { type: "button", onclick: () => { this.agreed = true; this.read() } }, "Load it anyway"))
-  }
-
-  access() {
-    const element = h("div"), { app, path } = this
-    import("./access.js").then(({ accessOf }) => fill(element, accessOf(app, path)), () => fill(element, problemBox(new Problem({ code: "unreachable" }))))
-    return element
+    const { app, path } = this, { version, mtime, data_length } = znode.stat
+    if (this.tab === "watches") return later(import("./watches.js"), (m) => m.watchersOf(app, path))
+    if (this.tab === "access") return later(import("./access.js"), (m) => m.accessOf(app, path))
+    if (this.tab === "lock") return later(import("./lock.js"), (m) => (this.queue = m.queueOf(app, path)).element)
+    if (this.tab === "stat") return statTable(app, znode)
+    return h("div", null, h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", at(mtime)]),
+      bytes ? viewer(app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
+        h("button", { type: "button", onclick: () => { this.agreed = true; this.read() } }, "Load it anyway")))
   }
 
   curl() {
     const { api } = this.app
+    if (this.tab === "lock") return [curl("GET", api.url("/v1/locks", this.path))]
     if (this.tab === "access") return [curl("GET", api.url("/v1/acl", this.path))]
     if (this.tab === "watches") return [curl("GET", api.url("/v1/watches", undefined, { path: this.path }))]
     return this.editing && this.tab === "data" ? this.editing.curl() : [curl(this.tab === "stat" ? "HEAD" : "GET", api.url("/v1/znodes", this.path))]
   }
+}
+
+/** toggle is a button that stays pressed. @param {string} text @param {() => boolean} is @param {() => void} flip */
+function toggle(text, is, flip) {
+  const b = h("button", { type: "button", "aria-pressed": String(is()), onclick: () => { flip(); b.setAttribute("aria-pressed", String(is())) } }, text)
+  return b
+}
+
+/** later is filled by a module, once that is here. @template M @param {Promise<M>} module @param {(m: M) => HTMLElement} make */
+function later(module, make) {
+  const element = h("div")
+  module.then((m) => fill(element, make(m)), () => fill(element, notLoaded()))
+  return element
 }
 
 /** statOf is the stat that headers tell. @param {Headers} headers */

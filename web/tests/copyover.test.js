@@ -109,7 +109,7 @@ test("an outcome that is not known is no failure, and a delete can be taken back
   await assert.rejects(w.copy("b", "/changed"), { code: "outcome_unknown" })
   assert.deepEqual(w.toasts, [])
   await assert.rejects(w.copy("b", "/new"), { code: "outcome_unknown" })
-  assert.match(w.toasts[0].text, /Nobody knows yet whether \/b\/new went/)
+  assert.match(w.toasts[0].text, /No answer came, so \/b\/new may or may not/)
   assert.equal(w.toasts[0].action.label, "Undo")
 })
 
@@ -120,7 +120,7 @@ test("an ACL is copied, and never lost", async (t) => {
   assert.deepEqual(w.there.get("/b/who").acl, own)
   await undo(w)
   assert.deepEqual(w.there.get("/b/who").acl, open)
-  await assert.rejects(w.copy("b", "/secret"), { detail: /Only who may change the ACL of \/a\/secret/ })
+  await assert.rejects(w.copy("b", "/secret"), { detail: /To copy \/a\/secret/ })
 
   // A file without ACLs says nothing of them.
   const line = (path, more) => JSON.stringify({ path, mode: "persistent", data: "", encoding: "utf8", ...more }) + "\n"

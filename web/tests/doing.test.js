@@ -20,17 +20,17 @@ test("a move is told as it was done, whatever is typed meanwhile", async (t) => 
   })
   moveDialog(p.app, "/a")
   await settle()
-  p.control("To the path").value = "/b"
+  p.control("New path").value = "/b"
   p.click("Move")
   await settle()
-  p.control("To the path").value = "/bc"
+  p.control("New path").value = "/bc"
   open(told(6, { results: [] }))
   await settle()
   assert.deepEqual([wrote, p.said, p.gone], [["/v1/txn", "/v1/tree/b"], ["/a is moved to /b."], ["#/tree/b"]])
 })
 
 test("what could not be looked at may be looked at again", async (t) => {
-  for (const [what, dialog, sees] of [["move", moveDialog, /1 znode with .* as of zxid 5/], ["delete", (app, path) => removeDialog(app, [path]), /1 znode with/]]) {
+  for (const [what, dialog, sees] of [["move", moveDialog, /1 znode with .* of data/], ["delete", (app, path) => removeDialog(app, [path]), /1 znode with/]]) {
     await t.test(what, async (t) => {
       let busy = true
       const p = page(t, (method, url) => url.pathname === "/v1/limits" ? told(5, { ...limits, tree_delete: 10 }) : busy ? refused(5, 429, "throttled")
@@ -59,12 +59,12 @@ test("what a delete that was refused left there is shown, or that it is not know
   assert.match(p.text(), /1 znode with/)
   p.click("Delete")
   await settle()
-  assert.match(p.text(), /Somebody else changed it/)
+  assert.match(p.text(), /Someone else changed it/)
   assert.doesNotMatch(p.text(), /1 znode with/, "that was before")
   assert.match(p.text(), /The server is busy/)
   p.click("Delete")
   await settle()
-  assert.match(p.text(), /Nothing can be deleted, or not yet/)
+  assert.match(p.text(), /Cannot delete/)
   busy = false
   p.click("Try again")
   await settle()

@@ -35,7 +35,7 @@ test("a change that comes while one decides about another is told", async (t) =>
       p.click(decision)
       await settle()
       // What was not changed here is replaced, and what was is compared.
-      if (decision === "Merge") assert.match(p.notice(), /changed it meanwhile, at zxid 3/)
+      if (decision === "Merge") assert.match(p.notice(), /saved version 2 while/)
       else assert.deepEqual([p.e.area.value, p.title().slice(0, 17)], ["three", "Editing version 2"])
     })
   }
@@ -51,7 +51,7 @@ test("a deletion that comes while one decides is told", async (t) => {
   p.e.changed(null)
   p.click("Take theirs")
   await settle()
-  assert.match(p.notice(), /It was deleted meanwhile/)
+  assert.match(p.notice(), /was deleted while/)
 })
 
 test("an answer of before does not say that a znode that was made again is gone", async (t) => {
@@ -75,7 +75,7 @@ test("an answer of before does not say that a znode that was made again is gone"
       p.e.changed(reading("new", 0, 4, 4))
       open(refused(3, 404, "no_node"))
       await settle()
-      assert.match(p.notice(), /Somebody changed it meanwhile, at zxid 4/)
+      assert.match(p.notice(), /Someone else saved version 0/)
     })
   }
 })
@@ -113,7 +113,7 @@ test("a save that is answered late does not end another editing", async (t) => {
 })
 
 test("a save that is refused late is told, though nobody edits any more", async (t) => {
-  for (const [status, code, says] of [[404, "no_node", "There is no such znode."], [412, "bad_version", "Somebody else changed it in the meantime."]]) {
+  for (const [status, code, says] of [[404, "no_node", "There is no such znode."], [412, "bad_version", "Someone else changed it in the meantime."]]) {
     await t.test(code, async (t) => {
       const { held, open } = gate()
       const p = await editing(t, (method) => (method === "PUT" ? held : answer("theirs", 1, 2)))
@@ -145,7 +145,7 @@ test("a file in place of the text leaves said what happened meanwhile", async (t
   p.e.chosen.fire("change")
   await settle()
   assert.equal(p.e.area.value, "of a file")
-  assert.ok(p.has("Create it again with this"), "or there is no way on")
+  assert.ok(p.has("Create it again"), "or there is no way on")
 })
 
 test("the file that was chosen last counts, and one that cannot be read is told", async (t) => {
@@ -182,8 +182,8 @@ test("a znode is made again once, however often one clicks", async (t) => {
   const p = await editing(t, (method) => (method === "PUT" ? ++wrote && held : answer("mine", 0, 5)))
   p.e.area.value = "mine"
   p.e.changed(null)
-  p.click("Create it again with this")
-  p.click("Create it again with this")
+  p.click("Create it again")
+  p.click("Create it again")
   await settle()
   assert.equal(wrote, 1)
   open(answer("mine", 0, 5))

@@ -36,7 +36,7 @@ test("it finds errors where JSON.parse does, and nowhere else", () => {
 
 test("errors have their line and column", () => {
   for (const [text, line, column, says] of /** @type {[string, number, number, RegExp][]} */ ([
-    ['{\n  "a": 1,\n  b: 2\n}', 3, 3, /key/], ['["a\nb"]', 1, 2, /does not end/], ['{"a": "b', 1, 7, /does not end/], ["[1,]", 1, 4, /a value/],
+    ['{\n  "a": 1,\n  b: 2\n}', 3, 3, /key/], ['["a\nb"]', 1, 2, /Unclosed/], ['{"a": "b', 1, 7, /Unclosed/], ["[1,]", 1, 4, /a value/],
     ["[1", 1, 3, /text ends/], ['{"a" 1}', 1, 6, /colon/], ["1 2", 1, 3, /nothing more/], ['["\\x"]', 1, 2, /escape/], ["", 1, 1, /a value/], ["[01]", 1, 2, /value/], ["[\u00a01]", 1, 2, /value/]])) {
     const [p] = jsonProblems(text)
     assert.deepEqual([p.line, p.column], [line, column], JSON.stringify([text, p]))
@@ -44,7 +44,7 @@ test("errors have their line and column", () => {
   }
 })
 
-test("a key that is there twice is told of, in its own object only", () => {
+test("a key that appears twice is told of, in its own object only", () => {
   assert.equal(jsonProblems('{"a":{"a":1},"b":[{"a":2},{"a":3}]}').length, 0)
   const found = jsonProblems('{"a":1,\n "a":2}')
   assert.deepEqual(found.map((p) => [p.line, p.column]), [[2, 2]])

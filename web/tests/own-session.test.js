@@ -70,7 +70,7 @@ test("a session that cannot be renewed says so, and one that is over is told", a
   trouble = "session_expired"
   await after(50000)
   assert.deepEqual(p.header(), [])
-  assert.match(p.said[0], /s7, is over.*It expired\./)
+  assert.match(p.said[0], /s7 has ended.*It expired\./)
   assert.equal(own.id, "")
   p.leave()
   assert.equal(p.sent.some((s) => s.startsWith("DELETE")), false)
@@ -83,7 +83,7 @@ test("a session that is over is not used again: a new one is opened", async (t) 
   p.sent.length = 0
   assert.equal(await own.open(), "secret")
   assert.deepEqual(p.sent, ["POST /v1/sessions/secret/keepalive", "POST /v1/sessions"])
-  assert.match(p.said[0], /s7, is over.*killed/)
+  assert.match(p.said[0], /s7 has ended.*killed/)
 })
 
 test("what closes a session closes no other that was opened since", async (t) => {

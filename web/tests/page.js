@@ -86,7 +86,7 @@ export async function settle() {
 /** page is an app whose requests answer(method, url, request) answers. @param {import("node:test").TestContext} t */
 export function page(t, answer) {
   const body = new Element("body")
-  Object.assign(globalThis, { window: globalThis, document: { body, hidden: false, createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, confirm: () => true })
+  Object.assign(globalThis, { window: globalThis, document: { body, hidden: false, createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, removeEventListener() {}, dispatchEvent() {}, confirm: () => true })
   t.mock.method(globalThis, "fetch", async (url, ask) => answer(ask.method, new URL(url, "http://x"), ask))
   const said = [], gone = [], api = new Api()
   const app = {

@@ -33,8 +33,10 @@ test("nothing hides in what is shown", () => {
 test("a path is found in what people have", () => {
   for (const [text, path] of [
     ["/app", "/app"], [" /app/x ", "/app/x"], ["/app/x,", "/app/x"], ['"/app/x",', "/app/x"], ["'/a b'", "/a b"], ["/a b/c", "/a b/c"], ["/", "/"], ["/app/", "/app/"],
-    ["level=INFO path=/app/x zxid=7", "/app/x"], ['{"path":"/app/x","version":3}', "/app/x"], ["no node at /app/x: gone", "/app/x:"], ["see (/app/x)", "/app/x"],
+    ["level=INFO path=/app/x zxid=7", "/app/x"], ['{"path":"/app/x","version":3}', "/app/x"], ["no node at /app/x: gone", "/app/x"], ["see (/app/x)", "/app/x"],
     ["http://h:7070/ui/#/tree/a%20b/c?tab=stat", "/a b/c"], ["https://h/x/ui/#/tree", "/"], ["curl http://h:7070/v1/znodes/app/x", "/app/x"], ["http://h/v1/children/a%2Fb?limit=2", "/a/b"],
+    ["Cannot read /app/x.", "/app/x"], ['msg=gone path="/a b" zxid=7', "/a b"], ['{"path":"\\/app\\/x"}', "/app/x"], ["“/app/x”", "/app/x"], ["[/app/x]", "/app/x"],
+    ["%2Fapp%2Fa%20b", "/app/a b"], ["watches?path=%2fapp&limit=2", "/app"], ["/api/v1/locks/x", "/api/v1/locks/x"], ["100%", ""],
     ["curl -N 'http://h/v1/watch/a?recursive=true'", "/a"], ["db.example", ""], ["two words", ""], ["app/db", ""], ["10.0.0.1:5432", ""], ["", ""],
   ]) assert.equal(meant(text), path, text)
 })

@@ -36,11 +36,12 @@ async function searching(t, answer, text) {
   return { p, input, asked }
 }
 
-test("what is found is offered as it comes, by name and then in the data, each znode once", async (t) => {
+test("what is found is offered as it comes, and when that is enough names alone are searched on", async (t) => {
   let more = () => {}
   const { p, asked } = await searching(t, (url) => {
-    if (url.searchParams.get("in") === "data") return told(5, '{"path":"/app/db","in":"data","offset":0,"excerpt":"DB"}\n{"path":"/app/web","in":"data","offset":5,"excerpt":"host db.example"}\n' + end(2, "/app/web"))
-    const body = new ReadableStream({ start(c) { c.enqueue(bytes('{"path":"/app/db","in":"name"}\n')), more = () => { c.enqueue(bytes(end(1))), c.close() } } })
+    if (url.searchParams.get("in") === "name") return told(5, '{"path":"/app/x/db","in":"name"}\n' + end(1))
+    const rest = '{"path":"/app/web","in":"data","offset":5,"excerpt":"host db.example"}\n' + end(2, "/app/web")
+    const body = new ReadableStream({ start(c) { c.enqueue(bytes('{"path":"/app/db","in":"name"}\n')), more = () => { c.enqueue(bytes(rest)), c.close() } } })
     return new Response(body, { headers: { "Holt-Zxid": "5" } })
   }, "db")
   assert.ok(p.has("/app/db"), "the first is there while the search goes on")
@@ -48,8 +49,8 @@ test("what is found is offered as it comes, by name and then in the data, each z
   more()
   await settle()
   assert.ok(p.has("/app/web host db.example"))
-  assert.match(p.text(), /2 znodes found\. Of names, and of data, the first 100 are shown/)
-  assert.deepEqual(asked, ["/v1/find/app?text=db&in=name&limit=100", "/v1/find/app?text=db&in=data&limit=100"])
+  assert.match(p.text(), /3 znodes found\. There may be more/)
+  assert.deepEqual(asked, ["/v1/find/app?text=db&in=name,data&limit=100", "/v1/find/app?text=db&in=name&limit=100&after=/app/web"])
   p.click("/app/web host db.example")
   assert.deepEqual(p.gone, ["#/tree/app/web"])
 })
@@ -72,7 +73,7 @@ test("a search can be stopped, and keeps what it found", async (t) => {
 
 test("an answer without its last line is not taken for whole", async (t) => {
   const { p } = await searching(t, () => told(5, '{"path":"/x","in":"name"}\n'), "x")
-  assert.match(p.text(), /broke off/)
+  assert.match(p.text(), /cut off/)
 })
 
 test("what was looked for is marked as the server finds it", (t) => {

@@ -41,11 +41,11 @@ test("an export is taken apart, whatever its trees", () => {
 test("each mistake has its line", () => {
   const whole = line("/a")
   for (const [bad, told] of [
-    ["{oops", /no JSON object/], ["7", /no JSON object/], [JSON.stringify("text"), /no JSON object/], ["null", /no JSON object/], [JSON.stringify(line("/a/b", "?", { encoding: "base64" })), /no base64/],
-    [JSON.stringify(line("/a/../b")), /\. and \.\./], [JSON.stringify(line("a")), /begins with/],
+    ["{oops", /Not a JSON object/], ["7", /Not a JSON object/], [JSON.stringify("text"), /Not a JSON object/], ["null", /Not a JSON object/], [JSON.stringify(line("/a/b", "?", { encoding: "base64" })), /not valid base64/],
+    [JSON.stringify(line("/a/../b")), /\. and \.\./], [JSON.stringify(line("a")), /must start with/],
     [JSON.stringify(line("/a/b", "", { mode: "sequential" })), /mode/],
-    [JSON.stringify({ ...line("/a/b"), data: undefined }), /no data/], [JSON.stringify(line("/a/b", "", { encoding: "hex" })), /no data/],
-    [JSON.stringify(line("/a/b/c")), /line of \/a\/b is missing/], [JSON.stringify(line("/a")), /twice/],
+    [JSON.stringify({ ...line("/a/b"), data: undefined }), /data is missing/], [JSON.stringify(line("/a/b", "", { encoding: "hex" })), /data is missing/],
+    [JSON.stringify(line("/a/b/c")), /parent \/a\/b must come first/], [JSON.stringify(line("/a")), /twice/],
   ]) {
     const { mistakes } = parseLines(text(whole) + bad + "\n" + text(line("/a/z")))
     assert.equal(mistakes.length, 1, bad)

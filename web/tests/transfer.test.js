@@ -31,7 +31,7 @@ test("an import goes where it was to go when it began", async (t) => {
   p.click("Import")
   await settle()
   p.control("To").value = "/elsewhere"
-  p.control("Replace data that differs (else only add)").checked = true
+  p.control("Replace data that differs").checked = true
   open(told(6, { made: 1 }))
   await settle()
   assert.deepEqual(wrote, ["/v1/tree/to/one?parents=true", "/v1/tree/to/two?parents=true"])
@@ -45,11 +45,11 @@ test("nothing is replaced that could not be looked at", async (t) => {
     return told(6, { changed: 1 })
   })
   await choosing(p, line("/at"))
-  p.control("Replace data that differs (else only add)").checked = true
+  p.control("Replace data that differs").checked = true
   p.click("Import")
   await settle()
   assert.deepEqual(wrote, [])
-  assert.match(p.text(), /could not be shown, so nothing was/)
+  assert.match(p.text(), /No preview is available/)
 })
 
 test("the file that was chosen last is imported", async (t) => {
@@ -71,7 +71,7 @@ test("what is foretold of one file does not take the place of the mistakes of an
   await choose(p, async () => new TextEncoder().encode("nothing\n").buffer)
   open(refused(5, 404, "no_node"))
   await settle()
-  assert.match(p.text(), /The file cannot be loaded as it is/)
+  assert.match(p.text(), /The file has errors/)
 })
 
 test("who leaves an import when it is done is told what it did", async (t) => {

@@ -54,7 +54,7 @@ test("what is right passes", () => {
 test("what it looks for is found", () => {
   for (const [text, line, says] of /** @type {[string, number, RegExp][]} */ ([
     ["a:\n\tb: 1", 2, /tab/], ["a:\n    b: 1\n  c: 2", 3, /indentation/], ["a: 'x\nb: 1", 1, /is not closed/], ['a: "x', 1, /is not closed/], ["a: [1, 2\nb: 3", 1, /\[ is not closed/],
-    ["a: {b: 1]", 1, /other kind/], ["a: 1\nb: 2\na: 3", 3, /twice/], ["x:\n  a: 1\n  a: 2", 3, /twice/], ["- a: 1\n  a: 2", 2, /twice/], ["a: 1\n  b: 2", 2, /Deeper/],
+    ["a: {b: 1]", 1, /does not match/], ["a: 1\nb: 2\na: 3", 3, /twice/], ["x:\n  a: 1\n  a: 2", 3, /twice/], ["- a: 1\n  a: 2", 2, /twice/], ["a: 1\n  b: 2", 2, /Unexpected/],
     ["{a: 1", 1, /not closed/]])) {
     const found = yamlProblems(text)
     assert.ok(found.some((p) => p.line === line && says.test(p.message)), text + JSON.stringify(found))

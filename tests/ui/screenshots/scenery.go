@@ -79,7 +79,7 @@ func build(ctx context.Context, c *client.Client) (*scenery, error) {
 		}
 	}
 	for i := range 3 {
-		session, err := c.OpenSession(ctx, 30*time.Second)
+		session, err := c.OpenNamedSession(ctx, fmt.Sprintf("web-%d", i+1), 30*time.Second)
 		if err != nil {
 			return nil, fmt.Errorf("a session: %w", err)
 		}

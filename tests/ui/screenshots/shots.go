@@ -32,6 +32,7 @@ func shots() []shot {
 		{name: "delete", place: "#/tree/shop?" + open, act: deletes},
 		{name: "import", place: tree, act: imports},
 		{name: "palette", place: tree, act: goes},
+		{name: "lock", place: "#/tree/shop/leader?tab=lock", act: func(it *set, p *ui.Page) { live(it, p); p.See("Holder") }},
 		{name: "sessions", place: "#/sessions", act: live},
 		{name: "session", place: "#/sessions", act: session},
 		{name: "watches", place: "#/watches", act: live},
@@ -75,7 +76,7 @@ func differs(it *set, p *ui.Page) {
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"2s"`, `"5s"`, `["card", "invoice", "transfer"]`, `["card", "transfer"]`))
 	p.Press("Control+s")
-	p.Within("dialog", "Save this?").See("and no other", `"timeout": "5s"`)
+	p.Within("dialog", "Save changes?").See("Replaces version", `"timeout": "5s"`)
 }
 
 func conflicts(it *set, p *ui.Page) {
@@ -85,16 +86,16 @@ func conflicts(it *set, p *ui.Page) {
 	p.Fill("Data of "+config, version(`"EUR"`, `"CHF"`, `5000`, `7500`))
 	it.put(config, version(`3,`, `4,`, `5000`, `10000`))
 	p.Click("button", "Compare")
-	p.Within("dialog", "Changed by somebody else").See("1 conflict", "Changed by you", "Changed by them")
+	p.Within("dialog", "Changed by someone else").See("1 conflict", "Changed by you", "Changed by them")
 	p.Click("radio", "Mine")
 	p.Until("nothing flashes any more", `!document.querySelector(".flash")`)
 }
 
 func creates(it *set, p *ui.Page) {
 	live(it, p)
-	p.Click("button", "Create below")
+	p.Click("button", "Create child")
 	p.Fill("Name", "worker-")
-	p.Choose("Kind", "ephemeral sequential")
+	p.Choose("Mode", "ephemeral sequential")
 	p.Fill("Data", `{"address":"10.0.4.7:8080"}`)
 }
 

@@ -1,0 +1,125 @@
+package ui
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/heapprofiler"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+	"holt/tests/harness"
+)
+
+// quantile is that of some times.
+func quantile(times []float64, q float64) float64 {
+	return slices.Sorted(slices.Values(times))[int(q*float64(len(times)-1))]
+}
+
+// million is a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
+func million(b *testing.B) *harness.Member {
+	m := bin.NewMember(b, "a").Start().Ready()
+	c := m.Client()
+	for dir := range 1000 {
+		ops := make([]wire.Op, 1000)
+		for i := range ops {
+			data := fmt.Sprintf(`{"host":"node%03d%03d.internal","port":8080,"zone":"eu-west-1a","weight":100,"tags":["blue","stable"]}`, dir, i)
+			ops[i] = wire.Op{Op: "create", Path: fmt.Sprintf("/d%03d/item-%03d%03d", dir, dir, i), Data: &data, Parents: i == 0}
+		}
+		if _, err := c.Txn(b.Context(), ops); err != nil {
+			b.Fatal(err)
+		}
+	}
+	return m
+}
+
+// timedSearch gives the ms from the last key to the first match in the page, and to the end of the search.
+const timedSearch = `(text) => new Promise((done) => {
+	const dialog = document.querySelector("dialog"), input = dialog.querySelector("input"), began = performance.now()
+	let first = 0
+	new MutationObserver((changes, observer) => {
+		if (changes.some((c) => c.addedNodes[0]?.role === "option")) first ||= performance.now() - began
+		if (first && dialog.querySelector("[role=status]").textContent.includes("found.")) observer.disconnect(), done([first, performance.now() - began])
+	}).observe(dialog, { subtree: true, childList: true })
+	input.value = text
+	input.dispatchEvent(new InputEvent("input", { inputType: "insertText" }))
+})`
+
+// A search among a million znodes as it is seen in the page, and what it costs one who writes meanwhile.
+func BenchmarkSearch(b *testing.B) {
+	m := million(b)
+	p := chromium.Open(b, m.URL+"/ui/", Options{})
+	isWhole(p)
+	search(p, "")
+	p.Find("option", "d000")
+	look := func(text string) [2]float64 { return Eval[[2]float64](p, "("+timedSearch+")("+quote(text)+")") }
+	for _, c := range [][2]string{{"many names", "item-"}, {"much data", "stable"}, {"the last name", "item-999999"}, {"the last data", "node999999"}} {
+		b.Run(c[0], func(b *testing.B) {
+			var first, all []float64
+			for b.Loop() {
+				ms := look(c[1])
+				first, all = append(first, ms[0]), append(all, ms[1])
+			}
+			do(p, heapprofiler.CollectGarbage, cdp.Empty{})
+			b.ReportMetric(quantile(first, .5), "first-ms")
+			b.ReportMetric(quantile(all, .5), "all-ms")
+			b.ReportMetric(p.Metric("JSHeapUsedSize")/1e6, "page-MB")
+			b.ReportMetric(m.Metric("process_resident_memory_bytes")/1e6, "member-MB")
+		})
+	}
+	b.Run("writes", func(b *testing.B) {
+		var alone, beside []float64
+		c := m.Client()
+		for b.Loop() {
+			alone = append(alone, writesWhile(b, c, func() { <-time.After(300 * time.Millisecond) })...)
+			beside = append(beside, writesWhile(b, c, func() { look("node999999") })...)
+		}
+		b.ReportMetric(quantile(alone, .99), "p99-alone-ms")
+		b.ReportMetric(quantile(beside, .99), "p99-beside-ms")
+	})
+}
+
+// writesWhile gives the ms that each write took while f ran.
+func writesWhile(b *testing.B, c *client.Client, f func()) (times []float64) {
+	done := make(chan struct{})
+	go func() { defer close(done); f() }()
+	for {
+		select {
+		case <-done:
+			return times
+		default:
+		}
+		began := time.Now()
+		if _, err := c.Put(b.Context(), "/d000/item-000000", nil, client.Any()); err != nil {
+			b.Error(err)
+		}
+		times = append(times, time.Since(began).Seconds()*1000)
+	}
+}
+
+// What the page's thread works for one key in the editor, in 1 kB of JSON and in 900 kB.
+func BenchmarkAKey(b *testing.B) {
+	m := bin.NewMember(b, "a").Start().Ready()
+	const line = `  {"host": "node.internal", "port": 8080, "n": 1},` + "\n"
+	for _, kB := range []int{1, 900} {
+		b.Run(fmt.Sprint(kB, "kB"), func(b *testing.B) {
+			if _, err := m.Client().Put(b.Context(), "/big", []byte("[\n"+strings.Repeat(line, kB*1000/len(line))+"1]"), client.Any()); err != nil {
+				b.Fatal(err)
+			}
+			p := chromium.Open(b, m.URL+"/ui/#/tree/big", Options{})
+			isWhole(p)
+			p.Click("button", "Edit")
+			p.Focused("textbox", "Data of /big")
+			before := p.Metric("TaskDuration")
+			for b.Loop() {
+				p.Type(" ")
+				Eval[bool](p, "new Promise(drawn => requestAnimationFrame(() => drawn(true)))")
+			}
+			b.ReportMetric((p.Metric("TaskDuration")-before)*1000/float64(b.N), "busy-ms/key")
+		})
+	}
+}

@@ -1,0 +1,79 @@
+package ui
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+)
+
+// inLine opens a session with a name, which takes a place in the queue of a lock as any client of ZooKeeper's would.
+func inLine(t *testing.T, m *harness.Member, name, place string) *client.Session {
+	t.Helper()
+	s, err := m.Client().OpenNamedSession(t.Context(), name, 5*time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Leave)
+	if _, err := s.Client().CreateAs(t.Context(), place, []byte("pid 4711"), client.Making{Mode: client.EphemeralSequential, Parents: true}); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+// awaitTable waits until the rows of the table begin with these words.
+func awaitTable(p *Page, want ...string) {
+	p.t.Helper()
+	p.until("the rows begin with "+strings.Join(want, "; "), func() (bool, string) {
+		got := Eval[[]string](p, `[...document.querySelectorAll("main tbody tr")].map(r => r.innerText.replace(/\s+/g, " ").trim())`)
+		return slices.EqualFunc(got, want, strings.HasPrefix), strings.Join(got, "; ")
+	})
+}
+
+// Who holds a lock, who is next, and whose those sessions are.
+func TestLocksAndSessionsAreRead(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
+		m := serve(t, nil)
+		holder := inLine(t, m, "web-2", "/deploy/z"+id)
+		inLine(t, m, "billing-in-a-pod-with-a-long-name-6d4cf56db6-x7k2p", "/deploy/m"+id)
+		inLine(t, m, "web-1", "/deploy/a"+id)
+		p := chromium.Open(t, m.URL+"/ui/#/tree?open=/deploy", o)
+		awaitRows(p, "/ 1 child", "deploy 3 children", "z"+id+"0000000000 ephemeral of s1", "m"+id+"0000000001 ephemeral of s3", "a"+id+"0000000002 ephemeral of s5")
+		p.Until("the end of a name and all of its owner are seen", `{
+			const ends = document.querySelector(".trow .ends"), row = ends.closest(".trow")
+			ends.scrollWidth <= ends.clientWidth + 1 && row.querySelector(".badge a").getBoundingClientRect().right < row.getBoundingClientRect().right
+		}`)
+		looksRight(p, "a lock in the tree")
+		p.Click("treeitem", "deploy")
+		p.Click("tab", "Lock")
+		awaitTable(p, "Holder s1 127.0.0.1 web-2", "Next s3", "Waiting, no. 2 s5")
+		p.See("1 holding, 2 waiting.", "billing-in-a-pod-with-a-long-name-6d4cf56db6-x7k2p", "pid 4711")
+		p.Until("each says since when", `document.querySelectorAll("main tbody time").length === 3`)
+		looksRight(p, "a queue")
+		if err := holder.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		awaitTable(p, "Holder s3", "Next s5")
+
+		inLine(t, m, "api", "/backup/-lock-")
+		p.Within("table", "Lock queue").Click("link", "s5")
+		p.See("Session s5", " from 127.", "1 ephemeral znode")
+		p.Click("button", "Hide")
+		p.NotSee("Session s5")
+		awaitTable(p, "s3 billing", "s5 web-1 127.", "s8 api")
+		looksRight(p, "named sessions")
+		p.Choose("Sort by", "Name")
+		awaitTable(p, "s8", "s3", "s5")
+		p.Fill("Filter", "/BACKUP")
+		awaitTable(p, "s8")
+		p.Reload()
+		p.Value("Filter", "/BACKUP")
+		p.Click("link", "/backup/-lock-0000000000")
+		p.Click("link", "lock queue")
+		awaitTable(p, "Holder s8")
+	})
+}

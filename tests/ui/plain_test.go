@@ -1,0 +1,50 @@
+package ui
+
+import (
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+)
+
+var plainHostAllowed = harness.Env{"HOLT_ALLOWED_HOSTS": PlainHost}
+
+// openPlain opens a place as on a real cluster without HTTPS, by a name that is no member's URL. What is copied there is in window.given.
+func openPlain(t *testing.T, m *harness.Member, place string, o Options) *Page {
+	t.Helper()
+	server := strings.Replace(stand(t, m).URL, "127.0.0.1", PlainHost, 1)
+	p := chromium.Open(t, server+"/livez", o)
+	p.Expect("Cross-Origin-Opener-Policy header has been ignored")
+	p.Go(server + "/ui/" + place)
+	if Eval[bool](p, `document.addEventListener("copy", e => { window.given = e.clipboardData.getData("text/plain") }), !!navigator.clipboard`) {
+		t.Fatal("the page has a clipboard")
+	}
+	return p
+}
+
+// Without HTTPS data is copied; and where the other members do not answer the page, one click leads to them.
+func TestThePageByAnotherName(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		const data = "{\"a\":1,\r\n\t\"b\":2.50}"
+		c := bin.NewCluster(t, 3, plainHostAllowed).Start()
+		put(t, c.Members[0], "/one", data)
+		p := openPlain(t, c.Members[0], "#/tree/one", o)
+		p.Expect("CORS")
+		p.Click("button", "Copy data")
+		p.Until("the data is copied", "window.given === "+quote(data))
+		p.Click("button", "Copy path")
+		p.Until("the path is copied", `window.given === "/one"`)
+
+		p.Click("button", "Edit")
+		p.Fill("Data of /one", `{"unsaved": true}`)
+		knowsMembers(p)
+		c.Members[0].Kill()
+		p.See("Member a does not answer.")
+		looksRight(p, "other members")
+		Eval[bool](p, `addEventListener("click", e => { e.preventDefault(); window.opens = e.target.href }), true`) // the story opens the tab, to be in it
+		p.Click("link", "Continue on b")
+		p.Until("the text is copied", `window.given === '{"unsaved": true}'`)
+		p.Value("Data of /one", `{"unsaved": true}`)
+		p.Tab(Eval[string](p, "opens"), o).See("holt b", "2.50", "Up to date.")
+	})
+}

@@ -1,0 +1,78 @@
+package ui
+
+import (
+	"bytes"
+	"image"
+	"image/png"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+)
+
+func drop(t *testing.T, m *harness.Member, path string) {
+	t.Helper()
+	if _, err := m.Client().Delete(t.Context(), path, client.Any()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func TestBookmarksAndNotifications(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		put(t, m, "/my_app/flag", "off")
+		p := chromium.Open(t, m.URL+"/ui/#/tree/my_app/flag", o)
+		p.See("Up to date.")
+		p.Click("button", "Bookmark")
+		p.Go(m.URL + "/ui/")
+		p.Find("treeitem", "my_app")
+		search(p, "")
+		p.Click("option", "/my_app/flag bookmark")
+		p.See("Text, 3 bytes")
+		p.Click("button", "Notify me")
+		looksRight(p, "a bookmark")
+		p.Click("link", "Sessions")
+		p.See("No sessions")
+		Eval[bool](p, `document.hasFocus = () => false, window.Notification = class { static permission = "granted"; constructor(_, o) { window.called = o.body } }, true`)
+		put(t, m, "/my_app/flag", "on")
+		p.See("/my_app/flag changed, ")
+		p.Until("who is away is called", `document.title.startsWith("● ") && called.startsWith("/my_app/flag changed")`)
+		p.Click("button", "Show")
+		p.See("Version 1, modified ")
+		p.Click("button", "Notify me")
+		p.Click("button", "Bookmark")
+		search(p, "")
+		p.Find("option", "/my_app/flag recent")
+	})
+}
+
+// Letters only look for names; rows show what they are sorted by; images are seen.
+func TestLettersValuesAndImages(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		var picture bytes.Buffer
+		if err := png.Encode(&picture, image.NewGray(image.Rect(0, 0, 900, 60))); err != nil {
+			t.Fatal(err)
+		}
+		put(t, m, "/broken", picture.String()[:10])
+		put(t, m, "/menu", picture.String())
+		put(t, m, "/svg", `<svg xmlns="http://www.w3.org/2000/svg" width="40" height="30" onload="alert(1)"/>`)
+		p := chromium.Open(t, m.URL+"/ui/", o)
+		p.Choose("Sort by", "Size")
+		p.Find("treeitem", "broken 10 bytes")
+		looksRight(p, "sorted rows")
+		p.Click("treeitem", "broken")
+		p.See("This image is damaged")
+		toTree(p)
+		p.Type("men")
+		p.Focused("treeitem", "menu")
+		p.Press("?")
+		p.Within("dialog", "Keys").See("Jump to a name", "Alt+N")
+		looksRight(p, "the keys")
+		p.Press("Escape", "Enter")
+		p.See("PNG, ", "900 × 60 pixels")
+		looksRight(p, "an image")
+		p.Go(m.URL + "/ui/#/tree/svg")
+		p.See("SVG, ", "40 × 30 pixels")
+	})
+}

@@ -1,0 +1,43 @@
+// The children of a znode as the queue of a lock: who holds it, and who is next.
+
+import { shortened } from "./act.js"
+import { fill, h } from "./dom.js"
+import { cell, head, labelled, PAGE, quiet, toShort } from "./listing.js"
+import { base } from "./path.js"
+import { keep, poll } from "./poll.js"
+import { link } from "./route.js"
+import { age } from "./stat.js"
+import { count } from "./time.js"
+
+const EVERY = 15000 // ms between two readings while no place comes or goes: data may change
+const DATA_MAX = 200 // characters of a place's data
+
+const columns = ["Position", "Session", "Joined", "Token", "Znode"]
+
+/** @param {LockPlace} p */
+const row = (p) => h("tr", null, h("th", { scope: "row" }),
+  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, shortened(p.name))),
+  cell(age(p.since)), cell(String(p.fencing_token)), cell(toShort(p.path, base(p.path)), h("div", { class: "quiet" })))
+
+/** say writes what changes while a place stays. @param {HTMLElement} tr @param {LockPlace & {turn: string}} p */
+function say(tr, p) {
+  fill(tr.children[0], p.turn, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
+  const data = p.encoding === "base64" ? "binary data" : p.data || ""
+  fill(tr.children[4].children[1], data && shortened(data.length > DATA_MAX ? data.slice(0, DATA_MAX) + "…" : data))
+  return tr
+}
+
+/** queueOf shows the queue, as long as it is in the page; now reads it again. @param {App} app @param {string} path */
+export function queueOf(app, path) {
+  const summary = quiet(), rows = h("tbody")
+  const table = h("table", { class: "wide", "aria-label": "Lock queue" }, head(columns), rows)
+  const read = () => app.api.get("/v1/locks", path, { query: { limit: PAGE } })
+    .catch((err) => (err.code === "no_node" || path === "/" ? { holders: [], waiting: [], places: 0 } : Promise.reject(err)))
+  return poll(EVERY, read, (/** @type {{holders: LockPlace[], waiting: LockPlace[], places: number}} */ { holders, waiting, places }, body) => {
+    const all = [...holders.map((p) => ({ ...p, turn: "Holder" })), ...waiting.map((p, i) => ({ ...p, turn: i ? `Waiting, no. ${i + 1}` : "Next" }))]
+    if (!table.isConnected) fill(body, summary, table)
+    table.hidden = !places
+    fill(summary, !places ? "Nobody holds a lock here." : places > all.length ? `The first ${all.length} of ${count(places)} in the queue.` : `${holders.length} holding, ${waiting.length} waiting.`)
+    keep(rows, all, (p) => p.fencing_token + p.path, (p) => say(labelled(columns, row(p)), p), say)
+  })
+}
