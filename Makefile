@@ -5,6 +5,7 @@ PACKAGES = $(shell go list ./... | grep -v '^$(MODULE)/tests')
 FUZZTIME = 30s
 SCREENSHOTS = .cache/screenshots
 SOAK = 10m
+TIMES = 50
 
 # Packages whose tests run with the race detector as they are: they have goroutines, and cost little. Of the two large ones it is given the stories
 # that mix most.
@@ -13,18 +14,35 @@ RAFTFSM_RACES = HistoriesWith(Faults|Changes)|UnderFaults|UnderLoad|ADayInTheLif
 HTTPAPI_RACES = Stream|Pipeline|Watch|Held|Polls|Room|LineReader
 HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
 
-.PHONY: build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench fuzz dist generate module fresh
+# Tests compile as the Dockerfile and tests/harness do, so each package is compiled once for all of them, and once more for the race detector.
+ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
+TEST = $(ALIKE) go test -vet=off
+RACE = -race -gcflags=all=-dwarf=false
+# For the compiler and for tests, which have small heaps and much garbage.
+ROOMY = GOGC=400
+
+.PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench fuzz dist generate module fresh
 
 build:
 	go build -o holt ./cmd/holt
 
 # All that has to pass. What computes and what mostly waits run side by side; each says what it has to say when it is done.
-test: install
-	$(MAKE) --jobs=3 --output-sync=target format blackbox unit lint page
+test:
+	$(MAKE) --jobs=2 --output-sync=target install compile
+	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox format page lint unit race
+
+# First and by one command: several that begin with an empty cache would each compile the same.
+compile:
+	$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' ./...
+
+# The stories RUN of the package IN, TIMES times, so many at once that every processor is busy.
+steady:
+	$(TEST) -c -o .cache/steady.test $(IN)
+	cd $(IN) && seq $(TIMES) | xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
 # The same stories at length: more kills, seeds and moments of interruption, a whole simulated day, and the race detector everywhere. Some hours.
 test-long: install
-	HOLT_TEST_KILLS=50 HOLT_TEST_ROUNDS=20 go test -count=1 -p=1 -timeout=2h ./tests/...
+	HOLT_TEST_KILLS=50 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 go test -count=1 -p=1 -timeout=2h ./tests/...
 	go test -race -count=1 -timeout=3h $(PACKAGES)
 	HOLT_TEST_SEEDS=50 go test -count=1 -timeout=3h -skip=ADayInTheLife ./raftfsm
 	HOLT_TEST_SEEDS=50 go test -count=1 -timeout=3h ./raftfsm/journal
@@ -40,7 +58,7 @@ format:
 
 # With go vet's checks, which the tests therefore leave out.
 lint:
-	./tests/lint
+	$(ALIKE) ./tests/lint
 
 # The page's modules: their types, what in them can be tested without a browser, and whether the library is what its packages give.
 page:
@@ -49,14 +67,17 @@ page:
 	node web/codemirror/build.js --check
 
 unit:
-	go test -vet=off -timeout=15m $(filter-out $(CONCURRENT),$(PACKAGES))
-	go test -vet=off -race -timeout=15m $(CONCURRENT)
-	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m go test -vet=off -race -timeout=15m -run='$(RAFTFSM_RACES)' ./raftfsm
-	go test -vet=off -race -timeout=15m -run='$(HTTPAPI_RACES)' -skip='$(HTTPAPI_IDLE)' ./httpapi
+	$(ROOMY) $(TEST) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
+	$(ROOMY) $(TEST) -run=HundredThousandSessions ./sessions
+
+race:
+	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -skip=HundredThousandSessions $(CONCURRENT)
+	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m $(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(RAFTFSM_RACES)' ./raftfsm
+	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(HTTPAPI_RACES)' -skip='$(HTTPAPI_IDLE)' ./httpapi
 
 # The built program: as processes, in containers, and its page in a browser.
 blackbox:
-	go test -vet=off -count=1 -p=2 -timeout=25m ./tests/...
+	$(TEST) -count=1 -p=2 -timeout=40m ./tests/...
 
 # The container stories alone, which blackbox has, too: the Dockerfile and the compose file on an engine of their own. As root.
 docker:

@@ -28,10 +28,10 @@ func newElsewhere(t *testing.T) *elsewhere {
 		t.Fatal(err)
 	}
 	folder := t.TempDir()
-	environ := append(os.Environ(), harness.GoEnv(bin.Root)...)
+	environ := append(os.Environ(), harness.GoEnv()...)
 	environ = append(environ,
 		"GOMODCACHE="+filepath.Join(folder, "modules"), "GOBIN="+filepath.Join(folder, "bin"),
-		"GOFLAGS=-trimpath -modcacherw", "GOWORK=off",
+		"GOFLAGS=-trimpath -modcacherw", "GOWORK=off", "GOGC=400",
 		// Other modules are here already, and were compared with their sums then.
 		"GOPROXY=file://"+filepath.Join(strings.TrimSpace(string(modules)), "cache", "download"), "GOSUMDB=off",
 		"GOPRIVATE="+strings.TrimSuffix(gitHost, "/team/"),
@@ -96,7 +96,7 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	e.publish("sources")
 	e.run("sources", "make", "module", "NAME="+gitHost+"holt.git", "TO=../holt")
 	e.publish("holt")
-	e.run(".", "go", "install", gitHost+"holt.git/cmd/holt@v1.2.3")
+	e.run(".", "go", "install", "-gcflags="+gitHost+"...=-N -l -dwarf=false", "-ldflags=-w", gitHost+"holt.git/cmd/holt@v1.2.3")
 	if out := e.run(".", filepath.Join("bin", "holt"), "version"); !strings.HasPrefix(out, "holt v1.2.3 ") {
 		t.Errorf("holt version: %q", out)
 	}

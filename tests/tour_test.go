@@ -22,7 +22,7 @@ func TestTheToursOfTheManual(t *testing.T) {
 	clone := filepath.Join(t.TempDir(), "holt")
 	copySources(t, bin.Root, clone)
 	build := exec.Command("go", "build", "-o", os.DevNull, "./cmd/holt")
-	build.Dir, build.Env = clone, append(os.Environ(), harness.GoEnv(bin.Root)...)
+	build.Dir, build.Env = clone, append(os.Environ(), harness.GoEnv()...)
 	if out, err := build.CombinedOutput(); err != nil { // the tours would wait for their server for long
 		t.Fatalf("building holt: %v\n%s", err, out)
 	}
@@ -73,7 +73,7 @@ func writeProgram(t *testing.T, page, dir string) {
 func copySources(t *testing.T, from, to string) {
 	t.Helper()
 	skip := map[string]bool{".git": true, ".cache": true, "holt-data": true, "bin": true, "dist": true, "holt": true, "holt.log": true,
-		"tests/npm/node_modules": true}
+		"tests/npm/node_modules": true, "web/codemirror/node_modules": true}
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

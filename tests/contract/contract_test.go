@@ -50,7 +50,7 @@ func TestAGeneratedClientReadsAZnode(t *testing.T) {
 		{"run", ".", s.URL},
 	} {
 		cmd := exec.CommandContext(t.Context(), "go", args...)
-		cmd.Dir = dir
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), harness.QuickGoEnv("github.com/", "golang.org/x/tools/", "example.org/")...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("go %s: %v\n%s", args, err, out)
 		}

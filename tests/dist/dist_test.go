@@ -41,9 +41,9 @@ func build(t *testing.T) (dir string) {
 		t.Fatal(err)
 	}
 	nfpm := filepath.Join(t.TempDir(), "nfpm")
-	run(t, nil, "go", "build", "-C", filepath.Join(root, "tests", "tools"), "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
+	run(t, harness.QuickGoEnv("github.com/"), "go", "build", "-C", filepath.Join(root, "tests", "tools"), "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
 	dir = t.TempDir()
-	env := append(harness.GoEnv(root), "NFPM="+nfpm, "VERSION="+version, "TARGETS=linux/"+runtime.GOARCH)
+	env := append(harness.GoEnv(), "NFPM="+nfpm, "VERSION="+version, "TARGETS=linux/"+runtime.GOARCH)
 	run(t, env, filepath.Join(root, "cmd", "holt", "dist", "build"), dir)
 	run(t, nil, "sh", "-c", `cd "$0" && sha256sum --strict -c SHA256SUMS`, dir)
 	return dir

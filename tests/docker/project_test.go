@@ -102,7 +102,7 @@ func healthy(t *testing.T, service string) {
 }
 
 // healthPause is how long to wait between two looks at a container's health, which changes every few seconds: each look is a process.
-const healthPause = 300 * time.Millisecond
+const healthPause = time.Second
 
 func awaitHealth(t *testing.T, id, want string) {
 	t.Helper()

@@ -32,8 +32,8 @@ func Build() (*Binary, error) {
 	}
 	b := Installed(filepath.Join(dir, "holt"))
 	b.Root, b.dir = root, dir
-	build := exec.Command("go", "build", "-o", b.Path, "./cmd/holt")
-	build.Dir, build.Env = root, append(os.Environ(), GoEnv(root)...)
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", b.Path, "./cmd/holt")
+	build.Dir, build.Env = root, append(os.Environ(), GoEnv()...)
 	if out, err := build.CombinedOutput(); err != nil {
 		return nil, errors.Join(fmt.Errorf("building holt: %w\n%s", err, out), b.Close())
 	}
@@ -47,10 +47,18 @@ func Installed(path string) *Binary {
 	return b
 }
 
-// GoEnv are variables that make the go command compile as the Dockerfile does, into a cache of the repository's own: so each package is
-// compiled once for the stories, the tours of the manual and the image.
-func GoEnv(root string) []string {
-	return []string{"GOCACHE=" + filepath.Join(root, ".cache", "go-build"), "GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0"}
+// GoEnv are variables that make the go command compile as the Dockerfile and the Makefile do: so each package is compiled once for the tests,
+// the stories, the tours of the manual and the image.
+func GoEnv() []string { return []string{"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0"} }
+
+// QuickGoEnv is GoEnv for a program that runs once: packages whose paths begin like this are compiled without optimizations.
+func QuickGoEnv(prefixes ...string) []string {
+	env := GoEnv()
+	for _, p := range prefixes {
+		env[0] += " '-gcflags=" + p + "...=-N -l -dwarf=false'"
+	}
+	env[0] += " -ldflags=-w"
+	return append(env, "GOGC=400")
 }
 
 // Close removes what Build built. No process may be started any more.

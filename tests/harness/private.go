@@ -64,5 +64,5 @@ func (b *Binary) Shell(t testing.TB, log *Log, dir, script string) *Process {
 	requirePrivate(t, flags)
 	const prelude = "mount --make-rprivate / && mount -t proc proc /proc && ip link set lo up || exit 99\n"
 	env := slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "HOLT_") })
-	return b.run(t, log, dir, append(env, GoEnv(b.Root)...), private(flags), "bash", "-c", prelude+script)
+	return b.run(t, log, dir, append(env, GoEnv()...), private(flags), "bash", "-c", prelude+script)
 }

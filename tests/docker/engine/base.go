@@ -50,14 +50,26 @@ func (e *Engine) importBase() error {
 	return os.RemoveAll(proxy)
 }
 
-// compiled gives a cache of Go's with the packages of the program as the Dockerfile compiles them, so that each build of the image only
-// has to link them. What is there of other sources does no harm.
-func (e *Engine) compiled() (string, error) {
-	env := harness.GoEnv(e.Root)
-	if _, err := e.golang(env, "list", "-export", "-f=", "./cmd/holt"); err != nil {
-		return "", err
+// compiled gives the files of Go's cache that hold the packages of the program as the Dockerfile compiles them, so that each build of the
+// image only has to link them. If Go comes to keep its cache otherwise, builds are slower and no less right.
+func (e *Engine) compiled() ([]string, error) {
+	list, err := e.golang(harness.GoEnv(), "list", "-deps", "-export", "-f={{.Export}}", "./cmd/holt")
+	if err != nil {
+		return nil, err
 	}
-	return e.golang(env, "env", "GOCACHE")
+	files := strings.Split(list, "\n")
+	wanted := map[string]bool{}
+	for _, file := range files {
+		wanted[filepath.Base(file)] = true
+	}
+	actions, err := filepath.Glob(filepath.Join(files[0], "..", "..", "*", "*-a"))
+	for _, action := range actions {
+		entry, _ := os.ReadFile(action) // version, action, output, size, time; one that is gone is not needed
+		if f := strings.Fields(string(entry)); len(f) > 2 && wanted[f[2]+"-d"] {
+			files = append(files, action)
+		}
+	}
+	return files, err
 }
 
 // baseName is the image of the Dockerfile's first stage.
@@ -104,7 +116,7 @@ func (e *Engine) modules() (string, error) {
 }
 
 // writeBase writes the stand-in's root as a tar archive.
-func writeBase(w io.Writer, goroot, proxy, compiled string) error {
+func writeBase(w io.Writer, goroot, proxy string, compiled []string) error {
 	a := archive{tar.NewWriter(w), map[string]bool{}}
 	if err := a.link("lib", "usr/lib", "lib64", "usr/lib64", "bin", "usr/bin"); err != nil {
 		return err
@@ -122,8 +134,13 @@ func writeBase(w io.Writer, goroot, proxy, compiled string) error {
 			return err
 		}
 	}
-	if err := errors.Join(a.tree(proxy, "/proxy"), a.tree(compiled, "/root/.cache/go-build")); err != nil {
+	if err := a.tree(proxy, "/proxy"); err != nil {
 		return err
+	}
+	for _, file := range compiled {
+		if err := a.file(file, filepath.Join("/root/.cache/go-build", filepath.Base(filepath.Dir(file)), filepath.Base(file))); err != nil {
+			return err
+		}
 	}
 	if err := a.w.WriteHeader(&tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777}); err != nil {
 		return err
