@@ -15,7 +15,7 @@ import (
 )
 
 // defaultKills is how many members are killed when HOLT_TEST_KILLS does not say.
-const defaultKills = 3
+const defaultKills = 5
 
 func kills(t *testing.T) int {
 	t.Helper()

@@ -162,6 +162,15 @@ func (h *Held) Unlock(ctx context.Context) error {
 // leave gives back a place that nobody waits in any more. Where the last request for it had no answer, that may be on its way still, so it is looked
 // for again until no member can have it. What cannot be given back goes with the session.
 func (h *Held) leave(ctx context.Context, answered bool) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-h.session.ended:
+			cancel()
+		case <-ctx.Done():
+		}
+	}()
 	looks := []time.Duration{0, time.Second, 4 * time.Second, leaveTime}
 	if answered {
 		looks = looks[:1]
@@ -169,12 +178,12 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 	for _, wait := range looks {
 		select {
 		case <-time.After(wait):
-		case <-h.session.ended:
+		case <-ctx.Done():
 			return
 		}
-		for h.session.Err() == nil {
+		for round := 0; h.session.Err() == nil; round++ {
 			_, err := h.session.own.do(ctx, h.call(http.MethodDelete))
-			if err == nil || errors.Is(err, NoNode) {
+			if err == nil || errors.Is(err, NoNode) || !pause(ctx, round, 0) {
 				break
 			}
 		}

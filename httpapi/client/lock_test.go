@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"holt/httpapi/client"
 	"holt/httpapi/client/clienttest"
+	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
 
@@ -50,6 +52,43 @@ func TestALockEndsBeforeAnotherCanHaveIt(t *testing.T) {
 			t.Errorf("it ended %v late: %v", late, context.Cause(lock.Context()))
 		}
 	})
+}
+
+// A place that cannot be given back goes with its session. Until then it is tried now and then, and afterwards no more.
+func TestAPlaceThatCannotBeGivenBack(t *testing.T) {
+	for status, code := range map[int]wire.Code{503: wire.NoLeader, 403: wire.NoAuth} {
+		synctest.Test(t, func(t *testing.T) {
+			const many = 1000
+			var tries atomic.Int64
+			h := newHouse()
+			others := h.answer
+			h.answer = func(host string, r *http.Request) (*http.Response, error) {
+				switch {
+				case !strings.HasPrefix(r.URL.Path, "/v1/locks/"):
+					return others(host, r)
+				case r.Method == "POST":
+					return jsonOf(r, 202, `{"path":"/a/s17-lock-0000000001","held":false,"position":1}`)
+				case tries.Add(1) >= many:
+					return problemOf(r, 404, wire.NoNode, "")
+				}
+				return problemOf(r, status, code, "")
+			}
+			s := opened(t, h)
+			if _, err := s.Mutex("/a").TryLock(t.Context()); !errors.Is(err, client.Locked) {
+				t.Fatal(err)
+			}
+			time.Sleep(3 * time.Second)
+			if err := s.Close(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			synctest.Wait()
+			before := tries.Load()
+			time.Sleep(time.Minute)
+			if before < 2 || before >= many || tries.Load() != before {
+				t.Errorf("%s: tried %d times in 3 s, and %d more after the session", code, before, tries.Load()-before)
+			}
+		})
+	}
 }
 
 // places are how many stand in the queue of /a.
