@@ -470,6 +470,7 @@ func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 1)
 		fill(t, c, 0)
+		c.Converge() // else the last of that may reach a member's log only below
 		for i := range c.Len() {
 			last := c.Node(i).Stats().LastIndex
 			if _, err := restore(c, i, time.Minute, b); !errors.Is(err, command.ErrOldMember) || !strings.Contains(err.Error(), "m1") {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"holt/httpapi/client/clienttest"
@@ -50,7 +51,7 @@ func TestAGeneratedClientReadsAZnode(t *testing.T) {
 		{"run", ".", s.URL},
 	} {
 		cmd := exec.CommandContext(t.Context(), "go", args...)
-		cmd.Dir, cmd.Env = dir, append(os.Environ(), harness.QuickGoEnv("github.com/", "golang.org/x/tools/", "example.org/")...)
+		cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), harness.GoEnv(), []string{"GOGC=400"})
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("go %s: %v\n%s", args, err, out)
 		}

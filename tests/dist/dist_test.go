@@ -41,7 +41,7 @@ func build(t *testing.T) (dir string) {
 		t.Fatal(err)
 	}
 	nfpm := filepath.Join(t.TempDir(), "nfpm")
-	run(t, harness.QuickGoEnv("github.com/"), "go", "build", "-C", filepath.Join(root, "tests", "tools"), "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
+	run(t, append(harness.GoEnv(), "GOGC=400"), "go", "build", "-C", filepath.Join(root, "tests", "tools"), "-ldflags=-w", "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
 	dir = t.TempDir()
 	env := append(harness.GoEnv(), "NFPM="+nfpm, "VERSION="+version, "TARGETS=linux/"+runtime.GOARCH)
 	run(t, env, filepath.Join(root, "cmd", "holt", "dist", "build"), dir)

@@ -51,16 +51,6 @@ func Installed(path string) *Binary {
 // the stories, the tours of the manual and the image.
 func GoEnv() []string { return []string{"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0"} }
 
-// QuickGoEnv is GoEnv for a program that runs once: packages whose paths begin like this are compiled without optimizations.
-func QuickGoEnv(prefixes ...string) []string {
-	env := GoEnv()
-	for _, p := range prefixes {
-		env[0] += " '-gcflags=" + p + "...=-N -l -dwarf=false'"
-	}
-	env[0] += " -ldflags=-w"
-	return append(env, "GOGC=400")
-}
-
 // Close removes what Build built. No process may be started any more.
 func (b *Binary) Close() error {
 	close(b.starts)

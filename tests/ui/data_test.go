@@ -165,11 +165,11 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	if _, err := m.Client().Delete(context.Background(), "/gone", client.Any()); err != nil {
 		t.Fatal(err)
 	}
-	p.See("This znode was deleted.", "This is its last known value", "its last words")
+	p.See("This znode was deleted.", "Its last known value is shown", "its last words")
 	p.Gone("button", "Edit")
 	p.AxeInBoth("a deleted znode")
 	p.Click("button", "Create it again")
-	p.NotSee("This is its last known value")
+	p.NotSee("Its last known value is shown")
 	p.See("its last words")
 	if _, _, body := m.Get("/v1/znodes/gone"); body != "its last words" {
 		t.Errorf("it holds %q", body)

@@ -81,6 +81,7 @@ func TestHostileNames(t *testing.T) {
 	p.See(`curl '` + m.URL + "/v1/znodes/h/%24(touch%20attacked)%60id%60")
 
 	p.Go(m.URL + "/ui/#/events")
+	p.See("Following /")
 	for name := range hostileNames() {
 		put(t, m, "/h/"+name, attack)
 	}

@@ -41,7 +41,7 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	ann.Gone("treeitem", "app")
-	ann.See("This is its last known value")
+	ann.See("Its last known value is shown")
 }
 
 // While paused nothing moves, and what waits is counted; then it comes in order.
@@ -246,7 +246,7 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	put(t, m, "/new", "of the second")
 	p.Find("treeitem", "new")
 	p.Gone("treeitem", "old00")
-	p.See("This is its last known value", "Live · zxid 1")
+	p.See("Its last known value is shown", "Live · zxid 1")
 	p.Click("treeitem", "new")
 	p.See("of the second")
 }

@@ -77,12 +77,12 @@ func TestAGreatDirectoryIsMadeAgain(t *testing.T) {
 		}
 	}
 	p.Gone("treeitem", "big")
-	p.See("This is its last known value")
+	p.See("Its last known value is shown")
 	if err := Children(context.Background(), m.Client(), "/big", 3); err != nil {
 		t.Fatal(err)
 	}
 	p.Find("treeitem", "big 3 children")
-	p.NotSee("This is its last known value")
+	p.NotSee("Its last known value is shown")
 	p.Click("treeitem", "big")
 	p.Press("ArrowRight", "End")
 	p.Find("treeitem", "c000002")

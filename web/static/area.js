@@ -4,7 +4,7 @@ import { h } from "./dom.js"
 import { lineEnd } from "./text.js"
 
 // How long one waits for the better of the two, in ms.
-const LOAD_WITHIN = 5000
+const LOAD_WITHIN = 15000
 
 /** What both are to browsers and screen readers. @param {string} label */
 export const manners = (label) => ({ spellcheck: "false", autocapitalize: "off", "aria-label": label })

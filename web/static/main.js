@@ -114,10 +114,14 @@ async function start() {
   }
   app.route.moved(app.route.place)
   listenToKeys(app, shell)
-  setTimeout(() => {
-    performance.mark("rest")
-    Promise.all(others.map((get) => get())).then(() => performance.mark("whole"), () => {})
-  }, REST)
+  setTimeout(loadRest, REST, app)
+}
+
+/** loadRest loads what the first view did without, while the server answers: a browser does not ask again for a module that failed. @param {App} app */
+function loadRest(app) {
+  if (!["live", "no_leader"].includes(app.live.state.name)) return void setTimeout(loadRest, REST, app)
+  performance.mark("rest")
+  Promise.all(others.map((get) => get())).then(() => performance.mark("whole"), () => {})
 }
 
 /** download saves what a link of the server's leads to, where the browser alone would ask as nobody, or a member that is gone. @param {App} app @param {MouseEvent} e */

@@ -85,7 +85,7 @@ export function openPalette(app, below = "/") {
     const decoded = near !== "" && near === unescaped(missing)
     if (near) offer({ path: near, text: visible(near), note: decoded ? "decoded" : "nearest parent" })
     if (decoded) choose(0)
-    if (absent && !app.readOnly() && !mistake(absent)) offer({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near !== dir && !decoded && "with its missing parents" })
+    if (absent && !app.readOnly() && !mistake(absent)) offer({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near && near !== dir && !decoded && "with its missing parents" })
     fill(said, visible(trouble))
   }
   /** search has the server look for a text, and offers what it finds as it comes. @param {string} text @param {AbortSignal} signal */

@@ -85,7 +85,8 @@ export function parseLines(text) {
 export function mistakeIn(v, above) {
   if (typeof v?.path !== "string") return NO_OBJECT
   if (mistake(v.path)) return mistake(v.path)
-  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return "Unknown mode."
+  if (!["persistent", "ephemeral", "container", "persistent_with_ttl"].includes(v.mode)) return `Unknown mode ${JSON.stringify(v.mode ?? "").slice(0, 40)}.`
+  if (v.ttl_ms !== undefined && !Number.isInteger(v.ttl_ms)) return "ttl_ms must be a whole number."
   if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
   if (v.encoding === "base64") bytesOf(v)
   while (above.length && !isBelow(v.path, above[above.length - 1])) above.pop()

@@ -75,7 +75,7 @@ export class Side {
 
   /** @param {string} text */
   parse(text) {
-    let v, no = "Not a line of an export."
+    let v, no = "Not a line of an export: expected one JSON object a line."
     try {
       v = JSON.parse(text)
       if (v?.data !== undefined) v.encoding ??= "utf8"

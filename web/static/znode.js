@@ -320,7 +320,7 @@ class Pane {
     else if (this.status === "missing") say("There is no znode at this path.", create, make)
     else if (this.problem instanceof Problem && this.problem.code === "no_auth") say("You may not read this znode.", "Sign in", () => askLogin(this.app))
     else if (this.status === "failed") fill(this.note, problemBox(this.problem, again))
-    else if (this.status === "deleted") say(`This znode was deleted. This is its last known value.`, create && create + " again", make)
+    else if (this.status === "deleted") say("This znode was deleted. Its last known value is shown.", create && create + " again", make)
     else if (this.problem) say(`It could not be refreshed, so this may be out of date. ${sentence(this.problem)}`, "Try again", again)
     else fill(this.note)
     if (this.status === "missing") this.note.append(instead(this.app, this.path))
