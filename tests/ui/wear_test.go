@@ -29,7 +29,7 @@ func TestThePageDoesNotGrow(t *testing.T) {
 	m := full(t, nil)
 	s := hold(t, m, "/up/one")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	p.See("Live · zxid")
+	isWhole(p) // else what is loaded later would count as growth
 	around := func() {
 		for _, place := range []string{"#/tree/app/config/database?open=/app/config", "#/tree/app/config/database?tab=stat", "#/tree/up?tab=watches",
 			"#/sessions", "#/sessions/" + s.Owner, "#/watches", "#/events", "#/cluster", "#/tree/app/config/features?open=/app/queue"} {

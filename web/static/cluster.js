@@ -101,7 +101,7 @@ export function clusterView(app) {
   app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits")].map((url) => curl("GET", url)))
   return {
     element: h("section", { class: "page" }, h("h2", null, "Cluster"), part("Members", EVERY, () => api.get("/v1/cluster", undefined, verbose), members), drawn.element,
-      quiet(`Member ${name} only, every two seconds. Streams and these measurements are not counted.`),
+      quiet(`Only ${name}, every two seconds. Streams and these measurements are not counted.`),
       h("div", { class: "pair" }, part(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
         drawn.add(samples)
         return facts(samples)
