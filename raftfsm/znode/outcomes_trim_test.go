@@ -29,7 +29,7 @@ func aged(bytes bool) *State {
 func TestMachinesForgetAlike(t *testing.T) {
 	states := map[bool]*State{true: aged(true), false: aged(false)}
 	met := tally{}
-	rapid.Check(t, func(t *rapid.T) {
+	property := func(t *rapid.T) {
 		byBytes := rapid.IntRange(0, 15).Draw(t, "by bytes") == 7
 		begin := states[byBytes]
 		m, second, tw := FromState(begin), FromState(begin), newTwin()
@@ -66,8 +66,8 @@ func TestMachinesForgetAlike(t *testing.T) {
 		} else {
 			met["forgot nothing"]++
 		}
-	})
-	met.want(t, 5, "forgot", "restored")
+	}
+	met.check(t, property, 5, "forgot", "restored")
 	for _, s := range states {
 		if s.History.Floor() != 0 {
 			t.Error("the state they began with forgot too")

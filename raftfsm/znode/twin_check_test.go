@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -46,14 +47,19 @@ func (n tally) note(m *Machine, r *Result, txn *Txn) {
 	}
 }
 
-func (n tally) want(t *testing.T, least int, what ...string) {
+// maxRounds bounds how often a property is checked anew for what chance has left out.
+const maxRounds = 10
+
+// check checks a property until it has met each of what at least so often.
+func (n tally) check(t *testing.T, property func(*rapid.T), least int, what ...string) {
 	t.Helper()
-	t.Logf("%v", n)
-	for _, w := range what {
-		if n[w] < least {
-			t.Errorf("of %s there were %d, too few to say much", w, n[w])
+	for range maxRounds {
+		rapid.Check(t, property)
+		if what = slices.DeleteFunc(what, func(w string) bool { return n[w] >= least }); len(what) == 0 {
+			return
 		}
 	}
+	t.Errorf("of %q there were too few to say much: %v", what, n)
 }
 
 // reread is a machine that goes on from what m's state is once written and read.
@@ -69,7 +75,7 @@ func reread(t *rapid.T, m *Machine) *Machine {
 // second machine, which now and then begins anew from the other's bytes: the two never differ by one.
 func TestMachineAgreesWithTwin(t *testing.T) {
 	met := tally{}
-	rapid.Check(t, func(t *rapid.T) {
+	property := func(t *rapid.T) {
 		m, tw, second := NewMachine(), newTwin(), NewMachine()
 		if tw.renewed = rapid.Bool().Draw(t, "renewed"); tw.renewed {
 			m.SetRules(NewestRules)
@@ -140,8 +146,8 @@ func TestMachineAgreesWithTwin(t *testing.T) {
 				t.Fatalf("the state of zxid %d changed after it was given out", k.state.Zxid)
 			}
 		}
-	})
-	met.want(t, 5, "ok", "session_expired", "no_node", "node_exists", "bad_version", "no_children_for_ephemerals", "no_watch", "not_empty", "stale_term", "session_used",
+	}
+	met.check(t, property, 5, "ok", "session_expired", "no_node", "node_exists", "bad_version", "no_children_for_ephemerals", "no_watch", "not_empty", "stale_term", "session_used",
 		"open_session", "close_session", "add_watch", "remove_watch", "told", "ephemerals that went",
 		"idempotency_mismatch", "replayed", "replayed refusal", "tree deleted", "container", "persistent_with_ttl",
 		"persistent_sequential_with_ttl", "ephemeral", "ephemeral_sequential", "get", "children", "exists", "check_session", "raise", "reap",

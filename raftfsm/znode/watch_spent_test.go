@@ -76,7 +76,7 @@ func (s *spending) since(o Owner, after Zxid) (told []string) {
 // it; and every member knows the same.
 func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
 	met := tally{}
-	rapid.Check(t, func(t *rapid.T) {
+	property := func(t *rapid.T) {
 		m := NewMachine()
 		m.SetRules(SecondRules)
 		m.Apply(transaction([]Op{create("/a"), create("/b")}))
@@ -155,8 +155,8 @@ func TestWhatSpentAWatchIsNotForgotten(t *testing.T) {
 				t.Fatal("a machine that was restored went another way")
 			}
 		}
-	})
-	met.want(t, 20, "forgot", "kept", "closed")
+	}
+	met.check(t, property, 20, "forgot", "kept", "closed")
 }
 
 // Spent watches that are kept count as watches, so that they are as bounded. Where a session had more of them, it is told that it is not told all.
