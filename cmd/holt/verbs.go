@@ -121,7 +121,7 @@ func newParser(cli any, con *console, more ...kong.Option) (*kong.Kong, error) {
 func parseAndRun(ctx context.Context, cli any, args []string, con *console) (verb string, err error) {
 	helped := false
 	tidyVariables()
-	parser, err := newParser(cli, con, kong.Exit(func(int) { helped = true }), kong.BindTo(ctx, (*context.Context)(nil)))
+	parser, err := newParser(narrowed(cli, args), con, kong.Exit(func(int) { helped = true }), kong.BindTo(ctx, (*context.Context)(nil)))
 	if err != nil {
 		return "", err
 	}
@@ -144,6 +144,23 @@ func parseAndRun(ctx context.Context, cli any, args []string, con *console) (ver
 		}
 	}
 	return verb, parsed.Run()
+}
+
+// aboutAll are the verbs that tell of the others.
+var aboutAll = []string{"complete", "man"}
+
+// narrowed is cli with only the verb that args begin with, or all of it if they begin with none. For kong to read the flags of every verb
+// takes longer than most commands do.
+func narrowed(cli any, args []string) any {
+	if len(args) == 0 || slices.Contains(aboutAll, args[0]) {
+		return cli
+	}
+	for _, f := range reflect.VisibleFields(reflect.TypeOf(cli).Elem()) {
+		if _, isVerb := f.Tag.Lookup("cmd"); isVerb && setting.Flag(f) == args[0] {
+			return reflect.New(reflect.StructOf([]reflect.StructField{f})).Interface()
+		}
+	}
+	return cli
 }
 
 // verbOf is the verb that was given, such as "get" or "session open", "" if none.

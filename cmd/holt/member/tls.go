@@ -129,6 +129,9 @@ func serverConfig(s *certs.Set) *tls.Config {
 
 // trust is whom this member believes when it calls others by their URLs: the system's CAs, HOLT_CA, and who vouches for members.
 func (c Config) trust() (*tls.Config, error) {
+	if c.CA == "" && c.PeerTLSCA == "" {
+		return &tls.Config{}, nil // the system's are read when a call needs them
+	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		roots = x509.NewCertPool()
