@@ -6,6 +6,8 @@ FUZZTIME = 30s
 SCREENSHOTS = .cache/screenshots
 SOAK = 10m
 TIMES = 50
+KILLS = 50
+SEEDS = 50
 
 # Packages whose tests run with the race detector as they are: they have goroutines, and cost little. Of the two large ones it is given the stories
 # that mix most.
@@ -15,12 +17,13 @@ HTTPAPI_RACES = Stream|Pipeline|Watch|Held|Polls|Room|LineReader
 HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
 
 # Tests compile as the Dockerfile and tests/harness do, so each package is compiled once for all of them, and once more for the race detector.
-ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false'
+ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w'
 TEST = $(ALIKE) go test -vet=off
 RACE = -race -gcflags=all=-dwarf=false
 # For the compiler and for tests, which have small heaps and much garbage.
 ROOMY = GOGC=400
 
+.PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients
 .PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench fuzz dist generate module fresh
 
 build:
@@ -29,7 +32,7 @@ build:
 # All that has to pass. What computes and what mostly waits run side by side; each says what it has to say when it is done.
 test:
 	$(MAKE) --jobs=2 --output-sync=target install compile
-	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox format page lint unit race
+	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page format
 
 # First and by one command: several that begin with an empty cache would each compile the same.
 compile:
@@ -40,15 +43,37 @@ steady:
 	$(TEST) -c -o .cache/steady.test $(IN)
 	cd $(IN) && seq $(TIMES) | xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
-# The same stories at length: more kills, seeds and moments of interruption, a whole simulated day, and the race detector everywhere. Some hours.
+# The same stories at length. Each part says what it adds, and can be made alone.
 test-long: install
-	HOLT_TEST_KILLS=50 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 go test -count=1 -p=1 -timeout=2h ./tests/...
-	go test -race -count=1 -timeout=3h $(PACKAGES)
-	HOLT_TEST_SEEDS=50 go test -count=1 -timeout=3h -skip=ADayInTheLife ./raftfsm
-	HOLT_TEST_SEEDS=50 go test -count=1 -timeout=3h ./raftfsm/journal
-	HOLT_TEST_DAY=24h go test -count=1 -timeout=60m -run=ADayInTheLife ./raftfsm
-	./cmd/holt/dist/build .cache/dist
-	./tests/clients/run
+	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-race long-seeds long-day long-page long-dist long-clients
+
+long-processes:
+	@echo "$@: $(KILLS) kills a story, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault at each container, go install"
+	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
+
+long-page:
+	@echo "$@: the page in all 12 ways, and used 20 times over"
+	HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
+
+long-race:
+	@echo "$@: the race detector over every package"
+	$(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h $(PACKAGES)
+
+long-seeds:
+	@echo "$@: $(SEEDS) seeds of each history, $(SEEDS),000 of the journal's power losses"
+	HOLT_TEST_SEEDS=$(SEEDS) $(ROOMY) $(TEST) -count=1 -timeout=$$((30 + 2 * $(SEEDS)))m ./raftfsm ./raftfsm/journal
+
+long-day:
+	@echo "$@: a whole simulated day"
+	HOLT_TEST_DAY=24h $(TEST) -count=1 -timeout=2h -run=ADayInTheLife ./raftfsm
+
+long-dist:
+	@echo "$@: archives and packages for every system"
+	$(ALIKE) $(ROOMY) ./cmd/holt/dist/build .cache/dist
+
+long-clients:
+	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"
+	$(ALIKE) $(ROOMY) ./tests/clients/run
 
 install:
 	./tests/install

@@ -25,7 +25,7 @@ import (
 
 // The size of one history. HOLT_TEST_SEEDS sets how many seeds are tried, HOLT_TEST_SEED the one to repeat.
 const (
-	historySeeds   = 10
+	historySeeds   = 4
 	historyClients = 6
 	historyKeys    = 4
 	historyLength  = 12 * time.Second
@@ -334,7 +334,7 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 }
 
 func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
-	for _, seed := range seeds(t) {
+	for _, seed := range seeds(t, historySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			ops := run(t, seed, byReadIndex)
 			done, unknown := 0, 0
@@ -377,7 +377,8 @@ func explain(ops []porcupine.Operation) string {
 
 // The checker finds what it is there for: reads without a read index are stale sooner or later.
 func TestStaleReadsAreFound(t *testing.T) {
-	for seed := uint64(1); seed <= historySeeds; seed++ {
+	const most = 50
+	for seed := uint64(1); seed <= most; seed++ {
 		if porcupine.CheckOperationsTimeout(model(), run(t, seed, byOwnState), checkTimeout) == porcupine.Illegal {
 			return
 		}
@@ -385,8 +386,8 @@ func TestStaleReadsAreFound(t *testing.T) {
 	t.Error("members' own states passed for linearizable reads")
 }
 
-// seeds are those to try: HOLT_TEST_SEED alone, or from 1 to HOLT_TEST_SEEDS.
-func seeds(t *testing.T) []uint64 {
+// seeds are those to try: HOLT_TEST_SEED alone, or from 1 to HOLT_TEST_SEEDS, which is few unless it is set.
+func seeds(t *testing.T, few uint64) []uint64 {
 	number := func(name string) (uint64, bool) {
 		s := os.Getenv(name)
 		if s == "" {
@@ -403,7 +404,7 @@ func seeds(t *testing.T) []uint64 {
 	}
 	count, ok := number("HOLT_TEST_SEEDS")
 	if !ok {
-		count = historySeeds
+		count = few
 	}
 	var out []uint64
 	for seed := range count {

@@ -16,7 +16,7 @@ import (
 // The size of one history with changes of members.
 const (
 	churnMachines = 6 // three of them begin the cluster
-	churnSeeds    = 8
+	churnSeeds    = 4
 	churnLength   = 50 * time.Second
 )
 
@@ -81,10 +81,7 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 
 // Members come, go, lose their vote and get it back, hand over and fail, and no client can tell.
 func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
-	all := seeds(t)
-	if len(all) == historySeeds { // nobody asked for so many
-		all = all[:churnSeeds]
-	}
+	all := seeds(t, churnSeeds)
 	allOps, allChanges := 0, 0
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

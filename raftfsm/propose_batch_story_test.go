@@ -99,7 +99,7 @@ func (l *lines) check(t *testing.T, s *znode.State) {
 // Leaders crash, are cut off and hand over; batches are given up and sent again: every line is carried out once, in the order sent, and
 // its answer is the first one's, whoever gives it.
 func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
-	for _, seed := range seedsUpTo(t, 4) {
+	for _, seed := range seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				clients := []*lines{{name: "a"}, {name: "b"}, {name: "c"}, {name: "d"}}

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -268,12 +267,4 @@ func goneTogether(t *testing.T, truth *properties.Truth, o znode.Owner, reason z
 	if len(end.Deleted) != len(paths) {
 		t.Errorf("%s took %v with it, it had %v", o, end.Deleted, paths)
 	}
-}
-
-// seedsUpTo is seeds with another number by default.
-func seedsUpTo(t *testing.T, n int) []uint64 {
-	if os.Getenv("HOLT_TEST_SEEDS") == "" && os.Getenv("HOLT_TEST_SEED") == "" {
-		return seeds(t)[:n]
-	}
-	return seeds(t)
 }

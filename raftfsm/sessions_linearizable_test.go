@@ -134,7 +134,7 @@ func (c *served) terms(stop <-chan struct{}, changed *atomic.Pointer[time.Time])
 // timeout since the last acknowledged renewal is over, all who are silent end in time once it is calm, and none leaves an
 // ephemeral behind.
 func TestOfManySessionsNobodyEndsEarlyAndAllWhoAreSilentEnd(t *testing.T) {
-	for _, seed := range seedsUpTo(t, manySeeds) {
+	for _, seed := range seeds(t, manySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) { manyLive(t, c, seed) })
 		})

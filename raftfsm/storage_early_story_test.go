@@ -81,10 +81,7 @@ const earlySeeds = 4
 // Each disk is as slow as chance has it. Again and again the leader loses its power and one of the others dies, so that the third has to have
 // whatever was acknowledged, or the leader's disk.
 func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
-	all := seeds(t)
-	if len(all) == historySeeds { // nobody asked for so many
-		all = all[:earlySeeds]
-	}
+	all := seeds(t, earlySeeds)
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

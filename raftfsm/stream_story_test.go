@@ -16,7 +16,7 @@ import (
 
 // The size of one course of streams.
 const (
-	streamSeeds   = 6
+	streamSeeds   = 3
 	streamTrouble = 3 * time.Second // twice
 	streamReaders = 8
 	streamHolders = 4
@@ -26,7 +26,7 @@ const (
 // Streams of every kind, on members that crash, restart, are cut off and are sent snapshots, are what they are promised
 // to be: so are the watches of sessions.
 func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
-	for _, seed := range seedsUpTo(t, streamSeeds) {
+	for _, seed := range seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			servedStory(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *served) { readAll(t, c, seed) })
 		})

@@ -177,10 +177,7 @@ func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (l
 
 // Members lose their folders one after another, are started as if nothing were, and no client can tell.
 func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
-	all := seeds(t)
-	if len(all) == historySeeds { // nobody asked for so many
-		all = all[:lostSeeds]
-	}
+	all := seeds(t, lostSeeds)
 	for _, seed := range all {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			var h history

@@ -3,7 +3,6 @@ package tests
 import (
 	"context"
 	"fmt"
-	"os"
 	"runtime"
 	"sync"
 	"testing"
@@ -14,7 +13,7 @@ import (
 )
 
 const (
-	// fewClients and manyClients are how many live in this process, the latter where HOLT_TEST_KILLS asks for long runs.
+	// fewClients and manyClients are how many live in this process, the latter in long runs.
 	fewClients, manyClients = 100, 5000
 	// openAtOnce is how many of them begin at a time.
 	openAtOnce = 32
@@ -25,7 +24,7 @@ const (
 // Clients with a session, a lock and a watch each live in one process. What each takes is bounded, and said.
 func TestManyClientsLiveInOneProcess(t *testing.T) {
 	n := fewClients
-	if os.Getenv("HOLT_TEST_KILLS") != "" {
+	if harness.Long() {
 		n = manyClients
 	}
 	m := bin.NewMember(t, "alone").Start().Ready()

@@ -31,7 +31,7 @@ func newElsewhere(t *testing.T) *elsewhere {
 	environ := append(os.Environ(), harness.GoEnv()...)
 	environ = append(environ,
 		"GOMODCACHE="+filepath.Join(folder, "modules"), "GOBIN="+filepath.Join(folder, "bin"),
-		"GOFLAGS=-trimpath -modcacherw", "GOWORK=off", "GOGC=400",
+		"GOFLAGS=-modcacherw "+harness.GoFlags, "GOWORK=off", "GOGC=400",
 		// Other modules are here already, and were compared with their sums then.
 		"GOPROXY=file://"+filepath.Join(strings.TrimSpace(string(modules)), "cache", "download"), "GOSUMDB=off",
 		"GOPRIVATE="+strings.TrimSuffix(gitHost, "/team/"),
@@ -88,7 +88,8 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 	}
 }
 
-// A copy under a name that is an address is installed from there.
+// A copy under a name that is an address is installed from there. A short run leaves out compiling it once more: go fetches it, finds every
+// import, and tells what it would build.
 func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	t.Parallel()
 	e := newElsewhere(t)
@@ -96,7 +97,14 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	e.publish("sources")
 	e.run("sources", "make", "module", "NAME="+gitHost+"holt.git", "TO=../holt")
 	e.publish("holt")
-	e.run(".", "go", "install", "-gcflags="+gitHost+"...=-N -l -dwarf=false", "-ldflags=-w", gitHost+"holt.git/cmd/holt@v1.2.3")
+	const program = gitHost + "holt.git/cmd/holt@v1.2.3"
+	if !harness.Long() {
+		if plan := e.run(".", "go", "install", "-n", program); !strings.Contains(plan, `mod\t`+gitHost+`holt.git\tv1.2.3`) {
+			t.Errorf("the program would not know its version:\n%s", plan[max(0, len(plan)-5000):])
+		}
+		return
+	}
+	e.run(".", "go", "install", program)
 	if out := e.run(".", filepath.Join("bin", "holt"), "version"); !strings.HasPrefix(out, "holt v1.2.3 ") {
 		t.Errorf("holt version: %q", out)
 	}

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"os/exec"
 	"strings"
 	"sync/atomic"
@@ -158,7 +157,7 @@ func TestBrokenLinesChangeNothing(t *testing.T) {
 	}
 	defer conn.Close()
 	last := `{"op":"set","path":"/z","data":"no newline"}`
-	if _, err := fmt.Fprintf(conn, "POST /v1/pipeline HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(last), last); err != nil {
+	if _, err := fmt.Fprintf(conn, "POST /v1/pipeline HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s", len(last), last); err != nil {
 		t.Fatal(err)
 	}
 	whole, err := io.ReadAll(conn)
@@ -223,7 +222,7 @@ func sayWithoutEnd(t *testing.T, m *harness.Member, protocol string) (last pipeA
 }
 
 const (
-	// fewLines and manyLines are how many pass through one pipeline, the latter where HOLT_TEST_KILLS asks for long runs.
+	// fewLines and manyLines are how many pass through one pipeline, the latter in long runs.
 	fewLines, manyLines = 300_000, 10_000_000
 	// moreMemory is how much more a member may have in use after all of them than after the first third: what the garbage
 	// collector leaves for a while.
@@ -234,7 +233,7 @@ const (
 func TestManyLinesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	lines := fewLines
-	if os.Getenv("HOLT_TEST_KILLS") != "" {
+	if harness.Long() {
 		lines = manyLines
 	}
 	m := bin.NewMember(t, "a").Start().Ready()

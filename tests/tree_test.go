@@ -23,8 +23,10 @@ import (
 )
 
 const (
-	// fewZnodes and manyZnodes are how large a tree is that is exported, the latter where HOLT_TEST_KILLS asks for long runs.
-	fewZnodes, manyZnodes = 50_000, 1_000_000
+	// fewZnodes and manyZnodes are how large a tree is that is exported, the latter in long runs.
+	fewZnodes, manyZnodes = 15_000, 1_000_000
+	// unbufferedZnodes are more than the buffers of a connection take.
+	unbufferedZnodes = 50_000
 	// perShelf is how many of them are below one.
 	perShelf = 1000
 )
@@ -94,7 +96,7 @@ func export(t *testing.T, c *client.Client) exported {
 func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
 	t.Parallel()
 	znodes := fewZnodes
-	if os.Getenv("HOLT_TEST_KILLS") != "" {
+	if harness.Long() {
 		znodes = manyZnodes
 	}
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -219,22 +221,21 @@ func allKinds(t *testing.T, c *harness.Cluster) {
 func TestATreeMovesToAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from, to := bin.NewMember(t, "a").Start().Ready().Alone(), bin.NewCluster(t, 3, nil).Start()
-	fillTree(t, from.Members[0], "/t", fewZnodes)
+	fillTree(t, from.Members[0], "/t", 2*fewZnodes)
 	allKinds(t, from)
 	file := filepath.Join(t.TempDir(), "tree")
 	t.Log(mustHolt(t, from, "export", "/t", "-o", file))
 
+	one, leader := to.Client(1), to.Leader()
 	imported := make(chan string, 1)
 	go func() {
 		code, out := runHolt(t, to, "import", "/copy/of/t", "--parents", "-i", file)
 		imported <- fmt.Sprintf("exit code %d\n%s", code, out)
 	}()
-	one := to.Client(1)
 	harness.Eventually(t, harness.SettleTime, "some of it is there", func() bool {
 		n, err := one.CountTree(t.Context(), "/copy/of/t", client.Local)
 		return err == nil && n.Descendants > perShelf
 	})
-	leader := to.Leader()
 	leader.Kill()
 	if said := <-imported; !strings.HasPrefix(said, "exit code 0\n") || !strings.Contains(said, "/copy/of/t/queue/here") {
 		t.Errorf("the import: %s", said)
@@ -278,7 +279,7 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()
 	alone, one := m.Alone(), m.Client()
-	fillTree(t, m, "/t", fewZnodes)
+	fillTree(t, m, "/t", unbufferedZnodes)
 	file := filepath.Join(t.TempDir(), "tree")
 	mustHolt(t, alone, "export", "/t", "-o", file)
 	whole, err := os.ReadFile(file)
@@ -296,7 +297,7 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 		}
 	}
 	part, err := one.CountTree(t.Context(), "/copy", client.Linearizable)
-	if err != nil || part.Descendants == 0 || part.Descendants >= fewZnodes {
+	if err != nil || part.Descendants == 0 || part.Descendants >= unbufferedZnodes {
 		t.Fatalf("%+v, %v", part, err)
 	}
 	if code, out := runHolt(t, alone, "diff", "/t", "/copy"); code != 1 || strings.Contains(out, "+ ") || strings.Contains(out, "~ ") {

@@ -1,18 +1,14 @@
-// Package contract holds openapi.yaml to what others make of it: a client that is generated from it works, and a linter finds no error.
+// Package contract holds openapi.yaml to a linter. tests/clients/run uses clients that are generated from it.
 package contract
 
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 
-	"holt/httpapi/client/clienttest"
 	"holt/tests/harness"
 	"holt/tests/needs"
 )
@@ -27,35 +23,6 @@ func document(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return filepath.Join(root, "openapi.yaml")
-}
-
-// A client that oapi-codegen makes of the whole document is built, and reads a znode. The program is a module of its own, so that the
-// project does not depend on what generated code needs.
-func TestAGeneratedClientReadsAZnode(t *testing.T) {
-	s := clienttest.New()
-	defer s.Close()
-	dir := filepath.Join(filepath.Dir(document(t)), ".cache/contract") // always the same, or all would be compiled each time
-	for _, old := range []string{"main.go", "go.mod", "go.sum", "api/gen.go"} {
-		if err := os.Remove(filepath.Join(dir, old)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			t.Fatal(err)
-		}
-	}
-	if err := os.MkdirAll(filepath.Join(dir, "api"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.CopyFS(dir, os.DirFS("testdata/client")); err != nil {
-		t.Fatal(err)
-	}
-	for _, args := range [][]string{
-		{"tool", "oapi-codegen", "-package", "api", "-generate", "types,client", "-o", "api/gen.go", document(t)},
-		{"run", ".", s.URL},
-	} {
-		cmd := exec.CommandContext(t.Context(), "go", args...)
-		cmd.Dir, cmd.Env = dir, slices.Concat(os.Environ(), harness.GoEnv(), []string{"GOGC=400"})
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("go %s: %v\n%s", args, err, out)
-		}
-	}
 }
 
 // Redocly's recommended rules find no error.

@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"os"
 	"syscall"
 	"testing"
 	"time"
@@ -67,14 +66,13 @@ func connect(t *testing.T, service, id string) {
 	must(t, "network", "connect", "--alias="+service, network, id)
 }
 
-// Every fault comes over the leader while a script goes on as if nothing was, and over the others too where HOLT_TEST_KILLS asks for
-// long runs.
+// Every fault comes over the leader while a script goes on as if nothing was, and over the others too in long runs.
 func aScriptGoesOn(t *testing.T, c *harness.Cluster) {
 	s := startScript(t, c, "/besieged")
 	s.goOn(faultWrites)
 	for _, f := range faults() {
 		victims := leaderFirst(t, c)
-		if os.Getenv("HOLT_TEST_KILLS") == "" {
+		if !harness.Long() {
 			victims = victims[:1]
 		}
 		for _, m := range victims {

@@ -32,9 +32,9 @@ func must(t *testing.T, args ...string) string {
 // version is what all images of the stories are built as, so that they are built once.
 const version = "1.2.3"
 
-// built builds the image holt, once.
+// built has compose build the image holt, once: every member is of it.
 var built = sync.OnceValue(func() error {
-	_, err := docker.Docker("build", "--build-arg=VERSION="+version, "--tag", "holt", ".")
+	_, err := docker.Compose([]string{"HOLT_VERSION=" + version}, "build", services[0].name)
 	return err
 })
 
@@ -70,7 +70,7 @@ func up(t *testing.T) {
 		}
 	})
 	build(t) // which compose finds done
-	compose(t, "up", "--detach", "--build")
+	compose(t, "up", "--detach")
 	for _, s := range services {
 		healthy(t, s.name)
 	}

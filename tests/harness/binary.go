@@ -47,9 +47,11 @@ func Installed(path string) *Binary {
 	return b
 }
 
-// GoEnv are variables that make the go command compile as the Dockerfile and the Makefile do: so each package is compiled once for the tests,
-// the stories, the tours of the manual and the image.
-func GoEnv() []string { return []string{"GOFLAGS=-trimpath -buildvcs=false", "CGO_ENABLED=0"} }
+// GoFlags are those of the Makefile: the Dockerfile's, and nothing for debuggers.
+const GoFlags = "-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w"
+
+// GoEnv are variables by which each package is compiled once for the tests, the stories, the tours of the manual and the image.
+func GoEnv() []string { return []string{"GOFLAGS=" + GoFlags, "CGO_ENABLED=0"} }
 
 // Close removes what Build built. No process may be started any more.
 func (b *Binary) Close() error {

@@ -154,7 +154,7 @@ const askTime = 10 * time.Second
 
 // Get asks for a path of this member: status, header and body. The status is 0 if there is no answer.
 func (m *Member) Get(path string) (int, http.Header, string) {
-	asker := http.Client{Timeout: askTime, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: m.TLS}}
+	asker := http.Client{Timeout: askTime, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: m.TLS}}
 	res, err := asker.Get(m.URL + path)
 	if err != nil {
 		return 0, nil, ""

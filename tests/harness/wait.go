@@ -5,19 +5,17 @@ import (
 	"time"
 )
 
-// pollEvery is the pause between two looks at a condition.
-const pollEvery = 10 * time.Millisecond
+// pollEvery is the pause between the first looks at a condition. It grows to pollSeldom, since a look costs the members something.
+const pollEvery, pollSeldom = 10 * time.Millisecond, 200 * time.Millisecond
 
 // Eventually waits until f is true and fails the test if that takes longer than within.
 func Eventually(t testing.TB, within time.Duration, what string, f func() bool) {
 	t.Helper()
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
 	deadline := time.Now().Add(within)
-	for !f() {
+	for pause := pollEvery; !f(); pause = min(pause*9/8, pollSeldom) {
 		if time.Now().After(deadline) {
 			t.Fatalf("after %v still not: %s", within, what)
 		}
-		<-tick.C
+		time.Sleep(pause)
 	}
 }

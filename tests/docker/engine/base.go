@@ -42,7 +42,8 @@ func (e *Engine) importBase() error {
 	r, w := io.Pipe()
 	go func() { w.CloseWithError(writeBase(w, goroot, proxy, compiled)) }()
 	cmd := exec.Command("docker", "import", "--change", "ENV PATH=/usr/local/go/bin:/usr/bin:/bin", "--change", "ENV GOPROXY=file:///proxy",
-		"--change", "ENV GOSUMDB=off", "--change", "ENV GOPATH=/go", "--change", "ENV HOME=/root", "-", name)
+		"--change", "ENV GOSUMDB=off", "--change", "ENV GOPATH=/go", "--change", "ENV HOME=/root",
+		"--change", fmt.Sprintf("ENV GOFLAGS=%q", harness.GoFlags), "--change", "ENV GOGC=400", "-", name)
 	cmd.Env, cmd.Stdin = e.env, r
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("importing the stand-in for %s: %w\n%s", name, err, out)

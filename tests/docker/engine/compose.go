@@ -19,7 +19,7 @@ func (e *Engine) Compose(env []string, args ...string) (string, error) {
 
 // Container is the id of the running or stopped container of a service.
 func (e *Engine) Container(service string) (string, error) {
-	id, err := e.Compose(nil, "--profile", "observer", "--profile", "tls", "ps", "-q", service)
+	id, err := e.Docker("ps", "--all", "--quiet", "--no-trunc", "--filter=label=com.docker.compose.service="+service)
 	if err == nil && (id == "" || strings.Contains(id, "\n")) {
 		err = fmt.Errorf("service %s has containers %q, want one", service, id)
 	}
