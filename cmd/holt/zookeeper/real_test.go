@@ -330,7 +330,12 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	if !older.has("not used") {
 		t.Errorf("nothing is said of the damaged snapshot: %q", older.report.Notes)
 	}
-	// With a log missing in between nothing is read.
+	// With a log missing in between nothing is read. Only the first snapshot stays: where the last ones fall is chance, and they may not need it.
+	for _, s := range snapshots[1:] {
+		if err := os.Remove(s.path); err != nil {
+			t.Fatal(err)
+		}
+	}
 	logs, err := files(copied, logName)
 	if err != nil {
 		t.Fatal(err)
