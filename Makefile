@@ -12,6 +12,8 @@ SEEDS = 50
 # Packages whose tests run with the race detector as they are: they have goroutines, and cost little. Of the two large ones it is given the stories
 # that mix most.
 CONCURRENT = $(addprefix $(MODULE)/,cmd/holt/bench httpapi/client httpapi/client/recipes raftfsm/guard raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions)
+# Their tests that are about size or about files, and take several times as long with it.
+UNRACED = HundredThousandSessions|FolderIsRefused|ZeroedPage|MayEndAnywhere|RoomOfDeletedLog
 RAFTFSM_RACES = HistoriesWith(Faults|Changes)|UnderFaults|UnderLoad|ADayInTheLife|Interrupted|SentAgain
 HTTPAPI_RACES = Stream|Pipeline|Watch|Held|Polls|Room|LineReader
 HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
@@ -93,10 +95,10 @@ page:
 
 unit:
 	$(ROOMY) $(TEST) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
-	$(ROOMY) $(TEST) -run=HundredThousandSessions ./sessions
+	$(ROOMY) $(TEST) -run='$(UNRACED)' ./sessions ./raftfsm/guard
 
 race:
-	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -skip=HundredThousandSessions $(CONCURRENT)
+	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -skip='$(UNRACED)' $(CONCURRENT)
 	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m $(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(RAFTFSM_RACES)' ./raftfsm
 	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(HTTPAPI_RACES)' -skip='$(HTTPAPI_IDLE)' ./httpapi
 

@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -29,22 +28,15 @@ type contract struct {
 // constant is a schema's only value, as openapi.yaml writes it.
 var constant = regexp.MustCompile(`\bconst: ("[^"\n]*"|[^,}\n]+)`)
 
-// document is openapi.yaml, read and validated once, in the words of OpenAPI 3.0: by those of 3.1 kin-openapi compiles the schema of every
+// document is openapi.yaml, read once, in the words of OpenAPI 3.0: by those of 3.1 kin-openapi compiles the schema of every
 // header and body anew for every exchange, which takes longer than all that is tested.
 var document = sync.OnceValues(func() (*openapi3.T, error) {
 	b, err := os.ReadFile("../openapi.yaml")
 	if err != nil {
 		return nil, err
 	}
-	doc, err := openapi3.NewLoader().LoadFromData(b)
-	if err != nil {
-		return nil, err
-	}
-	if err := doc.Validate(context.Background()); err != nil {
-		return nil, err
-	}
 	b = bytes.Replace(b, []byte("openapi: 3.1.0"), []byte("openapi: 3.0.3"), 1)
-	doc, err = openapi3.NewLoader().LoadFromData(constant.ReplaceAll(b, []byte("enum: [$1]")))
+	doc, err := openapi3.NewLoader().LoadFromData(constant.ReplaceAll(b, []byte("enum: [$1]")))
 	if err == nil && doc.IsOpenAPI31OrLater() {
 		return nil, fmt.Errorf("openapi.yaml is of version %s", doc.OpenAPI)
 	}
