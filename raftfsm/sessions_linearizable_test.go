@@ -41,13 +41,12 @@ func (n *tenant) live(c *served, quiet time.Time, forever <-chan struct{}) {
 	n.enter(c, forever)
 	for n.owner != 0 && n.told == 0 {
 		if time.Now().After(quiet) {
-			if n.rng.IntN(8) == 0 {
-				n.close(c)
-			}
+			n.leave(c)
 			return
 		}
 		select {
 		case <-forever:
+			n.leave(c) // it is calm now; before, there may hardly have been a leader
 			return
 		case <-time.After(n.timeout * time.Duration(2+n.rng.IntN(4)) / 10):
 		}
@@ -101,7 +100,11 @@ func (n *tenant) create(c *served, i int, within time.Duration) {
 	}
 }
 
-func (n *tenant) close(c *served) {
+// leave closes one session in eight; the others just fall silent.
+func (n *tenant) leave(c *served) {
+	if n.rng.IntN(8) > 0 {
+		return
+	}
 	n.closing = time.Now()
 	_, _ = c.anyhow(n.rng.IntN(c.Len()), time.Second, znode.CloseSessionOp(n.key))
 	n.tried = time.Now()
