@@ -24,11 +24,12 @@ func pool(t *testing.T, m *Mux, cfg PoolConfig) *Pool {
 func TestAPoolKeepsOneConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := peertest.New()
-		member(t, n, "ash", echoes())
 		p := pool(t, member(t, n, "birch", nil), PoolConfig{})
 		if c, ok := p.Try(at("ash")); ok {
-			t.Errorf("a connection before it was dialed: %v", c)
+			t.Errorf("a connection to a member that is not there: %v", c)
 		}
+		synctest.Wait()
+		member(t, n, "ash", echoes())
 		first, err := p.Get(t.Context(), at("ash"))
 		if err != nil {
 			t.Fatal(err)
