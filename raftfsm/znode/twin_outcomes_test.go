@@ -107,7 +107,7 @@ func (o *twinOutcome) gone(t *twin, txn *Txn) bool {
 			if !own {
 				left++
 			}
-		case CloseSession, Load, Raise:
+		case CloseSession, Load, Raise, Reap, SetACL:
 			left++
 		}
 	}
