@@ -52,11 +52,14 @@ func TestWhatWentWithItsSessionIsNotSaidToBeHeld(t *testing.T) {
 	as := "\nHolt-Session: " + o.ID
 	opening := keyed("POST /v1/sessions?timeout=10s", "opening")
 	opened := read[wire.SessionOpened](s.do(opening).is(201))
+	const acl = `"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}]}`
 	gone := []string{
 		"PUT /v1/znodes/lock?mode=ephemeral" + as + "\n\nmine", "POST /v1/znodes/q/n-?mode=ephemeral_sequential&parents=true" + as, "PUT /v1/znodes/lock" + as + "\n\nstill mine",
 		strings.Replace(txn(`{"op":"check","path":"/p"}`, `{"op":"delete","path":"/lock"}`, `{"op":"create","path":"/lock","mode":"ephemeral"}`), "\n", as+"\n", 1),
+		strings.Replace(txn(`{"op":"create","path":"/guarded","mode":"ephemeral"}`, `{"op":"set_acl","path":"/guarded",`+acl), "\n", as+"\n", 1),
 	}
 	left := []string{
+		strings.Replace(txn(`{"op":"create","path":"/f","mode":"ephemeral"}`, `{"op":"set_acl","path":"/p",`+acl), "\n", as+"\n", 1),
 		"PUT /v1/znodes/p" + as + "\n\nstays", "DELETE /v1/znodes/lock" + as,
 		strings.Replace(txn(`{"op":"create","path":"/e","mode":"ephemeral"}`, `{"op":"set","path":"/p","data":"stays"}`), "\n", as+"\n", 1),
 	}

@@ -97,7 +97,7 @@ func wentWith(txn *Txn, r *Result, owner Owner) bool {
 		op := &r.Ops[i]
 		own := op.Found() && op.Stat().EphemeralOwner == owner.String()
 		switch kind := txn.Ops[i].Kind; {
-		case kind == OpenSession, own && (kind == Create || kind == Put || kind == Set):
+		case kind == OpenSession, own && (kind == Create || kind == Put || kind == Set || kind == SetACL):
 			held = true
 		case kind == Check, kind == CheckSession, txn.Ops[i].Reads(), own && kind == Delete:
 		default:

@@ -97,7 +97,7 @@ func (o *twinOutcome) gone(t *twin, txn *Txn) bool {
 		switch op.Kind {
 		case OpenSession:
 			went++
-		case Create, Put, Set:
+		case Create, Put, Set, SetACL:
 			if own {
 				went++
 			} else {
@@ -107,7 +107,7 @@ func (o *twinOutcome) gone(t *twin, txn *Txn) bool {
 			if !own {
 				left++
 			}
-		case CloseSession, Load, Raise, Reap, SetACL:
+		case CloseSession, Load, Raise, Reap:
 			left++
 		}
 	}
