@@ -5,6 +5,7 @@ package ensemble
 
 import (
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -25,10 +26,12 @@ const Jar = "/usr/share/java/zookeeper.jar"
 const (
 	// readyTime bounds how long the server may take to serve. Generous, as Java and machines are slow at times.
 	readyTime = 5 * time.Minute
+	// askTime bounds how long a server that starts may take for one answer, and askPause is the time between two questions.
+	askTime, askPause = 2 * time.Second, 100 * time.Millisecond
 	// endTime bounds how long it may take to be gone after it was killed.
 	endTime = time.Minute
-	// sessionTimeout is that of the tests' sessions.
-	sessionTimeout = 30 * time.Second
+	// sessionTimeout is that of the tests' sessions, which outlast a restart even if their clients do not come back.
+	sessionTimeout = readyTime
 	shownLog       = 8 << 10
 )
 
@@ -82,7 +85,8 @@ func (s *Server) Restart() {
 	}
 	host, port, _ := net.SplitHostPort(s.Addr)
 	config := filepath.Join(filepath.Dir(s.Dir), "zoo.cfg")
-	text := fmt.Sprintf("dataDir=%s\nclientPort=%s\nclientPortAddress=%s\ntickTime=1000\nmaxClientCnxns=0\n", s.Dir, port, host)
+	text := fmt.Sprintf("dataDir=%s\nclientPort=%s\nclientPortAddress=%s\ntickTime=1000\nmaxClientCnxns=0\nmaxSessionTimeout=%d\n",
+		s.Dir, port, host, sessionTimeout.Milliseconds())
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
@@ -106,8 +110,35 @@ func (s *Server) Restart() {
 		_ = cmd.Wait() // it is killed
 		close(done)
 	}()
-	c := s.Client()
-	c.Close()
+	for deadline := time.Now().Add(readyTime); !s.serves(); {
+		select {
+		case <-done:
+			s.t.Fatal("ZooKeeper has ended")
+		case <-time.After(askPause):
+		}
+		if time.Now().After(deadline) {
+			s.t.Fatalf("ZooKeeper does not serve within %v", readyTime)
+		}
+	}
+	s.Client().Close()
+}
+
+// serves asks the server how it is. One that starts may take a client's connection and never answer: the library then waits for
+// minutes, in which other sessions expire.
+func (s *Server) serves() bool {
+	c, err := net.DialTimeout("tcp", s.Addr, askTime)
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	if c.SetDeadline(time.Now().Add(askTime)) != nil {
+		return false
+	}
+	if _, err := io.WriteString(c, "srvr"); err != nil {
+		return false
+	}
+	said, err := io.ReadAll(c)
+	return err == nil && strings.Contains(string(said), "Mode: standalone")
 }
 
 // Kill ends the server as kill -9 does and waits until it is gone.
