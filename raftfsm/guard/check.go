@@ -88,7 +88,7 @@ func CheckInChild(cmd *exec.Cmd, path string) error {
 	}
 	if err := cmd.Wait(); err != nil {
 		said, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // a stack says nothing to an operator
-		return refuse(ReasonDamaged, path, err, "a process that read the whole file failed: %s", strings.TrimSpace(said))
+		return refuse(ReasonDamaged, path, err, "seems damaged: a process that read the whole file failed: %s", strings.TrimSpace(said))
 	}
 	return nil
 }

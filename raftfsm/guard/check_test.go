@@ -128,3 +128,11 @@ func TestHeadKeepsTheBeginning(t *testing.T) {
 		t.Errorf("kept %q", h.kept)
 	}
 }
+
+// On some damage the child dies of a fault, and says nothing of the file.
+func TestAChildThatDiesIsToldAsDamage(t *testing.T) {
+	err := CheckInChild(exec.Command("sh", "-c", "echo fatal error: fault; exit 2"), "raft.db")
+	if err == nil || !strings.Contains(err.Error(), "seems damaged") || !strings.Contains(err.Error(), "fatal error: fault") {
+		t.Errorf("it is told as: %v", err)
+	}
+}
