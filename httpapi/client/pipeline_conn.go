@@ -49,7 +49,8 @@ func (p *Pipeline) connect() error {
 	body, end := p.body(ctx, &hands, cut)
 	defer end()
 	heard := make(chan struct{}) // closed when the answer begins
-	hands.Go(func() { p.watch(ctx, heard, cut) })
+	streamed := !p.whole         // the answer may change it, for the next request
+	hands.Go(func() { p.watch(ctx, heard, cut, streamed) })
 
 	err := p.ask(ctx, at, body, heard)
 	cause := context.Cause(ctx)
@@ -215,7 +216,7 @@ func (p *Pipeline) block(b []byte, size int) (lines []byte, forgotten bool) {
 }
 
 // watch cuts the connection off when there are lines to answer and no answer comes.
-func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context.CancelCauseFunc) {
+func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context.CancelCauseFunc, streamed bool) {
 	// Longer than a member waits for a leader (10 s, of our 15): cut off before that, "not done" would be unknown.
 	patience, began := p.c.timeout*3/4, time.Now()
 	tick := time.NewTicker(max(patience/8, time.Millisecond))
@@ -237,7 +238,7 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 		case <-heard:
 		default:
 			// A member begins its answer at once, also without a leader.
-			if !p.whole && !p.c.keyless && time.Since(began) > p.c.timeout/4 {
+			if streamed && !p.c.keyless && time.Since(began) > p.c.timeout/4 {
 				cut(errHeldBack)
 				return
 			}
