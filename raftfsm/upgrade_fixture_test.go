@@ -23,12 +23,14 @@ import (
 
 // The folders that older programs left, by the newest version of the log they knew. That of version 2 was killed, and has a restored backup
 // and marks in its log, and states in format 4. That of version 5 was killed, too, and has a journal, ACLs, and states in format 6; so has that
-// of version 6, with a tree that brought its ACLs along.
+// of version 6, with a tree that brought its ACLs along. That of version 7 was killed with named sessions in its snapshot and in its log,
+// and has states in format 7.
 const (
 	folderV1 = "testdata/folder-v1.tar.gz"
 	folderV2 = "testdata/folder-v2.tar.gz"
 	folderV5 = "testdata/folder-v5.tar.gz"
 	folderV6 = "testdata/folder-v6.tar.gz"
+	folderV7 = "testdata/folder-v7.tar.gz"
 )
 
 // unpacked is a member's data folder, as an older program left it, and its last state. It has a snapshot and log behind it, and some of all
@@ -78,7 +80,7 @@ func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 // A member is upgraded: the folder of the version before opens, and holds what it held. It goes on, compares, and is what it was after the
 // next start as well.
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
-	for folder, zxid := range map[string]znode.Zxid{folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64} {
+	for folder, zxid := range map[string]znode.Zxid{folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56} {
 		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
 	}
 }
