@@ -76,7 +76,11 @@ func do[P, R any](p *Page, command cdp.Command[P, R], params P) R {
 func try[P, R any](p *Page, command cdp.Command[P, R], params P) (R, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, Patience)
 	defer cancel()
-	return chromedp.Call(ctx, command, params)
+	r, err := chromedp.Call(ctx, command, params)
+	if err != nil {
+		return r, fmt.Errorf("%s: %w", command.Method, err)
+	}
+	return r, nil
 }
 
 // step runs an action of chromedp.

@@ -14,6 +14,7 @@ const OFFLINE = 10000 // ms without an answer
 const GONE = 3000 // ms without an answer until another member takes over
 const LIMIT = 10000 // events that wait while paused; more become a reset
 const RECENT = 10000 // events that are remembered, since a hub repeats what one tab lacks to all
+const SPEECH = 2 // of the messages between hub and tabs; builds without a version share a hub only if it is the same
 
 /** Live follows what the parts of the page wish. Every event behind a wish's since is told, or a reset: read again. What a new wish
  * brings to light may be told late, but nothing is told twice within RECENT events. */
@@ -112,7 +113,11 @@ export class Live {
 
   /** @param {MessagePort | null} port */
   join(port) {
-    if (port) port.onmessage = ({ data }) => this.take(data)
+    if (!port) return null
+    port.onmessage = ({ data }) => {
+      port.postMessage({ taken: true })
+      for (const m of data) this.take(m)
+    }
     return port
   }
 
@@ -346,7 +351,7 @@ function shared(failed, version) {
   try {
     const url = String(new URL("./worker.js", import.meta.url))
     const trust = /** @type {any} */ (globalThis).trustedTypes?.createPolicy("holt-worker", { createScriptURL: () => url })
-    const worker = new SharedWorker(trust ? trust.createScriptURL(url) : url, { type: "module", name: `holt ${version}` })
+    const worker = new SharedWorker(trust ? trust.createScriptURL(url) : url, { type: "module", name: `holt ${SPEECH} ${version}` })
     worker.onerror = failed
     return worker.port
   } catch {

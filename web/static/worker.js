@@ -1,5 +1,6 @@
 // One stream for all tabs of the page: a hub in a SharedWorker, or in the page itself where there is none.
 
+import { Outbox } from "./outbox.js"
 import { mistake } from "./path.js"
 import { Stream } from "./stream.js"
 
@@ -9,60 +10,63 @@ const TABS = 64
 const SILENCE = 180000 // ms after which a tab is taken for gone; one that was asleep is asked to come back
 const REPLAY = 20000 // zxids that are told again; who lacks more reads again
 
-/** Hub joins what the tabs wish, and tells each of them all of it. To it: {wish: {paths, recursive, since, login, server}}, {ping}, {kick}, {bye}.
- * From it: {name, data} of the server; {link, zxid, leader, partial, whole}, whole if all that was wished for is told; {lost} asks for the wish again. */
+/** Hub joins what the tabs wish, and tells each of them all of it. To it: {wish: {paths, recursive, since, login, server}}, {ping}, {kick}, {bye},
+ * and {taken} for each list. From it, in lists: {name, data} of the server; {link, zxid, leader, partial, whole}, whole if all that was wished for is told;
+ * {lost} asks for the wish again. */
 export class Hub {
   constructor() {
-    this.tabs = /** @type {Map<MessagePort, {wish: Required<Wish>, heard: number}>} */ (new Map())
+    this.tabs = /** @type {Map<Outbox, {wish: Required<Wish>, heard: number}>} */ (new Map())
     this.link = "connecting"
     this.leader = ""
     this.key = "" // of what is followed
     this.paths = new Set()
     this.stream = new Stream((name, data) => {
       this.leader = data.leader ?? this.leader
-      for (const port of this.tabs.keys()) port.postMessage({ name, data })
+      for (const tab of this.tabs.keys()) tab.post({ name, data })
     }, (link) => {
       this.link = link
-      for (const port of this.tabs.keys()) this.tell(port)
+      for (const tab of this.tabs.keys()) this.tell(tab)
     })
   }
 
   /** @param {MessagePort} port */
   add(port) {
+    const tab = new Outbox(port)
     port.onmessage = ({ data }) => {
-      const tab = this.tabs.get(port)
-      if (tab) tab.heard = Date.now()
-      if (data.wish) this.wish(port, data.wish)
-      else if (data.bye) this.leave(port)
+      if (data.taken) return tab.next()
+      const known = this.tabs.get(tab)
+      if (known) known.heard = Date.now()
+      if (data.wish) this.wish(tab, data.wish)
+      else if (data.bye) this.leave(tab)
       else if (data.kick) this.stream.kick()
-      else if (tab) this.tell(port)
-      else port.postMessage({ lost: true })
-      for (const [p, { heard }] of this.tabs) if (Date.now() - heard > SILENCE || this.tabs.size > TABS) this.leave(p)
+      else if (known) this.tell(tab)
+      else tab.post({ lost: true })
+      for (const [other, { heard }] of this.tabs) if (Date.now() - heard > SILENCE || this.tabs.size > TABS) this.leave(other)
     }
   }
 
-  /** tell says where the stream is. @param {MessagePort} port */
-  tell(port) {
-    const partial = this.tabs.get(port)?.wish.paths.some((p) => followable(p) && !this.paths.has(p))
-    port.postMessage({ link: this.link, zxid: this.stream.zxid, leader: this.leader, partial, whole: this.stream.since === undefined })
+  /** tell says where the stream is. @param {Outbox} tab */
+  tell(tab) {
+    const partial = this.tabs.get(tab)?.wish.paths.some((p) => followable(p) && !this.paths.has(p))
+    tab.post({ link: this.link, zxid: this.stream.zxid, leader: this.leader, partial, whole: this.stream.since === undefined })
   }
 
-  /** @param {MessagePort} port @param {Required<Wish>} wish */
-  wish(port, wish) {
+  /** @param {Outbox} tab @param {Required<Wish>} wish */
+  wish(tab, wish) {
     const { zxid } = this.stream
-    const before = this.tabs.get(port)?.wish.server
+    const before = this.tabs.get(tab)?.wish.server
     const away = wish.since < zxid - REPLAY
-    if (away) port.postMessage({ name: "reset", data: { zxid, reason: "away" } })
-    this.tabs.set(port, { wish, heard: Date.now() })
+    if (away) tab.post({ name: "reset", data: { zxid, reason: "away" } })
+    this.tabs.set(tab, { wish, heard: Date.now() })
     this.stream.login = wish.login || ""
     if (wish.server && wish.server !== before) this.stream.server = wish.server // a tab that stays behind does not take the others along
     this.follow(away ? zxid : wish.since)
-    this.tell(port)
+    this.tell(tab)
   }
 
-  /** @param {MessagePort} port */
-  leave(port) {
-    if (!this.tabs.delete(port)) return
+  /** @param {Outbox} tab */
+  leave(tab) {
+    if (!this.tabs.delete(tab)) return
     if (this.tabs.size) return this.follow(Infinity)
     this.stream.stop()
     this.link = "connecting"
