@@ -30,6 +30,7 @@ type lease struct {
 	overAt  time.Time
 	acks    int
 	slowest time.Duration // between two acknowledged renewals
+	late    time.Duration // the most by which this process overslept a pause between renewals
 }
 
 func (l *lease) timeout() time.Duration { return time.Duration(l.TimeoutMs) * time.Millisecond }
@@ -130,10 +131,14 @@ func (l *lease) keep(ctx context.Context) {
 			pause /= 10
 			member = (member + 1) % len(l.c.Members)
 		}
+		due := time.Now().Add(pause)
 		select {
 		case <-time.After(pause):
 		case <-ctx.Done():
 		}
+		l.mu.Lock()
+		l.late = max(l.late, time.Since(due))
+		l.mu.Unlock()
 	}
 }
 
@@ -220,7 +225,7 @@ func (f *flock) expire(below string) {
 func (f *flock) live(below string) {
 	f.t.Helper()
 	var acks int
-	var slowest time.Duration
+	var slowest, late time.Duration
 	for i, l := range f.leases {
 		if over := l.overWith(); over != "" {
 			f.t.Errorf("session %s was renewed all the time, %v before, and was told: %s", l.Owner, l.overAt.Sub(l.renewed), over)
@@ -238,9 +243,9 @@ func (f *flock) live(below string) {
 		}
 		l.mu.Lock()
 		acks += l.acks
-		slowest = max(slowest, l.slowest)
+		slowest, late = max(slowest, l.slowest), max(late, l.late)
 		l.mu.Unlock()
 	}
-	f.t.Logf("%d sessions of %v are alive after %d renewals, at most %v apart", len(f.leases), f.leases[0].timeout(), acks,
-		slowest.Round(time.Millisecond))
+	f.t.Logf("%d sessions of %v are alive after %d renewals, at most %v apart; the test itself woke up to %v late", len(f.leases),
+		f.leases[0].timeout(), acks, slowest.Round(time.Millisecond), late.Round(time.Millisecond))
 }
