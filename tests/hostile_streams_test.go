@@ -88,8 +88,9 @@ func TestStreamsThatAreNeverReadAreCutOff(t *testing.T) {
 }
 
 // A member carries thousands of streams, tells all of them, and has its memory back afterwards.
+//
+// It is not parallel: its readers would stand in line before the goroutines by which other stories keep their sessions alive.
 func TestThousandsOfStreams(t *testing.T) {
-	t.Parallel()
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		t.Fatal(err)

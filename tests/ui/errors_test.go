@@ -20,6 +20,16 @@ func block(p *Page, patterns ...string) {
 	do(p, network.SetBlockedURLs, blocked)
 }
 
+// endRetries takes the timer away by which the page tries again every so many ms: the button alone does it then, and stays until it is clicked.
+func endRetries(p *Page, every int) {
+	p.t.Helper()
+	Eval[bool](p, `{
+		const set = setTimeout
+		window.setTimeout = (f, ms) => ms === `+quote(every)+` ? (window.setTimeout = set, window.ended = true, 0) : set(f, ms)
+	} true`)
+	p.Until("it has tried for the last time", "window.ended === true")
+}
+
 // A page that cannot start says so; it is never blank.
 func TestThePageIsNeverBlank(t *testing.T) {
 	t.Parallel()
@@ -29,6 +39,7 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	p.Go(m.URL + "/ui/")
 	p.See("The server does not answer.", "Try again")
 	p.Axe("a page that could not start")
+	endRetries(p, 3000)
 	block(p)
 	p.Click("button", "Try again")
 	p.Find("treeitem", "/")
@@ -58,6 +69,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	block(p, "*://*:*/v1/sessions*")
 	p.Click("link", "Sessions")
 	p.See("The server does not answer.")
+	endRetries(p, 5000)
 	block(p)
 	p.Click("button", "Try again")
 	p.See("No sessions, as of")
