@@ -89,7 +89,7 @@ func TestStreamsThatAreNeverReadAreCutOff(t *testing.T) {
 
 // A member carries thousands of streams, tells all of them, and has its memory back afterwards.
 //
-// It is not parallel: its readers would stand in line before the goroutines by which other stories keep their sessions alive.
+// It is not parallel: opening them takes all the time of this process, in which other stories have sessions to renew.
 func TestThousandsOfStreams(t *testing.T) {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {

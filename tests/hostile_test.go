@@ -173,6 +173,10 @@ func (s slowReader) Read(p []byte) (int, error) {
 
 func TestHostileClientsDisturbNobodyAndLeaveNothing(t *testing.T) {
 	t.Parallel()
+	harness.Apart(t, hostileClients)
+}
+
+func hostileClients(t *testing.T) {
 	m := bin.NewMember(t, "besieged").Start().Ready()
 	c := m.Client()
 	if _, err := c.Put(t.Context(), "/large", bytes.Repeat([]byte("x"), 1<<20), client.Any()); err != nil {

@@ -202,6 +202,7 @@ func TestAFloodDoesNotFillThePage(t *testing.T) {
 	p.See("of at most 5,000", "older lines dropped")
 	p.Click("button", "Pause")
 	count(t, m, "/flood", 12_000) // more than wait
+	p.See("waiting. Reloading the tree")
 	p.Click("button", "Resume")
 	p.Fill("Filter by path", "none of them")
 	p.See("Events may be missing here")
