@@ -25,7 +25,7 @@ func endRetries(p *Page, every int) {
 	p.t.Helper()
 	Eval[bool](p, `{
 		const set = setTimeout
-		window.setTimeout = (f, ms) => ms === `+quote(every)+` ? (window.setTimeout = set, window.ended = true, 0) : set(f, ms)
+		window.setTimeout = (f, ms, ...more) => ms === `+quote(every)+` ? (window.setTimeout = set, window.ended = true, 0) : set(f, ms, ...more)
 	} true`)
 	p.Until("it has tried for the last time", "window.ended === true")
 }
