@@ -212,7 +212,7 @@ func (p *Page) Picture(file string) {
 	}
 }
 
-// Downloaded waits until a file whose name ends like this was downloaded whole, and gives its content.
+// Downloaded waits until a file whose name ends like this was downloaded whole, and gives its content, which must not be empty.
 func (p *Page) Downloaded(ending string) []byte {
 	p.t.Helper()
 	var content []byte
@@ -221,7 +221,7 @@ func (p *Page) Downloaded(ending string) []byte {
 		for _, name := range names {
 			if strings.HasSuffix(name, ending) { // while it is written it ends differently
 				content, err = os.ReadFile(name)
-				return err == nil, "it cannot be read"
+				return err == nil && len(content) > 0, "it is empty or cannot be read" // Chromium makes an empty one, then moves the file there
 			}
 		}
 		return err != nil, "there is " + strings.Join(names, ", ")
