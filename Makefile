@@ -40,9 +40,10 @@ test:
 compile:
 	$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' ./...
 
-# The stories RUN of the package IN, TIMES times, so many at once that every processor is busy.
+# The stories RUN of the package IN, TIMES times, so many at once that every processor is busy. Outside tests with the race detector: a race
+# may show in one run of many, too.
 steady:
-	$(TEST) -c -o .cache/steady.test $(IN)
+	$(if $(filter ./tests%,$(IN)),$(TEST),go test -vet=off $(RACE)) -c -o .cache/steady.test $(IN)
 	cd $(IN) && seq $(TIMES) | xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
 # The same stories at length. Each part says what it adds, and can be made alone.

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/guard/guardtest"
 )
 
 // The timers of every raft in these tests, as the product sets them by default.
@@ -113,7 +115,7 @@ func newMember(t *testing.T, id string, servers []raft.Server, p parts) *member 
 		carrier Underlying         = inmem
 		logs    raft.LogStore      = p.raw
 		stable  raft.StableStore   = p.raw
-		snaps   raft.SnapshotStore = raft.NewInmemSnapshotStore()
+		snaps   raft.SnapshotStore = &guardtest.Snapshots{}
 	)
 	if p.carrier != nil {
 		carrier = p.carrier(inmem)

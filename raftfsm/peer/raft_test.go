@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"holt/raftfsm/guard/guardtest"
 	"holt/raftfsm/peer/peertest"
 )
 
@@ -78,7 +79,7 @@ func start(t *testing.T, n *peertest.Network, name string, all []string) *node {
 	rc.LocalID, rc.Logger, rc.TrailingLogs = raft.ServerID(name), quiet, 10
 	x := &node{name: name}
 	store := raft.NewInmemStore()
-	if x.raft, err = raft.NewRaft(rc, &x.fsm, store, store, raft.NewInmemSnapshotStore(), trans); err != nil {
+	if x.raft, err = raft.NewRaft(rc, &x.fsm, store, store, &guardtest.Snapshots{}, trans); err != nil {
 		t.Fatal(err)
 	}
 	var servers []raft.Server

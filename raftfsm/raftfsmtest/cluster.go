@@ -26,6 +26,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
+	"holt/raftfsm/guard/guardtest"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/peer/peertest"
 )
@@ -60,7 +61,7 @@ type Cluster struct {
 type host struct {
 	name  string
 	disk  *Disk
-	snaps *snapshots
+	snaps *guardtest.Snapshots
 	up    atomic.Pointer[process] // nil while it is down
 	fatal atomic.Pointer[error]   // the first fatal error since its start
 	index int
@@ -322,12 +323,7 @@ func (c *Cluster) SnapshotIndex(i int) uint64 {
 
 // SnapshotReads is how often member i has read a snapshot on its disk: when it started, when one had been sent to it, and
 // to send one.
-func (c *Cluster) SnapshotReads(i int) int {
-	s := c.hosts[i].snaps
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.read
-}
+func (c *Cluster) SnapshotReads(i int) int { return c.hosts[i].snaps.Reads() }
 
 // Restart crashes a member, unless it is down, and starts it again.
 func (c *Cluster) Restart(i int) {

@@ -8,7 +8,7 @@ import (
 
 func (c *Cluster) addHost(name string) *host {
 	disk := newDisk(c.cfg.JournalBytes)
-	h := &host{name: name, index: len(c.hosts), disk: disk, snaps: &snapshots{disk: disk}, addr: name + ":7"}
+	h := &host{name: name, index: len(c.hosts), disk: disk, snaps: snapshotsOn(disk), addr: name + ":7"}
 	c.byIndex[h.index].Store(h)
 	c.hosts = append(c.hosts, h)
 	return h
@@ -50,7 +50,7 @@ func (c *Cluster) Wipe(i int) {
 		c.t.Fatalf("%s is up: it has its disk", h.name)
 	}
 	h.disk, h.joined = newDisk(c.cfg.JournalBytes), true
-	h.snaps = &snapshots{disk: h.disk}
+	h.snaps = snapshotsOn(h.disk)
 }
 
 // Empty gives an initial member that is down an empty disk, without a word to whoever starts it: it will begin the cluster once more.
