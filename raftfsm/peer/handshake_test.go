@@ -179,6 +179,7 @@ func TestUnprovenConnectionsAreLimited(t *testing.T) {
 		member(t, n, "ash", echoes())
 		birch := member(t, n, "birch", nil)
 		proven := dial(t, birch, at("ash"), nil)
+		synctest.Wait() // the dialer is done before the listener has given its place back
 		for range MaxHandshakes {
 			plain(t, n, "ash:7")
 		}
