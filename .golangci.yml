@@ -181,7 +181,7 @@ linters:
           allow: [$gostd, holt/httpapi/client, holt/httpapi/wire]
         cmd: # the verbs of a client: they know a cluster by its HTTP interface, and the formats of trees and backups
           list-mode: strict
-          files: ["**/cmd/holt/*.go", "!$test", "!**/cmd/holt/{serve,check,recover,readdress,verbs_member}.go"]
+          files: ["**/cmd/holt/*.go", "!$test", "!**/cmd/holt/member_*.go"]
           allow:
             - $gostd
             - holt/cmd/holt/atomicfile
@@ -203,7 +203,7 @@ linters:
             - golang.org/x/term
         cmd-member: # what runs a member or works on its folder, and what knows of its errors and variables
           list-mode: strict
-          files: ["**/cmd/holt/{serve,check,recover,readdress,verbs_member}.go"]
+          files: ["**/cmd/holt/member_*.go"]
           allow:
             - $gostd
             - holt/cmd/holt/member
