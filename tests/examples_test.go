@@ -1,7 +1,9 @@
 package tests
 
 import (
+	"fmt"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -9,30 +11,54 @@ import (
 	"holt/tests/tour"
 )
 
-// examplesTime bounds the examples of one page.
-const examplesTime = 2 * time.Minute
+// examplesTime limits the examples of one page.
+const examplesTime = 4 * time.Minute
 
-// The examples of pages for people who have holt installed, each page in an empty folder of its own.
+// Every example under docs/ prints what its page shows. Each page runs as one bash script in an empty directory, with holt
+// on the PATH and a new member at the default address. A page whose first command is "holt serve" starts its own member.
 func TestTheExamplesOfTheManual(t *testing.T) {
 	t.Parallel()
-	for _, page := range []string{"docs/cli.md", "docs/operations.md"} {
-		t.Run(page, func(t *testing.T) {
-			steps, err := tour.Steps(readFile(t, page), 1)
-			if err != nil {
-				t.Fatal(err)
+	files, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	commands := 0
+	for _, file := range files {
+		name := filepath.Base(file)
+		steps := tour.Steps(readFile(t, "docs/"+name))
+		if len(steps) == 0 {
+			continue
+		}
+		commands += len(steps)
+		t.Run(name, func(t *testing.T) {
+			setUp := "PATH=" + filepath.Dir(bin.Path) + ":$PATH\n"
+			if !strings.HasPrefix(steps[0].Command, "holt serve") {
+				setUp += startMember(t, "holt serve")
 			}
-			if len(steps) < 10 {
-				t.Fatalf("%d commands: some are missing", len(steps))
-			}
-			log := harness.NewLog(t, page)
-			install := "PATH=" + filepath.Dir(bin.Path) + ":$PATH\n"
-			shell := bin.Shell(t, log, t.TempDir(), install+tour.Script(steps))
-			if code := shell.Exit(examplesTime); code == 99 {
-				t.Fatal("the shell's own network could not be made")
-			}
-			for _, fault := range tour.Compare(steps, log.String()) {
-				t.Errorf("%s, %s", page, fault)
-			}
+			runExamples(t, name, t.TempDir(), setUp, steps, examplesTime)
 		})
+	}
+	if commands < 100 {
+		t.Errorf("found only %d commands in the manual", commands)
+	}
+}
+
+// startMember returns shell commands that run serve in the background and wait until the member is ready. The member is not
+// a job of the shell, so that examples can use "wait" and "jobs". It exits with the script's PID namespace.
+func startMember(t *testing.T, serve string) string {
+	return fmt.Sprintf(`(HOLT_DATA_DIR=%[1]q/data %[2]s >%[1]q/log 2>&1 &)
+curl -sSf --retry 60 --retry-delay 1 --retry-connrefused http://127.0.0.1:7070/readyz || { cat %[1]q/log; exit 1; }
+`, t.TempDir(), serve)
+}
+
+// runExamples runs setUp and then the steps in dir, and reports every step whose output differs from the page.
+func runExamples(t *testing.T, page, dir, setUp string, steps []tour.Step, limit time.Duration) {
+	t.Helper()
+	log := harness.NewLog(t, page)
+	if code := bin.Shell(t, log, dir, setUp+tour.Script(steps)).Exit(limit); code == 99 {
+		t.Fatal("could not create a network namespace for the shell")
+	}
+	for _, fault := range tour.Compare(steps, log.String()) {
+		t.Errorf("%s, %s", page, fault)
 	}
 }

@@ -3,54 +3,36 @@ package tests
 import (
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
 
-	"holt/tests/harness"
 	"holt/tests/tour"
 )
 
-// tourTime bounds the whole tour; it builds the program from nothing, as a newcomer does.
+// tourTime limits the README's tour, which includes building holt.
 const tourTime = 8 * time.Minute
 
-// The pages that show commands with what they print, each a tour of its own through one checkout.
-func TestTheToursOfTheManual(t *testing.T) {
+// The README's first command builds and starts holt in a checkout, and its examples then print what it shows.
+func TestTheTourOfTheReadme(t *testing.T) {
 	t.Parallel()
-	clone := filepath.Join(t.TempDir(), "holt")
-	copySources(t, bin.Root, clone)
-	build := exec.Command("go", "build", "-o", os.DevNull, "./cmd/holt")
-	build.Dir, build.Env = clone, append(os.Environ(), harness.GoEnv()...)
-	if out, err := build.CombinedOutput(); err != nil { // the tours would wait for their server for long
-		t.Fatalf("building holt: %v\n%s", err, out)
+	checkout := filepath.Join(t.TempDir(), "holt")
+	copySources(t, bin.Root, checkout)
+	readme := readFile(t, "README.md")
+	start := regexp.MustCompile(`(?m)^(go build .*) && (\./holt serve)$`).FindStringSubmatch(readme)
+	if start == nil {
+		t.Fatal("the README has no command that builds and starts holt")
 	}
-	for _, page := range []string{"README.md", "docs/tutorial.md", "docs/writes.md", "docs/locks.md", "docs/recipes.md"} {
-		t.Run(page, func(t *testing.T) {
-			text := readFile(t, page)
-			steps, err := tour.Steps(text, 1)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if len(steps) < 10 {
-				t.Fatalf("%d commands: that is no tour", len(steps))
-			}
-			writeProgram(t, text, filepath.Join(clone, "hello"))
-			log := harness.NewLog(t, page)
-			shell := bin.Shell(t, log, clone, tour.Script(steps))
-			if code := shell.Exit(tourTime); code == 99 {
-				t.Fatal("the shell's own network could not be made")
-			}
-			for _, fault := range tour.Compare(steps, log.String()) {
-				t.Errorf("%s, %s", page, fault)
-			}
-			t.Logf("%d commands, as printed", len(steps))
-		})
+	steps := tour.Steps(readme)
+	if len(steps) < 4 {
+		t.Fatalf("the README has only %d commands", len(steps))
 	}
+	runExamples(t, "README.md", checkout, start[1]+" || exit\n"+startMember(t, start[2]), steps, tourTime)
 }
 
-// writeProgram puts the Go program that a page shows, if it does, where the page says.
+// writeProgram writes the first Go block of a page to dir/main.go, if that block is a complete program.
 func writeProgram(t *testing.T, page, dir string) {
 	t.Helper()
 	_, program, ok := strings.Cut(page, "\n```go\n")
@@ -59,7 +41,7 @@ func writeProgram(t *testing.T, page, dir string) {
 	}
 	program, _, _ = strings.Cut(program, "\n```")
 	if !strings.HasPrefix(program, "package main") {
-		return // only a piece of one
+		return
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil {
 		t.Fatal(err)
@@ -69,7 +51,7 @@ func writeProgram(t *testing.T, page, dir string) {
 	}
 }
 
-// copySources copies the repository as it is, without what git ignores or keeps for itself.
+// copySources copies the working tree, except .git and the files that git ignores.
 func copySources(t *testing.T, from, to string) {
 	t.Helper()
 	skip := map[string]bool{".git": true, ".cache": true, "holt-data": true, "bin": true, "dist": true, "holt": true, "holt.log": true,

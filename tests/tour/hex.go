@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// Hex is the bytes in the block "hex" of this name of a document; what stands behind a # in it is for the reader.
+// Hex returns the bytes in the code block "hex NAME" of a Markdown file. Text after a # is a comment.
 func Hex(t testing.TB, file, name string) []byte {
 	t.Helper()
 	text, err := os.ReadFile(file)
@@ -17,7 +17,7 @@ func Hex(t testing.TB, file, name string) []byte {
 	_, block, ok := strings.Cut(string(text), "\n```hex "+name+"\n")
 	block, _, closed := strings.Cut(block, "\n```")
 	if !ok || !closed {
-		t.Fatalf("%s has no block of hex %q", file, name)
+		t.Fatalf("%s has no hex block %q", file, name)
 	}
 	var digits strings.Builder
 	for line := range strings.Lines(block) {

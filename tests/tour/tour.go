@@ -1,7 +1,12 @@
-// Package tour reads what a document says that commands print, and compares what they print with it.
+// Package tour extracts the shell examples of a Markdown page and compares their real output with the output on the page.
+// It does not run anything itself.
 //
-// In a block of sh a line that begins with "$ " is a command, and the lines behind it are its output. An … stands for
-// anything within a line and, alone on one, for any number of lines. It runs nothing.
+// An example is a code block of type "sh" whose first line starts with "$ ". Each line that starts with "$ " is a command,
+// and the lines after it are its expected output. In the output, "…" matches any text within a line, and a line that
+// contains only "…" matches any number of lines. All other code blocks are ignored.
+//
+// A line of the form "<!-- test: COMMAND -->" outside a code block is a set-up step. It is invisible to the reader, it runs
+// in order with the examples, and its output is ignored.
 package tour
 
 import (
@@ -10,37 +15,43 @@ import (
 	"strings"
 )
 
-// Step is a command with what the document says it prints.
+// Step is a command and the output that the page shows for it.
 type Step struct {
-	Line    int // in the document
+	Line    int // line number in the page
 	Command string
 	Output  []string
 }
 
-// Steps reads a document's sh blocks. first is the number of the document's first line.
-func Steps(document string, first int) ([]Step, error) {
+var setUpLine = regexp.MustCompile(`^<!-- test: (.+) -->$`)
+
+// Steps returns the examples and set-up steps of a page, in order.
+func Steps(page string) []Step {
 	var steps []Step
-	inside := false
-	for i, line := range strings.Split(document, "\n") {
+	inBlock, inExample := false, false
+	lines := strings.Split(page, "\n")
+	for i, line := range lines {
 		switch {
 		case strings.HasPrefix(line, "```"):
-			inside = !inside && line == "```sh"
-		case !inside:
+			inBlock = !inBlock
+			inExample = inBlock && line == "```sh" && i+1 < len(lines) && strings.HasPrefix(lines[i+1], "$ ")
+		case !inBlock:
+			if m := setUpLine.FindStringSubmatch(line); m != nil {
+				steps = append(steps, Step{Line: i + 1, Command: m[1], Output: []string{wildcard}})
+			}
+		case !inExample:
 		case strings.HasPrefix(line, "$ "):
-			steps = append(steps, Step{Line: first + i, Command: line[2:]})
-		case len(steps) == 0:
-			return nil, fmt.Errorf("line %d: output before any command", first+i)
+			steps = append(steps, Step{Line: i + 1, Command: line[2:]})
 		default:
 			steps[len(steps)-1].Output = append(steps[len(steps)-1].Output, line)
 		}
 	}
-	return steps, nil
+	return steps
 }
 
-// wildcard stands for anything within a line and, alone on one, for any number of lines.
+// wildcard matches any text within a line. Alone on a line, it matches any number of lines.
 const wildcard = "…"
 
-// Matches says whether this is what the command should print, the whole of it.
+// Matches reports whether printed is the complete expected output of the command.
 func (s Step) Matches(printed string) bool {
 	var b strings.Builder
 	b.WriteString("^")
@@ -55,10 +66,10 @@ func (s Step) Matches(printed string) bool {
 	return regexp.MustCompile(b.String()).MatchString(printed)
 }
 
-// mark begins the output of each step.
+// mark is printed before each step, so that Compare can split the script's output.
 const mark = "\x1e"
 
-// Script is the steps as one script for bash, whose output Compare takes.
+// Script returns a bash script that runs the steps. Pass its output to Compare.
 func Script(steps []Step) string {
 	var b strings.Builder
 	b.WriteString("exec 2>&1\n")
@@ -68,20 +79,20 @@ func Script(steps []Step) string {
 	return b.String()
 }
 
-// Compare says what the script printed that is not as the document says, a sentence for each such step.
+// Compare returns one message for each step whose output differs from the page.
 func Compare(steps []Step, printed string) []string {
 	var faults []string
 	got := strings.Split(printed, mark)[1:]
 	for i, s := range steps {
 		if i >= len(got) {
-			return append(faults, fmt.Sprintf("line %d: the tour ended before: $ %s", s.Line, s.Command))
+			return append(faults, fmt.Sprintf("line %d: the script exited before: $ %s", s.Line, s.Command))
 		}
 		output := strings.ReplaceAll(got[i], "\r", "")
 		if output != "" && !strings.HasSuffix(output, "\n") {
 			output += "\n"
 		}
 		if !s.Matches(output) {
-			faults = append(faults, fmt.Sprintf("line %d: $ %s\nprints\n%s\nwhere the document says\n%s", s.Line, s.Command, output,
+			faults = append(faults, fmt.Sprintf("line %d: $ %s\nprints\n%s\nbut the page shows\n%s", s.Line, s.Command, output,
 				strings.Join(s.Output, "\n")))
 		}
 	}

@@ -33,25 +33,20 @@ func TestAStepIsComparedWhole(t *testing.T) {
 	}
 }
 
-const document = "Text\n\n```sh\n$ one\n1\n$ two\n```\n\n    $ none\n\n```json\n$ none\n```\n\n```sh\n$ three\n3\n…\n```\n"
+const document = "Text\n\n```sh\n$ one\n1\n$ two\n```\n\n    $ none\n\n```json\n$ none\n```\n\n```sh\n$ three\n3\n…\n```\n" +
+	"```sh\nno prompt\n$ none\n<!-- test: none -->\n```\n"
 
 func TestTheStepsOfADocument(t *testing.T) {
-	steps, err := Steps(document, 10)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := []Step{{13, "one", []string{"1"}}, {15, "two", nil}, {25, "three", []string{"3", "…"}}}
+	steps := Steps(document)
+	want := []Step{{4, "one", []string{"1"}}, {6, "two", nil}, {16, "three", []string{"3", "…"}}}
 	if !slices.EqualFunc(steps, want, func(a, b Step) bool {
 		return a.Line == b.Line && a.Command == b.Command && slices.Equal(a.Output, b.Output)
 	}) {
 		t.Errorf("%+v, want %+v", steps, want)
 	}
-	if _, err := Steps("```sh\n1\n```", 1); err == nil {
-		t.Error("output before any command is taken")
-	}
 	for printed, faults := range map[string]int{
 		"\x1e1\n\x1e\x1e3\r\nmore\n":   0,
-		"\x1e1\n\x1e\x1e3":             0, // curl ends without a line's end
+		"\x1e1\n\x1e\x1e3":             0, // curl prints no final newline
 		"\x1e2\n\x1e\x1e4\n":           2,
 		"\x1e1\n\x1enoise\n\x1e3\n":    1,
 		"\x1e1\n\x1e":                  1,
@@ -61,5 +56,15 @@ func TestTheStepsOfADocument(t *testing.T) {
 		if got := Compare(steps, printed); len(got) != faults {
 			t.Errorf("%q: %q, want %d faults", printed, got, faults)
 		}
+	}
+}
+
+func TestASetUpStepRunsInOrderAndMayPrintAnything(t *testing.T) {
+	steps := Steps("<!-- test: prepare -->\n```sh\n$ one\n1\n```\n")
+	if len(steps) != 2 || steps[0].Command != "prepare" {
+		t.Fatalf("steps: %+v", steps)
+	}
+	if faults := Compare(steps, "\x1enoise\n\x1e1\n"); len(faults) > 0 {
+		t.Errorf("faults: %q", faults)
 	}
 }
