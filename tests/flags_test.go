@@ -9,23 +9,23 @@ import (
 
 var (
 	called = regexp.MustCompile(`\bholt ([a-z]+(?: [a-z]+)?)\b`)
-	given  = regexp.MustCompile("\\bholt ([a-z]+(?: [a-z]+)?)\\b([^|`\n]* --[^|`\n]*)") // up to the end of the code it is in
+	given  = regexp.MustCompile("\\bholt ([a-z]+(?: [a-z]+)?)\\b([^|`\n]* --[^|`\n]*)") // up to the end of the code span
 	flag   = regexp.MustCompile(`--[a-z][a-z-]+`)
 )
 
-// Every flag that the manual gives a command of holt is one that the command has: where it shows a call, and in the row of
-// docs/cli.md about the command.
+// Every flag that the manual mentions for a subcommand must exist. The test checks the example invocations on all pages
+// and the subcommand's row in docs/cli.md.
 func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
 	checked := 0
-	check := func(page string, verbs []string, text string) {
+	check := func(page string, subcommands []string, text string) {
 		help := ""
-		for _, verb := range verbs {
-			help += helpOf(t, strings.Fields(verb)...)
+		for _, subcommand := range subcommands {
+			help += helpOf(t, strings.Fields(subcommand)...)
 		}
 		for _, f := range flag.FindAllString(text, -1) {
 			checked++
 			if !regexp.MustCompile(f + `\b`).MatchString(help) {
-				t.Errorf("%s: holt %s has no %s", page, strings.Join(verbs, ", "), f)
+				t.Errorf("%s: holt %s has no %s", page, strings.Join(subcommands, ", "), f)
 			}
 		}
 	}
@@ -39,12 +39,12 @@ func TestTheFlagsInTheManualAreThePrograms(t *testing.T) {
 			check(page, m[1:2], m[2])
 		}
 	}
-	for _, row := range rows(t, readFile(t, "docs/cli.md"), "| command | does |") {
-		var verbs []string
+	for _, row := range subcommandRows(t) {
+		var subcommands []string
 		for _, m := range called.FindAllStringSubmatch(row[0], -1) {
-			verbs = append(verbs, m[1])
+			subcommands = append(subcommands, m[1])
 		}
-		check("docs/cli.md", verbs, row[1])
+		check("docs/cli.md", subcommands, row[1])
 	}
 	if checked < 50 {
 		t.Errorf("only %d flags", checked)

@@ -18,7 +18,7 @@ func readFile(t *testing.T, name string) string {
 	return string(b)
 }
 
-// helpOf is what the program prints for --help.
+// helpOf returns the output of holt with the given arguments and --help.
 func helpOf(t *testing.T, args ...string) string {
 	t.Helper()
 	out, err := exec.Command(bin.Path, append(args, "--help")...).Output()
@@ -28,7 +28,7 @@ func helpOf(t *testing.T, args ...string) string {
 	return string(out)
 }
 
-// rows are the rows of the table below a heading line in Markdown, without their backticks.
+// rows returns the cells of the first Markdown table with the given heading line, without their backticks.
 func rows(t *testing.T, text, heading string) [][]string {
 	t.Helper()
 	_, rest, ok := strings.Cut(text, heading+"\n|---")
@@ -56,7 +56,7 @@ type variable struct{ preset, meaning string }
 func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
 	help := helpOf(t, "serve")
 	_, help, _ = strings.Cut(help, "--help")
-	help, _, _ = strings.Cut(help, "\nExit codes:")
+	help, _, _ = strings.Cut(help, "\nExit status")
 	flag := regexp.MustCompile(`(?m)^ +--([a-z-]+)(?:=\S+)?\s`)
 	starts := flag.FindAllStringSubmatchIndex(help, -1)
 	says := map[string]variable{}
@@ -85,18 +85,16 @@ func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
 	}
 }
 
-func TestTheExitCodesInTheManualAreThePrograms(t *testing.T) {
-	_, help, ok := strings.Cut(helpOf(t), "Exit codes:\n")
+func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
+	_, help, ok := strings.Cut(helpOf(t), "\nExit status:\n")
 	if !ok {
-		t.Fatal("holt --help has no exit codes")
+		t.Fatal("holt --help lists no exit statuses")
 	}
 	says := map[string]string{}
-	for line := range strings.Lines(help) {
-		if code, meaning, ok := strings.Cut(strings.TrimSpace(line), "  "); ok {
-			says[code] = meaning
-		}
+	for _, m := range regexp.MustCompile(`(?m)^  (\d+) +(.*(?:\n   .*)*)`).FindAllStringSubmatch(help, -1) {
+		says[m[1]] = strings.Join(strings.Fields(m[2]), " ")
 	}
-	for _, row := range rows(t, readFile(t, "docs/cli.md"), "| exit code | meaning |") {
+	for _, row := range rows(t, readFile(t, "docs/cli.md"), "| status | meaning |") {
 		if says[row[0]] != row[1] {
 			t.Errorf("%s: the manual says %q, the program %q", row[0], row[1], says[row[0]])
 		}
@@ -107,9 +105,18 @@ func TestTheExitCodesInTheManualAreThePrograms(t *testing.T) {
 	}
 }
 
-func TestTheCommandsInTheManualAreThePrograms(t *testing.T) {
-	_, help, _ := strings.Cut(helpOf(t), "\nCommands:\n")
-	help, _, _ = strings.Cut(help, "\n\n")
+// subcommandRows returns the rows of all the tables of subcommands in docs/cli.md.
+func subcommandRows(t *testing.T) (all [][]string) {
+	t.Helper()
+	const heading = "| subcommand | description |"
+	for _, table := range strings.Split(readFile(t, "docs/cli.md"), heading)[1:] {
+		all = append(all, rows(t, heading+table, heading)...)
+	}
+	return all
+}
+
+func TestTheSubcommandsInTheManualAreThePrograms(t *testing.T) {
+	help := helpOf(t)
 	says := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^  ([a-z]+(?: [a-z-]+)?)  `).FindAllStringSubmatch(help, -1) {
 		says[m[1]] = true
@@ -117,20 +124,20 @@ func TestTheCommandsInTheManualAreThePrograms(t *testing.T) {
 	if len(says) < 10 {
 		t.Fatalf("only %d commands in the help:\n%s", len(says), help)
 	}
-	_, table, _ := strings.Cut(readFile(t, "docs/cli.md"), "| command | does |\n")
-	table, _, _ = strings.Cut(table, "\n\n")
-	for _, m := range regexp.MustCompile("(?:^|[|,\n]) `holt ([a-z]+(?: [a-z-]+)?)").FindAllStringSubmatch(table, -1) {
-		if !says[m[1]] {
-			t.Errorf("holt --help knows no %s", m[1])
+	for _, row := range subcommandRows(t) {
+		for _, m := range regexp.MustCompile(`\bholt ([a-z]+(?: [a-z][a-z-]+)?)`).FindAllStringSubmatch(row[0], -1) {
+			if !says[m[1]] {
+				t.Errorf("holt --help does not list %s, or the manual lists it twice", m[1])
+			}
+			delete(says, m[1])
 		}
-		delete(says, m[1])
 	}
-	for verb := range says {
-		t.Errorf("holt %s is not in the manual", verb)
+	for name := range says {
+		t.Errorf("holt %s is not in docs/cli.md", name)
 	}
 }
 
-// contract are the methods of each route in openapi.yaml.
+// contract returns the set of routes in openapi.yaml, each in the form "METHOD /path".
 func contract(t *testing.T) map[string]bool {
 	t.Helper()
 	routes, path := map[string]bool{}, ""
@@ -162,7 +169,7 @@ func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
 		if takesPath {
 			named[m[1]+" "+route+"/{path}"] = true
 		}
-		if !takesPath || routes[m[1]+" "+route] { // the root has some of them
+		if !takesPath || routes[m[1]+" "+route] { // some routes also exist for the root znode
 			named[m[1]+" "+route] = true
 		}
 	}
@@ -181,7 +188,7 @@ func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
 	}
 }
 
-// Every relative link of a page leads to a file that is there.
+// Every relative link in the manual points to an existing file.
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
 	if err != nil || len(pages) < 10 {

@@ -13,7 +13,7 @@ import (
 
 type aclCmd struct {
 	Get aclGetCmd `cmd:"" help:"Print who may do what with a znode, an entry a line."`
-	Set aclSetCmd `cmd:"" help:"Say who may do what with a znode. What is below it has ACLs of its own."`
+	Set aclSetCmd `cmd:"" exits:"3,5,6,7" help:"Say who may do what with a znode. What is below it has ACLs of its own."`
 }
 
 type aclGetCmd struct {

@@ -363,28 +363,6 @@ type full struct{}
 
 func (full) Write([]byte) (int, error) { return 0, io.ErrShortWrite }
 
-func TestHelpNamesEveryExitCode(t *testing.T) {
-	codes := []int{exitDone, exitFailed, exitUsage, exitNotFound, exitPrecondition, exitUnknown, exitUnreachable, exitRefused, exitUnusable, exitTransient, exitLeftOut}
-	for _, args := range []string{"--help", "get --help", "bench --help", ""} {
-		exit, out, err := holt(t.Context(), "", strings.Fields(args)...)
-		if exit != exitDone || err != "" {
-			t.Errorf("%q: exit %d, %q", args, exit, err)
-		}
-		for _, code := range codes {
-			line := regexp.MustCompile(fmt.Sprintf(`(?m)^  %d  \w.{3,}$`, code))
-			if !line.MatchString(out) {
-				t.Errorf("%q: exit code %d is not explained", args, code)
-			}
-		}
-	}
-	if len(exitMeanings()) != len(codes) {
-		t.Errorf("%d exit codes are explained, %d are listed here", len(exitMeanings()), len(codes))
-	}
-	if _, out, _ := holt(t.Context(), "", "--help"); strings.Contains(out, "bench-bare") {
-		t.Error("the hidden verb shows")
-	}
-}
-
 // No code of the wire is left without advice.
 func TestEveryCodeHasItsExitCode(t *testing.T) {
 	source, err := os.ReadFile("../../httpapi/wire/code.go")

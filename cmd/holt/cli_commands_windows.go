@@ -1,9 +1,9 @@
 package main
 
-// On Windows holt is a client: no member runs there, and no command on a leash.
+// On Windows holt is only a client. It cannot run a member or supervise a command.
 type (
-	memberVerbs  struct{}
-	runningVerbs struct{}
+	memberCommands struct{}
+	unixCommands   struct{}
 )
 
 func memberVariables() []string { return nil }

@@ -31,21 +31,29 @@ const (
 	exitLeftOut      = 10
 )
 
-// exitMeanings documents the exit codes, in their order; --help shows them.
-func exitMeanings() []string {
-	return []string{
-		exitDone:         "done",
-		exitFailed:       "another error (a file, a server that is not holt, a bug, an interrupt)",
-		exitUsage:        "the command line, or a path in it, is wrong",
-		exitNotFound:     "there is no such znode or member, or the parent of the znode is missing",
-		exitPrecondition: "the precondition does not hold: another version, or the znode exists",
-		exitUnknown:      "outcome unknown: a write may or may not have been done; the message says how to ask again",
-		exitUnreachable:  "no member answers, or none can serve now (no leader, behind, busy); nothing was done",
-		exitRefused:      "refused: forbidden, too large, has children, no space; or the session is over",
-		exitUnusable:     "serve: the data folder is not this member's or is damaged, its disk failed, or its state is not that of the others; the message says what to do",
-		exitTransient:    "serve: it could not start for what may pass, such as an address in use: worth another try",
-		exitLeftOut:      "done, but something was left out, as was told",
-	}
+// exitStatus documents one exit status.
+type exitStatus struct {
+	status  int
+	meaning string
+}
+
+// exitStatuses is the list in holt --help and in the manual page.
+var exitStatuses = []exitStatus{
+	{exitDone, "Success."},
+	{exitFailed, "Any other error, such as an unreadable file, an interrupt or an endpoint that is not holt."},
+	{exitUsage, "The command line, or a path in it, is invalid."},
+	{exitNotFound, "The znode, its parent or the member does not exist."},
+	{exitPrecondition, "A precondition failed: the version differs, or the znode already exists."},
+	{exitUnknown, "Unknown outcome: the write may or may not have been applied. The message explains how to retry."},
+	{exitUnreachable, "No member is reachable or able to serve the request (no leader, lagging or busy). The request was not applied."},
+	{exitRefused, "The request was rejected: permission denied, too large, the znode has children, no space, or the session has ended."},
+	{exitUnusable, "The data directory is damaged or belongs to another member, the disk failed, or the member's state has diverged."},
+	{exitTransient, "The member could not start because of a transient error, such as an address in use."},
+	{exitLeftOut, "The subcommand finished, but left out some znodes or ACLs. The message has the details."},
+	{124, "The supervised command was stopped because the session might have expired."},
+	{125, "holt failed to supervise the command, or timed out while waiting to start it."},
+	{126, "The supervised command could not be executed."},
+	{127, "The supervised command was not found."},
 }
 
 // A usageError is a mistake on the command line that is found after parsing.

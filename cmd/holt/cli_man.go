@@ -3,13 +3,10 @@ package main
 import (
 	"bufio"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
 	"github.com/alecthomas/kong"
-
-	"holt/cmd/holt/setting"
 )
 
 // manCmd is the manual page, made from what --help is made from.
@@ -17,10 +14,8 @@ type manCmd struct{}
 
 // Run prints the page as man(1) reads it.
 func (*manCmd) Run(con *console, parsed *kong.Context) error {
-	p := manPage{w: bufio.NewWriter(con.out), common: make(map[string]bool)}
-	for f := range reflect.TypeFor[clientFlags]().Fields() {
-		p.common[setting.Flag(f)] = true
-	}
+	p := manPage{w: bufio.NewWriter(con.out), common: commonFlags()}
+	sortByGroup(parsed.Model.Children)
 	p.write(parsed.Model)
 	return p.w.Flush()
 }
@@ -44,8 +39,8 @@ func (p *manPage) write(program *kong.Application) {
 	get := verbs[slices.IndexFunc(verbs, func(v *kong.Node) bool { return v.Name == "get" })]
 	p.flags(get, true)
 	p.macro(".SH", "EXIT STATUS")
-	for code, meaning := range exitMeanings() {
-		p.item(fmt.Sprint(code), meaning)
+	for _, s := range exitStatuses {
+		p.item(fmt.Sprint(s.status), s.meaning)
 	}
 	p.macro(".SH", "ENVIRONMENT")
 	p.item("HOLT_ENDPOINTS", "Members to ask, as --endpoints.")

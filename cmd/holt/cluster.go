@@ -20,7 +20,7 @@ const (
 )
 
 type clusterCmd struct {
-	Status   clusterStatusCmd   `cmd:"" default:"withargs" help:"List the members, as one of them knows them."`
+	Status   clusterStatusCmd   `cmd:"" default:"withargs" exits:"6,7" help:"List the members, as one of them knows them."`
 	Add      clusterAddCmd      `cmd:"" help:"Make a server a member, or tell a new address of one. Members started with HOLT_JOIN do that themselves."`
 	Remove   clusterRemoveCmd   `cmd:"" help:"Take a member out, running or dead. Stop it afterwards; it does not come back by itself."`
 	Promote  clusterPromoteCmd  `cmd:"" help:"Let an observer vote, once it has caught up."`

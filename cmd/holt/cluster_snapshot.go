@@ -17,10 +17,10 @@ import (
 )
 
 type snapshotCmd struct {
-	Save    snapshotSaveCmd    `cmd:"" help:"Write a backup of the whole tree to a file."`
+	Save    snapshotSaveCmd    `cmd:"" exits:"6,7" help:"Write a backup of the whole tree to a file."`
 	Verify  snapshotVerifyCmd  `cmd:"" help:"Check a backup to the last byte; asks no member."`
 	Inspect snapshotInspectCmd `cmd:"" help:"Tell what is in a backup; asks no member."`
-	Restore snapshotRestoreCmd `cmd:"" help:"Put a backup in the place of the tree of the whole cluster. All sessions end."`
+	Restore snapshotRestoreCmd `cmd:"" exits:"5,6,7" help:"Put a backup in the place of the tree of the whole cluster. All sessions end."`
 }
 
 type snapshotSaveCmd struct {

@@ -10,8 +10,8 @@ import (
 
 // cli is every verb.
 type cli struct {
-	memberVerbs
-	clientVerbs
+	memberCommands
+	clientCommands
 }
 
 func main() {

@@ -9,31 +9,29 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// memberVerbs run a member, or mend its folder.
-type memberVerbs struct {
-	Serve serveCmd `cmd:"" help:"Run a member of a cluster; of one member alone, by default."`
-	Check checkCmd `cmd:"" help:"Look for damage in the log file of a member that is not running."`
+// memberCommands run a member or repair its data directory.
+type memberCommands struct {
+	Serve serveCmd `cmd:"" group:"cluster" exits:"8,9" help:"Run a member. By default it forms a cluster of one."`
 
-	Recover recoverCmd `cmd:"" help:"Make the member that is left the only one of a new cluster, after the loss of the majority."`
-
-	Readdress readdressCmd `cmd:"" help:"Tell a member that does not run where the others are now, when so many have moved that no majority finds each other."`
+	Check     checkCmd     `cmd:"" group:"repair" exits:"8" help:"Check a data directory for damage."`
+	Recover   recoverCmd   `cmd:"" group:"repair" exits:"8" help:"Start a new cluster from one member after quorum is lost for good."`
+	Readdress readdressCmd `cmd:"" group:"repair" exits:"8" help:"Update the stored member addresses after most members have moved."`
 }
 
-// runningVerbs run a command that may not outlive their session.
-type runningVerbs struct {
-	Lock     lockCmd     `cmd:"" help:"Run a command while holding a lock."`
-	Elect    electCmd    `cmd:"" help:"Run a command while leading an election, or tell who leads."`
-	Register registerCmd `cmd:"" help:"Keep an ephemeral znode for as long as a command runs."`
+// unixCommands are the client subcommands that need Unix process groups and signals.
+type unixCommands struct {
+	Lock     lockCmd     `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command while holding a lock."`
+	Elect    electCmd    `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command while elected leader, or observe an election."`
+	Register registerCmd `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Keep an ephemeral znode while a command runs."`
+	Queue    queueCmd    `cmd:"" group:"coordination" help:"Add items to a queue and take them."`
+	Barrier  barrierCmd  `cmd:"" group:"coordination" help:"Wait until a barrier is lifted, or until all participants arrive."`
 
-	Queue   queueCmd   `cmd:"" help:"Put items into a queue, and take them."`
-	Barrier barrierCmd `cmd:"" help:"Wait for others: until a barrier is lifted, or until all are there."`
+	Demo demoCmd `cmd:"" group:"tools" help:"Run a demonstration on a temporary cluster."`
 
-	Demo demoCmd `cmd:"" help:"Show what holt is for, on a cluster of its own."`
-
-	Leash leashCmd `cmd:"" hidden:"" help:"Run a command for the process that started this: what lock and its like put between."`
+	Leash leashCmd `cmd:"" hidden:"" help:"Supervise a command for the parent process. Used internally by lock and similar subcommands."`
 }
 
-// memberVariables are those of holt serve.
+// memberVariables returns the names of the environment variables that holt serve reads.
 func memberVariables() (names []string) {
 	for f := range reflect.TypeFor[member.Config]().Fields() {
 		names = append(names, setting.Variable(f))
@@ -41,7 +39,7 @@ func memberVariables() (names []string) {
 	return names
 }
 
-// memberExit is the exit code of an error that a member gave, 0 if none did.
+// memberExit returns the exit status for an error from package member, or 0 for any other error.
 func memberExit(err error) int {
 	return map[member.Kind]int{
 		member.Transient: exitTransient, member.Misconfigured: exitUsage, member.Unusable: exitUnusable,

@@ -31,10 +31,10 @@ func (f *sessionFlags) as(c *client.Client) *client.Client {
 }
 
 type sessionCmd struct {
-	Open      sessionOpenCmd      `cmd:"" help:"Open a session and print its id, which is the key to it: who has it is the session."`
+	Open      sessionOpenCmd      `cmd:"" exits:"5,6,7" help:"Open a session and print its id, which is the key to it: who has it is the session."`
 	Keepalive sessionKeepaliveCmd `cmd:"" help:"Renew sessions, by id, and print how long they have and when to renew them again."`
-	Close     sessionCloseCmd     `cmd:"" help:"End a session by its id; its ephemerals and watches go with it, at once."`
-	Kill      sessionKillCmd      `cmd:"" help:"End somebody else's session by its public name."`
+	Close     sessionCloseCmd     `cmd:"" exits:"5,6,7" help:"End a session by its id; its ephemerals and watches go with it, at once."`
+	Kill      sessionKillCmd      `cmd:"" exits:"5,6,7" help:"End somebody else's session by its public name."`
 	Ls        sessionLsCmd        `cmd:"" help:"List all sessions: public name, timeout, how long each has, since when."`
 	Show      sessionShowCmd      `cmd:"" help:"Print what a session has, without renewing it."`
 }
