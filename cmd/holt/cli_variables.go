@@ -10,7 +10,7 @@ import (
 // clientVariables are those that other verbs than serve read, and what holt watch --exec and holt lock set for their commands, which
 // may well be holt.
 var clientVariables = []string{"HOLT_ENDPOINTS", "HOLT_USER", "HOLT_PASSWORD_FILE", "HOLT_SESSION", "HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID", "HOLT_DATA",
-	"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_LEASH", "HOLT_CA", "HOLT_CERT", "HOLT_KEY"}
+	"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_LEASH", "HOLT_ATTEMPT", "HOLT_CA", "HOLT_CERT", "HOLT_KEY"}
 
 // knownVariables are all that any verb reads or sets.
 func knownVariables() []string {
