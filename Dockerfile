@@ -1,12 +1,13 @@
-# The image holt: one static binary on an empty root, run as nobody in particular (65532), with its data in /data.
+# The holt image contains one static binary. It runs as the unprivileged user 65532 and keeps its data in /data.
 #
 #   docker build -t holt .
 #   docker run -p 127.0.0.1:7070:7070 -v holt:/data holt
 #
-# That is a cluster of one. Members of a larger one also need HOLT_RAFT_ADDR, HOLT_CLUSTER or HOLT_JOIN, and a secret: see
-# docker-compose.yml. HOLT_URL is what clients call a member by, which nothing in here can know.
-# The same sources give the same bytes, whenever and wherever they are built; builders that know SOURCE_DATE_EPOCH make the
-# image's own dates so, too.
+# This runs a single member. Members of a larger cluster also need HOLT_RAFT_ADDR, HOLT_CLUSTER or HOLT_JOIN, and a peer
+# secret; see docker-compose.yml. Set HOLT_URL to the URL that clients use, because the container cannot discover it.
+#
+# The build is reproducible: the same sources produce the same files. Builders that support SOURCE_DATE_EPOCH also make
+# the image's own timestamps reproducible.
 ARG GO_VERSION=1.26.8
 FROM golang:${GO_VERSION} AS build
 ENV CGO_ENABLED=0 GOTOOLCHAIN=local
@@ -18,11 +19,11 @@ COPY httpapi httpapi
 COPY raftfsm raftfsm
 COPY sessions sessions
 COPY web web
-# What holt version and the metrics say; empty where it is not given.
+# The version that "holt version" and the metrics report. It is optional.
 ARG VERSION=
-# Seconds since 1970, the date of all files in the image.
+# The modification time of all files in the image, in seconds since 1970.
 ARG SOURCE_DATE_EPOCH=0
-# The build's cache would only be carried along: a layer is never built upon by another build.
+# Go's build cache is deleted because no later build reuses it.
 RUN go build -trimpath -buildvcs=false -ldflags "-s -w -X main.version=${VERSION}" -o /image/holt ./cmd/holt \
  && go clean -cache \
  && mkdir -p /image/etc/ssl/certs /volume/data \
@@ -37,9 +38,9 @@ LABEL org.opencontainers.image.title="holt" \
       org.opencontainers.image.licenses="Apache-2.0" \
       org.opencontainers.image.version="${VERSION}"
 COPY --from=build /image/ /
-# A new volume gets its owner from here.
+# A new volume inherits its owner from this directory.
 COPY --from=build --chown=65532:65532 /volume/ /
-# Clients come from outside of the container. Other members do not, until it is told of any.
+# The HTTP port must be reachable from outside the container. The Raft port stays on loopback until HOLT_RAFT_ADDR is set.
 ENV HOLT_DATA_DIR=/data HOLT_HTTP_ADDR=0.0.0.0:7070
 USER 65532:65532
 VOLUME /data

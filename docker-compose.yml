@@ -1,12 +1,14 @@
-# A cluster of three on one machine, for development: docker-compose up (or docker compose up).
+# A three-member cluster on one machine, for development. Start it with docker-compose up (or docker compose up).
 #
-#   http://localhost:7070  holt-1        --profile observer   a fourth member that serves reads, http://localhost:7073
-#   http://localhost:7071  holt-2        --profile metrics    Prometheus, http://localhost:9090
-#   http://localhost:7072  holt-3        --profile tls        three more that speak TLS only, https://localhost:7441 to 7443
+#   http://localhost:7070  holt-1        --profile observer   adds a non-voting member at http://localhost:7073
+#   http://localhost:7071  holt-2        --profile metrics    adds Prometheus at http://localhost:9090
+#   http://localhost:7072  holt-3        --profile tls        adds a TLS-only cluster at https://localhost:7441 to 7443
 #
-# All ports are on loopback. The secret that members know each other by is public as long as HOLT_PEER_SECRET_FILE does not
-# name a file of your own (16 characters or more, readable for user 65532): head -c 24 /dev/urandom | base64 > FILE
-# For real, run each member on a machine of its own: three on one die together.
+# All ports are published on loopback only.
+#
+# Warning: do not use this file in production. All members share one machine, and the default peer secret is public.
+# To use your own secret, set HOLT_PEER_SECRET_FILE to a file of at least 16 characters that user 65532 can read:
+#   head -c 24 /dev/urandom | base64 >FILE
 
 x-member: &member
   image: holt
@@ -19,20 +21,20 @@ x-member: &member
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   restart: unless-stopped
-  # Handing over leadership and finishing what is under way takes up to 18 s; mostly it is done at once.
+  # A graceful shutdown is usually immediate, but can take up to 26 s.
   stop_grace_period: 30s
-  # How much of a processor each may use; 0 is all there is.
+  # CPU limit of each member. 0 means no limit.
   cpus: ${HOLT_CPUS:-0}
 
 x-environment: &environment
   HOLT_RAFT_ADDR: 0.0.0.0:7071
   HOLT_PEER_SECRET_FILE: /run/secrets/peer
-  # Names they are called by within the network of the containers.
+  # Host names of the members inside the compose network.
   HOLT_ALLOWED_HOSTS: holt-1,holt-2,holt-3,holt-4
   HOLT_LOG_LEVEL: ${HOLT_LOG_LEVEL:-}
   HOLT_LOG_FORMAT: ${HOLT_LOG_FORMAT:-}
 
-# The same on each of the first three. The URLs are what the host calls them.
+# The first three members share this list. Its URLs are the ones that clients on the host use.
 x-cluster: &cluster
   HOLT_CLUSTER: holt-1=holt-1:7071=http://localhost:7070,holt-2=holt-2:7071=http://localhost:7071,holt-3=holt-3:7071=http://localhost:7072
 
@@ -70,7 +72,7 @@ services:
     ports: ["127.0.0.1:7072:7070"]
     volumes: ["holt-3:/data"]
 
-  # Not one of those that decide: it is sent everything and serves reads and streams.
+  # An observer: it replicates the tree and serves reads and streams, but does not vote.
   holt-4:
     <<: *member
     profiles: [observer]
@@ -84,7 +86,7 @@ services:
     ports: ["127.0.0.1:7073:7070"]
     volumes: ["holt-4:/data"]
 
-  # A CA and certificates for those that speak TLS. Clients need ca.crt: docker cp CONTAINER_OF_TLS_1:/certs/ca.crt .
+  # Creates a CA and certificates for the TLS cluster. Clients need the CA: docker cp CONTAINER_OF_TLS_1:/certs/ca.crt .
   certs:
     <<: *member
     profiles: [tls]

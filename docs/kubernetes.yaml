@@ -1,11 +1,11 @@
-# Three members of holt on Kubernetes: kubectl apply -f docs/kubernetes.yaml
-# Before that, put your image in, and make the secret that members know each other by:
+# A three-member holt cluster. Set the image below, create the peer secret, and apply this file:
 #   kubectl create secret generic holt --from-literal=peer="$(head -c 24 /dev/urandom | base64)"
+#   kubectl apply -f docs/kubernetes.yaml
 apiVersion: v1
 kind: Service
 metadata: {name: holt}
 spec:
-  # Members find each other by the names of their pods, also before they are ready.
+  # Members must be able to resolve each other's pod names before they are ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: {app: holt}
@@ -13,7 +13,7 @@ spec:
     - {name: http, port: 7070}
     - {name: raft, port: 7071}
 ---
-# Where clients go: http://holt-client:7070, which is any member that is ready.
+# Clients connect to http://holt-client:7070, which routes to any ready member.
 apiVersion: v1
 kind: Service
 metadata: {name: holt-client}
@@ -21,7 +21,7 @@ spec:
   selector: {app: holt}
   ports: [{name: http, port: 7070}]
 ---
-# One member at a time, also when nodes are drained.
+# Draining nodes evicts only one member at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata: {name: holt}
@@ -35,13 +35,13 @@ metadata: {name: holt}
 spec:
   serviceName: holt
   replicas: 3
-  # A member is ready once a majority is there, so the first must not be waited for.
+  # A member is ready only when a quorum is running, so the pods must start in parallel.
   podManagementPolicy: Parallel
   selector: {matchLabels: {app: holt}}
   template:
     metadata: {labels: {app: holt}}
     spec:
-      # 3 s to hand over leadership, 15 s for the requests under way, 8 s to close.
+      # Shutdown takes up to 3 s to transfer leadership, 15 s to finish requests, and 8 s to close storage.
       terminationGracePeriodSeconds: 30
       enableServiceLinks: false
       securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, runAsNonRoot: true}

@@ -1,4 +1,4 @@
-// Package dist installs holt from what make dist makes, into folders of its own, and uses it from there.
+// Package dist installs the archive and package from make dist into temporary directories and runs holt from there.
 package dist
 
 import (
@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"strings"
 	"testing"
@@ -19,7 +20,7 @@ func TestMain(m *testing.M) { os.Exit(needs.Main(m)) }
 
 const version = "v1.2.3"
 
-// run runs a command that has to succeed, with these variables besides its own, and gives what it prints.
+// run runs a command with additional environment variables and returns its output. The command must succeed.
 func run(t *testing.T, env []string, name string, args ...string) string {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -33,7 +34,7 @@ func run(t *testing.T, env []string, name string, args ...string) string {
 	return string(out)
 }
 
-// build makes what can be installed on this machine. The tool for packages comes from the cache that all its builds share.
+// build builds the archive and packages for this machine. It compiles nfpm with the shared build cache.
 func build(t *testing.T) (dir string) {
 	t.Helper()
 	root, err := harness.FindRoot()
@@ -49,7 +50,7 @@ func build(t *testing.T) (dir string) {
 	return dir
 }
 
-// one is the only file of a pattern.
+// one returns the only file that matches a pattern.
 func one(t *testing.T, pattern ...string) string {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(pattern...))
@@ -64,8 +65,15 @@ func TestInstalled(t *testing.T) {
 	t.Run("from the archive", func(t *testing.T) {
 		to := t.TempDir()
 		run(t, nil, "tar", "-C", to, "--strip-components=1", "-xzf", one(t, dist, "*.tar.gz"))
+		checkLinks(t, to)
 		use(t, filepath.Join(to, "holt"), filepath.Join(to, "completion", "holt.bash"), filepath.Join(to, "completion", "holt.zsh"),
 			filepath.Join(to, "completion", "holt.fish"))
+	})
+	t.Run("manual in the package", func(t *testing.T) {
+		needs.Program(t, "dpkg-deb")
+		root := t.TempDir() // dpkg itself may be configured to leave out /usr/share/doc
+		run(t, nil, "dpkg-deb", "--extract", one(t, dist, "*.deb"), root)
+		checkLinks(t, filepath.Join(root, "usr", "share", "doc", "holt"))
 	})
 	t.Run("from the package", func(t *testing.T) {
 		needs.Program(t, "dpkg")
@@ -93,7 +101,29 @@ func TestInstalled(t *testing.T) {
 	})
 }
 
-// named are the files and folders below dir whose names have this in them.
+// checkLinks verifies that every relative link in the Markdown files under dir points to an installed file.
+func checkLinks(t *testing.T, dir string) {
+	t.Helper()
+	link := regexp.MustCompile(`\]\(([^)#:]+)[)#]`)
+	checked := 0
+	for _, page := range named(t, dir, ".md") {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+			checked++
+			if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
+				t.Errorf("%s links to %s, which is not installed", filepath.Base(page), m[1])
+			}
+		}
+	}
+	if checked < 50 {
+		t.Errorf("found only %d links under %s", checked, dir)
+	}
+}
+
+// named returns the files and directories under dir whose names contain part.
 func named(t *testing.T, dir, part string) (found []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
@@ -108,7 +138,7 @@ func named(t *testing.T, dir, part string) (found []string) {
 	return found
 }
 
-// use has an installed holt serve, and each shell complete the path of a znode there.
+// use starts an installed holt and checks that each shell completes the path of a znode.
 func use(t *testing.T, holt, bash, zsh, fish string) {
 	t.Helper()
 	if said := run(t, nil, holt, "version"); !strings.HasPrefix(said, "holt "+version+" ") {

@@ -1,4 +1,4 @@
-# The packages for Linux, as nfpm makes them. build runs it where all these files are.
+# nfpm configuration for the deb and rpm packages. The build script runs nfpm in a directory that contains these files.
 name: holt
 arch: ${ARCH}
 version: ${VERSION}
@@ -7,9 +7,10 @@ priority: optional
 maintainer: ${MAINTAINER}
 license: Apache-2.0
 description: |
-  ZooKeeper's data model as an HTTP service
-  A small tree of data that many programs can agree on: configuration, who leads, what is queued, what is locked. This program is the server,
-  its web page and its command line.
+  Distributed coordination service with an HTTP API
+  holt provides configuration, locks, leader election and service discovery with
+  ZooKeeper's data model. One binary contains the server, the command line and
+  a web UI.
 contents:
   - src: holt
     dst: /usr/bin/holt
@@ -19,7 +20,7 @@ contents:
     dst: /etc/holt/holt.env
     type: config|noreplace
     file_info:
-      mode: 0600 # a secret may come to stand in it
+      mode: 0600 # it may contain the peer secret
   - src: holt.1.gz
     dst: /usr/share/man/man1/holt.1.gz
   - src: completion/holt.bash
@@ -34,10 +35,8 @@ contents:
     dst: /usr/share/fish/vendor_completions.d/holt.fish
   - src: LICENSE
     dst: /usr/share/doc/holt/copyright
-  - src: README.md
-    dst: /usr/share/doc/holt/README.md
-  - src: docs
-    dst: /usr/share/doc/holt/docs
+  - src: manual
+    dst: /usr/share/doc/holt
     type: tree
 scripts:
   preremove: preremove
