@@ -82,9 +82,9 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 	if _, err := m.Client().Create(t.Context(), "/colour", []byte("green"), client.Persistent); err != nil {
 		t.Fatal(err)
 	}
-	writeProgram(t, strings.ReplaceAll(readFile(t, "README.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.folder, "hello", "cmd"))
+	writeProgram(t, strings.ReplaceAll(readFile(t, "docs/tutorial.md"), "127.0.0.1:7070", m.HTTPAddr), filepath.Join(e.folder, "hello", "cmd"))
 	if out := e.run("hello", "go", "run", "./cmd"); out != "was green - changed: true\n" {
-		t.Errorf("the README's program says %q", out)
+		t.Errorf("the tutorial's program printed %q", out)
 	}
 }
 
