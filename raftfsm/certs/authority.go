@@ -5,7 +5,6 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -44,7 +43,7 @@ func NewAuthority(name string, life time.Duration) (*Authority, error) {
 
 // ParseAuthority reads a CA that PEM gave.
 func ParseAuthority(cert, key []byte) (*Authority, error) {
-	pair, err := tls.X509KeyPair(cert, key)
+	pair, err := parseKeyPair(cert, key)
 	if err != nil {
 		return nil, err
 	}

@@ -1,14 +1,14 @@
 package certs
 
 import (
-	"crypto/sha256"
+	"bytes"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -27,13 +27,21 @@ type Set struct {
 	Cert  *tls.Certificate    // nil where there is none; Leaf is parsed
 	Roots *x509.CertPool      // nil where nobody vouches for the other side
 	CAs   []*x509.Certificate // those in Roots
-	sum   [sha256.Size]byte   // of all files
+	texts [3][]byte           // the contents of the certificate, key and CA files
 }
 
 // Read reads the files. An error names the one that is wrong.
-func (f Files) Read() (*Set, error) {
+func (f Files) Read() (*Set, error) { return f.Reread(nil) }
+
+// Reread is like Read, but returns last if the files have not changed since last was read from them. A file that can be
+// read only once, such as a pipe, keeps its previous contents.
+func (f Files) Reread(last *Set) (*Set, error) {
 	var texts [3][]byte
 	for i, path := range []string{f.Cert, f.Key, f.CA} {
+		if info, err := os.Stat(path); last != nil && err == nil && !info.Mode().IsRegular() {
+			texts[i] = last.texts[i]
+			continue
+		}
 		var err error
 		if texts[i], err = readFile(path); err != nil {
 			return nil, err
@@ -42,10 +50,15 @@ func (f Files) Read() (*Set, error) {
 			return nil, fmt.Errorf("there is nothing in %s", path)
 		}
 	}
+	if last != nil && slices.EqualFunc(texts[:], last.texts[:], bytes.Equal) {
+		return last, nil
+	}
 	s, err := Parse(texts[0], texts[1], texts[2])
 	switch {
 	case err == nil:
 		return s, nil
+	case errors.Is(err, errEncryptedKey):
+		return nil, fmt.Errorf("%s: %w", f.Key, err)
 	case errors.Is(err, errNoCA):
 		return nil, fmt.Errorf("%s: %w", f.CA, err)
 	}
@@ -53,19 +66,13 @@ func (f Files) Read() (*Set, error) {
 }
 
 // errNoCA is a text that ought to have certificates of CAs in it.
-var errNoCA = errors.New("there is no certificate in it that can be read")
+var errNoCA = errors.New("invalid CA bundle")
 
 // Parse is what Files with these texts hold. The key is that of the certificate; what is empty is not there.
 func Parse(cert, key, ca []byte) (*Set, error) {
-	s := new(Set)
-	sum := sha256.New()
-	for _, text := range [][]byte{cert, key, ca} {
-		fmt.Fprintln(sum, len(text))
-		sum.Write(text)
-	}
-	sum.Sum(s.sum[:0])
+	s := &Set{texts: [3][]byte{cert, key, ca}}
 	if len(cert)+len(key) > 0 {
-		pair, err := tls.X509KeyPair(cert, key)
+		pair, err := parseKeyPair(cert, key)
 		if err != nil {
 			return nil, err
 		}
@@ -73,7 +80,7 @@ func Parse(cert, key, ca []byte) (*Set, error) {
 	}
 	if len(ca) > 0 {
 		var err error
-		if s.CAs, err = parseAll(ca); err != nil {
+		if s.CAs, err = parseCertificates(normalizePEM(ca)); err != nil {
 			return nil, fmt.Errorf("%w: %w", errNoCA, err)
 		}
 		s.Roots = x509.NewCertPool()
@@ -82,6 +89,16 @@ func Parse(cert, key, ca []byte) (*Set, error) {
 		}
 	}
 	return s, nil
+}
+
+// parseKeyPair parses a PEM certificate chain and its private key.
+func parseKeyPair(cert, key []byte) (tls.Certificate, error) {
+	key = normalizePEM(key)
+	pair, err := tls.X509KeyPair(normalizePEM(cert), key)
+	if err != nil && hasEncryptedKey(key) {
+		err = errEncryptedKey
+	}
+	return pair, err
 }
 
 // readFile reads a file; "" has nothing in it.
@@ -99,24 +116,6 @@ func readFile(path string) ([]byte, error) {
 		err = fmt.Errorf("%s has more than %d bytes", path, maxFile)
 	}
 	return b, err
-}
-
-// parseAll reads all certificates of a text.
-func parseAll(text []byte) (all []*x509.Certificate, err error) {
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type != "CERTIFICATE" {
-			continue
-		}
-		c, err := x509.ParseCertificate(block.Bytes)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, c)
-	}
-	if all == nil {
-		return nil, errors.New("there is no certificate in it (-----BEGIN CERTIFICATE-----)")
-	}
-	return all, nil
 }
 
 // Expires is when the certificate does; the zero time where there is none.

@@ -39,7 +39,7 @@ func Keep(files Files, fits func(*Set) error, log *slog.Logger) (*Kept, error) {
 }
 
 func (k *Kept) read() (*Set, error) {
-	s, err := k.files.Read()
+	s, err := k.files.Reread(k.Now())
 	if err == nil && k.fits != nil {
 		err = k.fits(s)
 	}
@@ -77,7 +77,7 @@ func (k *Kept) look() {
 		return
 	}
 	k.failed, k.said = "", false
-	if s.sum == k.Now().sum {
+	if s == k.Now() {
 		return
 	}
 	k.now.Store(s)

@@ -1,0 +1,109 @@
+package certs_test
+
+import (
+	"encoding/binary"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf16"
+
+	"holt/raftfsm/certs"
+)
+
+func toUTF16(order binary.AppendByteOrder, s string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune(s)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return string(b)
+}
+
+func toCRLF(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") }
+
+// savedAs are the ways in which editors and shells save a text file.
+var savedAs = map[string]func(string) string{
+	"plain":            func(s string) string { return s },
+	"no final newline": func(s string) string { return strings.TrimSuffix(s, "\n") },
+	"CRLF":             toCRLF,
+	"BOM":              func(s string) string { return "\uFEFF" + s },
+	"BOM and CRLF":     func(s string) string { return "\uFEFF" + toCRLF(s) },
+	"UTF-16LE":         func(s string) string { return toUTF16(binary.LittleEndian, "\uFEFF"+toCRLF(s)) },
+	"UTF-16BE":         func(s string) string { return toUTF16(binary.BigEndian, "\uFEFF"+s) },
+}
+
+func TestPasswordEncodings(t *testing.T) {
+	const password = " pä\u010a\u0a0d🔑 " // In UTF-16, some of its bytes are those of line endings.
+	for name, save := range savedAs {
+		if got, err := certs.ReadPassword(strings.NewReader(save(password+"\n")), "f"); got != password || err != nil {
+			t.Errorf("%s: %q, %v", name, got, err)
+		}
+	}
+	r := strings.NewReader("\uFEFFsecret\r\nrest")
+	certs.ReadPassword(r, "f")
+	if rest, _ := io.ReadAll(r); string(rest) != "rest" {
+		t.Errorf("left %q unread", rest)
+	}
+	for text, want := range map[string]string{
+		"":                                       "no password",
+		"\uFEFF\r\nsecond line":                  "no password",
+		strings.Repeat("x", certs.MaxPassword+1): "longer than",
+		toUTF16(binary.LittleEndian, "secret\n"): "UTF-16",
+		toUTF16(binary.BigEndian, "secret\n"):    "UTF-16",
+	} {
+		if _, err := certs.ReadPassword(strings.NewReader(text), "f"); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.20q: %v, want %q", text, err, want)
+		}
+	}
+}
+
+func newCAText(t *testing.T) (cert, key string) {
+	ca, err := certs.NewAuthority("CA", time.Hour)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, k, err := ca.PEM()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(c), string(k)
+}
+
+func TestPEMEncodings(t *testing.T) {
+	cert, key := newCAText(t)
+	other, _ := newCAText(t)
+	for name, save := range savedAs {
+		for otherName, saveOther := range savedAs {
+			set, err := certs.Parse([]byte(save(cert)), []byte(saveOther(key)), []byte(save(cert)+saveOther(other)))
+			if err != nil || len(set.CAs) != 2 {
+				t.Errorf("%s and %s: %v, or a CA is missing", name, otherName, err)
+			}
+		}
+		if _, err := certs.ParseAuthority([]byte(save(cert)), []byte(save(key))); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if _, err := certs.Parse(nil, nil, []byte(cert[:100]+"\n"+other)); err == nil || !strings.Contains(err.Error(), "1 of its 2") {
+		t.Errorf("a bundle with a truncated certificate: %v", err)
+	}
+	if set, err := certs.Parse(nil, nil, []byte("# "+strings.ReplaceAll(cert, "\n", "\n# ")+"\n"+other)); err != nil || len(set.CAs) != 1 {
+		t.Errorf("a bundle with a certificate that is commented out: %v, or that certificate is trusted", err)
+	}
+}
+
+func TestAnEncryptedKeyIsReported(t *testing.T) {
+	cert, _ := newCAText(t)
+	files := certs.Files{Cert: filepath.Join(t.TempDir(), "cert"), Key: filepath.Join(t.TempDir(), "key")}
+	for _, key := range []string{
+		"-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n",
+		"-----BEGIN EC PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\nAAAA\n-----END EC PRIVATE KEY-----\n",
+	} {
+		os.WriteFile(files.Cert, []byte(cert), 0o600)
+		os.WriteFile(files.Key, []byte(key), 0o600)
+		if _, err := files.Read(); err == nil || !strings.Contains(err.Error(), files.Key+": the private key is encrypted") {
+			t.Errorf("%.40q: %v", key, err)
+		}
+	}
+}
