@@ -4,7 +4,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
@@ -31,9 +34,11 @@ type clientFlags struct {
 	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA of the members, where they have https and the system does not know it."`
 	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Certificate that says who asks, for ACLs. Needs --key."`
 	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Key of that certificate."`
+	Discover     bool          `env:"HOLT_DISCOVER" help:"Learn the URLs of the cluster's current members and use them in addition to --endpoints."`
 	JSON         bool          `name:"json" help:"Print JSON, errors too (as problems, on standard error)."`
 
 	ask    func(what string) (string, error) // asks for a password
+	log    *slog.Logger                      // prints the client's warnings; nil discards them
 	secret string                            // the one that was typed, once it was
 }
 
@@ -47,16 +52,16 @@ func (f *clientFlags) connect() (*client.Client, error) {
 	if f.Timeout <= 0 {
 		return nil, usagef("--timeout must be more than 0")
 	}
-	password, err := f.password()
-	if err != nil {
+	if err := f.files().validate(); err != nil {
 		return nil, err
 	}
-	secure, err := f.files().config()
+	password, passwordFile, err := f.login()
 	if err != nil {
 		return nil, err
 	}
 	c, err := client.New(client.Config{
-		Endpoints: f.endpoints(), Timeout: f.Timeout, Unreachable: unreachableFor, User: f.User, Password: password, TLS: secure,
+		Endpoints: f.endpoints(), DiscoverMembers: f.Discover, Timeout: f.Timeout, Unreachable: unreachableFor, Logger: f.log,
+		User: f.User, Password: password, PasswordFile: passwordFile, CAFile: f.CA, CertFile: f.Cert, KeyFile: f.Key,
 	})
 	if err != nil {
 		return nil, usageError{err}
@@ -76,6 +81,37 @@ func (f *clientFlags) endpoints() []string {
 		return []string{defaultEndpoint}
 	}
 	return given
+}
+
+// connectionEnv returns the environment variables with which a child process reaches the same members with the same
+// credentials. Call it after connect, and append the result to the inherited environment. Paths are absolute, because
+// the child may change its directory.
+func (f *clientFlags) connectionEnv() []string {
+	passwordFile := f.PasswordFile
+	if f.secret != "" {
+		passwordFile = "" // The password was typed or read from a pipe, so the child cannot read it again.
+	}
+	env := []string{"HOLT_ENDPOINTS=" + strings.Join(f.endpoints(), ",")}
+	for _, v := range [][2]string{
+		{"HOLT_USER", f.User}, {"HOLT_PASSWORD_FILE", absolutePath(passwordFile)}, {passwordVariable, f.secret},
+		{"HOLT_CA", absolutePath(f.CA)}, {"HOLT_CERT", absolutePath(f.Cert)}, {"HOLT_KEY", absolutePath(f.Key)},
+	} {
+		if v[1] != "" || os.Getenv(v[0]) != "" { // An empty value overrides an inherited one.
+			env = append(env, v[0]+"="+v[1])
+		}
+	}
+	if f.Discover || os.Getenv("HOLT_DISCOVER") != "" {
+		env = append(env, "HOLT_DISCOVER="+strconv.FormatBool(f.Discover))
+	}
+	return env
+}
+
+// absolutePath returns path made absolute if that is possible. An empty path stays empty.
+func absolutePath(path string) string {
+	if abs, err := filepath.Abs(path); path != "" && err == nil {
+		return abs
+	}
+	return path
 }
 
 // checkPath finds the mistake that is common on a command line before anything is sent.

@@ -5,42 +5,48 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
-	"strings"
 
 	"golang.org/x/term"
+
+	"holt/raftfsm/certs"
 )
 
-// maxPassword bounds a password, in bytes.
-const maxPassword = 4096
+// passwordVariable passes a password that has no file to a child process. It applies only to the user in HOLT_USER.
+const passwordVariable = "HOLT_INHERITED_PASSWORD"
 
 // AfterApply is kong's: it has the password asked for where there is a terminal and no file.
 func (f *clientFlags) AfterApply(ctx context.Context, con *console) error {
 	f.ask = func(what string) (string, error) { return con.askPassword(ctx, what) }
+	if !f.JSON { // With --json, standard error carries only problem documents.
+		f.log = slog.New(slog.NewTextHandler(con.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	}
 	return nil
 }
 
-// password reads the password of --user. It is never an argument: other users of a machine see those.
-func (f *clientFlags) password() (string, error) {
+// login returns either the password of --user or a file that the client can reread when the password is rotated. The
+// password is never a command-line argument, because other users of the machine can see arguments.
+func (f *clientFlags) login() (password, file string, err error) {
 	switch {
 	case f.User == "" && f.PasswordFile == "":
-		return "", nil
+		return "", "", nil
 	case f.User == "":
-		return "", usagef("--password-file (HOLT_PASSWORD_FILE) is for --user (HOLT_USER)")
+		return "", "", usagef("--password-file (HOLT_PASSWORD_FILE) is for --user (HOLT_USER)")
+	case f.secret != "": // A subcommand may connect twice.
 	case f.PasswordFile != "":
-		return passwordIn(f.PasswordFile)
-	}
-	if f.secret == "" { // a verb may connect twice
-		password, err := f.ask("Password of " + f.User + ": ")
-		if errors.Is(err, errNoTerminal) {
+		if info, err := os.Stat(f.PasswordFile); err == nil && info.Mode().IsRegular() {
+			return "", f.PasswordFile, nil
+		}
+		f.secret, err = passwordIn(f.PasswordFile) // A pipe can be read only once.
+	case f.User == os.Getenv("HOLT_USER") && os.Getenv(passwordVariable) != "":
+		f.secret = os.Getenv(passwordVariable)
+	default:
+		if f.secret, err = f.ask("Password of " + f.User + ": "); errors.Is(err, errNoTerminal) {
 			err = usagef("--user (HOLT_USER) needs --password-file (HOLT_PASSWORD_FILE) where no terminal is there to ask")
 		}
-		if err != nil {
-			return "", err
-		}
-		f.secret = password
 	}
-	return f.secret, nil
+	return f.secret, "", err
 }
 
 func passwordIn(name string) (string, error) {
@@ -112,17 +118,9 @@ func (con *console) newPassword(ctx context.Context, user, file string) (string,
 
 // readPassword takes the first line, and nothing behind it: that may be the verb's.
 func readPassword(r io.Reader, name string) (string, error) {
-	var line []byte
-	for one := make([]byte, 1); len(line) <= maxPassword; line = append(line, one[0]) {
-		if _, err := io.ReadFull(r, one); err != nil && err != io.EOF {
-			return "", err
-		} else if err == io.EOF || one[0] == '\n' {
-			break
-		}
-	}
-	password := strings.TrimSuffix(string(line), "\r")
-	if password == "" || len(password) > maxPassword {
-		return "", usagef("%s has no password in its first line, or one that is too long", name)
+	password, err := certs.ReadPassword(r, name)
+	if err != nil {
+		return "", usageError{err}
 	}
 	return password, nil
 }

@@ -15,13 +15,20 @@ type secureFiles struct{ ca, cert, key string }
 
 func (f *clientFlags) files() secureFiles { return secureFiles{f.CA, f.Cert, f.Key} }
 
+func (f secureFiles) validate() error {
+	if (f.cert == "") != (f.key == "") {
+		return usagef("--cert and --key (HOLT_CERT and HOLT_KEY) belong together")
+	}
+	return nil
+}
+
 // config is what the files come to; nil without any.
 func (f secureFiles) config() (*tls.Config, error) {
 	if f == (secureFiles{}) {
 		return nil, nil
 	}
-	if (f.cert == "") != (f.key == "") {
-		return nil, usagef("--cert and --key (HOLT_CERT and HOLT_KEY) belong together")
+	if err := f.validate(); err != nil {
+		return nil, err
 	}
 	files := certs.Files{Cert: f.cert, Key: f.key, CA: f.ca}
 	first, err := files.Read()
@@ -32,7 +39,7 @@ func (f secureFiles) config() (*tls.Config, error) {
 	if first.Cert != nil {
 		// Asked at each connection, so that a command that runs for long has the certificate that is in the file then.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			if now, err := files.Read(); err == nil {
+			if now, err := files.Reread(first); err == nil {
 				return now.Cert, nil
 			}
 			return first.Cert, nil

@@ -50,15 +50,3 @@ func (c *Client) WhoAmI(ctx context.Context) ([]wire.Identity, error) {
 	}
 	return me.Identities, nil
 }
-
-// login says with every request who it is from.
-type login struct {
-	user, password string
-	next           http.RoundTripper
-}
-
-func (l *login) RoundTrip(r *http.Request) (*http.Response, error) {
-	r = r.Clone(r.Context()) // which is not ours to change
-	r.SetBasicAuth(l.user, l.password)
-	return l.next.RoundTrip(r)
-}

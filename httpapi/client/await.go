@@ -8,9 +8,6 @@ import (
 	"time"
 )
 
-// longPoll is how long one request of a wait is held, at most: a wait goes on with another, on any member.
-const longPoll = 30 * time.Second
-
 // Await reads a znode when it differs from the one whose tag this is (of an earlier answer), or, where tag is "", when
 // it exists. NotModified if it does not differ after wait, NoNode if it was deleted, or never was. It misses no change, but
 // tells only the last of several.
@@ -37,7 +34,7 @@ func (c *Client) AwaitChildren(ctx context.Context, path string, want ChildrenQu
 
 // await holds one request after the other until one is answered, or time is up.
 func (c *Client) await(ctx context.Context, q *call, tag string, wait time.Duration) (*answer, error) {
-	end := time.Now().Add(wait)
+	q.poll = &poll{until: time.Now().Add(wait)}
 	if q.query == nil {
 		q.query = url.Values{}
 	}
@@ -48,15 +45,12 @@ func (c *Client) await(ctx context.Context, q *call, tag string, wait time.Durat
 		q.header["If-None-Match"] = Tag(tag).value
 	}
 	for {
-		left := max(0, time.Until(end))
-		held := min(left, longPoll)
-		q.query.Set("wait", held.Round(time.Millisecond).String())
-		q.within, q.each = held+c.timeout, held+c.timeout/2
+		q.poll.rejected = time.Time{}
 		a, err := c.do(ctx, q)
 		switch {
 		case err == nil:
 			return a, nil
-		case left <= longPoll:
+		case q.poll.final:
 			return nil, err
 		case tag == "" && errors.Is(err, NoNode), tag != "" && errors.Is(err, NotModified):
 		default:

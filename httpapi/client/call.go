@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -44,7 +45,9 @@ type call struct {
 	within time.Duration // bounds the call with all its repetitions; 0: the Client's timeout
 	each   time.Duration // bounds one attempt; 0: half of that for a read, three quarters for a write that may be sent again, else all
 
-	key string // the Idempotency-Key; set by do
+	key      string    // the Idempotency-Key; set by do
+	identity *identity // the credentials of the current attempt
+	poll     *poll     // nil unless the call is a long poll
 }
 
 // repeatable says whether q may be sent again whatever became of it.
@@ -99,6 +102,7 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	if err := c.keyFor(q); err != nil {
 		return nil, err
 	}
+	q.startPoll()
 	a, err := c.repeat(ctx, q)
 	switch {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
@@ -117,16 +121,17 @@ func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 	defer cancel()
 	p := past{q: q}
 	for round := 0; ; round++ {
-		if c.as != nil && c.as.over != nil && p.doubt == nil { // in doubt it is asked what became of it
+		// A write with an unknown outcome is retried even after its session is lost, to learn that outcome.
+		if c.as.isRenewedHere() && (p.doubt == nil || q.poll != nil) {
 			if err := c.as.over(); err != nil {
-				return nil, notSent(q, err)
+				return nil, cmp.Or(p.doubt, notSent(q, err))
 			}
 		}
 		r := c.round(ctx, loop, q, &p)
 		switch {
 		case r.err == nil:
 			return r.answer, nil
-		case !r.again, r.refused && p.doubt == nil && time.Since(began) >= c.unreachable:
+		case !r.again, r.refused && p.doubt == nil && time.Since(began) >= c.unreachable && !c.as.isRenewedHere() && !c.pollEstablished(q):
 			return nil, p.outcome(r.err)
 		}
 		if !pause(loop, round, r.wait) {
@@ -138,6 +143,8 @@ func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 // within bounds a call. The servers forget outcomes: a write with a key is not sent again when they may have.
 func (c *Client) within(q *call) time.Duration {
 	switch {
+	case q.poll != nil:
+		return min(max(0, time.Until(q.poll.until)), maxPollRetries) + c.outageGrace(c.as)
 	case q.within > 0:
 		return q.within
 	case q.key != "":
@@ -174,7 +181,10 @@ func (p *past) note(err *Error, took time.Duration) {
 // final says whether err is the last word: nobody else is to be asked, and it says what became of all attempts. In
 // doubt a refusal of the write, by what the members have in common, does; one of this request alone, such as 403, does not.
 func (p *past) final(err *Error) bool {
-	return !err.elsewhere && (p.doubt == nil || p.doubt == err || p.q.key == "" || err.judged())
+	if err.elsewhere || p.doubt == nil || p.doubt == err {
+		return !err.elsewhere
+	}
+	return err.judged() || p.q.key == "" && (err.Code() != AuthFailed || p.q.poll != nil)
 }
 
 // outcome is err, unless that leaves open what became of an attempt before it.
@@ -191,32 +201,36 @@ func (p *past) outcome(err *Error) *Error {
 func (p *past) over(loop context.Context) bool {
 	end, bounded := loop.Deadline()
 	return loop.Err() != nil ||
-		p.q.write && p.last != nil && p.doubt == nil && bounded && time.Until(end) <= p.slowest
+		p.q.write && p.q.poll == nil && p.last != nil && p.doubt == nil && bounded && time.Until(end) <= p.slowest
 }
 
 // round asks every endpoint once, beginning with the one that answered last.
 func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult {
 	r := roundResult{refused: true}
-	first := int(c.preferred.Load())
-	for i := range c.endpoints {
-		at := (first + i) % len(c.endpoints)
+	for _, endpoint := range c.endpoints.list() {
 		if p.over(loop) {
 			if p.last == nil {
-				p.last = broken(q, c.endpoints[at], false, loop.Err())
+				p.last = broken(q, endpoint, false, loop.Err())
 			}
 			return roundResult{err: p.last}
 		}
 		sent := time.Now()
-		a, err := c.attempt(ctx, loop, q, c.endpoints[at])
+		pinned := q.key != "" && p.doubt != nil
+		q.identity = c.credentials.next(q.identity, pinned)
+		a, err := c.attempt(ctx, loop, q, endpoint)
+		if err != nil && c.credentials.replaced(err, q.identity, pinned) {
+			q.identity = c.credentials.next(q.identity, pinned)
+			a, err = c.attempt(ctx, loop, q, endpoint)
+		}
 		if err == nil {
-			c.preferred.Store(int64(at))
+			c.endpoints.prefer(endpoint)
 			return roundResult{answer: a}
 		}
 		r.err = err
 		p.note(err, time.Since(sent))
 		if err.Problem.Status == 0 && ctx.Err() == nil {
 			// It gave no answer, and may take connections for ever without giving one: the next request begins elsewhere.
-			c.preferred.CompareAndSwap(int64(at), int64((at+1)%len(c.endpoints)))
+			c.endpoints.demote(endpoint)
 		}
 		if p.final(err) {
 			r.again = false

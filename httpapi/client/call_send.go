@@ -20,6 +20,9 @@ import (
 
 // attempt sends q to one endpoint.
 func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*answer, *Error) {
+	if q.poll != nil {
+		return c.attemptPoll(loop, q, endpoint)
+	}
 	bound, cancel := loop, context.CancelFunc(func() {})
 	each := q.each
 	switch {
@@ -72,7 +75,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 		req.Header.Set(keyHeader, q.key)
 	}
 	sent := time.Now()
-	res, err := c.http.Do(req)
+	res, err := q.identity.http.Do(req)
 	if err != nil {
 		left := gone.left(err)
 		if cause := context.Cause(ctx); cause != nil {
@@ -80,6 +83,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 		}
 		return nil, broken(q, endpoint, left, withoutURL(err))
 	}
+	c.heardFrom(endpoint)
 	a := &answer{endpoint: endpoint, status: res.StatusCode, header: res.Header, trailer: res.Trailer, sent: sent,
 		replayed: res.Header.Get(replayedHeader) == "true"}
 	a.zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)

@@ -16,16 +16,17 @@
 package client
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"holt/raftfsm/certs"
 )
 
 // Limits of a client.
@@ -69,6 +70,26 @@ type Config struct {
 	Unreachable time.Duration
 	// Logger is told, at debug level, when a call goes on to another member; nil means nobody is.
 	Logger *slog.Logger
+
+	// PasswordFile names a file whose first line is the password of User, as an alternative to Password. The client
+	// rereads the file when a member rejects a request, so the password can be rotated while the program runs.
+	PasswordFile string
+	// CAFile names a PEM file with the CAs to trust. CertFile and KeyFile name the PEM files of a client certificate and
+	// its unencrypted key. They override the corresponding settings in TLS and cannot be combined with HTTP. The client
+	// rereads them for new connections, so they can be rotated while the program runs.
+	CAFile, CertFile, KeyFile string
+	// SilenceTimeout is how quickly a waiting call (a lock, a long poll or a stream) detects that its member has stopped
+	// responding and moves to another. Zero means DefaultSilenceTimeout. Calls that belong to a Session use a third of
+	// the session timeout if that is shorter. Values below 100 ms count as 100 ms.
+	SilenceTimeout time.Duration
+	// DiscoverMembers adds the URLs that the cluster's current members advertise to Endpoints, and keeps them up to date
+	// while the client is in use. The client then survives the replacement of every member. Leave it off if the members
+	// must be reached through a proxy.
+	DiscoverMembers bool
+}
+
+func (cfg Config) tlsFiles() certs.Files {
+	return certs.Files{CA: cfg.CAFile, Cert: cfg.CertFile, Key: cfg.KeyFile}
 }
 
 // Validate says what is wrong with the configuration.
@@ -78,10 +99,16 @@ func (cfg Config) Validate() error {
 		return errors.New("no endpoints")
 	case len(cfg.Endpoints) > MaxEndpoints:
 		return fmt.Errorf("%d endpoints, at most %d are allowed", len(cfg.Endpoints), MaxEndpoints)
-	case cfg.Timeout < 0 || cfg.Unreachable < 0:
+	case cfg.Timeout < 0 || cfg.Unreachable < 0 || cfg.SilenceTimeout < 0:
 		return errors.New("a timeout must not be negative")
-	case cfg.User == "" && cfg.Password != "" || strings.Contains(cfg.User, ":"):
+	case cfg.User == "" && cfg.Password+cfg.PasswordFile != "" || strings.Contains(cfg.User, ":"):
 		return errors.New("a password needs a user, whose name has no colon")
+	case cfg.Password != "" && cfg.PasswordFile != "":
+		return errors.New("Password and PasswordFile cannot both be set")
+	case (cfg.CertFile == "") != (cfg.KeyFile == ""):
+		return errors.New("CertFile and KeyFile must be set together")
+	case cfg.HTTP != nil && cfg.tlsFiles() != (certs.Files{}):
+		return errors.New("CAFile, CertFile and KeyFile cannot be combined with HTTP")
 	}
 	for _, e := range cfg.Endpoints {
 		if _, err := parseEndpoint(e); err != nil {
@@ -101,9 +128,14 @@ type Client struct {
 
 // holder is a session as the requests that belong to it know it.
 type holder struct {
-	id   SessionID
-	over func() error // not nil once it may be over by this process's clock; nil where nobody looks
+	id      SessionID
+	over    func() error  // not nil once it may be over by this process's clock; nil where nobody looks
+	timeout time.Duration // the session timeout; zero if over is nil
 }
+
+// isRenewedHere reports whether a Session in this process renews the session, so that its timeout and state are known.
+// The receiver may be nil.
+func (h *holder) isRenewedHere() bool { return h != nil && h.over != nil }
 
 // As gives a Client whose requests belong to a session that was opened elsewhere: what they write is done only while it
 // is alive, and each renews it. Nothing renews it otherwise. Both share connections and what they have seen.
@@ -115,15 +147,16 @@ func (c *Client) As(id SessionID) *Client {
 
 // shared is what all Clients of a cluster have in common.
 type shared struct {
-	endpoints   []string // scheme://host, nothing behind it
-	http        *http.Client
+	endpoints   endpointRing
+	credentials *credentials
+	monitors    monitors
+	discovery   *discovery // nil without Config.DiscoverMembers
 	timeout     time.Duration
 	unreachable time.Duration
+	silence     time.Duration
 	log         *slog.Logger
-	owned       *http.Transport // closed by Close; nil where Config.HTTP was given
 
-	preferred atomic.Int64  // index of the endpoint that answered last
-	seen      atomic.Uint64 // the highest zxid any answer carried
+	seen atomic.Uint64 // the highest zxid any answer carried
 }
 
 // New makes a Client; nothing is sent yet.
@@ -131,36 +164,35 @@ func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("client configuration: %w", err)
 	}
-	c := &shared{timeout: cfg.Timeout, unreachable: cfg.Unreachable, log: cfg.Logger}
-	if c.timeout == 0 {
-		c.timeout = defaultTimeout
+	cfg.Timeout = cmp.Or(cfg.Timeout, defaultTimeout)
+	c := &shared{
+		monitors:    monitors{active: map[monitorKey]*monitor{}},
+		timeout:     cfg.Timeout,
+		unreachable: cmp.Or(cfg.Unreachable, cfg.Timeout),
+		silence:     cmp.Or(cfg.SilenceTimeout, DefaultSilenceTimeout),
+		log:         cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler)),
 	}
-	if c.unreachable == 0 {
-		c.unreachable = c.timeout
+	endpoints := make([]string, len(cfg.Endpoints))
+	for i, e := range cfg.Endpoints {
+		endpoints[i], _ = parseEndpoint(e) // Validate has checked it.
 	}
-	if c.log == nil {
-		c.log = slog.New(slog.DiscardHandler)
+	c.endpoints.replace(endpoints)
+	if cfg.DiscoverMembers {
+		c.discovery = &discovery{configured: endpoints}
 	}
-	for _, e := range cfg.Endpoints {
-		base, _ := parseEndpoint(e) // Validate has looked at it
-		c.endpoints = append(c.endpoints, base)
-	}
-	c.http = c.httpClient(cfg.HTTP, cfg.TLS)
-	if cfg.User != "" {
-		next := c.http.Transport
-		if next == nil {
-			next = http.DefaultTransport
-		}
-		c.http.Transport = &login{cfg.User, cfg.Password, next}
+	var err error
+	if c.credentials, err = newCredentials(cfg, c.log); err != nil {
+		return nil, err
 	}
 	return &Client{shared: c}, nil
 }
 
 // Close gives back idle connections. Calls under way are not disturbed.
 func (c *shared) Close() {
-	if c.owned != nil {
-		c.owned.CloseIdleConnections()
+	if c.discovery != nil {
+		c.discovery.close()
 	}
+	c.credentials.current().closeIdleConnections()
 }
 
 // Zxid is the highest zxid any answer carried; 0 before the first.
@@ -184,46 +216,4 @@ func (c *shared) forget(zxid uint64) {
 			return
 		}
 	}
-}
-
-// httpClient is given, or a client of our own, with redirects off: a write that wandered to another address would no
-// longer be the one that was asked for.
-func (c *shared) httpClient(given *http.Client, secure *tls.Config) *http.Client {
-	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
-	if given != nil {
-		own := *given
-		own.CheckRedirect = stay
-		return &own
-	}
-	c.owned = &http.Transport{
-		DialContext:            (&net.Dialer{Timeout: min(dialTimeout, c.timeout/2)}).DialContext,
-		MaxIdleConnsPerHost:    maxIdleConns,
-		IdleConnTimeout:        idleTimeout,
-		MaxResponseHeaderBytes: maxHeaderBytes,
-		DisableCompression:     true,
-		ExpectContinueTimeout:  continueTimeout,
-		TLSClientConfig:        secure.Clone(),
-		TLSHandshakeTimeout:    min(handshakeTimeout, c.timeout/2),
-	}
-	return &http.Client{Transport: c.owned, CheckRedirect: stay}
-}
-
-// parseEndpoint gives scheme://host of an endpoint.
-func parseEndpoint(s string) (string, error) {
-	text := strings.TrimSpace(s)
-	if !strings.Contains(text, "://") {
-		text = "http://" + text
-	}
-	u, err := url.Parse(text)
-	switch {
-	case err != nil:
-		return "", fmt.Errorf("endpoint %q: %w", s, err)
-	case u.Scheme != "http" && u.Scheme != "https":
-		return "", fmt.Errorf("endpoint %q: the scheme must be http or https", s)
-	case u.Hostname() == "":
-		return "", fmt.Errorf("endpoint %q: it has no host", s)
-	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
-		return "", fmt.Errorf("endpoint %q: only scheme, host and port are allowed", s)
-	}
-	return u.Scheme + "://" + u.Host, nil
 }

@@ -46,6 +46,9 @@ func (n *network) forget() {
 }
 
 func (n *network) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/readyz" { // The health checks of waiting requests are not part of any script.
+		return jsonOf(r, http.StatusOK, `{"ok":true}`)
+	}
 	from := r.Header.Get("Last-Event-ID")
 	if since := r.URL.Query().Get("since"); since != "" {
 		from += " since " + since

@@ -51,11 +51,11 @@ type Pipeline struct {
 	q      *call // what errors say it was
 	ctx    context.Context
 	cancel context.CancelFunc
-	keys   string // what the keys of this pipeline begin with, as it stands in JSON
-	number uint64 // of the line sent last; Send's alone
-	none   bool   // the member has carried out no line without an answer; run's alone
-	whole  bool   // something in between does not pass on an open request as it is; run's alone
-	old    []bool // which endpoints do not know wire.CheckedLines; run's alone
+	keys   string          // what the keys of this pipeline begin with, as it stands in JSON
+	number uint64          // of the line sent last; Send's alone
+	none   bool            // the member has carried out no line without an answer; run's alone
+	whole  bool            // something in between does not pass on an open request as it is; run's alone
+	old    map[string]bool // which endpoints do not know wire.CheckedLines; run's alone
 
 	mu       sync.Mutex   // guards what follows
 	queue    []unanswered // oldest first
@@ -101,7 +101,7 @@ func (r *PipelineResult) Decode() (res wire.PipelineResult, err error) {
 // Pipeline begins one; nothing is sent before the first line. The end of ctx ends it. The lines of a Keyed Client have that key with the
 // number of the line behind it: whoever sends the same lines again under the same key, be it another program, does nothing twice.
 func (c *Client) Pipeline(ctx context.Context) *Pipeline {
-	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keys: rand.Text(), first: 1, old: make([]bool, len(c.endpoints)),
+	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keys: rand.Text(), first: 1, old: map[string]bool{},
 		more: make(chan struct{}, 1), room: make(chan struct{}, 1), results: make(chan PipelineResult, pipelineResults), over: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	if c.key != "" {

@@ -35,12 +35,13 @@ func (p *Pipeline) connect() error {
 			return notSent(p.q, err)
 		}
 	}
-	at := int(c.preferred.Load()) % len(c.endpoints)
+	endpoint := c.endpoints.list()[0]
 	ctx, cut := context.WithCancelCause(p.ctx)
 	defer cut(nil)
 	p.none = false
 	p.mu.Lock()
-	p.sent, p.older, p.lines, p.plain = 0, p.doubtful, 0, p.old[at]
+	p.sent, p.older, p.lines, p.plain = 0, p.doubtful, 0, p.old[endpoint]
+	p.q.identity = c.credentials.next(p.q.identity, p.older > 0)
 	p.mu.Unlock()
 	defer p.clearDoubt() // behind the last line sent
 	var hands sync.WaitGroup
@@ -52,24 +53,24 @@ func (p *Pipeline) connect() error {
 	streamed := !p.whole         // the answer may change it, for the next request
 	hands.Go(func() { p.watch(ctx, heard, cut, streamed) })
 
-	err := p.ask(ctx, at, body, heard)
+	err := p.ask(ctx, endpoint, body, heard)
 	cause := context.Cause(ctx)
 	if errors.Is(cause, errHeldBack) && p.ctx.Err() == nil {
 		p.whole = true
-		c.preferred.CompareAndSwap(int64(at), int64((at+1)%len(c.endpoints))) // it may be the member that hangs
+		c.endpoints.demote(endpoint) // it may be the member that hangs
 		return nil
 	}
 	if err != nil && errors.Is(cause, errFrozen) {
-		err = broken(p.q, c.endpoints[at], true, cause)
+		err = broken(p.q, endpoint, true, cause)
 	}
 	var failed *Error
 	if err != nil && errors.Is(cause, errForgotten) {
-		failed = broken(p.q, c.endpoints[at], true, cause)
+		failed = broken(p.q, endpoint, true, cause)
 		failed.elsewhere = false
 		return failed
 	}
 	if errors.As(err, &failed) && failed.elsewhere && p.ctx.Err() == nil {
-		c.preferred.CompareAndSwap(int64(at), int64((at+1)%len(c.endpoints)))
+		c.endpoints.demote(endpoint)
 	}
 	return err
 }
@@ -95,14 +96,14 @@ func (p *Pipeline) body(ctx context.Context, hands *sync.WaitGroup, cut context.
 }
 
 // ask sends the request to an endpoint and takes the answers.
-func (p *Pipeline) ask(ctx context.Context, at int, body io.Reader, heard chan<- struct{}) error {
-	c, endpoint := p.c, p.c.endpoints[at]
+func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, heard chan<- struct{}) error {
+	c := p.c
 	req, err := http.NewRequestWithContext(ctx, p.q.method, endpoint+p.q.target(), body)
 	if err != nil {
 		return broken(p.q, endpoint, false, err)
 	}
 	req.Header.Set("Content-Type", wire.CheckedLines)
-	if p.old[at] {
+	if p.old[endpoint] {
 		req.Header.Set("Content-Type", "application/x-ndjson")
 	}
 	if c.as != nil {
@@ -111,20 +112,26 @@ func (p *Pipeline) ask(ctx context.Context, at int, body io.Reader, heard chan<-
 	if z := c.seen.Load(); z > 0 {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
 	}
-	res, err := c.http.Do(req)
+	res, err := p.q.identity.http.Do(req)
 	if err != nil {
 		p.none = isDial(err)
 		return p.elsewhere(endpoint, withoutURL(err))
 	}
 	defer res.Body.Close()
 	close(heard)
+	c.heardFrom(endpoint)
 	if res.StatusCode != http.StatusOK {
 		said, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
 		failed := refused(p.q, endpoint, res, said)
 		p.none = failed.Intermediary == "" && !failed.maybeDone() // it may have passed on some lines
+		p.mu.Lock()
+		pinned := p.older > 0 || !p.none
+		p.mu.Unlock()
 		switch {
-		case failed.Code() == BadArguments && !p.old[at]:
-			p.old[at] = true // or it says again what is wrong
+		case c.credentials.replaced(failed, p.q.identity, pinned):
+			return nil
+		case failed.Code() == BadArguments && !p.old[endpoint]:
+			p.old[endpoint] = true // or it says again what is wrong
 			return nil
 		case failed.Code() == TooLarge && !p.whole && !p.c.keyless:
 			p.whole = true // of something in between, which may take less at once

@@ -93,7 +93,7 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 			return nil, err
 		}
 	}
-	s.own = &Client{shared: c.shared, keyless: c.keyless, as: &holder{id: s.ID, over: s.Err}}
+	s.own = &Client{shared: c.shared, keyless: c.keyless, as: &holder{id: s.ID, over: s.Err, timeout: s.Timeout}}
 	s.until = a.sent.Add(s.Timeout)
 	s.alarm = time.AfterFunc(time.Until(s.until), func() { _ = s.Err() })
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))

@@ -106,7 +106,7 @@ func (s *Session) Events(ctx context.Context, since uint64) iter.Seq2[Message, e
 	return func(yield func(Message, error) bool) {
 		q := &call{method: http.MethodGet, prefix: sessionsPrefix, id: string(s.ID), under: "/events", stream: true,
 			query: url.Values{"since": {strconv.FormatUint(since, 10)}}}
-		st := &stream{Client: s.base, q: q, yield: yield, last: since, placed: true}
+		st := &stream{Client: s.base, session: s.own.as, q: q, yield: yield, last: since, placed: true}
 		st.run(ctx)
 	}
 }

@@ -65,18 +65,22 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*
 		q.query.Set("replace", "true")
 	}
 	body := &backupBody{r: backup}
-	first := int(c.preferred.Load())
+	endpoints := c.endpoints.list()
 	for try := 0; ; try++ {
-		at := (first + try) % len(c.endpoints)
-		done, err := c.restoreAt(ctx, q, c.endpoints[at], body)
+		q.identity = c.credentials.current()
+		done, err := c.restoreAt(ctx, q, endpoints[try], body)
+		if err != nil && !body.touched() && c.credentials.replaced(err, q.identity, false) {
+			q.identity = c.credentials.current()
+			done, err = c.restoreAt(ctx, q, endpoints[try], body)
+		}
 		if err == nil {
-			c.preferred.Store(int64(at))
+			c.endpoints.prefer(endpoints[try])
 			return done, nil
 		}
 		if failed := body.failed(); failed != nil {
 			return nil, fmt.Errorf("reading the backup: %w (nothing was done)", failed)
 		}
-		if !err.elsewhere || body.touched() || try+1 == len(c.endpoints) || ctx.Err() != nil {
+		if !err.elsewhere || body.touched() || try+1 == len(endpoints) || ctx.Err() != nil {
 			return nil, err
 		}
 	}
@@ -93,7 +97,7 @@ func (c *Client) restoreAt(ctx context.Context, q *call, endpoint string, body *
 	if z := c.seen.Load(); z > 0 {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
 	}
-	res, err := c.http.Do(req)
+	res, err := q.identity.http.Do(req)
 	if err != nil {
 		return nil, broken(q, endpoint, body.sent(), withoutURL(err)) // a member does nothing before it has all
 	}

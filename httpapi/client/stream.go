@@ -33,28 +33,34 @@ var (
 // stream is one Watch: connections one after the other, to whichever member answers, that look like one.
 type stream struct {
 	*Client
-	q     *call
-	once  bool
-	yield func(Message, error) bool
+	session *holder // the session whose timeout applies; nil if there is none
+	q       *call
+	once    bool
+	yield   func(Message, error) bool
 
-	last    uint64        // all up to it has been told, if placed
-	placed  bool          // whether last says anything
-	opened  bool          // whether there was an Open
-	partial bool          // whether States were told, or a Reset before them, and no Open yet
-	anew    bool          // whether that Open says where the stream is, whatever last was
-	without int           // bookmarks in a row without a leader
-	retry   time.Duration // the pause the server asked for
-	heard   bool          // whether this connection told anything
-	done    bool          // nothing more is to be told
+	last     uint64        // all up to it has been told, if placed
+	placed   bool          // whether last says anything
+	opened   bool          // whether there was an Open
+	partial  bool          // whether States were told, or a Reset before them, and no Open yet
+	anew     bool          // whether that Open says where the stream is, whatever last was
+	without  int           // bookmarks in a row without a leader
+	retry    time.Duration // the pause the server asked for
+	heard    bool          // whether this connection told anything
+	rejected time.Time     // when the login first failed since the last message; zero if it has not
+	done     bool          // nothing more is to be told
 }
 
 // run connects until all is told.
 func (s *stream) run(ctx context.Context) {
-	began, at, failed := time.Now(), int(s.preferred.Load()), 0
+	began, endpoint, failed := time.Now(), s.endpoints.list()[0], 0
+	lastHeard, warned := began, false
 	for {
 		connected := time.Now()
 		s.heard = false
-		err := s.connect(ctx, s.endpoints[at%len(s.endpoints)])
+		err := s.connectWithLogin(ctx, endpoint)
+		if s.heard {
+			lastHeard, warned = time.Now(), false
+		}
 		switch {
 		case s.done:
 			return
@@ -66,13 +72,22 @@ func (s *stream) run(ctx context.Context) {
 			return
 		}
 		s.log.Debug("going on to another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
+		if !warned && time.Since(lastHeard) >= s.timeout {
+			warned = true
+			s.log.Warn("the watch cannot reach any member and keeps trying", "error", err)
+		}
 		if s.partial {
 			s.partial, s.anew = false, false
 			if s.give(Message{Kind: Reset, Reason: Interrupted, JSON: []byte(`{"zxid":0,"reason":"interrupted","events":[]}`)}); s.done {
 				return
 			}
 		}
-		at++
+		// A monitor has already waited, and has chosen the preferred endpoint.
+		if preferred := s.endpoints.list()[0]; preferred != endpoint && (errors.Is(err, errUnresponsive) || errors.Is(err, errNotReady)) {
+			endpoint = preferred
+			continue
+		}
+		endpoint = s.endpoints.after(endpoint)
 		if failed++; s.heard && time.Since(connected) >= goodConnection {
 			failed = 0
 		}
@@ -83,18 +98,36 @@ func (s *stream) run(ctx context.Context) {
 	}
 }
 
+// connectWithLogin is like connect, but handles a rotation of the credentials.
+func (s *stream) connectWithLogin(ctx context.Context, endpoint string) *Error {
+	s.q.identity = s.credentials.current()
+	err := s.connect(ctx, endpoint)
+	if err != nil && s.credentials.replaced(err, s.q.identity, false) {
+		s.q.identity = s.credentials.current()
+		err = s.connect(ctx, endpoint)
+	}
+	if err != nil && s.credentials.mayRotate(err) && s.credentials.accepted.Load() {
+		s.awaitRotation(err, &s.rejected, s.session)
+	}
+	return err
+}
+
 // late says whether to give up what never began.
 func (s *stream) late(err *Error, tried time.Duration) bool {
+	if s.session.isRenewedHere() && s.session.over() == nil {
+		return tried >= s.outageGrace(s.session)
+	}
 	return tried >= s.timeout || isDial(err.Cause) && tried >= s.unreachable
 }
 
 // pause waits before the next connection: not at all while there are members left to ask, and never less than a server
 // asked for. All clients of a member that went come at once, so a part of it is random. It is false when ctx ends.
 func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) bool {
-	if failed%len(s.endpoints) != 0 {
+	members := len(s.endpoints.list())
+	if failed%members != 0 {
 		return ctx.Err() == nil
 	}
-	d := min(firstPause<<min(failed/len(s.endpoints), 10), longPause)
+	d := min(firstPause<<min(failed/members, 10), longPause)
 	d = d/2 + rand.N(d/2)
 	if told := max(s.retry, asked); told > 0 {
 		d = max(d, told+rand.N(told/4+1))
@@ -131,7 +164,7 @@ func (s *stream) take(kind Kind, id string, text []byte) *Error {
 	if err != nil {
 		return unexpected(s.q, "", nil, err)
 	}
-	s.heard = true
+	s.heard, s.rejected = true, time.Time{}
 	if !s.place(&m, id) {
 		return nil
 	}
@@ -185,7 +218,7 @@ func (s *stream) give(m Message) {
 func (s *stream) followed(m Message) *Error {
 	switch {
 	case m.Kind == Bookmark && m.Leader == "":
-		if s.without++; s.without >= leaderless && len(s.endpoints) > 1 {
+		if s.without++; s.without >= leaderless && len(s.endpoints.list()) > 1 {
 			s.without = 0
 			return broken(s.q, "", false, errLeaderless)
 		}

@@ -23,6 +23,7 @@ import (
 func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
+	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.session), cancel)()
 	over := make(chan error, 1)
 	came := make(chan *sse.Event)
 	lib := s.reader(endpoint, cancel)
@@ -41,6 +42,7 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 		}
 	}()
 	for e := range came {
+		s.heardFrom(endpoint)
 		if err := s.came(e); err != nil {
 			err.Endpoint = endpoint
 			return err
@@ -91,9 +93,9 @@ func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Cl
 	lib := sse.NewClient(endpoint+s.q.target(), sse.ClientMaxBufferSize(maxMessage))
 	lib.ReconnectStrategy = never{}
 	lib.Headers = s.request()
-	own := *s.http
+	own := *s.q.identity.http
 	own.Timeout = 0 // a stream lasts
-	own.Transport = &watched{next: s.http.Transport, head: s.timeout / 2, giveUp: giveUp}
+	own.Transport = &watched{next: own.Transport, head: s.timeout / 2, giveUp: giveUp}
 	lib.Connection = &own
 	lib.ResponseValidator = func(_ *sse.Client, res *http.Response) error {
 		if z, err := strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64); err == nil && res.StatusCode != http.StatusOK {
@@ -128,13 +130,9 @@ type watched struct {
 }
 
 func (t *watched) RoundTrip(r *http.Request) (*http.Response, error) {
-	next := t.next
-	if next == nil {
-		next = http.DefaultTransport
-	}
 	timer := time.AfterFunc(t.head, func() { t.giveUp(errSilent) })
 	defer timer.Stop()
-	res, err := next.RoundTrip(r)
+	res, err := t.next.RoundTrip(r)
 	if err == nil && res.StatusCode == http.StatusOK {
 		res.Body = &watchedBody{ReadCloser: res.Body, giveUp: t.giveUp}
 	}

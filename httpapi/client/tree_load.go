@@ -79,9 +79,10 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 			l.ready.Close()
 		}
 	}()
-	first := int(l.preferred.Load())
+	endpoints := l.endpoints.list()
 	var last *Error
 	past := past{q: l.q}
+	pinned := func() bool { return past.doubt != nil || l.lines > 0 }
 	for try := 0; ; try++ {
 		if l.ready == nil {
 			body, err := l.open()
@@ -93,10 +94,11 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 			}
 			l.ready = body
 		}
-		at := (first + try) % len(l.endpoints)
-		a, err := l.send(ctx, l.endpoints[at])
+		endpoint := endpoints[try%len(endpoints)]
+		l.q.identity = l.credentials.next(l.q.identity, pinned())
+		a, err := l.send(ctx, endpoint)
 		if err == nil {
-			l.preferred.Store(int64(at))
+			l.endpoints.prefer(endpoint)
 			return a, nil
 		}
 		if !errors.As(err, &last) {
@@ -107,11 +109,12 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 		if done := last.Problem.Loaded; done != nil && done.Lines > l.lines {
 			l.lines, l.moved = done.Lines, time.Now()
 		}
-		if !last.elsewhere || ctx.Err() != nil || time.Since(l.moved) > l.timeout {
+		retry := last.elsewhere || l.credentials.replaced(last, l.q.identity, pinned())
+		if !retry || ctx.Err() != nil || time.Since(l.moved) > l.timeout {
 			return nil, past.outcome(last)
 		}
 		l.log.Debug("going on to another member", "endpoint", last.Endpoint, "code", string(last.Code()), "error", last.Cause)
-		if (try+1)%len(l.endpoints) == 0 && !pause(ctx, try/len(l.endpoints), last.retryAfter) {
+		if (try+1)%len(endpoints) == 0 && !pause(ctx, try/len(endpoints), last.retryAfter) {
 			return nil, past.outcome(last)
 		}
 	}
@@ -144,7 +147,7 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 	if l.q.key != "" {
 		req.Header.Set(keyHeader, l.q.key)
 	}
-	res, err := l.http.Do(req)
+	res, err := l.q.identity.http.Do(req)
 	if failed := body.failed(); failed != nil {
 		if err == nil {
 			res.Body.Close()

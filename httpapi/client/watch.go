@@ -100,7 +100,7 @@ func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message
 			yield(Message{}, mistake(q, "a watch needs a path")) // the server would take it for the root
 			return
 		}
-		s := &stream{Client: c, q: q, once: want.Once, yield: yield}
+		s := &stream{Client: c, session: c.as, q: q, once: want.Once, yield: yield}
 		if want.Since != nil {
 			s.last, s.placed = *want.Since, true
 		}

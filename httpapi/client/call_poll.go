@@ -1,0 +1,80 @@
+package client
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	// longPoll is the longest that a member is asked to hold one request. A longer wait takes several requests.
+	longPoll = 30 * time.Second
+	// maxPollRetries bounds how long one long poll is retried while no member answers it.
+	maxPollRetries = 24 * time.Hour
+)
+
+// poll is the state of a call that the member may hold until there is something to report.
+type poll struct {
+	until    time.Time // the end of the caller's wait
+	final    bool      // whether the latest attempt covered the rest of the wait
+	started  bool      // whether an attempt has reached a member without being rejected
+	rejected time.Time // when the login first failed; zero if it has not
+}
+
+// startPoll turns q into a long poll if it has a wait parameter.
+func (q *call) startPoll() {
+	if q.poll != nil || !q.query.Has("wait") {
+		return
+	}
+	if wait, err := time.ParseDuration(q.query.Get("wait")); err == nil && wait > 0 {
+		q.poll = &poll{until: time.Now().Add(wait)}
+	}
+}
+
+// outageGrace is how long a waiting request of the session, which may be nil, outlasts a transient error. It exceeds the
+// session timeout, so that a waiter survives every outage that a holder survives.
+func (c *shared) outageGrace(session *holder) time.Duration {
+	if session.isRenewedHere() {
+		return c.timeout + session.timeout
+	}
+	return c.timeout
+}
+
+// attemptPoll sends a long poll to one endpoint for the rest of its wait, and aborts it if the member goes silent.
+func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*answer, *Error) {
+	left := max(0, time.Until(q.poll.until))
+	hold := min(left, longPoll)
+	q.poll.final = hold == left
+	q.query.Set("wait", hold.Round(time.Millisecond).String())
+
+	ctx, cancel := context.WithTimeout(ctx, hold+c.timeout/2)
+	defer cancel()
+	ctx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	defer c.monitorEndpoint(endpoint, c.silenceTimeout(c.as), abort)()
+	a, err := c.send(ctx, q, endpoint)
+	switch {
+	case err == nil, isDial(err.Cause):
+	case !c.credentials.mayRotate(err):
+		q.poll.started = q.poll.started || err.Code() != Throttled
+	case c.pollEstablished(q):
+		c.awaitRotation(err, &q.poll.rejected, c.as)
+	}
+	return a, err
+}
+
+// pollEstablished reports whether the endpoints and credentials of a long poll are known to have worked. Until then it
+// fails as quickly as any other call, so that a wrong address or password is reported at once.
+func (c *Client) pollEstablished(q *call) bool {
+	return q.poll != nil && (q.poll.started || c.credentials.accepted.Load())
+}
+
+// awaitRotation makes a failed login retryable for a limited time, because a member may learn of a new password before
+// the client's file is replaced. since holds the time of the first failure.
+func (c *shared) awaitRotation(err *Error, since *time.Time, session *holder) {
+	if since.IsZero() {
+		*since = time.Now()
+	}
+	if time.Since(*since) < c.outageGrace(session) {
+		err.elsewhere, err.later = true, true
+	}
+}
