@@ -1,4 +1,4 @@
-# make test is what has to pass; .ci/run calls it.
+# "make test" runs everything that must pass. .ci/run calls it.
 
 MODULE := $(shell go list -m)
 PACKAGES = $(shell go list ./... | grep -v '^$(MODULE)/tests')
@@ -9,20 +9,21 @@ TIMES = 50
 KILLS = 50
 SEEDS = 50
 
-# Packages whose tests run with the race detector as they are: they have goroutines, and cost little. Of the two large ones it is given the stories
-# that mix most.
+# These packages are concurrent and cheap to test, so their tests run under the race detector. In raftfsm and httpapi,
+# which are large, only the most concurrent tests do.
 CONCURRENT = $(addprefix $(MODULE)/,cmd/holt/bench httpapi/client httpapi/client/recipes raftfsm/guard raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions)
-# Their tests that are about size or about files, and take several times as long with it.
+# Tests of large inputs or of files in those packages. The race detector would make them several times slower.
 UNRACED = HundredThousandSessions|FolderIsRefused|ZeroedPage|MayEndAnywhere|RoomOfDeletedLog
 RAFTFSM_RACES = HistoriesWith(Faults|Changes)|UnderFaults|UnderLoad|ADayInTheLife|Interrupted|SentAgain
 HTTPAPI_RACES = Stream|Pipeline|Watch|Held|Polls|Room|LineReader
 HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
 
-# Tests compile as the Dockerfile and tests/harness do, so each package is compiled once for all of them, and once more for the race detector.
+# Tests use the same build flags as the Dockerfile and tests/harness, so that they share the build cache. Only the race
+# detector needs a second compilation.
 ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w'
 TEST = $(ALIKE) go test -vet=off
 RACE = -race -gcflags=all=-dwarf=false
-# For the compiler and for tests, which have small heaps and much garbage.
+# The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
 .PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients
@@ -31,31 +32,31 @@ ROOMY = GOGC=400
 build:
 	go build -o holt ./cmd/holt
 
-# All that has to pass. What computes and what mostly waits run side by side; each says what it has to say when it is done.
+# CPU-bound targets run in parallel with those that mostly wait. Each prints its output when it finishes.
 test:
 	$(MAKE) --jobs=2 --output-sync=target install compile
 	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page format
 
-# First and by one command: several that begin with an empty cache would each compile the same.
+# Compiles everything in one command first. Parallel commands that start with an empty cache would duplicate the work.
 compile:
 	$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' ./...
 
-# The stories RUN of the package IN, TIMES times, so many at once that every processor is busy. Outside tests with the race detector: a race
-# may show in one run of many, too.
+# Runs the tests matching RUN in package IN, TIMES times, with enough parallelism to keep every CPU busy. Packages outside
+# tests use the race detector, because a race may also appear in only one of many runs.
 steady:
 	$(if $(filter ./tests%,$(IN)),$(TEST),go test -vet=off $(RACE)) -c -o .cache/steady.test $(IN)
 	cd $(IN) && seq $(TIMES) | xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
-# The same stories at length. Each part says what it adds, and can be made alone.
+# Runs the same tests at full size. Each part prints what it adds and can be run separately.
 test-long: install
 	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-race long-seeds long-day long-page long-dist long-clients
 
 long-processes:
-	@echo "$@: $(KILLS) kills a story, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault at each container, go install"
+	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install"
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
 
 long-page:
-	@echo "$@: the page in all 12 ways, and used 20 times over"
+	@echo "$@: the web UI in all 12 configurations, and 20 rounds of the leak test"
 	HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
 
 long-race:
@@ -84,11 +85,11 @@ install:
 format:
 	@test -z "$$(gofmt -l .)" || { echo "not formatted:"; gofmt -l .; exit 1; }
 
-# With go vet's checks, which the tests therefore leave out.
+# The linter includes go vet's checks, so the tests run with -vet=off.
 lint:
 	$(ALIKE) ./tests/lint
 
-# The page's modules: their types, what in them can be tested without a browser, and whether the library is what its packages give.
+# Type-checks the web UI, runs its tests that need no browser, and verifies that the editor bundle matches its sources.
 page:
 	tests/npm/node_modules/.bin/tsc -p web
 	node --test --test-reporter=spec $(wildcard web/tests/*.test.js)
@@ -103,35 +104,35 @@ race:
 	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m $(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(RAFTFSM_RACES)' ./raftfsm
 	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(HTTPAPI_RACES)' -skip='$(HTTPAPI_IDLE)' ./httpapi
 
-# The built program: as processes, in containers, and its page in a browser.
+# Tests the built binary as processes, in containers and in a browser.
 blackbox:
 	$(TEST) -count=1 -p=2 -timeout=40m ./tests/...
 
-# The container stories alone, which blackbox has, too: the Dockerfile and the compose file on an engine of their own. As root.
+# Runs only the container tests of blackbox, which use a private Docker engine. Requires root.
 docker:
 	go test -count=1 -v ./tests/docker
 
-# How reads grow and writes fall with observers, each member with a quarter of a processor. As root, on a machine that does
-# nothing else.
+# Measures read and write throughput as observers are added, with a quarter of a CPU per member. Requires root and an
+# idle machine.
 scaling:
 	go run ./tests/docker/scaling
 
-# Each view of the page, light and dark, into SCREENSHOTS.
+# Saves a light and a dark screenshot of each view of the web UI in SCREENSHOTS.
 screenshots:
 	go run ./tests/ui/screenshots $(SCREENSHOTS)
 
-# Ten minutes of work with restarts and kills, in which nothing a member takes may grow; or SOAK=1h.
+# Runs a workload with restarts and kills for the duration SOAK, and fails if a member's resource usage grows.
 soak:
 	go run ./tests/soak -for $(SOAK)
 
-# Those of them that the manual shows.
+# Updates the screenshots that the manual shows.
 pictures:
 	go run ./tests/ui/screenshots web/pictures tree-light conflict-dark cluster-dark
 
 bench:
 	go test -run='^$$' -bench=. -benchmem $(PACKAGES)
 
-# Every fuzz target for FUZZTIME.
+# Runs every fuzz target for FUZZTIME.
 fuzz:
 	@for file in $$(grep -rl --include='*_test.go' '^func Fuzz' .); do \
 		for target in $$(sed -n 's/^func \(Fuzz[A-Za-z0-9_]*\).*/\1/p' $$file); do \
@@ -140,21 +141,21 @@ fuzz:
 		done; \
 	done
 
-# What holt is installed from, in the folder dist: archives for Linux and macOS, packages, checksums.
+# Builds release archives, packages and checksums in the directory dist.
 dist:
 	rm -rf dist
 	./cmd/holt/dist/build dist
 
-# The copy of the contract that is built into the program, and the library of the page's editor.
+# Updates the embedded copy of the OpenAPI spec and the web UI's editor bundle.
 generate:
 	cp openapi.yaml httpapi/openapi.yaml
 	node web/codemirror/build.js
 
-# A copy of the sources as module NAME (HOST/PATH) in the folder TO, from which go get and go install work by that address.
+# Copies the sources to the directory TO as module NAME (HOST/PATH), so that go get and go install work with that path.
 module:
 	go run ./tests/module $(NAME) $(TO)
 
-# What a newcomer gets: the last commit, cloned and tested.
+# Tests a fresh clone of the last commit.
 fresh:
 	rm -rf .cache/fresh
 	git clone -q . .cache/fresh
