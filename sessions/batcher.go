@@ -51,6 +51,7 @@ type place struct {
 // caller waits for the answers about its sessions.
 type caller struct {
 	leases []command.Lease
+	asked  []time.Time   // for each lease, when the request that returned it was sent; ExpiresIn counts from then
 	left   int           // answers that are missing
 	done   chan struct{} // closed when ended is set
 	ended  bool
@@ -67,7 +68,7 @@ func (b *batcher[K]) get(ctx context.Context, keys []K) ([]command.Lease, error)
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	c := &caller{leases: make([]command.Lease, len(keys)), left: len(keys), done: make(chan struct{})}
+	c := &caller{leases: make([]command.Lease, len(keys)), asked: make([]time.Time, len(keys)), left: len(keys), done: make(chan struct{})}
 	if err := b.add(c, keys); err != nil {
 		return nil, err
 	}
@@ -80,9 +81,16 @@ func (b *batcher[K]) get(ctx context.Context, keys []K) ([]command.Lease, error)
 	}
 }
 
+// result returns the leases with ExpiresIn counted from now. It subtracts the time that has passed since each lease was
+// requested: the time in transit, and the time spent waiting for the caller's other sessions.
 func (c *caller) result() ([]command.Lease, error) {
 	if c.err != nil {
 		return nil, c.err
+	}
+	now := time.Now()
+	for i := range c.leases {
+		l := &c.leases[i]
+		l.ExpiresIn = max(0, (time.Duration(l.ExpiresIn)*time.Millisecond - now.Sub(c.asked[i])).Milliseconds())
 	}
 	return c.leases, nil
 }
@@ -203,6 +211,7 @@ func (b *batcher[K]) once(ctx context.Context) {
 	if len(keys) == 0 {
 		return
 	}
+	asked := time.Now()
 	answers, err := b.ask(ctx, keys, waitedFor)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -213,7 +222,7 @@ func (b *batcher[K]) once(ctx context.Context) {
 		}
 	case err == nil && waitedFor:
 		for i, w := range wants {
-			b.answer(keys[i], w, &answers[i])
+			b.answer(keys[i], w, &answers[i], asked)
 		}
 	default: // for touches this does nothing: they are not repeated
 		for i, w := range wants {
@@ -277,7 +286,7 @@ func (b *batcher[K]) sweep() {
 }
 
 // answer gives the answer to all who wait for it, or asks again if the leader wants that.
-func (b *batcher[K]) answer(k K, w *want, got *answer) {
+func (b *batcher[K]) answer(k K, w *want, got *answer, asked time.Time) {
 	if got.status == askAgain {
 		b.again(k, w)
 		return
@@ -289,7 +298,7 @@ func (b *batcher[K]) answer(k K, w *want, got *answer) {
 		if c.ended {
 			continue
 		}
-		c.leases[p.at] = got.lease
+		c.leases[p.at], c.asked[p.at] = got.lease, asked
 		if c.left--; c.left == 0 {
 			c.end(nil)
 		}

@@ -130,7 +130,13 @@ func (l *Leases) askRenewal(ctx context.Context, keys []znode.SessionKey, waited
 	if waitedFor {
 		kind = askRenew
 	}
-	return l.ask(ctx, &question{kind: kind, keys: keys})
+	answers, err := l.ask(ctx, &question{kind: kind, keys: keys})
+	// The leader recorded each renewal after this request was sent, so the whole timeout remained at that moment. The
+	// leader's own figure is already reduced by its wait for a quorum, which the batcher would subtract a second time.
+	for i := range answers {
+		answers[i].lease.ExpiresIn = answers[i].lease.Timeout
+	}
+	return answers, err
 }
 
 func (l *Leases) askLookup(ctx context.Context, owners []znode.Owner, _ bool) ([]answer, error) {

@@ -80,7 +80,7 @@ func (c *chaos) ack(i int, begin time.Time, left time.Duration) {
 	if begin.After(w.acked) {
 		w.acked = begin
 	}
-	if from := time.Now().Add(left - w.timeout - network); from.After(w.acked) {
+	if from := time.Now().Add(left - w.timeout); from.After(w.acked) {
 		w.acked = from
 	}
 	if !end.IsZero() {
