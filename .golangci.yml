@@ -123,6 +123,7 @@ linters:
             - holt/raftfsm/watch
             - holt/raftfsm/znode
             - github.com/go-chi/chi/v5
+            - github.com/tidwall/btree
         web:
           list-mode: strict
           files: ["**/web/*.go", "!$test"]

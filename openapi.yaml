@@ -1295,6 +1295,8 @@ paths:
         - {$ref: "#/components/parameters/lockLimit"}
         - {$ref: "#/components/parameters/holder"}
         - {$ref: "#/components/parameters/lockPrefix"}
+        - {$ref: "#/components/parameters/acl"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -1308,6 +1310,7 @@ paths:
           description: The session holds the lock.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
@@ -1319,6 +1322,7 @@ paths:
           description: The session waits. `position` is how many stand before it.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
@@ -1334,6 +1338,7 @@ paths:
         "410": {$ref: "#/components/responses/Gone"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
@@ -1387,6 +1392,8 @@ paths:
       description: "404 `no_node` if the session neither holds the lock nor waits for it: then it has been given back, or lost."
       parameters:
         - {$ref: "#/components/parameters/holder"}
+        - {$ref: "#/components/parameters/fencingToken"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -1394,13 +1401,16 @@ paths:
           description: Done.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
         "404": {$ref: "#/components/responses/NotFound"}
         "409": {$ref: "#/components/responses/Conflict"}
         "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
         "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
@@ -2582,6 +2592,12 @@ components:
       description: Tells several holders of one session apart. Without `@` and `/`.
       schema: {type: string, minLength: 1, maxLength: 64}
       example: web-1
+    fencingToken:
+      name: fencing_token
+      in: query
+      description: Releases the session's queue entry only if it has this fencing token. If the entry has a different token, the response is 412.
+      schema: {type: integer, format: int64, minimum: 1}
+      example: 4711
     lockPrefix:
       name: prefix
       in: query

@@ -1,144 +1,139 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 	"time"
 
+	"holt/httpapi/codec"
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
 
-// MaxLockLimit bounds how many may be said to share a lock.
+// MaxLockLimit is the largest limit that a shared lock can have.
 const MaxLockLimit = 1_000_000
 
-// bid is what a session wants of a lock.
-type bid struct {
+// lockRequest identifies a lock and the session that acquires or releases it.
+type lockRequest struct {
 	lock    znode.Path
 	session *znode.Session
-	holder  string
-	kind    queue.Kind
-	prefix  znode.Prefix // of the place
-	at      *znode.Znode // the place, as the log last had it
-	until   time.Time    // the session certainly lives until then
+	holder  string // distinguishes several queue entries of one session; may be empty
+
+	// The remaining fields are set once an acquisition has its queue entry.
+	entry      queue.Place
+	czxid      znode.Zxid // of the entry; this is the fencing token
+	leaseUntil time.Time  // the session cannot expire before this time
 }
 
-// postLock answers POST /v1/locks{path}: it puts the session into the queue, if it does not stand there, and waits for its turn.
+func (lr *lockRequest) entryPath() znode.Path { return lr.lock.Child(lr.entry.Name) }
+
+// lockStatus is the state of a queue entry.
+type lockStatus struct {
+	held     bool
+	position int // the number of earlier entries, including holders
+}
+
+// postLock handles POST /v1/locks{path}. It adds the session to the lock's queue, unless the session already has an
+// entry there, and waits for the lock.
 func (a *API) postLock(req *request) error {
-	begun := time.Now()
-	b, s, err := req.bid()
-	if err != nil {
-		return err
-	}
+	start := time.Now()
 	wait, err := req.pollTime()
 	if err != nil {
 		return err
 	}
-	data, err := req.body(a.cfg.MaxDataBytes)
+	lr, op, err := req.parseAcquisition()
 	if err != nil {
 		return err
 	}
-	if s.Rules < znode.ThirdRules {
-		return refuse(wire.Behind, "there are no locks before all members are known to have them, moments after the start or the last upgrade")
-	}
-	res, err := req.propose(single(znode.QueueOp(b.prefix, data)))
-	switch {
-	case err != nil:
-		return err
-	case res.Code != znode.OK:
-		return a.refusedLock(res)
-	}
-	b.at = res.Ops[0].Znode
-	if res.Ops[0].Created { // which has renewed the session
-		b.until = begun.Add(time.Duration(b.session.Timeout) * time.Millisecond)
-	}
-	if err := req.undisputed(b, res.Ops[0].Created); err != nil {
-		return err
-	}
-	turn, err := req.queueUp(b, wait)
+	created, err := req.enqueue(lr, op, start)
 	if err != nil {
 		return err
 	}
-	if !turn.holds {
-		return req.writeTurn(http.StatusAccepted, b, turn, 0)
+	if err := req.rejectConflictingEntry(lr, created); err != nil {
+		return err
 	}
-	expires, err := req.expiresIn(b)
+	status, err := req.awaitLock(lr, wait)
 	if err != nil {
 		return err
 	}
-	return req.writeTurn(http.StatusOK, b, turn, expires)
+	return req.writeLockStatus(lr, status)
 }
 
-// expiresIn is how long the session lives at least, in ms. Where no more than half of its timeout is certain, it is renewed.
-func (req *request) expiresIn(b *bid) (int64, error) {
-	if left := time.Until(b.until).Milliseconds(); left > b.session.Timeout/2 {
-		return left, nil
-	}
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.LinearWait)
-	defer cancel()
-	lease, err := req.api.renew(ctx, *req.holder)
-	return max(0, lease.ExpiresIn), err
-}
-
-// bid reads what the request wants, and a state in which its session lives.
-func (req *request) bid() (*bid, *znode.State, error) {
-	path, err := req.znodePath()
+// parseAcquisition parses a POST request and returns the op that creates its queue entry.
+func (req *request) parseAcquisition() (lr *lockRequest, op znode.Op, err error) {
+	kind, err := req.lockKind()
 	if err != nil {
-		return nil, nil, err
-	}
-	if path.IsRoot() {
-		return nil, nil, badArguments("the root cannot be a lock")
-	}
-	b := &bid{lock: path}
-	if b.kind, err = req.lockKind(); err != nil {
-		return nil, nil, err
+		return nil, op, err
 	}
 	mark := queue.DefaultMark
 	if v, ok := req.query.get("prefix"); ok {
-		if why := queue.CheckMark(v); why != "" {
-			return nil, nil, badArguments("prefix is what stands before the number, like __lock__: " + why)
+		if reason := queue.CheckMark(v); reason != "" {
+			return nil, op, badArguments("invalid prefix (the text before the sequence number, such as __lock__): " + reason)
 		}
 		mark = v
 	}
-	s, err := req.claimant(b)
+	if lr, _, err = req.parseLockRequest(); err != nil {
+		return nil, op, err
+	}
+	name := lr.lock.Child(queue.Prefix(lr.session.Owner.String(), lr.holder, kind, mark)).String()
+	prefix, err := znode.ParsePrefix(name)
 	if err != nil {
-		return nil, nil, err
+		return nil, op, badPath(name, err)
 	}
-	name := queue.Prefix(b.session.Owner.String(), b.holder, b.kind, mark)
-	if b.prefix, err = znode.ParsePrefix(path.Child(name).String()); err != nil {
-		return nil, nil, badPath(path.Child(name).String(), err)
+	data, err := req.body(req.api.cfg.MaxDataBytes)
+	if err != nil {
+		return nil, op, err
 	}
-	return b, s, nil
+	op = znode.QueueOp(prefix, data)
+	op.ACL, err = req.aclParameter()
+	return lr, op, err
 }
 
-// claimant reads who is to hold the lock: the session, and which holder of it. It gives a state in which the session lives.
-func (req *request) claimant(b *bid) (*znode.State, error) {
-	if req.holder == nil {
-		return nil, badArguments("a lock is held by a session: header Holt-Session is needed")
+// parseLockRequest parses the lock's path, the session and the holder name. It also returns a state in which the
+// session is alive.
+func (req *request) parseLockRequest() (*lockRequest, *znode.State, error) {
+	path, err := req.znodePath()
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case path.IsRoot():
+		return nil, nil, badArguments("the root znode cannot be used as a lock")
+	case req.holder == nil:
+		return nil, nil, badArguments("the Holt-Session header is required, because a lock is held by a session")
 	}
+	lr := &lockRequest{lock: path}
 	if v, ok := req.query.get("holder"); ok {
-		if why := queue.CheckHolder(v); why != "" || v == "" {
-			return nil, badArguments("holder is a name of at least one character: " + why)
+		if v == "" {
+			return nil, nil, badArguments("invalid holder name: it must not be empty")
 		}
-		b.holder = v
+		if reason := queue.CheckHolder(v); reason != "" {
+			return nil, nil, badArguments("invalid holder name: " + reason)
+		}
+		lr.holder = v
 	}
+	// A session that this member knows needs no separate renewal, because the proposal that follows renews it.
 	s, err := req.api.cfg.Reader.State()
 	if err == nil {
-		if b.session = s.Sessions.ByKey(*req.holder); b.session != nil {
-			return s, nil // what is proposed renews it
+		lr.session = s.Sessions.ByKey(*req.holder)
+	}
+	if lr.session == nil {
+		if lr.session, s, err = req.findSession(subject{key: req.holder}); err != nil {
+			return nil, nil, err
 		}
 	}
-	b.session, s, err = req.findSession(subject{key: req.holder})
-	return s, err
+	if s.Rules < znode.ThirdRules {
+		return nil, nil, refuse(wire.Behind,
+			"locks are unavailable until every member is known to support them, which takes a moment after a start or an upgrade")
+	}
+	return lr, s, nil
 }
 
-// lockKind reads mode and limit.
+// lockKind parses the mode and limit parameters.
 func (req *request) lockKind() (k queue.Kind, err error) {
 	mode, hasMode := req.query.get("mode")
 	if hasMode && mode != "exclusive" && mode != "shared" {
-		return k, badArguments("mode is exclusive or shared, not " + quoted(mode))
+		return k, badArguments("mode must be exclusive or shared, not " + quoted(mode))
 	}
 	k.Shared = mode == "shared"
 	v, ok := req.query.get("limit")
@@ -148,9 +143,9 @@ func (req *request) lockKind() (k queue.Kind, err error) {
 	k.Limit, err = strconv.Atoi(v)
 	switch {
 	case err != nil || k.Limit < 1 || k.Limit > MaxLockLimit:
-		return k, badArguments("limit is how many may hold the lock, 1 to " + strconv.Itoa(MaxLockLimit) + ", not " + quoted(v))
+		return k, badArguments("limit must be a number of holders from 1 to " + strconv.Itoa(MaxLockLimit) + ", not " + quoted(v))
 	case mode == "exclusive" && k.Limit > 1:
-		return k, badArguments("mode exclusive is for one: it contradicts a limit of " + v)
+		return k, badArguments("mode=exclusive allows one holder, which contradicts limit=" + v)
 	case mode == "exclusive":
 		return queue.Kind{}, nil
 	}
@@ -158,117 +153,99 @@ func (req *request) lockKind() (k queue.Kind, err error) {
 	return k, nil
 }
 
-func (a *API) refusedLock(res *znode.Result) *problem {
-	p := refusal(res)
-	if res.Code == znode.NoChildrenForEphemerals {
-		p.Detail = p.Path + " is ephemeral, and cannot be a lock"
+// enqueue proposes the queue op and records the resulting entry in lr. It reports whether the op created the entry.
+// The request began no later than start.
+func (req *request) enqueue(lr *lockRequest, op znode.Op, start time.Time) (created bool, err error) {
+	res, err := req.propose(single(op))
+	if err != nil {
+		return false, err
 	}
-	return p
+	req.key = "" // the idempotency key belongs to this proposal, not to a later clean-up
+	if res.Code != znode.OK {
+		p := refusal(res)
+		if res.Code == znode.NoChildrenForEphemerals {
+			p.Detail = p.Path + " is ephemeral and cannot be used as a lock"
+		}
+		return false, p
+	}
+	result := &res.Ops[0]
+	lr.entry, _ = queue.Parse(result.Where().Name())
+	lr.czxid = result.Stat().Czxid
+	switch {
+	case res.Replayed: // the state machine did nothing, so it has not renewed the session either
+		err = req.requireAlive()
+	case result.Created: // a write renews its session when it is applied
+		lr.leaseUntil = start.Add(time.Duration(lr.session.Timeout) * time.Millisecond)
+	}
+	return result.Created, err
 }
 
-// undisputed sees to it that the place fits the others: those that share a lock name the same limit, and a holder stands in the queue once. One that
-// was made just now and does not fit is given back.
-func (req *request) undisputed(b *bid, made bool) error {
-	s, err := req.api.cfg.Reader.State()
+// rejectConflictingEntry returns an error if the entry conflicts with an earlier one, and then deletes the entry if this
+// request created it.
+func (req *request) rejectConflictingEntry(lr *lockRequest, created bool) error {
+	s, q, err := req.api.currentLockQueue(lr.lock)
 	if err != nil {
 		return err
 	}
-	other, why := b.dispute(s)
-	if why == "" {
+	other, reason := lr.findConflict(q)
+	if reason == "" {
 		return nil
 	}
-	if made {
-		at := b.at.Stat()
-		if _, err := req.propose(single(znode.DeleteOp(b.at.Path(), znode.Tag{Version: at.Version, Czxid: at.Czxid}))); err != nil {
+	if created {
+		if _, err := req.propose(single(deleteByCzxid(lr.entryPath(), lr.czxid))); err != nil {
 			return err
 		}
 	}
-	return refuse(wire.NodeExists, why).of(b.lock.Child(other.Name), s.Zxid)
+	return refuse(wire.NodeExists, reason).of(lr.lock.Child(other.Name), s.Zxid)
 }
 
-// dispute gives the place that keeps this one from standing in its queue, and why.
-func (b *bid) dispute(s *znode.State) (other queue.Place, why string) {
-	own, _ := queue.Parse(b.at.Name())
-	for path := range s.Sessions.EphemeralsBelow(b.session.Owner, b.lock) {
-		p, ok := queue.Parse(path.Name())
-		if ok && path.Parent() == b.lock && p.Holder == b.holder && p.Number < own.Number {
-			return p, "the session stands in this queue already, in another mode: give that back first, or name another holder"
-		}
+// findConflict looks for an earlier entry that rules out this one: each holder may have only one entry, and all shared
+// entries must specify the same limit. The reason is empty if there is no conflict.
+func (lr *lockRequest) findConflict(q *queue.Queue) (other queue.Place, reason string) {
+	own := lr.entry
+	if entries := q.OwnedBy(uint64(lr.session.Owner), lr.holder); len(entries) > 0 && entries[0].Number < own.Number {
+		return entries[0], "the session already has an entry for this lock in another mode or with another prefix; " +
+			"release that entry first, or use a different holder name"
 	}
-	if !own.Shared {
-		return other, ""
-	}
-	for n := range s.Tree.Children(b.lock, "") {
-		if p, ok := queue.Parse(n.Name()); ok && p.Shared && p.Limit != own.Limit && p.Number < own.Number {
-			return p, "this lock is shared with " + limitText(p.Limit) + ", not with " + limitText(own.Limit)
+	if own.Shared {
+		for p := range q.FirstOfEachKind {
+			if p.Shared && p.Limit != own.Limit && p.Number < own.Number {
+				return p, "this lock is shared with " + describeLockLimit(p.Limit) + ", not with " + describeLockLimit(own.Limit)
+			}
 		}
 	}
 	return other, ""
 }
 
-func limitText(limit int) string {
+func describeLockLimit(limit int) string {
 	if limit == 0 {
 		return "no limit"
 	}
 	return "a limit of " + strconv.Itoa(limit)
 }
 
-// givenBack is the answer to who waits in a place that is not there any more.
-func (req *request) givenBack(b *bid, s *znode.State) error {
-	if err := req.requireAliveIn(s, true); err != nil {
-		return err
-	}
-	return refuse(wire.NoNode, "the place in the queue was given back meanwhile").of(b.at.Path(), s.Zxid)
-}
-
-// deleteLock answers DELETE /v1/locks{path}: the session gives back what it holds there, or stops waiting.
-func (a *API) deleteLock(req *request) error {
-	path, err := req.znodePath()
-	if err != nil {
-		return err
-	}
-	b := &bid{lock: path}
-	s, err := req.claimant(b)
-	if err != nil {
-		return err
-	}
-	// The next holder waits for this, so the leader is asked first only if this member does not know the place.
-	res, err := req.giveBack(b, s)
-	if err == nil && (res == nil || res.Code == znode.NoNode) {
-		if s, err = req.newest(); err == nil {
-			res, err = req.giveBack(b, s)
+// writeLockStatus writes a wire.LockTurn.
+func (req *request) writeLockStatus(lr *lockRequest, status lockStatus) error {
+	req.setOwnZxid()
+	code, expiresIn := http.StatusAccepted, int64(0)
+	if status.held {
+		// A slow event stream of the session delays the response. That wait must end before the lease is measured.
+		req.awaitEvents()
+		var err error
+		if expiresIn, err = req.remainingLease(lr); err != nil {
+			return err
 		}
+		code = http.StatusOK
 	}
-	switch {
-	case err != nil:
-		return err
-	case res == nil:
-		return refuse(wire.NoNode, "the session neither holds the lock nor waits for it").of(path, s.Zxid)
-	case res.Code != znode.OK:
-		return refusal(res)
+	w := req.begin(code)
+	defer w.free()
+	w.b = codec.AppendString(append(w.b, `{"path":`...), lr.entryPath().String())
+	w.b = strconv.AppendBool(append(w.b, `,"held":`...), status.held)
+	if status.held {
+		w.b = strconv.AppendUint(append(w.b, `,"fencing_token":`...), uint64(lr.czxid), 10)
+		w.b = strconv.AppendInt(append(w.b, `,"expires_in_ms":`...), expiresIn, 10)
 	}
-	req.setZxid(res.Zxid)
-	req.WriteHeader(http.StatusNoContent)
-	return nil
-}
-
-// newest is a linearizable state, without a renewal.
-func (req *request) newest() (*znode.State, error) {
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.LinearWait)
-	defer cancel()
-	return req.api.cfg.Reader.Linearizable(ctx)
-}
-
-// giveBack deletes the places that the holder has in a state: one, most likely. The result is nil if there is none.
-func (req *request) giveBack(b *bid, s *znode.State) (*znode.Result, error) {
-	var ops []znode.Op
-	for p := range s.Sessions.EphemeralsBelow(b.session.Owner, b.lock) {
-		if place, ok := queue.Parse(p.Name()); ok && p.Parent() == b.lock && place.Holder == b.holder {
-			ops = append(ops, znode.DeleteOp(p))
-		}
-	}
-	if len(ops) == 0 {
-		return nil, nil
-	}
-	return req.propose(&znode.Txn{Ops: ops})
+	w.b = strconv.AppendInt(append(w.b, `,"position":`...), int64(status.position), 10)
+	w.b = append(w.b, '}', '\n')
+	return w.end()
 }

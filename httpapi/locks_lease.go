@@ -9,19 +9,31 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// waitingSessions are those that wait for locks on this member, and until when each certainly lives, as far as was heard here. So whoever is
-// let in can be told without a question to the leader.
+// remainingLease returns the number of milliseconds for which the session is certain to stay alive, counted from now. It
+// renews the session unless more than half of the timeout is known to remain.
+func (req *request) remainingLease(lr *lockRequest) (int64, error) {
+	if remaining := time.Until(lr.leaseUntil).Milliseconds(); remaining > lr.session.Timeout/2 {
+		return remaining, nil
+	}
+	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.LinearWait)
+	defer cancel()
+	lease, err := req.api.renew(ctx, *req.holder)
+	return max(0, lease.ExpiresIn), err
+}
+
+// waitingSessions tracks the leases of the sessions that wait for locks on this member, from the renewals that pass
+// through this member. A waiter can then be granted its lock without a round trip to the leader.
 type waitingSessions struct {
-	mu  sync.Mutex // guards the rest
+	mu  sync.Mutex // guards all
 	all map[znode.SessionKey]*waitingSession
 }
 
 type waitingSession struct {
 	until    time.Time
-	requests int // that wait
+	requests int // the number of waiting requests
 }
 
-// enter is for a request that begins to wait, which knows until when its session lives.
+// enter registers a request that starts to wait. Its session cannot expire before the given time.
 func (ws *waitingSessions) enter(key znode.SessionKey, until time.Time) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -34,10 +46,10 @@ func (ws *waitingSessions) enter(key znode.SessionKey, until time.Time) {
 		ws.all[key] = s
 	}
 	s.requests++
-	s.hear(until)
+	s.extend(until)
 }
 
-// leave is for a request that waits no longer. It gives what is known by then.
+// leave unregisters a request, and returns the time before which its session cannot expire.
 func (ws *waitingSessions) leave(key znode.SessionKey) (until time.Time) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
@@ -48,14 +60,15 @@ func (ws *waitingSessions) leave(key znode.SessionKey) (until time.Time) {
 	return s.until
 }
 
-func (s *waitingSession) hear(until time.Time) {
+func (s *waitingSession) extend(until time.Time) {
 	if until.After(s.until) {
 		s.until = until
 	}
 }
 
-// heard notes what the leader said when it was asked at that time, or later.
-func (ws *waitingSessions) heard(asked time.Time, keys []znode.SessionKey, leases []command.Lease) {
+// recordRenewals records leases that have just been renewed.
+func (ws *waitingSessions) recordRenewals(keys []znode.SessionKey, leases []command.Lease) {
+	now := time.Now()
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	if len(ws.all) == 0 {
@@ -63,17 +76,16 @@ func (ws *waitingSessions) heard(asked time.Time, keys []znode.SessionKey, lease
 	}
 	for i, key := range keys {
 		if s := ws.all[key]; s != nil && leases[i].Alive {
-			s.hear(asked.Add(time.Duration(leases[i].ExpiresIn) * time.Millisecond))
+			s.extend(now.Add(time.Duration(leases[i].ExpiresIn) * time.Millisecond))
 		}
 	}
 }
 
-// keepalive renews sessions, and notes it for those that wait for locks here.
+// keepalive renews sessions, and records the new leases of those that wait for locks on this member.
 func (a *API) keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
-	asked := time.Now()
 	leases, err := a.cfg.Sessions.Keepalive(ctx, keys)
 	if err == nil {
-		a.inLine.heard(asked, keys, leases)
+		a.inLine.recordRenewals(keys, leases)
 	}
 	return leases, err
 }

@@ -29,9 +29,10 @@ func (a *API) route() {
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})
 
-	a.on("POST", "/v1/locks/*", endpoint{belowRoot: true, handle: a.postLock, takesBody: true, params: []string{"wait", "mode", "limit", "holder", "prefix"}})
+	a.on("POST", "/v1/locks/*", endpoint{belowRoot: true, handle: a.postLock, takesBody: true, keyed: true, repeats: "acl",
+		params: []string{"wait", "mode", "limit", "holder", "prefix", "acl"}})
 	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "limit"}})
-	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, params: []string{"holder"}})
+	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, keyed: true, params: []string{"holder", "fencing_token"}})
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
 	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})

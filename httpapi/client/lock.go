@@ -45,7 +45,8 @@ type Held struct {
 
 	session *Session
 	lock    string
-	holder  string
+	holder  string // unique to this acquisition, so a delayed release cannot affect a later one
+	key     string // the idempotency key of the acquisition, so a delayed request cannot take the lock again after Unlock
 	ctx     context.Context
 	end     context.CancelCauseFunc
 }
@@ -55,8 +56,15 @@ type Held struct {
 // connections.
 func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held, error) {
 	h := &Held{session: s, lock: path, holder: rand.Text()}
+	if !s.own.keyless {
+		h.key = rand.Text()
+	}
 	for {
 		turn, err := h.ask(ctx, how)
+		if h.key != "" && errors.Is(err, BadArguments) {
+			h.key = "" // members of earlier versions reject an idempotency key on this route
+			turn, err = h.ask(ctx, how)
+		}
 		if err == nil {
 			err = s.Err() // the answer may have come too late
 		}
@@ -80,6 +88,7 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 // ask asks for the lock once.
 func (h *Held) ask(ctx context.Context, how LockOptions) (*wire.LockTurn, error) {
 	q := h.call(http.MethodPost)
+	q.key = h.key
 	q.body, q.header = how.Data, map[string]string{"Content-Type": rawData}
 	if how.Shared {
 		q.query.Set("mode", "shared")

@@ -5,24 +5,25 @@ import (
 	"strings"
 )
 
-// A place of ours is called like this; what is in brackets may be missing:
+// The entries that holt creates are named as follows. The parts in brackets are optional.
 //
 //	[web-1@]s17[.shared[5]]-lock-0000000042
 //	 holder session   limit  mark number
 const (
-	// DefaultMark stands before the number, as Curator and go-zookeeper write it.
+	// DefaultMark is the text before the sequence number. Curator and go-zookeeper use the same text.
 	DefaultMark = "-lock-"
 
 	holderEnd    = "@"
 	sharedWord   = ".shared"
 	digits       = "0123456789"
-	numberDigits = 10 // at least
+	numberDigits = 10 // the minimum length of a sequence number
 )
 
-// MaxHolderBytes is how long the name of a holder may be, and the mark.
+// MaxHolderBytes is the maximum length of a holder name, and of a mark.
 const MaxHolderBytes = 64
 
-// Prefix is the name of a place but for its number. The session is called by its public name, and the holder may be "".
+// Prefix returns the name of a queue entry without its sequence number. The session is given by its public name, and
+// the holder may be empty.
 func Prefix(session, holder string, k Kind, mark string) string {
 	if holder != "" {
 		session = holder + holderEnd + session
@@ -36,33 +37,35 @@ func Prefix(session, holder string, k Kind, mark string) string {
 	return session + mark
 }
 
-// CheckHolder says what is wrong with the name of a holder, or "".
+// CheckHolder returns the reason why s is not a valid holder name, or "" if it is valid.
 func CheckHolder(s string) string {
 	switch {
 	case len(s) > MaxHolderBytes:
-		return "it is longer than " + strconv.Itoa(MaxHolderBytes) + " bytes"
+		return "it must not be longer than " + strconv.Itoa(MaxHolderBytes) + " bytes"
 	case strings.ContainsAny(s, holderEnd+"/"):
-		return "it has " + holderEnd + " or / in it"
+		return "it must not contain " + holderEnd + " or /"
 	}
 	return ""
 }
 
-// CheckMark says what is wrong with a mark, or "". It must end what is before it, and not go on into the number.
+// CheckMark returns the reason why s is not a valid mark, or "" if it is valid. A mark must be distinguishable from the
+// session and mode before it, and from the sequence number after it.
 func CheckMark(s string) string {
 	switch {
 	case s == "" || len(s) > MaxHolderBytes:
-		return "it has 1 to " + strconv.Itoa(MaxHolderBytes) + " bytes"
+		return "it must be 1 to " + strconv.Itoa(MaxHolderBytes) + " bytes long"
 	case strings.ContainsAny(s, holderEnd+"/"):
-		return "it has " + holderEnd + " or / in it"
+		return "it must not contain " + holderEnd + " or /"
 	case strings.ContainsAny(s[:1], digits) || strings.ContainsAny(s[len(s)-1:], digits):
-		return "it begins or ends with a digit"
+		return "it must not begin or end with a digit"
 	case strings.HasPrefix(s, sharedWord):
-		return "it begins with " + sharedWord
+		return "it must not begin with " + sharedWord
 	}
 	return ""
 }
 
-// Parse reads the name of a child; ok is false if it has no number, and so no place in the queue.
+// Parse parses the name of a lock's child. If the name has no sequence number, the child is not a queue entry and ok is
+// false.
 func Parse(name string) (p Place, ok bool) {
 	before := strings.TrimRight(name, digits)
 	if len(name)-len(before) < numberDigits {
@@ -73,12 +76,12 @@ func Parse(name string) (p Place, ok bool) {
 		return p, false
 	}
 	p = Place{Name: name, Number: number}
-	p.Holder, p.Kind = read(before)
+	p.Holder, p.Kind = parsePrefix(before)
 	return p, true
 }
 
-// read takes apart what Prefix makes. Of any other name it gives nothing: whoever made it holds the lock alone.
-func read(name string) (holder string, k Kind) {
+// parsePrefix is the inverse of Prefix. Any other name is treated as an exclusive entry.
+func parsePrefix(name string) (holder string, k Kind) {
 	if at := strings.Index(name, holderEnd); at >= 0 {
 		holder, name = name[:at], name[at+1:]
 	}

@@ -11,23 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// writeTurn writes wire.LockTurn.
-func (req *request) writeTurn(status int, b *bid, t turn, expires int64) error {
-	w := req.begin(status)
-	defer w.free()
-	w.b = codec.AppendString(append(w.b, `{"path":`...), b.at.Path().String())
-	w.b = strconv.AppendBool(append(w.b, `,"held":`...), t.holds)
-	if t.holds {
-		w.b = strconv.AppendUint(append(w.b, `,"fencing_token":`...), uint64(b.at.Czxid()), 10)
-		w.b = strconv.AppendInt(append(w.b, `,"expires_in_ms":`...), expires, 10)
-	}
-	w.b = strconv.AppendInt(append(w.b, `,"position":`...), int64(t.ahead), 10)
-	w.b = append(w.b, '}', '\n')
-	req.setOwnZxid()
-	return w.end()
-}
-
-// getLock answers GET /v1/locks{path}: who holds it and who waits, from one state. Its tag is that of the children.
+// getLock handles GET /v1/locks{path}. It lists the holders and waiters from a single state. The ETag is that of the
+// list of children.
 func (a *API) getLock(req *request) error {
 	limit, err := req.limit(0, math.MaxInt)
 	if err != nil {
@@ -48,46 +33,43 @@ func (a *API) getLock(req *request) error {
 	if same {
 		return req.notModified()
 	}
-	q := queue.New()
-	for child := range s.Tree.Children(n.Path(), "") {
-		q.Add(child.Name())
-	}
+	q := a.lockQueueAt(s, n.Path())
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), n.Path().String())
-	w.appendPlaces(s, n.Path(), q, limit)
+	w.appendLockEntries(s, n.Path(), q, limit)
 	w.b = strconv.AppendInt(append(w.b, `,"places":`...), int64(q.Len()), 10)
 	w.b = append(codec.AppendStat(append(w.b, `,"stat":`...), &stat), '}', '\n')
 	return w.end()
 }
 
-// appendPlaces is the holders and those who wait, at most limit of them together unless that is 0.
-func (w *streamed) appendPlaces(s *znode.State, lock znode.Path, q *queue.Queue, limit int) {
+// appendLockEntries appends the holders and waiting fields, with at most limit entries in total. A limit of 0 means all.
+func (w *streamed) appendLockEntries(s *znode.State, lock znode.Path, q *queue.Queue, limit int) {
 	w.b = append(w.b, `,"holders":[`...)
-	written, before, waits := 0, 0, false
+	written, inArray, inWaiting := 0, 0, false
 	for p, holds := range q.All {
 		if limit > 0 && written == limit {
 			break
 		}
-		if !holds && !waits {
-			w.b, before, waits = append(w.b, `],"waiting":[`...), 0, true
+		if !holds && !inWaiting {
+			w.b, inArray, inWaiting = append(w.b, `],"waiting":[`...), 0, true
 		}
-		if !w.comma(before) {
+		if !w.comma(inArray) {
 			return
 		}
 		n := s.Tree.Get(lock.Child(p.Name))
-		w.b = appendPlace(w.b, n, s.Sessions.Get(n.Owner()), p, w.req.may(n, acl.Read))
+		w.b = appendLockEntry(w.b, n, s.Sessions.Get(n.Owner()), p, w.req.may(n, acl.Read))
 		written++
-		before++
+		inArray++
 	}
-	if !waits {
+	if !inWaiting {
 		w.b = append(w.b, `],"waiting":[`...)
 	}
 	w.b = append(w.b, ']')
 }
 
-// appendPlace is wire.LockPlace, of a session or of nil. The data of a place that may not be read is left out.
-func appendPlace(b []byte, n *znode.Znode, of *znode.Session, p queue.Place, data bool) []byte {
+// appendLockEntry appends a wire.LockPlace. The session may be nil. The data is omitted unless it is readable.
+func appendLockEntry(b []byte, n *znode.Znode, session *znode.Session, p queue.Place, readable bool) []byte {
 	b = codec.AppendString(append(b, `{"path":`...), n.Path().String())
 	b = codec.AppendString(append(b, `,"owner":`...), n.Owner().String())
 	if p.Holder != "" {
@@ -103,11 +85,11 @@ func appendPlace(b []byte, n *znode.Znode, of *znode.Session, p queue.Place, dat
 	}
 	b = strconv.AppendUint(append(b, `,"fencing_token":`...), uint64(n.Czxid()), 10)
 	b = strconv.AppendInt(append(b, `,"since":`...), n.Stat().Ctime, 10)
-	if data {
+	if readable {
 		b = codec.AppendValue(append(b, ','), n.Data())
 	}
-	if of != nil {
-		b = appendLabel(b, of.Label)
+	if session != nil {
+		b = appendLabel(b, session.Label)
 	}
 	return append(b, '}')
 }

@@ -1,0 +1,96 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"testing"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
+)
+
+// requireHolder checks that the entry is the only holder of the lock /a.
+func (s *server) requireHolder(want wire.LockTurn) {
+	s.t.Helper()
+	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); len(l.Holders) != 1 || l.Holders[0].FencingToken != want.FencingToken {
+		s.t.Errorf("the holders are %+v, want %+v", l.Holders, want)
+	}
+}
+
+func TestReleaseByFencingTokenSparesALaterHold(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	first := s.lock(o, "a")
+	stale, _ := s.State()
+	release := fmt.Sprintf("DELETE /v1/locks/a?fencing_token=%d%s", first.FencingToken, as(o))
+	s.do(release).is(204)
+	s.do(release).fails(404, wire.NoNode)
+	s.do("DELETE /v1/znodes/a").is(204) // so the next entry has the same name
+	second := s.lock(o, "a")
+	for _, state := range []*znode.State{nil, stale} {
+		s.Fail(apitest.Faults{Old: state})
+		s.do(release).fails(412, wire.BadVersion)
+		s.do(release+"\nIdempotency-Key: k").fails(412, wire.BadVersion)
+		s.Fail(apitest.Faults{})
+		s.requireHolder(second)
+	}
+	s.Fail(apitest.Faults{Old: stale})
+	s.do(fmt.Sprintf("DELETE /v1/locks/a?fencing_token=%d%s", second.FencingToken, as(o))).is(204)
+	for _, token := range []string{"", "0", "-1", "x", "9223372036854775808"} {
+		s.do("DELETE /v1/locks/a?fencing_token="+token+as(o)).fails(400, wire.BadArguments)
+	}
+}
+
+func TestKeyedReleaseSparesALaterHold(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	early := "DELETE /v1/locks/a" + as(o) + "\nIdempotency-Key: early"
+	release := "DELETE /v1/locks/a" + as(o) + "\nIdempotency-Key: release"
+	s.do(early).fails(404, wire.NoNode)
+	s.lock(o, "a")
+	s.do(release).is(204).has("Idempotent-Replayed", "")
+	s.do(release).is(204).has("Idempotent-Replayed", "true")
+	second := s.lock(o, "a")
+	s.do(release).is(204).has("Idempotent-Replayed", "true")
+	s.do(early).has("Idempotent-Replayed", "true").fails(404, wire.NoNode)
+	for _, other := range []string{"locks/b", "locks/a?holder=x", "locks/a?fencing_token=1", "znodes/a"} {
+		s.do("DELETE /v1/"+other+as(o)+"\nIdempotency-Key: release").fails(422, wire.IdempotencyMismatch)
+	}
+	s.requireHolder(second)
+}
+
+func TestKeyedReleaseDeletesAllEntriesOfTheHolder(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	s.lock(o, "a")
+	s.do("POST /v1/znodes/a/lock-?mode=ephemeral_sequential" + as(o)).is(201)
+	for range 2 {
+		s.do("DELETE /v1/locks/a" + as(o) + "\nIdempotency-Key: k").is(204)
+		if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 0 {
+			t.Errorf("entries remain: %+v", l)
+		}
+	}
+}
+
+// A keyed acquisition can be repeated to keep waiting, but a duplicate that arrives after the release acquires nothing.
+func TestKeyedAcquisitionIsNotRepeatedAfterRelease(t *testing.T) {
+	s := start(t)
+	ann, bob := s.open(), s.open()
+	s.lock(ann, "a")
+	key := as(bob) + "\nIdempotency-Key: k"
+	s.do("POST /v1/locks/a" + key).is(202)
+	waiting := s.poll("POST /v1/locks/a?wait=1m" + key)
+	s.do("DELETE /v1/locks/a" + as(ann)).is(204)
+	s.requireHolder(read[wire.LockTurn](s.got(waiting).is(200).has("Idempotent-Replayed", "true")))
+	s.do("DELETE /v1/locks/a" + as(bob)).is(204)
+	s.do("POST /v1/locks/a"+key).fails(404, wire.NoNode)
+	s.do("POST /v1/locks/b"+key).fails(422, wire.IdempotencyMismatch)
+
+	s.requireHolder(s.lock(ann, "a?limit=2"))
+	for range 2 {
+		s.do("POST /v1/locks/a?limit=3"+as(bob)+"\nIdempotency-Key: conflict").fails(409, wire.NodeExists)
+	}
+	if l := read[wire.Lock](s.do("GET /v1/locks/a").is(200)); l.Places != 1 {
+		t.Errorf("a rejected entry remains: %+v", l)
+	}
+}
