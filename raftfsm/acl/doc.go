@@ -1,11 +1,11 @@
-// Package acl says who may do what with a znode. It is pure: members that hold the same list and are told of the same identities come to the
-// same answer.
+// Package acl implements access control lists for znodes. It is deterministic: given the same list and identities,
+// every member reaches the same decision.
 //
-//	Perms   what may be done: create, delete, read, write, admin
-//	ID      one identity: a scheme, and a name in it
-//	Who     all identities of a request
-//	List    who may do what: of entries, each an identity and its permissions
+//	Perms   a set of permissions: create, delete, read, write, admin
+//	ID      one identity: a scheme and a name
+//	Who     all identities of a caller
+//	List    an access control list, whose entries each grant permissions to an identity
 //
-// The rules are ZooKeeper's (ZooKeeperServer.checkACL): any entry that fits grants what it says, nothing is inherited, and a znode without a list of
-// its own is open to all. Which permission an op needs of which znode is the business of package znode.
+// The semantics follow ZooKeeperServer.checkACL: every matching entry grants its permissions, ACLs are not inherited,
+// and a znode without an ACL is open to everyone. Package znode decides which permissions each op needs.
 package acl

@@ -12,27 +12,28 @@ import (
 	"unicode/utf8"
 )
 
-// MaxIDBytes bounds the name of an identity. Certificates have long ones.
+// MaxIDBytes limits the length of an identity's name. It allows for long certificate subjects.
 const MaxIDBytes = 1024
 
-// Scheme is a way to tell who somebody is.
+// Scheme is a method of identifying a caller.
 type Scheme uint8
 
-// The schemes. The numbers are in the log and in states; 0 is none.
+// The schemes. Their numbers are stored in the log and in snapshots; 0 is invalid.
 const (
-	// World is everybody. Its one name is Anyone.
+	// World matches every caller. Its only name is Anyone.
 	World Scheme = iota + 1
-	// Digest is somebody who knows a password: user:hash, see DigestOf.
+	// Digest identifies a caller by user name and password. The name is user:hash; see DigestOf.
 	Digest
-	// IP is an address, in a list also a range of them: 10.0.0.0/8, fd00::/8.
+	// IP identifies a caller by address. An ACL entry may also name a range, such as 10.0.0.0/8 or fd00::/8.
 	IP
-	// X509 is the subject of a certificate.
+	// X509 identifies a caller by the subject of its client certificate.
 	X509
-	// Super may everything. A request can have it; no list names it.
+	// Super is the superuser, which has every permission. A caller can have this identity, but an ACL cannot name it.
 	Super
-	// OldDigest is Digest with the hash that ZooKeeper takes. A request has it beside that, so that lists that came from there hold. It is not shown.
+	// OldDigest is Digest with ZooKeeper's SHA-1 hash. A caller has it in addition to Digest, so that ACLs imported
+	// from ZooKeeper keep working. It is never displayed.
 	OldDigest
-	// Auth stands in a list for whoever sets it, until it is set (Expand).
+	// Auth is a placeholder for the caller that sets an ACL. Expand replaces it.
 	Auth
 	schemes
 )
@@ -49,17 +50,17 @@ func (s Scheme) String() string {
 	return "unknown"
 }
 
-// listed are the schemes that can be asked for in a list.
+// listSchemes are the schemes that a client may use in an ACL.
 var listed = [...]Scheme{World, Digest, IP, X509, Auth}
 
-// ParseScheme is the scheme of that name, for a list.
+// ParseScheme returns the scheme with the given name. It accepts only the schemes that may appear in an ACL.
 func ParseScheme(name string) (Scheme, error) {
 	for _, s := range listed {
 		if schemeNames[s] == name {
 			return s, nil
 		}
 	}
-	return 0, fmt.Errorf("a scheme is world, auth, digest, ip or x509, not %q", strings.ToValidUTF8(name, "?"))
+	return 0, fmt.Errorf("the scheme must be world, auth, digest, ip or x509, not %q", strings.ToValidUTF8(name, "?"))
 }
 
 // ID is one identity.
@@ -70,10 +71,11 @@ type ID struct {
 
 func (id ID) String() string { return id.Scheme.String() + ":" + id.Name }
 
-// masked is in the place of a hash.
+// masked replaces a password hash that the caller may not see.
 const masked = "x"
 
-// Masked is the identity for those who may not change the list: without the hash, which could be tried for weak passwords.
+// Masked returns the identity without its password hash, which could be used to guess a weak password. It is the form
+// shown to callers without the admin permission.
 func (id ID) Masked() ID {
 	if user, _, ok := strings.Cut(id.Name, ":"); ok && (id.Scheme == Digest || id.Scheme == OldDigest) {
 		id.Name = user + ":" + masked
@@ -81,57 +83,57 @@ func (id ID) Masked() ID {
 	return id
 }
 
-// maxUserBytes bounds the name of a user: with a hash it is an identity.
+// maxUserBytes limits the length of a user name, leaving space for the hash within MaxIDBytes.
 const maxUserBytes = MaxIDBytes / 2
 
-// CheckUser says what is wrong with the name of a user, "" if nothing is.
+// CheckUser returns the reason that name is not a valid user name, or "" if it is valid.
 func CheckUser(name string) string {
 	switch {
 	case name == "" || len(name) > maxUserBytes || !utf8.ValidString(name):
-		return "the name of a user is text, of 1 to " + strconv.Itoa(maxUserBytes) + " bytes"
+		return "a user name must be UTF-8 text of 1 to " + strconv.Itoa(maxUserBytes) + " bytes"
 	case strings.Contains(name, ":"):
-		return "the name of a user has no colon"
+		return "a user name must not contain a colon"
 	}
 	return ""
 }
 
-// DigestOf is the identity of a user with a password.
+// DigestOf returns the identity of a user with the given password.
 func DigestOf(user, password string) ID {
 	sum := sha256.Sum256([]byte(user + ":" + password))
 	return ID{Digest, user + ":" + base64.StdEncoding.EncodeToString(sum[:])}
 }
 
-// IsDigest says whether a name is one that DigestOf gives.
+// IsDigest reports whether name has the form that DigestOf produces.
 func IsDigest(name string) bool {
 	user, hash, _ := strings.Cut(name, ":")
 	sum, err := base64.StdEncoding.Strict().DecodeString(hash)
 	return CheckUser(user) == "" && err == nil && len(sum) == sha256.Size
 }
 
-// OldDigestOf is the same identity as ZooKeeper has it (DigestAuthenticationProvider).
+// OldDigestOf is like DigestOf, but hashes with SHA-1 as ZooKeeper's DigestAuthenticationProvider does.
 func OldDigestOf(user, password string) ID {
 	sum := sha1.Sum([]byte(user + ":" + password))
 	return ID{OldDigest, user + ":" + base64.StdEncoding.EncodeToString(sum[:])}
 }
 
-// check says what is wrong with an identity in a list, and gives it as it is kept.
+// normalize validates an identity for use in an ACL and returns its canonical form.
 func (id ID) check() (ID, error) {
 	if len(id.Name) > MaxIDBytes || !utf8.ValidString(id.Name) {
-		return id, fmt.Errorf("an id is text of at most %d bytes", MaxIDBytes)
+		return id, fmt.Errorf("an id must be UTF-8 text of at most %d bytes", MaxIDBytes)
 	}
 	switch id.Scheme {
 	case World:
 		if id.Name != Anyone {
-			return id, errors.New("world has one id, anyone")
+			return id, errors.New("the only id in the world scheme is anyone")
 		}
 	case Digest:
 		user, hash, _ := strings.Cut(id.Name, ":")
 		sum, err := base64.StdEncoding.Strict().DecodeString(hash)
 		if user != "" && hash == masked {
-			return id, fmt.Errorf("the hash of %s is missing: whoever read the ACL may not change it", id.Name)
+			return id, fmt.Errorf("the password hash of %s is masked; read the ACL with the admin permission to get the hash", id.Name)
 		}
 		if user == "" || err != nil || len(sum) != sha256.Size && len(sum) != sha1.Size {
-			return id, errors.New("the id of digest is user:hash, the hash being base64(sha256(user:password)), or sha1 as ZooKeeper has it")
+			return id, errors.New("a digest id must be user:hash, where hash is base64(sha256(user:password)) or ZooKeeper's SHA-1 equivalent")
 		}
 	case IP:
 		r, err := parseRange(id.Name)
@@ -141,17 +143,17 @@ func (id ID) check() (ID, error) {
 		id.Name = formatRange(r)
 	case X509:
 		if id.Name == "" {
-			return id, errors.New("the id of x509 is the subject of a certificate, like CN=bob,O=Example")
+			return id, errors.New("an x509 id must be a certificate subject, such as CN=bob,O=Example")
 		}
 	default:
-		return id, fmt.Errorf("%s cannot be in a list", id.Scheme)
+		return id, fmt.Errorf("the scheme %s cannot be used in an ACL", id.Scheme)
 	}
 	return id, nil
 }
 
-// parseRange is an address, or a range of them.
+// parseRange parses an IP address or a CIDR range.
 func parseRange(s string) (netip.Prefix, error) {
-	wrong := fmt.Errorf("the id of ip is an address or a range, like 10.0.0.0/8 or fd00::1, not %q", s)
+	wrong := fmt.Errorf("an ip id must be an address or a range, such as fd00::1 or 10.0.0.0/8, not %q", s)
 	if r, err := netip.ParsePrefix(s); err == nil {
 		if a := r.Addr(); a.Is4In6() {
 			if r.Bits() < 96 {
@@ -176,5 +178,5 @@ func formatRange(r netip.Prefix) string {
 	return r.String()
 }
 
-// AddrID is the identity of a request that came from an address.
+// AddrID returns the identity of a caller at the address a.
 func AddrID(a netip.Addr) ID { return ID{IP, a.Unmap().WithZone("").String()} }

@@ -9,11 +9,11 @@ import (
 	"unique"
 )
 
-// Limits of a list.
+// Limits of an ACL.
 const (
-	// MaxEntries bounds its entries.
+	// MaxEntries limits the number of entries.
 	MaxEntries = 64
-	// MaxListBytes bounds its encoding.
+	// MaxListBytes limits the size of the encoding.
 	MaxListBytes = 8 << 10
 )
 
@@ -23,19 +23,20 @@ type Entry struct {
 	Perms Perms
 }
 
-// String is the entry as ZooKeeper's command line has it: scheme:id:perms.
+// String formats the entry as scheme:id:perms, as ZooKeeper's command line does.
 func (e Entry) String() string { return e.ID.String() + ":" + e.Perms.String() }
 
-// List is who may do what with a znode. It never changes. The zero List is open: world:anyone:cdrwa.
+// List is an immutable access control list. The zero List is open: it is equivalent to world:anyone:cdrwa.
 //
-// A list is kept once in a process, however many znodes have it, and goes when the last of them does: what is kept in a znode is where it is. Lists
-// that say the same in the same order are equal (==).
+// Lists are interned. A process stores each distinct list once, however many znodes use it, and frees it with the last
+// of them. Lists with the same entries in the same order are equal under ==.
 type List struct{ text unique.Handle[string] }
 
-// NewList is the list of some entries, without those that are there before. None may be of the scheme auth: see Expand.
+// NewList returns the list of the given entries, without duplicates. Entries with the scheme Auth must be replaced with
+// Expand first.
 func NewList(entries []Entry) (List, error) {
 	if len(entries) == 0 || len(entries) > MaxEntries {
-		return List{}, fmt.Errorf("a list of %d entries, there must be 1 to %d", len(entries), MaxEntries)
+		return List{}, fmt.Errorf("the ACL has %d entries; it must have 1 to %d", len(entries), MaxEntries)
 	}
 	var b []byte
 	seen := make([]Entry, 0, len(entries))
@@ -54,12 +55,12 @@ func NewList(entries []Entry) (List, error) {
 		b = appendHead(b, e.Scheme, e.Perms, e.keptName())
 	}
 	if len(b) > MaxListBytes {
-		return List{}, fmt.Errorf("a list of %d bytes, the limit is %d", len(b), MaxListBytes)
+		return List{}, fmt.Errorf("the ACL is %d bytes; the limit is %d", len(b), MaxListBytes)
 	}
 	return kept(string(b)), nil
 }
 
-// open is the encoding of the list that grants everything to everybody, which is not kept.
+// openEncoding is the encoding of world:anyone:cdrwa, which is represented by the zero List instead of being interned.
 var open = string(appendHead(nil, World, All, Anyone))
 
 func kept(text string) List {
@@ -69,19 +70,20 @@ func kept(text string) List {
 	return List{unique.Make(text)}
 }
 
-// keptName is the name as it is in the encoding: of a range the bytes of its first address, then how many bits of it count.
+// encodedName returns the name as it is encoded. An IP range is the bytes of its first address followed by the prefix
+// length.
 func (id ID) keptName() string {
 	if id.Scheme != IP {
 		return id.Name
 	}
-	r, _ := parseRange(id.Name) // it was checked
+	r, _ := parseRange(id.Name) // The name has already been validated.
 	return string(append(r.Addr().AsSlice(), byte(r.Bits())))
 }
 
-// IsOpen says whether everybody may everything.
+// IsOpen reports whether l is the open list, world:anyone:cdrwa.
 func (l List) IsOpen() bool { return l == List{} }
 
-// Encoded is the list in the log and in states, "" of one that is open.
+// Encoded returns the encoding used in the log and in snapshots. It is "" for the open list.
 func (l List) Encoded() string {
 	if l.IsOpen() {
 		return ""
@@ -89,7 +91,7 @@ func (l List) Encoded() string {
 	return l.text.Value()
 }
 
-// Decode is the list that was encoded as s, which may be anything. It copies what it keeps.
+// Decode parses and validates an untrusted encoding. The result does not share memory with s.
 func Decode(s string) (List, error) {
 	if s == "" {
 		return List{}, nil
@@ -97,27 +99,27 @@ func Decode(s string) (List, error) {
 	var entries []Entry
 	for rest := s; rest != ""; {
 		if !whole(rest) || len(entries) == MaxEntries {
-			return List{}, errors.New("an ACL that is cut short, or too long")
+			return List{}, errors.New("the encoded ACL is truncated or too long")
 		}
 		var h head
 		h, rest = cut(rest)
 		id, ok := h.id()
 		if !ok {
-			return List{}, errors.New("an ACL that cannot be")
+			return List{}, errors.New("the encoded ACL is invalid")
 		}
 		entries = append(entries, Entry{id, h.perms})
 	}
 	l, err := NewList(entries)
 	if err != nil || l.Encoded() != s {
-		return List{}, errors.New("an ACL that cannot be")
+		return List{}, errors.New("the encoded ACL is invalid")
 	}
 	return l, nil
 }
 
-// Known is Decode of what is known to be encoded right.
+// Known is like Decode for an encoding that is known to be valid.
 func Known(s string) List { return kept(s) }
 
-// id is whom an entry names; ok is false if it cannot be read.
+// id returns the identity that the entry names. ok is false if the encoding is invalid.
 func (h head) id() (id ID, ok bool) {
 	if h.scheme != IP {
 		return ID{h.scheme, h.name}, true
@@ -131,7 +133,7 @@ func (h head) id() (id ID, ok bool) {
 	return ID{IP, formatRange(r)}, r.IsValid()
 }
 
-// Entries yields the entries, of the open list its one.
+// Entries yields the entries of the list. The open list has the single entry world:anyone:cdrwa.
 func (l List) Entries() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		text := l.Encoded()
@@ -148,7 +150,7 @@ func (l List) Entries() iter.Seq[Entry] {
 	}
 }
 
-// HasHashes says whether passwords are in the list, as hashes.
+// HasHashes reports whether the list contains password hashes.
 func (l List) HasHashes() bool {
 	for s := l.Encoded(); s != ""; {
 		var e head
@@ -159,7 +161,7 @@ func (l List) HasHashes() bool {
 	return false
 }
 
-// Allows says whether somebody may do all that p says.
+// Allows reports whether the list grants the caller every permission in p.
 func (l List) Allows(who Who, p Perms) bool {
 	if l.IsOpen() || who.Super() {
 		return true

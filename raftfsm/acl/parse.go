@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Parse reads entries as ZooKeeper's command line takes them: scheme:id:perms, separated by commas. A comma is part of an id unless a scheme
-// follows: the names of certificates have commas.
+// Parse parses comma-separated scheme:id:perms entries, as ZooKeeper's command line does. Certificate subjects contain
+// commas, so a comma only starts a new entry if a scheme follows it.
 func Parse(s string) (entries []Entry, err error) {
 	for s != "" {
 		end := len(s)
@@ -22,14 +22,14 @@ func Parse(s string) (entries []Entry, err error) {
 			return nil, err
 		}
 		if entries = append(entries, e); len(entries) > MaxEntries {
-			return nil, fmt.Errorf("more than %d entries", MaxEntries)
+			return nil, fmt.Errorf("the ACL has more than %d entries", MaxEntries)
 		}
 		if end == len(s) {
 			return entries, nil
 		}
 		s = s[end+1:]
 	}
-	return nil, errors.New("an ACL has at least one entry, scheme:id:perms, like world:anyone:r")
+	return nil, errors.New("an ACL needs at least one entry of the form scheme:id:perms, such as world:anyone:r")
 }
 
 func beginsEntry(s string) bool {
@@ -48,17 +48,18 @@ func parseEntry(s string) (e Entry, err error) {
 		return e, err
 	}
 	if last < 0 {
-		return e, errors.New("an entry is scheme:id:perms, like world:anyone:r or auth::cdrwa")
+		return e, errors.New("an entry must have the form scheme:id:perms, such as world:anyone:r or auth::cdrwa")
 	}
 	e.Name = rest[:last]
 	e.Perms, err = ParsePerms(rest[last+1:])
 	return e, err
 }
 
-// ErrNobody says that auth stands for nobody: who sets the list has neither logged in nor shown a certificate.
-var ErrNobody = errors.New("auth stands for who sets the ACL, and the request has neither a login nor a certificate")
+// ErrNobody indicates that the auth scheme cannot be expanded, because the caller has neither logged in nor presented a
+// certificate.
+var ErrNobody = errors.New("the auth scheme refers to the caller, but the request has neither a login nor a client certificate")
 
-// Expand puts the identities of who sets a list in the place of auth: what they have shown, and not where they come from.
+// Expand replaces each Auth entry with the caller's authenticated identities. The caller's IP address is not included.
 func Expand(entries []Entry, who Who) ([]Entry, error) {
 	var all []Entry
 	for _, e := range entries {

@@ -8,24 +8,24 @@ import (
 // Perms is a set of permissions. The numbers are ZooKeeper's.
 type Perms uint8
 
-// The permissions. Create and Delete are about the children of a znode.
+// The permissions. Create and Delete apply to the children of a znode.
 const (
 	Read Perms = 1 << iota
 	Write
 	Create
 	Delete
 	Admin
-	// All is each of them.
+	// All is the set of all permissions.
 	All = 1<<iota - 1
 )
 
-// letters are the permissions as ZooKeeper's command line has them.
+// letters maps permissions to the letters that ZooKeeper's command line uses.
 var letters = [...]struct {
 	letter byte
 	perm   Perms
 }{{'c', Create}, {'d', Delete}, {'r', Read}, {'w', Write}, {'a', Admin}}
 
-// String is the letters of the permissions, in the order cdrwa.
+// String returns the letters of the permissions in the order cdrwa.
 func (p Perms) String() string {
 	var b []byte
 	for _, l := range letters {
@@ -36,7 +36,7 @@ func (p Perms) String() string {
 	return string(b)
 }
 
-// ParsePerms is the set of the letters in s, which may be in any order, each once. "" is none.
+// ParsePerms parses permission letters in any order. A letter may appear only once, and "" is the empty set.
 func ParsePerms(s string) (p Perms, err error) {
 next:
 	for i := range len(s) {
@@ -46,7 +46,7 @@ next:
 				continue next
 			}
 		}
-		return 0, fmt.Errorf("permissions are letters of cdrwa, each once, not %q", strings.ToValidUTF8(s, "?"))
+		return 0, fmt.Errorf("permissions must be letters from cdrwa without repeats, not %q", strings.ToValidUTF8(s, "?"))
 	}
 	return p, nil
 }

@@ -9,30 +9,32 @@ import (
 	"unicode/utf8"
 )
 
-// subjectKeywords are the attributes that RFC 2253 has a name for; all others are written by their number.
+// subjectKeywords maps attribute OIDs to their RFC 2253 keywords. Other attributes are written as numeric OIDs.
 var subjectKeywords = map[string]string{
 	"2.5.4.3": "CN", "2.5.4.6": "C", "2.5.4.7": "L", "2.5.4.8": "ST", "2.5.4.9": "STREET", "2.5.4.10": "O", "2.5.4.11": "OU",
 	"0.9.2342.19200300.100.1.25": "DC", "0.9.2342.19200300.100.1.1": "UID",
 }
 
-// attribute is a part of a name, as a certificate has it.
+// attribute is one attribute of a distinguished name.
 type attribute struct {
 	Type  asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
-// attributeSET are the attributes of one step of a name, mostly one. encoding/asn1 goes by the end of the type's name.
+// attributeSET is a relative distinguished name, which usually has one attribute. The suffix of the type's name makes
+// encoding/asn1 parse it as a SET.
 type attributeSET []attribute
 
-// SubjectID is the identity of who has a certificate with this subject (x509.Certificate.RawSubject). It is written as ZooKeeper does
-// (X509AuthenticationProvider, by Java's X500Principal.getName), so that lists that came from there hold: the last step first, CN=bob,O=Example.
+// SubjectID returns the identity for a certificate subject (x509.Certificate.RawSubject). The components are written in
+// reverse order, as in CN=bob,O=Example. The format matches ZooKeeper's X509AuthenticationProvider, which uses Java's
+// X500Principal.getName, so that imported ACLs keep working.
 func SubjectID(subject []byte) (ID, error) {
 	var steps []attributeSET
 	if rest, err := asn1.Unmarshal(subject, &steps); err != nil || len(rest) > 0 {
-		return ID{}, errors.New("the subject of the certificate cannot be read")
+		return ID{}, errors.New("the certificate's subject cannot be parsed")
 	}
 	if len(steps) == 0 {
-		return ID{}, errors.New("the certificate has no subject, so it names nobody")
+		return ID{}, errors.New("the certificate has no subject, so it does not identify a caller")
 	}
 	var names []string
 	for _, step := range slices.Backward(steps) {
@@ -44,12 +46,12 @@ func SubjectID(subject []byte) (ID, error) {
 	}
 	name := strings.Join(names, ",")
 	if strings.ContainsRune(name, utf8.RuneError) {
-		return ID{}, errors.New("the subject of the certificate is no UTF-8: two of them could look alike")
+		return ID{}, errors.New("the certificate's subject is not valid UTF-8, so it could be confused with another subject")
 	}
 	return ID{X509, name}.check()
 }
 
-// String is the attribute in RFC 2253, as Java writes it.
+// String formats the attribute according to RFC 2253, as Java does.
 func (a attribute) String() string {
 	name, known := subjectKeywords[a.Type.String()]
 	text, isText := a.text()
@@ -62,10 +64,11 @@ func (a attribute) String() string {
 	return name + "=" + escapeSubject(text)
 }
 
-// tagUniversalString is the kind of text that encoding/asn1 has no name for.
+// tagUniversalString is the ASN.1 tag of UniversalString, for which encoding/asn1 has no constant.
 const tagUniversalString = 28
 
-// text is the value where it is one of the kinds of text: its bytes, whatever kind it is, as in Java.
+// text returns the value and reports whether it has a string type. Like Java, it uses the raw bytes whatever the string
+// type is.
 func (a attribute) text() (string, bool) {
 	switch a.Value.Tag {
 	case asn1.TagUTF8String, asn1.TagPrintableString, asn1.TagIA5String, asn1.TagT61String, asn1.TagGeneralString, asn1.TagBMPString, tagUniversalString:

@@ -7,25 +7,27 @@ import (
 	"net/netip"
 )
 
-// MaxIDs bounds the identities of one request.
+// MaxIDs limits the number of identities of one caller.
 const MaxIDs = 4
 
-// MaxWhoBytes is at least how long a Who is.
+// MaxWhoBytes is an upper bound on the length of a Who.
 const MaxWhoBytes = MaxIDs * (headBytes + MaxIDBytes)
 
-// Who is all identities of a request, beside world:anyone, which everybody has. "" is nobody in particular.
+// Who holds all identities of a caller except world:anyone, which every caller has. The empty Who is an anonymous
+// caller.
 //
-// It is their encoding, as it is in the log: one after the other, each the scheme (u8), 0, the length of the name (u16, high byte first) and the
-// name, which of IP is the bytes of the address. So it costs nothing to read, and to hold against a list.
+// The string is the encoding used in the log, so it can be checked against a List without decoding. Each identity
+// consists of the scheme (u8), a zero byte, the length of the name (big-endian u16) and the name. For IP, the name is
+// the bytes of the address.
 type Who string
 
-// headBytes come before each name, in a Who as in a List.
+// headBytes is the size of the header before each name in a Who or a List.
 const headBytes = 4
 
-// NewWho is who has these identities. Super comes first, whatever the order.
+// NewWho returns the Who with the given identities. Super is always placed first.
 func NewWho(ids ...ID) (Who, error) {
 	if len(ids) > MaxIDs {
-		return "", fmt.Errorf("%d identities, the limit is %d", len(ids), MaxIDs)
+		return "", fmt.Errorf("the caller has %d identities; the limit is %d", len(ids), MaxIDs)
 	}
 	var b []byte
 	for _, id := range ids {
@@ -42,20 +44,20 @@ func NewWho(ids ...ID) (Who, error) {
 			}
 			name = string(a.Unmap().WithZone("").AsSlice())
 		default:
-			return "", fmt.Errorf("nobody is %s", id)
+			return "", fmt.Errorf("%s is not a valid identity for a caller", id)
 		}
 		if len(name) > MaxIDBytes {
-			return "", fmt.Errorf("an identity of %d bytes, the limit is %d", len(name), MaxIDBytes)
+			return "", fmt.Errorf("an identity is %d bytes; the limit is %d", len(name), MaxIDBytes)
 		}
 		b = appendHead(b, id.Scheme, 0, name)
 	}
 	return Who(b), nil
 }
 
-// Super says whether they may everything.
+// Super reports whether the caller is the superuser.
 func (w Who) Super() bool { return w != "" && Scheme(w[0]) == Super }
 
-// IDs yields the identities as they can be shown.
+// IDs yields the identities for display, omitting OldDigest.
 func (w Who) IDs() iter.Seq[ID] {
 	return func(yield func(ID) bool) {
 		for s := string(w); s != ""; {
@@ -73,12 +75,12 @@ func (w Who) IDs() iter.Seq[ID] {
 	}
 }
 
-// Validate says whether w is what NewWho gives: it may have come from anywhere.
+// Validate checks that an untrusted w is an encoding that NewWho could have produced.
 func (w Who) Validate() error {
 	n := 0
 	for s := string(w); s != ""; n++ {
 		if !whole(s) || n == MaxIDs {
-			return errors.New("identities that are cut short, or too many")
+			return errors.New("the encoded identities are truncated or too numerous")
 		}
 		var h head
 		first := s == string(w)
@@ -88,13 +90,13 @@ func (w Who) Validate() error {
 			h.scheme == Super && (size > 0 || !first),
 			h.scheme == IP && size != 4 && size != 16,
 			h.scheme != Super && h.scheme != IP && h.scheme != Digest && h.scheme != OldDigest && h.scheme != X509:
-			return errors.New("identities that cannot be")
+			return errors.New("the encoded identities are invalid")
 		}
 	}
 	return nil
 }
 
-// is says whether one of the identities is what an entry of a list names.
+// matches reports whether the ACL entry e names one of the identities.
 func (w Who) is(e head) bool {
 	if e.scheme == World {
 		return true
@@ -112,7 +114,8 @@ func (w Who) is(e head) bool {
 	return false
 }
 
-// inRange says whether an address is in a range: the bytes of its first address, then how many bits count.
+// inRange reports whether addr is in the range r, which is encoded as the bytes of its first address followed by the
+// prefix length.
 func inRange(addr, r string) bool {
 	last := len(r) - 1
 	if len(addr) != last {
@@ -127,7 +130,7 @@ func inRange(addr, r string) bool {
 	return rest == 0 || (addr[whole]^r[whole])>>(8-rest) == 0
 }
 
-// head is an identity of a Who, or an entry of a List.
+// rawEntry is one encoded identity of a Who or one encoded entry of a List.
 type head struct {
 	scheme Scheme
 	perms  Perms
@@ -139,13 +142,13 @@ func appendHead(b []byte, s Scheme, p Perms, name string) []byte {
 	return append(b, name...)
 }
 
-// cut takes the first off what is whole.
+// cutEntry splits off the first entry of s, which must be complete.
 func cut(s string) (h head, rest string) {
 	end := headBytes + int(s[2])<<8 + int(s[3])
 	return head{Scheme(s[0]), Perms(s[1]), s[headBytes:end]}, s[end:]
 }
 
-// whole says whether cut can take one off.
+// hasEntry reports whether s starts with a complete entry.
 func whole(s string) bool {
 	if len(s) < headBytes {
 		return false

@@ -9,64 +9,65 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Limits of the log. They are fixed: members must agree on what can be committed.
+// Limits of the log. They are not configurable, because all members must accept the same entries.
 const (
-	// MaxEntryCommands bounds the commands that share one raft entry.
+	// MaxEntryCommands limits the number of commands in one Raft entry.
 	MaxEntryCommands = 256
-	// SoftEntryBytes is where an entry takes no further command; one command alone may be larger.
+	// SoftEntryBytes is the size at which an entry accepts no more commands. A single command may be larger.
 	SoftEntryBytes = 512 << 10
-	// MaxBatchTxns bounds the transactions of one command.
+	// MaxBatchTxns limits the number of transactions in one command.
 	MaxBatchTxns = 256
-	// MaxBatchOps bounds the ops of all its transactions together.
+	// MaxBatchOps limits the total number of ops in one command.
 	MaxBatchOps = znode.MaxTxnOps
-	// MaxCommandBytes bounds one encoded command: the data of its transactions, their paths and the rest.
+	// MaxCommandBytes limits the size of an encoded command, including data, paths and headers.
 	MaxCommandBytes = znode.MaxTxnBytes + MaxBatchOps*(znode.MaxPathBytes+znode.MaxTags*20+64) + MaxBatchTxns*(txnHeadBytes+whoBytes)
 )
 
-// Origin is a run of a member's process: random, new with each start. With Seq it names a request, so that the member
-// finds the outcome in its own log, however the command got there.
+// Origin is a random number that identifies one run of a member's process. Together with Command.Seq it identifies a
+// proposal, so that the member can find the result in its own log however the command got there.
 type Origin uint64
 
-// Command is one transaction on its way through the log, or several that are carried out in this order with nothing in between.
-// They share the command's fate, not one another's: each has its own zxid, or is refused for itself.
+// Command is the unit of replication: one or more transactions that are applied consecutively. They are committed
+// together, but are not atomic as a group: each transaction gets its own zxid or is rejected on its own.
 type Command struct {
 	Origin Origin
 	Seq    uint64
 	Txns   []znode.Txn
-	// Restore is a step of a restore; then there are no transactions.
+	// Restore, if not nil, is a step of a restore. Txns is then empty.
 	Restore *RestoreStep
 }
 
-// ErrMalformed is wrapped by every error of this package about bytes.
+// ErrMalformed is wrapped by every error about an invalid encoding.
 var ErrMalformed = errors.New("malformed command")
 
 func malformed(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrMalformed, fmt.Sprintf(format, args...))
 }
 
-// Kinds of command. A number is never used twice.
+// Kinds of command. Numbers are never reused.
 const (
 	kindTxn        = 1
-	kindSessionTxn = 2 // the same, with the key of the session it belongs to behind the number
-	kindBatch      = 3 // any number of transactions, each with a head
+	kindSessionTxn = 2 // like kindTxn, with the session key after the sequence number
+	kindBatch      = 3 // any number of transactions, each with a header
 	kindRestore    = 6 // a step of a restore
 )
 
-// Bits of the first byte of a transaction's head.
+// Flags in the first byte of a transaction's header.
 const (
-	txnSession = 1 << iota // the key of its session follows
-	txnOnce                // key and fingerprint of one that is carried out once follow
-	txnWho                 // the identities of who asks follow, or nothing if they are those of the transaction before
-	txnFlags               // the first bit that means nothing
+	txnSession = 1 << iota // the session key follows
+	txnOnce                // the idempotency key's hash and the fingerprint follow
+	txnWho                 // the caller's identities follow; an empty string repeats the previous transaction's
+	txnFlags               // the first unused bit
 )
 
-// whoBytes is at least how long the identities are.
+// whoBytes is an upper bound on the size of the encoded identities.
 const whoBytes = acl.MaxWhoBytes + binary.MaxVarintLen64
 
-// txnHeadBytes is at least how long the head of a transaction in a batch is: flags, session, once, number of ops.
+// txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once
+// and number of ops.
 const txnHeadBytes = 1 + len(znode.SessionKey{}) + 32 + binary.MaxVarintLen64
 
-// Append encodes c behind b.
+// Append appends the encoding of c to b.
 func (c *Command) Append(b []byte) []byte {
 	kind := byte(kindBatch)
 	if c.Restore != nil {
@@ -96,7 +97,7 @@ func (c *Command) Append(b []byte) []byte {
 	return appendOps(b, c.Txns[0].Ops)
 }
 
-// appendHead is what comes before the ops of a transaction in a batch; the one before it is of before.
+// appendHead appends the header of a transaction in a batch. before is the caller of the previous transaction.
 func appendHead(b []byte, t *znode.Txn, before acl.Who) []byte {
 	var flags byte
 	if t.Session != nil {
@@ -133,7 +134,7 @@ func appendOps(b []byte, ops []znode.Op) []byte {
 	return b
 }
 
-// Size is about how many bytes Append adds, never fewer.
+// Size returns an upper bound on the number of bytes that Append adds.
 func (c *Command) Size() int {
 	n := 32 + len(c.Txns)*txnHeadBytes
 	if c.Restore != nil {
@@ -154,7 +155,7 @@ func (c *Command) Size() int {
 	return n
 }
 
-// Grows says whether any of its transactions can make the state larger.
+// Grows reports whether the command can make the state larger.
 func (c *Command) Grows() bool {
 	for i := range c.Txns {
 		if c.Txns[i].Grows() {
@@ -164,16 +165,16 @@ func (c *Command) Grows() bool {
 	return c.Restore != nil && c.Restore.Kind == RestorePiece
 }
 
-// Validate says whether the command is one that the log may hold.
+// Validate returns an error if the command must not be written to the log.
 func (c *Command) Validate() error {
 	if c.Restore != nil {
 		if len(c.Txns) > 0 {
-			return errors.New("a step of a restore has transactions")
+			return errors.New("a restore step must not contain transactions")
 		}
 		return c.Restore.validate()
 	}
 	if n := len(c.Txns); n == 0 || n > MaxBatchTxns {
-		return fmt.Errorf("%d transactions, there must be 1 to %d", n, MaxBatchTxns)
+		return fmt.Errorf("the batch has %d transactions; it must have 1 to %d", n, MaxBatchTxns)
 	}
 	ops, data := 0, 0
 	for i := range c.Txns {
@@ -188,23 +189,23 @@ func (c *Command) Validate() error {
 	}
 	switch {
 	case ops > MaxBatchOps:
-		return fmt.Errorf("%d ops, the limit is %d", ops, MaxBatchOps)
+		return fmt.Errorf("the batch has %d ops; the limit is %d", ops, MaxBatchOps)
 	case data > znode.MaxTxnBytes:
-		return fmt.Errorf("%d bytes of data, the limit is %d", data, znode.MaxTxnBytes)
+		return fmt.Errorf("the batch has %d bytes of data; the limit is %d", data, znode.MaxTxnBytes)
 	}
 	return nil
 }
 
-// Decode reads one command, all of b, and checks it: what it gives, Apply can judge. The strings in it are b's own
-// bytes, so b must not change while the command is in use.
+// Decode decodes and validates one command, which must occupy all of b. The result is safe to apply. Its strings share
+// memory with b, so b must not be modified while the command is in use.
 func (c *Command) Decode(b []byte) error {
 	if len(b) > MaxCommandBytes {
-		return malformed("%d bytes, the limit is %d", len(b), MaxCommandBytes)
+		return malformed("the command is %d bytes; the limit is %d", len(b), MaxCommandBytes)
 	}
 	r := reader{b: b}
 	kind := r.byte()
 	if kind == 0 || kind > kindBatch && kind != kindRestore {
-		return malformed("kind %d", kind)
+		return malformed("unknown kind %d", kind)
 	}
 	c.Origin = Origin(r.uint64())
 	c.Seq = r.num()
@@ -218,7 +219,7 @@ func (c *Command) Decode(b []byte) error {
 		n = r.num()
 	}
 	if n == 0 || n > MaxBatchTxns {
-		return malformed("%d transactions", n)
+		return malformed("invalid transaction count %d", n)
 	}
 	c.room(int(n))
 	ops, data := 0, 0
@@ -243,7 +244,7 @@ func (c *Command) Decode(b []byte) error {
 	return c.check(&r)
 }
 
-// check ends a Decode.
+// finishDecode checks that r was consumed exactly and that the command is valid.
 func (c *Command) check(r *reader) error {
 	if err := r.end(); err != nil {
 		return err
@@ -254,8 +255,8 @@ func (c *Command) check(r *reader) error {
 	return nil
 }
 
-// Release lets go of what Decode gave, but for the room, which the next Decode uses: ops that it does not reach would keep the bytes
-// of their commands alive.
+// Release drops the references to the decoded bytes, but keeps the slices for the next Decode. Without it, ops that the
+// next Decode does not overwrite would keep old log entries in memory.
 func (c *Command) Release() {
 	for i := range c.Txns {
 		t := &c.Txns[i]
@@ -265,7 +266,7 @@ func (c *Command) Release() {
 	c.Restore = nil
 }
 
-// room makes place for n transactions, and keeps that of the ops of those that were there.
+// resizeTxns sets the length of c.Txns to n, reusing the existing op slices.
 func (c *Command) room(n int) {
 	if n > cap(c.Txns) {
 		c.Txns = append(c.Txns[:cap(c.Txns)], make([]znode.Txn, n-cap(c.Txns))...)
@@ -273,7 +274,7 @@ func (c *Command) room(n int) {
 	c.Txns = c.Txns[:n]
 }
 
-// head reads what comes before the ops of a transaction; the one before it is of before.
+// head reads the header of a transaction. before is the caller of the previous transaction.
 func (r *reader) head(kind byte, t *znode.Txn, before acl.Who) {
 	t.Session, t.Once, t.Who = nil, nil, ""
 	var flags byte

@@ -1,7 +1,7 @@
-// Package command is what members propose to one another and what comes back: a transaction with what Apply needs to
-// know about its request, how many of them share one raft log entry, and how all that is encoded.
+// Package command defines the contents of the Raft log and the ways in which a proposal can fail. A Command wraps
+// transactions with the identity of their proposal, and an Entry groups commands into one Raft log entry.
 //
-// The encoding is versioned: an entry once written stays readable by every later version (golden files hold that). A
-// committed entry that cannot be decoded is a bug or a broken disk, never a client's doing: whatever a client or a
-// member sends is decoded and checked before it is proposed.
+// The encoding is versioned, and golden files ensure that every later version of holt can read an entry once it has
+// been written. Input from clients and other members is decoded and validated before it is proposed, so a committed
+// entry that cannot be decoded indicates a bug or a damaged disk.
 package command

@@ -8,25 +8,27 @@ import (
 // entryVersion is the first byte of every entry.
 const entryVersion = 1
 
-// headBytes is the version and the checksum.
+// headBytes is the size of the version and the checksum.
 const headBytes = 1 + crc32.Size
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Entry is the content of one raft log entry: the commands that were waiting when the leader made it. Without commands
-// it is an Epoch, the first entry of a leader: it proves that something of its term was committed.
+// Entry is the content of one Raft log entry: the commands that were waiting when the leader created it. An entry
+// without commands marks a position in the log. A new leader writes one first, to prove that an entry of its term has
+// been committed.
 type Entry struct {
-	// Term the leader proposed it in. An entry that ends up in another term than this is void: none of its commands
-	// is carried out, so that whoever proposed them knows from the term alone that they are not to come any more.
+	// Term is the term in which the leader proposed the entry. If Raft stores it under any other term, the entry is
+	// stale and none of its commands is applied. A proposer can therefore tell from the term alone that a command will
+	// never be applied.
 	Term uint64
-	// Time is the leader's clock, ms since the Unix epoch.
+	// Time is the leader's clock in milliseconds since the Unix epoch.
 	Time int64
-	// Commands are encoded, each as Append gives it.
+	// Commands holds the encoded commands.
 	Commands [][]byte
 }
 
-// Append encodes e behind b: version, CRC32C of all that follows, term, time, number of commands, commands with their
-// lengths.
+// Append appends the encoding of e to b: the version, the CRC32C of the remaining bytes, the term, the time, the number
+// of commands and the length-prefixed commands.
 func (e *Entry) Append(b []byte) []byte {
 	start := len(b)
 	b = append(b, entryVersion, 0, 0, 0, 0)
@@ -41,7 +43,7 @@ func (e *Entry) Append(b []byte) []byte {
 	return b
 }
 
-// Size is about how many bytes Append adds, never fewer.
+// Size returns an upper bound on the number of bytes that Append adds.
 func (e *Entry) Size() int {
 	n := headBytes + 3*binary.MaxVarintLen64
 	for _, c := range e.Commands {
@@ -50,7 +52,7 @@ func (e *Entry) Size() int {
 	return n
 }
 
-// Decode reads an entry, all of b. The commands are parts of b and not looked into.
+// Decode decodes an entry, which must occupy all of b. The commands share memory with b and are not validated.
 func (e *Entry) Decode(b []byte) error {
 	if err := CheckEntry(b); err != nil {
 		return err
@@ -59,7 +61,7 @@ func (e *Entry) Decode(b []byte) error {
 	e.Term, e.Time = r.num(), int64(r.num())
 	n := r.num()
 	if n > MaxEntryCommands {
-		return malformed("%d commands in an entry, the limit is %d", n, MaxEntryCommands)
+		return malformed("the entry has %d commands; the limit is %d", n, MaxEntryCommands)
 	}
 	e.Commands = e.Commands[:0]
 	for range n {
@@ -68,16 +70,16 @@ func (e *Entry) Decode(b []byte) error {
 	return r.end()
 }
 
-// CheckEntry says whether b is whole: its version and checksum.
+// CheckEntry verifies the version and checksum of an encoded entry.
 func CheckEntry(b []byte) error {
 	if len(b) < headBytes {
-		return malformed("an entry of %d bytes", len(b))
+		return malformed("an entry of %d bytes is too short", len(b))
 	}
 	if b[0] != entryVersion {
-		return malformed("entry version %d, this program reads %d", b[0], entryVersion)
+		return malformed("unsupported entry version %d; this version of holt reads version %d", b[0], entryVersion)
 	}
 	if binary.LittleEndian.Uint32(b[1:]) != crc32.Checksum(b[headBytes:], castagnoli) {
-		return malformed("the checksum of an entry differs: the disk or the memory it was read from is damaged")
+		return malformed("entry checksum mismatch: the disk or memory that the entry was read from is damaged")
 	}
 	return nil
 }

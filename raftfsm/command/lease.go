@@ -2,35 +2,36 @@ package command
 
 import "holt/raftfsm/znode"
 
-// Lease is what the leader knows about a session: how long it has, which is in its memory and not in the state.
+// Lease is the leader's view of a session. The remaining time is held in the leader's memory and is not replicated.
 type Lease struct {
-	// Owner is the session's public name, 0 if it is not known.
+	// Owner is the session's public name, or 0 if the session is unknown.
 	Owner znode.Owner
-	// Alive says whether the session can still be used. If not, it is over for good.
+	// Alive reports whether the session can still be used. Once false, it never becomes true again.
 	Alive bool
-	// Timeout in ms, of one that is alive.
+	// Timeout is the timeout of a live session in milliseconds.
 	Timeout int64
-	// ExpiresIn is how long it has without renewal, in ms from the moment the leader was asked.
+	// ExpiresIn is the time until the session expires without a renewal, in milliseconds from when the leader was
+	// asked.
 	ExpiresIn int64
-	// Reason is why it is over; 0 if it ended too long ago, or never was.
+	// Reason is why the session ended. It is 0 if the session never existed or ended too long ago.
 	Reason znode.Reason
 }
 
-// SessionChange is what an applied command meant for a session.
+// SessionChange is the effect of an applied command on a session.
 type SessionChange struct {
 	Session *znode.Session
 	Kind    ChangeKind
 }
 
-// ChangeKind is what happened to the session.
+// ChangeKind is the kind of a SessionChange.
 type ChangeKind uint8
 
 // The kinds of change.
 const (
-	// SessionOpened: it begins.
+	// SessionOpened means that the session was opened.
 	SessionOpened ChangeKind = iota + 1
-	// SessionUsed: it carried out a transaction, which is a sign of life.
+	// SessionUsed means that the session applied a transaction, which counts as a renewal.
 	SessionUsed
-	// SessionClosed: it is over.
+	// SessionClosed means that the session ended.
 	SessionClosed
 )

@@ -2,41 +2,42 @@ package command
 
 import "fmt"
 
-// MemberSpec is a server as it is to be in the cluster.
+// MemberSpec is the desired configuration of a cluster member.
 type MemberSpec struct {
-	Name     string // for ever
+	Name     string // never changes
 	RaftAddr string // host:port; the host is resolved at each dial
-	URL      string // for clients
-	// Voter says that it votes once it has caught up. Who never votes is an observer: it serves reads and streams and forwards writes.
+	URL      string // address for clients
+	// Voter makes the member a voter once it has caught up. Otherwise it is an observer, which serves reads and streams
+	// and forwards writes.
 	Voter bool
 }
 
-// ChangeReason is why a change of the members was refused. Nothing was changed then.
+// ChangeReason is the reason that a membership change was rejected. A rejected change has no effect.
 type ChangeReason int
 
-// The reasons.
+// The reasons for rejecting a membership change.
 const (
-	// ChangeInvalid: the request itself makes no sense.
+	// ChangeInvalid means that the request is invalid.
 	ChangeInvalid ChangeReason = iota + 1
-	// ChangeNoMember: there is no member of that name.
+	// ChangeNoMember means that no member has the given name.
 	ChangeNoMember
-	// ChangeInProgress: another change is under way; ask again.
+	// ChangeInProgress means that another change is in progress. The request can be retried.
 	ChangeInProgress
-	// ChangeUnsafe: too few voters could be reached, before or after it, for the cluster to go on working.
+	// ChangeUnsafe means that too few voters are reachable to form a quorum before or after the change.
 	ChangeUnsafe
 )
 
-// ChangeError is a refused change of the members. Other errors are those of this package: ErrNoLeader says that nothing was done,
-// ErrUnknown that it may be done yet.
+// ChangeError is a rejected membership change. A change can also fail with the other errors of this package: after
+// ErrNoLeader it was not applied, and after ErrUnknown it may still be.
 type ChangeError struct {
 	Reason ChangeReason
-	Detail string // a sentence for people
+	Detail string // human-readable explanation
 }
 
-// Error is the sentence.
+// Error returns e.Detail.
 func (e *ChangeError) Error() string { return e.Detail }
 
-// Refuse makes a ChangeError.
+// Refuse returns a *ChangeError with a formatted detail.
 func Refuse(r ChangeReason, format string, args ...any) error {
 	return &ChangeError{r, fmt.Sprintf(format, args...)}
 }

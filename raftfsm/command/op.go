@@ -7,25 +7,26 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Bits of an op's flags.
+// Flags of an encoded op.
 const (
 	opIf        = 1 << iota // tags follow
 	opAbsent                // the znode must not exist
-	opSession               // what it says about a session follows
-	opParents               // missing parents are made
-	opRecursive             // what is below goes too
-	opReplace               // what is there gets the data
-	opSeal                  // the seal of a session to open follows
-	opNumber                // a TTL, or a number of children, follows
+	opSession               // the SessionOp follows
+	opParents               // missing parents are created
+	opRecursive             // the whole subtree is deleted
+	opReplace               // an existing znode is overwritten
+	opSeal                  // the seal of a new session follows
+	opNumber                // a TTL or a count of children follows
 )
 
-// opACL is a bit of an op's mode, since all of its flags mean something: an ACL follows. Only that of a load can be open to all.
+// opACL indicates that an ACL follows. It is stored in the mode byte because the flags byte is full. Only a Load op may
+// encode an open ACL.
 const opACL = 0x80
 
-// opLabel is another bit of the mode: the label of a session to open follows.
+// opLabel indicates that the label of a new session follows. It is also stored in the mode byte.
 const opLabel = 0x40
 
-// sessionOpBytes is at least what an op says about a session, without the text of its label.
+// sessionOpBytes is an upper bound on the size of an encoded SessionOp, excluding the text of its label.
 const sessionOpBytes = len(znode.SessionKey{}) + 4*binary.MaxVarintLen64 + 2*binary.MaxVarintLen16 + 2 + len(znode.Seal{})
 
 func appendOp(b []byte, op *znode.Op) []byte {
@@ -111,7 +112,7 @@ func appendString(b []byte, s string) []byte {
 func (r *reader) ops(t *znode.Txn) error {
 	n := r.num()
 	if n == 0 || n > znode.MaxTxnOps {
-		return malformed("%d ops", n)
+		return malformed("invalid op count %d", n)
 	}
 	if uint64(cap(t.Ops)) < n {
 		t.Ops = make([]znode.Op, 0, min(n, uint64(len(r.b))))
@@ -136,7 +137,7 @@ func (r *reader) op(op *znode.Op) error {
 	if flags&opIf != 0 {
 		n := r.num()
 		if n == 0 || n > znode.MaxTags {
-			return malformed("%d tags", n)
+			return malformed("invalid tag count %d", n)
 		}
 		op.If = make([]znode.Tag, n)
 		for i := range op.If {
@@ -159,11 +160,11 @@ func (r *reader) op(op *znode.Op) error {
 		l, err := acl.Decode(r.str())
 		op.ACL, op.WithACL = l, op.Kind == znode.Load
 		if err != nil || l.IsOpen() && !op.WithACL {
-			return malformed("an op has no sound ACL")
+			return malformed("an op has an invalid ACL")
 		}
 	}
 	if r.bad || (flags&opSeal != 0 || mode&opLabel != 0) && flags&opSession == 0 {
-		return malformed("an op is cut short or has flags that do not fit")
+		return malformed("an op is truncated or has inconsistent flags")
 	}
 	var err error
 	if op.Mode.Sequential() {
@@ -189,7 +190,7 @@ func (r *reader) sessionOp(mode, flags byte) *znode.SessionOp {
 	}
 	if mode&opLabel != 0 {
 		s.Label = znode.Label{Name: r.str(), From: r.str()}
-		r.bad = r.bad || s.Label == znode.Label{} // which is not written
+		r.bad = r.bad || s.Label == znode.Label{} // An empty label is never encoded.
 	}
 	return s
 }

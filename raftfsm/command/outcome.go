@@ -5,35 +5,36 @@ import (
 	"fmt"
 )
 
-// How a proposal can end other than with a result. All but ErrUnknown mean that it was not carried out and never will be, see
-// NotDone.
+// Errors with which a proposal can fail. All except ErrUnknown mean that the proposal was not applied and never will
+// be; see NotDone.
 var (
-	// ErrNoLeader: there is no leader to propose to, or it changed before the command was in its log.
+	// ErrNoLeader means that there is no leader, or that the leader changed before the command reached its log.
 	ErrNoLeader = errors.New("there is no leader at the moment")
-	// ErrBehind: this member has not caught up far enough to answer.
+	// ErrBehind means that this member has not caught up far enough to serve the request.
 	ErrBehind = errors.New("this member has not caught up yet")
-	// ErrAlone is ErrBehind of a member that can not catch up, since there is no leader.
-	ErrAlone = fmt.Errorf("%w since it started, because there is no leader: a majority of the members has to run. Start the others; "+
-		"if their disks are lost for good, holt recover --help says how to go on without them", ErrBehind)
-	// ErrShuttingDown: this member is stopping.
+	// ErrAlone means that this member cannot catch up because there is no leader. It wraps ErrBehind.
+	ErrAlone = fmt.Errorf("%w since it started, because there is no leader: a majority of the members must be running. Start the others; "+
+		"if their disks are permanently lost, see 'holt recover --help'", ErrBehind)
+	// ErrShuttingDown means that this member is stopping.
 	ErrShuttingDown = errors.New("this member is shutting down")
-	// ErrThrottled: more is waiting than the limit allows.
+	// ErrThrottled means that the queue of pending writes is full.
 	ErrThrottled = errors.New("too many writes are waiting")
-	// ErrDiskFull: the leader's disk has less room than its reserve; only what does not grow the state is taken.
+	// ErrDiskFull means that the leader's free space is below its reserve. Only commands that cannot grow the state are
+	// accepted.
 	ErrDiskFull = errors.New("the disk is nearly full")
-	// ErrUnknown: the command was proposed and may or may not be carried out, now or later.
+	// ErrUnknown means that the command was proposed, and may have been applied or may still be applied later.
 	ErrUnknown = errors.New("the outcome is unknown")
 )
 
-// NotDone says whether an error of a proposal means that it was certainly not carried out and never will be.
+// NotDone reports whether err guarantees that the proposal was not applied and never will be.
 func NotDone(err error) bool {
 	return MayRetry(err) || isAny(err, ErrShuttingDown, ErrDiskFull)
 }
 
-// MayRetry says whether a proposal was certainly not carried out, for a reason that is likely to pass soon.
+// MayRetry reports whether err guarantees that the proposal was not applied, and its cause is likely to be transient.
 func MayRetry(err error) bool { return isAny(err, ErrNoLeader, ErrBehind, ErrThrottled) }
 
-// isAny says whether err is one of these and not of unknown outcome.
+// isAny reports whether err wraps one of the given errors and does not wrap ErrUnknown.
 func isAny(err error, these ...error) bool {
 	if errors.Is(err, ErrUnknown) {
 		return false

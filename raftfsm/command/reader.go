@@ -5,7 +5,7 @@ import (
 	"unsafe"
 )
 
-// reader takes bytes apart. Once there are too few, everything reads as zero and bad stays set.
+// reader parses untrusted bytes. After the first error, bad stays set and every read returns a zero value.
 type reader struct {
 	b   []byte
 	bad bool
@@ -48,7 +48,7 @@ func (r *reader) num() uint64 {
 	return v
 }
 
-// bytes reads a length and so many bytes.
+// bytes reads a length-prefixed byte string.
 func (r *reader) bytes() []byte {
 	n := r.num()
 	if n > uint64(len(r.b)) {
@@ -58,8 +58,8 @@ func (r *reader) bytes() []byte {
 	return r.take(int(n))
 }
 
-// str is bytes as a string that shares their memory: copying every path and value once more would cost more than the
-// rest of decoding.
+// str is like bytes, but returns a string that shares memory with the input. Copying every path and value would cost
+// more than the rest of the decoding.
 func (r *reader) str() string {
 	b := r.bytes()
 	return unsafe.String(unsafe.SliceData(b), len(b))
@@ -67,10 +67,10 @@ func (r *reader) str() string {
 
 func (r *reader) end() error {
 	if r.bad {
-		return malformed("it is cut short")
+		return malformed("the data is truncated")
 	}
 	if len(r.b) > 0 {
-		return malformed("%d bytes too many", len(r.b))
+		return malformed("%d unexpected bytes at the end", len(r.b))
 	}
 	return nil
 }

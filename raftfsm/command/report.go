@@ -2,27 +2,28 @@ package command
 
 import "holt/raftfsm/znode"
 
-// Report is a member's status by its own account. Members of other versions may know other fields, so it goes over the wire as JSON.
+// Report is the status that a member reports about itself. It is sent as JSON because members of different versions may
+// have different fields.
 type Report struct {
 	Zxid         znode.Zxid
-	Ready        bool // whether it has caught up since it started
+	Ready        bool // whether the member has caught up since it started
 	AppliedIndex uint64
 	Snapshot     SnapshotMark
 	Znodes       uint64
 	DataBytes    uint64
-	DiskFree     uint64 // bytes; 0 if it is not watched
+	DiskFree     uint64 // bytes; 0 if free space is not monitored
 	DiskFull     bool
 	Sessions     uint64
-	Streams      uint64 // of events, and long polls
-	Version      string // of its program
+	Streams      uint64 // open event streams and long polls
+	Version      string // version of holt
 	UptimeMs     uint64
-	LogVersion   uint8 `json:",omitempty"` // the newest version of the log that it reads; version 1 did not say
+	LogVersion   uint8 `json:",omitempty"` // newest log version that the member reads; omitted by version 1
 }
 
-// SnapshotMark says of which state the newest snapshot is that a member has on its disk. The zero value is none.
+// SnapshotMark describes the newest snapshot on a member's disk. The zero value means that there is none.
 type SnapshotMark struct {
 	Zxid znode.Zxid
-	// Time is when it was written, ms since the Unix epoch; of one that the member found when it started, or was sent, when
-	// its last transaction was.
+	// Time is when the snapshot was written, in milliseconds since the Unix epoch. For a snapshot that was found at
+	// startup or received from the leader, it is the time of the snapshot's last transaction.
 	Time int64
 }

@@ -6,62 +6,65 @@ import (
 	"fmt"
 )
 
-// MaxPieceBytes bounds a piece of a state on its way through the log. Two fit into an entry, with room for others' commands beside one.
+// MaxPieceBytes limits the size of one piece of a state that is being restored. Two pieces fit in an entry, so an entry
+// with one piece has space for other commands.
 const MaxPieceBytes = 240 << 10
 
-// RestoreID names one attempt to restore: random, new with each.
+// RestoreID is a random identifier of one restore attempt.
 type RestoreID [16]byte
 
-// RestoreStep is one step of replacing the state by another, which goes through the log in pieces like any command. Members gather the
-// pieces beside the state they serve; the last step puts what they came to in its place, in the middle of the log and on all alike.
+// RestoreStep is one step of a restore, which sends a new state through the log in pieces. Members collect the pieces
+// while they continue to serve the old state. The last step replaces the state at the same log position on every
+// member.
 //
-// An attempt belongs to the term of its first step: a step in a later one is refused, and the attempt is over.
+// An attempt is bound to the term of its first step. A step in a later term is rejected and ends the attempt.
 type RestoreStep struct {
 	Kind RestoreKind
 	ID   RestoreID
-	// Number is that of a piece, the first being 0; of RestoreEnd, how many there were.
+	// Number is the zero-based index of a piece. For RestoreEnd it is the number of pieces.
 	Number uint64
-	// Replace, of RestoreEnd, allows that there are znodes besides the root.
+	// Replace allows RestoreEnd to replace a tree that is not empty.
 	Replace bool
-	// Data, of RestorePiece, is the next bytes of the state, encoded and compressed.
+	// Data holds the next bytes of the encoded and compressed state, for RestorePiece.
 	Data string
 }
 
-// RestoreKind is which step it is.
+// RestoreKind is the kind of a RestoreStep.
 type RestoreKind uint8
 
-// The steps.
+// The steps of a restore.
 const (
 	RestoreBegin RestoreKind = iota + 1
 	RestorePiece
-	RestoreEnd   // puts the state in its place
-	RestoreAbort // forgets the pieces
-	restoreKinds // one more than the last
+	RestoreEnd   // replaces the state
+	RestoreAbort // discards the pieces
+	restoreKinds
 )
 
-// How a restore can end besides in what a proposal can: nothing was done then.
+// Errors with which a restore can fail, in addition to those of any proposal. They all mean that the state was not
+// changed.
 var (
-	// ErrRestoring: another restore is under way.
-	ErrRestoring = fmt.Errorf("%w: another restore is under way", ErrThrottled)
-	// ErrNotEmpty: there are znodes, and the restore was not told to replace them.
+	// ErrRestoring means that another restore is in progress. It wraps ErrThrottled.
+	ErrRestoring = fmt.Errorf("%w: another restore is in progress", ErrThrottled)
+	// ErrNotEmpty means that the tree has znodes and the restore did not ask to replace them.
 	ErrNotEmpty = errors.New("the tree is not empty")
-	// ErrUnreadable: the members could not read the state, or it cannot be one to go on from.
+	// ErrUnreadable means that the members could not decode the state, or that it is not restorable.
 	ErrUnreadable = errors.New("the members cannot read that state")
-	// ErrOldMember: a member's program is too old to take part.
-	ErrOldMember = errors.New("a member's program is too old to take part in a restore")
+	// ErrOldMember means that a member runs a version of holt that does not support restores.
+	ErrOldMember = errors.New("a member runs a version of holt that is too old to take part in a restore")
 )
 
-const restoreReplace = 1 // the flag of Replace
+const restoreReplace = 1 // flag bit for RestoreStep.Replace
 
 func (s *RestoreStep) validate() error {
 	piece := s.Kind == RestorePiece
 	switch {
 	case s.Kind == 0 || s.Kind >= restoreKinds:
-		return fmt.Errorf("step %d of a restore", s.Kind)
+		return fmt.Errorf("unknown restore step %d", s.Kind)
 	case piece != (len(s.Data) > 0) || len(s.Data) > MaxPieceBytes:
-		return fmt.Errorf("%d bytes in step %d of a restore", len(s.Data), s.Kind)
+		return fmt.Errorf("invalid data length %d for restore step %d", len(s.Data), s.Kind)
 	case s.Number > 0 && !piece && s.Kind != RestoreEnd, s.Replace && s.Kind != RestoreEnd:
-		return fmt.Errorf("step %d of a restore says more than it may", s.Kind)
+		return fmt.Errorf("restore step %d has fields that it does not support", s.Kind)
 	}
 	return nil
 }
@@ -81,7 +84,7 @@ func (s *RestoreStep) size() int {
 	return 2 + len(s.ID) + 2*binary.MaxVarintLen64 + len(s.Data)
 }
 
-// restore reads a step.
+// restore reads a RestoreStep.
 func (r *reader) restore() *RestoreStep {
 	s := &RestoreStep{Kind: RestoreKind(r.byte())}
 	flags := r.byte()

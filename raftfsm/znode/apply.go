@@ -2,7 +2,7 @@ package znode
 
 import "holt/raftfsm/acl"
 
-// step carries out one op at zxid z. The order in which refusals are looked for is ZooKeeper's (PrepRequestProcessor):
+// applyOp applies one op at zxid z. It checks for failures in the same order as ZooKeeper's PrepRequestProcessor:
 // arguments, parent, permission, path, existence, version, children.
 func (m *Machine) step(op *Op, z Zxid) OpResult {
 	switch op.Kind {
@@ -17,7 +17,7 @@ func (m *Machine) step(op *Op, z Zxid) OpResult {
 		case n == nil:
 			return m.create(op, z)
 		case m.rules >= SecondRules && op.Mode.Ephemeral() && n.Owner() != m.session.Owner:
-			return refused(NodeExists, op.Path, n) // it would go with another session, or never
+			return refused(NodeExists, op.Path, n) // The existing znode's lifetime is not tied to this session.
 		}
 		return m.setData(op, n, z)
 	case Set:
@@ -52,7 +52,7 @@ func (m *Machine) step(op *Op, z Zxid) OpResult {
 	case SetACL:
 		return m.setACL(op)
 	}
-	// The command was decoded and validated: this is a bug, and going on would let members differ.
+	// The command was validated when it was decoded, so this is a bug. Continuing could let the members diverge.
 	panic("znode: apply of an unknown kind of op: " + op.Kind.String())
 }
 
@@ -101,14 +101,14 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	return OpResult{Znode: n, Created: true}
 }
 
-// fresh is a znode that is made now.
+// makeZnode returns a znode that is created by the current transaction.
 func (m *Machine) fresh(p Path, data string, z Zxid) *Znode {
 	n := newZnode(p, data)
 	n.czxid, n.mzxid, n.ctime, n.mtime = z, z, m.now, m.now
 	return n
 }
 
-// link puts a fresh znode below its parent.
+// link adds a new znode to the tree and updates its parent.
 func (m *Machine) link(n, parent *Znode, z Zxid) {
 	m.put(n)
 	m.put(parent.withChild(+1, z, m.now))
@@ -116,8 +116,9 @@ func (m *Machine) link(n, parent *Znode, z Zxid) {
 	m.happened(NodeChildrenChanged, parent)
 }
 
-// createParents makes the parent of what op makes, which does not exist, and what that needs above it. It gives the parent, or the refusal. That of
-// who queues is a container. All have the ACL of the op: below a parent that is open to all, nothing is safe.
+// createParents creates the missing ancestors of op.Path. It returns the direct parent, or nil and the rejection. The
+// direct parent of a queue entry is a container. Every ancestor gets the op's ACL, because anyone could delete and
+// replace the znode if its parent were open.
 func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 	p := op.Path.Parent()
 	missing := []Path{p}
@@ -182,8 +183,8 @@ func (m *Machine) delete(op *Op, z Zxid) OpResult {
 	return OpResult{Znode: n, Deleted: 1}
 }
 
-// deleteTree deletes n and all below, what is deepest first, as if each had been deleted by an op of its own. It takes what whoever did so would
-// need: to list the children of each znode that has some, and to delete them.
+// deleteTree deletes n and its subtree, children before parents, as if each znode had been deleted by its own op. The
+// caller needs the permissions that those ops would need: read and delete on every znode that has children.
 func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 	room := MaxTreeDelete - m.deleted
 	var all []*Znode
@@ -197,7 +198,7 @@ func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 		all = append(all, d)
 	}
 	m.deleted += len(all)
-	// Backwards, every znode comes before its parent. Parents that go as well need not be told of their children.
+	// In reverse order every znode precedes its parent. The parents are deleted too, so their stats are not updated.
 	for i := len(all) - 1; i > 0; i-- {
 		m.remove(all[i])
 		m.happened(NodeDeleted, all[i])
@@ -207,7 +208,8 @@ func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 	return OpResult{Znode: n, Deleted: len(all)}
 }
 
-// unlink deletes a leaf, because a session ended or, with no cause, because somebody asked for it.
+// unlink deletes a leaf and updates its parent. cause is the reason that the owning session ended, or 0 for any other
+// deletion.
 func (m *Machine) unlink(n *Znode, z Zxid, cause Reason) {
 	m.remove(n)
 	parent := m.tree.Get(n.Path().Parent()).withChild(-1, z, m.now)
@@ -218,7 +220,8 @@ func (m *Machine) unlink(n *Znode, z Zxid, cause Reason) {
 	m.happened(NodeChildrenChanged, parent)
 }
 
-// reap deletes a znode whose time has come. Whether it has is judged here, by the time of the log.
+// reap deletes a container or TTL znode that has expired. Expiry is checked here against the log's time, so a late or
+// duplicate proposal is harmless.
 func (m *Machine) reap(op *Op, z Zxid) OpResult {
 	n := m.tree.Get(op.Path)
 	switch {
@@ -243,7 +246,7 @@ func (m *Machine) checkSession(op *Op) OpResult {
 	return OpResult{}
 }
 
-// read answers the ops that read, as long as there is room for what they give.
+// read applies Get, Children and Exists. It rejects the op with TooLarge once the transaction exceeds its read limit.
 func (m *Machine) read(op *Op) OpResult {
 	n := m.tree.Get(op.Path)
 	r := OpResult{Znode: n}
@@ -257,7 +260,7 @@ func (m *Machine) read(op *Op) OpResult {
 	case op.Kind == Get:
 		m.given += len(n.Data())
 	case op.Kind == Children:
-		// Names are not counted in bytes before it is certain that they are few.
+		// Every name costs at least one byte, so a very large directory is rejected without being scanned.
 		if left := int64(m.givable - m.given); n.NumChildren() <= left {
 			for c := range m.tree.Children(op.Path, "") {
 				if m.given += len(c.Name()) + nameOverhead; m.given > m.givable {
@@ -275,13 +278,13 @@ func (m *Machine) read(op *Op) OpResult {
 	return r
 }
 
-// nameOverhead is what a name in a list costs beside its bytes.
+// nameOverhead is the number of bytes charged against the read limit for each child name, in addition to its length.
 const nameOverhead = 32
 
-// load makes a znode as it was in an export. What cannot be is left alone, and said.
+// load applies a Load op. A znode that cannot be imported as given is left unchanged and reported in OpResult.Loaded.
 func (m *Machine) load(op *Op, z Zxid) OpResult {
 	if op.WithACL && m.rules < FifthRules {
-		return refused(BadArguments, op.Path, nil) // whoever proposed it did not look
+		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	n := m.tree.Get(op.Path)
 	if n == nil {
@@ -303,7 +306,8 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 	return OpResult{Znode: n, Loaded: LoadedKept}
 }
 
-// loadOver gives a znode that is there what it has otherwise than the op: the data, then the ACL. By that which it has, both must be allowed.
+// overwrite changes the data and then the ACL of n where they differ from the op. The znode's old ACL must permit both
+// changes.
 func (m *Machine) loadOver(op *Op, n *Znode, z Zxid) OpResult {
 	r := OpResult{Znode: n}
 	if n.Data() != op.Data {
@@ -318,7 +322,7 @@ func (m *Machine) loadOver(op *Op, n *Znode, z Zxid) OpResult {
 	return OpResult{Znode: m.changeACL(r.Znode, op.ACL)}
 }
 
-// loaded is what a Load did, if it was not refused.
+// loaded sets r.Loaded unless the op was rejected.
 func loaded(what Loaded, r OpResult) OpResult {
 	if r.Code == OK {
 		r.Loaded = what
@@ -326,7 +330,7 @@ func loaded(what Loaded, r OpResult) OpResult {
 	return r
 }
 
-// raise lifts a znode's count of children ever created.
+// raise increases the znode's count of children ever created to op.Created.
 func (m *Machine) raise(op *Op, z Zxid) OpResult {
 	n := m.tree.Get(op.Path)
 	if n != nil && !m.may(n, acl.Create) {
@@ -346,7 +350,7 @@ func (m *Machine) check(op *Op) OpResult {
 	hidden := n != nil && !m.may(n, acl.Read)
 	switch {
 	case hidden && !op.Absent && len(op.If) == 0:
-		return OpResult{} // that it is there a refusal would tell as well
+		return OpResult{} // Existence is not secret: a NoAuth result would reveal it too.
 	case hidden:
 		return refused(NoAuth, op.Path, nil)
 	case op.Absent && n != nil:

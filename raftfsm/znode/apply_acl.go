@@ -6,13 +6,14 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// may says whether whoever asks for the transaction may do that with n. Where everybody may, it takes one comparison.
+// allowed reports whether the caller has the permissions p on n. For an open znode it costs one comparison.
 func (m *Machine) may(n *Znode, p acl.Perms) bool { return n.acl.IsOpen() || n.acl.Allows(m.who, p) }
 
-// mayAt is may of the znode at p, true where there is none.
+// allowedAt is like allowed for the znode at p. It returns true if there is no such znode.
 func (m *Machine) mayAt(p Path, perms acl.Perms) bool { return m.aclAt(p).Allows(m.who, perms) }
 
-// aclAt is the ACL of the znode at p. Nothing is looked up in a tree without ACLs.
+// aclAt returns the ACL of the znode at p, or the open list if there is no such znode. It skips the lookup if the tree
+// has no ACLs.
 func (m *Machine) aclAt(p Path) (l acl.List) {
 	if m.tree.Guarded() {
 		if n := m.tree.Get(p); n != nil {
@@ -22,25 +23,26 @@ func (m *Machine) aclAt(p Path) (l acl.List) {
 	return l
 }
 
-// hide takes the znode out of a refusal if whoever asks may not read it: which version it is at, and whose it is, is none of their business.
+// redactResult removes the znode from a rejection if the caller may not read it, so that the rejection does not reveal
+// its version or owner.
 func (m *Machine) hide(r *OpResult) {
 	if r.Znode != nil && !m.may(r.Znode, acl.Read) {
 		r.Znode = nil
 	}
 }
 
-// unreadable is the first op that reads what whoever asks may not read now, -1 if there is none: what was read under a key before is not told to
-// others who have the key.
+// firstUnreadableOp returns the index of the first read op that the current ACLs deny to the caller, or -1. It prevents
+// a replayed outcome from revealing data to another caller that knows the idempotency key.
 func (m *Machine) unreadable(txn *Txn) int {
 	return slices.IndexFunc(txn.Ops, func(op Op) bool { return op.Reads() && !m.mayAt(op.Path, acl.Read) })
 }
 
-// setACL gives a znode another ACL. As in ZooKeeper nothing else about it changes, and no watch fires.
+// setACL replaces a znode's ACL. As in ZooKeeper, only the aversion changes and no watch fires.
 func (m *Machine) setACL(op *Op) OpResult {
 	n := m.tree.Get(op.Path)
 	switch {
 	case m.rules < FourthRules:
-		return refused(BadArguments, op.Path, nil) // whoever proposed it did not look
+		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
 	case !m.may(n, acl.Admin):
@@ -51,7 +53,7 @@ func (m *Machine) setACL(op *Op) OpResult {
 	return OpResult{Znode: m.changeACL(n, op.ACL)}
 }
 
-// changeACL gives n another ACL, and gives what it is then.
+// changeACL replaces the ACL of n and returns the updated znode.
 func (m *Machine) changeACL(n *Znode, l acl.List) *Znode {
 	n = n.withACL(l)
 	m.put(n)
@@ -59,13 +61,13 @@ func (m *Machine) changeACL(n *Znode, l acl.List) *Znode {
 	return n
 }
 
-// fitsACL is fits of an op about the ACL: versions are those of that.
+// matchesACLVersion is like matches, but compares the tags with the aversion instead of the data version.
 func (n *Znode) fitsACL(tags []Tag) bool {
 	like := Znode{version: n.Stat().Aversion, czxid: n.czxid}
 	return like.fits(tags)
 }
 
-// happened notes what an op did to a znode, and who may be told.
+// emit records an event for n, together with the ACL that controls which subscribers may see it.
 func (m *Machine) happened(t EventType, n *Znode) { m.event(m.eventOf(t, n)) }
 
 func (m *Machine) eventOf(t EventType, n *Znode) Event {

@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// event notes what an op did. Of a parent whose list of children changes more than once there is one event, in the last
-// place, behind those of all the children; unless the parent itself was deleted in between.
+// appendEvent adds e to the events of the current transaction. Repeated NodeChildrenChanged events for one parent are
+// merged into the last one, which follows the events of all its children. They are not merged across a deletion of the
+// parent.
 func (m *Machine) event(e Event) {
 	switch e.Type {
 	case NodeChildrenChanged:
@@ -23,15 +24,17 @@ func (m *Machine) event(e Event) {
 	m.events = append(m.events, e)
 }
 
-// maxTold is how many a record can tell: one event fits, whoever watches it. A transaction of many events that very many
-// sessions watch would take more time and memory than there is, on every member, and again at each start; of it there is no
-// record, which ends the history like one that is too large for it.
+// maxTold limits the notifications in one history record. It is large enough for one event that fires every watch.
+// Without the limit, a transaction with many events that many sessions watch could exhaust the time and memory of every
+// member, and do so again on each restart. Such a transaction gets no record and resets the history, as an oversized
+// record does.
 const maxTold = MaxWatches
 
-// maxToldKept bounds the room for Record.Told that is kept from transaction to transaction.
+// maxRetainedTold limits the capacity of Record.Told that is reused between transactions.
 const maxToldKept = 64 << 10
 
-// tell writes the transaction into the history, and to whom it is told: the sessions whose watches it fired.
+// recordHistory fires the session watches for the transaction's events, and appends the events and the resulting
+// notifications to the history.
 func (m *Machine) tell(z Zxid) {
 	if len(m.events) == 0 {
 		return
@@ -65,7 +68,7 @@ func compareTold(a, b Told) int {
 	return cmp.Or(cmp.Compare(a.Owner, b.Owner), cmp.Compare(a.Event, b.Event))
 }
 
-// compactTold makes one of those that are next to each other and about the same session and event.
+// compactTold merges adjacent notifications for the same session and event.
 func compactTold(told []Told) []Told {
 	out := told[:1]
 	for _, t := range told[1:] {
@@ -78,15 +81,15 @@ func compactTold(told []Told) []Told {
 	return out
 }
 
-// fire finds the watches an event fires, and removes those that are one-shot. Once too many are told, it does no more than
-// that.
+// fireWatches adds a notification for each watch that e triggers and removes the one-shot watches among them. i is the
+// index of e in the record. Once the record has exceeded maxTold, only one-shot watches are processed.
 func (m *Machine) fire(i int, e Event) {
 	r := &m.record
 	from, full := len(r.Told), len(r.Told) > maxTold
 	var gone []*Watch
 	for w := range m.sessions.WatchesAt(e.Path) {
 		if full && !w.Mode.OneShot() {
-			break // those that are come first
+			break // One-shot modes sort first.
 		}
 		if w.Mode.firedBy(e.Type) {
 			t := Told{Owner: w.Owner, Event: i}
@@ -102,7 +105,7 @@ func (m *Machine) fire(i int, e Event) {
 	if e.Type != NodeChildrenChanged && !full {
 		m.fireAbove(i, e.Path)
 	}
-	if told := r.Told[from:]; len(told) > 1 { // each session once, whatever it has set
+	if told := r.Told[from:]; len(told) > 1 { // Notify each session once, even if several of its watches fired.
 		slices.SortFunc(told, compareTold)
 		r.Told = r.Told[:from+len(compactTold(told))]
 	}
@@ -112,7 +115,7 @@ func (m *Machine) fire(i int, e Event) {
 	}
 }
 
-// fireAbove finds the recursive watches above a path.
+// fireRecursiveWatches adds a notification of event i for each recursive watch on an ancestor of p.
 func (m *Machine) fireAbove(i int, p Path) {
 	for !p.IsRoot() {
 		p = p.Parent()

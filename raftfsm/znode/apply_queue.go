@@ -2,10 +2,10 @@ package znode
 
 import "strings"
 
-// queue carries out a QueueOp.
+// enqueue applies a QueueOp.
 func (m *Machine) queue(op *Op, z Zxid) OpResult {
 	if m.rules < ThirdRules {
-		return refused(BadArguments, op.Path, nil) // whoever proposed it did not look
+		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
 	n := m.queued(op.Prefix())
 	switch {
@@ -17,7 +17,8 @@ func (m *Machine) queue(op *Op, z Zxid) OpResult {
 	return m.setData(op, n, z)
 }
 
-// queued is the first znode that the transaction's session has with that name and a number behind it, or nil.
+// findQueueEntry returns the first ephemeral znode of the transaction's session whose path is p followed by a sequence
+// number, or nil.
 func (m *Machine) queued(p Prefix) (found *Znode) {
 	from := ephemeral{m.session.Owner, Path(p)}
 	m.sessions.ephemerals.Ascend(from, func(e ephemeral) bool {
@@ -33,7 +34,7 @@ func (m *Machine) queued(p Prefix) (found *Znode) {
 	return found
 }
 
-// IsNumber says whether s is what a sequential create puts behind a name.
+// IsNumber reports whether s has the form of the suffix that a sequential create appends.
 func IsNumber(s string) bool {
 	return len(s) >= numberDigits && strings.Trim(s, "0123456789") == ""
 }

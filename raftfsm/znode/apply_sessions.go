@@ -6,10 +6,12 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// counts is how much a session has, kept beside the table because counting is a walk. The watches are with those that are spent and kept.
+// sessionUsage caches the quota usage of one session, because counting it would require a scan of the session table.
+// watches includes the spent watches that are retained for the session.
 type counts struct{ ephemerals, watches int }
 
-// change marks the table as different from the last State's.
+// mutableSessions returns the session table for modification. It marks the transaction as a write and invalidates the
+// copy shared with the last State.
 func (m *Machine) changeSessions() *Sessions {
 	m.sessionsView = nil
 	m.dirty = true
@@ -25,10 +27,10 @@ func (m *Machine) countOf(o Owner) *counts {
 	return c
 }
 
-// Lives says whether a session of that name is alive.
+// Lives reports whether the session o is alive.
 func (m *Machine) Lives(o Owner) bool { return m.sessions.Get(o) != nil }
 
-// use notes that the session of the transaction changed something.
+// markSessionUsed records that the transaction's session changed the state at z, and returns the updated session.
 func (m *Machine) use(z Zxid) *Session {
 	s := *m.session
 	s.Used = z
@@ -36,11 +38,11 @@ func (m *Machine) use(z Zxid) *Session {
 	return &s
 }
 
-// openSession answers with the session in the result.
+// openSession creates a session and returns it in the result.
 func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	k := op.Session.Key
 	if _, taken := m.sessions.keys.Get(keyed{key: k}); taken {
-		return refused(BadArguments, Root, nil) // no id is used twice
+		return refused(BadArguments, Root, nil) // Session IDs are never reused.
 	}
 	if m.sessions.Len() >= MaxSessions {
 		return refused(QuotaExceeded, Root, nil)
@@ -48,14 +50,15 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	t := m.changeSessions()
 	t.forget(m.now - TombstoneTime)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z}
-	if m.rules >= SixthRules { // else no snapshot has room for it
+	if m.rules >= SixthRules { // Older snapshot formats cannot store a label.
 		s.Label = op.Session.Label.clone()
 	}
 	t.open(s)
 	return OpResult{Session: s, Seal: op.Session.Seal}
 }
 
-// closeSession ends a session: its watches and its ephemerals go in the same transaction, and what watched them fires.
+// closeSession ends a session. Its watches and ephemeral znodes are deleted in the same transaction, which fires the
+// other sessions' watches on those znodes.
 func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 	so := op.Session
 	if so.Term != 0 && so.Term != m.term {
@@ -95,8 +98,8 @@ func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 	return OpResult{Session: s}
 }
 
-// addWatch sets a watch of the transaction's session and reads what it is about, in one step. A watch that is there
-// already changes nothing.
+// addWatch sets a watch for the transaction's session and reads the watched znode in one atomic step. Setting a watch
+// that already exists changes nothing.
 func (m *Machine) addWatch(op *Op) OpResult {
 	n, mode := m.tree.Get(op.Path), op.Session.Watch
 	if n == nil && (mode == DataWatch || mode == ChildrenWatch) {
@@ -141,7 +144,7 @@ func (m *Machine) removeWatch(op *Op) OpResult {
 	return OpResult{}
 }
 
-// drop takes a watch out of the table.
+// deleteWatch removes w from the session table and from its session's quota usage.
 func (m *Machine) drop(w *Watch) {
 	if m.changeSessions().unwatch(w) {
 		m.countOf(w.Owner).watches--

@@ -2,14 +2,14 @@ package znode
 
 import "hash/crc32"
 
-// Checksum is told of the bytes of an encoded state, as a Writer, and knows in the end whether they were all and undamaged. It does not
-// look into them, which DecodeState does. The zero value is before the first byte.
+// Checksum is an io.Writer that verifies the magic and the CRC of an encoded state. Unlike DecodeState, it does not
+// parse the contents. The zero value is ready to use.
 type Checksum struct {
 	head []byte
 	sum  uint32
 }
 
-// Write never fails.
+// Write adds p to the checksum. It never fails.
 func (c *Checksum) Write(p []byte) (int, error) {
 	if room := len(stateMagic) - len(c.head); room > 0 {
 		c.head = append(c.head, p[:min(room, len(p))]...)
@@ -18,16 +18,17 @@ func (c *Checksum) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// Whole is nil if what was written is an encoded state from its first byte to its last; else it wraps ErrCorruptState.
+// Whole returns nil if the bytes written so far are one complete, intact state. Otherwise the error wraps
+// ErrCorruptState.
 func (c *Checksum) Whole() error {
 	switch {
 	case string(c.head) != stateMagic:
-		return corrupt("it does not begin as one")
+		return corrupt("the data does not start with the header of a holt snapshot")
 	case c.sum != residue:
-		return corrupt("it is cut short or damaged: the checksum differs")
+		return corrupt("the data is truncated or damaged: checksum mismatch")
 	}
 	return nil
 }
 
-// Format is the version of the encoding of s.
+// Format returns the format version that Encode uses for s.
 func (s *State) Format() int { return int(s.formatVersion()) }

@@ -1,12 +1,13 @@
 package znode
 
-// Code is how an op ended: OK, or why it was refused. The set is closed; String is the name on the wire.
+// Code is the result of an op: OK, or the reason that it was rejected. The set of codes is closed. String returns the
+// name used on the wire.
 type Code uint8
 
-// The codes, with the names ZooKeeper gives them in lower case.
+// The result codes. Where ZooKeeper has the same code, the wire name is ZooKeeper's name in lower case.
 const (
 	OK         Code = iota
-	RolledBack      // not tried, because an op before it in the transaction was refused
+	RolledBack      // not attempted, because an earlier op in the transaction was rejected
 	BadArguments
 	NoNode
 	NodeExists
@@ -16,14 +17,14 @@ const (
 	SessionExpired
 	NoWatch
 	QuotaExceeded
-	StaleTerm   // what a leader decided came too late: its term was over
-	SessionUsed // the session was used since its leader judged it
-	TooLarge    // more than one transaction may delete, make above what it makes, or read
-	// IdempotencyMismatch: the key was used for another transaction.
+	StaleTerm   // a leader's decision reached the log after its term had ended
+	SessionUsed // the session wrote after the leader had decided to expire it
+	TooLarge    // the transaction exceeds its limit on recursive deletes, created parents or bytes read
+	// IdempotencyMismatch means that the idempotency key was already used for a different transaction.
 	IdempotencyMismatch
-	// NoAuth: the ACL does not permit it to whoever asks.
+	// NoAuth means that the ACL denies the op to the caller.
 	NoAuth
-	codes // how many there are
+	codes
 )
 
 var codeNames = [codes]string{

@@ -14,23 +14,24 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// ErrCorruptState says that bytes are not a state, or not all of one. Errors of DecodeState wrap it.
+// ErrCorruptState indicates that the input is not a complete, valid encoded state.
 var ErrCorruptState = errors.New("not a valid state")
 
-// ErrLaterFormat is ErrCorruptState of a state that a later version of this program wrote.
-var ErrLaterFormat = fmt.Errorf("%w for this program", ErrCorruptState)
+// ErrLaterFormat indicates that a newer version of holt wrote the state. It wraps ErrCorruptState.
+var ErrLaterFormat = fmt.Errorf("%w for this version of holt", ErrCorruptState)
 
-// residue is the CRC32C of any bytes followed by their own CRC32C, low byte first.
+// residue is the constant CRC32C of any message followed by its own little-endian CRC32C.
 var residue = crc32.Checksum(make([]byte, 4), castagnoli)
 
-// DecodeState reads what Encode wrote, to the end of r, and checks all of it: checksum, paths, order, and that every
-// znode has its parent and every parent as many children as it says. The error wraps ErrCorruptState, or is the reader's.
+// DecodeState reads a state written by Encode and consumes r to the end. It validates everything, including the
+// checksum, the paths, their order, that every znode has a parent, and that every child count is correct. An error
+// either wraps ErrCorruptState or comes from r.
 func DecodeState(r io.Reader) (*State, error) {
 	crc := crc32.New(castagnoli)
 	d := &decoder{r: bufio.NewReaderSize(io.TeeReader(r, crc), bufferBytes), crc: crc, tree: emptyTree(), sessions: newSessions()}
 	s, err := d.state()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = corrupt("it ends too early")
+		err = corrupt("the data is truncated")
 	}
 	if err != nil {
 		return nil, err
@@ -47,19 +48,19 @@ type decoder struct {
 	crc  hash.Hash32
 	tree *Tree
 	last *Znode
-	dir  string // of last
+	dir  string // directory of last
 	buf  []byte
-	bad  error // the first number that could not be read; those after it read as 0
+	bad  error // first error from reading a number; later numbers read as 0
 
-	parent *Znode // of the children being read
-	seen   uint64 // of them so far
-	listed uint64 // children that parents vouch for, all together
+	parent *Znode // parent of the znodes being read
+	seen   uint64 // children of parent read so far
+	listed uint64 // sum of the child counts of all znodes read so far
 
-	version    byte // of the format
+	version    byte // format version
 	sessions   *Sessions
-	ephemerals []*Znode // to be held to the sessions that own them
+	ephemerals []*Znode // checked against their owners once the sessions have been read
 	acls       []acl.List
-	aclEvents  bool // whether the history has some
+	aclEvents  bool // whether any event in the history involves an ACL
 }
 
 func (d *decoder) state() (*State, error) {
@@ -77,15 +78,16 @@ func (d *decoder) state() (*State, error) {
 		return nil, err
 	}
 	if zxid > math.MaxInt64 || time > math.MaxInt64 || count == 0 {
-		return nil, corrupt("its numbers are out of range")
+		return nil, corrupt("the zxid, time or znode count is out of range")
 	}
-	// place holds each parent whose children are here to their number. If the sum fits as well, no other znode claims any.
+	// checkPosition verifies the child count of every parent that has children in the input. Checking the sum as well
+	// ensures that no other znode claims to have children.
 	for range count {
 		if err := d.node(Zxid(zxid)); err != nil {
 			return nil, err
 		}
 		if d.listed >= count {
-			return nil, corrupt("its %d znodes say they have %d children together", count, d.listed)
+			return nil, corrupt("%d znodes claim a total of %d children", count, d.listed)
 		}
 	}
 	if err := d.endChildren(); err != nil {
@@ -130,11 +132,11 @@ func (d *decoder) head() error {
 	case err != nil:
 		return err
 	case string(head[:len(stateMagic)]) != stateMagic:
-		return corrupt("it does not begin as one")
+		return corrupt("the data does not start with the header of a holt snapshot")
 	case head[len(stateMagic)] > stateVersion:
-		return fmt.Errorf("%w: format version %d, it reads up to %d", ErrLaterFormat, head[len(stateMagic)], stateVersion)
+		return fmt.Errorf("%w: format version %d is newer than the supported version %d", ErrLaterFormat, head[len(stateMagic)], stateVersion)
 	case head[len(stateMagic)] == 0:
-		return corrupt("format version 0")
+		return corrupt("invalid format version 0")
 	}
 	d.version = head[len(stateMagic)]
 	return nil
@@ -143,7 +145,7 @@ func (d *decoder) head() error {
 func (d *decoder) section(want byte) error {
 	b, err := d.r.ReadByte()
 	if err == nil && b != want {
-		err = corrupt("section %d where %d belongs", b, want)
+		err = corrupt("found section %d, expected section %d", b, want)
 	}
 	return err
 }
@@ -157,24 +159,24 @@ func (d *decoder) end() error {
 	}
 	switch _, err := d.r.ReadByte(); {
 	case err == nil:
-		return corrupt("bytes follow its end")
+		return corrupt("unexpected data after the checksum")
 	case err != io.EOF:
 		return err
 	}
 	if d.crc.Sum32() != residue {
-		return corrupt("the checksum differs")
+		return corrupt("checksum mismatch")
 	}
 	return nil
 }
 
-// node reads one znode and puts it at the end of the tree.
+// node reads one znode and appends it to the tree.
 func (d *decoder) node(newest Zxid) error {
 	flag, err := d.r.ReadByte()
 	if err != nil {
 		return err
 	}
 	if flag >= flags || flag >= flagGoes && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs {
-		return corrupt("flags %#x", flag)
+		return corrupt("invalid znode flags %#x", flag)
 	}
 	dir := d.dir
 	if flag&flagSameDir == 0 {
@@ -210,7 +212,7 @@ func (d *decoder) node(newest Zxid) error {
 	return nil
 }
 
-// text reads name and data into the node, behind dir.
+// text reads the name and data of n, which is in the directory dir.
 func (d *decoder) text(n *Znode, dir string) error {
 	name, err := d.str(MaxPathBytes)
 	if err != nil {
@@ -227,7 +229,7 @@ func (d *decoder) text(n *Znode, dir string) error {
 	return nil
 }
 
-// stat reads the numbers of a znode; whoever calls looks at bad.
+// stat reads the numeric fields of n. The caller must check d.bad.
 func (d *decoder) stat(n *Znode, flag byte) {
 	n.czxid, n.ctime = Zxid(d.num()), int64(d.num())
 	n.mzxid, n.mtime = n.czxid, n.ctime
@@ -248,7 +250,7 @@ func (d *decoder) stat(n *Znode, flag byte) {
 	}
 }
 
-// acl reads which list a znode has, and the list where it is a new one.
+// acl reads the index of the znode's ACL, followed by the ACL itself if this is its first occurrence.
 func (d *decoder) acl(n *Znode) error {
 	number := d.count(uint64(len(d.acls)))
 	if d.bad != nil {
@@ -261,7 +263,7 @@ func (d *decoder) acl(n *Znode) error {
 		}
 		l, err := acl.Decode(string(b))
 		if err != nil || l.IsOpen() {
-			return corrupt("znode %q has an ACL that cannot be", n.Path())
+			return corrupt("znode %q has an invalid ACL", n.Path())
 		}
 		d.acls = append(d.acls, l)
 	}
@@ -269,32 +271,32 @@ func (d *decoder) acl(n *Znode) error {
 	return nil
 }
 
-// checkStat says what Apply could not have left behind in n, or "".
+// checkStat returns the reason that Apply could not have produced n, or "" if n is consistent.
 func checkStat(n *Znode, flag byte, newest Zxid) string {
 	m := n.more
 	switch {
 	case n.czxid > n.mzxid || n.mzxid > newest || m != nil && (m.pzxid < n.czxid || m.pzxid > newest):
 		return "has a zxid out of order"
 	case flag&flagSet != 0 && n.version <= 0:
-		return fmt.Sprintf("was set and has the version %d", n.version)
+		return fmt.Sprintf("was modified but has version %d", n.version)
 	case m != nil && (m.children > m.created || m.created > math.MaxInt64/2):
-		return fmt.Sprintf("has %d children of %d", m.children, m.created)
+		return fmt.Sprintf("has %d children, but only %d were ever created", m.children, m.created)
 	case flag&flagOwner != 0 && (m == nil || m.owner == 0 || Zxid(m.owner) >= n.czxid):
-		return "has no sound owner"
+		return "has an invalid owner"
 	case flag&flagOwner != 0 && m.created > 0:
-		return "is ephemeral and had children"
+		return "is ephemeral but has had children"
 	case flag&flagGoes != 0 && (m == nil || m.owner != 0 || m.ttl == 0 || m.ttl < isContainer || m.ttl > MaxTTL || m.emptied < 0 || n.Path().IsRoot()):
-		return "has no sound time to live"
+		return "has an invalid TTL"
 	}
 	return ""
 }
 
-// place checks that n may follow the znode before it. Directories come after the znode they belong to, since its
-// directory is a prefix of theirs.
+// checkPosition checks that n may follow the previous znode and that its parent exists. A parent always precedes its
+// children, because its directory is a prefix of theirs.
 func (d *decoder) place(n *Znode, dir string) error {
 	if d.last == nil {
 		if n.text[:n.pathLen] != "/" {
-			return corrupt("it begins with %q and not with the root", n.Path())
+			return corrupt("the first znode is %q instead of the root", n.Path())
 		}
 		return nil
 	}
@@ -302,7 +304,7 @@ func (d *decoder) place(n *Znode, dir string) error {
 		return corrupt("path %q: %s", n.Path(), reason)
 	}
 	if strings.Contains(n.Name(), "/") {
-		return corrupt("name %q in the directory %q", n.Name(), dir)
+		return corrupt("invalid name %q in directory %q", n.Name(), dir)
 	}
 	if !lessZnode(d.last, n) {
 		return corrupt("znode %q is out of order", n.Path())
@@ -319,16 +321,16 @@ func (d *decoder) place(n *Znode, dir string) error {
 	return nil
 }
 
-// endChildren holds the parent of the children read last to its count of them.
+// endChildren checks the current parent's child count against the number of children that were read.
 func (d *decoder) endChildren() error {
 	if d.parent != nil && uint64(d.parent.NumChildren()) != d.seen {
-		return corrupt("znode %q says it has %d children, there are %d", d.parent.Path(), d.parent.NumChildren(), d.seen)
+		return corrupt("znode %q claims %d children, but has %d", d.parent.Path(), d.parent.NumChildren(), d.seen)
 	}
 	d.seen = 0
 	return nil
 }
 
-// num reads a number, 0 if it cannot.
+// num reads a uvarint. On failure it sets d.bad and returns 0.
 func (d *decoder) num() uint64 {
 	if d.bad != nil {
 		return 0
@@ -347,14 +349,14 @@ func (d *decoder) num() uint64 {
 	return 0
 }
 
-// str reads a length and so many bytes, which are good until the next read.
+// str reads a length-prefixed byte string, which is valid until the next read.
 func (d *decoder) str(limit int) ([]byte, error) {
 	n := d.num()
 	if d.bad != nil {
 		return nil, d.bad
 	}
 	if n > uint64(limit) {
-		return nil, corrupt("%d bytes where %d are the limit", n, limit)
+		return nil, corrupt("a field of %d bytes exceeds the limit of %d", n, limit)
 	}
 	return d.bytes(int(n))
 }

@@ -1,6 +1,6 @@
 package znode
 
-// outcomes reads the last section and looks into every outcome.
+// outcomes reads the outcomes section and validates every outcome.
 func (d *decoder) outcomes(s *State) error {
 	if err := d.section(sectionOutcomes); err != nil {
 		return err
@@ -14,20 +14,21 @@ func (d *decoder) outcomes(s *State) error {
 		}
 		one, ok := checkOutcome(b, s)
 		if !ok || one.due < last {
-			return corrupt("an outcome cannot be")
+			return corrupt("a stored outcome is invalid")
 		}
 		last = one.due
 		if o.add(one, &x); o.bytes > MaxOutcomeBytes {
-			return corrupt("its outcomes are too long")
+			return corrupt("the stored outcomes exceed the size limit")
 		}
 	}
 	return d.bad
 }
 
-// maxOneOutcomeBytes is at least what one outcome can take: a stat and a number for each op, and what they read.
+// maxOneOutcomeBytes is an upper bound on the size of one outcome: a stat and a sequence number for each op, plus the
+// data that the ops read.
 const maxOneOutcomeBytes = MaxTxnOps*256 + 2*MaxKeptReadBytes + MaxPathBytes
 
-// checkOutcome takes bytes apart that may be anything.
+// checkOutcome decodes and validates an outcome from untrusted bytes.
 func checkOutcome(b []byte, s *State) (one outcome, ok bool) {
 	c := checker{b: b}
 	copy(one.key[:], c.take(len(one.key)))

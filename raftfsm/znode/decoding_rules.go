@@ -2,7 +2,7 @@ package znode
 
 import "fmt"
 
-// rules reads the last section: the rules, and the spent watches that are kept by them.
+// rules reads the rules section, which also holds the retained spent watches.
 func (d *decoder) rules(s *State) error {
 	if err := d.section(sectionRules); err != nil {
 		return err
@@ -12,13 +12,13 @@ func (d *decoder) rules(s *State) error {
 	case d.bad != nil:
 		return d.bad
 	case rules == 0 && d.version < formatACLs:
-		return corrupt("it has the first rules, which are not written")
+		return corrupt("the rules section must not name the first rules in this format")
 	case d.aclEvents && rules < uint64(FourthRules):
-		return corrupt("it has ACLs in its history by rules %d", rules)
+		return corrupt("the history contains ACLs, which rules version %d does not support", rules)
 	case rules > uint64(NewestRules):
-		return fmt.Errorf("%w: it goes by rules %d, this knows those up to %d", ErrLaterFormat, rules, NewestRules)
+		return fmt.Errorf("%w: rules version %d is newer than the supported version %d", ErrLaterFormat, rules, NewestRules)
 	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels):
-		return corrupt("it goes by rules %d in format %d", rules, d.version)
+		return corrupt("rules version %d does not match format version %d", rules, d.version)
 	}
 	s.Rules = Rules(rules)
 	var last *SpentWatch
@@ -29,11 +29,11 @@ func (d *decoder) rules(s *State) error {
 			return err
 		}
 		if w.Path, err = ParsePath(string(path)); err != nil {
-			return corrupt("a spent watch: %v", err)
+			return corrupt("invalid spent watch: %v", err)
 		}
 		if (w.Mode == AnyWatch) != (w.Type == 0) || w.Mode == AnyWatch && !w.Path.IsRoot() || d.sessions.Get(w.Owner) == nil ||
 			w.Zxid <= Zxid(w.Owner) || w.Zxid > s.History.floor || last != nil && !lessSpent(*last, w) {
-			return corrupt("a spent watch of session %s at %s cannot be", w.Owner, w.Path)
+			return corrupt("the spent watch of session %s on %s is invalid", w.Owner, w.Path)
 		}
 		d.sessions.keepSpent(w)
 		last = &w

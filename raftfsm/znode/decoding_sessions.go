@@ -8,7 +8,7 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// sessionTable reads the sessions' section.
+// sessionTable reads the sessions section.
 func (d *decoder) sessionTable(newest Zxid, now int64) error {
 	if err := d.section(sectionSessions); err != nil {
 		return err
@@ -27,7 +27,7 @@ func (d *decoder) key() (k SessionKey, err error) {
 	return k, err
 }
 
-// fresh says whether no session has this key or name yet.
+// isUnused reports whether o is a valid owner and no live or ended session has the key k or the owner o.
 func (d *decoder) fresh(k SessionKey, o Owner, newest Zxid) bool {
 	_, taken := d.sessions.keys.Get(keyed{key: k})
 	return !taken && o > 0 && Zxid(o) <= newest && d.sessions.Get(o) == nil && d.sessions.Ended(o) == nil
@@ -46,7 +46,7 @@ func (d *decoder) live(newest Zxid, now int64) error {
 		}
 		if !d.fresh(k, s.Owner, newest) || s.Owner <= last || s.Timeout <= 0 || s.Timeout > MaxSessionTimeout || s.Opened < 0 || s.Opened > now ||
 			Zxid(s.Owner) > s.Used || s.Used > newest {
-			return corrupt("session %s cannot be", s.Owner)
+			return corrupt("session %s is invalid", s.Owner)
 		}
 		if d.version >= formatLabels {
 			if err := d.label(s); err != nil {
@@ -89,7 +89,7 @@ func (d *decoder) ended(newest Zxid, now int64) error {
 		}
 		if !d.fresh(k, t.Owner, newest) || t.Reason == 0 || t.Zxid < last.Zxid || t.Zxid == last.Zxid && d.version <= formatOutcomes || t.Zxid > newest ||
 			Zxid(t.Owner) >= t.Zxid || t.Time < last.Time || t.Time > now {
-			return corrupt("the end of session %s cannot be", t.Owner)
+			return corrupt("the tombstone of session %s is invalid", t.Owner)
 		}
 		d.sessions.bury(t)
 		last = *t
@@ -106,14 +106,14 @@ func (d *decoder) watches(Zxid, int64) error {
 			return err
 		}
 		if w.Path, err = ParsePath(string(path)); err != nil {
-			return corrupt("a watch: %v", err)
+			return corrupt("invalid watch: %v", err)
 		}
 		if w.Mode == AnyWatch || d.sessions.Get(w.Owner) == nil {
-			return corrupt("a watch of mode %d, session %s", w.Mode, w.Owner)
+			return corrupt("invalid watch with mode %d for session %s", w.Mode, w.Owner)
 		}
 		if last != nil && (w.Owner < last.Owner || w.Owner == last.Owner && (w.Path.String() < last.Path.String() ||
 			w.Path == last.Path && w.Mode <= last.Mode)) {
-			return corrupt("a watch at %s is out of order", w.Path)
+			return corrupt("the watch on %s is out of order", w.Path)
 		}
 		d.sessions.watch(w)
 		last = w
@@ -121,7 +121,7 @@ func (d *decoder) watches(Zxid, int64) error {
 	return d.bad
 }
 
-// owners holds every ephemeral znode to the session that owns it.
+// linkEphemerals checks that every ephemeral znode belongs to a live session and adds it to the session table.
 func (d *decoder) owners() error {
 	for _, n := range d.ephemerals {
 		if d.sessions.Get(n.Owner()) == nil {
@@ -132,11 +132,11 @@ func (d *decoder) owners() error {
 	return nil
 }
 
-// count reads how many of something follow, 0 if it cannot.
+// count reads a number that must not exceed limit. On failure it sets d.bad and returns 0.
 func (d *decoder) count(limit uint64) uint64 {
 	n := d.num()
 	if n > limit && d.bad == nil {
-		d.bad = corrupt("%d of something where %d are the limit", n, limit)
+		d.bad = corrupt("a count of %d exceeds the limit of %d", n, limit)
 	}
 	if d.bad != nil {
 		return 0
@@ -144,7 +144,7 @@ func (d *decoder) count(limit uint64) uint64 {
 	return n
 }
 
-// history reads its section and looks into every record.
+// history reads the history section and validates every record.
 func (d *decoder) history(newest Zxid) (*History, error) {
 	if err := d.section(sectionHistory); err != nil {
 		return nil, err
@@ -161,11 +161,11 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 		h.bytes += len(c.b)
 		h.records += c.records
 		if h.bytes > MaxHistoryBytes || h.records > MaxHistoryRecords {
-			return nil, corrupt("its history is too long")
+			return nil, corrupt("the history exceeds its size limit")
 		}
 		switch {
 		case i < full && c.records == 0:
-			return nil, corrupt("a part of its history is empty")
+			return nil, corrupt("a history chunk is empty")
 		case i < full:
 			h.full = append(h.full, *c)
 		default:
@@ -175,13 +175,13 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 	return h, d.bad
 }
 
-// restored reads the zxid of the last restore, which left no history of what was before.
+// restored reads the zxid of the last restore. A restore resets the history, so the zxid cannot be above its floor.
 func (d *decoder) restored(h *History) error {
 	if err := d.section(sectionRestored); err != nil {
 		return err
 	}
 	if h.restored = Zxid(d.num()); d.bad == nil && (h.restored == 0 && d.version < formatRules || h.restored > h.floor) {
-		return corrupt("a restore at zxid %d, and a history from %d", h.restored, h.floor)
+		return corrupt("the last restore at zxid %d is after the start of the history at zxid %d", h.restored, h.floor)
 	}
 	return d.bad
 }
@@ -202,20 +202,21 @@ func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 		left -= len(b)
 	}
 	if c.base != at || at > newest {
-		return nil, corrupt("its history goes from zxid %d to %d", at, c.base)
+		return nil, corrupt("the history jumps from zxid %d to %d", at, c.base)
 	}
 	last, records, acls, ok := checkRecords(c.b, c.base, newest)
 	if !ok || c.last != last || c.records != records || acls && d.version < formatACLs {
-		return nil, corrupt("its history after zxid %d cannot be", at)
+		return nil, corrupt("the history after zxid %d is invalid", at)
 	}
 	d.aclEvents = d.aclEvents || acls
 	if c.remark(); c.spending > 0 && d.version < formatRules {
-		return nil, corrupt("its history after zxid %d is of a later version", at)
+		return nil, corrupt("the history after zxid %d requires a newer format version", at)
 	}
 	return c, nil
 }
 
-// checkRecords says whether b is what encode writes from base up to newest at most, where it leads, and whether there are ACLs in it.
+// checkRecords reports whether b is a valid sequence of records with zxids in (base, newest]. It also returns the last
+// zxid, the number of records and whether any event involves an ACL.
 func checkRecords(b []byte, base, newest Zxid) (last Zxid, records int, acls, ok bool) {
 	c := checker{b: b}
 	for last = base; len(c.b) > 0 && !c.bad; records++ {
@@ -243,7 +244,7 @@ func checkRecords(b []byte, base, newest Zxid) (last Zxid, records int, acls, ok
 	return last, records, acls, !c.bad
 }
 
-// checker takes bytes apart that may be anything.
+// checkedReader parses untrusted bytes. It sets bad on the first error.
 type checker struct {
 	b   []byte
 	bad bool
@@ -259,7 +260,7 @@ func (c *checker) num() uint64 {
 	return n
 }
 
-// event is the type of the event that comes next, and the bits for what follows it.
+// event reads an event's type byte and path. It returns the type and the flags that say which optional fields follow.
 func (c *checker) event() (kind EventType, follows byte) {
 	if len(c.b) == 0 {
 		c.bad = true
@@ -281,15 +282,16 @@ func (c *checker) event() (kind EventType, follows byte) {
 	return kind, t & (eventACL | eventAbove)
 }
 
-// acl says whether an ACL comes next, or nothing in its place, which counts if there was one before.
+// acl reads an ACL and reports whether it is valid. An empty string repeats the record's previous ACL, so it is valid
+// only if before is true.
 func (c *checker) acl(before bool) bool {
 	s := c.str(acl.MaxListBytes)
 	_, err := acl.Decode(s)
 	return !c.bad && err == nil && (s != "" || before)
 }
 
-// told checks who is told of a record: by session, then event, each pair once. Behind the event are so many bits for the watches it spent; there
-// are none where nothing did.
+// told validates the notifications of a record, which must be sorted by session and then event, without duplicates. The
+// low shift bits of each event index hold the spent watches. shift must be 0 if the record spent none.
 func (c *checker) told(events, newest uint64, shift int) {
 	owner, event, spent := uint64(0), uint64(0), uint64(0)
 	told := c.num()

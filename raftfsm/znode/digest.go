@@ -7,26 +7,27 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// DigestVersion says what goes into a Digest and how. Whoever changes that raises it: members compare digests of one version only.
+// DigestVersion identifies how a Digest is computed. Increase it whenever the computation changes: members only compare
+// digests of the same version.
 const DigestVersion = 1
 
-// Digest stands for a state: two members that applied the same transactions have the same one, and two states that differ have not,
-// but for one chance in 2^64. It is no protection against somebody who wants two states to look alike.
+// Digest is a hash of a state. Members that applied the same transactions have the same digest, and different states
+// collide with a probability of 2^-64. It detects accidental divergence and is not cryptographically secure.
 //
-// What goes in: zxid and time, every znode (path, data, all that is known about it), sessions alive and ended, their watches. The
-// history and the kept outcomes do not: what an older program left of them may differ between members that are all right.
+// The digest covers the zxid, the time, every znode (path, data, stat and ACL), live and ended sessions, and their
+// watches. It excludes the history and the stored outcomes, which can differ between healthy members after an upgrade.
 //
-// Znodes and sessions are summed up, each hashed for itself, so that a change costs the hash of what was and of what is, whatever
-// the size of the tree. The sums are in no snapshot: whoever reads one sums up what it finds.
+// Each znode and session is hashed separately and the hashes are added up, so a change costs two hashes regardless of
+// the size of the tree. Snapshots do not store the sums; the decoder recomputes them.
 type Digest uint64
 
-// String is 16 hexadecimal digits.
+// String returns the digest as 16 hexadecimal digits.
 func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
-// Digest is the state's, O(1).
+// Digest returns the digest of s in O(1) time.
 func (s *State) Digest() Digest { return digest(s.Zxid, s.Time, s.Tree, s.Sessions) }
 
-// Digest is that of State, without making one.
+// Digest returns the digest of the current state without creating a State.
 func (m *Machine) Digest() Digest { return digest(m.zxid, m.time, m.tree, m.sessions) }
 
 func digest(z Zxid, time int64, t *Tree, s *Sessions) Digest {
@@ -35,7 +36,7 @@ func digest(z Zxid, time int64, t *Tree, s *Sessions) Digest {
 	return Digest(h.sum())
 }
 
-// hashing takes numbers and gives one for them all. It lives on the stack.
+// hasher hashes up to 16 numbers without allocating.
 type hashing struct {
 	b [16 * 8]byte
 	n int
@@ -50,8 +51,8 @@ func (h *hashing) add(nums ...uint64) {
 
 func (h *hashing) sum() uint64 { return xxhash.Sum64(h.b[:h.n]) }
 
-// hash is of all that a znode is. Every change pays for two of them, so the numbers are laid out by hand: through hashing it takes twice
-// as long.
+// hash covers every field of the znode. It runs twice for each change, so the fields are laid out by hand; using hasher
+// takes twice as long.
 func (n *Znode) hash() uint64 {
 	var b [14 * 8]byte
 	le := binary.LittleEndian
@@ -76,7 +77,8 @@ func (n *Znode) hash() uint64 {
 	return n.hashACL(xxhash.Sum64(b[:]))
 }
 
-// hashACL adds the ACL to the hash of the rest. There is none where a program reads the log that does not know them.
+// hashACL mixes the ACL into the hash of the other fields. An open ACL leaves the hash unchanged, so the digest stays
+// comparable with members that predate ACLs.
 func (n *Znode) hashACL(rest uint64) uint64 {
 	if n.acl.IsOpen() {
 		return rest
@@ -86,19 +88,19 @@ func (n *Znode) hashACL(rest uint64) uint64 {
 	return h.sum()
 }
 
-// What a hash is of, beside that of a znode which is open to all.
+// Prefixes that separate the hashes of different kinds of object. An open znode has no prefix.
 const (
 	hashSession   = 1
 	hashTombstone = 2
 	hashWatch     = 3
 	hashList      = 5
-	hashSpent     = 4 // there are none where a program reads the log that does not know them
+	hashSpent     = 4 // occurs only once every member supports spent watches
 )
 
 func (s *Session) hash() uint64 {
 	var h hashing
 	h.add(hashSession, xxhash.Sum64(s.Key[:]), uint64(s.Owner), uint64(s.Timeout), uint64(s.Opened), uint64(s.Used))
-	if s.Label != (Label{}) { // there is none where a program reads the log that does not know them
+	if s.Label != (Label{}) { // Without a label, the hash matches that of members that predate labels.
 		h.add(xxhash.Sum64String(s.Label.Name), xxhash.Sum64String(s.Label.From))
 	}
 	return h.sum()

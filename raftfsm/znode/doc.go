@@ -1,16 +1,18 @@
-// Package znode is holt's domain: the tree of znodes, what may be done to it, and what each change leaves behind.
+// Package znode is holt's replicated state machine: the tree of znodes, sessions and their watches, the ops that change
+// them, and the history of those changes.
 //
-// It is pure. The same transactions in the same order give the same states, results and bytes on every member: there is
-// no clock, randomness, goroutine, logging, I/O or map order in it. Time comes with the transaction.
+// The package is deterministic. The same transactions in the same order produce the same states, results and bytes on
+// every member. It uses no clock, randomness, goroutines, logging or I/O, and never depends on map iteration order. The
+// current time is an input that comes from the log.
 //
-//	Path, Prefix   names, parsed once; a value of these types cannot be wrong
-//	Op, Txn        what is asked: one or more ops, all or nothing
-//	Machine        the mutable state: Apply(txn) = result; one goroutine
-//	State          an immutable view of the machine after some transaction; any number of readers
+//	Path, Prefix   parsed names; a value of either type is always valid
+//	Op, Txn        a request: one or more ops that are applied atomically
+//	Machine        the mutable state, owned by one goroutine; Apply turns a Txn into a Result
+//	State          an immutable view of the machine, safe for any number of readers
 //
-// The rules are ZooKeeper's (paths, stat, sequential names, which refusal comes first); where holt differs, the place
-// says so. A refusal is a result and not an error: it is computed alike everywhere and part of the history.
+// Paths, stats, sequential names and the precedence of errors follow ZooKeeper; comments point out the differences. A
+// rejected transaction is a Result rather than an error, because every member computes the same rejection at the same
+// position in the log.
 //
-// The package does not know how a transaction is replicated (raftfsm), encoded for the log (command) or asked for
-// (httpapi).
+// Replication (raftfsm), the log encoding (command) and the client protocol (httpapi) are left to other packages.
 package znode

@@ -10,19 +10,20 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// A state is written as
+// An encoded state consists of the magic, the format version and these sections, each preceded by a tag byte:
 //
-//	magic, format version
-//	sections: a tag byte each; meta (zxid, time, number of znodes), then znodes in the order of the tree,
-//	then sessions (those alive, ended, watches), the history (its chunks) and the outcomes that are kept,
-//	then, where there was one, the zxid of the last restore,
-//	then, where they are not the first, the rules that transactions are carried out by, with the spent watches that are kept by them
-//	the end tag and a CRC32C of all before it, low byte first
+//	meta       zxid, time and number of znodes
+//	znodes     in tree order
+//	sessions   live sessions, ended sessions and watches (since version 2)
+//	history    its chunks (since version 2)
+//	outcomes   stored outcomes of idempotent transactions (since version 3)
+//	restored   the zxid of the last restore (since version 4)
+//	rules      the rules in force and the retained spent watches (since version 5)
+//	end        the little-endian CRC32C of all preceding bytes
 //
-// Numbers are uvarints. Equal states give equal bytes on every member, however they came to them. Version 1 had neither
-// sessions nor history, version 2 neither outcomes nor containers, and version 3, which is still written of a state that was never
-// restored, no restore; version 4 is written as long as the rules are the first, version 5 before there can be ACLs, and version 6
-// before sessions have labels. All are still read.
+// Numbers are uvarints. Equal states encode to equal bytes on every member. Version 3 also added containers and TTLs,
+// version 6 added ACLs, and version 7 added session labels. The decoder reads every version. The encoder writes the
+// lowest version from 3 upwards that can represent the state; see formatVersion.
 const (
 	stateMagic     = "holtstate"
 	stateVersion   = 7
@@ -41,19 +42,19 @@ const (
 	sectionRestored = 6
 	sectionRules    = 7
 
-	// bufferBytes is the unit of reading and writing; the data of any znode fits in.
+	// bufferBytes is the size of the read and write buffers. The data of any znode fits in one buffer.
 	bufferBytes = 2 * MaxDataBytes
 )
 
-// Flags of a znode in the encoding.
+// Flags of an encoded znode.
 const (
-	flagSameDir = 1 << iota // the directory is that of the znode before
-	flagMore                // children or ACL were there once, or an owner is
-	flagSet                 // the data was set after the create, be it in the same transaction
-	flagOwner               // a session owns it
-	flagGoes                // it has a TTL, or is a container
-	flagACL                 // it is not open to all
-	flags                   // the first bit that means nothing
+	flagSameDir = 1 << iota // the directory is the same as the previous znode's
+	flagMore                // the znode has a znodeExtra
+	flagSet                 // the data was set after creation, possibly in the same transaction
+	flagOwner               // the znode is ephemeral
+	flagGoes                // the znode has a TTL or is a container
+	flagACL                 // the ACL is not open
+	flags                   // the first unused bit
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -94,7 +95,8 @@ func (s *State) Encode(w io.Writer) error {
 	return e.err
 }
 
-// formatVersion is that of the encoding of s.
+// formatVersion returns the lowest format version that can represent s, so that older members can read it during an
+// upgrade.
 func (s *State) formatVersion() byte {
 	switch {
 	case s.Rules >= SixthRules:
@@ -116,7 +118,7 @@ type encoder struct {
 	dir string
 	err error
 
-	acls map[acl.List]uint64 // those written so far, by their number
+	acls map[acl.List]uint64 // index of each ACL written so far
 }
 
 func (e *encoder) write(b []byte) {
@@ -178,7 +180,7 @@ func (e *encoder) node(n *Znode) {
 	e.write(b)
 }
 
-// appendACL writes which of the lists so far it is, and the list where it is a new one.
+// appendACL appends the index of l, followed by l itself if this is its first occurrence.
 func (e *encoder) appendACL(b []byte, l acl.List) []byte {
 	number, known := e.acls[l]
 	if known {
@@ -192,7 +194,7 @@ func (e *encoder) appendACL(b []byte, l acl.List) []byte {
 	return appendString(appendNums(b, number), l.Encoded())
 }
 
-// sessions writes the table. Ephemerals are not in it: the znodes say whose they are.
+// sessions writes the session table. The index of ephemerals is omitted because each znode records its owner.
 func (e *encoder) sessions(s *Sessions, labels bool) {
 	e.byte(sectionSessions)
 	e.num(uint64(s.live.Len()))
@@ -217,7 +219,8 @@ func (e *encoder) sessions(s *Sessions, labels bool) {
 	})
 }
 
-// history writes the records as they are kept, chunk by chunk: where chunks end decides what is forgotten together.
+// history writes the records chunk by chunk. Chunk boundaries are part of the state, because they determine which
+// records are evicted together.
 func (e *encoder) history(h *History) {
 	e.byte(sectionHistory)
 	e.num(uint64(h.floor))
@@ -228,7 +231,8 @@ func (e *encoder) history(h *History) {
 	e.chunk(&h.tail)
 }
 
-// outcomes writes them one by one: where their chunks end is each member's own business.
+// outcomes writes the outcomes one by one. Their chunk boundaries are not part of the state and may differ between
+// members.
 func (e *encoder) outcomes(o *Outcomes) {
 	e.byte(sectionOutcomes)
 	e.num(uint64(o.count))

@@ -10,45 +10,45 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Limits of the history. They are fixed: members must agree on what it holds.
+// Limits of the history. They are not configurable, because all members must retain the same records.
 const (
-	// MaxHistoryBytes bounds the encoded records.
+	// MaxHistoryBytes limits the total size of the encoded records.
 	MaxHistoryBytes = 16 << 20
-	// MaxHistoryRecords bounds their number.
+	// MaxHistoryRecords limits the number of records.
 	MaxHistoryRecords = 100_000
 
-	// A chunk that has so much takes no further record. Records are forgotten by the chunk.
+	// A chunk is closed once it reaches either limit. Records are evicted a whole chunk at a time.
 	chunkBytes   = 64 << 10
 	chunkRecords = 1024
 )
 
-// History is what the last transactions did: paths and types, no data. It is a value that never changes; what is
-// appended afterwards is not seen in it.
+// History holds the events of the most recent transactions: their paths and types, but no data. A History is immutable;
+// records appended later are not visible through it.
 //
-// Records are kept encoded, in chunks: 100,000 of them are as many bytes and not as many objects, and a snapshot of them
-// is a copy.
+// Records are stored encoded in chunks, so 100,000 records put little load on the garbage collector and a snapshot only
+// has to copy bytes.
 type History struct {
 	full    []chunk
 	tail    chunk
-	floor   Zxid // everything after it is here
+	floor   Zxid // the history is complete for all zxids above floor
 	bytes   int
 	records int
 
-	restored Zxid // of the last restore, 0 if there was none
+	restored Zxid // zxid of the last restore, or 0
 }
 
-// chunk is records in their encoding, the first counted from base. The bytes are only ever appended to, so what a reader
-// of an older History sees of them does not change.
+// chunk holds encoded records. The zxid of the first record is relative to base. b is append-only, so the bytes visible
+// through an older History never change.
 type chunk struct {
 	base, last Zxid
 	records    int
-	spending   int // of the records: those that spent one-shot watches
+	spending   int // number of records that spent one-shot watches
 	b          []byte
 	marks      []mark
 }
 
-// mark is a place in a chunk to begin to read at: after the record of a zxid. There is one every markEvery records, so
-// that whoever follows closely does not read a chunk from its start for each new record.
+// seekPoint is the offset in a chunk just after the record with the given zxid. There is one every seekInterval
+// records, so that a reader that is nearly up to date does not decode the whole chunk for each new record.
 type mark struct {
 	zxid Zxid
 	at   int
@@ -56,7 +56,8 @@ type mark struct {
 
 const markEvery = 32
 
-// from is where to begin reading for what is after z.
+// seek returns the chunk's bytes from the last seek point at or before z, and the zxid that their first record is
+// relative to.
 func (c *chunk) from(z Zxid) (at Zxid, b []byte) {
 	i := sort.Search(len(c.marks), func(i int) bool { return c.marks[i].zxid > z })
 	if i == 0 {
@@ -66,14 +67,14 @@ func (c *chunk) from(z Zxid) (at Zxid, b []byte) {
 	return m.zxid, c.b[m.at:]
 }
 
-// mark notes the end of the chunk as a place to begin at, when it is time for one.
+// addSeekPoint adds a seek point at the end of the chunk if one is due.
 func (c *chunk) mark() {
 	if c.records%markEvery == 0 && c.records > 0 {
 		c.marks = append(c.marks, mark{c.last, len(c.b)})
 	}
 }
 
-// remark finds the marks again that a chunk had when it was written.
+// reindex rebuilds the seek points and counters of a chunk that was read from a snapshot.
 func (c *chunk) remark() {
 	whole := *c
 	c.last, c.records, c.spending = c.base, 0, 0
@@ -90,20 +91,22 @@ func (c *chunk) remark() {
 	c.b = whole.b
 }
 
-// Floor is the zxid after which the history is whole.
+// Floor returns the zxid after which the history is complete.
 func (h *History) Floor() Zxid { return h.floor }
 
-// Restored is the zxid of the last restore, 0 if there was none: whoever followed what was before it has seen a tree that is no more.
+// Restored returns the zxid of the last restore, or 0 if there was none. A client whose position is before that zxid
+// has seen a tree that no longer exists.
 func (h *History) Restored() Zxid { return h.restored }
 
-// Len is how many records there are.
+// Len returns the number of records.
 func (h *History) Len() int { return h.records }
 
-// Bytes is how long they are, encoded.
+// Bytes returns the total size of the encoded records.
 func (h *History) Bytes() int { return h.bytes }
 
-// After yields the records after z, oldest first, and says whether they are all there are. A Record is good until the
-// next; the paths in it stay good, and keep a chunk alive.
+// After returns an iterator over the records after z, oldest first. If the history does not reach back to z, it returns
+// nil and false. Each Record is valid only until the next one is yielded. Its paths remain valid, but keep their chunk
+// in memory.
 func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 	if z < h.floor {
 		return nil, false
@@ -128,11 +131,11 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 	}, true
 }
 
-// add appends what a transaction did. The events are copied.
+// add appends a copy of r and evicts old records if necessary.
 func (h *History) add(r *Record) {
 	if h.tail.records >= chunkRecords || len(h.tail.b) >= chunkBytes {
 		h.full = append(h.full, h.tail)
-		// The next will be about as long. Growing to it from nothing would allocate five times as much.
+		// Preallocate the next chunk at about the same size. Growing it from zero would allocate five times as much.
 		h.tail = chunk{base: h.tail.last, last: h.tail.last, b: make([]byte, 0, min(len(h.tail.b), chunkBytes)+chunkBytes/64)}
 	}
 	t := &h.tail
@@ -149,12 +152,12 @@ func (h *History) add(r *Record) {
 	h.trim()
 }
 
-// skip forgets everything up to a transaction of which there can be no record.
+// resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.
 func (h *History) skip(z Zxid) {
 	*h = History{floor: z, tail: chunk{base: z, last: z}, restored: h.restored}
 }
 
-// trim forgets the oldest chunks while there is too much.
+// trim evicts the oldest chunks until the history is within its limits.
 func (h *History) trim() {
 	for h.bytes > MaxHistoryBytes || h.records > MaxHistoryRecords {
 		c := h.tail
@@ -169,24 +172,24 @@ func (h *History) trim() {
 	}
 }
 
-// clip makes h one that can be appended to while another is, which shares its beginning.
+// clip returns a copy of h that can be appended to without affecting other histories that share its memory.
 func (h History) clip() History {
 	h.full, h.tail.b, h.tail.marks = slices.Clip(h.full), slices.Clip(h.tail.b), slices.Clip(h.tail.marks)
 	return h
 }
 
-// Bits of an event's type.
+// Bits in the type byte of an encoded event.
 const (
-	eventACL   = 8    // its ACL follows the path, or nothing if that is the last one in the record
-	eventAbove = 0x80 // how deep the znode is that the ACL is of follows that
-	eventCause = 7    // of the bits above the first four
+	eventACL   = 8    // the ACL follows the path; an empty string repeats the record's previous ACL
+	eventAbove = 0x80 // Event.Above follows the ACL
+	eventCause = 7    // mask for the cause, after shifting right by 4
 )
 
 func (r *Record) encode(b []byte, base Zxid) []byte {
 	b = appendNums(b, uint64(r.Zxid-base))
 	shift := 0
 	if r.spends() {
-		b, shift = append(b, 0), spentBits // no record is without events: a 0 before their number says that one-shot watches were spent
+		b, shift = append(b, 0), spentBits // An event count is never 0, so a leading 0 marks a record that spent watches.
 	}
 	b = appendNums(b, uint64(len(r.Events)))
 	var last acl.List
@@ -220,7 +223,7 @@ func (r *Record) encode(b []byte, base Zxid) []byte {
 	return b
 }
 
-// decode reads one record of bytes that encode wrote, or that checkRecords has looked at, and gives what follows.
+// decode reads one record from b and returns the remaining bytes. b must come from encode or have passed checkRecords.
 func (r *Record) decode(b []byte, base Zxid) []byte {
 	d := cutter{b: b}
 	r.Zxid = base + Zxid(d.num())
@@ -253,7 +256,7 @@ func (r *Record) decode(b []byte, base Zxid) []byte {
 	return d.b
 }
 
-// cutter takes bytes apart that are known to be whole: what is not panics.
+// trustedReader parses bytes that are known to be valid. It panics on malformed input.
 type cutter struct{ b []byte }
 
 func (d *cutter) byte() byte {
@@ -268,7 +271,7 @@ func (d *cutter) num() uint64 {
 	return n
 }
 
-// str shares the bytes, which never change.
+// str returns a string that shares memory with the input, which is never modified.
 func (d *cutter) str() string {
 	n := d.num()
 	s := d.b[:n:n]

@@ -1,60 +1,67 @@
 package znode
 
-// Limits of the domain. They are checked where a request comes in; Apply relies on them.
+// Limits of the state machine. Limits on a request's own size are checked when it arrives, and Apply relies on that
+// check.
 const (
-	// MaxPathBytes bounds a path, in bytes of UTF-8.
+	// MaxPathBytes limits the length of a path in UTF-8 bytes.
 	MaxPathBytes = 4096
-	// MaxPathDepth bounds the number of names in a path.
+	// MaxPathDepth limits the number of names in a path.
 	MaxPathDepth = 128
-	// MaxDataBytes bounds the data of one znode. A server may be configured to take less, never more.
+	// MaxDataBytes limits the data of one znode. A server may be configured with a lower limit, but not a higher one.
 	MaxDataBytes = 1 << 20
-	// MaxTxnOps bounds the ops of one transaction.
+	// MaxTxnOps limits the number of ops in one transaction.
 	MaxTxnOps = 1024
-	// MaxTxnBytes bounds the data of all ops of one transaction together.
+	// MaxTxnBytes limits the total data and ACL bytes of one transaction.
 	MaxTxnBytes = 4 << 20
-	// MaxTags bounds the alternatives of one precondition.
+	// MaxTags limits the number of alternatives in one precondition.
 	MaxTags = 16
 
-	// MaxSessions bounds the sessions that are alive.
+	// MaxSessions limits the number of live sessions.
 	MaxSessions = 250_000
-	// MaxSessionNameBytes bounds the name that a client gives its session.
+	// MaxSessionNameBytes limits the length of the name that a client gives its session.
 	MaxSessionNameBytes = 128
-	// MaxSessionEphemerals bounds the ephemeral znodes of one session: they go in one transaction.
+	// MaxSessionEphemerals limits the ephemeral znodes of one session, which are all deleted in a single transaction.
 	MaxSessionEphemerals = 10_000
-	// MaxSessionWatches bounds the watches of one session.
+	// MaxSessionWatches limits the watches of one session.
 	MaxSessionWatches = 10_000
-	// MaxWatches bounds the watches of all sessions.
+	// MaxWatches limits the total watches of all sessions.
 	MaxWatches = 1_000_000
-	// MinSessionTimeout and MaxSessionTimeout bound a session's timeout, in ms. A server may be configured to allow less.
+	// MinSessionTimeout and MaxSessionTimeout bound a session's timeout in milliseconds. A server may be configured
+	// with a narrower range.
 	MinSessionTimeout = 100
 	MaxSessionTimeout = 24 * 3600 * 1000
-	// MaxTombstones bounds how many ended sessions are remembered.
+	// MaxTombstones limits the number of ended sessions that are remembered.
 	MaxTombstones = 100_000
-	// TombstoneTime is how long an ended session is remembered at least, in ms, unless there are too many.
+	// TombstoneTime is the minimum time in milliseconds that an ended session is remembered, unless MaxTombstones is
+	// reached first.
 	TombstoneTime = 3600 * 1000
 
-	// MaxTTL bounds a znode's time to live, in ms, as ZooKeeper does: about 34 years.
+	// MaxTTL limits a znode's time to live in milliseconds. It is about 34 years, as in ZooKeeper.
 	MaxTTL = 1<<40 - 1
-	// ContainerGrace is how long a container that never had children is left alone, in ms.
+	// ContainerGrace is how long a container that has never had a child is kept, in milliseconds.
 	ContainerGrace = 5 * 60 * 1000
-	// ContainerLinger is how long a container stays after it lost its last child, in ms: whoever uses it all the time, one child
-	// after the other, must not find it gone each time. ZooKeeper looks once a minute, so there it is chance.
+	// ContainerLinger is how long a container is kept after its last child is deleted, in milliseconds. Without the
+	// delay, a client that uses one child after another would have to recreate the container each time. ZooKeeper
+	// sweeps once a minute, so its delay varies.
 	ContainerLinger = 10 * 1000
-	// MaxTreeDelete bounds how many znodes one transaction deletes by recursive deletes: all members carry it out in one step.
+	// MaxTreeDelete limits the znodes that recursive deletes remove in one transaction, which every member applies in a
+	// single step.
 	MaxTreeDelete = 10_000
-	// MaxParents bounds how many missing parents one transaction makes: each holds its whole path, so a short request could make much.
+	// MaxParents limits the missing parents that one transaction creates. Each parent stores its full path, so a small
+	// request could otherwise use a lot of memory.
 	MaxParents = 10_000
-	// MaxReadBytes bounds the data and names that the reads in one transaction give.
+	// MaxReadBytes limits the data and child names that the reads in one transaction return.
 	MaxReadBytes = MaxTxnBytes
-	// MaxKeptReadBytes is MaxReadBytes of a transaction whose outcome is kept.
+	// MaxKeptReadBytes replaces MaxReadBytes for a transaction with an idempotency key, whose results are stored.
 	MaxKeptReadBytes = 64 << 10
-	// MaxCreated bounds the number of children that an import says a znode ever had.
+	// MaxCreated limits the count of children ever created that an import may set.
 	MaxCreated = 1 << 53
 
-	// MaxOutcomes bounds how many outcomes of transactions with an Idempotency-Key are kept.
+	// MaxOutcomes limits the number of stored outcomes of transactions with an idempotency key.
 	MaxOutcomes = 500_000
-	// MaxOutcomeBytes bounds how many bytes they take together.
+	// MaxOutcomeBytes limits the total size of the stored outcomes.
 	MaxOutcomeBytes = 128 << 20
-	// OutcomeTime is how long an outcome is kept, in ms, unless there are too many; and until its session ends, if that is later.
+	// OutcomeTime is how long an outcome is stored, in milliseconds. It is kept longer while its session is alive, and
+	// evicted earlier if either limit above is reached.
 	OutcomeTime = 10 * 60 * 1000
 )

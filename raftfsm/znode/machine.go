@@ -6,69 +6,71 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Machine is the replicated state, changed by one goroutine. Readers use the States it gives out.
+// Machine is the mutable replicated state. Only one goroutine may use it; readers use the immutable values returned by
+// State.
 type Machine struct {
 	tree     *Tree
 	sessions *Sessions
 	history  History
 	zxid     Zxid
-	time     int64 // of the last transaction that changed anything
-	now      int64 // of the next, never less
+	time     int64 // time of the last transaction that changed the state
+	now      int64 // time of the next transaction; never less than time
 	term     uint64
 	rules    Rules
 
 	outcomes     Outcomes
 	index        outcomeIndex
-	sessionsView *Sessions // the copy in the last State; nil once it is out of date
+	sessionsView *Sessions // the copy shared with the last State; nil once it is stale
 	counts       map[Owner]*counts
-	fired        uint64 // watches of sessions, since the machine was made; no part of the state
+	fired        uint64 // watch notifications since the machine was created; not replicated
 
-	// Of the transaction under way.
+	// The remaining fields describe the current transaction.
 	who     acl.Who
-	session *Session // it belongs to; nil if to none
-	dirty   bool     // whether it changed anything
+	session *Session // the transaction's session, or nil
+	dirty   bool     // whether the transaction changed the state
 	undo    []change
 	events  []Event
-	changed map[Path]int // parents to the index of their NodeChildrenChanged
-	ending  Owner        // the session it ends
-	record  Record       // room for what becomes of the events
-	body    []byte       // room for its outcome
-	deleted int          // znodes that recursive deletes took
-	parents int          // missing parents that were made
-	given   int          // bytes that reads gave
-	givable int          // and may give
+	changed map[Path]int // index in events of each parent's NodeChildrenChanged
+	ending  Owner        // the session that the transaction ends
+	record  Record       // reusable buffer for the history record
+	body    []byte       // reusable buffer for the encoded outcome
+	deleted int          // znodes removed by recursive deletes
+	parents int          // missing parents created
+	given   int          // bytes returned by reads
+	givable int          // limit on readBytes
 }
 
-// State is the machine after some transaction. It never changes.
+// State is an immutable view of the machine after some transaction.
 type State struct {
-	// Zxid of the last transaction that changed anything.
+	// Zxid is the zxid of the last transaction that changed the state.
 	Zxid Zxid
-	// Time of that transaction, ms since the Unix epoch: never going back. What changes nothing does not move it, so that
-	// members at the same zxid have the same state to the byte, however much of the log after it they have seen.
+	// Time is the time of that transaction in milliseconds since the Unix epoch. It never decreases. Transactions that
+	// change nothing do not advance it, so members at the same zxid have byte-identical states even if they have
+	// applied different amounts of the log.
 	Time int64
 	Tree *Tree
-	// Sessions are those that are alive, and what is left of others.
+	// Sessions holds the live sessions and the tombstones of recently ended ones.
 	Sessions *Sessions
-	// History is what the last transactions did.
+	// History holds the events of the most recent transactions.
 	History History
-	// Outcomes are how the last transactions with an Idempotency-Key ended.
+	// Outcomes holds the results of recent transactions that had an idempotency key.
 	Outcomes Outcomes
-	// Rules are what the next transaction is carried out by. They change without a zxid, at the same place of the log everywhere.
+	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
+	// a zxid.
 	Rules Rules
 }
 
-// change is one step of a transaction, as needed to take it back: node replaced old, or was made where old is nil, or
-// was deleted where node is nil.
+// change is an undo record: new replaced old. old is nil for a create, and new is nil for a delete.
 type change struct{ new, old *Znode }
 
-// NewMachine is the state before the first transaction: a tree of the root alone, at zxid 0.
+// NewMachine returns a machine at zxid 0 whose tree contains only the root.
 func NewMachine() *Machine {
 	m := &Machine{tree: newTree(), sessions: newSessions(), counts: make(map[Owner]*counts)}
 	m.index = m.outcomes.index()
 	return m
 }
 
-// FromState is a machine that goes on from s.
+// FromState returns a machine that continues from s. It does not modify s.
 func FromState(s *State) *Machine {
 	m := &Machine{
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
@@ -87,7 +89,7 @@ func FromState(s *State) *Machine {
 	return m
 }
 
-// State is the machine now, O(1).
+// State returns the current state in O(1) time.
 func (m *Machine) State() *State {
 	if m.sessionsView == nil {
 		m.sessionsView = m.sessions.Copy()
@@ -97,17 +99,20 @@ func (m *Machine) State() *State {
 	}
 }
 
-// Zxid is that of the last transaction that changed anything.
+// Zxid returns the zxid of the last transaction that changed the state.
 func (m *Machine) Zxid() Zxid { return m.zxid }
 
-// Fired is how often watches of sessions have fired since the machine was made: for each event once for every session that it is told.
+// Fired returns the number of watch notifications since the machine was created. An event counts once for each session
+// that it notifies.
 func (m *Machine) Fired() uint64 { return m.fired }
 
-// Advance says what time the transactions that follow have, in a state that is later already, that; and the term of the
-// entry they are in.
+// Advance sets the time and the Raft term for the following transactions. If now is before the state's time, the
+// state's time is used instead.
 func (m *Machine) Advance(now int64, term uint64) { m.now, m.term = max(m.time, now), term }
 
-// Apply carries out a transaction: every op, or none and the reason. One whose outcome is kept is not carried out again.
+// Apply applies a transaction atomically: either every op succeeds, or none takes effect and the result gives the
+// reason. If an outcome is stored under the transaction's idempotency key, Apply returns it without applying the
+// transaction again.
 func (m *Machine) Apply(txn *Txn) *Result {
 	m.begin()
 	m.who, m.givable = txn.Who, MaxReadBytes
@@ -119,7 +124,7 @@ func (m *Machine) Apply(txn *Txn) *Result {
 	}
 	z := m.zxid + 1
 	r := m.run(txn, z)
-	once := txn.Once != nil && r.Code != NoAuth // who was not permitted it is judged again when they ask again
+	once := txn.Once != nil && r.Code != NoAuth // NoAuth is not stored, so a retry is checked against the ACLs again.
 	if m.dirty || once {
 		m.zxid, m.time = z, m.now
 		if m.session != nil {
@@ -132,13 +137,13 @@ func (m *Machine) Apply(txn *Txn) *Result {
 	}
 	if m.dirty {
 		m.tell(z)
-		clear(m.undo) // or it would keep replaced znodes alive
+		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)
 	}
 	return r
 }
 
-// run carries out the ops, and takes back what it did if one is refused.
+// applyOps applies the ops in order and rolls all of them back if one is rejected.
 func (m *Machine) run(txn *Txn, z Zxid) *Result {
 	r := newResult(len(txn.Ops))
 	if txn.Session != nil {
@@ -162,7 +167,7 @@ func (m *Machine) run(txn *Txn, z Zxid) *Result {
 	return r
 }
 
-// begin clears what is of one transaction.
+// resetTxn clears the per-transaction fields.
 func (m *Machine) begin() {
 	m.session, m.dirty, m.undo, m.events, m.ending = nil, false, m.undo[:0], m.events[:0], 0
 	m.deleted, m.parents, m.given = 0, 0, 0
@@ -172,11 +177,11 @@ func (m *Machine) begin() {
 	clear(m.changed)
 }
 
-// maxChangedKept bounds the room of Machine.changed that is kept from transaction to transaction: clearing a map takes as
-// long as it ever was large.
+// maxRetainedChildEvents is the largest size at which Machine.childEvents is reused. Clearing a map takes time
+// proportional to the largest size that it ever had.
 const maxChangedKept = 64
 
-// put makes n the znode at its path.
+// put stores n in the tree and records the change for undo.
 func (m *Machine) put(n *Znode) {
 	old := m.tree.set(n)
 	m.undo = append(m.undo, change{n, old})
@@ -186,7 +191,7 @@ func (m *Machine) put(n *Znode) {
 	}
 }
 
-// remove takes n out of the tree.
+// remove deletes n from the tree and records the change for undo.
 func (m *Machine) remove(n *Znode) {
 	m.tree.remove(n)
 	m.undo = append(m.undo, change{nil, n})
@@ -196,19 +201,19 @@ func (m *Machine) remove(n *Znode) {
 	}
 }
 
-// own makes a path an ephemeral of a session, in the table.
+// addEphemeral records p as an ephemeral znode of session o.
 func (m *Machine) own(o Owner, p Path) {
 	m.changeSessions().addEphemeral(o, p)
 	m.countOf(o).ephemerals++
 }
 
-// disown is the opposite of own.
+// removeEphemeral reverses addEphemeral.
 func (m *Machine) disown(o Owner, p Path) {
 	m.changeSessions().removeEphemeral(o, p)
 	m.countOf(o).ephemerals--
 }
 
-// rollBack takes back what the transaction did, last step first.
+// rollBack undoes the changes of the current transaction in reverse order.
 func (m *Machine) rollBack() {
 	for i := len(m.undo) - 1; i >= 0; i-- {
 		c := m.undo[i]

@@ -1,6 +1,6 @@
 package znode
 
-// Mode is what kind of znode a create makes.
+// Mode is the kind of znode to create.
 type Mode uint8
 
 // The modes, in ZooKeeper's order.
@@ -12,7 +12,7 @@ const (
 	Container
 	PersistentWithTTL
 	PersistentSequentialWithTTL
-	modes // how many there are
+	modes
 )
 
 var modeNames = [modes]string{
@@ -27,7 +27,7 @@ func (m Mode) String() string {
 	return "unknown"
 }
 
-// ParseMode is the mode of that name; ok is false for any other word.
+// ParseMode returns the mode with the given name and reports whether there is one.
 func ParseMode(s string) (m Mode, ok bool) {
 	for i, name := range modeNames {
 		if s == name {
@@ -37,13 +37,14 @@ func ParseMode(s string) (m Mode, ok bool) {
 	return 0, false
 }
 
-// Sequential says whether the server completes the name with a number.
+// Sequential reports whether the server appends a sequence number to the name.
 func (m Mode) Sequential() bool {
 	return m == PersistentSequential || m == EphemeralSequential || m == PersistentSequentialWithTTL
 }
 
-// Ephemeral says whether the znode goes with the session that made it.
+// Ephemeral reports whether the znode is deleted when the session that created it ends.
 func (m Mode) Ephemeral() bool { return m == Ephemeral || m == EphemeralSequential }
 
-// HasTTL says whether the znode goes when it had no children and no new data for a time.
+// HasTTL reports whether the znode is deleted once it has no children and its data has not been set for its time to
+// live.
 func (m Mode) HasTTL() bool { return m == PersistentWithTTL || m == PersistentSequentialWithTTL }

@@ -5,40 +5,41 @@ import (
 	"slices"
 )
 
-// Outcomes are how the last transactions with an Idempotency-Key ended, oldest first. It is a value that never changes; what is
-// appended afterwards is not seen in it.
+// Outcomes holds the results of recent transactions that had an idempotency key, oldest first. An Outcomes value is
+// immutable; outcomes appended later are not visible through it.
 //
-// Like the history they are kept encoded, in chunks: half a million of them are as many bytes and not as many objects.
+// Like the history, outcomes are stored encoded in chunks, so half a million of them put little load on the garbage
+// collector.
 type Outcomes struct {
-	full  [][]byte // chunks that take no more
-	tail  []byte   // the chunk that is appended to; only ever appended to, so what a reader of older Outcomes sees does not change
-	start int      // where in the first chunk what is still kept begins
+	full  [][]byte // closed chunks
+	tail  []byte   // the open chunk; append-only, so the bytes visible to older copies never change
+	start int      // offset of the oldest outcome in the first chunk
 	count int
-	bytes int // of what is still kept
+	bytes int // total size of the stored outcomes
 }
 
-// place is where an outcome is: the number of its chunk since the machine was made, and where in it.
+// outcomePos locates an outcome by its chunk number, counted since the index was built, and its offset in that chunk.
 type place struct{ chunk, at uint32 }
 
-// outcomeIndex finds outcomes by their key. It is the machine's alone, and made anew from the Outcomes.
+// outcomeIndex finds outcomes by key. It is private to the machine and is rebuilt from Outcomes.
 type outcomeIndex struct {
 	byKey map[[16]byte]place
 	first uint32 // number of the first chunk
 }
 
-// outcome is one of them, taken apart; body is shared.
+// outcome is a decoded outcome. body shares memory with its chunk.
 type outcome struct {
 	key, print [16]byte
 	zxid       Zxid
-	due        int64 // ms since the Unix epoch: until then it is kept; after that, as long as owner lives
-	owner      Owner // the session of the transaction, or the one it opened; 0 if none
+	due        int64 // expiry in milliseconds since the Unix epoch; extended while owner is alive
+	owner      Owner // the transaction's session or the session that it opened; 0 if there is none
 	body       []byte
 }
 
-// Len is how many there are.
+// Len returns the number of stored outcomes.
 func (o *Outcomes) Len() int { return o.count }
 
-// Bytes is how many they take.
+// Bytes returns the total size of the stored outcomes.
 func (o *Outcomes) Bytes() int { return o.bytes }
 
 func (o outcome) encode(b []byte) []byte {
@@ -47,7 +48,7 @@ func (o outcome) encode(b []byte) []byte {
 	return append(b, o.body...)
 }
 
-// decodeOutcome takes the first outcome off b, which encode wrote or checkOutcome has looked at.
+// decodeOutcome decodes the first outcome in b, which must come from encode or have passed checkOutcome.
 func decodeOutcome(b []byte) (o outcome, rest []byte) {
 	copy(o.key[:], b)
 	copy(o.print[:], b[len(o.key):])
@@ -58,7 +59,7 @@ func decodeOutcome(b []byte) (o outcome, rest []byte) {
 	return o, d.b[n:]
 }
 
-// chunk is the i-th, the tail being the last.
+// chunk returns chunk i. The tail is the last chunk.
 func (o *Outcomes) chunk(i int) []byte {
 	if i < len(o.full) {
 		return o.full[i]
@@ -66,7 +67,7 @@ func (o *Outcomes) chunk(i int) []byte {
 	return o.tail
 }
 
-// all yields what is kept, with its encoding, oldest first.
+// all yields each stored outcome and its encoding, oldest first.
 func (o *Outcomes) all() iter.Seq2[outcome, []byte] {
 	return func(yield func(outcome, []byte) bool) {
 		start := o.start
@@ -83,13 +84,13 @@ func (o *Outcomes) all() iter.Seq2[outcome, []byte] {
 	}
 }
 
-// clip makes o one that can be appended to while another is, which shares its beginning.
+// clip returns a copy of o that can be appended to without affecting other copies that share its memory.
 func (o Outcomes) clip() Outcomes {
 	o.full, o.tail = slices.Clip(o.full), slices.Clip(o.tail)
 	return o
 }
 
-// index finds where everything is.
+// index builds the index of the stored outcomes.
 func (o *Outcomes) index() outcomeIndex {
 	x := outcomeIndex{byKey: make(map[[16]byte]place, o.count)}
 	at := o.start
@@ -105,7 +106,7 @@ func (o *Outcomes) index() outcomeIndex {
 	return x
 }
 
-// find is the outcome that was kept last under a key.
+// find returns the most recent outcome stored under key.
 func (o *Outcomes) find(key [16]byte, x *outcomeIndex) (one outcome, ok bool) {
 	p, ok := x.byKey[key]
 	if ok {
@@ -127,17 +128,17 @@ func (o *Outcomes) add(one outcome, x *outcomeIndex) {
 	o.bytes += len(o.tail) - before
 }
 
-// head is the oldest.
+// oldest returns the oldest outcome.
 func (o *Outcomes) head() outcome {
 	one, _ := decodeOutcome(o.chunk(0)[o.start:])
 	return one
 }
 
-// drop forgets the oldest.
+// dropOldest evicts the oldest outcome.
 func (o *Outcomes) drop(x *outcomeIndex) {
 	b := o.chunk(0)
 	one, rest := decodeOutcome(b[o.start:])
-	if (x.byKey[one.key] == place{x.first, uint32(o.start)}) { // else it was kept again since
+	if (x.byKey[one.key] == place{x.first, uint32(o.start)}) { // Otherwise the key was stored again later.
 		delete(x.byKey, one.key)
 	}
 	next := len(b) - len(rest)
@@ -155,7 +156,7 @@ func (o *Outcomes) drop(x *outcomeIndex) {
 	}
 }
 
-// trim forgets the oldest while there are too many, or too many bytes of them.
+// trim evicts the oldest outcomes until both limits are met.
 func (o *Outcomes) trim(count, bytes int, x *outcomeIndex) {
 	for o.count > count || o.bytes > bytes {
 		o.drop(x)

@@ -2,22 +2,23 @@ package znode
 
 import "strings"
 
-// The body of an outcome is the code, how many ops there were, and if it is OK the results of all, else the number and the result
-// of the one that was refused. Paths that are the op's own are left out: whoever asks again says them again.
+// The body of an outcome starts with the result code and the number of ops. If the code is OK, the results of all ops
+// follow. Otherwise the index and result of the rejected op follow. Paths that equal the op's own path are omitted,
+// because a retry supplies them again.
 
-// Flags of an op's result in it.
+// Flags of an op result in the body of an outcome.
 const (
 	keptCreated   = 1 << iota
-	keptFound     // a znode follows
-	keptElsewhere // a path that is not the op's follows
+	keptFound     // the znode's stat follows
+	keptElsewhere // a path other than the op's follows
 	keptData      // the znode's data follows
-	keptNames     // the names of its children follow
+	keptNames     // the names of the znode's children follow
 	keptSession   // the session that was opened or closed follows
-	keptDeleted   // how many were deleted follows
-	keptNumber    // what a sequential create put behind the op's path follows
+	keptDeleted   // the number of deleted znodes follows
+	keptNumber    // the suffix of a sequential create follows
 )
 
-// appendOutcome encodes what the same transaction is answered from when it comes again.
+// appendOutcome appends the outcome body from which a retry of txn gets its result.
 func appendOutcome(b []byte, txn *Txn, r *Result) []byte {
 	b = appendNums(append(b, byte(r.Code)), uint64(len(txn.Ops)))
 	if r.Code != OK {
@@ -78,7 +79,7 @@ func appendOpOutcome(b []byte, op *Op, r *OpResult, z Zxid) []byte {
 	return b
 }
 
-// appendKeptZnode encodes a znode's stat. Its zxids are near that of the transaction as a rule.
+// appendKeptZnode appends a znode's stat. Its zxids are encoded relative to z, because they are usually close to it.
 func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 	s, ttl := n.Stat(), int64(0)
 	if n.more != nil {
@@ -88,8 +89,8 @@ func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 		uint64(s.Cversion), uint64(s.Aversion), uint64(n.Owner()), uint64(s.DataLength), uint64(s.NumChildren), uint64(ttl-isContainer))
 }
 
-// outcome reads the body of a transaction of so many ops, or of any number with -1, into r, and says whether it is one. Where a path is
-// left out, it is the zero Path.
+// outcome decodes an outcome body into r and reports whether it is valid. ops is the expected number of ops, or -1 to
+// accept any number. Omitted paths are left as the zero Path.
 func (c *checker) outcome(r *Result, z Zxid, ops int) bool {
 	r.Code = Code(c.byte())
 	n := c.num()
@@ -159,7 +160,7 @@ func (c *checker) opOutcome(z Zxid) (r OpResult) {
 	return r
 }
 
-// maxNumberBytes is at least how long the number of a sequential znode is.
+// maxNumberBytes is an upper bound on the length of a sequence number.
 const maxNumberBytes = 20
 
 func (c *checker) znode(z Zxid) *keptZnode {
@@ -198,7 +199,7 @@ func (c *checker) take(n int) []byte {
 	return b
 }
 
-// str copies: what it gives outlives the outcome.
+// str returns a copy of the string, because results outlive the outcome's chunk.
 func (c *checker) str(limit uint64) string {
 	n := c.num()
 	if n > limit {

@@ -7,15 +7,15 @@ import (
 	"io"
 )
 
-// Once names a transaction that is to be carried out once.
+// Once identifies a transaction that must be applied at most once.
 type Once struct {
-	// Key is made of what the client calls it.
+	// Key is a hash of the client's idempotency key.
 	Key [16]byte
-	// Print is the Fingerprint of the transaction.
+	// Print is the transaction's Fingerprint.
 	Print [16]byte
 }
 
-// NewOnce is what has txn carried out once under an Idempotency-Key, whose text the state never holds.
+// NewOnce returns the Once for txn under the given idempotency key. Only a hash of the key reaches the state.
 func NewOnce(key string, txn *Txn) *Once {
 	o := &Once{Print: txn.Fingerprint()}
 	sum := sha256.Sum256([]byte("holt idempotency key\x00" + key))
@@ -23,8 +23,9 @@ func NewOnce(key string, txn *Txn) *Once {
 	return o
 }
 
-// Fingerprint tells transactions that are meant to be the same from others. The key and the seal of a session to open are not in it:
-// they are new with each request. Nor is its address, since a request may come again another way.
+// Fingerprint returns a hash that distinguishes a retry of t from a different transaction. It excludes the key and seal
+// of a session being opened, which are new in each request, and the session's address, because a retry may take another
+// route.
 func (t *Txn) Fingerprint() (print [16]byte) {
 	p := printer{h: sha256.New()}
 	if t.Session != nil {
@@ -56,7 +57,7 @@ func (p *printer) nums(nums ...uint64) {
 
 func (p *printer) str(s string) {
 	p.nums(uint64(len(s)))
-	_, _ = io.WriteString(p.h, s) // a hash takes everything
+	_, _ = io.WriteString(p.h, s) // Writing to a hash never fails.
 }
 
 func (p *printer) op(op *Op) {

@@ -1,11 +1,11 @@
 package znode
 
-// forgetPerOutcome bounds how many outcomes are looked at to be forgotten for each that is kept: more than one, so that what has
-// gathered shrinks, and few enough to be done in passing.
+// evictionsPerOutcome limits how many expired outcomes are processed each time a new one is stored. It is greater than
+// one so that a backlog shrinks, and small enough to keep each transaction cheap.
 const forgetPerOutcome = 16
 
-// keptOutcome is the outcome of an earlier transaction under the key of this one, if it is still to be had. What is past its time and
-// not forgotten yet counts as forgotten, or it would depend on chance.
+// lookupOutcome returns the outcome stored under key. An expired outcome counts as absent even if it has not been
+// evicted yet; otherwise the result would depend on unrelated writes.
 func (m *Machine) keptOutcome(key [16]byte) (o outcome, ok bool) {
 	if o, ok = m.outcomes.find(key, &m.index); ok && o.due < m.now && !m.lives(o.owner) {
 		ok = false
@@ -13,10 +13,10 @@ func (m *Machine) keptOutcome(key [16]byte) (o outcome, ok bool) {
 	return o, ok
 }
 
-// lives says whether an outcome's session is alive.
+// ownerAlive reports whether o names a live session.
 func (m *Machine) lives(o Owner) bool { return o != 0 && m.sessions.Get(o) != nil }
 
-// keep remembers how a transaction ended.
+// storeOutcome stores the result of txn and evicts expired or excess outcomes.
 func (m *Machine) keep(txn *Txn, r *Result) {
 	one := outcome{key: txn.Once.Key, print: txn.Once.Print, zxid: r.Zxid, due: m.now + OutcomeTime}
 	if m.session != nil {
@@ -39,8 +39,8 @@ func (m *Machine) keep(txn *Txn, r *Result) {
 	m.dirty = true
 }
 
-// forgetOutcome forgets the oldest outcome if its time is over, and says whether it was. That of a living session is kept for
-// another while; it is not looked at again before.
+// evictExpiredOutcome removes the oldest outcome if it has expired, and reports whether it had. If the outcome's
+// session is still alive, the outcome is appended again with a new expiry.
 func (m *Machine) forgetOutcome() bool {
 	if m.outcomes.Len() == 0 {
 		return false
@@ -57,7 +57,7 @@ func (m *Machine) forgetOutcome() bool {
 	return true
 }
 
-// replay is the result that was kept, for the same transaction come again.
+// replay returns the result of a retried transaction from its stored outcome.
 func (m *Machine) replay(txn *Txn, o outcome) *Result {
 	r := newResult(len(txn.Ops))
 	r.Zxid, r.Replayed = o.zxid, true
@@ -68,9 +68,9 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 		r.Zxid, r.Replayed = m.zxid, false
 		return r
 	}
-	// The session of the outcome is the transaction's, if it was alive.
+	// The outcome has an owner if the transaction's session was alive at the time.
 	r.SessionOver = r.Code == SessionExpired && txn.Session != nil && o.owner == 0
-	for i := range r.Ops { // what the transaction says is not kept twice
+	for i := range r.Ops { // Fill in the paths that the outcome omits.
 		op := &r.Ops[i]
 		if op.kept != nil && op.kept.path == (Path{}) {
 			op.kept.path = Path{txn.Ops[i].Path.String() + op.kept.number}
@@ -89,8 +89,9 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 	return r
 }
 
-// wentWith says whether a transaction did something, and all of it to what goes with a session: the session, or ephemeral znodes of it. Parents
-// that were missing and made for these do not count: whoever asks again wants to know of what they are for.
+// endedWithSession reports whether the transaction had effects and all of them ended with the session: it opened the
+// session or wrote the session's ephemeral znodes. Parents that were created for those znodes are ignored, because the
+// client cares about the znodes that it asked for.
 func wentWith(txn *Txn, r *Result, owner Owner) bool {
 	held := false
 	for i := range txn.Ops {

@@ -6,23 +6,23 @@ import (
 	"unicode/utf8"
 )
 
-// widestNumber is as long as the number of a sequential znode can get.
+// widestNumber has the length of the longest possible sequence number.
 const widestNumber = "00000000000000000000"
 
 // Root is the path of the znode that always exists.
 var Root = Path{"/"}
 
-// Reserved is the name under the root that holt keeps for itself.
+// Reserved is the top-level name that holt reserves for itself.
 const Reserved = "holt"
 
-// Path is an absolute path that has been parsed: "/" or "/a/b". The zero Path is the root.
+// Path is a validated absolute path such as "/" or "/a/b". The zero Path is the root.
 type Path struct{ s string }
 
-// Prefix is the path of a sequential create: what comes before the number. Unlike a Path it may end in "/"
-// (the name is the number alone) or in a name that is complete only with the number, such as "..".
+// Prefix is the path of a sequential create, without the sequence number. Unlike a Path it may end in "/", in which
+// case the name is just the number, or in a name such as ".." that is only valid once the number is appended.
 type Prefix struct{ s string }
 
-// PathError says what is wrong with a path.
+// PathError describes an invalid path.
 type PathError struct {
 	Path   string
 	Reason string
@@ -30,8 +30,8 @@ type PathError struct {
 
 func (e *PathError) Error() string { return fmt.Sprintf("path %.200q: %s", e.Path, e.Reason) }
 
-// ParsePath accepts what ZooKeeper's PathUtils does, and characters outside the BMP, which ZooKeeper refuses only
-// because Java's strings are UTF-16. "/holt" and what is below it are refused.
+// ParsePath accepts the same paths as ZooKeeper's PathUtils. It also accepts characters outside the Basic Multilingual
+// Plane, which ZooKeeper rejects only because Java strings are UTF-16. It rejects "/holt" and its subtree.
 func ParsePath(s string) (Path, error) {
 	if s == "/" {
 		return Root, nil
@@ -42,7 +42,7 @@ func ParsePath(s string) (Path, error) {
 	return Path{s}, nil
 }
 
-// ParsePrefix accepts s if s with a number behind it is a path.
+// ParsePrefix accepts s if s followed by a sequence number is a valid path.
 func ParsePrefix(s string) (Prefix, error) {
 	if reason := checkPath(s + widestNumber); reason != "" {
 		return Prefix{}, &PathError{s, reason}
@@ -50,7 +50,7 @@ func ParsePrefix(s string) (Prefix, error) {
 	return Prefix{s}, nil
 }
 
-// MustPath is ParsePath for constants; it panics on an error.
+// MustPath is like ParsePath, but panics on an error. It is intended for constants.
 func MustPath(s string) Path {
 	p, err := ParsePath(s)
 	if err != nil {
@@ -66,10 +66,10 @@ func (p Path) String() string {
 	return p.s
 }
 
-// IsRoot says whether p is "/".
+// IsRoot reports whether p is "/".
 func (p Path) IsRoot() bool { return len(p.s) <= 1 }
 
-// Parent is the path above p. The root's parent is the root.
+// Parent returns the parent of p. The root is its own parent.
 func (p Path) Parent() Path {
 	if i := strings.LastIndexByte(p.s, '/'); i > 0 {
 		return Path{p.s[:i]}
@@ -77,10 +77,10 @@ func (p Path) Parent() Path {
 	return Root
 }
 
-// Name is the last name of p; the root's is "".
+// Name returns the last name in p, or "" for the root.
 func (p Path) Name() string { return p.s[strings.LastIndexByte(p.s, '/')+1:] }
 
-// Depth is the number of names in p.
+// Depth returns the number of names in p.
 func (p Path) Depth() int {
 	if p.IsRoot() {
 		return 0
@@ -88,7 +88,8 @@ func (p Path) Depth() int {
 	return strings.Count(p.s, "/")
 }
 
-// Child is the path of a name below p. It is for names that come out of the tree; others are parsed.
+// Child returns the path of the child of p with the given name. It does not validate the name, so use it only for names
+// taken from the tree.
 func (p Path) Child(name string) Path {
 	if p.IsRoot() {
 		return Path{"/" + name}
@@ -98,16 +99,16 @@ func (p Path) Child(name string) Path {
 
 func (p Prefix) String() string { return p.s }
 
-// Parent is the path below which the znode is made.
+// Parent returns the path under which the znode is created.
 func (p Prefix) Parent() Path { return Path(p).Parent() }
 
-// numberDigits is how many digits the number of a sequential znode has at least.
+// numberDigits is the minimum number of digits in a sequence number.
 const numberDigits = 10
 
-// Numbered is the path with the number n behind it, with more digits where it needs them.
+// Numbered returns the prefix followed by n, padded with zeros to at least ten digits.
 func (p Prefix) Numbered(n uint64) Path { return Path{fmt.Sprintf("%s%0*d", p.s, numberDigits, n)} }
 
-// checkPath says what is wrong with s, or "".
+// checkPath returns the reason that s is not a valid path, or "" if it is valid. It rejects the root.
 func checkPath(s string) string {
 	switch {
 	case s == "":

@@ -9,29 +9,29 @@ import (
 	"strings"
 )
 
-// MaxRestoredZxid bounds the zxid of a state to be restored: what follows it must have room.
+// MaxRestoredZxid limits the zxid of a state to be restored, so that later zxids cannot overflow.
 const MaxRestoredZxid Zxid = math.MaxInt64 / 2
 
-// ErrNotRestorable says that nothing could go on from a state.
-var ErrNotRestorable = errors.New("not a state to go on from")
+// ErrNotRestorable indicates that a state's zxid or time is too large to continue from.
+var ErrNotRestorable = errors.New("the state cannot be restored")
 
-// Restorable says whether Restore can go on from s; else the error wraps ErrNotRestorable.
+// Restorable returns an error that wraps ErrNotRestorable if s cannot be passed to Restore.
 func (s *State) Restorable() error {
 	if s.Zxid > MaxRestoredZxid || s.Time > math.MaxInt64/2 {
-		return fmt.Errorf("%w: its zxid is %d and its time %d", ErrNotRestorable, s.Zxid, s.Time)
+		return fmt.Errorf("%w: its zxid (%d) or time (%d) is too large", ErrNotRestorable, s.Zxid, s.Time)
 	}
 	return nil
 }
 
-// Restore puts the tree of a backup, which must be Restorable, in the place of the machine's, as one transaction. It gives the sessions that ended by
-// it.
+// Restore replaces the machine's tree with the tree of the backup s in one transaction, and returns the sessions that
+// this ended. s must be Restorable.
 //
-// The zxid is one more than that of the machine and that of the backup, and the time no less than either's. All sessions end, and with
-// them their ephemerals and watches: those of the backup without a trace, those of the machine as if they had been killed. There
-// is no history of it, nor are outcomes kept from before.
+// The new zxid is one more than the greater of the machine's and the backup's, and the new time is the later of the
+// two. All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
+// the machine's sessions are recorded as killed. The history and the stored outcomes are discarded.
 //
-// Where the machine has gone on from what the backup holds, every znode that is not as it was just before counts as made by the restore, with
-// its zxid: a tag that was given for what it was since the backup was taken must not fit what it is now.
+// If the machine is ahead of the backup, every znode that the restore changes is treated as created at the new zxid.
+// This ensures that an ETag issued after the backup was taken cannot match the restored znode.
 func (m *Machine) Restore(s *State) (ended []*Session) {
 	z, now := max(m.zxid, s.Zxid)+1, max(m.now, s.Time)
 	tree := s.Tree.Copy()
@@ -59,15 +59,15 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	return ended
 }
 
-// Empty says whether there is nothing but the root.
+// Empty reports whether the tree contains only the root.
 func (m *Machine) Empty() bool { return m.tree.Len() == 1 }
 
-// Now is the time of the next transaction, ms since the Unix epoch.
+// Now returns the time of the next transaction in milliseconds since the Unix epoch.
 func (m *Machine) Now() int64 { return m.now }
 
-// dropEphemerals takes out what belongs to sessions, in a transaction of its own.
+// dropEphemerals deletes the ephemeral znodes of all the given sessions at zxid z.
 func (t *Tree) dropEphemerals(of *Sessions, z Zxid, now int64) {
-	gone := make(map[Path]int) // from the same parent
+	gone := make(map[Path]int) // deleted children per parent
 	of.ephemerals.Scan(func(e ephemeral) bool {
 		t.remove(t.Get(e.path))
 		gone[e.path.Parent()]++
@@ -79,7 +79,7 @@ func (t *Tree) dropEphemerals(of *Sessions, z Zxid, now int64) {
 	}
 }
 
-// withoutChildren is the znode after so many children were deleted at once.
+// withoutChildren returns a copy of n after the given number of its children were deleted.
 func (n *Znode) withoutChildren(gone uint64, z Zxid, now int64) *Znode {
 	c, m := *n, *n.more
 	m.pzxid = z
@@ -89,8 +89,8 @@ func (n *Znode) withoutChildren(gone uint64, z Zxid, now int64) *Znode {
 	return &c
 }
 
-// madeSince is the tree with every znode that is not the same in the tree before made at z. The numbers of sequential children go on
-// from wherever they were.
+// recreateChanged returns a copy of t in which every znode that differs from its counterpart in before is created at z.
+// Sequence numbers continue from the higher of the two counters.
 func (t *Tree) madeSince(before *Tree, z Zxid) *Tree {
 	out := emptyTree()
 	was := before.znodes.Iter()
@@ -109,7 +109,8 @@ func (t *Tree) madeSince(before *Tree, z Zxid) *Tree {
 	return out
 }
 
-// madeSince is n if it is the same as old, which is nil where there was none, else n made at z.
+// recreateChanged returns n if it equals old, and otherwise a copy of n created at z. old is nil if the znode did not
+// exist.
 func (n *Znode) madeSince(old *Znode, z Zxid) *Znode {
 	if old != nil && n.same(old) {
 		return n
@@ -131,7 +132,7 @@ func (n *Znode) madeSince(old *Znode, z Zxid) *Znode {
 	return &c
 }
 
-// same says whether two znodes differ in nothing.
+// equal reports whether n and o are identical in every field.
 func (n *Znode) same(o *Znode) bool {
 	a, b := *n, *o
 	a.more, b.more = nil, nil

@@ -1,12 +1,12 @@
 package znode
 
-// Lift is s at a later zxid, without a history: whoever followed it is told to read again, and no zxid up to z is given to a transaction
-// any more. z must not be before s.Zxid.
+// Lift returns a copy of s advanced to zxid z, with an empty history. Streams that resume from an earlier position are
+// reset, and no later transaction gets a zxid at or below z. z must not be less than s.Zxid.
 func (s *State) Lift(z Zxid) *State {
 	lifted := *s
 	lifted.Zxid = z
 	lifted.History.skip(z)
-	if s.Rules >= SecondRules { // the sessions go on, and are told what of their watches is left
+	if s.Rules >= SecondRules { // The sessions survive, so retain the watches that were spent in the discarded history.
 		m := FromState(&lifted)
 		m.keepSpent(&s.History, &Record{Zxid: z})
 		lifted.Sessions = m.State().Sessions
@@ -14,8 +14,8 @@ func (s *State) Lift(z Zxid) *State {
 	return &lifted
 }
 
-// Plain is what Restore needs of s, in an encoding that programs read which know the first rules only, unless there are ACLs in it: without history,
-// and without what the rules have brought.
+// Plain returns a copy of s reduced to the parts that Restore needs: it has no history and uses FirstRules. Members
+// that only know FirstRules can decode it, unless the tree has ACLs.
 func (s *State) Plain() *State {
 	plain := *s
 	plain.Rules = FirstRules

@@ -2,80 +2,83 @@ package znode
 
 import "iter"
 
-// Result is how a transaction ended, computed alike on every member.
+// Result is the result of a transaction. Every member computes the same Result.
 type Result struct {
-	// Code is OK, or that of the op that was refused. Refused, a transaction has changed nothing, but for its outcome being kept.
+	// Code is OK or the code of the rejected op. A rejected transaction changes nothing, except that its outcome may be
+	// stored.
 	Code Code
-	// Failed is the index of the refused op, -1 if there is none.
+	// Failed is the index of the rejected op, or -1.
 	Failed int
-	// Zxid is the transaction's own, or that of the state it was refused in or had nothing to change in.
+	// Zxid is the transaction's zxid. If the transaction changed nothing, it is the zxid of the state that the
+	// transaction saw.
 	Zxid Zxid
 	// Ops has one result for each op.
 	Ops []OpResult
-	// Session is the live session the transaction belonged to, nil if to none, and of what was replayed.
+	// Session is the transaction's live session. It is nil if there is none or the result was replayed.
 	Session *Session
-	// SessionOver says that the transaction was refused because the session it belongs to is over, or was then.
+	// SessionOver reports that the transaction was rejected because its own session had ended.
 	SessionOver bool
-	// Replayed says that the transaction was carried out before, and that this is its outcome then.
+	// Replayed reports that the transaction was applied earlier and this is its stored outcome.
 	Replayed bool
-	// Gone says of what was replayed that its session is over by now, and all that it did went with that.
+	// Gone reports, for a replayed result, that the session has since ended and all effects of the transaction ended
+	// with it.
 	Gone bool
 
-	one [1]OpResult // the room of Ops for a single op
+	one [1]OpResult // backing array of Ops for a single op
 }
 
-// OpResult is how one op ended.
+// OpResult is the result of one op.
 type OpResult struct {
 	Code Code
-	// Znode is the znode after the op; of a delete or a refusal the one that was found; nil if there is none, and of what was
-	// replayed: Stat and Where know it then.
+	// Znode is the znode after the op, or the znode that a delete or a rejected op found. It is nil if there is none.
+	// It is also nil in a replayed result, so prefer Found, Stat and Where.
 	Znode *Znode
-	// Path is where a refusal arose: of a missing parent, the parent.
+	// Path is the path that caused a rejection. If the parent is missing, it is the parent's path.
 	Path Path
-	// Created says whether the op made the znode.
+	// Created reports whether the op created the znode.
 	Created bool
-	// Deleted is how many znodes the op deleted.
+	// Deleted is the number of znodes that the op deleted.
 	Deleted int
-	// Loaded is what a Load did.
+	// Loaded is the effect of a Load op.
 	Loaded Loaded
 	// Session is the session that was opened or closed.
 	Session *Session
-	// Seal is that of the op that opened a session, then or now.
+	// Seal is the seal from the OpenSession op that originally opened the session.
 	Seal Seal
-	// Tree is the tree as a watch of children found it, or the op that reads them; nil of what was replayed.
+	// Tree is the tree as seen by a Children op or a new children watch. It is nil in a replayed result.
 	Tree *Tree
 
 	kept *keptZnode
 }
 
-// Loaded is what a Load did.
+// Loaded is the effect of a Load op.
 type Loaded uint8
 
-// What a Load can do.
+// The possible effects of a Load op.
 const (
-	LoadedNew  Loaded = iota + 1 // it made the znode
-	LoadedOver                   // it gave the znode other data
-	LoadedSame                   // the znode was as it should be
-	LoadedKept                   // the znode is different, and was left as it is
+	LoadedNew  Loaded = iota + 1 // the znode was created
+	LoadedOver                   // the znode's data or ACL was overwritten
+	LoadedSame                   // the znode already matched
+	LoadedKept                   // the znode differs and was left unchanged
 	LoadedNot                    // the parent is missing or ephemeral
 	loadeds
 )
 
-// keptZnode is what an outcome remembers of a znode.
+// keptZnode is the part of a znode that a stored outcome retains.
 type keptZnode struct {
 	path   Path
-	number string // that of a sequential create, behind the path of the op
+	number string // suffix that a sequential create appended to the op's path
 	stat   Stat
 	mode   Mode
 	ttl    int64
-	data   string   // of a Get
-	names  []string // of Children
+	data   string   // for Get
+	names  []string // for Children
 }
 
-// Found says whether the op found or made a znode. The methods below are about it, then.
+// Found reports whether the op found or created a znode. The methods below may only be called if it did.
 func (r *OpResult) Found() bool { return r.Znode != nil || r.kept != nil }
 
-// Where is the path of the znode.
+// Where returns the path of the znode.
 func (r *OpResult) Where() Path {
 	if r.kept != nil {
 		return r.kept.path
@@ -83,7 +86,7 @@ func (r *OpResult) Where() Path {
 	return r.Znode.Path()
 }
 
-// Stat is the stat of the znode.
+// Stat returns the stat of the znode.
 func (r *OpResult) Stat() Stat {
 	if r.kept != nil {
 		return r.kept.stat
@@ -91,7 +94,7 @@ func (r *OpResult) Stat() Stat {
 	return r.Znode.Stat()
 }
 
-// Mode is the kind of the znode, and its time to live in ms.
+// Mode returns the znode's mode and its time to live in milliseconds.
 func (r *OpResult) Mode() (m Mode, ttl int64) {
 	if r.kept != nil {
 		return r.kept.mode, r.kept.ttl
@@ -99,7 +102,7 @@ func (r *OpResult) Mode() (m Mode, ttl int64) {
 	return r.Znode.Mode(), r.Znode.TTL()
 }
 
-// Data is the data of the znode, for ops that read it.
+// Data returns the znode's data. It is only meaningful for ops that read the data.
 func (r *OpResult) Data() string {
 	if r.kept != nil {
 		return r.kept.data
@@ -107,7 +110,7 @@ func (r *OpResult) Data() string {
 	return r.Znode.Data()
 }
 
-// Names yields the names of the znode's children, sorted, for ops that read them.
+// Names yields the names of the znode's children in sorted order. It may only be called for ops that list children.
 func (r *OpResult) Names() iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if r.kept != nil {
@@ -136,7 +139,8 @@ func newResult(ops int) *Result {
 	return r
 }
 
-// refuse makes r the result of a transaction of n ops that its last one, just added, put an end to.
+// refuse marks a transaction of n ops as rejected by the last op in r.Ops, and fills in RolledBack for the remaining
+// ops.
 func (r *Result) refuse(n int) {
 	r.Failed = len(r.Ops) - 1
 	r.Code = r.Ops[r.Failed].Code

@@ -1,30 +1,32 @@
 package znode
 
-// Rules are what a machine carries transactions out by. They change at a place of the log, the same on every member, and never go back: what
-// lies before it keeps its meaning when it is applied again.
+// Rules is the version of Apply's semantics. The rules change at the same log position on every member and never
+// decrease, so older log entries keep their meaning when they are replayed. An op that requires newer rules must not be
+// proposed until they are in force.
 type Rules uint8
 
 const (
-	// FirstRules are those of a log that has not changed them.
+	// FirstRules are in force until the log changes them.
 	FirstRules Rules = iota
-	// SecondRules: a Put that would make an ephemeral znode is refused where there is one that is not its session's, and one-shot watches that were spent
-	// are kept for their session when the history forgets them (see SpentWatch).
+	// SecondRules reject an ephemeral Put on an existing znode that its session does not own. They also retain spent
+	// one-shot watches when the history evicts them (see SpentWatch).
 	SecondRules
-	// ThirdRules: a Put that is to make an ephemeral sequential znode takes the one that its session has already (see QueueOp).
+	// ThirdRules make an ephemeral sequential Put reuse the session's existing znode (see QueueOp).
 	ThirdRules
-	// FourthRules: znodes have ACLs. Nothing is judged otherwise, since there are none before.
+	// FourthRules add ACLs. They do not change the result of any earlier op, because no znode has an ACL before them.
 	FourthRules
-	// FifthRules: a Load may say which ACL the znode has (see Op.WithACL).
+	// FifthRules let Load import an ACL (see Op.WithACL).
 	FifthRules
-	// SixthRules: a session has a Label.
+	// SixthRules add session labels (see Label).
 	SixthRules
 
-	// NewestRules are the newest that this program knows.
+	// NewestRules are the newest rules that this version of holt supports.
 	NewestRules = SixthRules
 )
 
-// SetRules has what follows carried out by these rules, unless it is already by newer ones. It has no zxid.
+// SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
+// zxid.
 func (m *Machine) SetRules(r Rules) { m.rules = max(m.rules, r) }
 
-// Rules are those of the next transaction.
+// Rules returns the rules for the next transaction.
 func (m *Machine) Rules() Rules { return m.rules }

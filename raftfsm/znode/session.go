@@ -2,14 +2,15 @@ package znode
 
 import "strconv"
 
-// SessionKey is the SHA-256 of a session's id. The id itself, which is all it takes to be the session, is never stored.
+// SessionKey is the SHA-256 hash of a session's ID. The ID is a secret token that lets its holder act as the session,
+// so it is never stored.
 type SessionKey [32]byte
 
-// Owner is the public name of a session: the zxid of the transaction that opened it, so no other session ever has it.
-// 0 is nobody.
+// Owner is the public name of a session. It is the zxid of the transaction that opened the session, and is therefore
+// unique. The zero value means no session.
 type Owner Zxid
 
-// String is "s" and the number, or "" for nobody.
+// String returns "s" followed by the number, or "" for the zero Owner.
 func (o Owner) String() string {
 	if o == 0 {
 		return ""
@@ -17,7 +18,7 @@ func (o Owner) String() string {
 	return "s" + strconv.FormatUint(uint64(o), 10)
 }
 
-// ParseOwner reads what String gave for somebody.
+// ParseOwner parses the String form of a nonzero Owner.
 func ParseOwner(s string) (o Owner, ok bool) {
 	if len(s) < 2 || s[0] != 's' || s[1] == '0' {
 		return 0, false
@@ -26,13 +27,13 @@ func ParseOwner(s string) (o Owner, ok bool) {
 	return Owner(n), err == nil && Owner(n).String() == s
 }
 
-// Session is a client that is known to be alive. It never changes.
+// Session is a live client session. It is immutable.
 type Session struct {
 	Key     SessionKey
 	Owner   Owner
-	Timeout int64 // ms without renewal after which the session may be ended
-	Opened  int64 // ms since the Unix epoch
-	// Used is the zxid of the last transaction by which the session changed anything, at first that of its opening.
+	Timeout int64 // milliseconds without a renewal after which the session may expire
+	Opened  int64 // milliseconds since the Unix epoch
+	// Used is the zxid of the session's last transaction that changed the state, or the zxid that opened it.
 	Used  Zxid
 	Label Label
 }
@@ -40,17 +41,17 @@ type Session struct {
 // Reason is why a session ended.
 type Reason uint8
 
-// The reasons. Every end of a session has one of them.
+// The reasons for which a session can end.
 const (
-	Expired Reason = iota + 1 // not renewed for its timeout; only a leader says so
-	Closed                    // by whoever held it
-	Killed                    // by an operator, who knew its public name
-	reasons                   // one more than the last
+	Expired Reason = iota + 1 // not renewed within its timeout, as determined by the leader
+	Closed                    // closed by the holder of its ID
+	Killed                    // ended by an operator, using its public name
+	reasons
 )
 
 var reasonNames = [reasons]string{Expired: "expired", Closed: "closed", Killed: "killed"}
 
-// String is "" for no reason.
+// String returns the name of the reason, or "" for the zero value.
 func (r Reason) String() string {
 	if r < reasons {
 		return reasonNames[r]
@@ -58,74 +59,78 @@ func (r Reason) String() string {
 	return "unknown"
 }
 
-// Tombstone is what is left of a session that ended.
+// Tombstone records a session that has ended.
 type Tombstone struct {
 	Key    SessionKey
 	Owner  Owner
 	Reason Reason
-	Zxid   Zxid  // of the end
-	Time   int64 // of it, ms since the Unix epoch
+	Zxid   Zxid  // zxid at which the session ended
+	Time   int64 // time at which it ended, in milliseconds since the Unix epoch
 }
 
-// SessionOp is what Op has beside its path and kind when it is about a session.
+// SessionOp holds the arguments of an op that concerns a session.
 type SessionOp struct {
-	// Key is that of the session to open, or, where Owner is 0, to close.
+	// Key identifies the session to open, or the session to close if Owner is 0.
 	Key SessionKey
-	// Owner is the session to close.
+	// Owner identifies the session to close or check.
 	Owner Owner
-	// Timeout in ms, of OpenSession.
+	// Timeout is the session timeout for OpenSession, in milliseconds.
 	Timeout int64
-	// Reason, of CloseSession.
+	// Reason is the reason for CloseSession.
 	Reason Reason
-	// Term, of CloseSession: unless 0, the op is refused with StaleTerm in an entry of another term. An expiry is judged by
-	// one leader and must not be carried out under the next, who has granted the session its timeout again.
+	// Term, if nonzero, makes CloseSession fail with StaleTerm in a log entry of any other term. One leader's decision
+	// to expire a session must not be applied under the next leader, which has granted the session a full new timeout.
 	Term uint64
-	// Used, of CloseSession with a Term, is the session's as that leader knew it: if the session was used since, the op is
-	// refused with SessionUsed. Such a transaction is a renewal that was acknowledged. Of Heard, it is up to where the session has heard all.
+	// Used has two meanings. For CloseSession with a Term, it is Session.Used as the leader saw it. If the session has
+	// written since then, the op fails with SessionUsed, because that write was an acknowledged renewal. For Heard, it
+	// is the zxid up to which the session has received all events.
 	Used Zxid
-	// Watch is which kind of watch, of AddWatch and RemoveWatch.
+	// Watch is the watch mode for AddWatch and RemoveWatch.
 	Watch WatchMode
-	// Seal, of OpenSession, is kept with the outcome and given again; zero if the transaction is not kept.
+	// Seal is stored with the outcome of OpenSession and returned on a retry. It is zero if the transaction has no
+	// idempotency key.
 	Seal Seal
-	// Label, of OpenSession.
+	// Label is the label for OpenSession.
 	Label Label
 }
 
-// Seal is the id of a session in a form that only who has the Idempotency-Key of its opening can read: the id itself is not
-// stored, and still whoever asks again under the same key must be told it.
+// Seal is a session ID encrypted with the idempotency key of the request that opened the session. It lets a retry with
+// the same key recover the ID, although the ID itself is never stored.
 type Seal [32]byte
 
-// OpenSessionOp opens a session; it must be alone in its transaction.
+// OpenSessionOp returns an op that opens a session. It must be the only op in its transaction.
 func OpenSessionOp(key SessionKey, timeout int64) Op {
 	return Op{Kind: OpenSession, Session: &SessionOp{Key: key, Timeout: timeout}}
 }
 
-// CloseSessionOp ends the session with that key; it must be alone in its transaction.
+// CloseSessionOp returns an op that closes the session with the given key. It must be the only op in its transaction.
 func CloseSessionOp(key SessionKey) Op {
 	return Op{Kind: CloseSession, Session: &SessionOp{Key: key, Reason: Closed}}
 }
 
-// KillSessionOp ends the session with that public name; it must be alone in its transaction.
+// KillSessionOp returns an op that ends the session with the public name o. It must be the only op in its transaction.
 func KillSessionOp(o Owner) Op {
 	return Op{Kind: CloseSession, Session: &SessionOp{Owner: o, Reason: Killed}}
 }
 
-// ExpireSessionOp ends a session that was not renewed, unless the term is over or the session was used after a zxid; it
-// must be alone in its transaction.
+// ExpireSessionOp returns an op that expires session o, unless the term has ended or the session has written after the
+// zxid used. It must be the only op in its transaction.
 func ExpireSessionOp(o Owner, used Zxid, term uint64) Op {
 	return Op{Kind: CloseSession, Session: &SessionOp{Owner: o, Reason: Expired, Used: used, Term: term}}
 }
 
-// AddWatchOp sets a watch of the transaction's session and reads what it is about; it must be alone in its transaction.
+// AddWatchOp returns an op that sets a watch for the transaction's session and reads the watched znode. It must be the
+// only op in its transaction.
 func AddWatchOp(p Path, m WatchMode) Op {
 	return Op{Kind: AddWatch, Path: p, Session: &SessionOp{Watch: m}}
 }
 
-// RemoveWatchOp takes a watch of the transaction's session back, or with AnyWatch all it has at p; it must be alone in its
-// transaction.
+// RemoveWatchOp returns an op that removes a watch of the transaction's session, or all its watches on p if m is
+// AnyWatch. It must be the only op in its transaction.
 func RemoveWatchOp(p Path, m WatchMode) Op {
 	return Op{Kind: RemoveWatch, Path: p, Session: &SessionOp{Watch: m}}
 }
 
-// HeardOp says that the transaction's session has heard of all up to a zxid; it must be alone in its transaction.
+// HeardOp returns an op that acknowledges all events of the transaction's session up to a zxid. It must be the only op
+// in its transaction.
 func HeardOp(upTo Zxid) Op { return Op{Kind: Heard, Session: &SessionOp{Used: upTo}} }

@@ -9,18 +9,18 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Sessions is the table of sessions: who is alive, with ephemerals and watches, and who was until lately. Like the Tree,
-// one goroutine may change it while any number read its copies.
+// Sessions is the session table: the live sessions with their ephemeral znodes and watches, and the tombstones of
+// recently ended sessions. As with Tree, one goroutine may modify it while any number of others read its copies.
 type Sessions struct {
 	live       *btree.BTreeG[*Session]   // by owner
-	keys       *btree.BTreeG[keyed]      // of live and ended
+	keys       *btree.BTreeG[keyed]      // live and ended sessions, by key
 	ended      *btree.BTreeG[*Tombstone] // by owner
-	endings    []*Tombstone              // in the order of their ends; only ever appended to and cut in front
+	endings    []*Tombstone              // oldest first; only appended to and trimmed from the front
 	ephemerals *btree.BTreeG[ephemeral]  // by owner, path
 	byOwner    *btree.BTreeG[*Watch]     // by owner, path, mode
 	byPath     *btree.BTreeG[*Watch]     // by path, mode, owner
 	spent      *btree.BTreeG[SpentWatch] // by owner, path, mode
-	sum        uint64                    // of the hashes of sessions, alive and ended, and watches, spent ones too
+	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
 }
 
 type keyed struct {
@@ -55,7 +55,7 @@ func newSessions() *Sessions {
 	}
 }
 
-// Copy is the table as it is now.
+// Copy returns a copy-on-write copy of the table in O(1) time.
 func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
 		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), endings: s.endings,
@@ -64,13 +64,13 @@ func (s *Sessions) Copy() *Sessions {
 	}
 }
 
-// Get is the live session of that name, or nil.
+// Get returns the live session o, or nil.
 func (s *Sessions) Get(o Owner) *Session {
 	found, _ := s.live.Get(&Session{Owner: o})
 	return found
 }
 
-// ByKey is the live session with that key, or nil.
+// ByKey returns the live session with the key k, or nil.
 func (s *Sessions) ByKey(k SessionKey) *Session {
 	if found, ok := s.keys.Get(keyed{key: k}); ok {
 		return s.Get(found.owner)
@@ -78,13 +78,14 @@ func (s *Sessions) ByKey(k SessionKey) *Session {
 	return nil
 }
 
-// Ended is what is left of the session with that name, nil if it is alive, was never or ended too long ago.
+// Ended returns the tombstone of session o. It returns nil if the session is alive, never existed or ended too long
+// ago.
 func (s *Sessions) Ended(o Owner) *Tombstone {
 	found, _ := s.ended.Get(&Tombstone{Owner: o})
 	return found
 }
 
-// EndedByKey is Ended of the session with that key.
+// EndedByKey is like Ended for the session with the key k.
 func (s *Sessions) EndedByKey(k SessionKey) *Tombstone {
 	if found, ok := s.keys.Get(keyed{key: k}); ok {
 		return s.Ended(found.owner)
@@ -92,16 +93,16 @@ func (s *Sessions) EndedByKey(k SessionKey) *Tombstone {
 	return nil
 }
 
-// Len is how many are alive.
+// Len returns the number of live sessions.
 func (s *Sessions) Len() int { return s.live.Len() }
 
-// NumEphemerals is how many ephemeral znodes all have together.
+// NumEphemerals returns the total number of ephemeral znodes.
 func (s *Sessions) NumEphemerals() int { return s.ephemerals.Len() }
 
-// NumWatches is how many watches all have together.
+// NumWatches returns the total number of watches.
 func (s *Sessions) NumWatches() int { return s.byOwner.Len() }
 
-// All yields the live sessions with names greater than after, oldest first.
+// All yields the live sessions whose owner is greater than after, oldest first.
 func (s *Sessions) All(after Owner) iter.Seq[*Session] {
 	return func(yield func(*Session) bool) {
 		s.live.Ascend(&Session{Owner: after + 1}, yield)
@@ -115,7 +116,7 @@ func (s *Sessions) Ephemerals(o Owner) iter.Seq[Path] {
 	}
 }
 
-// EphemeralsBelow yields those of them that are below a path.
+// EphemeralsBelow is like Ephemerals, but yields only descendants of p.
 func (s *Sessions) EphemeralsBelow(o Owner, p Path) iter.Seq[Path] {
 	below := p.Child("")
 	return func(yield func(Path) bool) {
@@ -145,7 +146,7 @@ func (s *Sessions) open(n *Session) {
 	s.sum += n.hash()
 }
 
-// renew puts a live session as it is now in the place of what it was.
+// update replaces a live session with n.
 func (s *Sessions) renew(n *Session) {
 	if old, ok := s.live.Set(n); ok {
 		s.sum -= old.hash()
@@ -153,7 +154,7 @@ func (s *Sessions) renew(n *Session) {
 	s.sum += n.hash()
 }
 
-// end makes a live session, without ephemerals and watches by now, a tombstone.
+// end replaces a live session with its tombstone. The session's ephemeral znodes and watches must already be gone.
 func (s *Sessions) end(t *Tombstone) {
 	if gone, ok := s.live.Delete(&Session{Owner: t.Owner}); ok {
 		s.sum -= gone.hash()
@@ -168,7 +169,7 @@ func (s *Sessions) bury(t *Tombstone) {
 	s.sum += t.hash()
 }
 
-// forget drops the tombstones of sessions that ended before a time, and the oldest of too many.
+// evictTombstones drops the tombstones older than before, and the oldest tombstones in excess of MaxTombstones.
 func (s *Sessions) forget(before int64) {
 	for len(s.endings) > 0 && (s.endings[0].Time < before || len(s.endings) > MaxTombstones) {
 		t := s.endings[0]
@@ -180,13 +181,13 @@ func (s *Sessions) forget(before int64) {
 }
 
 func (s *Sessions) addEphemeral(o Owner, p Path) {
-	// The znode's own path shares its memory with the data.
+	// Clone the path, which would otherwise keep the znode's data in memory.
 	s.ephemerals.Set(ephemeral{o, Path{strings.Clone(p.String())}})
 }
 
 func (s *Sessions) removeEphemeral(o Owner, p Path) { s.ephemerals.Delete(ephemeral{o, p}) }
 
-// watch says whether w is new.
+// watch adds w and reports whether it is new.
 func (s *Sessions) watch(w *Watch) bool {
 	if _, ok := s.byOwner.Get(w); ok {
 		return false
@@ -197,7 +198,7 @@ func (s *Sessions) watch(w *Watch) bool {
 	return true
 }
 
-// unwatch says whether w was there.
+// unwatch removes w and reports whether it existed.
 func (s *Sessions) unwatch(w *Watch) bool {
 	gone, ok := s.byOwner.Delete(w)
 	s.byPath.Delete(w)

@@ -8,29 +8,29 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// degree of the B-tree; 16 to 32 was measured best for batches of writes.
+// degree is the degree of the B-trees. Degrees from 16 to 32 were the fastest for batches of writes.
 const degree = 32
 
-// Tree is an ordered set of znodes by (directory, name), so that the children of one znode are neighbours, sorted.
-// Copy is O(1) and shares what is not changed afterwards: one goroutine may change a tree while any number read its copies.
+// Tree is a set of znodes ordered by directory and then name, so the children of a znode are adjacent and sorted. It is
+// copy-on-write: one goroutine may modify a tree while any number of others read its copies.
 type Tree struct {
 	znodes *btree.BTreeG[*Znode]
-	bytes  int64                // of all data
-	closed int                  // znodes that are not open to all
-	sum    uint64               // of the hashes of all znodes
-	due    *btree.BTreeG[dueAt] // those that go of themselves; nil before the first
+	bytes  int64                // total size of the data
+	closed int                  // number of znodes whose ACL is not open
+	sum    uint64               // sum of the hashes of all znodes
+	due    *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 }
 
-// dueAt is when a znode goes of itself.
+// dueAt is an entry in the expiry index.
 type dueAt struct {
 	due int64
 	n   *Znode
 }
 
-// pivots are nodes used only to search with; the B-tree's comparison makes them escape.
+// pivots pools the znodes used as search keys, which escape to the heap through the B-tree's comparison function.
 var pivots = sync.Pool{New: func() any { return new(Znode) }}
 
-// newTree is a tree that has only the root, made at zxid 0.
+// newTree returns a tree that contains only the root, created at zxid 0.
 func newTree() *Tree {
 	t := emptyTree()
 	t.set(newZnode(Root, ""))
@@ -41,9 +41,9 @@ func emptyTree() *Tree {
 	return &Tree{znodes: btree.NewBTreeGOptions(lessZnode, btree.Options{NoLocks: true, Degree: degree})}
 }
 
-// nodeLess orders by directory, then name. The root comes first: its directory and name are empty.
+// lessZnode orders znodes by directory and then name. The root comes first because both are empty.
 func lessZnode(a, b *Znode) bool {
-	if a.nameAt == b.nameAt { // directories of one length: the paths compare alike, in one pass
+	if a.nameAt == b.nameAt { // With directories of equal length, comparing whole paths gives the same order.
 		return a.text[:a.pathLen] < b.text[:b.pathLen]
 	}
 	if c := strings.Compare(a.dir(), b.dir()); c != 0 {
@@ -52,7 +52,7 @@ func lessZnode(a, b *Znode) bool {
 	return a.Name() < b.Name()
 }
 
-// Get is the znode at p, or nil.
+// Get returns the znode at p, or nil.
 func (t *Tree) Get(p Path) *Znode {
 	path := p.String()
 	pivot := pivots.Get().(*Znode)
@@ -70,7 +70,7 @@ func (t *Tree) Children(p Path, after string) iter.Seq[*Znode] {
 		if p.IsRoot() {
 			dir = ""
 		}
-		// The name "" is nobody's but the root's, and is skipped below.
+		// Only the root has the name "", and the loop skips it.
 		path := dir + "/" + after
 		pivot := &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
 		t.znodes.Ascend(pivot, func(n *Znode) bool {
@@ -85,22 +85,22 @@ func (t *Tree) Children(p Path, after string) iter.Seq[*Znode] {
 	}
 }
 
-// All yields every znode, the root first and parents before their children's directory is reached in path order of
-// directories.
+// All yields every znode, ordered by directory and then name. The root comes first, and every parent precedes its
+// children.
 func (t *Tree) All() iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) { t.znodes.Scan(yield) }
 }
 
-// Len is how many znodes there are, the root included.
+// Len returns the number of znodes, including the root.
 func (t *Tree) Len() int { return t.znodes.Len() }
 
-// Bytes is how many bytes of data they hold together.
+// Bytes returns the total size of the data of all znodes.
 func (t *Tree) Bytes() int64 { return t.bytes }
 
-// Guarded says whether there is a znode with an ACL, so that not everybody may everything.
+// Guarded reports whether any znode has an ACL that is not open.
 func (t *Tree) Guarded() bool { return t.closed > 0 }
 
-// Copy is the tree as it is now.
+// Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
 	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, closed: t.closed, sum: t.sum}
 	if t.due != nil {
@@ -109,7 +109,7 @@ func (t *Tree) Copy() *Tree {
 	return c
 }
 
-// Due yields the znodes that go by then if nothing happens to them, those first whose time comes first.
+// Due yields the containers and TTL znodes that expire at or before now, earliest first.
 func (t *Tree) Due(now int64) iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) {
 		if t.due != nil {
@@ -118,7 +118,7 @@ func (t *Tree) Due(now int64) iter.Seq[*Znode] {
 	}
 }
 
-// NumDue is how many znodes there are that go of themselves and have no children now.
+// NumDue returns the number of containers and TTL znodes that have no children, whether or not they have expired yet.
 func (t *Tree) NumDue() int {
 	if t.due == nil {
 		return 0
@@ -126,7 +126,7 @@ func (t *Tree) NumDue() int {
 	return t.due.Len()
 }
 
-// Subtree yields p and all below, parents before their children and a znode's descendants right behind it, siblings by name.
+// Subtree yields p and its descendants in depth-first preorder, with siblings sorted by name.
 func (t *Tree) Subtree(p Path) iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) {
 		if n := t.Get(p); n != nil {
@@ -135,7 +135,7 @@ func (t *Tree) Subtree(p Path) iter.Seq[*Znode] {
 	}
 }
 
-// walk yields n and what is below; false if it was to stop.
+// walk yields n and its descendants. It returns false if yield stopped the iteration.
 func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 	if !yield(n) {
 		return false
@@ -151,7 +151,7 @@ func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 	return true
 }
 
-// set puts n in its place and gives back who was there before.
+// set stores n and returns the znode that it replaced, or nil.
 func (t *Tree) set(n *Znode) (old *Znode) {
 	old, _ = t.znodes.Set(n)
 	t.count(n, +1)
@@ -170,7 +170,7 @@ func (t *Tree) remove(n *Znode) {
 	}
 }
 
-// count adds a znode to what is known of all, or takes it off.
+// updateTotals adds n to the tree's totals if sign is +1, and subtracts it if sign is -1.
 func (t *Tree) count(n *Znode, sign int) {
 	t.bytes += int64(sign * len(n.Data()))
 	t.sum += uint64(sign) * n.hash()
@@ -179,7 +179,7 @@ func (t *Tree) count(n *Znode, sign int) {
 	}
 }
 
-// enlist puts a znode that goes of itself among those.
+// indexExpiry adds n to the expiry index if it can expire.
 func (t *Tree) enlist(n *Znode) {
 	due, ok := n.Due()
 	if !ok {
@@ -197,7 +197,7 @@ func (t *Tree) undue(n *Znode) {
 	}
 }
 
-// load appends n, which comes after all that is there.
+// load appends n, which must sort after every znode in the tree.
 func (t *Tree) load(n *Znode) {
 	t.znodes.Load(n)
 	t.count(n, +1)

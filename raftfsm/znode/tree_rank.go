@@ -2,8 +2,8 @@ package znode
 
 import "sort"
 
-// Rank is how many children of p have names not greater than name; 0 for the name "". It looks at O(log n) znodes of the whole
-// tree, each O(log n) away.
+// Rank returns the number of children of p whose names are less than or equal to name. It takes O(log² n) time in the
+// size of the whole tree.
 func (t *Tree) Rank(p Path, name string) int {
 	if name == "" {
 		return 0
@@ -12,9 +12,9 @@ func (t *Tree) Rank(p Path, name string) int {
 	return t.upTo(dir, name) - t.upTo(dir, "")
 }
 
-// Nth is the child of p that has i children before it in the order of names, or nil.
+// Nth returns the child of p at the zero-based index i in name order, or nil.
 func (t *Tree) Nth(p Path, i int) *Znode {
-	if i < 0 || i >= t.znodes.Len() { // far below what could overflow
+	if i < 0 || i >= t.znodes.Len() { // This also prevents an overflow below.
 		return nil
 	}
 	dir := directory(p)
@@ -25,7 +25,7 @@ func (t *Tree) Nth(p Path, i int) *Znode {
 	return n
 }
 
-// directory is what the children of p have in place of a directory's path: p itself, but for the root "".
+// directory returns the directory under which the children of p are sorted: p itself, or "" for the root.
 func directory(p Path) string {
 	if p.IsRoot() {
 		return ""
@@ -33,8 +33,8 @@ func directory(p Path) string {
 	return p.String()
 }
 
-// upTo is how many znodes are not behind the one of this name in this directory, which need not exist. The name "" is behind none
-// of a directory's children; the root, whose directory and name are both empty, is counted then.
+// countUpTo returns the number of znodes that sort at or before the given directory and name, which need not exist. The
+// name "" sorts before all children of a directory. The root is always counted.
 func (t *Tree) upTo(dir, name string) int {
 	path := dir + "/" + name
 	pivot := &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}

@@ -5,13 +5,14 @@ import (
 	"strings"
 )
 
-// Within yields p and all below it in the order in which the tree has them, which is the fastest: by the path of the directory, then by
-// name. With a path for after, which is p or below, it begins behind that, whether there is a znode or not; "" is the beginning.
+// Within yields p and its descendants in the tree's own order (by directory and then name), which is faster than
+// Subtree. If after is not empty, the iteration resumes after that path, which must be p or a descendant of p but need
+// not exist.
 func (t *Tree) Within(p Path, after string) iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) {
 		dir := directory(p)
 		below := dir + "/"
-		// Between a directory and those below it may stand others: "/a" < "/a!" < "/a/b".
+		// Unrelated directories can sort between a directory and its subdirectories: "/a" < "/a!" < "/a/b".
 		children, deeper := pivotAt(dir, ""), pivotAt(below, "")
 		switch at := strings.LastIndexByte(after, '/'); {
 		case after == "":
@@ -31,19 +32,20 @@ func (t *Tree) Within(p Path, after string) iter.Seq[*Znode] {
 	}
 }
 
-// pivotAt is what a search begins behind: a name in a directory, "" before all of them.
+// pivotAt returns a search key for a name in a directory. The name "" sorts before all children.
 func pivotAt(dir, name string) *Znode {
 	path := dir + "/" + name
 	return &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
 }
 
-// ascend yields what stands behind a pivot while it is among those meant; false if it was to stop.
+// ascend yields the znodes after pivot for as long as they satisfy among. It returns false if yield stopped the
+// iteration.
 func (t *Tree) ascend(pivot *Znode, among, yield func(*Znode) bool) bool {
 	goesOn, begun := true, false
 	t.znodes.Ascend(pivot, func(n *Znode) bool {
 		if !begun {
 			if begun = true; !lessZnode(pivot, n) {
-				return true // the znode of that name itself; for the name "" the root, which has none
+				return true // Skip the pivot itself, which for the name "" can only be the root.
 			}
 		}
 		if !among(n) {

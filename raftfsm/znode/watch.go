@@ -2,19 +2,19 @@ package znode
 
 import "holt/raftfsm/acl"
 
-// WatchMode is which changes a watch of a session is about, and whether it stays. The trigger table is ZooKeeper's
-// (DataTree, WatchManager).
+// WatchMode selects the changes that fire a session watch, and whether the watch remains afterwards. The triggers are
+// the same as in ZooKeeper's DataTree and WatchManager.
 type WatchMode uint8
 
-// The modes. The first three are one-shot: what fires them removes them.
+// The watch modes. DataWatch, ExistsWatch and ChildrenWatch are one-shot: they are removed when they fire.
 const (
-	AnyWatch            WatchMode = iota // for RemoveWatch only: every mode
-	DataWatch                            // the znode's data, and its end; needs a znode that exists
-	ExistsWatch                          // the same, and its beginning
-	ChildrenWatch                        // the list of its children, and its own end; needs a znode that exists
-	PersistentWatch                      // all of the above, until it is removed
-	PersistentRecursive                  // the znode and all below: beginning, data, end; never the list of children
-	watchModes                           // how many there are
+	AnyWatch            WatchMode = iota // matches every mode in RemoveWatch; cannot be set
+	DataWatch                            // data changes and deletion; the znode must exist
+	ExistsWatch                          // creation, data changes and deletion
+	ChildrenWatch                        // changes to the list of children, and deletion; the znode must exist
+	PersistentWatch                      // all of the above, until the watch is removed
+	PersistentRecursive                  // creation, data changes and deletion anywhere in the subtree
+	watchModes
 )
 
 var watchModeNames = [watchModes]string{"any", "data", "exists", "children", "persistent", "persistent_recursive"}
@@ -26,7 +26,7 @@ func (m WatchMode) String() string {
 	return "unknown"
 }
 
-// ParseWatchMode is the mode of that name, which is not "any".
+// ParseWatchMode returns the mode with the given name and reports whether there is one. It does not accept "any".
 func ParseWatchMode(s string) (m WatchMode, ok bool) {
 	for i, name := range watchModeNames {
 		if s == name && WatchMode(i) != AnyWatch {
@@ -36,10 +36,10 @@ func ParseWatchMode(s string) (m WatchMode, ok bool) {
 	return 0, false
 }
 
-// OneShot says whether the watch goes when it fires.
+// OneShot reports whether the watch is removed when it fires.
 func (m WatchMode) OneShot() bool { return m >= DataWatch && m <= ChildrenWatch }
 
-// firedBy says whether an event at the watch's own path fires it.
+// firedBy reports whether an event of type t at the watch's own path fires the watch.
 func (m WatchMode) firedBy(t EventType) bool {
 	switch m {
 	case DataWatch, ExistsWatch:
@@ -54,27 +54,28 @@ func (m WatchMode) firedBy(t EventType) bool {
 	return false
 }
 
-// Watch is a watch of a session. It never changes.
+// Watch is a watch that belongs to a session. It is immutable.
 type Watch struct {
 	Path  Path
 	Mode  WatchMode
 	Owner Owner
 }
 
-// EventType is what happened to a znode. The numbers are ZooKeeper's.
+// EventType is the kind of change that an event reports. The first four values are the same as ZooKeeper's.
 type EventType uint8
 
 // The types of event.
 const (
-	NodeCreated         EventType = iota + 1
-	NodeDeleted                   // the znode is gone
-	NodeDataChanged               // its data was set
-	NodeChildrenChanged           // a child was created or deleted
-	// SessionEnded is told to the session alone and has no path.
+	NodeCreated EventType = iota + 1
+	NodeDeleted
+	NodeDataChanged
+	NodeChildrenChanged // a child was created or deleted
+	// SessionEnded is delivered only to the session that ended. It has no path.
 	SessionEnded
-	// NodeACLChanged is of the ACL. It fires no watch and no stream tells of it, as in ZooKeeper; who waits for another ACL hears of it.
+	// NodeACLChanged reports a new ACL. As in ZooKeeper, it fires no watch and is not sent on streams. Only requests
+	// that wait for an ACL change receive it.
 	NodeACLChanged
-	eventTypes // one more than the last
+	eventTypes
 )
 
 var eventTypeNames = [eventTypes]string{"", "NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged", "SessionEnded", "NodeACLChanged"}
@@ -86,34 +87,36 @@ func (t EventType) String() string {
 	return "unknown"
 }
 
-// Event is one thing that a transaction did.
+// Event is one change made by a transaction.
 type Event struct {
 	Type EventType
 	Path Path
-	// Cause is why the session ended whose end deleted the znode; of SessionEnded, why it did. Else 0.
+	// Cause is the reason that a session ended, for SessionEnded and for the deletion of that session's ephemeral
+	// znodes. Otherwise it is 0.
 	Cause Reason
-	// Watch is the one-shot watch that it spent, where that is told afterwards (State.SpentSince). Else 0.
+	// Watch is the mode of the one-shot watch that the event spent. It is only set by State.SpentSince.
 	Watch WatchMode
-	// ACL is that of the znode then: whoever may not read is not told. Of one that was open to all it is that of the next above that was not, and
-	// Above is how deep that one is, plus 1: who finds the znode by listing what is below it is not told either.
+	// ACL is the znode's ACL at the time of the event. Subscribers without read permission do not receive the event. If
+	// the znode was open, ACL is that of the nearest ancestor that was not, and Above is that ancestor's depth plus 1.
+	// The event is then hidden from subscribers that would have to list that ancestor to find the znode.
 	ACL   acl.List
 	Above uint8
 }
 
-// Told says that a watch of a session fired: Event is the index of what fired it, Spent what one-shot watches went with that; by FirstRules it is
-// always 0.
+// Told is a notification: the event at index Event fired a watch of the session Owner. Spent holds the one-shot watches
+// that this removed; under FirstRules it is always 0.
 type Told struct {
 	Owner Owner
 	Event int
 	Spent Spent
 }
 
-// Record is what one transaction did, as the history keeps it.
+// Record is the history's record of one transaction.
 type Record struct {
 	Zxid Zxid
-	// Events in the order of the ops: that of a znode before its parent's NodeChildrenChanged, which is there once for a
-	// parent however many children came and went.
+	// Events are in op order. A parent has one NodeChildrenChanged event however many children changed, and it follows
+	// the events of those children.
 	Events []Event
-	// Told by session, then event; each pair once.
+	// Told is sorted by session and then event, without duplicates.
 	Told []Told
 }

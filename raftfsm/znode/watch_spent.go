@@ -8,17 +8,19 @@ import (
 	"strings"
 )
 
-// SpentWatch is a one-shot watch that fired in a transaction which the history has forgotten since. Its session may have been away, and finds
-// neither the watch nor the event: so this is kept until the session has heard of it, or ends. Until then it counts as one of its watches.
+// SpentWatch is a one-shot watch that fired in a transaction that has since been evicted from the history. A client
+// that was disconnected at the time would find neither the watch nor the event, so the SpentWatch is retained until the
+// session acknowledges it or ends. Until then it counts against the session's watch quota.
 //
-// Where a session has had more of them than it can have watches, there is one of the mode AnyWatch at the root instead of those that were too many.
+// If retaining a watch would exceed a quota, a single marker with the mode AnyWatch at the root replaces the excess.
 type SpentWatch struct {
 	Watch
-	Type EventType // of what fired it, the last time if it was set again
-	Zxid Zxid      // of that transaction
+	Type EventType // type of the event that most recently fired the watch
+	Zxid Zxid      // zxid of that event
 }
 
-// Spent is which one-shot watches of a session an event spent: a bit for each mode, the lowest for DataWatch.
+// Spent is the set of a session's one-shot watches that an event fired. It has one bit per mode, starting with
+// DataWatch.
 type Spent uint8
 
 const spentBits = 3
@@ -30,12 +32,13 @@ func spentBy(m WatchMode) Spent {
 	return 1 << (m - DataWatch)
 }
 
-// spends says whether the record tells of watches that it spent.
+// spends reports whether the record fired any one-shot watches.
 func (r *Record) spends() bool {
 	return slices.ContainsFunc(r.Told, func(t Told) bool { return t.Spent != 0 })
 }
 
-// spent yields the watches that the record spent, and says whether to go on. The paths are the record's own.
+// spent yields the one-shot watches that the record fired. It returns false if yield stopped the iteration. The paths
+// share memory with the record.
 func (r *Record) spent(yield func(SpentWatch) bool) bool {
 	for _, t := range r.Told {
 		for m := DataWatch; m <= ChildrenWatch; m++ {
@@ -48,7 +51,7 @@ func (r *Record) spent(yield func(SpentWatch) bool) bool {
 	return true
 }
 
-// spent yields the watches that were spent after a zxid, up to another, in the order of the records. Chunks that spent none are not read.
+// spent yields the one-shot watches that fired at zxids in (after, upTo], oldest first. It skips chunks that have none.
 func (h *History) spent(after, upTo Zxid) iter.Seq[SpentWatch] {
 	return func(yield func(SpentWatch) bool) {
 		var r Record
@@ -74,7 +77,8 @@ func (h *History) spent(after, upTo Zxid) iter.Seq[SpentWatch] {
 	}
 }
 
-// keepSpent keeps the watches of the living that were spent in what the history has forgotten: it was before, and r came to it, or did not.
+// keepSpent retains the watches of live sessions that were spent in records that the history has just evicted. before
+// is the history before r was added; r itself may also have been evicted.
 func (m *Machine) keepSpent(before *History, r *Record) {
 	floor := m.history.floor
 	for w := range before.spent(0, floor) {
@@ -97,17 +101,17 @@ func (m *Machine) keepOneSpent(w SpentWatch) {
 			c.watches++
 		}
 	}
-	w.Path = Path{strings.Clone(w.Path.String())} // the history's keeps a chunk alive
+	w.Path = Path{strings.Clone(w.Path.String())} // Do not keep the history chunk in memory.
 	t.keepSpent(w)
 }
 
-// heard forgets the spent watches that the transaction's session has heard of: those up to a zxid.
+// applyHeard discards the spent watches that the transaction's session has acknowledged.
 func (m *Machine) heard(op *Op) OpResult {
 	m.forgetSpent(m.session.Owner, op.Session.Used)
 	return OpResult{}
 }
 
-// forgetSpent forgets those of a session up to a zxid.
+// forgetSpent discards the spent watches of session o up to and including the zxid upTo.
 func (m *Machine) forgetSpent(o Owner, upTo Zxid) {
 	var gone []SpentWatch
 	for w := range m.sessions.Spent(o) {
@@ -123,17 +127,17 @@ func (m *Machine) forgetSpent(o Owner, upTo Zxid) {
 	}
 }
 
-// Spent yields the spent watches that are kept for a session, by path, then mode.
+// Spent yields the spent watches that are retained for a session, sorted by path and then mode.
 func (s *Sessions) Spent(o Owner) iter.Seq[SpentWatch] {
 	return func(yield func(SpentWatch) bool) {
 		s.spent.Ascend(SpentWatch{Watch: Watch{Owner: o}}, func(w SpentWatch) bool { return w.Owner == o && yield(w) })
 	}
 }
 
-// numCounted is how many watches count for MaxWatches.
+// numCounted returns the number of watches that count against MaxWatches.
 func (s *Sessions) numCounted() int { return s.byOwner.Len() + s.spent.Len() }
 
-// keepSpent takes w in, also in the place of the same watch spent before.
+// keepSpent stores w, replacing an earlier firing of the same watch.
 func (s *Sessions) keepSpent(w SpentWatch) {
 	if old, ok := s.spent.Set(w); ok {
 		s.sum -= old.hash()
@@ -151,8 +155,9 @@ func lessSpent(a, b SpentWatch) bool {
 	return cmp.Or(cmp.Compare(a.Owner, b.Owner), strings.Compare(a.Path.String(), b.Path.String()), cmp.Compare(a.Mode, b.Mode)) < 0
 }
 
-// SpentSince is what has spent one-shot watches of a session after a zxid, for who cannot be told of each transaction: of each watch the last
-// event, in their order. whole is false where there were more than are kept. By FirstRules nothing is known of them.
+// SpentSince returns the last event that fired each of the session's one-shot watches after the given zxid, oldest
+// first. It serves clients whose position is too old to replay every transaction. whole is false if some spent watches
+// could not be retained. Under FirstRules spent watches are not recorded.
 func (s *State) SpentSince(o Owner, after Zxid) (events []Event, whole bool) {
 	last := make(map[Watch]SpentWatch)
 	whole = true

@@ -6,13 +6,13 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Znode is a znode at some zxid. It never changes: a change makes a new Znode, so readers need no lock.
+// Znode is a znode at some zxid. It is immutable: every change creates a new Znode, so readers need no lock.
 //
-// A million of them must be small: path and data share one string, what most znodes never have is behind one
-// pointer, and lists of who may do what are shared. Children are not in the node: they are neighbours in the tree.
+// The layout is designed for trees with millions of znodes. The path and data share one string, rarely used fields are
+// behind one pointer, and ACLs are interned. A znode does not list its children, because they are adjacent in the Tree.
 type Znode struct {
 	text    string // the path, then the data
-	more    *more  // nil for a znode that never had children, an owner, or another ACL than it was made with
+	more    *more  // nil for a plain leaf that has never had children or an ACL change
 	acl     acl.List
 	czxid   Zxid
 	mzxid   Zxid
@@ -20,39 +20,39 @@ type Znode struct {
 	mtime   int64
 	version int64
 	pathLen uint16
-	nameAt  uint16 // where in text the last name begins
+	nameAt  uint16 // offset in text of the last name
 }
 
-// more is the part of a znode that leaves do without. Like the Znode, it never changes.
+// znodeExtra holds the fields that plain leaves do not need. Like Znode, it is immutable.
 type more struct {
 	pzxid    Zxid
 	created  uint64 // children ever created
-	children uint64 // children now
+	children uint64 // current number of children
 	aversion int64
-	owner    Owner // of an ephemeral
-	ttl      int64 // ms; containers have isContainer
-	emptied  int64 // when a container lost its last child, ms since the Unix epoch; 0 if it never did
+	owner    Owner // session of an ephemeral znode
+	ttl      int64 // milliseconds, or isContainer
+	emptied  int64 // when a container lost its last child, in milliseconds since the Unix epoch; 0 if never
 }
 
-// isContainer in the place of a TTL marks a container.
+// isContainer is the ttl value that marks a container.
 const isContainer = -1
 
-// Stat is what is known about a znode besides its data, as ZooKeeper's. Times are ms since the Unix epoch.
+// Stat is a znode's metadata, with the same fields as in ZooKeeper. Times are in milliseconds since the Unix epoch.
 type Stat struct {
-	Version        int64  // changes of the data
-	Cversion       int64  // children created and deleted
-	Aversion       int64  // changes of the ACL
-	Czxid          Zxid   // of the create
-	Mzxid          Zxid   // of the last change of the data
-	Pzxid          Zxid   // of the last create or delete of a child
-	Ctime          int64  // of the create
-	Mtime          int64  // of the last change of the data
-	EphemeralOwner string // public name of the session, "" if none
-	DataLength     int64  // bytes
+	Version        int64  // number of data changes
+	Cversion       int64  // number of children created plus number deleted
+	Aversion       int64  // number of ACL changes
+	Czxid          Zxid   // zxid of the creation
+	Mzxid          Zxid   // zxid of the last data change
+	Pzxid          Zxid   // zxid of the last creation or deletion of a child
+	Ctime          int64  // time of the creation
+	Mtime          int64  // time of the last data change
+	EphemeralOwner string // public name of the owning session, or ""
+	DataLength     int64  // in bytes
 	NumChildren    int64
 }
 
-// newNode copies path and data, so that it keeps nothing of a larger buffer alive.
+// newZnode copies the path and data, so that the znode does not keep a larger buffer in memory.
 func newZnode(p Path, data string) *Znode {
 	path := p.String()
 	var b strings.Builder
@@ -62,22 +62,22 @@ func newZnode(p Path, data string) *Znode {
 	return &Znode{text: b.String(), pathLen: uint16(len(path)), nameAt: uint16(strings.LastIndexByte(path, '/') + 1)}
 }
 
-// Path is where the znode is.
+// Path returns the znode's path.
 func (n *Znode) Path() Path { return Path{n.text[:n.pathLen]} }
 
-// Name is its last name; the root's is "".
+// Name returns the last name in the znode's path, or "" for the root.
 func (n *Znode) Name() string { return n.text[n.nameAt:n.pathLen] }
 
-// Data is its data.
+// Data returns the znode's data.
 func (n *Znode) Data() string { return n.text[n.pathLen:] }
 
-// Version is the version of its data.
+// Version returns the version of the znode's data.
 func (n *Znode) Version() int64 { return n.version }
 
-// Czxid is the zxid that created it.
+// Czxid returns the zxid that created the znode.
 func (n *Znode) Czxid() Zxid { return n.czxid }
 
-// Cversion is the version of its children: how many were ever created and deleted.
+// Cversion returns the number of children ever created plus the number ever deleted.
 func (n *Znode) Cversion() int64 {
 	if n.more == nil {
 		return 0
@@ -85,7 +85,7 @@ func (n *Znode) Cversion() int64 {
 	return int64(2*n.more.created - n.more.children)
 }
 
-// NumChildren is how many children it has.
+// NumChildren returns the current number of children.
 func (n *Znode) NumChildren() int64 {
 	if n.more == nil {
 		return 0
@@ -93,7 +93,7 @@ func (n *Znode) NumChildren() int64 {
 	return int64(n.more.children)
 }
 
-// Stat is its stat.
+// Stat returns the znode's metadata.
 func (n *Znode) Stat() Stat {
 	s := Stat{
 		Version: n.version, Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.czxid, Ctime: n.ctime, Mtime: n.mtime,
@@ -106,10 +106,10 @@ func (n *Znode) Stat() Stat {
 	return s
 }
 
-// ACL is who may do what with it.
+// ACL returns the znode's access control list.
 func (n *Znode) ACL() acl.List { return n.acl }
 
-// Owner is the session an ephemeral znode goes with, 0 of any other.
+// Owner returns the session that owns an ephemeral znode, or 0 for any other znode.
 func (n *Znode) Owner() Owner {
 	if n.more == nil {
 		return 0
@@ -117,7 +117,7 @@ func (n *Znode) Owner() Owner {
 	return n.more.owner
 }
 
-// Mode is what kind of znode it is. That its name was sequential is not remembered.
+// Mode returns the kind of the znode. It is never a sequential mode, because that is not recorded.
 func (n *Znode) Mode() Mode {
 	switch m := n.more; {
 	case m == nil:
@@ -132,7 +132,7 @@ func (n *Znode) Mode() Mode {
 	return Persistent
 }
 
-// TTL is its time to live in ms, 0 if it has none.
+// TTL returns the znode's time to live in milliseconds, or 0 if it has none.
 func (n *Znode) TTL() int64 {
 	if n.more == nil || n.more.ttl < 0 {
 		return 0
@@ -140,12 +140,13 @@ func (n *Znode) TTL() int64 {
 	return n.more.ttl
 }
 
-// Created is how many children were ever created.
+// Created returns the number of children ever created.
 func (n *Znode) Created() uint64 { return n.nextNumber() }
 
-// Due is when the znode goes if nothing happens to it, in ms since the Unix epoch; ok is false if it stays. A container goes
-// ContainerLinger after it lost its last child, or if it was not used for ContainerGrace; a znode with a TTL when it has no children and its
-// data was not set for that long (ZooKeeper's ContainerManager).
+// Due returns the time at which the znode expires unless it changes first, in milliseconds since the Unix epoch. ok is
+// false if the znode does not expire or has children. A container expires ContainerLinger after losing its last child,
+// or ContainerGrace after its creation if it never had one. A TTL znode expires its TTL after the last data change.
+// Compare ZooKeeper's ContainerManager.
 func (n *Znode) Due() (due int64, ok bool) {
 	switch m := n.more; {
 	case m == nil || m.ttl == 0 || m.children > 0:
@@ -159,7 +160,7 @@ func (n *Znode) Due() (due int64, ok bool) {
 	}
 }
 
-// dir is the path of the directory it lives in, as the tree orders by it: "" for the root and its children.
+// dir returns the directory by which the tree orders the znode. It is "" for the root and the root's children.
 func (n *Znode) dir() string {
 	if n.nameAt == 0 {
 		return ""
@@ -167,7 +168,7 @@ func (n *Znode) dir() string {
 	return n.text[:n.nameAt-1]
 }
 
-// fits says whether one of the tags names this znode at this version. No tags fit every znode.
+// matches reports whether tags is empty or one of the tags matches the znode.
 func (n *Znode) fits(tags []Tag) bool {
 	for _, t := range tags {
 		if t.Version == n.version && (t.Czxid == 0 || t.Czxid == n.czxid) || t.Version == AnyVersion && t.Czxid == n.czxid {
@@ -177,7 +178,7 @@ func (n *Znode) fits(tags []Tag) bool {
 	return len(tags) == 0
 }
 
-// withData is the znode after its data was set in a transaction.
+// withData returns a copy of n with new data.
 func (n *Znode) withData(data string, z Zxid, now int64) *Znode {
 	c := newZnode(n.Path(), data)
 	c.more, c.acl, c.czxid, c.ctime = n.more, n.acl, n.czxid, n.ctime
@@ -185,7 +186,7 @@ func (n *Znode) withData(data string, z Zxid, now int64) *Znode {
 	return c
 }
 
-// withChild is the znode after one child was created (+1) or deleted (-1).
+// withChild returns a copy of n after one child was created (+1) or deleted (-1).
 func (n *Znode) withChild(delta int, z Zxid, now int64) *Znode {
 	c, m := *n, more{}
 	if n.more != nil {
@@ -203,14 +204,14 @@ func (n *Znode) withChild(delta int, z Zxid, now int64) *Znode {
 	return &c
 }
 
-// empty notes when a container came to have no children.
+// noteIfEmptied records the time if the znode is a container without children.
 func (m *more) empty(now int64) {
 	if m.ttl == isContainer && m.children == 0 {
 		m.emptied = now
 	}
 }
 
-// withCreated is the znode after its number of children ever created was raised.
+// withCreated returns a copy of n with a higher count of children ever created.
 func (n *Znode) withCreated(created uint64, z Zxid, now int64) *Znode {
 	c, m := *n, more{}
 	if n.more != nil {
@@ -222,7 +223,7 @@ func (n *Znode) withCreated(created uint64, z Zxid, now int64) *Znode {
 	return &c
 }
 
-// withACL is the znode after its ACL was set.
+// withACL returns a copy of n with a new ACL.
 func (n *Znode) withACL(l acl.List) *Znode {
 	c, m := *n, more{pzxid: n.czxid}
 	if n.more != nil {
@@ -233,7 +234,7 @@ func (n *Znode) withACL(l acl.List) *Znode {
 	return &c
 }
 
-// nextNumber is the number of the next sequential child: how many children were ever created.
+// nextNumber returns the sequence number of the next sequential child, which is the number of children ever created.
 func (n *Znode) nextNumber() uint64 {
 	if n.more == nil {
 		return 0
