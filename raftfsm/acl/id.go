@@ -51,11 +51,11 @@ func (s Scheme) String() string {
 }
 
 // listSchemes are the schemes that a client may use in an ACL.
-var listed = [...]Scheme{World, Digest, IP, X509, Auth}
+var listSchemes = [...]Scheme{World, Digest, IP, X509, Auth}
 
 // ParseScheme returns the scheme with the given name. It accepts only the schemes that may appear in an ACL.
 func ParseScheme(name string) (Scheme, error) {
-	for _, s := range listed {
+	for _, s := range listSchemes {
 		if schemeNames[s] == name {
 			return s, nil
 		}
@@ -117,7 +117,7 @@ func OldDigestOf(user, password string) ID {
 }
 
 // normalize validates an identity for use in an ACL and returns its canonical form.
-func (id ID) check() (ID, error) {
+func (id ID) normalize() (ID, error) {
 	if len(id.Name) > MaxIDBytes || !utf8.ValidString(id.Name) {
 		return id, fmt.Errorf("an id must be UTF-8 text of at most %d bytes", MaxIDBytes)
 	}
@@ -130,7 +130,7 @@ func (id ID) check() (ID, error) {
 		user, hash, _ := strings.Cut(id.Name, ":")
 		sum, err := base64.StdEncoding.Strict().DecodeString(hash)
 		if user != "" && hash == masked {
-			return id, fmt.Errorf("the password hash of %s is masked; read the ACL with the admin permission to get the hash", id.Name)
+			return id, fmt.Errorf("the hash of %s is missing; only a caller with the admin permission can read an ACL's password hashes", id.Name)
 		}
 		if user == "" || err != nil || len(sum) != sha256.Size && len(sum) != sha1.Size {
 			return id, errors.New("a digest id must be user:hash, where hash is base64(sha256(user:password)) or ZooKeeper's SHA-1 equivalent")

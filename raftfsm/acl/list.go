@@ -42,7 +42,7 @@ func NewList(entries []Entry) (List, error) {
 	seen := make([]Entry, 0, len(entries))
 	for _, e := range entries {
 		var err error
-		if e.ID, err = e.check(); err != nil {
+		if e.ID, err = e.normalize(); err != nil {
 			return List{}, err
 		}
 		if e.Perms > All {
@@ -52,19 +52,19 @@ func NewList(entries []Entry) (List, error) {
 			continue
 		}
 		seen = append(seen, e)
-		b = appendHead(b, e.Scheme, e.Perms, e.keptName())
+		b = appendEntry(b, e.Scheme, e.Perms, e.encodedName())
 	}
 	if len(b) > MaxListBytes {
 		return List{}, fmt.Errorf("the ACL is %d bytes; the limit is %d", len(b), MaxListBytes)
 	}
-	return kept(string(b)), nil
+	return intern(string(b)), nil
 }
 
 // openEncoding is the encoding of world:anyone:cdrwa, which is represented by the zero List instead of being interned.
-var open = string(appendHead(nil, World, All, Anyone))
+var openEncoding = string(appendEntry(nil, World, All, Anyone))
 
-func kept(text string) List {
-	if text == "" || text == open {
+func intern(text string) List {
+	if text == "" || text == openEncoding {
 		return List{}
 	}
 	return List{unique.Make(text)}
@@ -72,7 +72,7 @@ func kept(text string) List {
 
 // encodedName returns the name as it is encoded. An IP range is the bytes of its first address followed by the prefix
 // length.
-func (id ID) keptName() string {
+func (id ID) encodedName() string {
 	if id.Scheme != IP {
 		return id.Name
 	}
@@ -98,11 +98,11 @@ func Decode(s string) (List, error) {
 	}
 	var entries []Entry
 	for rest := s; rest != ""; {
-		if !whole(rest) || len(entries) == MaxEntries {
+		if !hasEntry(rest) || len(entries) == MaxEntries {
 			return List{}, errors.New("the encoded ACL is truncated or too long")
 		}
-		var h head
-		h, rest = cut(rest)
+		var h rawEntry
+		h, rest = cutEntry(rest)
 		id, ok := h.id()
 		if !ok {
 			return List{}, errors.New("the encoded ACL is invalid")
@@ -117,10 +117,10 @@ func Decode(s string) (List, error) {
 }
 
 // Known is like Decode for an encoding that is known to be valid.
-func Known(s string) List { return kept(s) }
+func Known(s string) List { return intern(s) }
 
 // id returns the identity that the entry names. ok is false if the encoding is invalid.
-func (h head) id() (id ID, ok bool) {
+func (h rawEntry) id() (id ID, ok bool) {
 	if h.scheme != IP {
 		return ID{h.scheme, h.name}, true
 	}
@@ -138,11 +138,11 @@ func (l List) Entries() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		text := l.Encoded()
 		if text == "" {
-			text = open
+			text = openEncoding
 		}
 		for text != "" {
-			var h head
-			h, text = cut(text)
+			var h rawEntry
+			h, text = cutEntry(text)
 			if id, _ := h.id(); !yield(Entry{id, h.perms}) {
 				return
 			}
@@ -153,8 +153,8 @@ func (l List) Entries() iter.Seq[Entry] {
 // HasHashes reports whether the list contains password hashes.
 func (l List) HasHashes() bool {
 	for s := l.Encoded(); s != ""; {
-		var e head
-		if e, s = cut(s); e.scheme == Digest {
+		var e rawEntry
+		if e, s = cutEntry(s); e.scheme == Digest {
 			return true
 		}
 	}
@@ -167,8 +167,8 @@ func (l List) Allows(who Who, p Perms) bool {
 		return true
 	}
 	for s := l.text.Value(); s != ""; {
-		var e head
-		if e, s = cut(s); e.perms&p != 0 && who.is(e) {
+		var e rawEntry
+		if e, s = cutEntry(s); e.perms&p != 0 && who.matches(e) {
 			if p &^= e.perms; p == 0 {
 				return true
 			}

@@ -57,7 +57,7 @@ func parseEntry(s string) (e Entry, err error) {
 
 // ErrNobody indicates that the auth scheme cannot be expanded, because the caller has neither logged in nor presented a
 // certificate.
-var ErrNobody = errors.New("the auth scheme refers to the caller, but the request has neither a login nor a client certificate")
+var ErrNobody = errors.New("the scheme auth stands for the caller, but the request has neither a login nor a client certificate")
 
 // Expand replaces each Auth entry with the caller's authenticated identities. The caller's IP address is not included.
 func Expand(entries []Entry, who Who) ([]Entry, error) {

@@ -48,7 +48,7 @@ func SubjectID(subject []byte) (ID, error) {
 	if strings.ContainsRune(name, utf8.RuneError) {
 		return ID{}, errors.New("the certificate's subject is not valid UTF-8, so it could be confused with another subject")
 	}
-	return ID{X509, name}.check()
+	return ID{X509, name}.normalize()
 }
 
 // String formats the attribute according to RFC 2253, as Java does.

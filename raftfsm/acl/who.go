@@ -34,7 +34,7 @@ func NewWho(ids ...ID) (Who, error) {
 		name := id.Name
 		switch id.Scheme {
 		case Super:
-			b = append(appendHead(nil, Super, 0, ""), b...)
+			b = append(appendEntry(nil, Super, 0, ""), b...)
 			continue
 		case Digest, OldDigest, X509:
 		case IP:
@@ -49,7 +49,7 @@ func NewWho(ids ...ID) (Who, error) {
 		if len(name) > MaxIDBytes {
 			return "", fmt.Errorf("an identity is %d bytes; the limit is %d", len(name), MaxIDBytes)
 		}
-		b = appendHead(b, id.Scheme, 0, name)
+		b = appendEntry(b, id.Scheme, 0, name)
 	}
 	return Who(b), nil
 }
@@ -61,8 +61,8 @@ func (w Who) Super() bool { return w != "" && Scheme(w[0]) == Super }
 func (w Who) IDs() iter.Seq[ID] {
 	return func(yield func(ID) bool) {
 		for s := string(w); s != ""; {
-			var h head
-			h, s = cut(s)
+			var h rawEntry
+			h, s = cutEntry(s)
 			name := h.name
 			if h.scheme == IP {
 				a, _ := netip.AddrFromSlice([]byte(name))
@@ -79,12 +79,12 @@ func (w Who) IDs() iter.Seq[ID] {
 func (w Who) Validate() error {
 	n := 0
 	for s := string(w); s != ""; n++ {
-		if !whole(s) || n == MaxIDs {
+		if !hasEntry(s) || n == MaxIDs {
 			return errors.New("the encoded identities are truncated or too numerous")
 		}
-		var h head
+		var h rawEntry
 		first := s == string(w)
-		h, s = cut(s)
+		h, s = cutEntry(s)
 		switch size := len(h.name); {
 		case h.perms != 0,
 			h.scheme == Super && (size > 0 || !first),
@@ -97,13 +97,13 @@ func (w Who) Validate() error {
 }
 
 // matches reports whether the ACL entry e names one of the identities.
-func (w Who) is(e head) bool {
+func (w Who) matches(e rawEntry) bool {
 	if e.scheme == World {
 		return true
 	}
 	for s := string(w); s != ""; {
-		var h head
-		h, s = cut(s)
+		var h rawEntry
+		h, s = cutEntry(s)
 		switch {
 		case e.scheme == IP && h.scheme == IP && inRange(h.name, e.name),
 			e.scheme == h.scheme && e.scheme != IP && e.name == h.name,
@@ -131,25 +131,25 @@ func inRange(addr, r string) bool {
 }
 
 // rawEntry is one encoded identity of a Who or one encoded entry of a List.
-type head struct {
+type rawEntry struct {
 	scheme Scheme
 	perms  Perms
 	name   string
 }
 
-func appendHead(b []byte, s Scheme, p Perms, name string) []byte {
+func appendEntry(b []byte, s Scheme, p Perms, name string) []byte {
 	b = append(b, byte(s), byte(p), byte(len(name)>>8), byte(len(name)))
 	return append(b, name...)
 }
 
 // cutEntry splits off the first entry of s, which must be complete.
-func cut(s string) (h head, rest string) {
+func cutEntry(s string) (h rawEntry, rest string) {
 	end := headBytes + int(s[2])<<8 + int(s[3])
-	return head{Scheme(s[0]), Perms(s[1]), s[headBytes:end]}, s[end:]
+	return rawEntry{Scheme(s[0]), Perms(s[1]), s[headBytes:end]}, s[end:]
 }
 
 // hasEntry reports whether s starts with a complete entry.
-func whole(s string) bool {
+func hasEntry(s string) bool {
 	if len(s) < headBytes {
 		return false
 	}

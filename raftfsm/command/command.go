@@ -210,9 +210,9 @@ func (c *Command) Decode(b []byte) error {
 	c.Origin = Origin(r.uint64())
 	c.Seq = r.num()
 	if c.Restore = nil; kind == kindRestore {
-		c.room(0)
+		c.resizeTxns(0)
 		c.Restore = r.restore()
-		return c.check(&r)
+		return c.finishDecode(&r)
 	}
 	n := uint64(1)
 	if kind == kindBatch {
@@ -221,7 +221,7 @@ func (c *Command) Decode(b []byte) error {
 	if n == 0 || n > MaxBatchTxns {
 		return malformed("invalid transaction count %d", n)
 	}
-	c.room(int(n))
+	c.resizeTxns(int(n))
 	ops, data := 0, 0
 	who := acl.Who("")
 	for i := range c.Txns {
@@ -241,11 +241,11 @@ func (c *Command) Decode(b []byte) error {
 			return malformed("more than %d bytes of data", znode.MaxTxnBytes)
 		}
 	}
-	return c.check(&r)
+	return c.finishDecode(&r)
 }
 
 // finishDecode checks that r was consumed exactly and that the command is valid.
-func (c *Command) check(r *reader) error {
+func (c *Command) finishDecode(r *reader) error {
 	if err := r.end(); err != nil {
 		return err
 	}
@@ -267,7 +267,7 @@ func (c *Command) Release() {
 }
 
 // resizeTxns sets the length of c.Txns to n, reusing the existing op slices.
-func (c *Command) room(n int) {
+func (c *Command) resizeTxns(n int) {
 	if n > cap(c.Txns) {
 		c.Txns = append(c.Txns[:cap(c.Txns)], make([]znode.Txn, n-cap(c.Txns))...)
 	}

@@ -220,7 +220,7 @@ func TestACLsAreInTheState(t *testing.T) {
 		r.do(op)
 	}
 	s := r.State()
-	s.History.skip(s.Zxid)
+	s.History.resetTo(s.Zxid)
 	if b := encode(t, s); bytes.Count(b, []byte(long.Encoded())) != 1 {
 		t.Errorf("the list is in the state %d times", bytes.Count(b, []byte(long.Encoded())))
 	}

@@ -4,13 +4,13 @@ import "holt/raftfsm/acl"
 
 // applyOp applies one op at zxid z. It checks for failures in the same order as ZooKeeper's PrepRequestProcessor:
 // arguments, parent, permission, path, existence, version, children.
-func (m *Machine) step(op *Op, z Zxid) OpResult {
+func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 	switch op.Kind {
 	case Create:
 		return m.create(op, z)
 	case Put:
-		if op.queues() {
-			return m.queue(op, z)
+		if op.isQueueOp() {
+			return m.enqueue(op, z)
 		}
 		n := m.tree.Get(op.Path)
 		switch {
@@ -48,7 +48,7 @@ func (m *Machine) step(op *Op, z Zxid) OpResult {
 	case Reap:
 		return m.reap(op, z)
 	case Heard:
-		return m.heard(op)
+		return m.applyHeard(op)
 	case SetACL:
 		return m.setACL(op)
 	}
@@ -65,7 +65,7 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	}
 	parent := m.tree.Get(p.Parent())
 	switch {
-	case parent != nil && !m.may(parent, acl.Create):
+	case parent != nil && !m.allowed(parent, acl.Create):
 		return refused(NoAuth, parent.Path(), nil)
 	case parent == nil && op.Parents:
 		var r OpResult
@@ -84,25 +84,25 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	if parent.Owner() != 0 {
 		return refused(NoChildrenForEphemerals, parent.Path(), parent)
 	}
-	n := m.fresh(p, op.Data, z)
+	n := m.makeZnode(p, op.Data, z)
 	n.acl = op.ACL
 	switch {
 	case op.Mode.Ephemeral():
-		if m.countOf(m.session.Owner).ephemerals >= MaxSessionEphemerals {
+		if m.usageOf(m.session.Owner).ephemerals >= MaxSessionEphemerals {
 			return refused(QuotaExceeded, p, nil)
 		}
-		n.more = &more{pzxid: z, owner: m.session.Owner}
+		n.extra = &znodeExtra{pzxid: z, owner: m.session.Owner}
 	case op.Mode == Container:
-		n.more = &more{pzxid: z, ttl: isContainer}
+		n.extra = &znodeExtra{pzxid: z, ttl: isContainer}
 	case op.Mode.HasTTL():
-		n.more = &more{pzxid: z, ttl: op.TTL}
+		n.extra = &znodeExtra{pzxid: z, ttl: op.TTL}
 	}
 	m.link(n, parent, z)
 	return OpResult{Znode: n, Created: true}
 }
 
 // makeZnode returns a znode that is created by the current transaction.
-func (m *Machine) fresh(p Path, data string, z Zxid) *Znode {
+func (m *Machine) makeZnode(p Path, data string, z Zxid) *Znode {
 	n := newZnode(p, data)
 	n.czxid, n.mzxid, n.ctime, n.mtime = z, z, m.now, m.now
 	return n
@@ -112,8 +112,8 @@ func (m *Machine) fresh(p Path, data string, z Zxid) *Znode {
 func (m *Machine) link(n, parent *Znode, z Zxid) {
 	m.put(n)
 	m.put(parent.withChild(+1, z, m.now))
-	m.happened(NodeCreated, n)
-	m.happened(NodeChildrenChanged, parent)
+	m.emit(NodeCreated, n)
+	m.emit(NodeChildrenChanged, parent)
 }
 
 // createParents creates the missing ancestors of op.Path. It returns the direct parent, or nil and the rejection. The
@@ -128,7 +128,7 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 		missing = append(missing, p)
 	}
 	switch {
-	case !m.may(above, acl.Create):
+	case !m.allowed(above, acl.Create):
 		return nil, refused(NoAuth, above.Path(), nil)
 	case above.Owner() != 0:
 		return nil, refused(NoChildrenForEphemerals, above.Path(), above)
@@ -137,10 +137,10 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 		return nil, refused(TooLarge, missing[0], nil)
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
-		n := m.fresh(missing[i], "", z)
+		n := m.makeZnode(missing[i], "", z)
 		n.acl = op.ACL
-		if i == 0 && op.queues() {
-			n.more = &more{pzxid: z, ttl: isContainer}
+		if i == 0 && op.isQueueOp() {
+			n.extra = &znodeExtra{pzxid: z, ttl: isContainer}
 		}
 		m.link(n, above, z)
 		above = n
@@ -150,14 +150,14 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 
 func (m *Machine) setData(op *Op, n *Znode, z Zxid) OpResult {
 	switch {
-	case !m.may(n, acl.Write):
+	case !m.allowed(n, acl.Write):
 		return refused(NoAuth, n.Path(), nil)
-	case !n.fits(op.If):
+	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
 	n = n.withData(op.Data, z, m.now)
 	m.put(n)
-	m.happened(NodeDataChanged, n)
+	m.emit(NodeDataChanged, n)
 	return OpResult{Znode: n}
 }
 
@@ -165,14 +165,14 @@ func (m *Machine) delete(op *Op, z Zxid) OpResult {
 	if op.Path.IsRoot() {
 		return refused(BadArguments, op.Path, nil)
 	}
-	if p := op.Path.Parent(); !m.mayAt(p, acl.Delete) {
+	if p := op.Path.Parent(); !m.allowedAt(p, acl.Delete) {
 		return refused(NoAuth, p, nil)
 	}
 	n := m.tree.Get(op.Path)
 	switch {
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
-	case !n.fits(op.If):
+	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	case op.Recursive:
 		return m.deleteTree(n, z)
@@ -192,7 +192,7 @@ func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 		if len(all) == room {
 			return refused(TooLarge, n.Path(), n)
 		}
-		if d.NumChildren() > 0 && !m.may(d, acl.Read|acl.Delete) {
+		if d.NumChildren() > 0 && !m.allowed(d, acl.Read|acl.Delete) {
 			return refused(NoAuth, d.Path(), nil)
 		}
 		all = append(all, d)
@@ -201,8 +201,8 @@ func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 	// In reverse order every znode precedes its parent. The parents are deleted too, so their stats are not updated.
 	for i := len(all) - 1; i > 0; i-- {
 		m.remove(all[i])
-		m.happened(NodeDeleted, all[i])
-		m.happened(NodeChildrenChanged, m.tree.Get(all[i].Path().Parent()))
+		m.emit(NodeDeleted, all[i])
+		m.emit(NodeChildrenChanged, m.tree.Get(all[i].Path().Parent()))
 	}
 	m.unlink(n, z, 0)
 	return OpResult{Znode: n, Deleted: len(all)}
@@ -214,10 +214,10 @@ func (m *Machine) unlink(n *Znode, z Zxid, cause Reason) {
 	m.remove(n)
 	parent := m.tree.Get(n.Path().Parent()).withChild(-1, z, m.now)
 	m.put(parent)
-	gone := m.eventOf(NodeDeleted, n)
+	gone := m.newEvent(NodeDeleted, n)
 	gone.Cause = cause
-	m.event(gone)
-	m.happened(NodeChildrenChanged, parent)
+	m.appendEvent(gone)
+	m.emit(NodeChildrenChanged, parent)
 }
 
 // reap deletes a container or TTL znode that has expired. Expiry is checked here against the log's time, so a late or
@@ -229,7 +229,7 @@ func (m *Machine) reap(op *Op, z Zxid) OpResult {
 		return refused(NoNode, op.Path, nil)
 	case n.NumChildren() > 0:
 		return refused(NotEmpty, op.Path, n)
-	case !n.fits(op.If):
+	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
 	if due, ok := n.Due(); !ok || due > m.now {
@@ -255,24 +255,24 @@ func (m *Machine) read(op *Op) OpResult {
 		return r
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
-	case !m.may(n, acl.Read):
+	case !m.allowed(n, acl.Read):
 		return refused(NoAuth, op.Path, nil)
 	case op.Kind == Get:
-		m.given += len(n.Data())
+		m.readBytes += len(n.Data())
 	case op.Kind == Children:
 		// Every name costs at least one byte, so a very large directory is rejected without being scanned.
-		if left := int64(m.givable - m.given); n.NumChildren() <= left {
+		if left := int64(m.readLimit - m.readBytes); n.NumChildren() <= left {
 			for c := range m.tree.Children(op.Path, "") {
-				if m.given += len(c.Name()) + nameOverhead; m.given > m.givable {
+				if m.readBytes += len(c.Name()) + nameOverhead; m.readBytes > m.readLimit {
 					break
 				}
 			}
 			r.Tree = m.tree.Copy()
 		} else {
-			m.given = m.givable + 1
+			m.readBytes = m.readLimit + 1
 		}
 	}
-	if m.given > m.givable {
+	if m.readBytes > m.readLimit {
 		return refused(TooLarge, op.Path, n)
 	}
 	return r
@@ -294,21 +294,21 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 		}
 		return loaded(LoadedNew, m.create(op, z))
 	}
-	alike := op.Path.IsRoot() || n.Mode() == op.Mode && n.TTL() == op.TTL
+	sameKind := op.Path.IsRoot() || n.Mode() == op.Mode && n.TTL() == op.TTL
 	switch {
-	case !m.may(n, acl.Read):
+	case !m.allowed(n, acl.Read):
 		return refused(NoAuth, n.Path(), nil)
-	case alike && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL):
+	case sameKind && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL):
 		return OpResult{Znode: n, Loaded: LoadedSame}
-	case alike && op.Replace:
-		return loaded(LoadedOver, m.loadOver(op, n, z))
+	case sameKind && op.Replace:
+		return loaded(LoadedOver, m.overwrite(op, n, z))
 	}
 	return OpResult{Znode: n, Loaded: LoadedKept}
 }
 
 // overwrite changes the data and then the ACL of n where they differ from the op. The znode's old ACL must permit both
 // changes.
-func (m *Machine) loadOver(op *Op, n *Znode, z Zxid) OpResult {
+func (m *Machine) overwrite(op *Op, n *Znode, z Zxid) OpResult {
 	r := OpResult{Znode: n}
 	if n.Data() != op.Data {
 		r = m.setData(op, n, z)
@@ -316,16 +316,16 @@ func (m *Machine) loadOver(op *Op, n *Znode, z Zxid) OpResult {
 	if r.Code != OK || !op.WithACL || n.acl == op.ACL {
 		return r
 	}
-	if !m.may(n, acl.Admin) {
+	if !m.allowed(n, acl.Admin) {
 		return refused(NoAuth, n.Path(), nil)
 	}
 	return OpResult{Znode: m.changeACL(r.Znode, op.ACL)}
 }
 
 // loaded sets r.Loaded unless the op was rejected.
-func loaded(what Loaded, r OpResult) OpResult {
+func loaded(effect Loaded, r OpResult) OpResult {
 	if r.Code == OK {
-		r.Loaded = what
+		r.Loaded = effect
 	}
 	return r
 }
@@ -333,7 +333,7 @@ func loaded(what Loaded, r OpResult) OpResult {
 // raise increases the znode's count of children ever created to op.Created.
 func (m *Machine) raise(op *Op, z Zxid) OpResult {
 	n := m.tree.Get(op.Path)
-	if n != nil && !m.may(n, acl.Create) {
+	if n != nil && !m.allowed(n, acl.Create) {
 		return refused(NoAuth, n.Path(), nil)
 	}
 	if n == nil || n.Owner() != 0 || n.nextNumber() >= op.Created {
@@ -341,13 +341,13 @@ func (m *Machine) raise(op *Op, z Zxid) OpResult {
 	}
 	n = n.withCreated(op.Created, z, m.now)
 	m.put(n)
-	m.happened(NodeChildrenChanged, n)
+	m.emit(NodeChildrenChanged, n)
 	return OpResult{Znode: n}
 }
 
 func (m *Machine) check(op *Op) OpResult {
 	n := m.tree.Get(op.Path)
-	hidden := n != nil && !m.may(n, acl.Read)
+	hidden := n != nil && !m.allowed(n, acl.Read)
 	switch {
 	case hidden && !op.Absent && len(op.If) == 0:
 		return OpResult{} // Existence is not secret: a NoAuth result would reveal it too.
@@ -359,7 +359,7 @@ func (m *Machine) check(op *Op) OpResult {
 		return OpResult{}
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
-	case !n.fits(op.If):
+	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
 	return OpResult{Znode: n}

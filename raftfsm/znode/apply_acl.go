@@ -7,10 +7,12 @@ import (
 )
 
 // allowed reports whether the caller has the permissions p on n. For an open znode it costs one comparison.
-func (m *Machine) may(n *Znode, p acl.Perms) bool { return n.acl.IsOpen() || n.acl.Allows(m.who, p) }
+func (m *Machine) allowed(n *Znode, p acl.Perms) bool {
+	return n.acl.IsOpen() || n.acl.Allows(m.caller, p)
+}
 
 // allowedAt is like allowed for the znode at p. It returns true if there is no such znode.
-func (m *Machine) mayAt(p Path, perms acl.Perms) bool { return m.aclAt(p).Allows(m.who, perms) }
+func (m *Machine) allowedAt(p Path, perms acl.Perms) bool { return m.aclAt(p).Allows(m.caller, perms) }
 
 // aclAt returns the ACL of the znode at p, or the open list if there is no such znode. It skips the lookup if the tree
 // has no ACLs.
@@ -25,16 +27,16 @@ func (m *Machine) aclAt(p Path) (l acl.List) {
 
 // redactResult removes the znode from a rejection if the caller may not read it, so that the rejection does not reveal
 // its version or owner.
-func (m *Machine) hide(r *OpResult) {
-	if r.Znode != nil && !m.may(r.Znode, acl.Read) {
+func (m *Machine) redactResult(r *OpResult) {
+	if r.Znode != nil && !m.allowed(r.Znode, acl.Read) {
 		r.Znode = nil
 	}
 }
 
 // firstUnreadableOp returns the index of the first read op that the current ACLs deny to the caller, or -1. It prevents
 // a replayed outcome from revealing data to another caller that knows the idempotency key.
-func (m *Machine) unreadable(txn *Txn) int {
-	return slices.IndexFunc(txn.Ops, func(op Op) bool { return op.Reads() && !m.mayAt(op.Path, acl.Read) })
+func (m *Machine) firstUnreadableOp(txn *Txn) int {
+	return slices.IndexFunc(txn.Ops, func(op Op) bool { return op.Reads() && !m.allowedAt(op.Path, acl.Read) })
 }
 
 // setACL replaces a znode's ACL. As in ZooKeeper, only the aversion changes and no watch fires.
@@ -45,9 +47,9 @@ func (m *Machine) setACL(op *Op) OpResult {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
-	case !m.may(n, acl.Admin):
+	case !m.allowed(n, acl.Admin):
 		return refused(NoAuth, op.Path, nil)
-	case !n.fitsACL(op.If):
+	case !n.matchesACLVersion(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
 	return OpResult{Znode: m.changeACL(n, op.ACL)}
@@ -57,20 +59,20 @@ func (m *Machine) setACL(op *Op) OpResult {
 func (m *Machine) changeACL(n *Znode, l acl.List) *Znode {
 	n = n.withACL(l)
 	m.put(n)
-	m.happened(NodeACLChanged, n)
+	m.emit(NodeACLChanged, n)
 	return n
 }
 
 // matchesACLVersion is like matches, but compares the tags with the aversion instead of the data version.
-func (n *Znode) fitsACL(tags []Tag) bool {
+func (n *Znode) matchesACLVersion(tags []Tag) bool {
 	like := Znode{version: n.Stat().Aversion, czxid: n.czxid}
-	return like.fits(tags)
+	return like.matches(tags)
 }
 
 // emit records an event for n, together with the ACL that controls which subscribers may see it.
-func (m *Machine) happened(t EventType, n *Znode) { m.event(m.eventOf(t, n)) }
+func (m *Machine) emit(t EventType, n *Znode) { m.appendEvent(m.newEvent(t, n)) }
 
-func (m *Machine) eventOf(t EventType, n *Znode) Event {
+func (m *Machine) newEvent(t EventType, n *Znode) Event {
 	e := Event{Type: t, Path: n.Path(), ACL: n.acl}
 	if m.tree.Guarded() {
 		for p := e.Path; e.ACL.IsOpen() && !p.IsRoot(); {

@@ -8,18 +8,18 @@ import (
 // appendEvent adds e to the events of the current transaction. Repeated NodeChildrenChanged events for one parent are
 // merged into the last one, which follows the events of all its children. They are not merged across a deletion of the
 // parent.
-func (m *Machine) event(e Event) {
+func (m *Machine) appendEvent(e Event) {
 	switch e.Type {
 	case NodeChildrenChanged:
-		if i, ok := m.changed[e.Path]; ok {
+		if i, ok := m.childEvents[e.Path]; ok {
 			m.events[i].Type = 0
 		}
-		if m.changed == nil {
-			m.changed = make(map[Path]int)
+		if m.childEvents == nil {
+			m.childEvents = make(map[Path]int)
 		}
-		m.changed[e.Path] = len(m.events)
+		m.childEvents[e.Path] = len(m.events)
 	case NodeDeleted:
-		delete(m.changed, e.Path)
+		delete(m.childEvents, e.Path)
 	}
 	m.events = append(m.events, e)
 }
@@ -31,11 +31,11 @@ func (m *Machine) event(e Event) {
 const maxTold = MaxWatches
 
 // maxRetainedTold limits the capacity of Record.Told that is reused between transactions.
-const maxToldKept = 64 << 10
+const maxRetainedTold = 64 << 10
 
 // recordHistory fires the session watches for the transaction's events, and appends the events and the resulting
 // notifications to the history.
-func (m *Machine) tell(z Zxid) {
+func (m *Machine) recordHistory(z Zxid) {
 	if len(m.events) == 0 {
 		return
 	}
@@ -45,13 +45,13 @@ func (m *Machine) tell(z Zxid) {
 	r.Events = slices.DeleteFunc(m.events, func(e Event) bool { return e.Type == 0 })
 	for i, e := range r.Events {
 		if e.Type == SessionEnded {
-			r.Told = append(r.Told, Told{Owner: m.ending, Event: i})
+			r.Told = append(r.Told, Told{Owner: m.endedSession, Event: i})
 		} else if e.Type != NodeACLChanged && m.sessions.NumWatches() > 0 {
-			m.fire(i, e)
+			m.fireWatches(i, e)
 		}
 	}
 	if len(r.Told) > maxTold {
-		m.history.skip(z)
+		m.history.resetTo(z)
 	} else {
 		slices.SortFunc(r.Told, compareTold)
 		m.history.add(r)
@@ -59,7 +59,7 @@ func (m *Machine) tell(z Zxid) {
 	if m.rules >= SecondRules && m.history.floor > before.floor {
 		m.keepSpent(&before, r)
 	}
-	if cap(r.Told) > maxToldKept {
+	if cap(r.Told) > maxRetainedTold {
 		r.Told = nil
 	}
 }
@@ -83,7 +83,7 @@ func compactTold(told []Told) []Told {
 
 // fireWatches adds a notification for each watch that e triggers and removes the one-shot watches among them. i is the
 // index of e in the record. Once the record has exceeded maxTold, only one-shot watches are processed.
-func (m *Machine) fire(i int, e Event) {
+func (m *Machine) fireWatches(i int, e Event) {
 	r := &m.record
 	from, full := len(r.Told), len(r.Told) > maxTold
 	var gone []*Watch
@@ -103,7 +103,7 @@ func (m *Machine) fire(i int, e Event) {
 		}
 	}
 	if e.Type != NodeChildrenChanged && !full {
-		m.fireAbove(i, e.Path)
+		m.fireRecursiveWatches(i, e.Path)
 	}
 	if told := r.Told[from:]; len(told) > 1 { // Notify each session once, even if several of its watches fired.
 		slices.SortFunc(told, compareTold)
@@ -111,12 +111,12 @@ func (m *Machine) fire(i int, e Event) {
 	}
 	m.fired += uint64(len(r.Told) - from)
 	for _, w := range gone {
-		m.drop(w)
+		m.deleteWatch(w)
 	}
 }
 
 // fireRecursiveWatches adds a notification of event i for each recursive watch on an ancestor of p.
-func (m *Machine) fireAbove(i int, p Path) {
+func (m *Machine) fireRecursiveWatches(i int, p Path) {
 	for !p.IsRoot() {
 		p = p.Parent()
 		m.sessions.byPath.Ascend(&Watch{Path: p, Mode: PersistentRecursive}, func(w *Watch) bool {

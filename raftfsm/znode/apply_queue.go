@@ -3,11 +3,11 @@ package znode
 import "strings"
 
 // enqueue applies a QueueOp.
-func (m *Machine) queue(op *Op, z Zxid) OpResult {
+func (m *Machine) enqueue(op *Op, z Zxid) OpResult {
 	if m.rules < ThirdRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
-	n := m.queued(op.Prefix())
+	n := m.findQueueEntry(op.Prefix())
 	switch {
 	case n == nil:
 		return m.create(op, z)
@@ -19,7 +19,7 @@ func (m *Machine) queue(op *Op, z Zxid) OpResult {
 
 // findQueueEntry returns the first ephemeral znode of the transaction's session whose path is p followed by a sequence
 // number, or nil.
-func (m *Machine) queued(p Prefix) (found *Znode) {
+func (m *Machine) findQueueEntry(p Prefix) (found *Znode) {
 	from := ephemeral{m.session.Owner, Path(p)}
 	m.sessions.ephemerals.Ascend(from, func(e ephemeral) bool {
 		number, ok := strings.CutPrefix(e.path.String(), p.String())

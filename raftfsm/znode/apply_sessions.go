@@ -8,21 +8,21 @@ import (
 
 // sessionUsage caches the quota usage of one session, because counting it would require a scan of the session table.
 // watches includes the spent watches that are retained for the session.
-type counts struct{ ephemerals, watches int }
+type sessionUsage struct{ ephemerals, watches int }
 
 // mutableSessions returns the session table for modification. It marks the transaction as a write and invalidates the
 // copy shared with the last State.
-func (m *Machine) changeSessions() *Sessions {
+func (m *Machine) mutableSessions() *Sessions {
 	m.sessionsView = nil
 	m.dirty = true
 	return m.sessions
 }
 
-func (m *Machine) countOf(o Owner) *counts {
-	c := m.counts[o]
+func (m *Machine) usageOf(o Owner) *sessionUsage {
+	c := m.usage[o]
 	if c == nil {
-		c = &counts{}
-		m.counts[o] = c
+		c = &sessionUsage{}
+		m.usage[o] = c
 	}
 	return c
 }
@@ -31,24 +31,24 @@ func (m *Machine) countOf(o Owner) *counts {
 func (m *Machine) Lives(o Owner) bool { return m.sessions.Get(o) != nil }
 
 // markSessionUsed records that the transaction's session changed the state at z, and returns the updated session.
-func (m *Machine) use(z Zxid) *Session {
+func (m *Machine) markSessionUsed(z Zxid) *Session {
 	s := *m.session
 	s.Used = z
-	m.changeSessions().renew(&s)
+	m.mutableSessions().update(&s)
 	return &s
 }
 
 // openSession creates a session and returns it in the result.
 func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	k := op.Session.Key
-	if _, taken := m.sessions.keys.Get(keyed{key: k}); taken {
+	if _, taken := m.sessions.keys.Get(keyEntry{key: k}); taken {
 		return refused(BadArguments, Root, nil) // Session IDs are never reused.
 	}
 	if m.sessions.Len() >= MaxSessions {
 		return refused(QuotaExceeded, Root, nil)
 	}
-	t := m.changeSessions()
-	t.forget(m.now - TombstoneTime)
+	t := m.mutableSessions()
+	t.evictTombstones(m.now - TombstoneTime)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z}
 	if m.rules >= SixthRules { // Older snapshot formats cannot store a label.
 		s.Label = op.Session.Label.clone()
@@ -74,7 +74,7 @@ func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 	case so.Term != 0 && s.Used > so.Used:
 		return refused(SessionUsed, Root, nil)
 	}
-	t := m.changeSessions()
+	t := m.mutableSessions()
 	var watches []*Watch
 	for w := range t.Watches(s.Owner) {
 		watches = append(watches, w)
@@ -90,11 +90,11 @@ func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 	for _, p := range paths {
 		m.unlink(m.tree.Get(p), z, so.Reason)
 	}
-	m.event(Event{Type: SessionEnded, Cause: so.Reason})
-	m.ending = s.Owner
+	m.appendEvent(Event{Type: SessionEnded, Cause: so.Reason})
+	m.endedSession = s.Owner
 	t.end(&Tombstone{Key: s.Key, Owner: s.Owner, Reason: so.Reason, Zxid: z, Time: m.now})
-	t.forget(m.now - TombstoneTime)
-	delete(m.counts, s.Owner)
+	t.evictTombstones(m.now - TombstoneTime)
+	delete(m.usage, s.Owner)
 	return OpResult{Session: s}
 }
 
@@ -105,16 +105,16 @@ func (m *Machine) addWatch(op *Op) OpResult {
 	if n == nil && (mode == DataWatch || mode == ChildrenWatch) {
 		return refused(NoNode, op.Path, nil)
 	}
-	if n != nil && !m.may(n, acl.Read) {
+	if n != nil && !m.allowed(n, acl.Read) {
 		return refused(NoAuth, op.Path, nil)
 	}
 	w := &Watch{Path: Path{strings.Clone(op.Path.String())}, Mode: mode, Owner: m.session.Owner}
-	c := m.countOf(w.Owner)
-	if _, there := m.sessions.byOwner.Get(w); !there {
+	c := m.usageOf(w.Owner)
+	if _, exists := m.sessions.byOwner.Get(w); !exists {
 		if c.watches >= MaxSessionWatches || m.sessions.numCounted() >= MaxWatches {
 			return refused(QuotaExceeded, op.Path, n)
 		}
-		m.changeSessions().watch(w)
+		m.mutableSessions().watch(w)
 		c.watches++
 	}
 	r := OpResult{Znode: n}
@@ -139,14 +139,14 @@ func (m *Machine) removeWatch(op *Op) OpResult {
 		return refused(NoWatch, op.Path, nil)
 	}
 	for _, w := range found {
-		m.drop(w)
+		m.deleteWatch(w)
 	}
 	return OpResult{}
 }
 
 // deleteWatch removes w from the session table and from its session's quota usage.
-func (m *Machine) drop(w *Watch) {
-	if m.changeSessions().unwatch(w) {
-		m.countOf(w.Owner).watches--
+func (m *Machine) deleteWatch(w *Watch) {
+	if m.mutableSessions().unwatch(w) {
+		m.usageOf(w.Owner).watches--
 	}
 }

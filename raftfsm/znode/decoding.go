@@ -31,7 +31,7 @@ func DecodeState(r io.Reader) (*State, error) {
 	d := &decoder{r: bufio.NewReaderSize(io.TeeReader(r, crc), bufferBytes), crc: crc, tree: emptyTree(), sessions: newSessions()}
 	s, err := d.state()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		err = corrupt("the data is truncated")
+		err = corrupt("the data ends too early")
 	}
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (d *decoder) state() (*State, error) {
 			return nil, err
 		}
 	}
-	if err := d.owners(); err != nil {
+	if err := d.linkEphemerals(); err != nil {
 		return nil, err
 	}
 	return s, d.end()
@@ -175,7 +175,7 @@ func (d *decoder) node(newest Zxid) error {
 	if err != nil {
 		return err
 	}
-	if flag >= flags || flag >= flagGoes && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs {
+	if flag >= flags || flag >= flagExpires && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs {
 		return corrupt("invalid znode flags %#x", flag)
 	}
 	dir := d.dir
@@ -201,7 +201,7 @@ func (d *decoder) node(newest Zxid) error {
 			return err
 		}
 	}
-	if err := d.place(n, dir); err != nil {
+	if err := d.checkPosition(n, dir); err != nil {
 		return err
 	}
 	d.tree.load(n)
@@ -233,18 +233,18 @@ func (d *decoder) text(n *Znode, dir string) error {
 func (d *decoder) stat(n *Znode, flag byte) {
 	n.czxid, n.ctime = Zxid(d.num()), int64(d.num())
 	n.mzxid, n.mtime = n.czxid, n.ctime
-	if flag&flagSet != 0 {
+	if flag&flagModified != 0 {
 		n.mzxid, n.mtime, n.version = Zxid(d.num()), int64(d.num()), int64(d.num())
 	}
-	if flag&flagMore != 0 {
-		n.more = &more{pzxid: Zxid(d.num()), created: d.num(), children: d.num(), aversion: int64(d.num())}
-		d.listed += n.more.children
+	if flag&flagExtra != 0 {
+		n.extra = &znodeExtra{pzxid: Zxid(d.num()), created: d.num(), children: d.num(), aversion: int64(d.num())}
+		d.listed += n.extra.children
 		if flag&flagOwner != 0 {
-			n.more.owner = Owner(d.num())
+			n.extra.owner = Owner(d.num())
 		}
-		if flag&flagGoes != 0 {
-			if n.more.ttl = int64(d.num()) + isContainer; n.more.ttl == isContainer {
-				n.more.emptied = int64(d.num())
+		if flag&flagExpires != 0 {
+			if n.extra.ttl = int64(d.num()) + isContainer; n.extra.ttl == isContainer {
+				n.extra.emptied = int64(d.num())
 			}
 		}
 	}
@@ -273,11 +273,11 @@ func (d *decoder) acl(n *Znode) error {
 
 // checkStat returns the reason that Apply could not have produced n, or "" if n is consistent.
 func checkStat(n *Znode, flag byte, newest Zxid) string {
-	m := n.more
+	m := n.extra
 	switch {
 	case n.czxid > n.mzxid || n.mzxid > newest || m != nil && (m.pzxid < n.czxid || m.pzxid > newest):
 		return "has a zxid out of order"
-	case flag&flagSet != 0 && n.version <= 0:
+	case flag&flagModified != 0 && n.version <= 0:
 		return fmt.Sprintf("was modified but has version %d", n.version)
 	case m != nil && (m.children > m.created || m.created > math.MaxInt64/2):
 		return fmt.Sprintf("has %d children, but only %d were ever created", m.children, m.created)
@@ -285,7 +285,7 @@ func checkStat(n *Znode, flag byte, newest Zxid) string {
 		return "has an invalid owner"
 	case flag&flagOwner != 0 && m.created > 0:
 		return "is ephemeral but has had children"
-	case flag&flagGoes != 0 && (m == nil || m.owner != 0 || m.ttl == 0 || m.ttl < isContainer || m.ttl > MaxTTL || m.emptied < 0 || n.Path().IsRoot()):
+	case flag&flagExpires != 0 && (m == nil || m.owner != 0 || m.ttl == 0 || m.ttl < isContainer || m.ttl > MaxTTL || m.emptied < 0 || n.Path().IsRoot()):
 		return "has an invalid TTL"
 	}
 	return ""
@@ -293,7 +293,7 @@ func checkStat(n *Znode, flag byte, newest Zxid) string {
 
 // checkPosition checks that n may follow the previous znode and that its parent exists. A parent always precedes its
 // children, because its directory is a prefix of theirs.
-func (d *decoder) place(n *Znode, dir string) error {
+func (d *decoder) checkPosition(n *Znode, dir string) error {
 	if d.last == nil {
 		if n.text[:n.pathLen] != "/" {
 			return corrupt("the first znode is %q instead of the root", n.Path())

@@ -5,7 +5,7 @@ func (d *decoder) outcomes(s *State) error {
 	if err := d.section(sectionOutcomes); err != nil {
 		return err
 	}
-	o, x := &s.Outcomes, outcomeIndex{byKey: make(map[[16]byte]place)}
+	o, x := &s.Outcomes, outcomeIndex{byKey: make(map[[16]byte]outcomePos)}
 	last := int64(0)
 	for range d.count(MaxOutcomes) {
 		b, err := d.str(maxOneOutcomeBytes)
@@ -30,9 +30,9 @@ const maxOneOutcomeBytes = MaxTxnOps*256 + 2*MaxKeptReadBytes + MaxPathBytes
 
 // checkOutcome decodes and validates an outcome from untrusted bytes.
 func checkOutcome(b []byte, s *State) (one outcome, ok bool) {
-	c := checker{b: b}
+	c := checkedReader{b: b}
 	copy(one.key[:], c.take(len(one.key)))
-	copy(one.print[:], c.take(len(one.print)))
+	copy(one.fingerprint[:], c.take(len(one.fingerprint)))
 	one.zxid, one.due, one.owner = Zxid(c.num()), int64(c.num()), Owner(c.num())
 	size := c.num()
 	if c.bad || size != uint64(len(c.b)) || one.zxid == 0 || one.zxid > s.Zxid || Zxid(one.owner) > one.zxid ||

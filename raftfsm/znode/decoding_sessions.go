@@ -28,8 +28,8 @@ func (d *decoder) key() (k SessionKey, err error) {
 }
 
 // isUnused reports whether o is a valid owner and no live or ended session has the key k or the owner o.
-func (d *decoder) fresh(k SessionKey, o Owner, newest Zxid) bool {
-	_, taken := d.sessions.keys.Get(keyed{key: k})
+func (d *decoder) isUnused(k SessionKey, o Owner, newest Zxid) bool {
+	_, taken := d.sessions.keys.Get(keyEntry{key: k})
 	return !taken && o > 0 && Zxid(o) <= newest && d.sessions.Get(o) == nil && d.sessions.Ended(o) == nil
 }
 
@@ -44,7 +44,7 @@ func (d *decoder) live(newest Zxid, now int64) error {
 		if d.bad != nil {
 			return d.bad
 		}
-		if !d.fresh(k, s.Owner, newest) || s.Owner <= last || s.Timeout <= 0 || s.Timeout > MaxSessionTimeout || s.Opened < 0 || s.Opened > now ||
+		if !d.isUnused(k, s.Owner, newest) || s.Owner <= last || s.Timeout <= 0 || s.Timeout > MaxSessionTimeout || s.Opened < 0 || s.Opened > now ||
 			Zxid(s.Owner) > s.Used || s.Used > newest {
 			return corrupt("session %s is invalid", s.Owner)
 		}
@@ -87,11 +87,11 @@ func (d *decoder) ended(newest Zxid, now int64) error {
 		if d.bad != nil {
 			return d.bad
 		}
-		if !d.fresh(k, t.Owner, newest) || t.Reason == 0 || t.Zxid < last.Zxid || t.Zxid == last.Zxid && d.version <= formatOutcomes || t.Zxid > newest ||
+		if !d.isUnused(k, t.Owner, newest) || t.Reason == 0 || t.Zxid < last.Zxid || t.Zxid == last.Zxid && d.version <= formatOutcomes || t.Zxid > newest ||
 			Zxid(t.Owner) >= t.Zxid || t.Time < last.Time || t.Time > now {
 			return corrupt("the tombstone of session %s is invalid", t.Owner)
 		}
-		d.sessions.bury(t)
+		d.sessions.addTombstone(t)
 		last = *t
 	}
 	return d.bad
@@ -122,7 +122,7 @@ func (d *decoder) watches(Zxid, int64) error {
 }
 
 // linkEphemerals checks that every ephemeral znode belongs to a live session and adds it to the session table.
-func (d *decoder) owners() error {
+func (d *decoder) linkEphemerals() error {
 	for _, n := range d.ephemerals {
 		if d.sessions.Get(n.Owner()) == nil {
 			return corrupt("znode %q belongs to session %s, which is not alive", n.Path(), n.Owner())
@@ -209,7 +209,7 @@ func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 		return nil, corrupt("the history after zxid %d is invalid", at)
 	}
 	d.aclEvents = d.aclEvents || acls
-	if c.remark(); c.spending > 0 && d.version < formatRules {
+	if c.reindex(); c.spending > 0 && d.version < formatRules {
 		return nil, corrupt("the history after zxid %d requires a newer format version", at)
 	}
 	return c, nil
@@ -218,7 +218,7 @@ func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 // checkRecords reports whether b is a valid sequence of records with zxids in (base, newest]. It also returns the last
 // zxid, the number of records and whether any event involves an ACL.
 func checkRecords(b []byte, base, newest Zxid) (last Zxid, records int, acls, ok bool) {
-	c := checker{b: b}
+	c := checkedReader{b: b}
 	for last = base; len(c.b) > 0 && !c.bad; records++ {
 		step := c.num()
 		if step == 0 || step > uint64(newest-last) {
@@ -245,12 +245,12 @@ func checkRecords(b []byte, base, newest Zxid) (last Zxid, records int, acls, ok
 }
 
 // checkedReader parses untrusted bytes. It sets bad on the first error.
-type checker struct {
+type checkedReader struct {
 	b   []byte
 	bad bool
 }
 
-func (c *checker) num() uint64 {
+func (c *checkedReader) num() uint64 {
 	n, size := binary.Uvarint(c.b)
 	if size <= 0 {
 		c.bad, c.b = true, nil
@@ -261,7 +261,7 @@ func (c *checker) num() uint64 {
 }
 
 // event reads an event's type byte and path. It returns the type and the flags that say which optional fields follow.
-func (c *checker) event() (kind EventType, follows byte) {
+func (c *checkedReader) event() (kind EventType, follows byte) {
 	if len(c.b) == 0 {
 		c.bad = true
 		return 0, 0
@@ -284,7 +284,7 @@ func (c *checker) event() (kind EventType, follows byte) {
 
 // acl reads an ACL and reports whether it is valid. An empty string repeats the record's previous ACL, so it is valid
 // only if before is true.
-func (c *checker) acl(before bool) bool {
+func (c *checkedReader) acl(before bool) bool {
 	s := c.str(acl.MaxListBytes)
 	_, err := acl.Decode(s)
 	return !c.bad && err == nil && (s != "" || before)
@@ -292,7 +292,7 @@ func (c *checker) acl(before bool) bool {
 
 // told validates the notifications of a record, which must be sorted by session and then event, without duplicates. The
 // low shift bits of each event index hold the spent watches. shift must be 0 if the record spent none.
-func (c *checker) told(events, newest uint64, shift int) {
+func (c *checkedReader) told(events, newest uint64, shift int) {
 	owner, event, spent := uint64(0), uint64(0), uint64(0)
 	told := c.num()
 	for i := uint64(0); i < told && !c.bad; i++ {

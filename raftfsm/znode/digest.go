@@ -31,25 +31,25 @@ func (s *State) Digest() Digest { return digest(s.Zxid, s.Time, s.Tree, s.Sessio
 func (m *Machine) Digest() Digest { return digest(m.zxid, m.time, m.tree, m.sessions) }
 
 func digest(z Zxid, time int64, t *Tree, s *Sessions) Digest {
-	var h hashing
+	var h hasher
 	h.add(uint64(z), uint64(time), uint64(t.Len()), t.sum, s.sum)
 	return Digest(h.sum())
 }
 
 // hasher hashes up to 16 numbers without allocating.
-type hashing struct {
+type hasher struct {
 	b [16 * 8]byte
 	n int
 }
 
-func (h *hashing) add(nums ...uint64) {
+func (h *hasher) add(nums ...uint64) {
 	for _, v := range nums {
 		binary.LittleEndian.PutUint64(h.b[h.n:], v)
 		h.n += 8
 	}
 }
 
-func (h *hashing) sum() uint64 { return xxhash.Sum64(h.b[:h.n]) }
+func (h *hasher) sum() uint64 { return xxhash.Sum64(h.b[:h.n]) }
 
 // hash covers every field of the znode. It runs twice for each change, so the fields are laid out by hand; using hasher
 // takes twice as long.
@@ -63,7 +63,7 @@ func (n *Znode) hash() uint64 {
 	le.PutUint64(b[32:], uint64(n.ctime))
 	le.PutUint64(b[40:], uint64(n.mtime))
 	le.PutUint64(b[48:], uint64(n.version))
-	m := n.more
+	m := n.extra
 	if m == nil {
 		return n.hashACL(xxhash.Sum64(b[:7*8]))
 	}
@@ -83,7 +83,7 @@ func (n *Znode) hashACL(rest uint64) uint64 {
 	if n.acl.IsOpen() {
 		return rest
 	}
-	var h hashing
+	var h hasher
 	h.add(hashList, rest, xxhash.Sum64String(n.acl.Encoded()))
 	return h.sum()
 }
@@ -98,7 +98,7 @@ const (
 )
 
 func (s *Session) hash() uint64 {
-	var h hashing
+	var h hasher
 	h.add(hashSession, xxhash.Sum64(s.Key[:]), uint64(s.Owner), uint64(s.Timeout), uint64(s.Opened), uint64(s.Used))
 	if s.Label != (Label{}) { // Without a label, the hash matches that of members that predate labels.
 		h.add(xxhash.Sum64String(s.Label.Name), xxhash.Sum64String(s.Label.From))
@@ -107,19 +107,19 @@ func (s *Session) hash() uint64 {
 }
 
 func (t *Tombstone) hash() uint64 {
-	var h hashing
+	var h hasher
 	h.add(hashTombstone, xxhash.Sum64(t.Key[:]), uint64(t.Owner), uint64(t.Reason), uint64(t.Zxid), uint64(t.Time))
 	return h.sum()
 }
 
 func (w *Watch) hash() uint64 {
-	var h hashing
+	var h hasher
 	h.add(hashWatch, xxhash.Sum64String(w.Path.String()), uint64(w.Mode), uint64(w.Owner))
 	return h.sum()
 }
 
 func (w *SpentWatch) hash() uint64 {
-	var h hashing
+	var h hasher
 	h.add(hashSpent, xxhash.Sum64String(w.Path.String()), uint64(w.Mode), uint64(w.Owner), uint64(w.Type), uint64(w.Zxid))
 	return h.sum()
 }

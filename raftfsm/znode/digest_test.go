@@ -20,7 +20,7 @@ func recounted(m *Machine) Digest {
 	m.sessions.live.Scan(func(s *Session) bool { sessions += s.hash(); return true })
 	m.sessions.ended.Scan(func(t *Tombstone) bool { sessions += t.hash(); return true })
 	m.sessions.byPath.Scan(func(w *Watch) bool { sessions += w.hash(); return true })
-	var h hashing
+	var h hasher
 	h.add(uint64(m.zxid), uint64(m.time), uint64(count), nodes, sessions)
 	return Digest(h.sum())
 }
@@ -85,15 +85,15 @@ func TestARefusedTransactionLeavesTheDigest(t *testing.T) {
 
 // Any field of a znode, a session, the end of one or a watch that differs makes the digest differ.
 func TestEveryFieldIsInTheDigest(t *testing.T) {
-	n := &Znode{text: "/a/bdata", pathLen: 4, nameAt: 3, czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 1, more: &more{}}
+	n := &Znode{text: "/a/bdata", pathLen: 4, nameAt: 3, czxid: 1, mzxid: 1, ctime: 1, mtime: 1, version: 1, extra: &znodeExtra{}}
 	w := &Watch{Path: path("/a"), Mode: DataWatch, Owner: 1}
 	for _, tt := range []struct {
 		of   any
 		hash func() uint64
 		skip string // what follows from the others
 	}{
-		{n, n.hash, "nameAt more"},
-		{n.more, n.hash, ""},
+		{n, n.hash, "nameAt extra"},
+		{n.extra, n.hash, ""},
 	} {
 		everyField(t, tt.of, tt.hash, tt.skip)
 	}
@@ -103,7 +103,7 @@ func TestEveryFieldIsInTheDigest(t *testing.T) {
 	everyField(t, e, e.hash, "")
 	hashes := map[uint64]string{n.hash(): "a znode"}
 	bare := *n
-	bare.more = nil
+	bare.extra = nil
 	hashes[bare.hash()] = "one that had nothing"
 	hashes[w.hash()] = "a watch"
 	for _, other := range []*Watch{{path("/b"), DataWatch, 1}, {path("/a"), ExistsWatch, 1}, {path("/a"), DataWatch, 2}} {

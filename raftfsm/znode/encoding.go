@@ -48,13 +48,13 @@ const (
 
 // Flags of an encoded znode.
 const (
-	flagSameDir = 1 << iota // the directory is the same as the previous znode's
-	flagMore                // the znode has a znodeExtra
-	flagSet                 // the data was set after creation, possibly in the same transaction
-	flagOwner               // the znode is ephemeral
-	flagGoes                // the znode has a TTL or is a container
-	flagACL                 // the ACL is not open
-	flags                   // the first unused bit
+	flagSameDir  = 1 << iota // the directory is the same as the previous znode's
+	flagExtra                // the znode has a znodeExtra
+	flagModified             // the data was set after creation, possibly in the same transaction
+	flagOwner                // the znode is ephemeral
+	flagExpires              // the znode has a TTL or is a container
+	flagACL                  // the ACL is not open
+	flags                    // the first unused bit
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -136,17 +136,17 @@ func (e *encoder) node(n *Znode) {
 	if dir == e.dir {
 		flag |= flagSameDir
 	}
-	if n.more != nil {
-		flag |= flagMore
+	if n.extra != nil {
+		flag |= flagExtra
 	}
 	if n.Owner() != 0 {
 		flag |= flagOwner
 	}
-	if n.more != nil && n.more.ttl != 0 {
-		flag |= flagGoes
+	if n.extra != nil && n.extra.ttl != 0 {
+		flag |= flagExpires
 	}
 	if n.version != 0 {
-		flag |= flagSet
+		flag |= flagModified
 	}
 	if !n.acl.IsOpen() {
 		flag |= flagACL
@@ -158,10 +158,10 @@ func (e *encoder) node(n *Znode) {
 	b = appendString(b, n.Name())
 	b = appendString(b, n.Data())
 	b = appendNums(b, uint64(n.czxid), uint64(n.ctime))
-	if flag&flagSet != 0 {
+	if flag&flagModified != 0 {
 		b = appendNums(b, uint64(n.mzxid), uint64(n.mtime), uint64(n.version))
 	}
-	if m := n.more; m != nil {
+	if m := n.extra; m != nil {
 		b = appendNums(b, uint64(m.pzxid), m.created, m.children, uint64(m.aversion))
 		if m.owner != 0 {
 			b = appendNums(b, uint64(m.owner))
@@ -206,8 +206,8 @@ func (e *encoder) sessions(s *Sessions, labels bool) {
 		}
 		return e.err == nil
 	})
-	e.num(uint64(len(s.endings)))
-	for _, t := range s.endings {
+	e.num(uint64(len(s.tombstones)))
+	for _, t := range s.tombstones {
 		e.write(t.Key[:])
 		e.write(appendNums(e.buf[:0], uint64(t.Owner), uint64(t.Reason), uint64(t.Zxid), uint64(t.Time)))
 	}

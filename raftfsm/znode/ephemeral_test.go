@@ -115,7 +115,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	ann := r.open("ann")
 	r.open("bob")
 	r.by("ann", fleeting("/a"), fleeting("/b"))
-	c := r.countOf(ann)
+	c := r.usageOf(ann)
 	c.ephemerals = MaxSessionEphemerals - 1
 	r.by("ann", fleeting("/c"))
 

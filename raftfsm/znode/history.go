@@ -44,44 +44,44 @@ type chunk struct {
 	records    int
 	spending   int // number of records that spent one-shot watches
 	b          []byte
-	marks      []mark
+	seekPoints []seekPoint
 }
 
 // seekPoint is the offset in a chunk just after the record with the given zxid. There is one every seekInterval
 // records, so that a reader that is nearly up to date does not decode the whole chunk for each new record.
-type mark struct {
+type seekPoint struct {
 	zxid Zxid
 	at   int
 }
 
-const markEvery = 32
+const seekInterval = 32
 
 // seek returns the chunk's bytes from the last seek point at or before z, and the zxid that their first record is
 // relative to.
-func (c *chunk) from(z Zxid) (at Zxid, b []byte) {
-	i := sort.Search(len(c.marks), func(i int) bool { return c.marks[i].zxid > z })
+func (c *chunk) seek(z Zxid) (at Zxid, b []byte) {
+	i := sort.Search(len(c.seekPoints), func(i int) bool { return c.seekPoints[i].zxid > z })
 	if i == 0 {
 		return c.base, c.b
 	}
-	m := c.marks[i-1]
+	m := c.seekPoints[i-1]
 	return m.zxid, c.b[m.at:]
 }
 
 // addSeekPoint adds a seek point at the end of the chunk if one is due.
-func (c *chunk) mark() {
-	if c.records%markEvery == 0 && c.records > 0 {
-		c.marks = append(c.marks, mark{c.last, len(c.b)})
+func (c *chunk) addSeekPoint() {
+	if c.records%seekInterval == 0 && c.records > 0 {
+		c.seekPoints = append(c.seekPoints, seekPoint{c.last, len(c.b)})
 	}
 }
 
 // reindex rebuilds the seek points and counters of a chunk that was read from a snapshot.
-func (c *chunk) remark() {
+func (c *chunk) reindex() {
 	whole := *c
 	c.last, c.records, c.spending = c.base, 0, 0
 	var r Record
 	for b := whole.b; len(b) > 0; c.records++ {
 		c.b = whole.b[:len(whole.b)-len(b)]
-		c.mark()
+		c.addSeekPoint()
 		b = r.decode(b, c.last)
 		c.last = r.Zxid
 		if r.spends() {
@@ -119,7 +119,7 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 			if i < len(h.full) {
 				c = &h.full[i]
 			}
-			at, b := c.from(z)
+			at, b := c.seek(z)
 			for len(b) > 0 {
 				b = r.decode(b, at)
 				at = r.Zxid
@@ -139,7 +139,7 @@ func (h *History) add(r *Record) {
 		h.tail = chunk{base: h.tail.last, last: h.tail.last, b: make([]byte, 0, min(len(h.tail.b), chunkBytes)+chunkBytes/64)}
 	}
 	t := &h.tail
-	t.mark()
+	t.addSeekPoint()
 	before := len(t.b)
 	t.b = r.encode(t.b, t.last)
 	t.last = r.Zxid
@@ -153,7 +153,7 @@ func (h *History) add(r *Record) {
 }
 
 // resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.
-func (h *History) skip(z Zxid) {
+func (h *History) resetTo(z Zxid) {
 	*h = History{floor: z, tail: chunk{base: z, last: z}, restored: h.restored}
 }
 
@@ -174,7 +174,7 @@ func (h *History) trim() {
 
 // clip returns a copy of h that can be appended to without affecting other histories that share its memory.
 func (h History) clip() History {
-	h.full, h.tail.b, h.tail.marks = slices.Clip(h.full), slices.Clip(h.tail.b), slices.Clip(h.tail.marks)
+	h.full, h.tail.b, h.tail.seekPoints = slices.Clip(h.full), slices.Clip(h.tail.b), slices.Clip(h.tail.seekPoints)
 	return h
 }
 
@@ -225,7 +225,7 @@ func (r *Record) encode(b []byte, base Zxid) []byte {
 
 // decode reads one record from b and returns the remaining bytes. b must come from encode or have passed checkRecords.
 func (r *Record) decode(b []byte, base Zxid) []byte {
-	d := cutter{b: b}
+	d := trustedReader{b: b}
 	r.Zxid = base + Zxid(d.num())
 	r.Events, r.Told = r.Events[:0], r.Told[:0]
 	events, shift := d.num(), 0
@@ -257,22 +257,22 @@ func (r *Record) decode(b []byte, base Zxid) []byte {
 }
 
 // trustedReader parses bytes that are known to be valid. It panics on malformed input.
-type cutter struct{ b []byte }
+type trustedReader struct{ b []byte }
 
-func (d *cutter) byte() byte {
+func (d *trustedReader) byte() byte {
 	c := d.b[0]
 	d.b = d.b[1:]
 	return c
 }
 
-func (d *cutter) num() uint64 {
+func (d *trustedReader) num() uint64 {
 	n, size := binary.Uvarint(d.b)
 	d.b = d.b[size:]
 	return n
 }
 
 // str returns a string that shares memory with the input, which is never modified.
-func (d *cutter) str() string {
+func (d *trustedReader) str() string {
 	n := d.num()
 	s := d.b[:n:n]
 	d.b = d.b[n:]

@@ -125,9 +125,9 @@ func consistent(t testing.TB, h *History) {
 		}
 		records, size, at = records+c.records, size+len(c.b), c.last
 		if again := c; len(c.b) < 2*chunkBytes { // a giant takes long to read
-			again.marks = nil
-			if again.remark(); !slices.Equal(again.marks, c.marks) || again.last != c.last || again.records != c.records {
-				t.Fatalf("the marks of a chunk are %v, read again %v", c.marks, again.marks)
+			again.seekPoints = nil
+			if again.reindex(); !slices.Equal(again.seekPoints, c.seekPoints) || again.last != c.last || again.records != c.records {
+				t.Fatalf("the marks of a chunk are %v, read again %v", c.seekPoints, again.seekPoints)
 			}
 		}
 	}
@@ -244,7 +244,7 @@ func TestATransactionThatTellsTooMuch(t *testing.T) {
 		t.Errorf("there are %d records, floor %d", h.Len(), h.Floor())
 	}
 	r.wantWatches(first, "persistent_recursive /", "persistent /a", "persistent /a/b")
-	if cap(r.record.Told) > maxToldKept {
+	if cap(r.record.Told) > maxRetainedTold {
 		t.Errorf("room for %d stays", cap(r.record.Told))
 	}
 	r.do(set("/", "x"))
@@ -260,7 +260,7 @@ func TestNothingIsToldWhenTooMuchIs(t *testing.T) {
 	}
 	r.by("0", watch("/", PersistentRecursive))
 	r.record.Told = make([]Told, maxTold+1)
-	r.fire(7, Event{Type: NodeCreated, Path: path("/a")})
+	r.fireWatches(7, Event{Type: NodeCreated, Path: path("/a")})
 	if n := len(r.record.Told) - maxTold - 1; n != 2 || r.sessions.NumWatches() != 3 {
 		t.Errorf("%d more are told, %d watches are left", n, r.sessions.NumWatches())
 	}
@@ -296,7 +296,7 @@ func TestReadersSeeNoLaterRecords(t *testing.T) {
 // Machines made of one state write their histories apart, and none into that of the state.
 func TestMachinesOfOneStateAreApart(t *testing.T) {
 	// Lists of three have room for a fourth: three marks, three chunks.
-	for _, begin := range []int{1, 3*markEvery + 5, chunkRecords - 1, chunkRecords, chunkRecords + 1, 3*chunkRecords + 5} {
+	for _, begin := range []int{1, 3*seekInterval + 5, chunkRecords - 1, chunkRecords, chunkRecords + 1, 3*chunkRecords + 5} {
 		r := newRig(t)
 		for range begin {
 			r.do(set("/", "x"))

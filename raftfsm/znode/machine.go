@@ -21,23 +21,23 @@ type Machine struct {
 	outcomes     Outcomes
 	index        outcomeIndex
 	sessionsView *Sessions // the copy shared with the last State; nil once it is stale
-	counts       map[Owner]*counts
+	usage        map[Owner]*sessionUsage
 	fired        uint64 // watch notifications since the machine was created; not replicated
 
 	// The remaining fields describe the current transaction.
-	who     acl.Who
-	session *Session // the transaction's session, or nil
-	dirty   bool     // whether the transaction changed the state
-	undo    []change
-	events  []Event
-	changed map[Path]int // index in events of each parent's NodeChildrenChanged
-	ending  Owner        // the session that the transaction ends
-	record  Record       // reusable buffer for the history record
-	body    []byte       // reusable buffer for the encoded outcome
-	deleted int          // znodes removed by recursive deletes
-	parents int          // missing parents created
-	given   int          // bytes returned by reads
-	givable int          // limit on readBytes
+	caller       acl.Who
+	session      *Session // the transaction's session, or nil
+	dirty        bool     // whether the transaction changed the state
+	undo         []change
+	events       []Event
+	childEvents  map[Path]int // index in events of each parent's NodeChildrenChanged
+	endedSession Owner        // the session that the transaction ends
+	record       Record       // reusable buffer for the history record
+	body         []byte       // reusable buffer for the encoded outcome
+	deleted      int          // znodes removed by recursive deletes
+	parents      int          // missing parents created
+	readBytes    int          // bytes returned by reads
+	readLimit    int          // limit on readBytes
 }
 
 // State is an immutable view of the machine after some transaction.
@@ -65,7 +65,7 @@ type change struct{ new, old *Znode }
 
 // NewMachine returns a machine at zxid 0 whose tree contains only the root.
 func NewMachine() *Machine {
-	m := &Machine{tree: newTree(), sessions: newSessions(), counts: make(map[Owner]*counts)}
+	m := &Machine{tree: newTree(), sessions: newSessions(), usage: make(map[Owner]*sessionUsage)}
 	m.index = m.outcomes.index()
 	return m
 }
@@ -74,15 +74,15 @@ func NewMachine() *Machine {
 func FromState(s *State) *Machine {
 	m := &Machine{
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
-		outcomes: s.Outcomes.clip(), counts: make(map[Owner]*counts), rules: s.Rules,
+		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 	}
 	m.index = m.outcomes.index()
-	m.sessions.endings = slices.Clip(m.sessions.endings)
-	m.sessions.ephemerals.Scan(func(e ephemeral) bool { m.countOf(e.owner).ephemerals++; return true })
-	m.sessions.byOwner.Scan(func(w *Watch) bool { m.countOf(w.Owner).watches++; return true })
+	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
+	m.sessions.ephemerals.Scan(func(e ephemeral) bool { m.usageOf(e.owner).ephemerals++; return true })
+	m.sessions.byOwner.Scan(func(w *Watch) bool { m.usageOf(w.Owner).watches++; return true })
 	m.sessions.spent.Scan(func(w SpentWatch) bool {
 		if w.Mode != AnyWatch {
-			m.countOf(w.Owner).watches++
+			m.usageOf(w.Owner).watches++
 		}
 		return true
 	})
@@ -114,29 +114,29 @@ func (m *Machine) Advance(now int64, term uint64) { m.now, m.term = max(m.time, 
 // reason. If an outcome is stored under the transaction's idempotency key, Apply returns it without applying the
 // transaction again.
 func (m *Machine) Apply(txn *Txn) *Result {
-	m.begin()
-	m.who, m.givable = txn.Who, MaxReadBytes
+	m.resetTxn()
+	m.caller, m.readLimit = txn.Who, MaxReadBytes
 	if txn.Once != nil {
-		if kept, ok := m.keptOutcome(txn.Once.Key); ok {
+		if kept, ok := m.lookupOutcome(txn.Once.Key); ok {
 			return m.replay(txn, kept)
 		}
-		m.givable = MaxKeptReadBytes
+		m.readLimit = MaxKeptReadBytes
 	}
 	z := m.zxid + 1
-	r := m.run(txn, z)
+	r := m.applyOps(txn, z)
 	once := txn.Once != nil && r.Code != NoAuth // NoAuth is not stored, so a retry is checked against the ACLs again.
 	if m.dirty || once {
 		m.zxid, m.time = z, m.now
 		if m.session != nil {
-			r.Session = m.use(z)
+			r.Session = m.markSessionUsed(z)
 		}
 	}
 	r.Zxid = m.zxid
 	if once {
-		m.keep(txn, r)
+		m.storeOutcome(txn, r)
 	}
 	if m.dirty {
-		m.tell(z)
+		m.recordHistory(z)
 		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)
 	}
@@ -144,7 +144,7 @@ func (m *Machine) Apply(txn *Txn) *Result {
 }
 
 // applyOps applies the ops in order and rolls all of them back if one is rejected.
-func (m *Machine) run(txn *Txn, z Zxid) *Result {
+func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 	r := newResult(len(txn.Ops))
 	if txn.Session != nil {
 		if m.session = m.sessions.ByKey(*txn.Session); m.session == nil {
@@ -156,9 +156,9 @@ func (m *Machine) run(txn *Txn, z Zxid) *Result {
 		r.Session = m.session
 	}
 	for i := range txn.Ops {
-		r.Ops = append(r.Ops, m.step(&txn.Ops[i], z))
+		r.Ops = append(r.Ops, m.applyOp(&txn.Ops[i], z))
 		if r.Ops[i].Code != OK {
-			m.hide(&r.Ops[i])
+			m.redactResult(&r.Ops[i])
 			m.rollBack()
 			r.refuse(len(txn.Ops))
 			break
@@ -168,18 +168,18 @@ func (m *Machine) run(txn *Txn, z Zxid) *Result {
 }
 
 // resetTxn clears the per-transaction fields.
-func (m *Machine) begin() {
-	m.session, m.dirty, m.undo, m.events, m.ending = nil, false, m.undo[:0], m.events[:0], 0
-	m.deleted, m.parents, m.given = 0, 0, 0
-	if len(m.changed) > maxChangedKept {
-		m.changed = nil
+func (m *Machine) resetTxn() {
+	m.session, m.dirty, m.undo, m.events, m.endedSession = nil, false, m.undo[:0], m.events[:0], 0
+	m.deleted, m.parents, m.readBytes = 0, 0, 0
+	if len(m.childEvents) > maxRetainedChildEvents {
+		m.childEvents = nil
 	}
-	clear(m.changed)
+	clear(m.childEvents)
 }
 
 // maxRetainedChildEvents is the largest size at which Machine.childEvents is reused. Clearing a map takes time
 // proportional to the largest size that it ever had.
-const maxChangedKept = 64
+const maxRetainedChildEvents = 64
 
 // put stores n in the tree and records the change for undo.
 func (m *Machine) put(n *Znode) {
@@ -187,7 +187,7 @@ func (m *Machine) put(n *Znode) {
 	m.undo = append(m.undo, change{n, old})
 	m.dirty = true
 	if o := n.Owner(); o != 0 && old == nil {
-		m.own(o, n.Path())
+		m.addEphemeral(o, n.Path())
 	}
 }
 
@@ -197,20 +197,20 @@ func (m *Machine) remove(n *Znode) {
 	m.undo = append(m.undo, change{nil, n})
 	m.dirty = true
 	if o := n.Owner(); o != 0 {
-		m.disown(o, n.Path())
+		m.removeEphemeral(o, n.Path())
 	}
 }
 
 // addEphemeral records p as an ephemeral znode of session o.
-func (m *Machine) own(o Owner, p Path) {
-	m.changeSessions().addEphemeral(o, p)
-	m.countOf(o).ephemerals++
+func (m *Machine) addEphemeral(o Owner, p Path) {
+	m.mutableSessions().addEphemeral(o, p)
+	m.usageOf(o).ephemerals++
 }
 
 // removeEphemeral reverses addEphemeral.
-func (m *Machine) disown(o Owner, p Path) {
-	m.changeSessions().removeEphemeral(o, p)
-	m.countOf(o).ephemerals--
+func (m *Machine) removeEphemeral(o Owner, p Path) {
+	m.mutableSessions().removeEphemeral(o, p)
+	m.usageOf(o).ephemerals--
 }
 
 // rollBack undoes the changes of the current transaction in reverse order.
@@ -224,9 +224,9 @@ func (m *Machine) rollBack() {
 		}
 		switch {
 		case c.old == nil && c.new.Owner() != 0:
-			m.disown(c.new.Owner(), c.new.Path())
+			m.removeEphemeral(c.new.Owner(), c.new.Path())
 		case c.new == nil && c.old.Owner() != 0:
-			m.own(c.old.Owner(), c.old.Path())
+			m.addEphemeral(c.old.Owner(), c.old.Path())
 		}
 	}
 	clear(m.undo)

@@ -207,15 +207,15 @@ func (op *Op) Bytes() int { return len(op.Data) + len(op.ACL.Encoded()) }
 func (op *Op) Reads() bool { return op.Kind == Get || op.Kind == Children || op.Kind == Exists }
 
 // isSessionOp reports whether the op manages a session or its watches, and so must be alone in its transaction.
-func (op *Op) aboutSession() bool {
+func (op *Op) isSessionOp() bool {
 	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard
 }
 
 // mayCreate reports whether the op can create a znode.
-func (op *Op) makes() bool { return op.Kind == Create || op.Kind == Put || op.Kind == Load }
+func (op *Op) mayCreate() bool { return op.Kind == Create || op.Kind == Put || op.Kind == Load }
 
 // isQueueOp reports whether the op is a QueueOp.
-func (op *Op) queues() bool { return op.Kind == Put && op.Mode == EphemeralSequential }
+func (op *Op) isQueueOp() bool { return op.Kind == Put && op.Mode == EphemeralSequential }
 
 // Validate returns an error if Apply cannot process the op. The error is suitable for showing to the client.
 func (op *Op) Validate() error {
@@ -224,11 +224,11 @@ func (op *Op) Validate() error {
 		return fmt.Errorf("unknown kind of op %d", op.Kind)
 	case len(op.Data) > MaxDataBytes:
 		return fmt.Errorf("the data is %d bytes; the limit is %d", len(op.Data), MaxDataBytes)
-	case op.Data != "" && !op.makes() && op.Kind != Set:
+	case op.Data != "" && !op.mayCreate() && op.Kind != Set:
 		return fmt.Errorf("%s takes no data", op.Kind)
-	case !op.ACL.IsOpen() && !op.makes() && op.Kind != SetACL:
+	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL:
 		return fmt.Errorf("%s takes no ACL", op.Kind)
-	case (op.aboutSession() || op.Kind == CheckSession) != (op.Session != nil):
+	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
 	}
 	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags} {
@@ -246,9 +246,9 @@ func (op *Op) validateMode() error {
 	switch {
 	case op.Mode >= modes:
 		return fmt.Errorf("unknown mode %d", op.Mode)
-	case op.Mode != Persistent && !op.makes():
+	case op.Mode != Persistent && !op.mayCreate():
 		return fmt.Errorf("%s takes no mode", op.Kind)
-	case op.Mode.Sequential() && op.Kind != Create && !op.queues():
+	case op.Mode.Sequential() && op.Kind != Create && !op.isQueueOp():
 		return fmt.Errorf("%s takes no sequential mode", op.Kind)
 	case op.Mode.Ephemeral() && op.Kind == Load:
 		return fmt.Errorf("%s takes no ephemeral mode", op.Kind)
@@ -354,7 +354,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case op.aboutSession() && len(t.Ops) > 1:
+	case op.isSessionOp() && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard):
 		return fmt.Errorf("this %s op requires a session", op.Kind)

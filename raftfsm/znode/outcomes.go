@@ -19,21 +19,21 @@ type Outcomes struct {
 }
 
 // outcomePos locates an outcome by its chunk number, counted since the index was built, and its offset in that chunk.
-type place struct{ chunk, at uint32 }
+type outcomePos struct{ chunk, at uint32 }
 
 // outcomeIndex finds outcomes by key. It is private to the machine and is rebuilt from Outcomes.
 type outcomeIndex struct {
-	byKey map[[16]byte]place
+	byKey map[[16]byte]outcomePos
 	first uint32 // number of the first chunk
 }
 
 // outcome is a decoded outcome. body shares memory with its chunk.
 type outcome struct {
-	key, print [16]byte
-	zxid       Zxid
-	due        int64 // expiry in milliseconds since the Unix epoch; extended while owner is alive
-	owner      Owner // the transaction's session or the session that it opened; 0 if there is none
-	body       []byte
+	key, fingerprint [16]byte
+	zxid             Zxid
+	due              int64 // expiry in milliseconds since the Unix epoch; extended while owner is alive
+	owner            Owner // the transaction's session or the session that it opened; 0 if there is none
+	body             []byte
 }
 
 // Len returns the number of stored outcomes.
@@ -43,7 +43,7 @@ func (o *Outcomes) Len() int { return o.count }
 func (o *Outcomes) Bytes() int { return o.bytes }
 
 func (o outcome) encode(b []byte) []byte {
-	b = append(append(b, o.key[:]...), o.print[:]...)
+	b = append(append(b, o.key[:]...), o.fingerprint[:]...)
 	b = appendNums(b, uint64(o.zxid), uint64(o.due), uint64(o.owner), uint64(len(o.body)))
 	return append(b, o.body...)
 }
@@ -51,8 +51,8 @@ func (o outcome) encode(b []byte) []byte {
 // decodeOutcome decodes the first outcome in b, which must come from encode or have passed checkOutcome.
 func decodeOutcome(b []byte) (o outcome, rest []byte) {
 	copy(o.key[:], b)
-	copy(o.print[:], b[len(o.key):])
-	d := cutter{b: b[len(o.key)+len(o.print):]}
+	copy(o.fingerprint[:], b[len(o.key):])
+	d := trustedReader{b: b[len(o.key)+len(o.fingerprint):]}
 	o.zxid, o.due, o.owner = Zxid(d.num()), int64(d.num()), Owner(d.num())
 	n := d.num()
 	o.body = d.b[:n:n]
@@ -92,13 +92,13 @@ func (o Outcomes) clip() Outcomes {
 
 // index builds the index of the stored outcomes.
 func (o *Outcomes) index() outcomeIndex {
-	x := outcomeIndex{byKey: make(map[[16]byte]place, o.count)}
+	x := outcomeIndex{byKey: make(map[[16]byte]outcomePos, o.count)}
 	at := o.start
 	for i := range len(o.full) + 1 {
 		b := o.chunk(i)
 		for at < len(b) {
 			one, rest := decodeOutcome(b[at:])
-			x.byKey[one.key] = place{uint32(i), uint32(at)}
+			x.byKey[one.key] = outcomePos{uint32(i), uint32(at)}
 			at = len(b) - len(rest)
 		}
 		at = 0
@@ -123,22 +123,22 @@ func (o *Outcomes) add(one outcome, x *outcomeIndex) {
 	}
 	before := len(o.tail)
 	o.tail = one.encode(o.tail)
-	x.byKey[one.key] = place{x.first + uint32(len(o.full)), uint32(before)}
+	x.byKey[one.key] = outcomePos{x.first + uint32(len(o.full)), uint32(before)}
 	o.count++
 	o.bytes += len(o.tail) - before
 }
 
 // oldest returns the oldest outcome.
-func (o *Outcomes) head() outcome {
+func (o *Outcomes) oldest() outcome {
 	one, _ := decodeOutcome(o.chunk(0)[o.start:])
 	return one
 }
 
 // dropOldest evicts the oldest outcome.
-func (o *Outcomes) drop(x *outcomeIndex) {
+func (o *Outcomes) dropOldest(x *outcomeIndex) {
 	b := o.chunk(0)
 	one, rest := decodeOutcome(b[o.start:])
-	if (x.byKey[one.key] == place{x.first, uint32(o.start)}) { // Otherwise the key was stored again later.
+	if (x.byKey[one.key] == outcomePos{x.first, uint32(o.start)}) { // Otherwise the key was stored again later.
 		delete(x.byKey, one.key)
 	}
 	next := len(b) - len(rest)
@@ -159,6 +159,6 @@ func (o *Outcomes) drop(x *outcomeIndex) {
 // trim evicts the oldest outcomes until both limits are met.
 func (o *Outcomes) trim(count, bytes int, x *outcomeIndex) {
 	for o.count > count || o.bytes > bytes {
-		o.drop(x)
+		o.dropOldest(x)
 	}
 }

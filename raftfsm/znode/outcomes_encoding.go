@@ -10,7 +10,7 @@ import "strings"
 const (
 	keptCreated   = 1 << iota
 	keptFound     // the znode's stat follows
-	keptElsewhere // a path other than the op's follows
+	keptOtherPath // a path other than the op's follows
 	keptData      // the znode's data follows
 	keptNames     // the names of the znode's children follow
 	keptSession   // the session that was opened or closed follows
@@ -45,13 +45,13 @@ func appendOpOutcome(b []byte, op *Op, r *OpResult, z Zxid) []byte {
 	set(keptCreated, r.Created)
 	set(keptFound, r.Znode != nil)
 	set(keptNumber, r.Created && op.Mode.Sequential())
-	set(keptElsewhere, where != Path{} && where != op.Path && flags&keptNumber == 0)
+	set(keptOtherPath, where != Path{} && where != op.Path && flags&keptNumber == 0)
 	set(keptData, r.Code == OK && op.Kind == Get)
 	set(keptNames, r.Code == OK && op.Kind == Children)
 	set(keptSession, r.Session != nil)
 	set(keptDeleted, r.Deleted > 0)
 	b = append(b, flags, byte(r.Loaded))
-	if flags&keptElsewhere != 0 {
+	if flags&keptOtherPath != 0 {
 		b = appendString(b, where.String())
 	}
 	if flags&keptNumber != 0 {
@@ -82,8 +82,8 @@ func appendOpOutcome(b []byte, op *Op, r *OpResult, z Zxid) []byte {
 // appendKeptZnode appends a znode's stat. Its zxids are encoded relative to z, because they are usually close to it.
 func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 	s, ttl := n.Stat(), int64(0)
-	if n.more != nil {
-		ttl = n.more.ttl
+	if n.extra != nil {
+		ttl = n.extra.ttl
 	}
 	return appendNums(b, uint64(z-s.Czxid), uint64(z-s.Mzxid), uint64(z-s.Pzxid), uint64(s.Ctime), uint64(s.Mtime-s.Ctime), uint64(s.Version),
 		uint64(s.Cversion), uint64(s.Aversion), uint64(n.Owner()), uint64(s.DataLength), uint64(s.NumChildren), uint64(ttl-isContainer))
@@ -91,7 +91,7 @@ func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 
 // outcome decodes an outcome body into r and reports whether it is valid. ops is the expected number of ops, or -1 to
 // accept any number. Omitted paths are left as the zero Path.
-func (c *checker) outcome(r *Result, z Zxid, ops int) bool {
+func (c *checkedReader) outcome(r *Result, z Zxid, ops int) bool {
 	r.Code = Code(c.byte())
 	n := c.num()
 	if c.bad || r.Code >= codes || r.Code == RolledBack || n == 0 || n > MaxTxnOps || ops >= 0 && n != uint64(ops) {
@@ -121,15 +121,15 @@ func (c *checker) outcome(r *Result, z Zxid, ops int) bool {
 	return !c.bad && len(c.b) == 0
 }
 
-func (c *checker) opOutcome(z Zxid) (r OpResult) {
+func (c *checkedReader) opOutcome(z Zxid) (r OpResult) {
 	flags := c.byte()
 	r.Loaded = Loaded(c.byte())
-	if r.Loaded >= loadeds || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
+	if r.Loaded >= numLoaded || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
 		c.bad = true
 		return r
 	}
 	r.Created = flags&keptCreated != 0
-	if flags&keptElsewhere != 0 {
+	if flags&keptOtherPath != 0 {
 		r.Path = c.path()
 	}
 	number := ""
@@ -163,7 +163,7 @@ func (c *checker) opOutcome(z Zxid) (r OpResult) {
 // maxNumberBytes is an upper bound on the length of a sequence number.
 const maxNumberBytes = 20
 
-func (c *checker) znode(z Zxid) *keptZnode {
+func (c *checkedReader) znode(z Zxid) *keptZnode {
 	k := &keptZnode{}
 	s := &k.stat
 	for _, at := range []*Zxid{&s.Czxid, &s.Mzxid, &s.Pzxid} {
@@ -177,19 +177,19 @@ func (c *checker) znode(z Zxid) *keptZnode {
 	owner := Owner(c.num())
 	s.EphemeralOwner = owner.String()
 	s.DataLength, s.NumChildren = int64(c.num()), int64(c.num())
-	like := Znode{more: &more{owner: owner, ttl: int64(c.num()) + isContainer}}
+	like := Znode{extra: &znodeExtra{owner: owner, ttl: int64(c.num()) + isContainer}}
 	k.mode, k.ttl = like.Mode(), like.TTL()
 	return k
 }
 
-func (c *checker) byte() byte {
+func (c *checkedReader) byte() byte {
 	if b := c.take(1); b != nil {
 		return b[0]
 	}
 	return 0
 }
 
-func (c *checker) take(n int) []byte {
+func (c *checkedReader) take(n int) []byte {
 	if n > len(c.b) {
 		c.bad, c.b = true, nil
 		return nil
@@ -200,7 +200,7 @@ func (c *checker) take(n int) []byte {
 }
 
 // str returns a copy of the string, because results outlive the outcome's chunk.
-func (c *checker) str(limit uint64) string {
+func (c *checkedReader) str(limit uint64) string {
 	n := c.num()
 	if n > limit {
 		c.bad, c.b = true, nil
@@ -209,7 +209,7 @@ func (c *checker) str(limit uint64) string {
 	return string(c.take(int(n)))
 }
 
-func (c *checker) path() Path {
+func (c *checkedReader) path() Path {
 	p := c.str(MaxPathBytes)
 	if p != "/" && (checkPath(p) != "" || strings.HasSuffix(p, "/")) {
 		c.bad = true

@@ -2,23 +2,23 @@ package znode
 
 // evictionsPerOutcome limits how many expired outcomes are processed each time a new one is stored. It is greater than
 // one so that a backlog shrinks, and small enough to keep each transaction cheap.
-const forgetPerOutcome = 16
+const evictionsPerOutcome = 16
 
 // lookupOutcome returns the outcome stored under key. An expired outcome counts as absent even if it has not been
 // evicted yet; otherwise the result would depend on unrelated writes.
-func (m *Machine) keptOutcome(key [16]byte) (o outcome, ok bool) {
-	if o, ok = m.outcomes.find(key, &m.index); ok && o.due < m.now && !m.lives(o.owner) {
+func (m *Machine) lookupOutcome(key [16]byte) (o outcome, ok bool) {
+	if o, ok = m.outcomes.find(key, &m.index); ok && o.due < m.now && !m.ownerAlive(o.owner) {
 		ok = false
 	}
 	return o, ok
 }
 
 // ownerAlive reports whether o names a live session.
-func (m *Machine) lives(o Owner) bool { return o != 0 && m.sessions.Get(o) != nil }
+func (m *Machine) ownerAlive(o Owner) bool { return o != 0 && m.sessions.Get(o) != nil }
 
 // storeOutcome stores the result of txn and evicts expired or excess outcomes.
-func (m *Machine) keep(txn *Txn, r *Result) {
-	one := outcome{key: txn.Once.Key, print: txn.Once.Print, zxid: r.Zxid, due: m.now + OutcomeTime}
+func (m *Machine) storeOutcome(txn *Txn, r *Result) {
+	one := outcome{key: txn.Once.Key, fingerprint: txn.Once.Print, zxid: r.Zxid, due: m.now + OutcomeTime}
 	if m.session != nil {
 		one.owner = m.session.Owner
 	} else if s := r.Ops[0].Session; s != nil && txn.Ops[0].Kind == OpenSession {
@@ -30,8 +30,8 @@ func (m *Machine) keep(txn *Txn, r *Result) {
 	if cap(m.body) > chunkBytes {
 		m.body = nil
 	}
-	for range forgetPerOutcome {
-		if !m.forgetOutcome() {
+	for range evictionsPerOutcome {
+		if !m.evictExpiredOutcome() {
 			break
 		}
 	}
@@ -41,19 +41,19 @@ func (m *Machine) keep(txn *Txn, r *Result) {
 
 // evictExpiredOutcome removes the oldest outcome if it has expired, and reports whether it had. If the outcome's
 // session is still alive, the outcome is appended again with a new expiry.
-func (m *Machine) forgetOutcome() bool {
+func (m *Machine) evictExpiredOutcome() bool {
 	if m.outcomes.Len() == 0 {
 		return false
 	}
-	o := m.outcomes.head()
+	o := m.outcomes.oldest()
 	if o.due >= m.now {
 		return false
 	}
-	if p := m.index.byKey[o.key]; m.lives(o.owner) && p == (place{m.index.first, uint32(m.outcomes.start)}) {
+	if p := m.index.byKey[o.key]; m.ownerAlive(o.owner) && p == (outcomePos{m.index.first, uint32(m.outcomes.start)}) {
 		o.due = m.now + OutcomeTime
 		m.outcomes.add(o, &m.index)
 	}
-	m.outcomes.drop(&m.index)
+	m.outcomes.dropOldest(&m.index)
 	return true
 }
 
@@ -61,8 +61,8 @@ func (m *Machine) forgetOutcome() bool {
 func (m *Machine) replay(txn *Txn, o outcome) *Result {
 	r := newResult(len(txn.Ops))
 	r.Zxid, r.Replayed = o.zxid, true
-	c := checker{b: o.body}
-	if o.print != txn.Once.Print || !c.outcome(r, o.zxid, len(txn.Ops)) {
+	c := checkedReader{b: o.body}
+	if o.fingerprint != txn.Once.Print || !c.outcome(r, o.zxid, len(txn.Ops)) {
 		r.Ops = append(r.Ops[:0], refused(IdempotencyMismatch, txn.Ops[0].Path, nil))
 		r.refuse(len(txn.Ops))
 		r.Zxid, r.Replayed = m.zxid, false
@@ -79,20 +79,20 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 			op.Path = txn.Ops[i].Path
 		}
 	}
-	if i := m.unreadable(txn); i >= 0 {
+	if i := m.firstUnreadableOp(txn); i >= 0 {
 		r.Ops = append(make([]OpResult, i), refused(NoAuth, txn.Ops[i].Path, nil))
 		r.refuse(len(txn.Ops))
 		r.Zxid, r.Replayed = m.zxid, false
 		return r
 	}
-	r.Gone = r.Code == OK && o.owner != 0 && !m.lives(o.owner) && wentWith(txn, r, o.owner)
+	r.Gone = r.Code == OK && o.owner != 0 && !m.ownerAlive(o.owner) && endedWithSession(txn, r, o.owner)
 	return r
 }
 
 // endedWithSession reports whether the transaction had effects and all of them ended with the session: it opened the
 // session or wrote the session's ephemeral znodes. Parents that were created for those znodes are ignored, because the
 // client cares about the znodes that it asked for.
-func wentWith(txn *Txn, r *Result, owner Owner) bool {
+func endedWithSession(txn *Txn, r *Result, owner Owner) bool {
 	held := false
 	for i := range txn.Ops {
 		op := &r.Ops[i]

@@ -179,7 +179,7 @@ func TestOutcomesAreForgotten(t *testing.T) {
 // What has gathered is forgotten in passing, a little with each that is kept.
 func TestForgettingIsPaced(t *testing.T) {
 	r := newRig(t)
-	const gathered = 3*forgetPerOutcome + 5
+	const gathered = 3*evictionsPerOutcome + 5
 	for i := range gathered {
 		r.at(0).once(fmt.Sprint(i), check("/"))
 	}
@@ -328,8 +328,8 @@ func wantList(t *rapid.T, o *Outcomes, list []outcome) {
 	if i != len(list) || o.Len() != i || o.Bytes() != size {
 		t.Fatalf("there are %d of %d bytes, counted as %d of %d; they should be %d", i, size, o.Len(), o.Bytes(), len(list))
 	}
-	if i > 0 && o.head().zxid != list[0].zxid {
-		t.Fatalf("the oldest is said to be %d", o.head().zxid)
+	if i > 0 && o.oldest().zxid != list[0].zxid {
+		t.Fatalf("the oldest is said to be %d", o.oldest().zxid)
 	}
 }
 

@@ -37,24 +37,24 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	tree := s.Tree.Copy()
 	tree.dropEphemerals(s.Sessions, z, now)
 	if m.zxid > s.Zxid {
-		tree = tree.madeSince(m.tree, z)
+		tree = tree.recreateChanged(m.tree, z)
 	}
 	table := newSessions()
-	for _, t := range m.sessions.endings {
-		table.bury(t)
+	for _, t := range m.sessions.tombstones {
+		table.addTombstone(t)
 	}
 	for n := range m.sessions.All(0) {
 		ended = append(ended, n)
-		table.bury(&Tombstone{Key: n.Key, Owner: n.Owner, Reason: Killed, Zxid: z, Time: now})
+		table.addTombstone(&Tombstone{Key: n.Key, Owner: n.Owner, Reason: Killed, Zxid: z, Time: now})
 	}
-	table.forget(now - TombstoneTime)
-	m.begin()
+	table.evictTombstones(now - TombstoneTime)
+	m.resetTxn()
 	clear(m.undo)
-	m.tree, m.sessions, m.sessionsView, m.counts = tree, table, nil, make(map[Owner]*counts)
+	m.tree, m.sessions, m.sessionsView, m.usage = tree, table, nil, make(map[Owner]*sessionUsage)
 	m.zxid, m.time, m.now = z, now, now
 	m.outcomes = Outcomes{}
 	m.index = m.outcomes.index()
-	m.history.skip(z)
+	m.history.resetTo(z)
 	m.history.restored = z
 	return ended
 }
@@ -81,17 +81,17 @@ func (t *Tree) dropEphemerals(of *Sessions, z Zxid, now int64) {
 
 // withoutChildren returns a copy of n after the given number of its children were deleted.
 func (n *Znode) withoutChildren(gone uint64, z Zxid, now int64) *Znode {
-	c, m := *n, *n.more
+	c, m := *n, *n.extra
 	m.pzxid = z
 	m.children -= gone
-	m.empty(now)
-	c.more = &m
+	m.noteIfEmptied(now)
+	c.extra = &m
 	return &c
 }
 
 // recreateChanged returns a copy of t in which every znode that differs from its counterpart in before is created at z.
 // Sequence numbers continue from the higher of the two counters.
-func (t *Tree) madeSince(before *Tree, z Zxid) *Tree {
+func (t *Tree) recreateChanged(before *Tree, z Zxid) *Tree {
 	out := emptyTree()
 	was := before.znodes.Iter()
 	defer was.Release()
@@ -104,15 +104,15 @@ func (t *Tree) madeSince(before *Tree, z Zxid) *Tree {
 		if more && !lessZnode(n, was.Item()) {
 			old = was.Item()
 		}
-		out.load(n.madeSince(old, z))
+		out.load(n.recreateChanged(old, z))
 	}
 	return out
 }
 
 // recreateChanged returns n if it equals old, and otherwise a copy of n created at z. old is nil if the znode did not
 // exist.
-func (n *Znode) madeSince(old *Znode, z Zxid) *Znode {
-	if old != nil && n.same(old) {
+func (n *Znode) recreateChanged(old *Znode, z Zxid) *Znode {
+	if old != nil && n.equal(old) {
 		return n
 	}
 	number := n.nextNumber()
@@ -121,23 +121,23 @@ func (n *Znode) madeSince(old *Znode, z Zxid) *Znode {
 	}
 	c := *n
 	c.czxid, c.mzxid = z, z
-	if n.more != nil || number > 0 {
-		var m more
-		if n.more != nil {
-			m = *n.more
+	if n.extra != nil || number > 0 {
+		var m znodeExtra
+		if n.extra != nil {
+			m = *n.extra
 		}
 		m.pzxid, m.created = z, number
-		c.more = &m
+		c.extra = &m
 	}
 	return &c
 }
 
 // equal reports whether n and o are identical in every field.
-func (n *Znode) same(o *Znode) bool {
+func (n *Znode) equal(o *Znode) bool {
 	a, b := *n, *o
-	a.more, b.more = nil, nil
-	if a != b || (n.more == nil) != (o.more == nil) {
+	a.extra, b.extra = nil, nil
+	if a != b || (n.extra == nil) != (o.extra == nil) {
 		return false
 	}
-	return n.more == nil || *n.more == *o.more
+	return n.extra == nil || *n.extra == *o.extra
 }

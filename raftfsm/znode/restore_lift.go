@@ -5,7 +5,7 @@ package znode
 func (s *State) Lift(z Zxid) *State {
 	lifted := *s
 	lifted.Zxid = z
-	lifted.History.skip(z)
+	lifted.History.resetTo(z)
 	if s.Rules >= SecondRules { // The sessions survive, so retain the watches that were spent in the discarded history.
 		m := FromState(&lifted)
 		m.keepSpent(&s.History, &Record{Zxid: z})
@@ -19,6 +19,6 @@ func (s *State) Lift(z Zxid) *State {
 func (s *State) Plain() *State {
 	plain := *s
 	plain.Rules = FirstRules
-	plain.History.skip(s.Zxid)
+	plain.History.resetTo(s.Zxid)
 	return &plain
 }

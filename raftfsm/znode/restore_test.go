@@ -64,7 +64,7 @@ func TestARestoreIntoAFreshMachineKeepsTheStats(t *testing.T) {
 	if s.History.Floor() != z || s.History.Len() != 0 || s.History.Restored() != z || s.Outcomes.Len() != 0 || s.Format() != 4 {
 		t.Errorf("%+v", s.History)
 	}
-	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.endings) != 0 {
+	if s.Sessions.Len()+s.Sessions.NumEphemerals()+s.Sessions.NumWatches()+len(s.Sessions.tombstones) != 0 {
 		t.Error("something of the backup's sessions is left")
 	}
 	r.sound()

@@ -61,7 +61,7 @@ const (
 	LoadedSame                   // the znode already matched
 	LoadedKept                   // the znode differs and was left unchanged
 	LoadedNot                    // the parent is missing or ephemeral
-	loadeds
+	numLoaded
 )
 
 // keptZnode is the part of a znode that a stored outcome retains.

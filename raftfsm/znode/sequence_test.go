@@ -67,7 +67,7 @@ func TestNumbersWiden(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/p"))
 	p := *r.tree.Get(path("/p"))
-	p.more = &more{pzxid: p.czxid, created: 9_999_999_999}
+	p.extra = &znodeExtra{pzxid: p.czxid, created: 9_999_999_999}
 	r.tree.set(&p)
 	r.wantNext("/p/n", "/p/n9999999999")
 	r.wantNext("/p/n", "/p/n10000000000")

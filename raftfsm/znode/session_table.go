@@ -13,9 +13,9 @@ import (
 // recently ended sessions. As with Tree, one goroutine may modify it while any number of others read its copies.
 type Sessions struct {
 	live       *btree.BTreeG[*Session]   // by owner
-	keys       *btree.BTreeG[keyed]      // live and ended sessions, by key
+	keys       *btree.BTreeG[keyEntry]   // live and ended sessions, by key
 	ended      *btree.BTreeG[*Tombstone] // by owner
-	endings    []*Tombstone              // oldest first; only appended to and trimmed from the front
+	tombstones []*Tombstone              // oldest first; only appended to and trimmed from the front
 	ephemerals *btree.BTreeG[ephemeral]  // by owner, path
 	byOwner    *btree.BTreeG[*Watch]     // by owner, path, mode
 	byPath     *btree.BTreeG[*Watch]     // by path, mode, owner
@@ -23,7 +23,7 @@ type Sessions struct {
 	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
 }
 
-type keyed struct {
+type keyEntry struct {
 	key   SessionKey
 	owner Owner
 }
@@ -40,7 +40,7 @@ func newBTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
 func newSessions() *Sessions {
 	return &Sessions{
 		live:  newBTree(func(a, b *Session) bool { return a.Owner < b.Owner }),
-		keys:  newBTree(func(a, b keyed) bool { return bytes.Compare(a.key[:], b.key[:]) < 0 }),
+		keys:  newBTree(func(a, b keyEntry) bool { return bytes.Compare(a.key[:], b.key[:]) < 0 }),
 		ended: newBTree(func(a, b *Tombstone) bool { return a.Owner < b.Owner }),
 		ephemerals: newBTree(func(a, b ephemeral) bool {
 			return cmp.Or(cmp.Compare(a.owner, b.owner), strings.Compare(a.path.String(), b.path.String())) < 0
@@ -58,7 +58,7 @@ func newSessions() *Sessions {
 // Copy returns a copy-on-write copy of the table in O(1) time.
 func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
-		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), endings: s.endings,
+		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), tombstones: s.tombstones,
 		ephemerals: s.ephemerals.Copy(), byOwner: s.byOwner.Copy(), byPath: s.byPath.Copy(),
 		spent: s.spent.Copy(), sum: s.sum,
 	}
@@ -72,7 +72,7 @@ func (s *Sessions) Get(o Owner) *Session {
 
 // ByKey returns the live session with the key k, or nil.
 func (s *Sessions) ByKey(k SessionKey) *Session {
-	if found, ok := s.keys.Get(keyed{key: k}); ok {
+	if found, ok := s.keys.Get(keyEntry{key: k}); ok {
 		return s.Get(found.owner)
 	}
 	return nil
@@ -87,7 +87,7 @@ func (s *Sessions) Ended(o Owner) *Tombstone {
 
 // EndedByKey is like Ended for the session with the key k.
 func (s *Sessions) EndedByKey(k SessionKey) *Tombstone {
-	if found, ok := s.keys.Get(keyed{key: k}); ok {
+	if found, ok := s.keys.Get(keyEntry{key: k}); ok {
 		return s.Ended(found.owner)
 	}
 	return nil
@@ -142,12 +142,12 @@ func (s *Sessions) WatchesAt(p Path) iter.Seq[*Watch] {
 
 func (s *Sessions) open(n *Session) {
 	s.live.Set(n)
-	s.keys.Set(keyed{n.Key, n.Owner})
+	s.keys.Set(keyEntry{n.Key, n.Owner})
 	s.sum += n.hash()
 }
 
 // update replaces a live session with n.
-func (s *Sessions) renew(n *Session) {
+func (s *Sessions) update(n *Session) {
 	if old, ok := s.live.Set(n); ok {
 		s.sum -= old.hash()
 	}
@@ -159,24 +159,24 @@ func (s *Sessions) end(t *Tombstone) {
 	if gone, ok := s.live.Delete(&Session{Owner: t.Owner}); ok {
 		s.sum -= gone.hash()
 	}
-	s.bury(t)
+	s.addTombstone(t)
 }
 
-func (s *Sessions) bury(t *Tombstone) {
-	s.keys.Set(keyed{t.Key, t.Owner})
+func (s *Sessions) addTombstone(t *Tombstone) {
+	s.keys.Set(keyEntry{t.Key, t.Owner})
 	s.ended.Set(t)
-	s.endings = append(s.endings, t)
+	s.tombstones = append(s.tombstones, t)
 	s.sum += t.hash()
 }
 
 // evictTombstones drops the tombstones older than before, and the oldest tombstones in excess of MaxTombstones.
-func (s *Sessions) forget(before int64) {
-	for len(s.endings) > 0 && (s.endings[0].Time < before || len(s.endings) > MaxTombstones) {
-		t := s.endings[0]
-		s.endings = s.endings[1:]
+func (s *Sessions) evictTombstones(before int64) {
+	for len(s.tombstones) > 0 && (s.tombstones[0].Time < before || len(s.tombstones) > MaxTombstones) {
+		t := s.tombstones[0]
+		s.tombstones = s.tombstones[1:]
 		s.ended.Delete(t)
 		s.sum -= t.hash()
-		s.keys.Delete(keyed{key: t.Key})
+		s.keys.Delete(keyEntry{key: t.Key})
 	}
 }
 

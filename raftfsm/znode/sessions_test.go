@@ -182,7 +182,7 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 				t.Errorf("the end of %s is known: %t", name, got)
 			}
 		}
-		if n := len(r.sessions.endings); n != len(names) || r.sessions.ended.Len() != n {
+		if n := len(r.sessions.tombstones); n != len(names) || r.sessions.ended.Len() != n {
 			t.Errorf("%d tombstones, %d by name, want %d", n, r.sessions.ended.Len(), len(names))
 		}
 	}
@@ -205,11 +205,11 @@ func TestTombstonesAreKeptForAnHour(t *testing.T) {
 
 func TestTombstonesAreBounded(t *testing.T) {
 	r := newRig(t)
-	s := r.changeSessions()
+	s := r.mutableSessions()
 	var k SessionKey
 	for i := range MaxTombstones {
 		k[0], k[1], k[2] = byte(i), byte(i>>8), byte(i>>16)
-		s.bury(&Tombstone{Key: k, Owner: Owner(i + 1), Reason: Closed, Zxid: Zxid(i + 2)})
+		s.addTombstone(&Tombstone{Key: k, Owner: Owner(i + 1), Reason: Closed, Zxid: Zxid(i + 2)})
 	}
 	r.zxid = MaxTombstones + 1
 	o := r.open("ann")
@@ -217,8 +217,8 @@ func TestTombstonesAreBounded(t *testing.T) {
 		t.Error("the first is forgotten before there are too many")
 	}
 	r.do(CloseSessionOp(key("ann")))
-	if s.Ended(1) != nil || s.Ended(2) == nil || s.Ended(o) == nil || len(s.endings) != MaxTombstones || s.ended.Len() != MaxTombstones {
-		t.Errorf("there are %d tombstones, the first %v, the last %v", len(s.endings), s.Ended(1), s.Ended(o))
+	if s.Ended(1) != nil || s.Ended(2) == nil || s.Ended(o) == nil || len(s.tombstones) != MaxTombstones || s.ended.Len() != MaxTombstones {
+		t.Errorf("there are %d tombstones, the first %v, the last %v", len(s.tombstones), s.Ended(1), s.Ended(o))
 	}
 	if s.keys.Len() != MaxTombstones {
 		t.Errorf("%d keys are taken", s.keys.Len())
@@ -227,12 +227,12 @@ func TestTombstonesAreBounded(t *testing.T) {
 
 func TestSessionsAreBounded(t *testing.T) {
 	r := newRig(t)
-	s := r.changeSessions()
+	s := r.mutableSessions()
 	var k SessionKey
 	for i := range Owner(MaxSessions - 1) {
 		k[0], k[1], k[2] = byte(i>>16), byte(i>>8), byte(i)
 		s.live.Load(&Session{Key: k, Owner: i + 1, Timeout: 1000})
-		s.keys.Load(keyed{k, i + 1})
+		s.keys.Load(keyEntry{k, i + 1})
 	}
 	r.zxid = MaxSessions
 	r.open("ann")

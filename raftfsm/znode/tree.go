@@ -14,11 +14,11 @@ const degree = 32
 // Tree is a set of znodes ordered by directory and then name, so the children of a znode are adjacent and sorted. It is
 // copy-on-write: one goroutine may modify a tree while any number of others read its copies.
 type Tree struct {
-	znodes *btree.BTreeG[*Znode]
-	bytes  int64                // total size of the data
-	closed int                  // number of znodes whose ACL is not open
-	sum    uint64               // sum of the hashes of all znodes
-	due    *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
+	znodes  *btree.BTreeG[*Znode]
+	bytes   int64                // total size of the data
+	guarded int                  // number of znodes whose ACL is not open
+	sum     uint64               // sum of the hashes of all znodes
+	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 }
 
 // dueAt is an entry in the expiry index.
@@ -98,11 +98,11 @@ func (t *Tree) Len() int { return t.znodes.Len() }
 func (t *Tree) Bytes() int64 { return t.bytes }
 
 // Guarded reports whether any znode has an ACL that is not open.
-func (t *Tree) Guarded() bool { return t.closed > 0 }
+func (t *Tree) Guarded() bool { return t.guarded > 0 }
 
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, closed: t.closed, sum: t.sum}
+	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, guarded: t.guarded, sum: t.sum}
 	if t.due != nil {
 		c.due = t.due.Copy()
 	}
@@ -154,33 +154,33 @@ func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 // set stores n and returns the znode that it replaced, or nil.
 func (t *Tree) set(n *Znode) (old *Znode) {
 	old, _ = t.znodes.Set(n)
-	t.count(n, +1)
+	t.updateTotals(n, +1)
 	if old != nil {
-		t.count(old, -1)
-		t.undue(old)
+		t.updateTotals(old, -1)
+		t.unindexExpiry(old)
 	}
-	t.enlist(n)
+	t.indexExpiry(n)
 	return old
 }
 
 func (t *Tree) remove(n *Znode) {
 	if gone, ok := t.znodes.Delete(n); ok {
-		t.count(gone, -1)
-		t.undue(gone)
+		t.updateTotals(gone, -1)
+		t.unindexExpiry(gone)
 	}
 }
 
 // updateTotals adds n to the tree's totals if sign is +1, and subtracts it if sign is -1.
-func (t *Tree) count(n *Znode, sign int) {
+func (t *Tree) updateTotals(n *Znode, sign int) {
 	t.bytes += int64(sign * len(n.Data()))
 	t.sum += uint64(sign) * n.hash()
 	if !n.acl.IsOpen() {
-		t.closed += sign
+		t.guarded += sign
 	}
 }
 
 // indexExpiry adds n to the expiry index if it can expire.
-func (t *Tree) enlist(n *Znode) {
+func (t *Tree) indexExpiry(n *Znode) {
 	due, ok := n.Due()
 	if !ok {
 		return
@@ -191,7 +191,7 @@ func (t *Tree) enlist(n *Znode) {
 	t.due.Set(dueAt{due, n})
 }
 
-func (t *Tree) undue(n *Znode) {
+func (t *Tree) unindexExpiry(n *Znode) {
 	if due, ok := n.Due(); ok {
 		t.due.Delete(dueAt{due, n})
 	}
@@ -200,6 +200,6 @@ func (t *Tree) undue(n *Znode) {
 // load appends n, which must sort after every znode in the tree.
 func (t *Tree) load(n *Znode) {
 	t.znodes.Load(n)
-	t.count(n, +1)
-	t.enlist(n)
+	t.updateTotals(n, +1)
+	t.indexExpiry(n)
 }

@@ -9,7 +9,7 @@ func (t *Tree) Rank(p Path, name string) int {
 		return 0
 	}
 	dir := directory(p)
-	return t.upTo(dir, name) - t.upTo(dir, "")
+	return t.countUpTo(dir, name) - t.countUpTo(dir, "")
 }
 
 // Nth returns the child of p at the zero-based index i in name order, or nil.
@@ -18,7 +18,7 @@ func (t *Tree) Nth(p Path, i int) *Znode {
 		return nil
 	}
 	dir := directory(p)
-	n, ok := t.znodes.GetAt(t.upTo(dir, "") + i)
+	n, ok := t.znodes.GetAt(t.countUpTo(dir, "") + i)
 	if !ok || n.dir() != dir {
 		return nil
 	}
@@ -35,7 +35,7 @@ func directory(p Path) string {
 
 // countUpTo returns the number of znodes that sort at or before the given directory and name, which need not exist. The
 // name "" sorts before all children of a directory. The root is always counted.
-func (t *Tree) upTo(dir, name string) int {
+func (t *Tree) countUpTo(dir, name string) int {
 	path := dir + "/" + name
 	pivot := &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
 	return sort.Search(t.znodes.Len(), func(i int) bool {

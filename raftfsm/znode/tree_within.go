@@ -41,7 +41,7 @@ func pivotAt(dir, name string) *Znode {
 // ascend yields the znodes after pivot for as long as they satisfy among. It returns false if yield stopped the
 // iteration.
 func (t *Tree) ascend(pivot *Znode, among, yield func(*Znode) bool) bool {
-	goesOn, begun := true, false
+	more, begun := true, false
 	t.znodes.Ascend(pivot, func(n *Znode) bool {
 		if !begun {
 			if begun = true; !lessZnode(pivot, n) {
@@ -51,8 +51,8 @@ func (t *Tree) ascend(pivot *Znode, among, yield func(*Znode) bool) bool {
 		if !among(n) {
 			return false
 		}
-		goesOn = yield(n)
-		return goesOn
+		more = yield(n)
+		return more
 	})
-	return goesOn
+	return more
 }

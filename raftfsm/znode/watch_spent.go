@@ -93,7 +93,7 @@ func (m *Machine) keepOneSpent(w SpentWatch) {
 	if m.sessions.Get(w.Owner) == nil {
 		return
 	}
-	t, c := m.changeSessions(), m.countOf(w.Owner)
+	t, c := m.mutableSessions(), m.usageOf(w.Owner)
 	if _, again := t.spent.Get(w); !again {
 		if c.watches >= MaxSessionWatches || t.numCounted() >= MaxWatches {
 			w = SpentWatch{Watch{Owner: w.Owner}, 0, w.Zxid}
@@ -106,7 +106,7 @@ func (m *Machine) keepOneSpent(w SpentWatch) {
 }
 
 // applyHeard discards the spent watches that the transaction's session has acknowledged.
-func (m *Machine) heard(op *Op) OpResult {
+func (m *Machine) applyHeard(op *Op) OpResult {
 	m.forgetSpent(m.session.Owner, op.Session.Used)
 	return OpResult{}
 }
@@ -120,9 +120,9 @@ func (m *Machine) forgetSpent(o Owner, upTo Zxid) {
 		}
 	}
 	for _, w := range gone {
-		m.changeSessions().forgetSpent(w)
+		m.mutableSessions().forgetSpent(w)
 		if w.Mode != AnyWatch {
-			m.countOf(o).watches--
+			m.usageOf(o).watches--
 		}
 	}
 }

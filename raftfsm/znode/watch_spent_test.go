@@ -34,7 +34,7 @@ func flood(t testing.TB, m *Machine) {
 func forget(m *Machine) {
 	before := m.history
 	m.zxid++
-	m.history.skip(m.zxid)
+	m.history.resetTo(m.zxid)
 	m.keepSpent(&before, &Record{Zxid: m.zxid})
 }
 

@@ -263,7 +263,7 @@ func TestWatchesAreBounded(t *testing.T) {
 	ann := r.open("ann")
 	r.open("bob")
 	r.by("ann", watch("/", DataWatch))
-	r.countOf(ann).watches = MaxSessionWatches - 1
+	r.usageOf(ann).watches = MaxSessionWatches - 1
 	r.by("ann", watch("/", ChildrenWatch))
 	try := func(name string, op Op) Code { return r.Apply(r.accepted(of(name, op))).Code }
 	if got := try("ann", watch("/", PersistentWatch)); got != QuotaExceeded {
@@ -283,15 +283,15 @@ func TestWatchesAreBounded(t *testing.T) {
 		t.Errorf("once one is gone: %s", got)
 	}
 	r.do(create("/a")) // spends one
-	if got := try("ann", watch("/a", DataWatch)); got != OK || r.countOf(ann).watches != MaxSessionWatches {
-		t.Errorf("once one is spent: %s, %d", got, r.countOf(ann).watches)
+	if got := try("ann", watch("/a", DataWatch)); got != OK || r.usageOf(ann).watches != MaxSessionWatches {
+		t.Errorf("once one is spent: %s, %d", got, r.usageOf(ann).watches)
 	}
 }
 
 func TestWatchesOfAllAreBounded(t *testing.T) {
 	r := newRig(t)
 	r.open("ann")
-	s := r.changeSessions()
+	s := r.mutableSessions()
 	for i := range Owner(MaxWatches - 1) {
 		s.byOwner.Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // the other index is not asked
 	}

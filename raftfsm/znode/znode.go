@@ -11,8 +11,8 @@ import (
 // The layout is designed for trees with millions of znodes. The path and data share one string, rarely used fields are
 // behind one pointer, and ACLs are interned. A znode does not list its children, because they are adjacent in the Tree.
 type Znode struct {
-	text    string // the path, then the data
-	more    *more  // nil for a plain leaf that has never had children or an ACL change
+	text    string      // the path, then the data
+	extra   *znodeExtra // nil for a plain leaf that has never had children or an ACL change
 	acl     acl.List
 	czxid   Zxid
 	mzxid   Zxid
@@ -24,7 +24,7 @@ type Znode struct {
 }
 
 // znodeExtra holds the fields that plain leaves do not need. Like Znode, it is immutable.
-type more struct {
+type znodeExtra struct {
 	pzxid    Zxid
 	created  uint64 // children ever created
 	children uint64 // current number of children
@@ -79,18 +79,18 @@ func (n *Znode) Czxid() Zxid { return n.czxid }
 
 // Cversion returns the number of children ever created plus the number ever deleted.
 func (n *Znode) Cversion() int64 {
-	if n.more == nil {
+	if n.extra == nil {
 		return 0
 	}
-	return int64(2*n.more.created - n.more.children)
+	return int64(2*n.extra.created - n.extra.children)
 }
 
 // NumChildren returns the current number of children.
 func (n *Znode) NumChildren() int64 {
-	if n.more == nil {
+	if n.extra == nil {
 		return 0
 	}
-	return int64(n.more.children)
+	return int64(n.extra.children)
 }
 
 // Stat returns the znode's metadata.
@@ -99,7 +99,7 @@ func (n *Znode) Stat() Stat {
 		Version: n.version, Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.czxid, Ctime: n.ctime, Mtime: n.mtime,
 		DataLength: int64(len(n.text)) - int64(n.pathLen),
 	}
-	if m := n.more; m != nil {
+	if m := n.extra; m != nil {
 		s.Pzxid, s.Cversion, s.Aversion, s.NumChildren = m.pzxid, n.Cversion(), m.aversion, int64(m.children)
 		s.EphemeralOwner = m.owner.String()
 	}
@@ -111,15 +111,15 @@ func (n *Znode) ACL() acl.List { return n.acl }
 
 // Owner returns the session that owns an ephemeral znode, or 0 for any other znode.
 func (n *Znode) Owner() Owner {
-	if n.more == nil {
+	if n.extra == nil {
 		return 0
 	}
-	return n.more.owner
+	return n.extra.owner
 }
 
 // Mode returns the kind of the znode. It is never a sequential mode, because that is not recorded.
 func (n *Znode) Mode() Mode {
-	switch m := n.more; {
+	switch m := n.extra; {
 	case m == nil:
 		return Persistent
 	case m.owner != 0:
@@ -134,10 +134,10 @@ func (n *Znode) Mode() Mode {
 
 // TTL returns the znode's time to live in milliseconds, or 0 if it has none.
 func (n *Znode) TTL() int64 {
-	if n.more == nil || n.more.ttl < 0 {
+	if n.extra == nil || n.extra.ttl < 0 {
 		return 0
 	}
-	return n.more.ttl
+	return n.extra.ttl
 }
 
 // Created returns the number of children ever created.
@@ -148,7 +148,7 @@ func (n *Znode) Created() uint64 { return n.nextNumber() }
 // or ContainerGrace after its creation if it never had one. A TTL znode expires its TTL after the last data change.
 // Compare ZooKeeper's ContainerManager.
 func (n *Znode) Due() (due int64, ok bool) {
-	switch m := n.more; {
+	switch m := n.extra; {
 	case m == nil || m.ttl == 0 || m.children > 0:
 		return 0, false
 	case m.ttl > 0:
@@ -169,7 +169,7 @@ func (n *Znode) dir() string {
 }
 
 // matches reports whether tags is empty or one of the tags matches the znode.
-func (n *Znode) fits(tags []Tag) bool {
+func (n *Znode) matches(tags []Tag) bool {
 	for _, t := range tags {
 		if t.Version == n.version && (t.Czxid == 0 || t.Czxid == n.czxid) || t.Version == AnyVersion && t.Czxid == n.czxid {
 			return true
@@ -181,16 +181,16 @@ func (n *Znode) fits(tags []Tag) bool {
 // withData returns a copy of n with new data.
 func (n *Znode) withData(data string, z Zxid, now int64) *Znode {
 	c := newZnode(n.Path(), data)
-	c.more, c.acl, c.czxid, c.ctime = n.more, n.acl, n.czxid, n.ctime
+	c.extra, c.acl, c.czxid, c.ctime = n.extra, n.acl, n.czxid, n.ctime
 	c.version, c.mzxid, c.mtime = n.version+1, z, now
 	return c
 }
 
 // withChild returns a copy of n after one child was created (+1) or deleted (-1).
 func (n *Znode) withChild(delta int, z Zxid, now int64) *Znode {
-	c, m := *n, more{}
-	if n.more != nil {
-		m = *n.more
+	c, m := *n, znodeExtra{}
+	if n.extra != nil {
+		m = *n.extra
 	}
 	m.pzxid = z
 	if delta > 0 {
@@ -198,14 +198,14 @@ func (n *Znode) withChild(delta int, z Zxid, now int64) *Znode {
 		m.children++
 	} else {
 		m.children--
-		m.empty(now)
+		m.noteIfEmptied(now)
 	}
-	c.more = &m
+	c.extra = &m
 	return &c
 }
 
 // noteIfEmptied records the time if the znode is a container without children.
-func (m *more) empty(now int64) {
+func (m *znodeExtra) noteIfEmptied(now int64) {
 	if m.ttl == isContainer && m.children == 0 {
 		m.emptied = now
 	}
@@ -213,31 +213,31 @@ func (m *more) empty(now int64) {
 
 // withCreated returns a copy of n with a higher count of children ever created.
 func (n *Znode) withCreated(created uint64, z Zxid, now int64) *Znode {
-	c, m := *n, more{}
-	if n.more != nil {
-		m = *n.more
+	c, m := *n, znodeExtra{}
+	if n.extra != nil {
+		m = *n.extra
 	}
 	m.created, m.pzxid = created, z
-	m.empty(now)
-	c.more = &m
+	m.noteIfEmptied(now)
+	c.extra = &m
 	return &c
 }
 
 // withACL returns a copy of n with a new ACL.
 func (n *Znode) withACL(l acl.List) *Znode {
-	c, m := *n, more{pzxid: n.czxid}
-	if n.more != nil {
-		m = *n.more
+	c, m := *n, znodeExtra{pzxid: n.czxid}
+	if n.extra != nil {
+		m = *n.extra
 	}
 	m.aversion++
-	c.acl, c.more = l, &m
+	c.acl, c.extra = l, &m
 	return &c
 }
 
 // nextNumber returns the sequence number of the next sequential child, which is the number of children ever created.
 func (n *Znode) nextNumber() uint64 {
-	if n.more == nil {
+	if n.extra == nil {
 		return 0
 	}
-	return n.more.created
+	return n.extra.created
 }

@@ -81,8 +81,8 @@ func TestCraftedOutcomes(t *testing.T) {
 		{"a refusal and more", false, one(refusal(NoNode, 3, 2, append(nothing, 0)))},
 		{"a refusal that says nothing", false, one(refusal(NoNode, 3, 2, nil))},
 
-		{"what a load did", true, one(done(1, said(0, loadeds-1)))},
-		{"what no load does", false, one(done(1, said(0, loadeds)))},
+		{"what a load did", true, one(done(1, said(0, numLoaded-1)))},
+		{"what no load does", false, one(done(1, said(0, numLoaded)))},
 		{"a znode", true, one(done(1, said(keptFound|keptCreated, 0, stat)))},
 		{"a znode as old as can be", true, one(done(1, said(keptFound, 0, nums(5, 5, 5), stat[3:])))},
 		{"a znode older than can be", false, one(done(1, said(keptFound, 0, nums(6, 0, 0), stat[3:])))},
@@ -99,12 +99,12 @@ func TestCraftedOutcomes(t *testing.T) {
 		{"a number", true, one(done(1, said(keptFound|keptNumber, 0, text("0000000007"), stat)))},
 		{"a number of what is not found", false, one(done(1, said(keptNumber, 0, text("0000000007"))))},
 		{"a number longer than numbers are", false, one(done(1, said(keptFound|keptNumber, 0, text(strings.Repeat("0", 21)), stat)))},
-		{"elsewhere", true, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text("/a"))))},
-		{"elsewhere at the root", true, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text("/"))))},
-		{"elsewhere at no path", false, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text("a"))))},
-		{"elsewhere at an empty path", false, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text(""))))},
-		{"elsewhere with a slash behind", false, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text("/a/"))))},
-		{"elsewhere too far", false, one(refusal(NoNode, 1, 0, said(keptElsewhere, 0, text(long(4097)))))},
+		{"elsewhere", true, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/a"))))},
+		{"elsewhere at the root", true, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/"))))},
+		{"elsewhere at no path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("a"))))},
+		{"elsewhere at an empty path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(""))))},
+		{"elsewhere with a slash behind", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/a/"))))},
+		{"elsewhere too far", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(long(4097)))))},
 		{"a session", true, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 32))))},
 		{"a session without its seal", false, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 31))))},
 		{"how many were deleted", true, one(done(1, said(keptDeleted|keptFound, 0, stat, nums(3))))},
@@ -119,7 +119,7 @@ func TestCraftedOutcomes(t *testing.T) {
 		{"a time to live at the other end", false, znode(a().going(1 << 63))},
 		{"a znode that goes and stays", false, znode(a().going(1))},
 		{"a znode that goes in two ways", false, parts{nodes: []raw{a().owned(2).going(0, 0)}, live: [][]byte{ann}}},
-		{"a znode that goes and has no more", false, znode(raw{flagSameDir | flagGoes, 1, 'a', 0, 4, 1, 0})},
+		{"a znode that goes and has no more", false, znode(raw{flagSameDir | flagExpires, 1, 'a', 0, 4, 1, 0})},
 	} {
 		b := tt.bytes()
 		if !tt.ok {
@@ -140,7 +140,7 @@ func TestCraftedOutcomes(t *testing.T) {
 
 // going makes a znode one that goes of itself: 0 and when it was emptied make it a container, any other number is its time to live and one.
 func (r raw) going(n ...uint64) raw {
-	r[0] |= flagGoes
+	r[0] |= flagExpires
 	return appendNums(r, n...)
 }
 
@@ -184,7 +184,7 @@ func outcomeBodies(t testing.TB) (bodies [][]byte) {
 // lookInto reads a body, and asks what was read for all there is.
 func lookInto(body []byte, ops int) {
 	r := newResult(1)
-	c := checker{b: body}
+	c := checkedReader{b: body}
 	if !c.outcome(r, 9, ops) {
 		return
 	}

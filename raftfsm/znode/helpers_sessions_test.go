@@ -93,7 +93,7 @@ func (r *rig) refusesTo(code Code, failed int, txn *Txn) *Result {
 func (r *rig) wantCounts() {
 	r.Helper()
 	s := r.sessions
-	for o, c := range r.counts {
+	for o, c := range r.usage {
 		if s.Get(o) == nil {
 			r.Errorf("there is a count of session %s, which is not alive", o)
 		}
@@ -103,7 +103,7 @@ func (r *rig) wantCounts() {
 				kept++
 			}
 		}
-		if got := (counts{len(pathsOf(s, o)), len(slices.Collect(s.Watches(o))) + kept}); got != *c {
+		if got := (sessionUsage{len(pathsOf(s, o)), len(slices.Collect(s.Watches(o))) + kept}); got != *c {
 			r.Errorf("session %s has %+v, counted as %+v", o, got, *c)
 		}
 	}

@@ -161,8 +161,8 @@ func rapidEncode(t *rapid.T, s *State) []byte {
 }
 
 func compareSessions(t *rapid.T, s *Sessions, tw *twin) {
-	if s.Len() != len(tw.sessions) || s.ended.Len() != len(tw.ended) || len(s.endings) != len(tw.ended) {
-		t.Fatalf("%d sessions, %d ended; with the twin %d, %d", s.Len(), len(s.endings), len(tw.sessions), len(tw.ended))
+	if s.Len() != len(tw.sessions) || s.ended.Len() != len(tw.ended) || len(s.tombstones) != len(tw.ended) {
+		t.Fatalf("%d sessions, %d ended; with the twin %d, %d", s.Len(), len(s.tombstones), len(tw.sessions), len(tw.ended))
 	}
 	ephemerals, watches := 0, map[twinWatch]bool{}
 	for k, want := range tw.sessions {
@@ -197,7 +197,7 @@ func compareSessions(t *rapid.T, s *Sessions, tw *twin) {
 	}
 	for i, want := range tw.ended {
 		got := s.Ended(Owner(want.owner))
-		if got == nil || got != s.endings[i] || got != s.EndedByKey(want.key) || s.ByKey(want.key) != nil ||
+		if got == nil || got != s.tombstones[i] || got != s.EndedByKey(want.key) || s.ByKey(want.key) != nil ||
 			got.Reason.String() != want.reason || int64(got.Zxid) != want.zxid || got.Time != want.time {
 			t.Fatalf("ended session %d is %+v, with the twin %+v", want.owner, got, want)
 		}

@@ -26,12 +26,12 @@ func leaf(dir, name, data string, czxid uint64) raw {
 
 // set is the znode with the numbers of a set. Call it before more.
 func (r raw) set(mzxid, version uint64) raw {
-	r[0] |= flagSet
+	r[0] |= flagModified
 	return appendNums(r, mzxid, 1, version)
 }
 
 func (r raw) more(pzxid, created, children uint64) raw {
-	r[0] |= flagMore
+	r[0] |= flagExtra
 	return appendNums(r, pzxid, created, children, 0)
 }
 
@@ -215,7 +215,7 @@ func goOn(a, b *rig) {
 			r.at(r.time+OutcomeTime/2).once("on", check("/"))
 		}
 	}
-	if a.sessions.Len() != 0 || a.sessions.NumEphemerals() != 0 || a.sessions.NumWatches() != 0 || len(a.counts) != 0 {
+	if a.sessions.Len() != 0 || a.sessions.NumEphemerals() != 0 || a.sessions.NumWatches() != 0 || len(a.usage) != 0 {
 		a.Fatal("sessions leave something behind")
 	}
 	if !bytes.Equal(a.encoded(), b.encoded()) {

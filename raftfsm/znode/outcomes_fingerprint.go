@@ -27,7 +27,7 @@ func NewOnce(key string, txn *Txn) *Once {
 // of a session being opened, which are new in each request, and the session's address, because a retry may take another
 // route.
 func (t *Txn) Fingerprint() (print [16]byte) {
-	p := printer{h: sha256.New()}
+	p := fingerprinter{h: sha256.New()}
 	if t.Session != nil {
 		p.nums(1)
 		p.h.Write(t.Session[:])
@@ -42,12 +42,12 @@ func (t *Txn) Fingerprint() (print [16]byte) {
 	return print
 }
 
-type printer struct {
+type fingerprinter struct {
 	h   hash.Hash
 	buf []byte
 }
 
-func (p *printer) nums(nums ...uint64) {
+func (p *fingerprinter) nums(nums ...uint64) {
 	p.buf = p.buf[:0]
 	for _, n := range nums {
 		p.buf = binary.LittleEndian.AppendUint64(p.buf, n)
@@ -55,12 +55,12 @@ func (p *printer) nums(nums ...uint64) {
 	p.h.Write(p.buf)
 }
 
-func (p *printer) str(s string) {
+func (p *fingerprinter) str(s string) {
 	p.nums(uint64(len(s)))
 	_, _ = io.WriteString(p.h, s) // Writing to a hash never fails.
 }
 
-func (p *printer) op(op *Op) {
+func (p *fingerprinter) op(op *Op) {
 	var flags uint64
 	for i, is := range []bool{op.Absent, op.Parents, op.Recursive, op.Replace, op.Session != nil, !op.ACL.IsOpen(), op.WithACL} {
 		if is {
