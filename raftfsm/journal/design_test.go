@@ -13,7 +13,7 @@ import (
 // DESIGN.md shows a record as it is written.
 func TestTheRecordInTheDesign(t *testing.T) {
 	entry := &raft.Log{Index: 7, Term: 2, Data: []byte("blue"), AppendedAt: time.Unix(1700000000, 5)}
-	b, _ := makeRecord(nil, place{at: 4096, sum: 0x01020304}, []*raft.Log{entry})
+	b, _ := makeRecord(nil, position{at: 4096, sum: 0x01020304}, []*raft.Log{entry})
 	got := b[:recordHead+entryHead+len(entry.Data)]
 	if want := tour.Hex(t, "../DESIGN.md", "record"); !bytes.Equal(got, want) {
 		t.Errorf("it is % x, not % x", got, want)

@@ -1,56 +1,59 @@
-// Package journal stands before raft's log store, which syncs twice for each write, and makes an append durable with one
-// sync. It is a raft.LogStore over another, the store below. An entry is first in the journal, a file of fixed size made
-// beforehand, and later, together with many others, below.
+// Package journal implements a raft.LogStore that makes an append durable with one sync. It is a write-ahead log in
+// front of another LogStore, the backing store (Config.Below), which needs two syncs per write. Entries are first
+// written to a preallocated file of fixed size, and later moved to the backing store in large batches.
 //
-// It promises: an append that returned without an error survives a kill and a power loss, and so does whatever Open
-// found; what was acknowledged and cannot be read any more is reported as damage, and never left out; the journal never
+// An append that returned without an error survives a process kill and a power loss, and so does every entry that Open
+// recovered. If acknowledged entries cannot be read, Open reports damage rather than dropping them. The file never
 // grows.
 //
-// # Appends and all else
+// # Appends and other changes
 //
-// The journal holds entries that follow on the end of the log, and nothing else. Whatever is not such an append (cutting
-// the end, replacing an entry, one append of more than half the journal) is done below, in one transaction of that store,
-// once it has all of the journal and the journal's marks say so. So the journal can always be read again from there: that
-// stores entries below which are there already, and are the same. A record of a deletion would have to be carried out
-// again in the right order, over a store that may be further than the journal.
+// The journal holds only entries that extend the log. Truncation, replacement of entries and appends larger than half
+// the journal are applied directly to the backing store in one transaction, after the journal has been flushed and its
+// marks record that. Replaying the journal is therefore always safe: at worst it stores identical entries again.
+// Journaling deletions would require replaying them in order against a store that may already be ahead of the journal.
 //
-// What the store below lacks is in memory as well. A goroutine moves it down when it fills a quarter of the journal. If
-// the store below is slower than that, an append waits until there is room; if that has no room itself, the append fails
-// with its error, and nothing was stored.
+// Entries that are not yet in the backing store are also held in memory. A background goroutine flushes them once they
+// fill a quarter of the journal. If it cannot keep up, appends wait for space. If the backing store's disk is full, the
+// append fails with that error and stores nothing.
 //
-// # The file
+// # File layout
 //
-// It consists of blocks of 4 KiB: marks, and a ring of records. One append is one record. DESIGN.md has the bytes.
+// The file consists of 4 KiB blocks: the marks, followed by a ring of records. Each append is one record. DESIGN.md
+// gives the exact format.
 //
-// A position counts the bytes that were ever written to the ring, and never falls; modulo the capacity it is a place there. A
-// record names its own, and its checksum runs on from that of the record before.
+// A position counts all bytes ever written to the ring and never decreases; modulo the capacity it is an offset in the
+// ring. Each record contains its own position, and its checksum is chained to that of the previous record.
 //
-// No write touches a block with something in it that was synced and still counts: a disk that loses power while it writes
-// a block may leave all of it unreadable.
+// No write touches a block that holds synced data that is still needed, because a power loss during a write may make
+// the whole block unreadable.
 //
-// # What an earlier use left
+// # Stale records
 //
-// Behind the last record lie older ones. One of an earlier lap has another position. One whose predecessor was lost with the
-// power has the right position, and one day again a record before it. But each start goes on from a checksum drawn at random,
-// so it does not run on from that. Nor does data that looks like a record.
+// Older records remain after the end of the log. A record from an earlier lap around the ring has the wrong position. A
+// record whose predecessor was lost in a power failure has the right position, and may later have a new predecessor.
+// However, each Open restarts the checksum chain from a random value, so its checksum does not match. The same protects
+// against entry data that looks like a record.
 //
 // # Marks
 //
-// Marks say up to where the store below has all (filled), and up to where all was synced when they were written (sealed).
-// Reading begins at filled. A record that cannot be read before sealed is damage. Behind it, the log ends with one: that
-// is how an append looks that a power loss cut short, and nobody was told that it is stored. Marks go with the next
-// append's sync once they are SealEvery old; when appends pause they are synced by themselves. So what was acknowledged is
-// sealed within 2 × SealEvery and a sync.
+// The marks are the journal's header. They hold two positions: the backing store has every record before "filled", and
+// every record before "sealed" had been synced when the marks were written. Recovery starts at filled. An unreadable
+// record before sealed is damage. An unreadable record after sealed ends the log, because that is how an unacknowledged
+// append looks after a power loss. Marks older than SealEvery are rewritten with the next append's sync, or with their
+// own sync when appends pause. An acknowledged append is therefore sealed within 2 × SealEvery plus one sync.
 //
-// New marks are written in the place of the oldest, when the last are durable. So a power loss leaves some, and a flipped
-// byte a copy. The room before filled is written to only when the marks that say so are durable.
+// New marks overwrite the oldest generation, and only after the previous marks are durable, so a power loss always
+// leaves a valid generation. Each generation has two copies in case one is corrupted. The space before filled is reused
+// only after the marks that release it are durable.
 //
-// # A start
+// # Recovery
 //
-// What is read after a kill, or after a failed sync, comes from the page cache and may not be on the disk. So Open stores
-// all of it below, which syncs it, before it returns, and begins with an empty journal. The marks that it read may not be on
-// the disk either, so that those of a start have a place of their own.
+// After a kill or a failed sync, reads come from the page cache and may return data that is not on the disk. Open
+// therefore stores every recovered entry in the backing store, which syncs it, and starts with an empty journal. The
+// marks that it read may not be on the disk either, so it writes its own to a different slot.
 //
-// If the store below has no room, the entries stay in the journal, and what is not sealed is written anew in its place. Only then are
-// blocks written that may hold something acknowledged; what is written there is the same.
+// If the backing store's disk is full, the entries stay in the journal and the unsealed records are rewritten in place.
+// This is the only case in which blocks that may hold acknowledged entries are written, and their content does not
+// change.
 package journal

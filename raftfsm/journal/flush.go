@@ -7,32 +7,33 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// fill moves the oldest appends down, in one transaction, once they are durable. filling is held.
-func (l *Log) fill() error {
-	some := l.oldest()
-	if len(some) == 0 {
+// flush moves the oldest pending appends to the backing store in one transaction, after making them durable in the
+// journal. The caller must hold flushMu.
+func (l *Log) flush() error {
+	batch := l.nextFlushBatch()
+	if len(batch) == 0 {
 		return nil
 	}
-	if err := l.syncTo(some[len(some)-1].end.at); err != nil {
+	if err := l.syncTo(batch[len(batch)-1].end.at); err != nil {
 		return err
 	}
-	err := l.cfg.Below.StoreLogs(entriesOf(some))
-	if err != nil && len(some) > 1 && l.cfg.Passing(err) {
-		some = some[:1] // for which there may be room
-		err = l.cfg.Below.StoreLogs(entriesOf(some))
+	err := l.cfg.Below.StoreLogs(entriesOf(batch))
+	if err != nil && len(batch) > 1 && l.cfg.Passing(err) {
+		batch = batch[:1] // A single append may still fit on the disk.
+		err = l.cfg.Below.StoreLogs(entriesOf(batch))
 	}
 	if err != nil {
-		return l.judge("move log out of the journal", err)
+		return l.failIfFatal("flush the journal to the log store", err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.filled = some[len(some)-1].end // before the next line, which moves what some points to
-	l.pending = slices.Delete(l.pending, 0, len(some))
+	l.filled = batch[len(batch)-1].end // Read this before Delete shifts the elements that batch refers to.
+	l.pending = slices.Delete(l.pending, 0, len(batch))
 	return nil
 }
 
-func entriesOf(some []appended) (all []*raft.Log) {
-	for _, a := range some {
+func entriesOf(batch []pendingAppend) (all []*raft.Log) {
+	for _, a := range batch {
 		for i := range a.entries {
 			all = append(all, &a.entries[i])
 		}
@@ -40,21 +41,22 @@ func entriesOf(some []appended) (all []*raft.Log) {
 	return all
 }
 
-// oldest are so many of the appends as go down in one transaction. They stay as they are while filling is held.
-func (l *Log) oldest() []appended {
+// nextFlushBatch returns the oldest pending appends that fit in one transaction. They do not change while flushMu is
+// held.
+func (l *Log) nextFlushBatch() []pendingAppend {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	n, entries := 0, 0
-	for n < len(l.pending) && entries < FillEntries && (n == 0 || l.pending[n-1].end.at-l.filled.at < l.ring.share()) {
+	for n < len(l.pending) && entries < FillEntries && (n == 0 || l.pending[n-1].end.at-l.filled.at < l.ring.flushThreshold()) {
 		entries += len(l.pending[n].entries)
 		n++
 	}
 	return l.pending[:n]
 }
 
-// settle moves down what is pending when it is called, and has marks say so durably: after the next start, none of it is stored below
-// again. filling is held.
-func (l *Log) settle() error {
+// flushAll moves all appends that are pending at the time of the call to the backing store and records that in durable
+// marks, so that the next Open does not store them again. The caller must hold flushMu.
+func (l *Log) flushAll() error {
 	l.mu.Lock()
 	end := l.tail.at
 	l.mu.Unlock()
@@ -66,9 +68,9 @@ func (l *Log) settle() error {
 		case err != nil || marked >= end:
 			return err
 		case filled >= end:
-			err = l.mark()
+			err = l.syncMarks()
 		default:
-			err = l.fill()
+			err = l.flush()
 		}
 		if err != nil {
 			return err
@@ -76,11 +78,12 @@ func (l *Log) settle() error {
 	}
 }
 
-// directly changes the store below otherwise than by moving appends down. changing is held.
-func (l *Log) directly(change func() error) error {
-	l.filling.take()
-	defer l.filling.give()
-	if err := l.settle(); err != nil {
+// changeBackingStore flushes the journal and then runs change, which modifies the backing store directly. The caller
+// must hold appendMu.
+func (l *Log) changeBackingStore(change func() error) error {
+	l.flushMu.lock()
+	defer l.flushMu.unlock()
+	if err := l.flushAll(); err != nil {
 		return err
 	}
 	err := change()
@@ -91,37 +94,38 @@ func (l *Log) directly(change func() error) error {
 		l.first, l.last = first, last
 		l.mu.Unlock()
 	}
-	return l.judge("change the log behind the journal", errors.Join(err, err1, err2))
+	return l.failIfFatal("change the log store", errors.Join(err, err1, err2))
 }
 
-// DeleteRange deletes entries from lo to hi, both included, at once and durably. Appends go on meanwhile, unless it cuts
-// the end of the log.
+// DeleteRange atomically and durably deletes the entries from lo to hi inclusive. It blocks appends only if it
+// truncates the end of the log.
 func (l *Log) DeleteRange(lo, hi uint64) error {
 	if done, err := l.deleteOld(lo, hi); done || err != nil {
 		return err
 	}
-	l.changing.take()
-	defer l.changing.give()
-	return l.directly(func() error { return l.cfg.Below.DeleteRange(lo, hi) })
+	l.appendMu.lock()
+	defer l.appendMu.unlock()
+	return l.changeBackingStore(func() error { return l.cfg.Below.DeleteRange(lo, hi) })
 }
 
-// deleteOld is DeleteRange where the store below keeps something behind hi, once it has all. It says whether that is so.
+// deleteOld flushes the journal and deletes the range if the backing store has entries after hi. It reports whether it
+// did so.
 func (l *Log) deleteOld(lo, hi uint64) (done bool, err error) {
-	l.filling.take()
-	defer l.filling.give()
-	if err := l.settle(); err != nil {
+	l.flushMu.lock()
+	defer l.flushMu.unlock()
+	if err := l.flushAll(); err != nil {
 		return false, err
 	}
-	const doing = "delete old log"
+	const doing = "delete old log entries"
 	if last, err := l.cfg.Below.LastIndex(); err != nil || last <= hi {
-		return false, l.judge(doing, err)
+		return false, l.failIfFatal(doing, err)
 	}
 	if err := l.cfg.Below.DeleteRange(lo, hi); err != nil {
-		return false, l.judge(doing, err)
+		return false, l.failIfFatal(doing, err)
 	}
 	first, err := l.cfg.Below.FirstIndex()
 	if err != nil {
-		return false, l.judge(doing, err)
+		return false, l.failIfFatal(doing, err)
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -11,60 +11,60 @@ import (
 )
 
 const (
-	// FillShare is the part of the ring, one in so many, that is gathered before it goes below by itself. That much, or
-	// FillEntries, goes in one transaction, and a little more: large ones cost less, but votes wait for them.
+	// A background flush starts when 1/FillShare of the ring is pending. One transaction moves about that much or about
+	// FillEntries entries, whichever is less. Larger transactions are cheaper per entry, but votes have to wait for
+	// them.
 	FillShare   = 4
 	FillEntries = 4096
-	// SealEvery is how old marks become before the next are written, and how long appends pause before these are synced for
-	// themselves.
+	// SealEvery is the age at which marks are rewritten, and the idle time after which they get their own sync.
 	SealEvery = 50 * time.Millisecond
-	// RetryEvery is how long to wait when the store below has no room.
+	// RetryEvery is the delay between flush attempts while the backing store's disk is full.
 	RetryEvery = time.Second
-	// keptBuffer is how large a buffer is kept for the next append, in bytes.
-	keptBuffer = 1 << 20
+	// maxRetainedBuffer is the capacity in bytes of the largest record buffer that is reused.
+	maxRetainedBuffer = 1 << 20
 )
 
-// ErrClosed says that the log was closed.
+// ErrClosed is returned after the log has been closed.
 var ErrClosed = errors.New("the journal is closed")
 
-// Config is what Open needs. All is required.
+// Config holds the arguments of Open. All fields are required.
 type Config struct {
-	// File is the journal, as Make has left it, or an earlier process.
+	// File is the journal file, as left by Make or by an earlier process.
 	File File
-	// ID is that of the folder.
+	// ID is the store ID of the data directory.
 	ID [IDBytes]byte
-	// Below is the store behind the journal. What it did is durable when its methods return, and what Open finds there is.
-	// It does not panic.
+	// Below is the backing store. Its changes must be durable when its methods return, its contents must be durable
+	// when Open is called, and it must not panic.
 	Below raft.LogStore
-	// Passing says whether after this error of Below or File all is as it was before, and it can be tried again: the disk is
-	// full. After any other, nobody may go on with the log.
+	// Passing reports whether an error from Below or File is transient: nothing was changed and the operation can be
+	// retried, as when the disk is full. Any other error is fatal to the log.
 	Passing func(error) bool
-	// Failed is told of the first error after which the log does not go on, whoever met it. It may be called by any of the
-	// log's methods, and must not call one.
+	// Failed is called with the first fatal error. It may be called from any method of the log or from its goroutine,
+	// and must not call back into the log.
 	Failed func(error)
 }
 
-// Log is a raft log store. Its methods may be called at the same time.
+// Log is a raft.LogStore. It is safe for concurrent use.
 type Log struct {
 	cfg  Config
 	ring ring
 
-	// Who holds more than one takes them in this order.
-	changing token  // to add to the log, or to cut its end
-	filling  token  // to change the store below
-	syncing  token  // to sync the file, and to write marks
-	buffer   []byte // of the last record; whoever holds changing uses it
+	// These locks are acquired in the order listed.
+	appendMu chanMutex // held to append to the log or truncate its end
+	flushMu  chanMutex // held to change the backing store
+	syncMu   chanMutex // held to sync the file or write marks
+	buffer   []byte    // reusable record buffer; guarded by appendMu
 
-	mu          sync.Mutex // guards the fields below; nothing is read or written under it
-	first, last uint64     // index of the oldest and the newest entry, 0 when there is none
-	pending     []appended // what the store below lacks, oldest first: consecutive entries, up to the last
-	tail        place      // behind the last record
-	durable     place      // behind the last that was synced
-	filled      place      // behind the last that the store below has, where pending begins
-	marked      marks      // the newest that are durable
+	mu          sync.Mutex      // guards the fields below; never held during I/O
+	first, last uint64          // indexes of the oldest and newest entries; 0 if the log is empty
+	pending     []pendingAppend // consecutive entries up to last that are not in the backing store yet
+	tail        position        // end of the last record written
+	durable     position        // end of the last record synced
+	filled      position        // end of the last record in the backing store; pending starts here
+	marked      marks           // the newest durable marks
 	markedAt    time.Time
-	watch       watch
-	failed      error // the reason why nothing is done any more
+	worker      workerState
+	failed      error // the fatal error, or ErrClosed
 
 	wake, stop, ended chan struct{}
 	closing           sync.Once
@@ -72,42 +72,42 @@ type Log struct {
 
 var _ raft.LogStore = (*Log)(nil)
 
-// appended is one append.
-type appended struct {
+// pendingAppend holds the entries of one record and the position of its end.
+type pendingAppend struct {
 	entries []raft.Log
-	end     place
+	end     position
 }
 
-// token is a lock that may be held while something is written: in the time of testing/synctest, too, who waits for it lets
-// time pass.
-type token chan struct{}
+// chanMutex is a mutex that may be held during I/O. Unlike with sync.Mutex, a goroutine that waits for it lets virtual
+// time advance in testing/synctest.
+type chanMutex chan struct{}
 
-func (t token) take() { t <- struct{}{} }
-func (t token) give() { <-t }
+func (t chanMutex) lock()   { t <- struct{}{} }
+func (t chanMutex) unlock() { <-t }
 
-// FirstIndex is the oldest index in the log, 0 when it is empty.
+// FirstIndex returns the oldest index in the log, or 0 if the log is empty.
 func (l *Log) FirstIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.first, nil
 }
 
-// LastIndex is the newest index in the log, 0 when it is empty.
+// LastIndex returns the newest index in the log, or 0 if the log is empty.
 func (l *Log) LastIndex() (uint64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.last, nil
 }
 
-// GetLog reads one entry, raft.ErrLogNotFound when there is none.
+// GetLog reads one entry. It returns raft.ErrLogNotFound if there is no such entry.
 func (l *Log) GetLog(index uint64, out *raft.Log) error {
-	if l.isPending(index, out) {
+	if l.readPending(index, out) {
 		return nil
 	}
 	return l.cfg.Below.GetLog(index, out)
 }
 
-func (l *Log) isPending(index uint64, out *raft.Log) bool {
+func (l *Log) readPending(index uint64, out *raft.Log) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.pending) == 0 || index < l.pending[0].entries[0].Index || index > l.last {
@@ -122,7 +122,7 @@ func (l *Log) isPending(index uint64, out *raft.Log) bool {
 // StoreLog appends one entry durably.
 func (l *Log) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs stores entries durably, all or none. Callers at the same time share a sync.
+// StoreLogs stores entries atomically and durably. Concurrent callers share a sync.
 func (l *Log) StoreLogs(entries []*raft.Log) error {
 	end, err := l.WriteLogs(entries)
 	if err != nil {
@@ -131,45 +131,45 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return l.SyncTo(end)
 }
 
-// WriteLogs is StoreLogs without the sync: the entries are read from now on, and are durable, with all before them, once SyncTo says so for
-// the position that it gives. There is room for them.
+// WriteLogs is like StoreLogs, but does not sync. The entries are readable immediately, and their disk space is already
+// allocated. They and all earlier entries are durable once SyncTo(end) returns nil.
 func (l *Log) WriteLogs(entries []*raft.Log) (end uint64, err error) {
 	if len(entries) == 0 {
 		return 0, nil
 	}
-	l.changing.take()
-	defer l.changing.give()
+	l.appendMu.lock()
+	defer l.appendMu.unlock()
 	return l.add(entries)
 }
 
-// SyncTo returns once all that was written before a position is durable.
+// SyncTo returns once everything written before the position end is durable.
 func (l *Log) SyncTo(end uint64) error {
 	if err := l.syncTo(end); err != nil {
 		return err
 	}
-	l.hint()
+	l.wakeWorker()
 	return nil
 }
 
-// add writes an append to the journal, or stores it below if it is none or too large. It gives the position up to which
-// has to be synced. changing is held.
+// add writes entries to the journal, or directly to the backing store if they are too large or do not extend the log.
+// It returns the position that must be synced. The caller must hold appendMu.
 func (l *Log) add(entries []*raft.Log) (uint64, error) {
 	size := recordBytes(entries)
-	if size > l.ring.capacity/2 || !l.follow(entries) {
-		return 0, l.directly(func() error { return l.cfg.Below.StoreLogs(entries) })
+	if size > l.ring.capacity/2 || !l.extendsLog(entries) {
+		return 0, l.changeBackingStore(func() error { return l.cfg.Below.StoreLogs(entries) })
 	}
-	from, err := l.makeRoom(size)
+	from, err := l.reserve(size)
 	if err != nil {
 		return 0, err
 	}
 	b, end := makeRecord(l.buffer, from, entries)
-	if l.buffer = b; cap(b) > keptBuffer {
+	if l.buffer = b; cap(b) > maxRetainedBuffer {
 		l.buffer = nil
 	}
 	if err := l.ring.write(b, from.at); err != nil {
-		return 0, l.judge("append to the journal", err) // if that was all, the next goes to the same place
+		return 0, l.failIfFatal("append to the journal", err) // After a transient error, the next append reuses this position.
 	}
-	a := appended{make([]raft.Log, len(entries)), end}
+	a := pendingAppend{make([]raft.Log, len(entries)), end}
 	for i, e := range entries {
 		a.entries[i] = *e
 	}
@@ -182,8 +182,8 @@ func (l *Log) add(entries []*raft.Log) (uint64, error) {
 	return end.at, nil
 }
 
-// follow says whether entries go on where the log ends, without a gap.
-func (l *Log) follow(entries []*raft.Log) bool {
+// extendsLog reports whether entries are consecutive and directly follow the end of the log.
+func (l *Log) extendsLog(entries []*raft.Log) bool {
 	l.mu.Lock()
 	last := l.last
 	l.mu.Unlock()
@@ -198,9 +198,9 @@ func (l *Log) follow(entries []*raft.Log) bool {
 	return true
 }
 
-// makeRoom waits until an append of this size fits, and says where it goes. What the store below has is only written over
-// once the marks say so durably. changing is held.
-func (l *Log) makeRoom(size uint64) (place, error) {
+// reserve waits until a record of the given size fits and returns its position. Flushed records are overwritten only
+// after durable marks have released them. The caller must hold appendMu.
+func (l *Log) reserve(size uint64) (position, error) {
 	for {
 		l.mu.Lock()
 		tail, room, err := l.tail, l.ring.capacity-(l.tail.at-l.marked.filled.at), l.failed
@@ -210,27 +210,27 @@ func (l *Log) makeRoom(size uint64) (place, error) {
 		case err != nil || size <= room:
 			return tail, err
 		case moved:
-			err = l.mark()
+			err = l.syncMarks()
 		default:
-			l.filling.take()
-			err = l.fill()
-			l.filling.give()
+			l.flushMu.lock()
+			err = l.flush()
+			l.flushMu.unlock()
 		}
 		if err != nil {
-			return place{}, err
+			return position{}, err
 		}
 	}
 }
 
-// judge gives an error on, nil too, and ends the log if it does not pass.
-func (l *Log) judge(doing string, err error) error {
+// failIfFatal returns nil and transient errors unchanged. Any other error fails the log.
+func (l *Log) failIfFatal(doing string, err error) error {
 	if err == nil || l.cfg.Passing(err) {
 		return err
 	}
 	return l.fail(doing, err)
 }
 
-// fail ends the log and gives the reason.
+// fail puts the log into the failed state and returns its first fatal error.
 func (l *Log) fail(doing string, err error) error {
 	l.mu.Lock()
 	first := l.failed == nil

@@ -9,50 +9,51 @@ import (
 )
 
 const (
-	magic = "holtjrn\x01" // the last byte is the version of the format
-	// copies of the same marks lie in blocks of their own, so that one may be damaged.
+	magic = "holtjrn\x01" // the last byte is the format version
+	// copies is the number of copies of each generation of marks. Each has its own block, so one may be damaged.
 	copies = 2
-	// generations of marks are in the file. A start does not know whether the newest that it reads are durable, and writes the next
-	// to a place of their own: that may fail for six starts in a row (on a full disk three) before the last durable ones are in danger.
+	// generations is the number of generations of marks in the file. Open cannot know whether the newest marks that it
+	// reads are durable, so it writes to the next slot. That can fail for six consecutive starts (three on a full disk)
+	// before the last durable marks are at risk.
 	generations = 8
 	slots       = generations * copies
 	ringOffset  = slots * blockBytes
 	marksBytes  = 68
-	// IDBytes is the length of a folder's id.
+	// IDBytes is the length of a store ID.
 	IDBytes = 16
 )
 
 var (
-	// ErrDamaged says that the journal does not hold any more what was acknowledged.
+	// ErrDamaged indicates that the journal no longer holds all acknowledged entries.
 	ErrDamaged = errors.New("the journal is damaged")
-	// ErrForeign says that the journal is another folder's.
-	ErrForeign = errors.New("the journal belongs to another folder")
+	// ErrForeign indicates that the journal belongs to another data directory.
+	ErrForeign = errors.New("the journal belongs to another data directory")
 
-	errContradiction = errors.New("its marks contradict themselves")
+	errInconsistentMarks = errors.New("its header is inconsistent")
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// place is a position between two records, and the checksum that the next one runs on from.
-type place struct {
+// position is a boundary between two records, with the checksum that the next record is chained to.
+type position struct {
 	at  uint64
 	sum uint32
 }
 
-// marks are what a journal says of itself.
+// marks is the header of the journal.
 type marks struct {
-	number   uint64 // of these marks, one more each time
+	number   uint64 // generation number; increases by one with each write
 	capacity uint64
 	id       [IDBytes]byte
-	filled   place // the store below has all before it, durably
-	sealed   place // all before it was durable when the marks were written; not before filled
+	filled   position // everything before this is durable in the backing store
+	sealed   position // everything before this was durable when the marks were written; at least filled
 }
 
-// check says whether marks can be those of a journal.
+// check returns an error if the marks are inconsistent.
 func (m marks) check() error {
 	sized := m.capacity > 0 && m.capacity <= maxCapacity && m.capacity%blockBytes == 0
 	if !sized || m.filled.at%blockBytes != 0 || m.sealed.at-m.filled.at > m.capacity {
-		return errContradiction
+		return errInconsistentMarks
 	}
 	return nil
 }
@@ -62,7 +63,7 @@ func (m marks) encode() []byte {
 	b = binary.BigEndian.AppendUint64(b, m.number)
 	b = binary.BigEndian.AppendUint64(b, m.capacity)
 	b = append(b, m.id[:]...)
-	for _, p := range []place{m.filled, m.sealed} {
+	for _, p := range []position{m.filled, m.sealed} {
 		b = binary.BigEndian.AppendUint64(b, p.at)
 		b = binary.BigEndian.AppendUint32(b, p.sum)
 	}
@@ -70,7 +71,7 @@ func (m marks) encode() []byte {
 	return b[:blockBytes]
 }
 
-// decodeMarks reads one copy; false when it is not whole.
+// decodeMarks decodes one copy of the marks and reports whether it is intact.
 func decodeMarks(b []byte) (m marks, ok bool) {
 	body, sum := b[:marksBytes-4], binary.BigEndian.Uint32(b[marksBytes-4:])
 	if string(b[:len(magic)]) != magic || crc32.Checksum(body, castagnoli) != sum {
@@ -79,24 +80,24 @@ func decodeMarks(b []byte) (m marks, ok bool) {
 	m.number = binary.BigEndian.Uint64(b[8:])
 	m.capacity = binary.BigEndian.Uint64(b[16:])
 	copy(m.id[:], b[24:])
-	m.filled = place{binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint32(b[48:])}
-	m.sealed = place{binary.BigEndian.Uint64(b[52:]), binary.BigEndian.Uint32(b[60:])}
+	m.filled = position{binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint32(b[48:])}
+	m.sealed = position{binary.BigEndian.Uint64(b[52:]), binary.BigEndian.Uint32(b[60:])}
 	return m, true
 }
 
-// write writes marks in the place of the oldest, without syncing them.
+// write overwrites the oldest generation with m. It does not sync.
 func (m marks) write(f File) error {
 	first := m.number % generations * copies
 	for slot := first; slot < first+copies; slot++ {
 		if _, err := f.WriteAt(m.encode(), int64(slot*blockBytes)); err != nil {
-			return fmt.Errorf("write marks: %w", err)
+			return fmt.Errorf("write the journal header: %w", err)
 		}
 	}
 	return nil
 }
 
-// renew writes marks durably, as the next ones.
-func (m *marks) renew(f File) error {
+// writeNext durably writes m as the next generation.
+func (m *marks) writeNext(f File) error {
 	m.number++
 	if err := m.write(f); err != nil {
 		return err
@@ -107,22 +108,22 @@ func (m *marks) renew(f File) error {
 	return nil
 }
 
-// readMarks finds the newest.
+// readMarks returns the newest intact marks in f.
 func readMarks(f File) (newest marks, err error) {
 	found := false
 	for slot := range int64(slots) {
 		b := make([]byte, marksBytes)
 		if _, err := f.ReadAt(b, slot*blockBytes); errors.Is(err, io.EOF) {
-			return marks{}, fmt.Errorf("%w: it is cut short", ErrDamaged)
+			return marks{}, fmt.Errorf("%w: the file is cut short", ErrDamaged)
 		} else if err != nil {
-			return marks{}, fmt.Errorf("read marks: %w", err)
+			return marks{}, fmt.Errorf("read the journal header: %w", err)
 		}
 		if m, ok := decodeMarks(b); ok && (!found || m.number > newest.number) {
 			newest, found = m, true
 		}
 	}
 	if !found {
-		return marks{}, fmt.Errorf("%w: it has no marks, or those of a newer program", ErrDamaged)
+		return marks{}, fmt.Errorf("%w: it has no valid header, or was written by a newer version of holt", ErrDamaged)
 	}
 	if err := newest.check(); err != nil {
 		return marks{}, fmt.Errorf("%w: %w", ErrDamaged, err)

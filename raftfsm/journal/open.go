@@ -10,9 +10,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Open reads a journal, stores below what is in it, and gives the log that both are. It returns ErrDamaged when something
-// that was acknowledged cannot be read, and ErrForeign when the journal belongs to another folder; the file is then as it
-// was, and open.
+// Open recovers the journal's entries into the backing store and returns the combined log. It returns ErrDamaged if
+// acknowledged entries cannot be read, and ErrForeign if the journal belongs to another data directory. In both cases
+// the file is left unchanged and open.
 func Open(cfg Config) (*Log, error) {
 	l, err := open(cfg)
 	if err != nil {
@@ -22,10 +22,10 @@ func Open(cfg Config) (*Log, error) {
 	return l, nil
 }
 
-// open is Open without the goroutine.
+// open is like Open, but does not start the background goroutine.
 func open(cfg Config) (*Log, error) {
 	l := &Log{
-		cfg: cfg, changing: make(token, 1), filling: make(token, 1), syncing: make(token, 1),
+		cfg: cfg, appendMu: make(chanMutex, 1), flushMu: make(chanMutex, 1), syncMu: make(chanMutex, 1),
 		wake: make(chan struct{}, 1), stop: make(chan struct{}), ended: make(chan struct{}),
 	}
 	m, err := readMarks(cfg.File)
@@ -36,39 +36,39 @@ func open(cfg Config) (*Log, error) {
 		return nil, ErrForeign
 	}
 	l.ring = ring{cfg.File, m.capacity}
-	f, err := l.read(m)
+	f, err := l.readRecords(m)
 	if err != nil {
 		return nil, err
 	}
-	switch err = l.empty(entriesOf(f.appends)); {
+	switch err = l.storeRecovered(entriesOf(f.appends)); {
 	case err == nil:
-		return l, l.begin(m, f.end)
+		return l, l.startEmpty(m, f.end)
 	case cfg.Passing(err):
-		return l, l.resume(m, f)
+		return l, l.startWithPending(m, f)
 	}
 	return nil, err
 }
 
-// found is what is in the journal.
-type found struct {
-	appends []appended
-	end     place  // behind the last
-	ring    []byte // all of it, from filled on
+// recovered holds the contents of the journal at startup.
+type recovered struct {
+	appends []pendingAppend
+	end     position // end of the last record
+	ring    []byte   // the whole ring, starting at filled
 }
 
-// read reads the journal.
-func (l *Log) read(m marks) (*found, error) {
+// readRecords reads and validates the records from m.filled onwards.
+func (l *Log) readRecords(m marks) (*recovered, error) {
 	b, err := l.ring.read(m.filled.at)
 	if err != nil {
 		return nil, err
 	}
-	f, sealed := &found{end: m.filled, ring: b}, m.filled == m.sealed
+	f, sealed := &recovered{end: m.filled, ring: b}, m.filled == m.sealed
 	for {
 		entries, end, ok := readRecord(b[f.end.at-m.filled.at:], f.end)
 		if !ok {
 			break
 		}
-		f.appends, f.end = append(f.appends, appended{entries, end}), end
+		f.appends, f.end = append(f.appends, pendingAppend{entries, end}), end
 		sealed = sealed || end == m.sealed
 	}
 	if !sealed {
@@ -77,30 +77,31 @@ func (l *Log) read(m marks) (*found, error) {
 	all := entriesOf(f.appends)
 	for i, e := range all {
 		if want := all[0].Index + uint64(i); e.Index != want {
-			return nil, fmt.Errorf("%w: entry %d stands where %d should", ErrDamaged, e.Index, want)
+			return nil, fmt.Errorf("%w: found entry %d, expected entry %d", ErrDamaged, e.Index, want)
 		}
 	}
 	return f, nil
 }
 
-// empty stores all that is in the journal below, where most of it may be already.
-func (l *Log) empty(all []*raft.Log) error {
+// storeRecovered writes the recovered entries to the backing store, which may already have most of them.
+func (l *Log) storeRecovered(all []*raft.Log) error {
 	if len(all) == 0 {
 		return nil
 	}
-	if err := l.fits(all); err != nil {
+	if err := l.checkContinuity(all); err != nil {
 		return err
 	}
-	for some := range slices.Chunk(all, FillEntries) {
-		if err := l.cfg.Below.StoreLogs(some); err != nil {
-			return fmt.Errorf("empty the journal: %w", err)
+	for batch := range slices.Chunk(all, FillEntries) {
+		if err := l.cfg.Below.StoreLogs(batch); err != nil {
+			return fmt.Errorf("move the journal's entries to the log store: %w", err)
 		}
 	}
 	return nil
 }
 
-// fits says whether the journal goes on where the store below ends, or agrees with it. If not, one of them is a copy of another time.
-func (l *Log) fits(all []*raft.Log) error {
+// checkContinuity checks that the entries continue the backing store's log or agree with it where they overlap. If they
+// do not, one of the two files is a copy from another time.
+func (l *Log) checkContinuity(all []*raft.Log) error {
 	first, err1 := l.cfg.Below.FirstIndex()
 	last, err2 := l.cfg.Below.LastIndex()
 	if err := errors.Join(err1, err2); err != nil || last == 0 {
@@ -108,7 +109,7 @@ func (l *Log) fits(all []*raft.Log) error {
 	}
 	from, to := all[0].Index, all[len(all)-1].Index
 	if from > last+1 || to+1 < first {
-		return fmt.Errorf("%w: it has entries %d to %d, and the log behind it %d to %d", ErrDamaged, from, to, first, last)
+		return fmt.Errorf("%w: it has entries %d to %d, but the log store has entries %d to %d", ErrDamaged, from, to, first, last)
 	}
 	common := min(to, last)
 	if common < max(from, first) {
@@ -119,27 +120,29 @@ func (l *Log) fits(all []*raft.Log) error {
 		return fmt.Errorf("compare entry %d: %w", common, err)
 	}
 	if want := all[common-from].Term; e.Term != want {
-		return fmt.Errorf("%w: entry %d is of term %d, and of term %d in the log behind it", ErrDamaged, common, want, e.Term)
+		return fmt.Errorf("%w: entry %d has term %d in the journal, but term %d in the log store", ErrDamaged, common, want, e.Term)
 	}
 	return nil
 }
 
-// begin makes the journal an empty one. No record that lies behind its end has a checksum that runs on from a number drawn at random.
-func (l *Log) begin(m marks, end place) error {
-	m.filled = place{end.at, rand.Uint32()}
+// startEmpty continues with an empty journal. It restarts the checksum chain from a random value, so that no stale
+// record after the end can be accepted.
+func (l *Log) startEmpty(m marks, end position) error {
+	m.filled = position{end.at, rand.Uint32()}
 	return l.start(m, m.filled)
 }
 
-// resume leaves in the journal what is there, since the store below has no room for it. What is not sealed is written anew, and nothing is left
-// behind it. (This alone writes to blocks that may hold what was acknowledged, and what it writes there is the same.)
-func (l *Log) resume(m marks, f *found) error {
-	// What lies before filled is written over, too, and the marks that were read may be lost with the power.
-	if err := m.renew(l.ring.file); err != nil {
+// startWithPending leaves the recovered entries in the journal, because the backing store's disk is full. It rewrites
+// the unsealed records and zeroes the rest of the ring. This is the only write to blocks that may hold acknowledged
+// entries, and it does not change their content.
+func (l *Log) startWithPending(m marks, f *recovered) error {
+	// The space before filled is zeroed too, so the marks that release it must be durable first.
+	if err := m.writeNext(l.ring.file); err != nil {
 		return err
 	}
 	clear(f.ring[f.end.at-m.filled.at:])
 	if err := l.ring.write(f.ring[m.sealed.at-m.filled.at:], m.sealed.at); err != nil {
-		return fmt.Errorf("write the journal anew: %w", err)
+		return fmt.Errorf("rewrite the journal: %w", err)
 	}
 	if err := l.ring.file.Sync(); err != nil {
 		return fmt.Errorf("sync the journal: %w", err)
@@ -148,19 +151,19 @@ func (l *Log) resume(m marks, f *found) error {
 	return l.start(m, f.end)
 }
 
-// start writes the first marks of this process, after those that were read. All up to end is durable.
-func (l *Log) start(m marks, end place) error {
+// start writes this process's first marks as the generation after m. Everything up to end must be durable.
+func (l *Log) start(m marks, end position) error {
 	m.sealed = end
-	if err := m.renew(l.ring.file); err != nil {
+	if err := m.writeNext(l.ring.file); err != nil {
 		return err
 	}
 	l.tail, l.durable, l.filled = end, end, m.filled
-	l.marked, l.markedAt, l.watch.seen = m, time.Now(), end.at
-	return l.look()
+	l.marked, l.markedAt, l.worker.seen = m, time.Now(), end.at
+	return l.loadBounds()
 }
 
-// look finds out where the log begins and ends.
-func (l *Log) look() (err error) {
+// loadBounds sets the first and last index of the log.
+func (l *Log) loadBounds() (err error) {
 	first, err1 := l.cfg.Below.FirstIndex()
 	last, err2 := l.cfg.Below.LastIndex()
 	if n := len(l.pending); n > 0 {

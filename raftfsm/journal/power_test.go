@@ -297,11 +297,11 @@ func (s *sim) entries(at uint64) (entries []*raft.Log) {
 func (s *sim) aside() {
 	switch s.rng.IntN(4) {
 	case 0:
-		s.log.tend()
+		s.log.maintain()
 	case 1:
-		s.log.filling.take()
-		_ = s.log.fill() // if it fails, so does what comes next
-		s.log.filling.give()
+		s.log.flushMu.lock()
+		_ = s.log.flush() // if it fails, so does what comes next
+		s.log.flushMu.unlock()
 	}
 }
 
@@ -387,7 +387,7 @@ func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
 			l, err := m.open()
 			must(t, err)
 			must(t, l.StoreLogs(run(1, 1)))
-			must(t, l.fill())
+			must(t, l.flush())
 			must(t, l.StoreLogs(run(2, 2)))
 			time.Sleep(2 * SealEvery)
 			m.left, m.failing = 4, true // the record, two copies and a sync

@@ -13,20 +13,21 @@ const (
 	entryHead  = 37
 )
 
-// blocks is the length of so many blocks as n bytes need.
-func blocks(n int) int { return (n + blockBytes - 1) / blockBytes * blockBytes }
+// roundToBlocks rounds n bytes up to a multiple of the block size.
+func roundToBlocks(n int) int { return (n + blockBytes - 1) / blockBytes * blockBytes }
 
-// recordBytes is what the record of an append takes.
+// recordBytes returns the size of the record for entries, including padding.
 func recordBytes(entries []*raft.Log) uint64 {
 	n := recordHead
 	for _, e := range entries {
 		n += entryHead + len(e.Data) + len(e.Extensions)
 	}
-	return uint64(blocks(n))
+	return uint64(roundToBlocks(n))
 }
 
-// makeRecord writes the record of entries over b, for the place where it goes, and gives the place behind it.
-func makeRecord(b []byte, from place, entries []*raft.Log) ([]byte, place) {
+// makeRecord encodes entries as a record that starts at from, reusing the buffer b. It returns the record and the
+// position of its end.
+func makeRecord(b []byte, from position, entries []*raft.Log) ([]byte, position) {
 	b = append(b[:0], make([]byte, recordHead)...)
 	for _, e := range entries {
 		b = binary.BigEndian.AppendUint64(b, e.Index)
@@ -43,12 +44,13 @@ func makeRecord(b []byte, from place, entries []*raft.Log) ([]byte, place) {
 	binary.BigEndian.PutUint64(b[8:], from.at)
 	sum := crc32.Update(from.sum, castagnoli, b[4:])
 	binary.BigEndian.PutUint32(b, sum)
-	b = append(b, make([]byte, blocks(len(b))-len(b))...)
-	return b, place{from.at + uint64(len(b)), sum}
+	b = append(b, make([]byte, roundToBlocks(len(b))-len(b))...)
+	return b, position{from.at + uint64(len(b)), sum}
 }
 
-// readRecord reads the record that b, whole blocks, begins with. False says that none follows on from. The entries share b.
-func readRecord(b []byte, from place) (entries []raft.Log, end place, ok bool) {
+// readRecord decodes the record at the start of b, which consists of whole blocks. ok is false if there is no valid
+// record chained to from. The entries share memory with b.
+func readRecord(b []byte, from position) (entries []raft.Log, end position, ok bool) {
 	if len(b) == 0 {
 		return nil, from, false
 	}
@@ -68,10 +70,10 @@ func readRecord(b []byte, from place) (entries []raft.Log, end place, ok bool) {
 		}
 		entries, rest = append(entries, e), rest[n:]
 	}
-	return entries, place{from.at + uint64(blocks(len(b))), sum}, true
+	return entries, position{from.at + uint64(roundToBlocks(len(b))), sum}, true
 }
 
-// readEntry reads the entry that b begins with and says how long it is, 0 when it is not whole.
+// readEntry decodes the entry at the start of b. The returned length is 0 if the entry is truncated.
 func readEntry(b []byte) (e raft.Log, length int) {
 	if len(b) < entryHead {
 		return e, 0

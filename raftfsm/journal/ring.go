@@ -6,36 +6,36 @@ import (
 	"io"
 )
 
-// File is what a journal lies in. Its methods may be called at the same time.
+// File is the storage of a journal. It must be safe for concurrent use.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
-	// Sync makes durable all that was written before it was called. After an error it is not known what is, and a second
-	// call that succeeds proves nothing.
+	// Sync makes all earlier writes durable. After an error their state is unknown, and a later successful call does
+	// not prove that they are durable.
 	Sync() error
 	Close() error
 }
 
 const (
-	// MaxPendingBytes is the size of a member's ring. It bounds the entries that the store below lacks, in the file and in
-	// memory. An append that finds no room waits until the store below has taken some.
+	// MaxPendingBytes is the capacity of a member's ring. It limits the entries that are not yet in the backing store,
+	// both on disk and in memory. When the ring is full, an append waits for a flush.
 	MaxPendingBytes = 8 << 20
-	// blockBytes is what a disk may lose when the power fails while it writes any part of it. It is also the unit of the
-	// page cache, which would have to read a block of which only a part is written.
+	// blockBytes is the unit that a disk may lose if the power fails while any part of it is being written. It is also
+	// the page size: a partial write could force the kernel to read the page first.
 	blockBytes = 4096
-	// makeStep is how many bytes Make writes at a time.
+	// makeStep is the number of bytes that Make writes at a time.
 	makeStep = 1 << 20
-	// maxCapacity bounds what is read of a file that says how large it is.
+	// maxCapacity limits the capacity that the marks may claim, and so the memory that Open allocates.
 	maxCapacity = 1 << 30
 )
 
-// Make makes an empty journal with a ring of so many bytes, a multiple of 4096, in a new file. It is durable but for the
-// file's name. All of it is written, so that no later sync has anything but data to write. The id is that of the folder
-// it belongs to.
+// Make creates an empty journal in a new file, for the data directory with the store ID id. capacity is the size of the
+// ring and must be a multiple of 4096. The contents are durable on return, but the caller must sync the directory
+// entry. Every block is written in advance, so later syncs have no metadata to update.
 func Make(f File, id [IDBytes]byte, capacity uint64) error {
 	m := marks{capacity: capacity, id: id}
 	if err := m.check(); err != nil {
-		return fmt.Errorf("make a journal of %d bytes: %w", capacity, err)
+		return fmt.Errorf("create a journal of %d bytes: %w", capacity, err)
 	}
 	zeros := make([]byte, min(makeStep, ringOffset+capacity))
 	for at, size := uint64(0), ringOffset+capacity; at < size; at += uint64(len(zeros)) {
@@ -49,16 +49,16 @@ func Make(f File, id [IDBytes]byte, capacity uint64) error {
 	return f.Sync()
 }
 
-// ring is the part of a file where the records are.
+// ring is the part of the file that holds the records.
 type ring struct {
 	file     File
 	capacity uint64
 }
 
-// share is how many bytes of records are worth a transaction below.
-func (r ring) share() uint64 { return r.capacity / FillShare }
+// flushThreshold returns the number of pending bytes that starts a background flush.
+func (r ring) flushThreshold() uint64 { return r.capacity / FillShare }
 
-// write puts whole blocks at a position; they may go on at the ring's beginning.
+// write writes whole blocks at a position, wrapping around the end of the ring if necessary.
 func (r ring) write(b []byte, at uint64) error {
 	in := at % r.capacity
 	n := min(uint64(len(b)), r.capacity-in)
@@ -69,7 +69,7 @@ func (r ring) write(b []byte, at uint64) error {
 	return err
 }
 
-// read is all of the ring, from a position on.
+// read returns the whole ring, rotated to start at the position from.
 func (r ring) read(from uint64) ([]byte, error) {
 	b := make([]byte, r.capacity)
 	in := from % r.capacity
@@ -79,9 +79,9 @@ func (r ring) read(from uint64) ([]byte, error) {
 	}{{b[:r.capacity-in], in}, {b[r.capacity-in:], 0}} {
 		n, err := r.file.ReadAt(part.b, int64(ringOffset+part.at))
 		switch {
-		case n == len(part.b): // an error may say that this was the end
+		case n == len(part.b): // ReadAt may return io.EOF together with a full read.
 		case errors.Is(err, io.EOF):
-			return nil, fmt.Errorf("%w: it is cut short", ErrDamaged)
+			return nil, fmt.Errorf("%w: the file is cut short", ErrDamaged)
 		default:
 			return nil, fmt.Errorf("read the journal: %w", err)
 		}

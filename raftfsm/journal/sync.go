@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// syncTo returns once all before a position is durable.
+// syncTo returns once everything before the position at is durable.
 func (l *Log) syncTo(at uint64) error {
-	l.syncing.take()
-	defer l.syncing.give()
+	l.syncMu.lock()
+	defer l.syncMu.unlock()
 	l.mu.Lock()
 	done, err := l.durable.at >= at, l.failed
 	l.mu.Unlock()
@@ -18,21 +18,22 @@ func (l *Log) syncTo(at uint64) error {
 	return l.sync(false)
 }
 
-// mark writes marks durably: of all that is synced and below by now.
-func (l *Log) mark() error {
-	l.syncing.take()
-	defer l.syncing.give()
+// syncMarks durably writes marks that cover everything synced and flushed so far.
+func (l *Log) syncMarks() error {
+	l.syncMu.lock()
+	defer l.syncMu.unlock()
 	return l.sync(true)
 }
 
-// sync makes durable what was written, and with it new marks, if they are wanted or the old ones are old. syncing is held.
+// sync makes all written records durable. It also writes new marks if wanted is true, or if the current ones are out of
+// date and older than SealEvery. The caller must hold syncMu.
 func (l *Log) sync(wanted bool) error {
 	l.mu.Lock()
 	tail, next, err := l.tail, l.marked, l.failed
 	next.number++
 	next.filled, next.sealed = l.filled, l.durable
-	news := next.filled != l.marked.filled || next.sealed != l.marked.sealed
-	mark := wanted || news && time.Since(l.markedAt) >= SealEvery
+	outdated := next.filled != l.marked.filled || next.sealed != l.marked.sealed
+	mark := wanted || outdated && time.Since(l.markedAt) >= SealEvery
 	l.mu.Unlock()
 	if err != nil {
 		return err
@@ -45,7 +46,7 @@ func (l *Log) sync(wanted bool) error {
 		case wanted:
 			return err
 		default:
-			mark = false // another time: the last ones are still there
+			mark = false // Try again later; the previous marks are still valid.
 		}
 	}
 	if err := l.ring.file.Sync(); err != nil {
@@ -59,40 +60,41 @@ func (l *Log) sync(wanted bool) error {
 	return nil
 }
 
-// watch is what the goroutine beside the appends knows of them.
-type watch struct {
-	seen  uint64 // position up to which all was durable when it looked last
-	again bool   // it will look again by itself
-	full  bool   // the store below had no room when it looked last
+// workerState is the state of the background goroutine as of its last run.
+type workerState struct {
+	seen      uint64 // the durable position that it saw
+	scheduled bool   // whether it is already scheduled to run again
+	full      bool   // whether the backing store's disk was full
 }
 
-// hint wakes the goroutine if there is something for it to do that it does not know of.
-func (l *Log) hint() {
+// wakeWorker wakes the background goroutine if there is work for which it is not already scheduled.
+func (l *Log) wakeWorker() {
 	l.mu.Lock()
-	due := !l.watch.again || l.isHeavy() && !l.watch.full
-	l.watch.again = true
+	due := !l.worker.scheduled || l.needsFlush() && !l.worker.full
+	l.worker.scheduled = true
 	l.mu.Unlock()
 	if !due {
 		return
 	}
 	select {
 	case l.wake <- struct{}{}:
-	default: // it will look
+	default: // A wakeup is already pending.
 	}
 }
 
-// isHeavy says whether there is enough for a transaction below. mu is held.
-func (l *Log) isHeavy() bool { return l.tail.at-l.filled.at >= l.ring.share() }
+// needsFlush reports whether enough is pending for a background flush. The caller must hold mu.
+func (l *Log) needsFlush() bool { return l.tail.at-l.filled.at >= l.ring.flushThreshold() }
 
-// run looks after the journal beside the appends, until the log is closed.
+// run flushes and seals the journal in the background until the log is closed.
 func (l *Log) run() {
 	defer close(l.ended)
 	for again := time.Duration(0); l.pause(again); {
-		again = l.tend()
+		again = l.maintain()
 	}
 }
 
-// pause waits for so long, or until hint wakes it; 0 is for as long as that takes. False says that the log is being closed.
+// pause waits until d has elapsed or wakeWorker is called. If d is 0, there is no timeout. It returns false if the log
+// is closing.
 func (l *Log) pause(d time.Duration) bool {
 	var over <-chan time.Time
 	if d > 0 {
@@ -109,12 +111,12 @@ func (l *Log) pause(d time.Duration) bool {
 	return true
 }
 
-// tend moves appends down if there are many, and seals the last ones if no more came since it looked last. It says when to
-// call it again, 0 for not before hint says so.
-func (l *Log) tend() (again time.Duration) {
-	full := l.relieve() != nil
+// maintain flushes pending appends if there are enough, and seals the last ones if the log has been idle since the
+// previous call. It returns the delay until the next call, or 0 to wait for wakeWorker.
+func (l *Log) maintain() (again time.Duration) {
+	full := l.flushBacklog() != nil
 	l.mu.Lock()
-	sealed, idle := l.marked.sealed == l.durable, l.watch.seen == l.durable.at
+	sealed, idle := l.marked.sealed == l.durable, l.worker.seen == l.durable.at
 	switch {
 	case l.failed != nil:
 	case !sealed:
@@ -122,42 +124,42 @@ func (l *Log) tend() (again time.Duration) {
 	case full:
 		again = RetryEvery
 	}
-	l.watch = watch{seen: l.durable.at, again: again > 0, full: full}
+	l.worker = workerState{seen: l.durable.at, scheduled: again > 0, full: full}
 	l.mu.Unlock()
 	if again == SealEvery && idle {
-		_ = l.mark() // if that fails, the log has, or it is tried again
+		_ = l.syncMarks() // An error either fails the log or is retried on the next call.
 	}
 	return again
 }
 
-// relieve moves appends down until there are few.
-func (l *Log) relieve() error {
+// flushBacklog flushes until the pending appends are below the threshold.
+func (l *Log) flushBacklog() error {
 	for {
 		l.mu.Lock()
-		heavy := l.isHeavy()
+		heavy := l.needsFlush()
 		l.mu.Unlock()
 		if !heavy {
 			return nil
 		}
-		l.filling.take()
-		err := l.fill()
-		l.filling.give()
+		l.flushMu.lock()
+		err := l.flush()
+		l.flushMu.unlock()
 		if err != nil {
 			return err
 		}
 	}
 }
 
-// Close seals what was acknowledged and closes the file. It waits for calls under way; later ones fail.
+// Close seals the acknowledged entries and closes the file. It waits for writes in flight, and later writes fail.
 func (l *Log) Close() (err error) {
 	l.closing.Do(func() {
 		close(l.stop)
 		<-l.ended
-		for _, t := range []token{l.changing, l.filling, l.syncing} {
-			t.take()
-			defer t.give()
+		for _, t := range []chanMutex{l.appendMu, l.flushMu, l.syncMu} {
+			t.lock()
+			defer t.unlock()
 		}
-		for range 2 { // the first syncs appends that nobody waited for, the second seals them
+		for range 2 { // The first pass syncs any unsynced appends, and the second seals them.
 			if l.marked.sealed != l.tail && l.failed == nil && err == nil {
 				err = l.sync(true)
 			}

@@ -200,10 +200,10 @@ func TestPlacesAreInTheOrderOfTheTree(t *testing.T) {
 		name := fmt.Sprintf("%s/%c%d", dirs[rng.IntN(len(dirs))], "-.09az"[rng.IntN(6)], rng.IntN(500))
 		m.Apply(&znode.Txn{Ops: []znode.Op{withTTL(name, time.Duration(1+rng.IntN(3))*time.Millisecond)}})
 	}
-	var last place
+	var last dueKey
 	n := 0
 	for z := range m.State().Tree.Due(1 << 60) {
-		p := placeOf(z)
+		p := dueKeyOf(z)
 		if !last.before(p) || p.before(last) {
 			t.Fatalf("%+v, then %+v", last, p)
 		}

@@ -10,63 +10,64 @@ import (
 )
 
 const (
-	// CheckEvery is the longest time between two checks of what is due: a znode with a short TTL and a change of leader are
-	// noticed by then.
+	// CheckEvery is the longest interval between checks. It bounds the delay in noticing a short TTL or a change of
+	// leader.
 	CheckEvery = time.Second
-	// LeaderGrace is how long a new leader lets other writes go first.
+	// LeaderGrace is how long a new leader waits before reaping, so that pending writes are applied first.
 	LeaderGrace = time.Second
-	// MaxPerSecond bounds the znodes that are proposed to be reaped.
+	// MaxPerSecond limits the deletions proposed per second.
 	MaxPerSecond = 1000
-	// BatchSize bounds those proposed together, each in a transaction of its own. Larger ones would be in the way of
-	// other writes, smaller ones cost more.
+	// BatchSize limits the deletions proposed together, each in its own transaction. Larger batches would delay other
+	// writes, and smaller ones cost more per znode.
 	BatchSize = 64
-	// RetryAfter is how long what was refused rests, unless it was changed meanwhile.
+	// RetryAfter is the delay before a rejected deletion of an unchanged znode is retried.
 	RetryAfter = 10 * time.Second
 
-	// batchPause is between two batches.
+	// batchPause is the delay between batches.
 	batchPause = time.Second * BatchSize / MaxPerSecond
-	// failPause is how long to wait when nobody carries out a batch, or nobody knows whether it was.
+	// failPause is the delay after a batch has failed or its outcome is unknown.
 	failPause = time.Second
-	// proposeTimeout bounds how long a batch may take; then its outcome is unknown.
+	// proposeTimeout limits the wait for a batch. After that its outcome is unknown.
 	proposeTimeout = 5 * time.Second
 )
 
-// Member is what a reaper needs of the member it is on.
+// Member is the part of a cluster member that a Reaper uses.
 type Member interface {
-	// State is this member's own, without waiting for anyone.
+	// State returns the member's local state without blocking.
 	State() (*znode.State, error)
-	// LeaderTerm says whether this member leads, in which term, and has applied an entry of it. It does not wait.
+	// LeaderTerm returns the current term and reports whether this member is the leader and has applied an entry of
+	// that term. It does not block.
 	LeaderTerm() (term uint64, leads bool)
-	// ProposeAll carries out transactions, each for itself, and gives their results. Errors are those of package command.
+	// ProposeAll applies independent transactions and returns their results. Errors are those of package command.
 	ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error)
 }
 
-// Config is what a Reaper is made of.
+// Config configures a Reaper.
 type Config struct {
-	// Member is whose state is looked at, and who proposes. It must be there.
+	// Member provides the state and proposes the deletions. It is required.
 	Member Member
-	// Logger gets what happens, at debug. Nil: nobody does.
+	// Logger receives debug messages. If it is nil, they are discarded.
 	Logger *slog.Logger
-	// Now is the clock that the member gives entries their time by. Default time.Now.
+	// Now is the clock with which the member timestamps log entries. The default is time.Now.
 	Now func() time.Time
-	// Reaped is told of each batch how many znodes of a mode it took: znode.Container or znode.PersistentWithTTL. It must not
-	// wait. Those of unknown outcome are not counted. Nil: nobody is told.
+	// Reaped, if not nil, is called after each batch with the number of deleted znodes of one mode: znode.Container or
+	// znode.PersistentWithTTL. Deletions with an unknown outcome are not counted. It must not block.
 	Reaped func(mode znode.Mode, n int)
 }
 
-// Reaper is the one goroutine.
+// Reaper deletes expired znodes in a background goroutine.
 type Reaper struct {
 	cfg    Config
-	ctx    context.Context // ends it
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	// Of the goroutine alone.
-	term  uint64 // in which it reaps; 0: it does not lead
+	// The remaining fields are used only by the goroutine.
+	term  uint64 // the term in which this member leads, or 0
 	sweep sweep
 }
 
-// Start begins to work.
+// Start starts a Reaper.
 func Start(cfg Config) *Reaper {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
@@ -83,7 +84,7 @@ func Start(cfg Config) *Reaper {
 	return r
 }
 
-// Close ends it, and waits for that. What is proposed may be carried out all the same.
+// Close stops the reaper and waits for its goroutine. A batch that was already proposed may still be applied.
 func (r *Reaper) Close() error {
 	r.cancel()
 	r.wg.Wait()
@@ -98,13 +99,13 @@ func (r *Reaper) run() {
 		case <-r.ctx.Done():
 			return
 		case <-timer.C:
-			timer.Reset(r.turn())
+			timer.Reset(r.tick())
 		}
 	}
 }
 
-// turn does what there is to do now, and says how long to wait then.
-func (r *Reaper) turn() time.Duration {
+// tick proposes at most one batch and returns the delay until the next tick.
+func (r *Reaper) tick() time.Duration {
 	term, leads := r.cfg.Member.LeaderTerm()
 	switch {
 	case !leads:
@@ -118,7 +119,7 @@ func (r *Reaper) turn() time.Duration {
 	if err != nil {
 		return CheckEvery
 	}
-	// Apply's time will not be less than this, or the clock was set back meanwhile.
+	// Apply will use at least this time, unless the clock is set back first.
 	now := max(s.Time, r.cfg.Now().UnixMilli())
 	batch, next := r.sweep.next(s.Tree, now)
 	if len(batch) == 0 {
@@ -130,17 +131,17 @@ func (r *Reaper) turn() time.Duration {
 	return batchPause
 }
 
-// propose has a batch carried out, and says whether it is known to have been.
+// propose proposes the deletion of a batch and reports whether its results are known.
 func (r *Reaper) propose(batch []*znode.Znode) bool {
 	txns := make([]znode.Txn, len(batch))
 	for i, n := range batch {
-		txns[i].Ops = []znode.Op{znode.ReapOp(n.Path(), seen(n))}
+		txns[i].Ops = []znode.Op{znode.ReapOp(n.Path(), tagOf(n))}
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, proposeTimeout)
 	defer cancel()
 	results, err := r.cfg.Member.ProposeAll(ctx, txns)
 	if err != nil {
-		r.cfg.Logger.Debug("znodes that are due were not reaped, or nobody knows", "znodes", len(batch), "term", r.term, "error", err)
+		r.cfg.Logger.Debug("deleting expired znodes failed or has an unknown outcome", "znodes", len(batch), "term", r.term, "error", err)
 		return false
 	}
 	var containers, ttls, refused int
@@ -157,25 +158,26 @@ func (r *Reaper) propose(batch []*znode.Znode) bool {
 			ttls++
 		}
 	}
-	r.sweep.passed(batch)
-	r.tell(znode.Container, containers)
-	r.tell(znode.PersistentWithTTL, ttls)
-	r.cfg.Logger.Debug("znodes were reaped", "containers", containers, "ttls", ttls, "refused", refused, "term", r.term)
+	r.sweep.advance(batch)
+	r.reportReaped(znode.Container, containers)
+	r.reportReaped(znode.PersistentWithTTL, ttls)
+	r.cfg.Logger.Debug("deleted expired znodes", "containers", containers, "ttls", ttls, "refused", refused, "term", r.term)
 	return true
 }
 
-func (r *Reaper) tell(m znode.Mode, n int) {
+func (r *Reaper) reportReaped(m znode.Mode, n int) {
 	if n > 0 {
 		r.cfg.Reaped(m, n)
 	}
 }
 
-// seen is what a znode is told by from what may be at its path later.
-func seen(n *znode.Znode) znode.Tag { return znode.Tag{Version: n.Version(), Czxid: n.Czxid()} }
+// tagOf returns a tag that distinguishes n from any later znode or version at the same path.
+func tagOf(n *znode.Znode) znode.Tag { return znode.Tag{Version: n.Version(), Czxid: n.Czxid()} }
 
-// unchanged says whether a znode was refused to be reaped as it was seen: it will be due in the next look as well. Of all
-// other refusals the next look knows better. A container that was used meanwhile has the same tag, but is due later.
+// unchanged reports whether the deletion of n was rejected although n had not changed, in which case the next scan
+// would select it again. Any other rejection is visible to the next scan. The expiry is compared too, because a
+// container that was used in the meantime keeps its tag.
 func unchanged(n *znode.Znode, res *znode.Result) bool {
 	found := res.Ops[0].Znode
-	return res.Code == znode.BadVersion && found != nil && seen(found) == seen(n) && placeOf(found) == placeOf(n)
+	return res.Code == znode.BadVersion && found != nil && tagOf(found) == tagOf(n) && dueKeyOf(found) == dueKeyOf(n)
 }

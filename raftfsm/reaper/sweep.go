@@ -8,36 +8,37 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// sweep is one pass over what is due, in the order of Tree.Due. What was reaped is gone, so that the next batch is whatever comes
-// first. Once something was refused that is due all the same, the pass goes on behind it, and begins again when it comes to
-// the end and RetryAfter is over.
+// sweep is one pass over the expired znodes in the order of Tree.Due. Deleted znodes leave the index, so each batch
+// normally starts at the front. After a deletion has been rejected, the pass continues after the last proposed znode
+// instead. It restarts once it has reached the end and RetryAfter has elapsed.
 type sweep struct {
-	refused bool      // something was
-	began   time.Time // with the first batch in which something was
-	after   place     // of the last znode that was proposed; counts only if something was refused
+	refused bool      // whether a deletion was rejected in this pass
+	began   time.Time // time of the first batch with a rejection
+	after   dueKey    // the last znode proposed; used only if refused is set
 }
 
-// next returns the next batch to propose, and when the znode after it is due, in ms since the Unix epoch; never: math.MaxInt64.
+// next returns the next batch to propose and the expiry of the znode that follows it, in milliseconds since the Unix
+// epoch. If there is no such znode, due is math.MaxInt64.
 func (w *sweep) next(t *znode.Tree, now int64) (batch []*znode.Znode, due int64) {
-	if batch, due = w.collect(t, now); len(batch) == 0 && w.rested() {
+	if batch, due = w.collect(t, now); len(batch) == 0 && w.retryDue() {
 		*w = sweep{}
 		batch, due = w.collect(t, now)
 	}
 	return batch, due
 }
 
-// rested says whether RetryAfter has passed since znodes were refused.
-func (w *sweep) rested() bool { return w.refused && time.Since(w.began) >= RetryAfter }
+// retryDue reports whether RetryAfter has elapsed since the first rejection.
+func (w *sweep) retryDue() bool { return w.refused && time.Since(w.began) >= RetryAfter }
 
-// collect is next of one pass.
+// collect is like next, but never restarts the pass.
 func (w *sweep) collect(t *znode.Tree, now int64) (batch []*znode.Znode, due int64) {
 	for n := range t.Due(math.MaxInt64) {
-		p := placeOf(n)
+		p := dueKeyOf(n)
 		switch {
 		case p.due > now:
 			return batch, p.due
 		case w.refused && !w.after.before(p):
-			continue // the scan is as long as there are refused ones
+			continue // The cost is proportional to the number of rejected znodes.
 		case len(batch) == BatchSize:
 			return batch, p.due
 		}
@@ -46,32 +47,32 @@ func (w *sweep) collect(t *znode.Tree, now int64) (batch []*znode.Znode, due int
 	return batch, math.MaxInt64
 }
 
-// passed notes that a batch was proposed. One that is not full was the end of the pass.
-func (w *sweep) passed(batch []*znode.Znode) {
+// advance records that a batch was proposed. A batch that is not full marks the end of the pass.
+func (w *sweep) advance(batch []*znode.Znode) {
 	if w.refused && w.began.IsZero() {
 		w.began = time.Now()
 	}
-	if len(batch) < BatchSize && w.rested() {
+	if len(batch) < BatchSize && w.retryDue() {
 		*w = sweep{}
 		return
 	}
-	w.after = placeOf(batch[len(batch)-1])
+	w.after = dueKeyOf(batch[len(batch)-1])
 }
 
-// place is where a znode is in the order of Tree.Due: by time, then by parent, then by name.
-type place struct {
+// dueKey is a znode's sort key in Tree.Due: expiry, then directory, then name.
+type dueKey struct {
 	due       int64
 	dir, name string
 }
 
-func placeOf(n *znode.Znode) place {
+func dueKeyOf(n *znode.Znode) dueKey {
 	due, _ := n.Due()
 	path := n.Path().String()
 	i := strings.LastIndexByte(path, '/')
-	return place{due, path[:i], path[i+1:]}
+	return dueKey{due, path[:i], path[i+1:]}
 }
 
-func (p place) before(q place) bool {
+func (p dueKey) before(q dueKey) bool {
 	if p.due != q.due {
 		return p.due < q.due
 	}

@@ -1,17 +1,18 @@
-// Package watch carries what transactions did from the state of this member to whoever watches it here.
+// Package watch delivers the events of applied transactions to the subscribers on one member.
 //
-// A Hub is given every new znode.State. Its one goroutine reads the records that are new in the state's history and finds
-// the subscriptions they are for. A subscription is a cursor into the history, with a Filter and a short queue in front of it
-// that saves those who keep up the reading.
+// The member publishes every new znode.State to a Hub. The hub's goroutine decodes the new history records and finds
+// the subscriptions that they match. A subscription is a cursor into the history with a Filter. It also has a short
+// queue, so a subscriber that keeps up never has to read the history itself.
 //
-// It promises of what a subscription is given: it is what the filter says, in the order of the zxids, one message a
-// transaction, nothing twice, and nothing left out without saying so (lost). Where a subscription stands (upTo) is a zxid
-// from which it can be taken up again, on any member, by Subscribe. Publish never waits for anybody: a subscriber that is
-// slow or stuck costs its queue and no more, and reads the history once the queue is full.
+// A subscription receives the events that its filter selects, in zxid order, as one message per transaction. Nothing is
+// delivered twice, and any gap is reported as lost. Its position is a zxid from which Subscribe can resume on any
+// member. Publish never blocks: a slow or stuck subscriber only costs its queue, and reads from the history once the
+// queue is full.
 //
-// It keeps nothing for a subscription that is closed, reads no data, and knows no HTTP. Who may see an event is not
-// its matter.
+// The package retains nothing for closed subscriptions. Reading znode data, checking ACLs and speaking HTTP are left to
+// the caller.
 //
-// Locks are taken in this order: Hub.mu, Subscription.mu. Those of encodings and flushes are taken with no other held. None
-// is held while something is encoded or the history is searched for one subscription; Publish takes none.
+// The lock order is Hub.mu, then Subscription.mu. The mutexes of encodingCache and flushWaiters are taken with no other
+// lock held. No lock is held while a message is encoded or while one subscription scans the history. Publish takes no
+// lock.
 package watch

@@ -8,24 +8,25 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Filter says which events a subscription is about.
+// Filter selects the events of a subscription.
 type Filter struct {
-	// Paths are at most MaxPaths. They need not exist.
+	// Paths are the watched paths, at most MaxPaths. They need not exist.
 	Paths []znode.Path
-	// Recursive: what is below the paths too.
+	// Recursive extends the filter to the subtree of each path.
 	Recursive bool
-	// Data: NodeCreated, NodeDeleted, NodeDataChanged.
+	// Data selects NodeCreated, NodeDeleted and NodeDataChanged.
 	Data bool
-	// Children: NodeChildrenChanged, but never when Recursive; and NodeDeleted of the paths themselves.
+	// Children selects NodeDeleted for the paths themselves and, unless Recursive is set, NodeChildrenChanged.
 	Children bool
-	// ACL: NodeACLChanged of the paths themselves, which nobody else is told of.
+	// ACL selects NodeACLChanged for the paths themselves. No other filter receives that event.
 	ACL bool
-	// Session: unless 0, all of the above is ignored, and it is what is told to this session, its end included.
+	// Session, if nonzero, selects the watch notifications of that session and its SessionEnded event. The other fields
+	// are then ignored.
 	Session znode.Owner
 }
 
-// tidy is f with its own list of paths, sorted, each once; without what does not count.
-func (f Filter) tidy() Filter {
+// normalize returns a copy of f with sorted, deduplicated paths and without the fields that are ignored.
+func (f Filter) normalize() Filter {
 	if f.Session != 0 {
 		return Filter{Session: f.Session}
 	}
@@ -37,7 +38,7 @@ func (f Filter) tidy() Filter {
 
 func comparePaths(a, b znode.Path) int { return strings.Compare(a.String(), b.String()) }
 
-// wantsAt says whether an event of that type at one of the paths themselves is wanted.
+// wantsAt reports whether the filter selects events of type t at one of its paths.
 func (f *Filter) wantsAt(t znode.EventType) bool {
 	switch t {
 	case znode.NodeCreated, znode.NodeDataChanged:
@@ -52,12 +53,12 @@ func (f *Filter) wantsAt(t znode.EventType) bool {
 	return false
 }
 
-// wantsBelow says whether an event of that type below one of the paths is wanted.
+// wantsBelow reports whether the filter selects events of type t at a descendant of one of its paths.
 func (f *Filter) wantsBelow(t znode.EventType) bool {
 	return f.Recursive && f.Data && (t == znode.NodeCreated || t == znode.NodeDeleted || t == znode.NodeDataChanged)
 }
 
-// wants says whether an event is wanted, of a filter that is tidy and not of a session.
+// wants reports whether the filter selects e. The filter must be normalized and must not be a session filter.
 func (f *Filter) wants(e *znode.Event) bool {
 	if f.wantsAt(e.Type) && f.has(e.Path) {
 		return true
@@ -79,11 +80,12 @@ func (f *Filter) has(p znode.Path) bool {
 	return ok
 }
 
-// maxDetached bounds the paths, in bytes, that are copied for one message of one subscription. What has more keeps a part of
-// the history alive until it is sent: copies would be megabytes for each of the streams that catch up on a large record.
+// maxDetached limits the bytes of paths that are copied for one message of one subscription. A larger message keeps its
+// history chunk in memory until it is sent, because copying would cost megabytes for each stream that catches up on a
+// large record.
 const maxDetached = 4 << 10
 
-// message is what a tidy filter wants of a record, nil if nothing.
+// message returns the events of r that a normalized filter selects, or nil if there are none.
 func (f *Filter) message(r *znode.Record) *Message {
 	var events []znode.Event
 	if f.Session != 0 {
@@ -118,8 +120,8 @@ func (f *Filter) message(r *znode.Record) *Message {
 	return &Message{Zxid: r.Zxid, Events: events}
 }
 
-// scan puts the messages of the records after from into buf, until it is full, or MaxScan is reached, or all were looked
-// at (end): then upTo is the zxid of the state they are of.
+// scan fills buf with the messages for the records after from. It stops when buf is full, when it has examined MaxScan
+// items or when the records are exhausted. In the last case end is true and upTo is now.Zxid.
 func (f *Filter) scan(now *znode.State, records iter.Seq[*znode.Record], buf []*Message, from znode.Zxid) (n int, upTo znode.Zxid, end bool) {
 	upTo = from
 	looked := 0

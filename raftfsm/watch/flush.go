@@ -9,15 +9,15 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Flushed waits until all that is told to a session up to z has been sent on every stream of it that is carried here, or
-// the stream is closed. It is nil at once if there is no stream. Else the error is that of ctx, or ErrClosed.
+// Flushed waits until every stream of the session on this member has sent all notifications up to z or has been closed.
+// It returns nil immediately if the session has no stream here. The error is either the context's error or ErrClosed.
 func (h *Hub) Flushed(ctx context.Context, session znode.Owner, z znode.Zxid) error {
 	if h.flushed(session, z) {
 		return nil
 	}
 	w := h.flushes.enter(session, z)
 	defer h.flushes.leave(w)
-	// Asked again only now: what changes from here on wakes w.
+	// Check again after registering, so that no wakeup is missed.
 	for !h.flushed(session, z) {
 		select {
 		case <-w.woken:
@@ -48,41 +48,42 @@ func (h *Hub) flushed(session znode.Owner, z znode.Zxid) bool {
 	return true
 }
 
-// flushes are those who wait in Flushed. There are no more than requests that a server takes at a time.
-type flushes struct {
-	n atomic.Int64 // how many there are, to be asked without the lock
+// flushWaiters tracks the callers that are blocked in Flushed. Their number is bounded by the server's limit on
+// concurrent requests.
+type flushWaiters struct {
+	n atomic.Int64 // number of waiters, readable without mu
 
-	mu      sync.Mutex // guards what follows
-	early   []*flush   // those whose zxid is not dispatched yet
-	session map[znode.Owner][]*flush
+	mu           sync.Mutex     // guards the fields below
+	undispatched []*flushWaiter // waiters whose zxid has not been dispatched yet
+	session      map[znode.Owner][]*flushWaiter
 }
 
-// flush is somebody who waits.
-type flush struct {
+// flushWaiter is one blocked call of Flushed.
+type flushWaiter struct {
 	session znode.Owner
 	z       znode.Zxid
-	woken   chan struct{} // gets a value when it is time to look again
+	woken   chan struct{} // signaled when the waiter should check again
 }
 
-func (f *flushes) enter(session znode.Owner, z znode.Zxid) *flush {
-	w := &flush{session: session, z: z, woken: make(chan struct{}, 1)}
+func (f *flushWaiters) enter(session znode.Owner, z znode.Zxid) *flushWaiter {
+	w := &flushWaiter{session: session, z: z, woken: make(chan struct{}, 1)}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.session == nil {
-		f.session = make(map[znode.Owner][]*flush)
+		f.session = make(map[znode.Owner][]*flushWaiter)
 	}
 	f.n.Add(1)
-	f.early = append(f.early, w)
+	f.undispatched = append(f.undispatched, w)
 	f.session[session] = append(f.session[session], w)
 	return w
 }
 
-func (f *flushes) leave(w *flush) {
+func (f *flushWaiters) leave(w *flushWaiter) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	is := func(other *flush) bool { return other == w }
+	is := func(other *flushWaiter) bool { return other == w }
 	f.n.Add(-1)
-	f.early = slices.DeleteFunc(f.early, is)
+	f.undispatched = slices.DeleteFunc(f.undispatched, is)
 	if rest := slices.DeleteFunc(f.session[w.session], is); len(rest) > 0 {
 		f.session[w.session] = rest
 	} else {
@@ -90,30 +91,30 @@ func (f *flushes) leave(w *flush) {
 	}
 }
 
-// dispatched wakes those who wait for a zxid that is dispatched now.
-func (f *flushes) dispatched(z znode.Zxid) {
+// dispatched wakes the waiters whose zxid is at most z.
+func (f *flushWaiters) dispatched(z znode.Zxid) {
 	if f.n.Load() == 0 {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.early = slices.DeleteFunc(f.early, func(w *flush) bool {
+	f.undispatched = slices.DeleteFunc(f.undispatched, func(w *flushWaiter) bool {
 		if w.z > z {
 			return false
 		}
-		poke(w.woken)
+		signal(w.woken)
 		return true
 	})
 }
 
-// moved wakes those who wait for a session of which a stream has taken, sent or been closed.
-func (f *flushes) moved(session znode.Owner) {
+// wakeSession wakes the waiters of a session after one of its streams has made progress or closed.
+func (f *flushWaiters) wakeSession(session znode.Owner) {
 	if session == 0 || f.n.Load() == 0 {
 		return
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, w := range f.session[session] {
-		poke(w.woken)
+		signal(w.woken)
 	}
 }

@@ -206,7 +206,7 @@ func TestFlushedEnds(t *testing.T) {
 		if !errors.Is(*err, context.Canceled) || !errors.Is(*err2, ErrClosed) {
 			t.Errorf("%v and %v, want canceled and closed", *err, *err2)
 		}
-		if f := &r.hub.flushes; f.n.Load() != 0 || len(f.early)+len(f.session) != 0 {
+		if f := &r.hub.flushes; f.n.Load() != 0 || len(f.undispatched)+len(f.session) != 0 {
 			t.Error("somebody still waits")
 		}
 	})

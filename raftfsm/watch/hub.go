@@ -10,60 +10,60 @@ import (
 
 // Limits of a hub.
 const (
-	// DefaultMaxSubscriptions is how many there may be where Config says nothing.
+	// DefaultMaxSubscriptions is the default for Config.MaxSubscriptions.
 	DefaultMaxSubscriptions = 20_000
-	// MaxPaths bounds the paths of one subscription.
+	// MaxPaths limits the paths of one subscription.
 	MaxPaths = 1024
-	// MaxAllPaths is how many paths all subscriptions may have together before one of more than FewPaths is refused: each has
-	// a place in the index, of a hundred bytes and more.
+	// MaxAllPaths limits the total paths of all subscriptions, because each takes at least a hundred bytes in the
+	// index. Subscriptions with at most FewPaths paths are exempt.
 	MaxAllPaths = 1 << 20
 	FewPaths    = 16
-	// MaxPending bounds the queue of one subscription, in messages. Whoever has so many to take reads the rest from the
-	// history.
+	// MaxPending limits the messages in one subscription's queue. When the queue is full, the subscriber reads further
+	// messages from the history.
 	MaxPending = 64
-	// MaxPendingBytes bounds the messages in all queues, each counted once however many queues it is in. Beyond, a new
-	// message is in no queue, and those it is for read it from the history.
+	// MaxPendingBytes limits the total size of queued messages, counting a shared message once. Beyond this limit new
+	// messages are not queued, and their subscribers read them from the history.
 	MaxPendingBytes = 64 << 20
-	// MaxScan bounds how much of the history one Take looks at: records, and events in them.
+	// MaxScan limits the number of history records plus events that one Take examines.
 	MaxScan = 8192
 )
 
-// What Subscribe and Flushed answer.
+// Errors returned by Subscribe and Flushed.
 var (
-	ErrTooMany = errors.New("too many subscriptions, or paths in one")
+	ErrTooMany = errors.New("too many subscriptions, or too many paths in one subscription")
 	ErrClosed  = errors.New("the hub is closed")
 )
 
-// Config of a Hub.
+// Config configures a Hub.
 type Config struct {
-	// MaxSubscriptions is how many there may be at a time; 0: DefaultMaxSubscriptions.
+	// MaxSubscriptions limits the concurrent subscriptions. The default is DefaultMaxSubscriptions.
 	MaxSubscriptions int
 }
 
-// Hub gives the events of a member's state to those who subscribed to them.
+// Hub distributes the events of a member's state to its subscribers.
 type Hub struct {
-	max   int
-	now   atomic.Pointer[znode.State] // the newest; its zxid never goes back
-	stale chan struct{}               // has a value when now is newer than what was dispatched
-	done  chan struct{}               // closed by Close
-	ended chan struct{}               // closed by the goroutine
-	once  sync.Once
+	max       int
+	latest    atomic.Pointer[znode.State] // the newest state; its zxid never decreases
+	published chan struct{}               // signaled when latest has not been dispatched yet
+	done      chan struct{}               // closed by Close
+	ended     chan struct{}               // closed when the goroutine exits
+	once      sync.Once
 
-	dispatched atomic.Uint64 // zxid up to which every subscription has been offered its messages; written by the goroutine
-	pending    atomic.Int64  // bytes of the messages in queues
-	encodings  encodings
-	flushes    flushes
+	dispatched atomic.Uint64 // zxid up to which all messages have been offered; written only by the goroutine
+	pending    atomic.Int64  // total size of the queued messages
+	encodings  encodingCache
+	flushes    flushWaiters
 
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below and Subscription.slot
 	closed   bool
 	index    index
-	matching matching // of the record being dispatched; and Subscription.slot, which belongs to it
+	matching matching // scratch space for the record being dispatched
 }
 
-// NewHub is a hub without a state yet. It has a goroutine until it is closed.
+// NewHub returns a hub that has no state yet. Its goroutine runs until Close is called.
 func NewHub(cfg Config) *Hub {
 	h := &Hub{
-		max: cfg.MaxSubscriptions, stale: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{}),
+		max: cfg.MaxSubscriptions, published: make(chan struct{}, 1), done: make(chan struct{}), ended: make(chan struct{}),
 		index: newIndex(), matching: newMatching(),
 	}
 	if h.max <= 0 {
@@ -73,15 +73,16 @@ func NewHub(cfg Config) *Hub {
 	return h
 }
 
-// Publish says that s is the newest state, and readable. It is called in the order of the zxids, by one goroutine at
-// a time, and never waits. States may be left out; after a snapshot was installed one may be so far on that its
-// history does not reach back to the last, which is then told to every subscription as lost.
+// Publish announces a new state, which must already be visible to readers. Calls must be in zxid order and must not be
+// concurrent. Publish never blocks, and states may be skipped. After a snapshot is installed, the history of s may not
+// reach back to the previous state; every subscription then reports the gap as lost.
 func (h *Hub) Publish(s *znode.State) {
-	h.now.Store(s)
-	poke(h.stale)
+	h.latest.Store(s)
+	signal(h.published)
 }
 
-// Close ends all subscriptions and waits for the hub's goroutine. What they have not taken can still be taken.
+// Close ends all subscriptions and waits for the hub's goroutine to exit. Subscribers can still take their remaining
+// messages.
 func (h *Hub) Close() {
 	h.once.Do(func() {
 		h.mu.Lock()
@@ -92,20 +93,21 @@ func (h *Hub) Close() {
 	<-h.ended
 }
 
-// Streams is how many subscriptions there are, and to how many sessions.
+// Streams returns the number of subscriptions and the number of distinct sessions that have one.
 func (h *Hub) Streams() (subscriptions, sessions int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.index.n, len(h.index.session)
 }
 
-// Subscribe gives what the filter says of all transactions after a zxid, once and in order: those that were before now
-// from the history. The zxid may be ahead of the state. The error is ErrTooMany or ErrClosed.
+// Subscribe returns a subscription to the events that f selects in all transactions after the given zxid. Past
+// transactions are read from the history, and the zxid may also be ahead of the current state. The error is ErrTooMany
+// or ErrClosed.
 func (h *Hub) Subscribe(f Filter, after znode.Zxid) (*Subscription, error) {
 	if len(f.Paths) > MaxPaths {
 		return nil, ErrTooMany
 	}
-	s := &Subscription{hub: h, ready: make(chan struct{}, 1), filter: f.tidy(), from: after, given: after}
+	s := &Subscription{hub: h, ready: make(chan struct{}, 1), filter: f.normalize(), from: after, position: after}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {
@@ -117,11 +119,11 @@ func (h *Hub) Subscribe(f Filter, after znode.Zxid) (*Subscription, error) {
 		return nil, ErrTooMany
 	}
 	h.index.add(s)
-	// In this order: what was dispatched before s was in the index is in the state that is read now. If that is not
-	// beyond after, all that s is to be given is still to be dispatched.
-	if now := h.now.Load(); now != nil && now.Zxid > after {
+	// Load the state only after adding s to the index. Anything dispatched before that is in this state, so if the
+	// state is not beyond after, s has missed nothing.
+	if now := h.latest.Load(); now != nil && now.Zxid > after {
 		s.behind = true
-		poke(s.ready)
+		signal(s.ready)
 	}
 	return s, nil
 }
@@ -130,21 +132,21 @@ func (h *Hub) run() {
 	defer close(h.ended)
 	for {
 		select {
-		case <-h.stale:
-			h.dispatch(h.now.Load())
+		case <-h.published:
+			h.dispatch(h.latest.Load())
 		case <-h.done:
 			return
 		}
 	}
 }
 
-// dispatch offers all subscriptions what s has that is new.
+// dispatch offers the new records of s to all subscriptions.
 func (h *Hub) dispatch(s *znode.State) {
 	last := h.upTo()
 	if s.Zxid <= last {
 		return
 	}
-	// Whoever subscribes from here on finds s, or a later state, and what it has is not for the goroutine to give.
+	// Skipping the records is safe: a later subscriber sees s or a newer state, and reads them from its history.
 	if n, _ := h.Streams(); n > 0 {
 		records, whole := s.History.After(last)
 		if !whole {
@@ -162,7 +164,7 @@ func (h *Hub) dispatch(s *znode.State) {
 	h.flushes.dispatched(s.Zxid)
 }
 
-// offer finds out for whom a record is.
+// offer delivers a record to the subscriptions that it matches.
 func (h *Hub) offer(r *znode.Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -172,14 +174,14 @@ func (h *Hub) offer(r *znode.Record) {
 	}
 }
 
-// skip tells all subscriptions that there is no record to be had of some of the transactions between two zxids.
+// skip notifies all subscriptions that the history lacks some of the transactions between last and z.
 func (h *Hub) skip(last, z znode.Zxid) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.index.each(func(s *Subscription) { s.skip(last, z) })
 }
 
-// upTo is the zxid up to which all was offered.
+// upTo returns the zxid up to which all messages have been offered.
 func (h *Hub) upTo() znode.Zxid { return znode.Zxid(h.dispatched.Load()) }
 
 func (h *Hub) isClosed() bool {
@@ -191,7 +193,7 @@ func (h *Hub) isClosed() bool {
 	}
 }
 
-// enqueue says whether there is room for a message in one queue more, and counts it.
+// enqueue accounts for m being added to one more queue. It returns false if that would exceed MaxPendingBytes.
 func (h *Hub) enqueue(m *Message) bool {
 	if m.queues.Add(1) > 1 {
 		return true
@@ -203,15 +205,15 @@ func (h *Hub) enqueue(m *Message) bool {
 	return true
 }
 
-// dequeue is the opposite of enqueue.
+// dequeue reverses enqueue.
 func (h *Hub) dequeue(m *Message) {
 	if m.queues.Add(-1) == 0 {
 		h.pending.Add(-m.size())
 	}
 }
 
-// poke puts a value into a channel of one, unless there is one.
-func poke(c chan struct{}) {
+// signal sends on a channel of capacity one, unless a signal is already pending.
+func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

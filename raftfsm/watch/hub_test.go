@@ -344,7 +344,7 @@ func TestManySets(t *testing.T) {
 	var ops []znode.Op
 	var subs []*Subscription
 	var want []string
-	const many = 3 * maxGrownKept
+	const many = 3 * maxRetainedEdges
 	for i := range many {
 		p, q := fmt.Sprintf("/a/%d", i), fmt.Sprintf("/a/%d", (i+7)%many)
 		ops = append(ops, create(p))

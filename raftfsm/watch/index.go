@@ -6,13 +6,13 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// index finds the subscriptions an event may be for.
+// index finds the subscriptions that an event may match.
 type index struct {
-	at      map[string][]*Subscription      // by path: those of the path alone
-	below   map[string][]*Subscription      // by path: those of the path and all below it
-	session map[znode.Owner][]*Subscription // of what is told to a session
+	at      map[string][]*Subscription      // non-recursive subscriptions by path
+	below   map[string][]*Subscription      // recursive subscriptions by path
+	session map[znode.Owner][]*Subscription // session subscriptions by owner
 	n       int
-	paths   int // of all subscriptions
+	paths   int // total paths of all subscriptions
 }
 
 func newIndex() index {
@@ -30,7 +30,7 @@ func (x *index) add(s *Subscription) {
 		return
 	}
 	x.paths += len(s.filter.Paths)
-	by := x.by(s)
+	by := x.pathMap(s)
 	for _, p := range s.filter.Paths {
 		by[p.String()] = append(by[p.String()], s)
 	}
@@ -39,26 +39,26 @@ func (x *index) add(s *Subscription) {
 func (x *index) remove(s *Subscription) {
 	x.n--
 	if s.filter.Session != 0 {
-		without(x.session, s.filter.Session, s)
+		removeFrom(x.session, s.filter.Session, s)
 		return
 	}
 	x.paths -= len(s.filter.Paths)
-	by := x.by(s)
+	by := x.pathMap(s)
 	for _, p := range s.filter.Paths {
-		without(by, p.String(), s)
+		removeFrom(by, p.String(), s)
 	}
 }
 
-// by is where the paths of a subscription are.
-func (x *index) by(s *Subscription) map[string][]*Subscription {
+// pathMap returns the map that holds the paths of s.
+func (x *index) pathMap(s *Subscription) map[string][]*Subscription {
 	if s.filter.Recursive {
 		return x.below
 	}
 	return x.at
 }
 
-// without takes s out of those of a key. Their order does not matter.
-func without[K comparable](m map[K][]*Subscription, key K, s *Subscription) {
+// removeFrom removes s from m[key] without preserving the order.
+func removeFrom[K comparable](m map[K][]*Subscription, key K, s *Subscription) {
 	all := m[key]
 	i := slices.Index(all, s)
 	last := len(all) - 1
@@ -70,7 +70,7 @@ func without[K comparable](m map[K][]*Subscription, key K, s *Subscription) {
 	m[key] = all[:last]
 }
 
-// each calls f for every subscription that can be given anything, for some more than once.
+// each calls f for every subscription that has a path or a session, once for each of its paths.
 func (x *index) each(f func(*Subscription)) {
 	for _, m := range []map[string][]*Subscription{x.at, x.below} {
 		for _, all := range m {
@@ -86,7 +86,7 @@ func (x *index) each(f func(*Subscription)) {
 	}
 }
 
-// match notes in m for whom the events of the record are.
+// match records in m which subscriptions want each event of r.
 func (x *index) match(r *znode.Record, m *matching) {
 	for i := range r.Events {
 		e := &r.Events[i]

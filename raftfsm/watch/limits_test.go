@@ -93,7 +93,7 @@ func TestManyLargeMessages(t *testing.T) {
 			if made := after.TotalAlloc - before.TotalAlloc; made > 2*MaxPendingBytes {
 				t.Errorf("%d bytes were made", made)
 			}
-			if n := cap(r.hub.matching.sets); n > maxSetsKept {
+			if n := cap(r.hub.matching.sets); n > maxRetainedSets {
 				t.Errorf("room for %d sets is kept", n)
 			}
 			for i, s := range subs {

@@ -2,59 +2,59 @@ package watch
 
 import "holt/raftfsm/znode"
 
-// matching is for whom the events of one record are. Subscriptions that want the same events are to share one message, so
-// what one wants is a set that is grown event by event: whoever grows the same set by the same event arrives at the
-// same set. It is used again for the next record.
+// matching collects the events of one record that each subscription wants. Subscriptions that want the same events
+// should share one message, so the event sets form a trie: each subscription starts at the empty set and follows one
+// edge per event. A matching is reused for the next record.
 type matching struct {
 	found []match
-	sets  []set // the first is empty
-	grown map[growth]int32
+	sets  []eventSet // sets[0] is the empty set
+	edges map[edge]int32
 }
 
-// match is what a subscription wants.
+// match is the set of events that one subscription wants.
 type match struct {
 	sub  *Subscription
-	last int // the event that was added last
+	last int // the most recently added event
 	set  int32
 }
 
-// set is some events of the record: those of another set and one more, which comes behind them.
-type set struct {
-	of    int32
-	event int
-	n     int // how many events
+// eventSet is a node of the trie: the events of its parent followed by one more.
+type eventSet struct {
+	parent int32
+	event  int
+	n      int // number of events in the set
 
-	wanted  int      // by how many subscriptions
-	message *Message // once there is one
+	wanted  int      // number of subscriptions that want exactly this set
+	message *Message // created on first use
 
-	// The set that is this one grown by an event: the first there was, for most are the only one. grown has the others.
+	// The first child and the event that leads to it. Most sets have only one child; the others are in matching.edges.
 	next      int32
 	nextEvent int
 }
 
-// growth is a set and the event it is grown by.
-type growth struct {
+// edge identifies a child in the trie by its parent set and the added event.
+type edge struct {
 	set   int32
 	event int
 }
 
-// maxSets bounds the sets of a record. Whoever wants one more reads the record from the history, as do those for whom a
-// message is left to be made when MaxPendingBytes of them are made.
+// maxSets limits the event sets of one record. A subscription that would need another set reads the record from the
+// history. The same happens once the messages created for one record exceed MaxPendingBytes.
 const maxSets = 1 << 17
 
-// maxSetsKept bounds the room of matching.sets that is kept from record to record.
-const maxSetsKept = 1 << 12
+// maxRetainedSets limits the capacity of matching.sets that is reused between records.
+const maxRetainedSets = 1 << 12
 
-// tooMany stands for a set that there is no room for.
+// tooMany is the set index of a subscription that exceeded maxSets.
 const tooMany = -1
 
-// maxGrownKept bounds the room of matching.grown that is kept from record to record: clearing a map takes as long as it
-// ever was large.
-const maxGrownKept = 64
+// maxRetainedEdges is the largest size at which matching.edges is reused. Clearing a map takes time proportional to the
+// largest size that it ever had.
+const maxRetainedEdges = 64
 
-func newMatching() matching { return matching{sets: make([]set, 1), grown: make(map[growth]int32)} }
+func newMatching() matching { return matching{sets: make([]eventSet, 1), edges: make(map[edge]int32)} }
 
-// add notes that s wants the event. The events of a subscription come in their order; the same may come again.
+// add records that s wants the event. Events must be added in order; repeating the last one has no effect.
 func (m *matching) add(s *Subscription, event int) {
 	if s.slot >= len(m.found) || m.found[s.slot].sub != s {
 		s.slot = len(m.found)
@@ -65,14 +65,14 @@ func (m *matching) add(s *Subscription, event int) {
 	}
 }
 
-// grow is the set that has the event too, or tooMany.
+// grow returns the index of the set that extends from by event, or tooMany.
 func (m *matching) grow(from int32, event int) int32 {
 	s := &m.sets[from]
 	if s.next != 0 && s.nextEvent == event {
 		return s.next
 	}
-	g := growth{from, event}
-	if to, ok := m.grown[g]; ok {
+	g := edge{from, event}
+	if to, ok := m.edges[g]; ok {
 		return to
 	}
 	if len(m.sets) >= maxSets {
@@ -82,14 +82,14 @@ func (m *matching) grow(from int32, event int) int32 {
 	if s.next == 0 {
 		s.next, s.nextEvent = to, event
 	} else {
-		m.grown[g] = to
+		m.edges[g] = to
 	}
-	m.sets = append(m.sets, set{of: from, event: event, n: s.n + 1})
+	m.sets = append(m.sets, eventSet{parent: from, event: event, n: s.n + 1})
 	return to
 }
 
-// deliver offers every subscription its message, and makes room for the next record.
-func (m *matching) deliver(r *znode.Record, kept *encodings) {
+// deliver offers each subscription its message and resets m for the next record.
+func (m *matching) deliver(r *znode.Record, kept *encodingCache) {
 	for i := range m.found {
 		if set := m.found[i].set; set != tooMany {
 			m.sets[set].wanted++
@@ -109,21 +109,21 @@ func (m *matching) deliver(r *znode.Record, kept *encodings) {
 		}
 		f.sub.offer(s.message)
 	}
-	clear(m.found) // or it would keep closed subscriptions alive
+	clear(m.found) // Let closed subscriptions be garbage collected.
 	clear(m.sets)
 	m.found, m.sets = m.found[:0], m.sets[:1]
-	if cap(m.sets) > maxSetsKept {
-		m.sets = make([]set, 1)
+	if cap(m.sets) > maxRetainedSets {
+		m.sets = make([]eventSet, 1)
 	}
-	if len(m.grown) > maxGrownKept {
-		m.grown = make(map[growth]int32)
+	if len(m.edges) > maxRetainedEdges {
+		m.edges = make(map[edge]int32)
 	}
-	clear(m.grown)
+	clear(m.edges)
 }
 
-func (m *matching) message(s *set, r *znode.Record, kept *encodings) *Message {
+func (m *matching) message(s *eventSet, r *znode.Record, kept *encodingCache) *Message {
 	events := make([]znode.Event, s.n)
-	for at := s; at.n > 0; at = &m.sets[at.of] {
+	for at := s; at.n > 0; at = &m.sets[at.parent] {
 		events[at.n-1] = detached(r.Events[at.event])
 	}
 	msg := &Message{Zxid: r.Zxid, Events: events}

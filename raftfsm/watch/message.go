@@ -7,25 +7,25 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Message is what one transaction did, as far as a subscription is about it. It never changes, and is shared by all
+// Message holds the events of one transaction that a subscription selects. It is immutable and is shared by
 // subscriptions that want the same events.
 type Message struct {
-	// Zxid of the transaction.
+	// Zxid is the zxid of the transaction.
 	Zxid znode.Zxid
-	// Events in the order in which the transaction made them, at least one.
+	// Events are in the order in which they occurred. There is at least one.
 	Events []znode.Event
 
-	queues    atomic.Int32 // in how many queues it is
-	encodings *encodings   // where what is encoded is kept; nil: nowhere, the message is not shared
+	queues    atomic.Int32   // number of queues that hold the message
+	encodings *encodingCache // nil if the message is not shared, which disables caching
 	forms     [forms]atomic.Pointer[encoded]
 }
 
-// forms is how many ways there are to encode a message.
+// forms is the number of different encodings that a message can cache.
 const forms = 2
 
-// Encoded is what encode makes of the message: it is made once for all who share the message and ask for the same form,
-// 0 or 1. It may be called again where two ask at the same time, or when the room for such bytes (MaxEncodedBytes) went to
-// others. The bytes must not be changed.
+// Encoded returns the result of encode, cached for all subscribers that share the message and use the same form (0 or
+// 1). encode may still run more than once, if calls are concurrent or the cache has evicted the result. The caller must
+// not modify the returned bytes.
 func (m *Message) Encoded(form int, encode func() []byte) []byte {
 	if m.encodings == nil {
 		return encode()
@@ -37,16 +37,16 @@ func (m *Message) Encoded(form int, encode func() []byte) []byte {
 		}
 	}
 	b := encode()
-	if e := m.encodings.room(len(b)); e != nil {
+	if e := m.encodings.newEntry(len(b)); e != nil {
 		e.bytes.Store(&b)
 		if m.forms[form].CompareAndSwap(before, e) {
-			m.encodings.keep(e)
+			m.encodings.add(e)
 		}
 	}
 	return b
 }
 
-// Size of a message in memory, about: the part that is always there, and that for each event.
+// Approximate memory use of a message and of each of its events.
 const (
 	messageBytes = 112
 	eventBytes   = 48
@@ -60,7 +60,7 @@ func (m *Message) size() int64 {
 	return int64(n)
 }
 
-// detached is the event with a path of its own: one from the history would keep a chunk of it alive.
+// detached returns e with a copy of its path, so that it does not keep a history chunk in memory.
 func detached(e znode.Event) znode.Event {
 	if !e.Path.IsRoot() {
 		e.Path = e.Path.Parent().Child(e.Path.Name())
@@ -68,39 +68,39 @@ func detached(e znode.Event) znode.Event {
 	return e
 }
 
-// Limits of what is kept encoded.
+// Limits of the cache of encoded messages.
 const (
-	// MaxEncodedBytes bounds it. Beyond, what was encoded first is dropped.
+	// MaxEncodedBytes limits the total size of the cache. The oldest entries are evicted first.
 	MaxEncodedBytes = 32 << 20
-	// maxEncodedEach bounds one: a larger one is not kept.
+	// maxEncodedEach is the size of the largest encoding that is cached.
 	maxEncodedEach = MaxEncodedBytes / 4
-	// encodedBytes is what keeping one costs beside its bytes, about.
+	// encodedBytes is the approximate overhead of one cache entry.
 	encodedBytes = 96
 )
 
-// encodings keeps encoded messages. It holds on to their bytes, not to the messages.
-type encodings struct {
-	mu    sync.Mutex // guards what follows
+// encodingCache is a FIFO cache of encoded messages. It references the bytes but not the messages.
+type encodingCache struct {
+	mu    sync.Mutex // guards the fields below
 	queue []*encoded // oldest first
 	bytes int
 }
 
-// encoded is a message in some form, until its bytes are dropped.
+// encoded is a cache entry. bytes is nil once it has been evicted.
 type encoded struct {
 	size  int
 	bytes atomic.Pointer[[]byte]
 }
 
-// room is a place for n bytes, nil if they are too many.
-func (c *encodings) room(n int) *encoded {
+// newEntry returns an entry for n bytes, or nil if n is too large to cache.
+func (c *encodingCache) newEntry(n int) *encoded {
 	if n > maxEncodedEach {
 		return nil
 	}
 	return &encoded{size: n + encodedBytes}
 }
 
-// keep takes e in and drops the oldest while there is too much.
-func (c *encodings) keep(e *encoded) {
+// add inserts e and evicts the oldest entries until the cache is within its limit.
+func (c *encodingCache) add(e *encoded) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.queue = append(c.queue, e)

@@ -48,7 +48,7 @@ func (r *rig) first(s *Subscription) *Message {
 
 // TestEncodedIsBounded: what was encoded first goes first, what is too large is not kept, and all can be had again.
 func TestEncodedIsBounded(t *testing.T) {
-	var kept encodings
+	var kept encodingCache
 	size := MaxEncodedBytes/10 - encodedBytes
 	calls := 0
 	get := func(m *Message, size int) {
@@ -88,7 +88,7 @@ func TestEncodedIsBounded(t *testing.T) {
 
 // TestEncodedByMany is for the race detector: many encode, read and drop the same messages.
 func TestEncodedByMany(t *testing.T) {
-	var kept encodings
+	var kept encodingCache
 	all := make([]Message, 8)
 	for i := range all {
 		all[i].Zxid, all[i].encodings = znode.Zxid(i), &kept

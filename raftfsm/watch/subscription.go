@@ -6,52 +6,54 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Subscription gives one watcher its messages. Ready, Take and Sent are for one goroutine; Close may be called by any.
+// Subscription delivers messages to one subscriber. Ready, Take and Sent must be called from a single goroutine; Close
+// may be called from any.
 //
-// It is live as long as all messages up to what the hub has dispatched were put into its queue. When one finds no room, it is
-// behind: the hub only notes the zxid of what it did not put there, and Take reads the history, beginning where the queue
-// ended. Once Take has read as far as what was noted, the subscription is live again; of what is dispatched after that, it
-// has been given what is in the state that Take read, and not the rest.
+// A subscription is either live or behind. While it is live, the hub puts every message in its queue. When a message
+// does not fit, the subscription falls behind: the hub only records the zxid of the last message that it missed, and
+// Take reads from the history once the queue is empty. When Take has read past that zxid, the subscription is live
+// again. Take may have read ahead of the hub, so messages at or below from are dropped as duplicates.
 type Subscription struct {
 	hub    *Hub
 	ready  chan struct{}
 	filter Filter
-	slot   int // in Hub.matching, guarded by Hub.mu
+	slot   int // index in Hub.matching.found; guarded by Hub.mu
 
-	mu      sync.Mutex // guards what follows
-	pending []*Message // oldest first; most are empty most of the time, see maxIdleQueue
-	from    znode.Zxid // all up to here was given or is pending
-	given   znode.Zxid // what Take said last
-	missed  znode.Zxid // while behind, the zxid of the last message that was not put into the queue
-	owed    znode.Zxid // unless 0: something from here on was taken and is not sent
-	taken   znode.Zxid // zxid of the last that was taken
-	behind  bool
-	closed  bool
+	mu          sync.Mutex // guards the fields below
+	pending     []*Message // oldest first; usually empty, see maxIdleQueue
+	from        znode.Zxid // everything up to this zxid has been taken or is pending
+	position    znode.Zxid // the upTo that Take last returned
+	missed      znode.Zxid // while behind, the zxid of the last message that was not queued
+	firstUnsent znode.Zxid // lower bound on the zxids taken but not yet sent; 0 if there are none
+	lastTaken   znode.Zxid // zxid of the last message taken
+	behind      bool
+	closed      bool
 }
 
-// maxIdleQueue is the room, in messages, that an empty queue keeps: for the one that most transactions are.
+// maxIdleQueue is the capacity that an empty queue retains. One message at a time is the common case.
 const maxIdleQueue = 1
 
-// Ready gets a value when Take may have something.
+// Ready returns a channel that is signaled when Take may have something to return.
 func (s *Subscription) Ready() <-chan struct{} { return s.ready }
 
-// Done is closed when the hub is.
+// Done returns a channel that is closed when the hub is closed.
 func (s *Subscription) Done() <-chan struct{} { return s.hub.done }
 
-// Take puts the next messages into buf, oldest first. Everything for this subscription up to upTo, which never goes back,
-// has been given by this and earlier calls; that may be so without any message. If lost, the history did not reach back
-// to the last upTo: what was between it and this one is not known, and n is 0. The amount of work is bounded: Ready
-// has a value afterwards if there may be more. Room for some tens of messages serves best: who is behind looks up its place in
-// the history in every call.
+// Take puts the next n messages in buf, oldest first. This call and earlier ones have returned every message up to
+// upTo, which never decreases and may advance even if n is 0. If lost is true, the history no longer reaches back to
+// the previous upTo; the events in between are unknown and n is 0.
+//
+// Each call does a bounded amount of work, and signals Ready if there may be more. A buffer of a few dozen messages
+// works best, because a subscription that is behind seeks in the history on every call.
 func (s *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool) {
 	s.mu.Lock()
 	if s.behind && len(s.pending) == 0 && !s.closed {
-		from := s.from // nobody else moves it while s is behind
+		from := s.from // Only Take changes from while s is behind.
 		s.mu.Unlock()
 		return s.takeHistory(buf, from)
 	}
 	defer s.mu.Unlock()
-	return s.takePending(buf), s.given, false
+	return s.takePending(buf), s.position, false
 }
 
 func (s *Subscription) takePending(buf []*Message) int {
@@ -68,73 +70,73 @@ func (s *Subscription) takePending(buf []*Message) int {
 		}
 	}
 	if n > 0 {
-		s.given = buf[n-1].Zxid
-		s.take(buf[0].Zxid, s.given)
+		s.position = buf[n-1].Zxid
+		s.markTaken(buf[0].Zxid, s.position)
 	}
 	switch {
 	case len(s.pending) > 0:
-		poke(s.ready)
+		signal(s.ready)
 	case s.closed:
 	case s.behind:
-		s.given = s.from
-		poke(s.ready)
+		s.position = s.from
+		signal(s.ready)
 	default:
-		// What was dispatched is in the queue before the hub says that it was dispatched.
+		// The hub queues messages before it advances upTo, so nothing can be missing.
 		s.from = max(s.from, s.hub.upTo())
-		s.given = s.from
+		s.position = s.from
 	}
 	return n
 }
 
 func (s *Subscription) takeHistory(buf []*Message, from znode.Zxid) (n int, upTo znode.Zxid, lost bool) {
-	now := s.hub.now.Load()
+	now := s.hub.latest.Load()
 	n, upTo, end := 0, max(from, now.Zxid), true
 	records, whole := now.History.After(from)
 	if whole && now.Zxid > from {
 		n, upTo, end = s.filter.scan(now, records, buf, from)
 	}
 	s.mu.Lock()
-	s.from, s.given = upTo, upTo
+	s.from, s.position = upTo, upTo
 	if end && s.missed <= upTo {
 		s.behind, s.missed = false, 0
 	} else {
-		poke(s.ready)
+		signal(s.ready)
 	}
 	switch {
 	case n > 0:
-		s.take(buf[0].Zxid, buf[n-1].Zxid)
+		s.markTaken(buf[0].Zxid, buf[n-1].Zxid)
 	case !whole:
-		s.take(from+1, upTo)
+		s.markTaken(from+1, upTo)
 	}
 	s.mu.Unlock()
-	s.hub.flushes.moved(s.filter.Session)
+	s.hub.flushes.wakeSession(s.filter.Session)
 	return n, upTo, !whole
 }
 
-// take notes that messages, or that something was lost, went out to the stream.
-func (s *Subscription) take(first, last znode.Zxid) {
-	if s.owed == 0 {
-		s.owed = first
+// markTaken records that the subscriber has taken messages, or a loss, with zxids from first to last.
+func (s *Subscription) markTaken(first, last znode.Zxid) {
+	if s.firstUnsent == 0 {
+		s.firstUnsent = first
 	}
-	s.taken = last
+	s.lastTaken = last
 }
 
-// Sent says that all that was taken up to z has gone out to the client; a loss counts, with upTo as its zxid. It is what
-// Flushed waits for.
+// Sent reports that everything taken up to z has been written to the client. A loss counts as a message whose zxid is
+// upTo. Hub.Flushed waits for these calls.
 func (s *Subscription) Sent(z znode.Zxid) {
 	s.mu.Lock()
 	switch {
-	case s.owed == 0 || z < s.owed:
-	case z >= s.taken:
-		s.owed = 0
+	case s.firstUnsent == 0 || z < s.firstUnsent:
+	case z >= s.lastTaken:
+		s.firstUnsent = 0
 	default:
-		s.owed = z + 1 // or later: what was taken together is taken to be sent together
+		s.firstUnsent = z + 1 // Only a lower bound is known, because individual zxids are not tracked.
 	}
 	s.mu.Unlock()
-	s.hub.flushes.moved(s.filter.Session)
+	s.hub.flushes.wakeSession(s.filter.Session)
 }
 
-// Close ends the subscription: a Take that begins afterwards gives nothing. It can be closed again.
+// Close ends the subscription. Later calls of Take return no messages. It is safe to call Close more than once.
 func (s *Subscription) Close() {
 	h := s.hub
 	h.mu.Lock()
@@ -149,24 +151,24 @@ func (s *Subscription) Close() {
 	}
 	s.mu.Unlock()
 	h.mu.Unlock()
-	h.flushes.moved(s.filter.Session)
+	h.flushes.wakeSession(s.filter.Session)
 }
 
-// offer is the hub's: a message that is for s.
+// offer is called by the hub with a message for s.
 func (s *Subscription) offer(m *Message) {
 	if s.accept(m.Zxid, m) {
-		poke(s.ready) // without the lock, which whoever is woken wants
+		signal(s.ready) // Signal after unlocking, because the subscriber needs the lock.
 	}
 }
 
-// miss is the hub's: there is no room to make the message of a transaction that is for s.
+// miss is called by the hub when transaction z matches s but a limit prevented the creation of its message.
 func (s *Subscription) miss(z znode.Zxid) {
 	if s.accept(z, nil) {
-		poke(s.ready)
+		signal(s.ready)
 	}
 }
 
-// accept says whether Ready must tell of it.
+// accept queues m, or records z as missed if m is nil or does not fit. It reports whether Ready must be signaled.
 func (s *Subscription) accept(z znode.Zxid, m *Message) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,7 +186,7 @@ func (s *Subscription) accept(z znode.Zxid, m *Message) bool {
 	return true
 }
 
-// skip is the hub's: it has dispatched up to last and goes on after z.
+// skip is called by the hub when it jumps from last to z without dispatching the transactions in between.
 func (s *Subscription) skip(last, z znode.Zxid) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -192,10 +194,10 @@ func (s *Subscription) skip(last, z znode.Zxid) {
 		s.behind, s.from = true, max(s.from, last)
 	}
 	s.missed = z
-	poke(s.ready)
+	signal(s.ready)
 }
 
-// flushed says whether nothing up to z is still to be taken or sent.
+// flushed reports whether everything up to z has been taken and sent.
 func (s *Subscription) flushed(z znode.Zxid) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,5 +207,5 @@ func (s *Subscription) flushed(z znode.Zxid) bool {
 	case s.behind && s.from < z:
 		return false
 	}
-	return s.owed == 0 || s.owed > z
+	return s.firstUnsent == 0 || s.firstUnsent > z
 }

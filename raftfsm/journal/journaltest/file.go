@@ -1,4 +1,4 @@
-// Package journaltest has a file that loses what was not synced, as a disk does when the power goes.
+// Package journaltest provides an in-memory file that simulates the loss of unsynced writes in a power failure.
 package journaltest
 
 import (
@@ -11,22 +11,23 @@ import (
 )
 
 const (
-	// SectorBytes is what a disk writes at once.
+	// SectorBytes is the unit in which the simulated disk writes.
 	SectorBytes = 512
-	// tornShare is how many of the sectors that a power loss leaves in doubt are torn: one in so many.
+	// A power loss tears one in tornShare of the unsynced sectors.
 	tornShare = 4
 )
 
-// File is a journal.File in memory. A kill leaves what was written. A power loss leaves of each sector what was written to it
-// any time since the last sync, or before, or nonsense. The zero value is an empty file. Its methods may be called at the same time.
+// File is an in-memory journal.File. All writes survive a process kill. After a power loss, each unsynced sector holds
+// its last synced content, any version written since then, or garbage. The zero value is an empty file. A File is safe
+// for concurrent use.
 type File struct {
-	mu      sync.Mutex         // guards the fields below
-	read    []byte             // what is read: the page cache
-	durable []byte             // what is on the disk, as long as read
-	doubt   map[int64][][]byte // by sector: what was written to it since the last sync, oldest first
+	mu       sync.Mutex         // guards the fields below
+	cache    []byte             // the page cache
+	durable  []byte             // the disk; same length as cache
+	unsynced map[int64][][]byte // versions written to each sector since the last sync, oldest first
 }
 
-// sector is sector s of b, as long as it is.
+// sector returns sector s of b, truncated at the end of b.
 func sector(b []byte, s int64) []byte {
 	return b[min(s*SectorBytes, int64(len(b))):min((s+1)*SectorBytes, int64(len(b)))]
 }
@@ -38,11 +39,11 @@ func grown(b []byte, size int64) []byte {
 	return b
 }
 
-// ReadAt reads what was written last, synced or not.
+// ReadAt returns the most recently written data, whether or not it was synced.
 func (f *File) ReadAt(p []byte, at int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	n := copy(p, f.read[min(at, int64(len(f.read))):])
+	n := copy(p, f.cache[min(at, int64(len(f.cache))):])
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -53,54 +54,54 @@ func (f *File) ReadAt(p []byte, at int64) (int, error) {
 func (f *File) WriteAt(p []byte, at int64) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.read = grown(f.read, at+int64(len(p)))
-	f.durable = grown(f.durable, int64(len(f.read))) // the size is never in doubt: the file is made beforehand
-	copy(f.read[at:], p)
-	if f.doubt == nil {
-		f.doubt = make(map[int64][][]byte)
+	f.cache = grown(f.cache, at+int64(len(p)))
+	f.durable = grown(f.durable, int64(len(f.cache))) // The size is never lost, because a journal is preallocated.
+	copy(f.cache[at:], p)
+	if f.unsynced == nil {
+		f.unsynced = make(map[int64][][]byte)
 	}
 	for s := at / SectorBytes; s*SectorBytes < at+int64(len(p)); s++ {
-		f.doubt[s] = append(f.doubt[s], slices.Clone(sector(f.read, s)))
+		f.unsynced[s] = append(f.unsynced[s], slices.Clone(sector(f.cache, s)))
 	}
 	return len(p), nil
 }
 
-// Sync makes durable what was written.
+// Sync makes all writes durable.
 func (f *File) Sync() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for s := range f.doubt {
-		copy(sector(f.durable, s), sector(f.read, s))
+	for s := range f.unsynced {
+		copy(sector(f.durable, s), sector(f.cache, s))
 	}
-	clear(f.doubt)
+	clear(f.unsynced)
 	return nil
 }
 
 // Close does nothing.
 func (f *File) Close() error { return nil }
 
-// FailSync is a sync that fails: some of what was written is on the disk, and the kernel takes the rest for written, too. It is
-// read until the power goes, and no later sync writes it.
+// FailSync simulates a failed sync. Only some of the writes reach the disk, but the kernel marks all pages clean. The
+// lost writes remain readable until a power loss, and no later sync writes them.
 func (f *File) FailSync(rng *rand.Rand) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.decide(rng)
+	f.persistRandomly(rng)
 }
 
-// LosePower takes what was not synced, or a part of it.
+// LosePower simulates a power loss, which discards or tears a random part of the unsynced writes.
 func (f *File) LosePower(rng *rand.Rand) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.decide(rng)
-	copy(f.read, f.durable)
+	f.persistRandomly(rng)
+	copy(f.cache, f.durable)
 }
 
-// decide draws what the disk has of the sectors in doubt.
-func (f *File) decide(rng *rand.Rand) {
-	for _, s := range slices.Sorted(maps.Keys(f.doubt)) {
-		disk, written := sector(f.durable, s), f.doubt[s]
+// persistRandomly chooses the on-disk content of each unsynced sector.
+func (f *File) persistRandomly(rng *rand.Rand) {
+	for _, s := range slices.Sorted(maps.Keys(f.unsynced)) {
+		disk, written := sector(f.durable, s), f.unsynced[s]
 		if !slices.ContainsFunc(written, func(w []byte) bool { return !bytes.Equal(w, disk) }) {
-			continue // to write what is there already does no harm
+			continue // Rewriting identical content cannot damage a sector.
 		}
 		if i := rng.IntN(len(written) + 1); i > 0 {
 			copy(disk, written[i-1])
@@ -111,20 +112,20 @@ func (f *File) decide(rng *rand.Rand) {
 			}
 		}
 	}
-	clear(f.doubt)
+	clear(f.unsynced)
 }
 
-// Flip changes one byte, on the disk and in the page cache.
+// Flip corrupts one byte, both on the disk and in the page cache.
 func (f *File) Flip(at int64, by byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.read[at] ^= by
+	f.cache[at] ^= by
 	f.durable[at] ^= by
 }
 
-// Size is how long the file is, in bytes.
+// Size returns the length of the file in bytes.
 func (f *File) Size() int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return int64(len(f.read))
+	return int64(len(f.cache))
 }
