@@ -20,14 +20,14 @@ const (
 	bareStop  = 5 * time.Second
 )
 
-// Bare is the bare HTTP server, running.
+// Bare is a running bare HTTP server, the baseline for reads.
 type Bare struct {
 	Addr string // host:port
 	Stop func() error
 }
 
-// StartBare runs cmd, which must call ServeBare, and waits for its address. It is a process of its own, as a member is,
-// so that the generator's threads do not do its work.
+// StartBare runs cmd, which must call ServeBare, and waits for its address. Like a member, the server runs in its own
+// process, so it does not share the load generator's threads.
 func StartBare(ctx context.Context, cmd *exec.Cmd) (*Bare, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -41,25 +41,25 @@ func StartBare(ctx context.Context, cmd *exec.Cmd) (*Bare, error) {
 		return nil, err
 	}
 	stop := func() error {
-		in.Close() // it ends by itself when its input does
+		in.Close() // The server exits when its standard input is closed.
 		kill := time.AfterFunc(bareStop, func() { cmd.Process.Kill() })
 		defer kill.Stop()
 		if err := cmd.Wait(); err != nil && ctx.Err() == nil {
 			return fmt.Errorf("the bare server: %w", err)
 		}
-		return nil // an interrupt from a terminal ends it too
+		return nil // Ctrl-C in a terminal reaches the server too.
 	}
 	late := time.AfterFunc(bareStart, func() { cmd.Process.Kill() })
 	line, err := bufio.NewReader(out).ReadString('\n')
 	late.Stop()
 	if err != nil {
-		return nil, errors.Join(errors.New("it said no address"), err, stop())
+		return nil, errors.Join(errors.New("it did not print its address"), err, stop())
 	}
 	return &Bare{Addr: strings.TrimSpace(line), Stop: stop}, nil
 }
 
-// ServeBare serves size constant bytes at every path on a free port of the loopback, says its address on out, and ends
-// when in or ctx does.
+// ServeBare serves a constant body of size bytes at every path on a free loopback port, and prints its address to out.
+// It returns when in reaches EOF or ctx is done.
 func ServeBare(ctx context.Context, in io.Reader, out io.Writer, size int) error {
 	if size < 0 || size > MaxSize {
 		return fmt.Errorf("size %d: it must be 0 to %d bytes", size, MaxSize)
@@ -80,7 +80,7 @@ func ServeBare(ctx context.Context, in io.Reader, out io.Writer, size int) error
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The goroutine ends with in; who started us closes it, and otherwise the process is about to end anyway.
+	// The goroutine exits when the parent closes in. Otherwise the process is about to exit anyway.
 	go func() { _, _ = io.Copy(io.Discard, in); cancel() }()
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	if err := srv.Serve(ln); !errors.Is(err, http.ErrServerClosed) {

@@ -1,10 +1,11 @@
-// Package bench measures a cluster in a closed loop (each client has one connection and one request under way) beside
-// two yardsticks it runs itself: a bare net/http server in a process of its own, and a loop that appends to a file and
-// makes each record durable. A yardstick takes turns with what is compared to it, so that both see the same machine.
+// Package bench measures a cluster with a closed-loop load generator, in which each client has one connection and one
+// request in flight. It compares the results with two baselines: a bare net/http server in a separate process, and a
+// loop that appends records to a file and syncs each one. The cluster and the baseline are measured in alternating
+// turns, so both see the same background load.
 //
-// It writes only below one znode of its own, which it removes again, also after an interrupt, and it ends within a
-// bounded time. It does not start clusters, and measures over plain HTTP only. The yardsticks run where bench runs: a
-// ratio means something only if the cluster does too.
+// The benchmark writes only below one znode of its own, which it removes even after an interrupt, and it finishes
+// within a bounded time. It does not start a cluster. The baselines run on the local machine without TLS, so a ratio is
+// only meaningful if the cluster runs on the same machine.
 package bench
 
 import (
@@ -19,67 +20,67 @@ import (
 	"time"
 )
 
-// Work is what the clients do.
+// Work is a workload.
 type Work string
 
-// The kinds of work, in the order they are measured.
+// The workloads, in the order in which they are measured.
 const (
 	Read   Work = "read"         // GET at local consistency
 	Linear Work = "linearizable" // GET at linearizable consistency
 	Write  Work = "write"        // PUT without a precondition
-	Mixed  Work = "mixed"        // Config.Mix of a hundred are Read, the others Write
-	Piped  Work = "pipeline"     // sets in POST /v1/pipeline, one a client; the time of one is from sending it to its answer
+	Mixed  Work = "mixed"        // Config.Mix percent Read, and the rest Write
+	Piped  Work = "pipeline"     // sets over one POST /v1/pipeline per client; latency is from sending a line to its response
 )
 
-// Works are all kinds of work.
+// Works returns all workloads.
 func Works() []Work { return []Work{Read, Linear, Write, Mixed, Piped} }
 
 // Limits of a run.
 const (
 	MaxClients  = 4096
-	MaxCells    = 64 // kinds of work times numbers of clients
+	MaxCells    = 64 // a cell is one workload with one client count
 	MaxKeys     = 100_000
 	MaxSize     = 1 << 20 // bytes
 	MaxDuration = 10 * time.Minute
 
-	turns       = 2                // how often a yardstick and the cluster take turns in a cell
-	cellSlack   = 10 * time.Second // over a cell's own time: connecting, the last answers
+	turns       = 2                // turns that the cluster and the baseline each get per cell
+	cellSlack   = 10 * time.Second // extra time per cell for connecting and for the last responses
 	setupTime   = 2 * time.Minute
 	removeTime  = 30 * time.Second
 	callTimeout = 15 * time.Second
 )
 
-// Config says what is measured.
+// Config configures a benchmark run.
 type Config struct {
-	Endpoints []string // of the members, http://host:port; the clients are spread over them
+	Endpoints []string // member URLs; the clients are spread over them
 	Works     []Work
-	Clients   []int         // numbers of clients; one cell for each, and each kind of work
-	Duration  time.Duration // of a cell, and of its yardstick
-	Warmup    time.Duration // before each, not counted
-	Size      int           // bytes of a znode's data
-	Keys      int           // how many znodes there are
-	Mix       int           // reads in a hundred, of Mixed
+	Clients   []int         // client counts; each is combined with each workload
+	Duration  time.Duration // measured time per cell, for the cluster and again for the baseline
+	Warmup    time.Duration // unmeasured time before each of them
+	Size      int           // bytes of data per znode
+	Keys      int           // number of znodes
+	Mix       int           // percentage of reads in Mixed
 	Keyed     bool          // whether the lines of Piped have idempotency keys
-	Dir       string        // where the durable appends go; "" means the system's temporary folder
+	Dir       string        // directory for the fdatasync baseline; "" means the system's temporary directory
 	// Bare starts the bare HTTP server; see StartBare. It is called once.
 	Bare func(ctx context.Context, size int) (*Bare, error)
-	// Row is told each cell as it ends. It may be nil.
+	// Row, if not nil, is called with the result of each cell as it finishes.
 	Row func(Row)
 	Log *slog.Logger
-	// TLS is for endpoints with https; nil trusts the system's CAs.
+	// TLS configures https endpoints. If it is nil, the system's CAs are trusted.
 	TLS *tls.Config
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the configuration is invalid.
 func (cfg *Config) Validate() error {
 	cells := len(cfg.Works) * len(cfg.Clients)
 	switch {
 	case len(cfg.Endpoints) == 0:
 		return errors.New("no endpoints")
 	case cells == 0 || cells > MaxCells:
-		return fmt.Errorf("%d kinds of work times %d numbers of clients: there must be 1 to %d cells", len(cfg.Works), len(cfg.Clients), MaxCells)
+		return fmt.Errorf("%d workloads times %d client counts: there must be 1 to %d combinations", len(cfg.Works), len(cfg.Clients), MaxCells)
 	case cfg.Duration <= 0 || cfg.Duration > MaxDuration || cfg.Warmup < 0 || cfg.Warmup > MaxDuration:
-		return fmt.Errorf("a duration must be more than 0 and at most %v", MaxDuration)
+		return fmt.Errorf("a duration must be positive and at most %v", MaxDuration)
 	case cfg.Size < 0 || cfg.Size > MaxSize:
 		return fmt.Errorf("size %d: it must be 0 to %d bytes", cfg.Size, MaxSize)
 	case cfg.Keys < 1 || cfg.Keys > MaxKeys:
@@ -96,18 +97,18 @@ func (cfg *Config) Validate() error {
 	}
 	for _, w := range cfg.Works {
 		if !slices.Contains(Works(), w) {
-			return fmt.Errorf("work %q is none of %v", w, Works())
+			return fmt.Errorf("unknown workload %q; choose from %v", w, Works())
 		}
 	}
 	for _, e := range cfg.Endpoints {
 		if u, err := url.Parse(e); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-			return fmt.Errorf("endpoint %q: bench needs http://host:port", e)
+			return fmt.Errorf("endpoint %q must have the form http://host:port or https://host:port", e)
 		}
 	}
 	return nil
 }
 
-// Run measures every cell. After an error, such as the end of ctx, the report has the cells that were measured.
+// Run measures every cell. After an error, including cancellation, the report contains the cells that were completed.
 func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -125,14 +126,14 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 	defer func() { err = errors.Join(err, bare.Stop()) }()
 	disk, err := openDisk(cfg.Dir, cfg.Size)
 	if err != nil {
-		return report, fmt.Errorf("the file for durable appends: %w", err)
+		return report, fmt.Errorf("creating the file for the fdatasync baseline: %w", err)
 	}
 	defer func() { err = errors.Join(err, disk.close()) }()
-	area, err := newArea(cfg)
+	area, err := newDataset(cfg)
 	if err != nil {
 		return report, err
 	}
-	defer func() { // whatever happened, and though ctx may be over
+	defer func() { // Clean up even if ctx is done.
 		rest, cancel := context.WithTimeout(context.WithoutCancel(ctx), removeTime)
 		defer cancel()
 		err = errors.Join(err, area.remove(rest))
@@ -142,7 +143,7 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 	}
 	for _, work := range cfg.Works {
 		for _, n := range cfg.Clients {
-			row, err := cell(bounded, cfg, area, bare.Addr, disk, work, n)
+			row, err := measureCell(bounded, cfg, area, bare.Addr, disk, work, n)
 			if err != nil {
 				return report, fmt.Errorf("%s, %d clients: %w", work, n, err)
 			}
@@ -155,30 +156,30 @@ func Run(ctx context.Context, cfg Config) (report *Report, err error) {
 	return report, nil
 }
 
-// cell measures one kind of work with n clients, in turns with its yardstick.
-func cell(ctx context.Context, cfg Config, a *area, bareAddr string, d *disk, work Work, n int) (Row, error) {
+// measureCell measures one workload with n clients, alternating with its baseline.
+func measureCell(ctx context.Context, cfg Config, a *dataset, bareAddr string, d *disk, work Work, n int) (Row, error) {
 	run := a.pipeline(n).run
 	if work != Piped {
-		holt := newCrew(n, a.hosts, a.request(work, cfg.Mix))
+		holt := newClientPool(n, a.hosts, a.request(work, cfg.Mix))
 		defer holt.close()
 		run = holt.run
 	}
-	beside := d.run
-	what := "fdatasync"
+	runBaseline := d.run
+	baselineName := "fdatasync"
 	if work != Write && work != Piped {
-		bare := newCrew(n, []host{{addr: bareAddr}}, bareRequest())
+		bare := newClientPool(n, []host{{addr: bareAddr}}, bareRequest())
 		defer bare.close()
-		beside, what = bare.run, "bare http"
+		runBaseline, baselineName = bare.run, "bare http"
 	}
-	beside(ctx, cfg.Warmup)
+	runBaseline(ctx, cfg.Warmup)
 	run(ctx, cfg.Warmup)
-	var mine, yard sample
+	var measured, baseline sample
 	for range turns {
-		yard.add(beside(ctx, cfg.Duration/turns))
-		mine.add(run(ctx, cfg.Duration/turns))
+		baseline.add(runBaseline(ctx, cfg.Duration/turns))
+		measured.add(run(ctx, cfg.Duration/turns))
 	}
 	if err := ctx.Err(); err != nil {
 		return Row{}, err
 	}
-	return newRow(work, n, what, &mine, &yard), nil
+	return newRow(work, n, baselineName, &measured, &baseline), nil
 }

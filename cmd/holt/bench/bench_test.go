@@ -204,11 +204,11 @@ func TestServeBare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	crew := newCrew(3, []host{{addr: strings.TrimSpace(string(addr[:n]))}}, bareRequest())
+	crew := newClientPool(3, []host{{addr: strings.TrimSpace(string(addr[:n]))}}, bareRequest())
 	s := worked(func(d time.Duration) sample { return crew.run(t.Context(), d) })
 	crew.close()
 	if s.lat.n == 0 || s.errors != 0 {
-		t.Errorf("%d answers, %d errors, %v", s.lat.n, s.errors, s.why)
+		t.Errorf("%d answers, %d errors, %v", s.lat.n, s.errors, s.firstErr)
 	}
 	end.Close()
 	if err := <-done; err != nil {

@@ -9,30 +9,30 @@ import (
 )
 
 const (
-	errorPause = 20 * time.Millisecond // of a client after an error, so that a broken server is not run over
-	lastAnswer = 5 * time.Second       // how long the last answers of a turn are waited for
+	errorPause = 20 * time.Millisecond // a client's delay after an error, to avoid flooding a failing server
+	drainTime  = 5 * time.Second       // how long to wait for the last responses of a turn
 )
 
-// requests appends a random request for a host to out.
-type requests func(out []byte, host string, rnd *rand.Rand) []byte
+// requestFunc appends a random request for host to out.
+type requestFunc func(out []byte, host string, rnd *rand.Rand) []byte
 
-// crew is a number of clients, each with a connection of its own that it keeps between turns.
-type crew struct {
+// clientPool is a set of clients, each with its own connection that stays open between turns.
+type clientPool struct {
 	clients []*worker
 }
 
 type worker struct {
 	conn
-	rnd  *rand.Rand
-	make requests
-	took histogram
-	errs int64
-	why  error // the first error
+	rnd      *rand.Rand
+	make     requestFunc
+	latency  histogram
+	errs     int64
+	firstErr error // the first error
 }
 
-// newCrew spreads n clients over hosts. Nothing is connected yet.
-func newCrew(n int, hosts []host, make requests) *crew {
-	c := &crew{}
+// newClientPool spreads n clients over hosts. They connect on first use.
+func newClientPool(n int, hosts []host, make requestFunc) *clientPool {
+	c := &clientPool{}
 	for i := range n {
 		c.clients = append(c.clients, &worker{conn: conn{host: hosts[i%len(hosts)]}, make: make,
 			rnd: rand.New(rand.NewPCG(uint64(i), 1))})
@@ -40,8 +40,8 @@ func newCrew(n int, hosts []host, make requests) *crew {
 	return c
 }
 
-// run lets all clients work for d, or until ctx ends, and gives what they did in that time.
-func (c *crew) run(ctx context.Context, d time.Duration) sample {
+// run runs all clients for d or until ctx is done, and returns their combined results.
+func (c *clientPool) run(ctx context.Context, d time.Duration) sample {
 	var all sync.WaitGroup
 	began := time.Now()
 	end := began.Add(d)
@@ -56,28 +56,28 @@ func (c *crew) run(ctx context.Context, d time.Duration) sample {
 	return s
 }
 
-func (c *crew) close() {
+func (c *clientPool) close() {
 	for _, w := range c.clients {
 		w.close()
 	}
 }
 
 func (w *worker) run(ctx context.Context, end time.Time) {
-	w.took, w.errs, w.why = histogram{}, 0, nil
-	deadline := end.Add(lastAnswer)
-	w.until(deadline)
+	w.latency, w.errs, w.firstErr = histogram{}, 0, nil
+	deadline := end.Add(drainTime)
+	w.setDeadline(deadline)
 	for now := time.Now(); now.Before(end) && ctx.Err() == nil; {
 		w.out = w.make(w.out[:0], w.host.addr, w.rnd)
 		err := w.roundTrip(deadline)
 		after := time.Now()
 		if err == nil {
-			w.took.add(after.Sub(now))
+			w.latency.add(after.Sub(now))
 			now = after
 			continue
 		}
 		w.errs++
-		if w.why == nil {
-			w.why = err
+		if w.firstErr == nil {
+			w.firstErr = err
 		}
 		pause(ctx, errorPause)
 		now = time.Now()
@@ -93,28 +93,28 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// sample is what was done in a turn, or in several.
+// sample holds the results of one or more turns.
 type sample struct {
-	lat    histogram
-	took   time.Duration
-	errors int64
-	why    error // the first error
+	lat      histogram
+	took     time.Duration
+	errors   int64
+	firstErr error // the first error
 }
 
 func (s *sample) merge(w *worker) {
-	s.lat.merge(&w.took)
+	s.lat.merge(&w.latency)
 	s.errors += w.errs
-	s.why = first(s.why, w.why)
+	s.firstErr = preferredError(s.firstErr, w.firstErr)
 }
 
 func (s *sample) add(o sample) {
 	s.lat.merge(&o.lat)
 	s.took += o.took
 	s.errors += o.errors
-	s.why = first(s.why, o.why)
+	s.firstErr = preferredError(s.firstErr, o.firstErr)
 }
 
-// perSecond is how many were done in a second.
+// perSecond returns the rate of successful operations.
 func (s *sample) perSecond() float64 {
 	if s.took <= 0 {
 		return 0
@@ -122,8 +122,9 @@ func (s *sample) perSecond() float64 {
 	return float64(s.lat.n) / s.took.Seconds()
 }
 
-// first is the error that happened first; a refusal tells more than the connection it may have cost.
-func first(a, b error) error {
+// preferredError returns the earlier error a, unless a is nil or only b is a statusError, which is more informative
+// than a connection error.
+func preferredError(a, b error) error {
 	var refused *statusError
 	if a == nil || !errors.As(a, &refused) && errors.As(b, &refused) {
 		return b

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	dialTimeout = 2 * time.Second
-	readBuffer  = 8 << 10
-	maxSaid     = 200 // bytes of a refusal that are kept
+	dialTimeout  = 2 * time.Second
+	readBuffer   = 8 << 10
+	maxErrorBody = 200 // bytes of an error response that are retained
 )
 
-// conn is one client's HTTP/1.1 connection. The generator must cost little beside what it measures, so requests are
-// bytes, and of an answer only status and length are looked at. It is used by one goroutine.
+// conn is one client's HTTP/1.1 connection. To keep the load generator cheap, requests are raw bytes, and only the
+// status and length of a response are parsed. It is not safe for concurrent use.
 type conn struct {
 	host host
 	c    net.Conn
@@ -26,16 +26,16 @@ type conn struct {
 	out  []byte // the request being sent
 }
 
-// statusError is an answer that is not a success.
+// statusError is a response with a status other than 2xx.
 type statusError struct {
 	status int
-	said   string
+	body   string
 }
 
-func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.status, e.said) }
+func (e *statusError) Error() string { return fmt.Sprintf("status %d: %s", e.status, e.body) }
 
-// roundTrip sends c.out and reads the answer. After an error that is not a statusError the connection is gone; the next
-// roundTrip makes another.
+// roundTrip sends c.out and reads the response. Any error other than a statusError closes the connection, and the next
+// call reconnects.
 func (c *conn) roundTrip(deadline time.Time) error {
 	if c.c == nil {
 		nc, err := c.host.dial(context.Background(), deadline)
@@ -47,7 +47,7 @@ func (c *conn) roundTrip(deadline time.Time) error {
 	}
 	_, err := c.c.Write(c.out)
 	if err == nil {
-		err = c.answer()
+		err = c.readResponse()
 	}
 	var refused *statusError
 	if err != nil && !errors.As(err, &refused) {
@@ -56,8 +56,8 @@ func (c *conn) roundTrip(deadline time.Time) error {
 	return err
 }
 
-// until sets when a round trip is given up.
-func (c *conn) until(deadline time.Time) {
+// setDeadline sets the deadline of the open connection, if there is one.
+func (c *conn) setDeadline(deadline time.Time) {
 	if c.c != nil {
 		c.c.SetDeadline(deadline)
 	}
@@ -70,29 +70,29 @@ func (c *conn) close() {
 	}
 }
 
-func (c *conn) answer() error {
+func (c *conn) readResponse() error {
 	line, err := c.r.ReadSlice('\n')
 	if err != nil {
 		return err
 	}
 	if len(line) < len("HTTP/1.1 200") || !bytes.HasPrefix(line, []byte("HTTP/1.1 ")) {
-		return fmt.Errorf("not an HTTP/1.1 answer: %.40q", line)
+		return fmt.Errorf("not an HTTP/1.1 response: %.40q", line)
 	}
 	status, err := strconv.Atoi(string(line[9:12]))
 	if err != nil {
-		return fmt.Errorf("not a status: %.40q", line)
+		return fmt.Errorf("invalid status line: %.40q", line)
 	}
-	length, last, err := c.head()
+	length, last, err := c.readHeader()
 	if err != nil {
 		return err
 	}
-	said := ""
+	body := ""
 	if status/100 != 2 {
-		b, err := c.r.Peek(min(length, maxSaid))
+		b, err := c.r.Peek(min(length, maxErrorBody))
 		if err != nil {
 			return err
 		}
-		said = string(b)
+		body = string(b)
 	}
 	if _, err := c.r.Discard(length); err != nil {
 		return err
@@ -101,13 +101,14 @@ func (c *conn) answer() error {
 		c.close()
 	}
 	if status/100 != 2 {
-		return &statusError{status, said}
+		return &statusError{status, body}
 	}
 	return nil
 }
 
-// head reads the header fields: the body's length, and whether the server closes the connection after it.
-func (c *conn) head() (length int, last bool, err error) {
+// readHeader reads the response header. It returns the length of the body and whether the server will close the
+// connection.
+func (c *conn) readHeader() (length int, last bool, err error) {
 	length = -1
 	for {
 		line, err := c.r.ReadSlice('\n')
@@ -124,14 +125,14 @@ func (c *conn) head() (length int, last bool, err error) {
 		switch value = bytes.TrimSpace(value); {
 		case bytes.EqualFold(name, []byte("Content-Length")):
 			if length, err = strconv.Atoi(string(value)); err != nil || length < 0 {
-				return 0, false, fmt.Errorf("not a length: %.40q", value)
+				return 0, false, fmt.Errorf("invalid Content-Length: %.40q", value)
 			}
 		case bytes.EqualFold(name, []byte("Connection")):
 			last = bytes.EqualFold(value, []byte("close"))
 		}
 	}
 	if length < 0 {
-		return 0, false, errors.New("an answer without Content-Length")
+		return 0, false, errors.New("the response has no Content-Length")
 	}
 	return length, last, nil
 }

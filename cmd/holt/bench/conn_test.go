@@ -22,15 +22,15 @@ func TestAnswers(t *testing.T) {
 		{name: "refused", in: "HTTP/1.1 404 Not Found\r\nContent-Length: 4\r\n\r\ngone!", status: 404, err: "status 404: gone", rest: "!"},
 		{name: "nothing", in: "", err: "EOF"},
 		{name: "half a line", in: "HTTP/1.1 20", err: "EOF"},
-		{name: "no HTTP", in: "SSH-2.0-OpenSSH_9.9\r\n", err: "not an HTTP/1.1 answer"},
-		{name: "no status", in: "HTTP/1.1 abc\r\n\r\n", err: "not a status"},
-		{name: "no length", in: "HTTP/1.1 200 OK\r\n\r\n", err: "without Content-Length"},
-		{name: "a negative length", in: "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", err: "not a length"},
+		{name: "no HTTP", in: "SSH-2.0-OpenSSH_9.9\r\n", err: "not an HTTP/1.1 response"},
+		{name: "no status", in: "HTTP/1.1 abc\r\n\r\n", err: "invalid status line"},
+		{name: "no length", in: "HTTP/1.1 200 OK\r\n\r\n", err: "no Content-Length"},
+		{name: "a negative length", in: "HTTP/1.1 200 OK\r\nContent-Length: -1\r\n\r\n", err: "invalid Content-Length"},
 		{name: "half a body", in: "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nabc", err: "EOF"},
 		{name: "an endless line", in: "HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 2*readBuffer), err: "buffer full"},
 	} {
 		r := bufio.NewReaderSize(strings.NewReader(c.in), readBuffer)
-		err := (&conn{r: r}).answer()
+		err := (&conn{r: r}).readResponse()
 		if (err == nil) != (c.err == "") || err != nil && !strings.Contains(err.Error(), c.err) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.err)
 		}

@@ -18,26 +18,26 @@ import (
 )
 
 const (
-	fillOps      = 256     // znodes made in a transaction, at most
-	fillBytes    = 1 << 20 // and their data
+	fillOps      = 256     // maximum znodes created per transaction
+	fillBytes    = 1 << 20 // maximum data per transaction
 	removeOps    = 512
 	removeRounds = 5
 )
 
-// area is the part of the tree that bench works in: one znode under the root, and keys below it.
-type area struct {
+// dataset is the benchmark's part of the tree: one top-level znode with the keys as its children.
+type dataset struct {
 	cfg   Config
 	root  string
-	hosts []host // of the endpoints
+	hosts []host // one per endpoint
 	data  []byte
 	cl    *client.Client
 }
 
-// newArea makes nothing yet.
-func newArea(cfg Config) (*area, error) {
+// newDataset prepares a dataset without creating any znodes.
+func newDataset(cfg Config) (*dataset, error) {
 	id := make([]byte, 6)
 	rand.Read(id)
-	a := &area{cfg: cfg, root: "/holt-bench-" + hex.EncodeToString(id), data: make([]byte, cfg.Size)}
+	a := &dataset{cfg: cfg, root: "/holt-bench-" + hex.EncodeToString(id), data: make([]byte, cfg.Size)}
 	rand.Read(a.data)
 	for _, e := range cfg.Endpoints {
 		u, err := url.Parse(e)
@@ -58,14 +58,14 @@ func newArea(cfg Config) (*area, error) {
 	if err != nil {
 		return nil, err
 	}
-	a.cl = cl.Keyless() // what is kept of the preparations would be measured
+	a.cl = cl.Keyless() // Stored outcomes of the setup would affect the measurement.
 	return a, nil
 }
 
-// fill makes the znodes, and returns when every endpoint has them.
-func (a *area) fill(ctx context.Context) error {
+// fill creates the znodes and waits until every endpoint has applied them.
+func (a *dataset) fill(ctx context.Context) error {
 	if _, err := a.cl.Create(ctx, a.root, nil, client.Persistent); err != nil {
-		return fmt.Errorf("making the znode of this run: %w", err)
+		return fmt.Errorf("creating the benchmark's root znode: %w", err)
 	}
 	batch := min(fillOps, max(1, fillBytes/max(1, a.cfg.Size)))
 	data := base64.StdEncoding.EncodeToString(a.data)
@@ -75,7 +75,7 @@ func (a *area) fill(ctx context.Context) error {
 			ops = append(ops, wire.Op{Op: "create", Path: a.root + "/" + string(appendKey(nil, k)), Data: &data, Encoding: wire.Base64})
 		}
 		if _, err := a.cl.Txn(ctx, ops); err != nil {
-			return fmt.Errorf("making the znodes that are read and written: %w", err)
+			return fmt.Errorf("creating the benchmark's znodes: %w", err)
 		}
 	}
 	for _, e := range a.cfg.Endpoints {
@@ -93,8 +93,8 @@ func (a *area) fill(ctx context.Context) error {
 	return nil
 }
 
-// remove deletes what is there of the area, in several rounds should a transaction fail on the way.
-func (a *area) remove(ctx context.Context) error {
+// remove deletes the dataset, retrying if a transaction fails.
+func (a *dataset) remove(ctx context.Context) error {
 	defer a.cl.Close()
 	var err error
 	for range removeRounds {
@@ -102,10 +102,10 @@ func (a *area) remove(ctx context.Context) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("%s is left over, remove it yourself: %w", a.root, err)
+	return fmt.Errorf("could not remove %s; delete it manually: %w", a.root, err)
 }
 
-func (a *area) removeOnce(ctx context.Context) error {
+func (a *dataset) removeOnce(ctx context.Context) error {
 	for {
 		p, err := a.cl.Children(ctx, a.root, client.ChildrenQuery{Limit: removeOps})
 		if err != nil {
@@ -126,11 +126,11 @@ func (a *area) removeOnce(ctx context.Context) error {
 	return err
 }
 
-// request makes the requests of a kind of work.
-func (a *area) request(work Work, mix int) requests {
+// request returns the request generator for a workload.
+func (a *dataset) request(work Work, mix int) requestFunc {
 	target := " /v1/znodes" + a.root + "/"
 	length := strconv.Itoa(len(a.data))
-	get := func(query string) requests {
+	get := func(query string) requestFunc {
 		return func(out []byte, host string, rnd *mathrand.Rand) []byte {
 			out = appendKey(append(append(out, "GET"...), target...), rnd.IntN(a.cfg.Keys))
 			return append(append(append(out, query+" HTTP/1.1\r\nHost: "...), host...), "\r\n\r\n"...)
@@ -159,15 +159,15 @@ func (a *area) request(work Work, mix int) requests {
 	return get("")
 }
 
-// bareRequest asks the bare server for its body, with a request as long as one to holt.
-func bareRequest() requests {
+// bareRequest returns a generator of requests for the bare server that are as long as those for holt.
+func bareRequest() requestFunc {
 	return func(out []byte, host string, rnd *mathrand.Rand) []byte {
 		out = appendKey(append(out, "GET /v1/znodes/holt-bench-000000000000/"...), rnd.IntN(MaxKeys))
 		return append(append(append(out, " HTTP/1.1\r\nHost: "...), host...), "\r\n\r\n"...)
 	}
 }
 
-// appendKey appends the name of the k-th znode.
+// appendKey appends the name of znode k.
 func appendKey(out []byte, k int) []byte {
 	for div := 100_000; div > 0; div /= 10 {
 		out = append(out, byte('0'+k/div%10))

@@ -8,18 +8,19 @@ import (
 	"time"
 )
 
-// maxDisk bounds the file of durable appends, in bytes; it is begun again when it is full.
+// maxDisk limits the size of the baseline's file in bytes. The file is truncated when it is full.
 const maxDisk = 256 << 20
 
-// disk appends records to a file and makes each durable before the next: what one writer without batching could reach
-// on this disk. It is used by one goroutine.
+// disk is the baseline for writes. It appends records to a file and syncs each one, which is the best that a single
+// writer can do on this disk without batching. It is not safe for concurrent use.
 type disk struct {
 	f      *os.File
 	record []byte
 	at     int64
 }
 
-// openDisk makes the file in dir ("": the system's temporary folder) for records of size bytes, at least one.
+// openDisk creates the file in dir, or in the system's temporary directory if dir is "". Records have size bytes, but
+// at least one.
 func openDisk(dir string, size int) (*disk, error) {
 	f, err := os.CreateTemp(dir, "holt-bench-*")
 	if err != nil {
@@ -28,7 +29,7 @@ func openDisk(dir string, size int) (*disk, error) {
 	return &disk{f: f, record: bytes.Repeat([]byte{'x'}, max(size, 1))}, nil
 }
 
-// run appends for d, or until ctx ends.
+// run appends records for the given length of time or until ctx is done.
 func (d *disk) run(ctx context.Context, length time.Duration) sample {
 	var s sample
 	began := time.Now()
@@ -38,7 +39,7 @@ func (d *disk) run(ctx context.Context, length time.Duration) sample {
 		after := time.Now()
 		if err != nil {
 			s.errors++
-			s.why = first(s.why, err)
+			s.firstErr = preferredError(s.firstErr, err)
 			pause(ctx, errorPause)
 		} else {
 			s.lat.add(after.Sub(now))

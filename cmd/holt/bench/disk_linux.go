@@ -5,5 +5,5 @@ import (
 	"syscall"
 )
 
-// syncData makes what was written durable, and the file's length, but not its times.
+// syncData makes the file's data and length durable, but not its timestamps.
 func syncData(f *os.File) error { return syscall.Fdatasync(int(f.Fd())) }

@@ -4,5 +4,5 @@ package bench
 
 import "os"
 
-// syncData makes what was written durable.
+// syncData makes the file durable.
 func syncData(f *os.File) error { return f.Sync() }

@@ -6,11 +6,11 @@ import (
 )
 
 const (
-	subBits = 5 // each power of two is divided in 32: a percentile is at most 3 % off
+	subBits = 5 // 32 buckets per power of two, so a percentile is accurate to about 3%
 	buckets = (40 - subBits) << subBits
 )
 
-// histogram counts durations, of up to some minutes, in buckets that grow with them. The zero histogram is empty.
+// histogram counts durations of up to several minutes in log-linear buckets. The zero value is empty.
 type histogram struct {
 	n      int64
 	counts [buckets]uint32
@@ -28,7 +28,7 @@ func (h *histogram) merge(o *histogram) {
 	}
 }
 
-// percentile is the duration that p of a hundred did not exceed; 0 for an empty histogram.
+// percentile returns the duration that p percent of the samples did not exceed, or 0 if there are no samples.
 func (h *histogram) percentile(p float64) time.Duration {
 	rank := int64(p / 100 * float64(h.n))
 	for i, c := range h.counts {
@@ -42,7 +42,8 @@ func (h *histogram) percentile(p float64) time.Duration {
 	return h.percentile(p - 0.001) // p was 100
 }
 
-// bucketOf is the bucket of a duration: below 32 ns its own, then 32 for each power of two.
+// bucketOf returns the bucket index of d. There is one bucket per nanosecond below 32 ns, and 32 per power of two
+// above.
 func bucketOf(d time.Duration) int {
 	v := uint64(max(d, 0))
 	if v < 1<<subBits {
@@ -52,7 +53,7 @@ func bucketOf(d time.Duration) int {
 	return min(shift<<subBits+int(v>>shift), buckets-1)
 }
 
-// upperOf is the longest duration of a bucket.
+// upperOf returns the longest duration in bucket i.
 func upperOf(i int) time.Duration {
 	if i < 2<<subBits {
 		return time.Duration(i)

@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// host is where a client connects to.
+// host is a server that a client connects to.
 type host struct {
 	addr   string      // host:port
-	secure *tls.Config // nil: without TLS
+	secure *tls.Config // nil for plaintext
 }
 
-// dial connects, and gives up at the deadline if there is one.
+// dial connects to the host. A zero deadline means that only dialTimeout applies.
 func (h host) dial(ctx context.Context, deadline time.Time) (net.Conn, error) {
 	d := &net.Dialer{Timeout: dialTimeout, Deadline: deadline}
 	if h.secure == nil {

@@ -18,23 +18,24 @@ import (
 )
 
 const (
-	// pipeWindow is how many lines of a pipeline are on their way at most.
+	// pipeWindow limits the lines in flight on one pipeline.
 	pipeWindow = 4096
-	// pipeBlock is how many lines are sent in one piece.
+	// pipeBlock is the number of lines per write.
 	pipeBlock = 64
-	// pipeBuffer is how many bytes of answers are read at once.
+	// pipeBuffer is the size of the response buffer in bytes.
 	pipeBuffer = 64 << 10
 )
 
-// pipes is a number of pipelines, each with a connection of its own, made anew for each turn.
+// pipes is a set of pipelines. Each opens a new connection for every turn.
 type pipes struct {
 	hosts []host
 	n     int
 	line  func(out []byte, number int64, rnd *rand.Rand) []byte
 }
 
-// pipeline makes the pipelines that set the area's znodes. Their data is as long as the others', and text, as it is in JSON as a rule.
-func (a *area) pipeline(n int) *pipes {
+// pipeline returns n pipelines that set the dataset's znodes. The data has the same length as in other workloads, but
+// is text, as is usual in JSON.
+func (a *dataset) pipeline(n int) *pipes {
 	text := base64.RawURLEncoding.EncodeToString(a.data)[:len(a.data)]
 	run := base64.RawURLEncoding.EncodeToString(a.data[:min(len(a.data), 9)])
 	return &pipes{hosts: a.hosts, n: n, line: func(out []byte, number int64, rnd *rand.Rand) []byte {
@@ -51,7 +52,8 @@ func (a *area) pipeline(n int) *pipes {
 	}}
 }
 
-// run lets all pipelines work for d, or until ctx ends, and gives what they did until the last line was answered.
+// run runs all pipelines for d or until ctx is done, waits for the remaining responses and returns the combined
+// results.
 func (p *pipes) run(ctx context.Context, d time.Duration) sample {
 	workers := make([]*pipe, p.n)
 	var all sync.WaitGroup
@@ -60,16 +62,16 @@ func (p *pipes) run(ctx context.Context, d time.Duration) sample {
 		w := &pipe{sent: make(chan block, pipeWindow/pipeBlock)}
 		workers[i] = w
 		all.Go(func() {
-			w.why = w.run(ctx, p.hosts[i%len(p.hosts)], began.Add(d), p.line)
+			w.firstErr = w.run(ctx, p.hosts[i%len(p.hosts)], began.Add(d), p.line)
 		})
 	}
 	all.Wait()
 	s := sample{took: time.Since(began)}
 	for _, w := range workers {
-		s.lat.merge(&w.took)
+		s.lat.merge(&w.latency)
 		s.errors += w.refused
-		if s.why == nil && w.why != nil {
-			s.why = w.why
+		if s.firstErr == nil && w.firstErr != nil {
+			s.firstErr = w.firstErr
 			s.errors++
 		}
 	}
@@ -78,36 +80,36 @@ func (p *pipes) run(ctx context.Context, d time.Duration) sample {
 
 // pipe is one pipeline.
 type pipe struct {
-	sent    chan block // the window: what is sent and not answered yet
-	took    histogram
-	refused int64
-	why     error
+	sent     chan block // the window of blocks that are awaiting responses
+	latency  histogram
+	refused  int64
+	firstErr error
 }
 
-// block is lines that were sent together.
+// block is a group of lines that were sent together.
 type block struct {
 	lines int
 	at    time.Time
 }
 
-// run sends until end, in a goroutine of its own, and reads the answers.
+// run sends lines from a separate goroutine until end, and reads the responses.
 func (w *pipe) run(ctx context.Context, to host, end time.Time, line func([]byte, int64, *rand.Rand) []byte) error {
 	c, err := to.dial(ctx, time.Time{})
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := c.SetDeadline(end.Add(lastAnswer)); err != nil {
+	if err := c.SetDeadline(end.Add(drainTime)); err != nil {
 		return err
 	}
 	var sender sync.WaitGroup
 	defer sender.Wait()
-	stop := make(chan struct{}) // closed when the answers are over
+	stop := make(chan struct{}) // closed when reading has finished
 	defer close(stop)
 	sender.Go(func() {
 		defer close(w.sent)
 		if err := w.send(ctx, c, to.addr, end, stop, line); err != nil {
-			c.Close() // the answers say why, or end
+			c.Close() // The reader then reports the failure.
 		}
 	})
 	in := bufio.NewReaderSize(c, pipeBuffer)
@@ -116,8 +118,8 @@ func (w *pipe) run(ctx context.Context, to host, end time.Time, line func([]byte
 		return err
 	}
 	if res.StatusCode != http.StatusOK {
-		said, _ := io.ReadAll(io.LimitReader(res.Body, maxSaid))
-		return &statusError{res.StatusCode, string(said)}
+		body, _ := io.ReadAll(io.LimitReader(res.Body, maxErrorBody))
+		return &statusError{res.StatusCode, string(body)}
 	}
 	return w.receive(res.Body)
 }
@@ -154,8 +156,7 @@ func (w *pipe) send(ctx context.Context, c net.Conn, host string, end time.Time,
 	}
 }
 
-// receive reads the answers to the end. The generator must cost little beside what it measures, so of an answer only its code is
-// looked at.
+// receive reads all responses. To keep the load generator cheap, it only looks at the result code.
 func (w *pipe) receive(body io.Reader) error {
 	in := bufio.NewReaderSize(body, pipeBuffer)
 	var oldest block
@@ -168,26 +169,26 @@ func (w *pipe) receive(body io.Reader) error {
 			return err
 		}
 		if bytes.HasPrefix(text, []byte(`{"ended"`)) {
-			return fmt.Errorf("the pipeline ended: %.*s", maxSaid, text)
+			return fmt.Errorf("the pipeline ended: %.*s", maxErrorBody, text)
 		}
 		for oldest.lines == 0 {
 			var more bool
 			if oldest, more = <-w.sent; !more {
-				return errors.New("more answers than lines")
+				return errors.New("received more responses than lines were sent")
 			}
 		}
 		oldest.lines--
 		if !bytes.Contains(text[:min(len(text), 120)], []byte(`"code":"ok"`)) {
 			w.refused++
-			if w.why == nil {
-				w.why = fmt.Errorf("refused: %.*s", maxSaid, text)
+			if w.firstErr == nil {
+				w.firstErr = fmt.Errorf("refused: %.*s", maxErrorBody, text)
 			}
 			continue
 		}
-		w.took.add(time.Since(oldest.at))
+		w.latency.add(time.Since(oldest.at))
 	}
 	if _, more := <-w.sent; more || oldest.lines > 0 {
-		return errors.New("fewer answers than lines")
+		return errors.New("received fewer responses than lines were sent")
 	}
-	return w.why
+	return w.firstErr
 }

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Report is the result of a run. Times are µs unless named otherwise.
+// Report is the result of a run. Times are in microseconds unless the field name gives another unit.
 type Report struct {
 	Endpoints  []string `json:"endpoints"`
 	Size       int      `json:"size"`
@@ -18,7 +18,7 @@ type Report struct {
 	Rows       []Row    `json:"rows"`
 }
 
-// Row is one cell: a kind of work with a number of clients, and its yardstick.
+// Row is the result of one workload with one client count, together with its baseline.
 type Row struct {
 	Work       Work    `json:"work"`
 	Clients    int     `json:"clients"`
@@ -29,12 +29,12 @@ type Row struct {
 	Errors     int64   `json:"errors"`
 	FirstError string  `json:"first_error"` // "" if none
 	Beside     Beside  `json:"beside"`
-	// Ratio is PerSecond over the yardstick's: of reads the share of what a bare server does with as many clients, of
-	// writes how many are done for each record that is appended and made durable by itself.
+	// Ratio is PerSecond divided by the baseline's rate. For reads, the baseline is the bare server with the same
+	// number of clients. For writes, it is a single writer that syncs each record.
 	Ratio float64 `json:"ratio"`
 }
 
-// Beside is what a yardstick did.
+// Beside is the result of a baseline.
 type Beside struct {
 	What      string  `json:"what"` // "bare http" or "fdatasync"
 	PerSecond float64 `json:"ops_per_second"`
@@ -43,13 +43,13 @@ type Beside struct {
 	Errors    int64   `json:"errors"`
 }
 
-func newRow(work Work, clients int, what string, mine, yard *sample) Row {
-	r := Row{Work: work, Clients: clients, Ops: mine.lat.n, PerSecond: mine.perSecond(), P50: micros(mine.lat.percentile(50)),
-		P99: micros(mine.lat.percentile(99)), Errors: mine.errors,
-		Beside: Beside{What: what, PerSecond: yard.perSecond(), P50: micros(yard.lat.percentile(50)),
-			P99: micros(yard.lat.percentile(99)), Errors: yard.errors}}
-	if mine.why != nil {
-		r.FirstError = mine.why.Error()
+func newRow(work Work, clients int, baselineName string, measured, baseline *sample) Row {
+	r := Row{Work: work, Clients: clients, Ops: measured.lat.n, PerSecond: measured.perSecond(), P50: micros(measured.lat.percentile(50)),
+		P99: micros(measured.lat.percentile(99)), Errors: measured.errors,
+		Beside: Beside{What: baselineName, PerSecond: baseline.perSecond(), P50: micros(baseline.lat.percentile(50)),
+			P99: micros(baseline.lat.percentile(99)), Errors: baseline.errors}}
+	if measured.firstErr != nil {
+		r.FirstError = measured.firstErr.Error()
 	}
 	if r.Beside.PerSecond > 0 {
 		r.Ratio = r.PerSecond / r.Beside.PerSecond
@@ -59,7 +59,7 @@ func newRow(work Work, clients int, what string, mine, yard *sample) Row {
 
 func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 
-// WriteHead writes the head of the table, and what all rows have in common.
+// WriteHead writes the settings of the run and the header of the table.
 func WriteHead(w io.Writer, cfg *Config) error {
 	_, err := fmt.Fprintf(w, "%d endpoints, %d znodes of %d bytes, %v a cell after %v; mixed is %d %% reads\n"+
 		"%-13s %7s %9s %9s %9s %7s   %-9s %9s %9s %7s\n", len(cfg.Endpoints), cfg.Keys, cfg.Size, cfg.Duration, cfg.Warmup, cfg.Mix,
@@ -67,18 +67,18 @@ func WriteHead(w io.Writer, cfg *Config) error {
 	return err
 }
 
-// WriteRow writes a line of the table, and one more for what went wrong.
+// WriteRow writes one row of the table, followed by its first error if there was one.
 func WriteRow(w io.Writer, r Row) error {
 	_, err := fmt.Fprintf(w, "%-13s %7d %9.0f %9s %9s %7d   %-9s %9.0f %9s %7.2f\n", r.Work, r.Clients, r.PerSecond,
-		span(r.P50), span(r.P99), r.Errors, r.Beside.What, r.Beside.PerSecond, span(r.Beside.P50), r.Ratio)
+		formatMicros(r.P50), formatMicros(r.P99), r.Errors, r.Beside.What, r.Beside.PerSecond, formatMicros(r.Beside.P50), r.Ratio)
 	if err == nil && r.FirstError != "" {
 		_, err = fmt.Fprintf(w, "    the first error: %q\n", r.FirstError)
 	}
 	return err
 }
 
-// span prints µs with three or four digits that matter.
-func span(us float64) string {
+// formatMicros formats a duration in microseconds with about three significant digits.
+func formatMicros(us float64) string {
 	switch {
 	case us < 1000:
 		return fmt.Sprintf("%.0f µs", us)

@@ -1,16 +1,17 @@
-// Package demo has a system that ZooKeeper is often explained by, and the story of how it is broken on purpose: a master that assigns
-// tasks, backups that are ready to take over, and workers, any of which may die or be cut off.
+// Package demo implements the master-worker system that is often used to explain ZooKeeper, and a scenario that injects
+// failures into it. A master assigns tasks to workers, and a backup master is ready to take over. Any of them may crash
+// or be partitioned.
 //
-// What they know is in the tree, as in the picture of the literature:
+// All shared state is in the tree, in the conventional layout:
 //
-//	/master            an election: who leads, and who is ready to
-//	/workers/NAME      a worker, for as long as its session lives
-//	/tasks/TASK        what is to be done
-//	/assign/NAME/TASK  who is to do it
-//	/status/TASK       it is done
+//	/master            the election of the master
+//	/workers/NAME      an ephemeral znode for each live worker
+//	/tasks/TASK        a task that has not been completed
+//	/assign/NAME/TASK  the assignment of a task to a worker
+//	/status/TASK       the completion mark of a task
 //
-// Beside them stand /locks/TASK, the lock under which a task is done, and /ledger, the resource: it gets a line each time that a task
-// is done, so it can tell whether one was done twice.
+// In addition, a worker holds the lock /locks/TASK while it runs a task, and /ledger is the protected resource. The
+// ledger gets one child for each completed task, so it shows whether a task ran twice.
 package demo
 
 import (
@@ -30,33 +31,34 @@ const (
 	locks   = "/locks"
 	ledger  = "/ledger"
 
-	doneWords = "done by "  // and who: what a completion mark says
-	worksOn   = "works on " // and what: what a worker says, for who wants to catch it at that
+	donePrefix = "done by "  // prefix of a completion mark's data, followed by the worker's name
+	worksOn    = "works on " // prefix of the line that a worker prints when it starts a task
 )
 
 const (
-	// sessionTimeout is how long it takes until others act for who has died: the shortest that members allow by themselves.
+	// sessionTimeout is the time until a dead process's work is taken over. It is the shortest timeout that members
+	// allow by default.
 	sessionTimeout = 2 * time.Second
-	// lookEvery is how long a worker waits for tasks before it looks whether its session is alive.
-	lookEvery = time.Second
-	// Patience is the timeout of the clients: longer than anything here is cut off.
+	// pollInterval is how long a worker waits for tasks before it checks that its session is still alive.
+	pollInterval = time.Second
+	// Patience is the clients' request timeout. It is longer than any partition in the demo.
 	Patience = time.Minute
-	// pauseAfter is for what failed, before it is tried again.
-	pauseAfter = 200 * time.Millisecond
+	// retryDelay is the delay before a failed operation is retried.
+	retryDelay = 200 * time.Millisecond
 )
 
-// again lives one life after the other until ctx ends.
-func again(ctx context.Context, say func(string, ...any), live func(context.Context) error) {
+// runSessions calls live repeatedly, once per session, until ctx is done.
+func runSessions(ctx context.Context, say func(string, ...any), live func(context.Context) error) {
 	for ctx.Err() == nil {
 		switch err := live(ctx); {
 		case ctx.Err() != nil:
 		case errors.Is(err, client.SessionExpired):
-			say("its session is over, so it opens another")
+			say("session expired; opening a new one")
 		case err != nil:
-			say("begins anew: %v", err)
+			say("restarting after an error: %v", err)
 		}
 		select {
-		case <-time.After(pauseAfter):
+		case <-time.After(retryDelay):
 		case <-ctx.Done():
 		}
 	}

@@ -10,34 +10,34 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Master stands for election, and while it leads it assigns the tasks to the workers that are there.
+// Master is a candidate in the election. While it is the leader, it assigns tasks to the live workers.
 type Master struct {
 	Name string
 	Holt *client.Client
 	Say  func(format string, args ...any)
 }
 
-// Run is a candidate, or leads, until ctx ends.
-func (m *Master) Run(ctx context.Context) { again(ctx, m.Say, m.live) }
+// Run campaigns and leads until ctx is done.
+func (m *Master) Run(ctx context.Context) { runSessions(ctx, m.Say, m.runSession) }
 
-// live is a candidate, and leads, for as long as one session lives.
-func (m *Master) live(ctx context.Context) error {
+// runSession campaigns and leads for the lifetime of one session.
+func (m *Master) runSession(ctx context.Context) error {
 	s, err := m.Holt.OpenSession(ctx, sessionTimeout)
 	if err != nil {
 		return err
 	}
 	defer s.Close(context.WithoutCancel(ctx))
-	place, err := s.Election(masters).Campaign(ctx, []byte(m.Name))
+	leadership, err := s.Election(masters).Campaign(ctx, []byte(m.Name))
 	if err != nil {
 		return err
 	}
-	defer context.AfterFunc(ctx, func() { _ = place.Unlock(context.WithoutCancel(ctx)) })() // who is told to end steps down
-	return m.lead(place)
+	defer context.AfterFunc(ctx, func() { _ = leadership.Unlock(context.WithoutCancel(ctx)) })() // Step down on shutdown.
+	return m.lead(leadership)
 }
 
-// lead gives orders for as long as nobody else could.
-func (m *Master) lead(place *client.Held) error {
-	ctx := place.Context()
+// lead assigns tasks until this master loses the leadership.
+func (m *Master) lead(leadership *client.Held) error {
+	ctx := leadership.Context()
 	tree, err := recipes.Follow(ctx, m.Holt, "/")
 	if err != nil {
 		return err
@@ -45,8 +45,8 @@ func (m *Master) lead(place *client.Held) error {
 	defer tree.Close()
 	for ordered := uint64(0); ; {
 		changed := tree.Changed()
-		if tree.Zxid() >= ordered { // else it does not show yet what was ordered last
-			if ordered, err = m.orders(ctx, place, plan(tree)); err != nil {
+		if tree.Zxid() >= ordered { // Otherwise the local copy does not include the last assignment yet.
+			if ordered, err = m.commitPlan(ctx, leadership, plan(tree)); err != nil {
 				return err
 			}
 		}
@@ -58,40 +58,42 @@ func (m *Master) lead(place *client.Held) error {
 	}
 }
 
-// orders carries out transactions for as long as this master leads, and gives the zxid of the last.
-func (m *Master) orders(ctx context.Context, place *client.Held, all [][]wire.Op) (last uint64, err error) {
-	leads := client.CheckOp(place.Path, client.Tag(fmt.Sprint("0.", place.Token)))
+// commitPlan applies the transactions, each on the condition that this master is still the leader. It returns the zxid
+// of the last one that succeeded.
+func (m *Master) commitPlan(ctx context.Context, leadership *client.Held, all [][]wire.Op) (last uint64, err error) {
+	leads := client.CheckOp(leadership.Path, client.Tag(fmt.Sprint("0.", leadership.Token)))
 	for _, ops := range all {
 		done, err := m.Holt.Txn(ctx, append([]wire.Op{leads}, ops...))
 		switch {
 		case err == nil:
 			last = done.Zxid
-		case !errors.Is(err, client.NoNode) && !errors.Is(err, client.NodeExists): // else the tree has changed, and will be looked at again
+		case !errors.Is(err, client.NoNode) && !errors.Is(err, client.NodeExists): // These two mean that the tree changed, which triggers a new plan.
 			return last, err
 		}
 	}
 	return last, nil
 }
 
-// plan gives each task that nobody has, or somebody who is gone, to the worker that has the fewest: a transaction for each.
+// plan returns one transaction for each task that is unassigned or whose worker is gone. The transaction assigns the
+// task to the worker with the fewest tasks.
 func plan(tree *recipes.Copy) (orders [][]wire.Op) {
-	has, of := map[string]int{}, map[string]string{}
+	load, assignee := map[string]int{}, map[string]string{}
 	for _, worker := range tree.Children(workers) {
-		has[worker] = len(tree.Children(assign + "/" + worker))
+		load[worker] = len(tree.Children(assign + "/" + worker))
 	}
 	for _, worker := range tree.Children(assign) {
 		for _, task := range tree.Children(assign + "/" + worker) {
-			of[task] = worker
+			assignee[task] = worker
 		}
 	}
 	for _, task := range tree.Children(tasks) {
-		from := of[task]
-		if _, there := has[from]; there || len(has) == 0 {
+		from := assignee[task]
+		if _, alive := load[from]; alive || len(load) == 0 {
 			continue
 		}
 		data, _ := tree.Get(tasks + "/" + task)
-		to := idlest(has)
-		has[to]++
+		to := leastLoaded(load)
+		load[to]++
 		ops := []wire.Op{client.CheckOp(tasks+"/"+task, client.Exists()), client.CreateOp(assign+"/"+to+"/"+task, data, client.Making{})}
 		if from != "" {
 			ops = append(ops, client.DeleteOp(assign+"/"+from+"/"+task, client.Any()))
@@ -101,10 +103,10 @@ func plan(tree *recipes.Copy) (orders [][]wire.Op) {
 	return orders
 }
 
-// idlest is who has the fewest tasks; of several the first by name.
-func idlest(has map[string]int) (worker string) {
-	for w, n := range has {
-		if worker == "" || n < has[worker] || n == has[worker] && w < worker {
+// leastLoaded returns the worker with the fewest tasks, breaking ties by name.
+func leastLoaded(load map[string]int) (worker string) {
+	for w, n := range load {
+		if worker == "" || n < load[worker] || n == load[worker] && w < worker {
 			worker = w
 		}
 	}

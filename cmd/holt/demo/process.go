@@ -12,14 +12,15 @@ import (
 	"strings"
 )
 
-// process is one of this program.
+// process is a child process that runs the holt binary.
 type process struct {
 	name  string
 	cmd   *exec.Cmd
-	ended chan struct{} // closed when it is gone
+	ended chan struct{} // closed when the process has exited
 }
 
-// starter starts processes on a thread that stays: to Linux a parent is a thread.
+// starter starts processes from one long-lived OS thread, because Linux sends the parent-death signal when the parent
+// thread exits.
 type starter chan func()
 
 func newStarter() starter {
@@ -33,11 +34,12 @@ func newStarter() starter {
 	return s
 }
 
-// start runs this program with other arguments and variables. What it prints comes to hear, line by line.
-func (s starter) start(program, name string, args, env []string, hear func(line string)) (*process, error) {
+// start runs program with the given arguments and additional environment variables, and calls onLine for each line of
+// its output.
+func (s starter) start(program, name string, args, env []string, onLine func(line string)) (*process, error) {
 	p := &process{name: name, cmd: exec.Command(program, args...), ended: make(chan struct{})}
-	p.cmd.Env, p.cmd.SysProcAttr = append(environment(), env...), apart()
-	says, out := io.Pipe()
+	p.cmd.Env, p.cmd.SysProcAttr = append(environment(), env...), childAttrs()
+	output, out := io.Pipe()
 	p.cmd.Stdout, p.cmd.Stderr = out, out
 	begun := make(chan error)
 	s <- func() { begun <- p.cmd.Start() }
@@ -45,20 +47,20 @@ func (s starter) start(program, name string, args, env []string, hear func(line 
 		return nil, fmt.Errorf("starting %s: %w", name, err)
 	}
 	go func() {
-		for lines := bufio.NewScanner(says); lines.Scan(); {
-			hear(lines.Text())
+		for lines := bufio.NewScanner(output); lines.Scan(); {
+			onLine(lines.Text())
 		}
-		_, _ = io.Copy(io.Discard, says) // behind a line that is too long
+		_, _ = io.Copy(io.Discard, output) // Drain the pipe if a line was too long for the scanner.
 	}()
 	go func() {
-		_ = p.cmd.Wait() // most are killed
+		_ = p.cmd.Wait() // Most processes are killed, so the error is expected.
 		out.Close()
 		close(p.ended)
 	}()
 	return p, nil
 }
 
-// environment is this process's, without what is meant for the holt of its user.
+// environment returns this process's environment without the user's HOLT_ variables.
 func environment() (env []string) {
 	for _, v := range os.Environ() {
 		if !strings.HasPrefix(v, "HOLT_") {
@@ -68,7 +70,7 @@ func environment() (env []string) {
 	return env
 }
 
-// kill ends it as kill -9 does.
+// kill sends SIGKILL and waits for the process to exit.
 func (p *process) kill() {
 	_ = p.cmd.Process.Kill()
 	<-p.ended

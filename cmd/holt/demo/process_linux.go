@@ -2,7 +2,8 @@ package demo
 
 import "syscall"
 
-// apart is a process group of its own, which Ctrl-C does not reach, and an end with this process, however that comes.
-func apart() *syscall.SysProcAttr {
+// childAttrs puts a child in its own process group, so that Ctrl-C does not reach it, and kills it when this process
+// dies.
+func childAttrs() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 }

@@ -4,5 +4,5 @@ package demo
 
 import "syscall"
 
-// apart is a process group of its own, which Ctrl-C does not reach.
-func apart() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+// childAttrs puts a child in its own process group, so that Ctrl-C does not reach it.
+func childAttrs() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

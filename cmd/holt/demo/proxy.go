@@ -6,19 +6,20 @@ import (
 	"sync"
 )
 
-// cable is the way from one worker to the members. While it is cut nothing gets through, and what is on its way is lost.
-type cable struct {
+// proxy forwards one worker's connections to the members. While it is cut, it drops all connections and any data in
+// flight.
+type proxy struct {
 	listeners []net.Listener
-	carrying  sync.WaitGroup
+	wg        sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	cut   bool
 	conns map[net.Conn]bool
 }
 
-// newCable leads to these addresses.
-func newCable(to []string) (*cable, error) {
-	c := &cable{conns: map[net.Conn]bool{}}
+// newProxy returns a proxy with one listener for each of the addresses.
+func newProxy(to []string) (*proxy, error) {
+	c := &proxy{conns: map[net.Conn]bool{}}
 	for _, addr := range to {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -26,55 +27,55 @@ func newCable(to []string) (*cable, error) {
 			return nil, err
 		}
 		c.listeners = append(c.listeners, l)
-		c.carrying.Go(func() { c.accept(l, addr) })
+		c.wg.Go(func() { c.accept(l, addr) })
 	}
 	return c, nil
 }
 
-// ends are the addresses at this end.
-func (c *cable) ends() (all []string) {
+// addrs returns the addresses on which the proxy listens.
+func (c *proxy) addrs() (all []string) {
 	for _, l := range c.listeners {
 		all = append(all, l.Addr().String())
 	}
 	return all
 }
 
-func (c *cable) accept(l net.Listener, to string) {
+func (c *proxy) accept(l net.Listener, to string) {
 	for {
 		from, err := l.Accept()
 		if err != nil {
 			return
 		}
-		c.carrying.Go(func() { c.carry(from, to) })
+		c.wg.Go(func() { c.forward(from, to) })
 	}
 }
 
-// carry carries one connection.
-func (c *cable) carry(from net.Conn, to string) {
+// forward proxies one connection.
+func (c *proxy) forward(from net.Conn, to string) {
 	defer from.Close()
 	member, err := net.Dial("tcp", to)
 	if err != nil {
 		return
 	}
 	defer member.Close()
-	if !c.join(from, member) {
+	if !c.track(from, member) {
 		return
 	}
-	defer c.leave(from, member)
+	defer c.untrack(from, member)
 	var back sync.WaitGroup
-	back.Go(func() { pass(from, member) })
-	pass(member, from)
+	back.Go(func() { copyAndClose(from, member) })
+	copyAndClose(member, from)
 	back.Wait()
 }
 
-// pass passes on what comes, and then the end.
-func pass(to, from net.Conn) {
-	_, _ = io.Copy(to, from) // a connection that breaks is what this is for
+// copyAndClose copies data in one direction and then closes both connections.
+func copyAndClose(to, from net.Conn) {
+	_, _ = io.Copy(to, from) // Broken connections are expected here.
 	to.Close()
 	from.Close()
 }
 
-func (c *cable) join(conns ...net.Conn) bool {
+func (c *proxy) track(conns ...net.Conn) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.cut {
@@ -86,7 +87,7 @@ func (c *cable) join(conns ...net.Conn) bool {
 	return true
 }
 
-func (c *cable) leave(conns ...net.Conn) {
+func (c *proxy) untrack(conns ...net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, conn := range conns {
@@ -94,8 +95,8 @@ func (c *cable) leave(conns ...net.Conn) {
 	}
 }
 
-// set cuts the cable, or mends it.
-func (c *cable) set(cut bool) {
+// setCut cuts or restores the link.
+func (c *proxy) setCut(cut bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.cut = cut
@@ -106,10 +107,10 @@ func (c *cable) set(cut bool) {
 	}
 }
 
-func (c *cable) close() {
+func (c *proxy) close() {
 	for _, l := range c.listeners {
 		l.Close()
 	}
-	c.set(true)
-	c.carrying.Wait()
+	c.setCut(true)
+	c.wg.Wait()
 }

@@ -14,38 +14,38 @@ import (
 )
 
 const (
-	// quick and slow are how long a task takes: slow ones are there for somebody to be killed in the middle.
+	// quick and slow are task durations. A slow task leaves time to interrupt its worker.
 	quick, slow = 50 * time.Millisecond, 2 * time.Second
-	// catchTries is how often a worker may be done before it is killed.
-	catchTries = 10
-	// MaxTasks bounds Config.Tasks.
+	// interruptTries limits the attempts to interrupt a worker before it finishes its task.
+	interruptTries = 10
+	// MaxTasks is the maximum for Config.Tasks.
 	MaxTasks = 1000
-	// MaxRounds bounds Config.Rounds.
+	// MaxRounds is the maximum for Config.Rounds.
 	MaxRounds = 1000
-	// stepTime bounds a step: then something is wrong.
+	// stepTime is the timeout of one step.
 	stepTime = 3 * time.Minute
 )
 
-// Config is what the story needs.
+// Config configures the demo.
 type Config struct {
-	Program string        // path of holt itself
-	Out     io.Writer     // gets a sentence at each step
-	Tasks   int           // that are put at a time
-	Rounds  int           // how often everything is killed in turn
-	Pause   time.Duration // between two steps, for who looks at the tree
-	Keep    bool          // goes on behind the end, until ctx ends
+	Program string        // path of the holt binary
+	Out     io.Writer     // receives a description of each step
+	Tasks   int           // number of tasks submitted at a time
+	Rounds  int           // number of times that the sequence of failures is repeated
+	Pause   time.Duration // delay between steps, to give the user time to look at the tree
+	Keep    bool          // keep running after the last step until the context is done
 }
 
-// Run tells the story, with processes of its own, and ends them. It fails if a task was not done, or more than once.
+// Run runs the scenario in child processes and then stops them. It fails unless every task was completed exactly once.
 func Run(ctx context.Context, cfg Config) error {
-	b := newBoard(cfg.Out)
+	b := newTranscript(cfg.Out)
 	s, err := newSystem(cfg.Program, b)
 	if err != nil {
 		return err
 	}
-	t := &story{Config: cfg, system: s}
+	t := &scenario{Config: cfg, system: s}
 	for _, step := range t.steps() {
-		if err = t.take(ctx, step); err != nil {
+		if err = t.runStep(ctx, step); err != nil {
 			break
 		}
 		select {
@@ -54,46 +54,48 @@ func Run(ctx context.Context, cfg Config) error {
 		}
 	}
 	if err == nil && cfg.Keep {
-		t.tell("All of it goes on until you press Ctrl-C.")
+		t.narrate("The demo keeps running until you press Ctrl-C.")
 		<-ctx.Done()
 	}
 	return errors.Join(err, s.close())
 }
 
-// story is a system to which things happen.
-type story struct {
+// scenario injects failures into a system.
+type scenario struct {
 	Config
 	*system
-	put      []string // the names of all tasks so far
-	repeated int      // how many of them were assigned again when they were done
+	submitted []string // names of all tasks submitted so far
+	repeated  int      // number of completed tasks that were assigned again
 }
 
-func (t *story) steps() []func(context.Context) error {
-	all := []func(context.Context) error{t.begin, t.work}
+func (t *scenario) steps() []func(context.Context) error {
+	all := []func(context.Context) error{t.startAll, t.work}
 	for range t.Rounds {
 		all = append(all, t.masterDies, t.workerDies, t.memberDies, t.workerIsCutOff, t.assignedTwice)
 	}
-	return append(all, t.count)
+	return append(all, t.verifyLedger)
 }
 
-// take takes a step.
-func (t *story) take(ctx context.Context, step func(context.Context) error) error {
+// runStep runs one step with a timeout.
+func (t *scenario) runStep(ctx context.Context, step func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, stepTime)
 	defer cancel()
 	if err := step(ctx); err != nil {
 		return err
 	}
-	return t.board.failed()
+	return t.transcript.writeErr()
 }
 
-func (t *story) tell(format string, args ...any) { t.board.say(fmt.Sprintf(format, args...)) }
+func (t *scenario) narrate(format string, args ...any) {
+	t.transcript.print(fmt.Sprintf(format, args...))
+}
 
-// begin starts everything.
-func (t *story) begin(ctx context.Context) error {
+// startAll starts the members, masters and workers.
+func (t *scenario) startAll(ctx context.Context) error {
 	if err := t.startMembers(ctx); err != nil {
 		return err
 	}
-	t.tell("Three members of holt keep the tree. Look at it while it changes: http://%s/ui/", t.addrs[0])
+	t.narrate("A cluster of three holt members is running. Watch the tree in the web UI: http://%s/ui/", t.addrs[0])
 	for _, path := range []string{workers, tasks, assign, status, ledger} {
 		if _, err := t.holt.Create(ctx, path, nil, client.Persistent); err != nil {
 			return err
@@ -113,54 +115,54 @@ func (t *story) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	t.tell("Two masters stand for election below %s: %s leads, the other is ready to. Three workers register below %s.", masters, leader, workers)
+	t.narrate("Two masters join the election at %s: %s is the leader and the other is on standby. Three workers register under %s.", masters, leader, workers)
 	return nil
 }
 
-func (t *story) work(ctx context.Context) error {
-	if err := t.add(ctx, t.Tasks, quick); err != nil {
+func (t *scenario) work(ctx context.Context) error {
+	if err := t.submit(ctx, t.Tasks, quick); err != nil {
 		return err
 	}
-	t.tell("%d tasks are put below %s. The master assigns them below %s, and the workers do them.", t.Tasks, tasks, assign)
+	t.narrate("%d tasks are submitted under %s. The master assigns them under %s, and the workers run them.", t.Tasks, tasks, assign)
 	return t.allDone(ctx)
 }
 
-func (t *story) masterDies(ctx context.Context) error {
+func (t *scenario) masterDies(ctx context.Context) error {
 	leader, err := t.holder(ctx, masters, "")
 	if err != nil {
 		return err
 	}
 	t.kill(leader)
-	if err := t.add(ctx, t.Tasks, quick); err != nil {
+	if err := t.submit(ctx, t.Tasks, quick); err != nil {
 		return err
 	}
-	t.tell("The master, %s, is killed, and there are %d new tasks. Nobody leads until its session is over.", leader, t.Tasks)
+	t.narrate("The master, %s, is killed, and %d new tasks are submitted. There is no master until its session expires.", leader, t.Tasks)
 	next, err := t.holder(ctx, masters, leader)
 	if err != nil {
 		return err
 	}
-	t.tell("%s leads, and finds all there is to know in the tree. %s comes back and is the one that is ready.", next, leader)
+	t.narrate("%s takes over and recovers the state from the tree. %s restarts as the standby.", next, leader)
 	return errors.Join(t.startMaster(leader), t.allDone(ctx))
 }
 
-func (t *story) workerDies(ctx context.Context) error {
-	c, err := t.catch(ctx, func(c caught) {
+func (t *scenario) workerDies(ctx context.Context) error {
+	c, err := t.interruptWorker(ctx, func(c interruption) {
 		t.kill(c.worker)
-		t.tell("%s is killed while it works on %s. Its znode and its lock go with its session.", c.worker, c.task)
+		t.narrate("%s is killed while it is running %s. Its registration and its lock are deleted when its session expires.", c.worker, c.task)
 	}, t.startWorker)
 	if err != nil {
 		return err
 	}
-	t.tell("The master gave %s to %s, which has done it. %s comes back.", c.task, c.by, c.worker)
+	t.narrate("The master reassigned %s to %s, which completed it. %s restarts.", c.task, c.by, c.worker)
 	return nil
 }
 
-func (t *story) memberDies(ctx context.Context) error {
+func (t *scenario) memberDies(ctx context.Context) error {
 	cluster, err := t.holt.Cluster(ctx)
 	if err != nil {
 		return err
 	}
-	if err := t.add(ctx, t.Tasks, quick); err != nil {
+	if err := t.submit(ctx, t.Tasks, quick); err != nil {
 		return err
 	}
 	for i := range t.addrs {
@@ -168,49 +170,50 @@ func (t *story) memberDies(ctx context.Context) error {
 			continue
 		}
 		t.kill(cluster.Leader)
-		t.tell("%s, which led the members of holt, is killed with %d new tasks to do. The other two go on.", cluster.Leader, t.Tasks)
+		t.narrate("%s, the leader of the holt cluster, is killed while %d new tasks are pending. The other two members continue.", cluster.Leader, t.Tasks)
 		if err := t.allDone(ctx); err != nil {
 			return err
 		}
 		if err := t.startMember(i); err != nil {
 			return err
 		}
-		t.tell("%s comes back and catches up.", cluster.Leader)
+		t.narrate("%s restarts and catches up.", cluster.Leader)
 		return t.ready(ctx, i)
 	}
-	return fmt.Errorf("%q leads, which is no member", cluster.Leader)
+	return fmt.Errorf("the cluster reports an unknown leader, %q", cluster.Leader)
 }
 
-func (t *story) workerIsCutOff(ctx context.Context) error {
-	c, err := t.catch(ctx, func(c caught) {
-		t.cables[c.worker].set(true)
-		t.tell("%s is cut off from holt while it works on %s. It does not notice, and works on.", c.worker, c.task)
+func (t *scenario) workerIsCutOff(ctx context.Context) error {
+	c, err := t.interruptWorker(ctx, func(c interruption) {
+		t.proxies[c.worker].setCut(true)
+		t.narrate("%s is cut off from holt while it is running %s. It does not notice and keeps working.", c.worker, c.task)
 	}, func(worker string) error {
-		t.cables[worker].set(false)
+		t.proxies[worker].setCut(false)
 		return nil
 	})
 	if err != nil {
 		return err
 	}
-	t.tell("The master gave %s to %s, which has done it. Now %s is back, and wants to write down that it did it, too.", c.task, c.by, c.worker)
-	_, err = t.board.heard(ctx, c.worker+": ", "too late with "+c.task)
+	t.narrate("The master reassigned %s to %s, which completed it. Now %s reconnects and tries to record the same task as completed.", c.task, c.by, c.worker)
+	_, err = t.transcript.waitFor(ctx, c.worker+": ", "too late with "+c.task)
 	return err
 }
 
-// assignedTwice is the case in which no lock helps: one has it, works and gives it back, and then comes the next.
-func (t *story) assignedTwice(ctx context.Context) error {
-	task, worker := t.put[t.repeated], "w1"
+// assignedTwice shows a case that a lock cannot prevent: a task is assigned again after its first worker has finished
+// and released the lock.
+func (t *scenario) assignedTwice(ctx context.Context) error {
+	task, worker := t.submitted[t.repeated], "w1"
 	t.repeated++
 	if _, err := t.holt.Create(ctx, assign+"/"+worker+"/"+task, []byte(quick.String()), client.Persistent); err != nil {
 		return err
 	}
-	t.tell("%s was done long ago. A master that has not heard of it assigns it again, to %s, which gets the lock: nobody has it.", task, worker)
-	_, err := t.board.heard(ctx, worker+": ", task+" was done before")
+	t.narrate("%s is already complete. A master with stale information assigns it again, to %s, which acquires the free lock.", task, worker)
+	_, err := t.transcript.waitFor(ctx, worker+": ", task+" was done before")
 	return err
 }
 
-// count asks the resource what was done.
-func (t *story) count(ctx context.Context) error {
+// verifyLedger checks that the ledger has exactly one entry for each task.
+func (t *scenario) verifyLedger(ctx context.Context) error {
 	times := map[string]int{}
 	lines := 0
 	for line, err := range t.holt.AllChildren(ctx, ledger, client.ChildrenQuery{WithData: true, Consistency: client.Linearizable}) {
@@ -220,33 +223,33 @@ func (t *story) count(ctx context.Context) error {
 		times[string(line.Data)]++
 		lines++
 	}
-	for _, task := range t.put {
+	for _, task := range t.submitted {
 		if times[task] != 1 {
 			return fmt.Errorf("%s was done %d times", task, times[task])
 		}
 	}
-	t.tell("%d tasks, and %d lines in %s: each was done once.", len(t.put), lines, ledger)
-	if lines != len(t.put) {
-		return fmt.Errorf("there are %d lines for %d tasks", lines, len(t.put))
+	t.narrate("The demo submitted %d tasks, and there are %d entries in %s: each was done once.", len(t.submitted), lines, ledger)
+	if lines != len(t.submitted) {
+		return fmt.Errorf("the ledger has %d entries for %d tasks", lines, len(t.submitted))
 	}
 	return nil
 }
 
-// add puts tasks that take so long each.
-func (t *story) add(ctx context.Context, n int, takes time.Duration) error {
+// submit creates n tasks of the given duration.
+func (t *scenario) submit(ctx context.Context, n int, takes time.Duration) error {
 	for range n {
 		w, err := t.holt.Create(ctx, tasks+"/task-", []byte(takes.String()), client.PersistentSequential)
 		if err != nil {
 			return err
 		}
-		t.put = append(t.put, strings.TrimPrefix(w.Path, tasks+"/"))
+		t.submitted = append(t.submitted, strings.TrimPrefix(w.Path, tasks+"/"))
 	}
 	return nil
 }
 
-// allDone waits until all tasks are done.
-func (t *story) allDone(ctx context.Context) error {
-	for _, task := range t.put {
+// allDone waits until all tasks have been completed.
+func (t *scenario) allDone(ctx context.Context) error {
+	for _, task := range t.submitted {
 		if _, err := t.doneBy(ctx, task); err != nil {
 			return err
 		}
@@ -254,12 +257,12 @@ func (t *story) allDone(ctx context.Context) error {
 	return nil
 }
 
-// doneBy waits until a task is done and gives who did it.
-func (t *story) doneBy(ctx context.Context, task string) (string, error) {
+// doneBy waits until a task has been completed and returns the name of the worker that completed it.
+func (t *scenario) doneBy(ctx context.Context, task string) (string, error) {
 	for {
 		z, err := t.holt.Await(ctx, status+"/"+task, "", Patience)
 		if err == nil {
-			return strings.TrimPrefix(string(z.Data), doneWords), nil
+			return strings.TrimPrefix(string(z.Data), donePrefix), nil
 		}
 		if !errors.Is(err, client.NoNode) {
 			return "", err
@@ -267,31 +270,32 @@ func (t *story) doneBy(ctx context.Context, task string) (string, error) {
 	}
 }
 
-// caught is a worker to which something happened while it worked on a task.
-type caught struct{ worker, task, by string } // by is who has done the task in the end
+// interruption describes a worker that was interrupted during a task.
+type interruption struct{ worker, task, by string } // by is the worker that eventually completed the task
 
-// catch has something happen to a worker in the middle of a task, and then undone when the task is done.
-func (t *story) catch(ctx context.Context, do func(caught), undo func(worker string) error) (caught, error) {
-	for range catchTries {
-		c, err := t.interrupt(ctx, do)
+// interruptWorker calls do while a worker is running a task, and undo once the task has been completed. It tries again
+// if the worker finished before do took effect.
+func (t *scenario) interruptWorker(ctx context.Context, do func(interruption), undo func(worker string) error) (interruption, error) {
+	for range interruptTries {
+		c, err := t.interruptOnce(ctx, do)
 		if err == nil {
 			err = undo(c.worker)
 		}
 		if err != nil || c.by != c.worker {
 			return c, err
 		}
-		t.tell("But %s had done %s just before. Once more.", c.worker, c.task)
+		t.narrate("%s had already completed %s. Trying again with a new task.", c.worker, c.task)
 	}
-	return caught{}, errors.New("no worker was caught at work")
+	return interruption{}, errors.New("could not interrupt a worker before it completed its task")
 }
 
-// interrupt has something happen to who works on a new task, and waits until that is done.
-func (t *story) interrupt(ctx context.Context, do func(caught)) (c caught, err error) {
-	if err := t.add(ctx, 1, slow); err != nil {
+// interruptOnce submits a slow task, calls do when a worker starts it, and waits for its completion.
+func (t *scenario) interruptOnce(ctx context.Context, do func(interruption)) (c interruption, err error) {
+	if err := t.submit(ctx, 1, slow); err != nil {
 		return c, err
 	}
-	c.task = t.put[len(t.put)-1]
-	said, err := t.board.heard(ctx, ": "+worksOn+c.task)
+	c.task = t.submitted[len(t.submitted)-1]
+	said, err := t.transcript.waitFor(ctx, ": "+worksOn+c.task)
 	if err != nil {
 		return c, err
 	}
@@ -301,14 +305,14 @@ func (t *story) interrupt(ctx context.Context, do func(caught)) (c caught, err e
 	return c, err
 }
 
-// holder waits until somebody else holds a lock, or leads, and gives its name.
-func (t *story) holder(ctx context.Context, path, other string) (string, error) {
-	for who, err := range t.holt.Leaders(ctx, path) {
+// holder waits until the election at path has a leader that is not named other, and returns its name.
+func (t *scenario) holder(ctx context.Context, path, other string) (string, error) {
+	for leader, err := range t.holt.Leaders(ctx, path) {
 		if err != nil {
 			return "", err
 		}
-		if len(who.Data) > 0 && string(who.Data) != other {
-			return string(who.Data), nil
+		if len(leader.Data) > 0 && string(leader.Data) != other {
+			return string(leader.Data), nil
 		}
 	}
 	return "", context.Cause(ctx)

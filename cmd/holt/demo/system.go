@@ -19,42 +19,42 @@ import (
 
 const (
 	members = 3
-	// startTries is how often other ports are tried where somebody else took one of them.
+	// startTries limits the attempts to start the members, which fail if another process takes one of the chosen ports.
 	startTries = 5
-	// readyTime is how long the members may take to be ready.
+	// readyTime limits the wait for the members to become ready.
 	readyTime = time.Minute
 )
 
-// system is all that runs: members of holt, masters and workers, each a process.
+// system is the set of running processes: holt members, masters and workers.
 type system struct {
-	program string
-	dir     string
-	starter starter
-	board   *board
-	holt    *client.Client
+	program    string
+	dir        string
+	starter    starter
+	transcript *transcript
+	holt       *client.Client
 
 	cluster string            // HOLT_CLUSTER
-	addrs   []string          // of the members, for clients
-	cables  map[string]*cable // of the workers
+	addrs   []string          // HTTP addresses of the members
+	proxies map[string]*proxy // by worker name
 
 	mu      sync.Mutex // guards running
 	running map[string]*process
 }
 
-func newSystem(program string, b *board) (*system, error) {
+func newSystem(program string, b *transcript) (*system, error) {
 	dir, err := os.MkdirTemp("", "holt-demo-")
 	if err != nil {
 		return nil, err
 	}
-	return &system{program: program, dir: dir, starter: newStarter(), board: b, cables: map[string]*cable{}, running: map[string]*process{}}, nil
+	return &system{program: program, dir: dir, starter: newStarter(), transcript: b, proxies: map[string]*proxy{}, running: map[string]*process{}}, nil
 }
 
-// close ends everything and leaves nothing behind.
+// close stops all processes and removes their data.
 func (s *system) close() error {
 	for _, p := range s.running {
 		p.kill()
 	}
-	for _, c := range s.cables {
+	for _, c := range s.proxies {
 		c.close()
 	}
 	if s.holt != nil {
@@ -64,7 +64,7 @@ func (s *system) close() error {
 	return os.RemoveAll(s.dir)
 }
 
-// startMembers starts a cluster, on ports that are free.
+// startMembers starts a cluster on free ports.
 func (s *system) startMembers(ctx context.Context) (err error) {
 	for range startTries {
 		if err = s.tryMembers(ctx); err == nil || ctx.Err() != nil {
@@ -107,7 +107,7 @@ func (s *system) tryMembers(ctx context.Context) error {
 	return nil
 }
 
-// freeAddrs are addresses of this machine that nobody listens on.
+// freeAddrs returns n loopback addresses that are currently unused.
 func freeAddrs(n int) (addrs []string, err error) {
 	for range n {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -128,10 +128,10 @@ func (s *system) startMember(i int) error {
 		"HOLT_NAME=" + name, "HOLT_CLUSTER=" + s.cluster, "HOLT_HTTP_ADDR=" + s.addrs[i], "HOLT_LOG_LEVEL=warn",
 		"HOLT_RAFT_ADDR=" + strings.Split(strings.Split(s.cluster, ",")[i], "=")[1], "HOLT_DATA_DIR=" + filepath.Join(s.dir, name),
 		"HOLT_UI_BANNER=blue:holt demo master-worker",
-	}, func(line string) { s.board.note(name, line) })
+	}, func(line string) { s.transcript.addLog(name, line) })
 }
 
-// ready waits until a member can be used.
+// ready waits until member i is ready to serve requests.
 func (s *system) ready(ctx context.Context, i int) error {
 	name := memberName(i)
 	for {
@@ -143,42 +143,42 @@ func (s *system) ready(ctx context.Context, i int) error {
 		}
 		select {
 		case <-s.process(name).ended:
-			return fmt.Errorf("%s did not start:\n%s", name, s.board.noted(name))
+			return fmt.Errorf("%s did not start:\n%s", name, s.transcript.logOf(name))
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("%s is not ready:\n%s", name, s.board.noted(name)), context.Cause(ctx))
-		case <-time.After(pauseAfter):
+			return errors.Join(fmt.Errorf("%s is not ready:\n%s", name, s.transcript.logOf(name)), context.Cause(ctx))
+		case <-time.After(retryDelay):
 		}
 	}
 }
 
-// startMaster starts a master, which is a candidate at once.
+// startMaster starts a master, which joins the election immediately.
 func (s *system) startMaster(name string) error { return s.startRole("master", name, s.addrs) }
 
-// startWorker starts a worker, behind a cable of its own.
+// startWorker starts a worker that reaches the members through its own proxy.
 func (s *system) startWorker(name string) error {
-	if s.cables[name] == nil {
-		c, err := newCable(s.addrs)
+	if s.proxies[name] == nil {
+		c, err := newProxy(s.addrs)
 		if err != nil {
 			return err
 		}
-		s.cables[name] = c
+		s.proxies[name] = c
 	}
-	return s.startRole("worker", name, s.cables[name].ends())
+	return s.startRole("worker", name, s.proxies[name].addrs())
 }
 
 func (s *system) startRole(role, name string, endpoints []string) error {
 	return s.start(name, []string{"demo", role, name}, []string{"HOLT_ENDPOINTS=" + strings.Join(endpoints, ",")},
 		func(line string) {
 			if strings.HasPrefix(line, worksOn) {
-				s.board.mutter(name + ": " + line)
+				s.transcript.record(name + ": " + line)
 				return
 			}
-			s.board.say("  " + name + ": " + line)
+			s.transcript.print("  " + name + ": " + line)
 		})
 }
 
-func (s *system) start(name string, args, env []string, hear func(string)) error {
-	p, err := s.starter.start(s.program, name, args, env, hear)
+func (s *system) start(name string, args, env []string, onLine func(string)) error {
+	p, err := s.starter.start(s.program, name, args, env, onLine)
 	if err != nil {
 		return err
 	}
@@ -194,7 +194,7 @@ func (s *system) process(name string) *process {
 	return s.running[name]
 }
 
-// kill kills a process by its name.
+// kill kills the process with the given name.
 func (s *system) kill(name string) {
 	p := s.process(name)
 	p.kill()

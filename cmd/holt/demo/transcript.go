@@ -8,53 +8,53 @@ import (
 	"sync"
 )
 
-// keptLines is how many of the last lines of who is not shown are kept.
+// keptLines is the number of log lines that are retained for each member.
 const keptLines = 10
 
-// board shows what is said, a line each, and keeps it for who waits for a line.
-type board struct {
+// transcript prints the demo's output and records it, so that a step can wait for a particular line.
+type transcript struct {
 	out io.Writer
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	lines []string
-	notes map[string][]string // what is not shown, by who said it: the last lines
-	more  chan struct{}       // closed with the next line
-	err   error               // of the first line that could not be written
+	logs  map[string][]string // recent log lines by process name; not printed
+	added chan struct{}       // closed and replaced when a line is added
+	err   error               // the first write error
 }
 
-func newBoard(out io.Writer) *board {
-	return &board{out: out, notes: map[string][]string{}, more: make(chan struct{})}
+func newTranscript(out io.Writer) *transcript {
+	return &transcript{out: out, logs: map[string][]string{}, added: make(chan struct{})}
 }
 
-// say shows a line.
-func (b *board) say(line string) {
+// print prints and records a line.
+func (b *transcript) print(line string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if _, err := fmt.Fprintln(b.out, line); b.err == nil {
 		b.err = err
 	}
-	b.keep(line)
+	b.appendLocked(line)
 }
 
-// mutter keeps a line without showing it.
-func (b *board) mutter(line string) {
+// record records a line without printing it.
+func (b *transcript) record(line string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.keep(line)
+	b.appendLocked(line)
 }
 
-// keep keeps a line; b.mu is held.
-func (b *board) keep(line string) {
+// appendLocked adds a line and wakes the waiters. The caller must hold b.mu.
+func (b *transcript) appendLocked(line string) {
 	b.lines = append(b.lines, line)
-	close(b.more)
-	b.more = make(chan struct{})
+	close(b.added)
+	b.added = make(chan struct{})
 }
 
-// heard waits until a line has all these parts, and gives the first that has.
-func (b *board) heard(ctx context.Context, parts ...string) (string, error) {
+// waitFor waits for a line that contains all the parts, and returns the first such line.
+func (b *transcript) waitFor(ctx context.Context, parts ...string) (string, error) {
 	for {
 		b.mu.Lock()
-		lines, more := b.lines, b.more
+		lines, more := b.lines, b.added
 		b.mu.Unlock()
 		for _, line := range lines {
 			if hasAll(line, parts) {
@@ -78,22 +78,22 @@ func hasAll(line string, parts []string) bool {
 	return true
 }
 
-// note keeps a line of who is only asked when something is wrong.
-func (b *board) note(who, line string) {
+// addLog retains a process's log line for use in error messages.
+func (b *transcript) addLog(name, line string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	all := append(b.notes[who], line)
-	b.notes[who] = all[max(0, len(all)-keptLines):]
+	all := append(b.logs[name], line)
+	b.logs[name] = all[max(0, len(all)-keptLines):]
 }
 
-func (b *board) noted(who string) string {
+func (b *transcript) logOf(name string) string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return strings.Join(b.notes[who], "\n")
+	return strings.Join(b.logs[name], "\n")
 }
 
-// failed is why a line could not be written.
-func (b *board) failed() error {
+// writeErr returns the first error from printing a line.
+func (b *transcript) writeErr() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.err

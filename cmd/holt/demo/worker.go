@@ -11,18 +11,18 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Worker does the tasks that are assigned to it.
+// Worker runs the tasks that are assigned to it.
 type Worker struct {
 	Name string
 	Holt *client.Client
 	Say  func(format string, args ...any)
 }
 
-// Run works until ctx ends. When its session is lost it goes on with another.
-func (w *Worker) Run(ctx context.Context) { again(ctx, w.Say, w.live) }
+// Run processes tasks until ctx is done. If its session expires, it opens a new one.
+func (w *Worker) Run(ctx context.Context) { runSessions(ctx, w.Say, w.runSession) }
 
-// live works for as long as one session lives.
-func (w *Worker) live(ctx context.Context) error {
+// runSession processes tasks for the lifetime of one session.
+func (w *Worker) runSession(ctx context.Context) error {
 	s, err := w.Holt.OpenSession(ctx, sessionTimeout)
 	if err != nil {
 		return err
@@ -36,15 +36,15 @@ func (w *Worker) live(ctx context.Context) error {
 		return err
 	}
 	for tag := ""; ; {
-		list, err := s.Client().AwaitChildren(ctx, mine, client.ChildrenQuery{}, tag, lookEvery)
+		list, err := s.Client().AwaitChildren(ctx, mine, client.ChildrenQuery{}, tag, pollInterval)
 		if errors.Is(err, client.NotModified) {
 			continue
 		}
 		if err != nil {
-			return err // SessionExpired, say
+			return err // for example, SessionExpired
 		}
 		for _, task := range list.Children {
-			if err := w.do(ctx, s, task.Name); err != nil {
+			if err := w.runTask(ctx, s, task.Name); err != nil {
 				return err
 			}
 		}
@@ -52,11 +52,11 @@ func (w *Worker) live(ctx context.Context) error {
 	}
 }
 
-// do does one task under its lock.
-func (w *Worker) do(ctx context.Context, s *client.Session, task string) error {
+// runTask runs one task while holding its lock.
+func (w *Worker) runTask(ctx context.Context, s *client.Session, task string) error {
 	assigned, err := w.Holt.Get(ctx, assign+"/"+w.Name+"/"+task, client.Local)
 	if errors.Is(err, client.NoNode) {
-		return nil // somebody else's by now
+		return nil // The task has been reassigned.
 	}
 	if err != nil {
 		return err
@@ -65,17 +65,18 @@ func (w *Worker) do(ctx context.Context, s *client.Session, task string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = lock.Unlock(context.WithoutCancel(ctx)) }() // it goes with the session, else
+	defer func() { _ = lock.Unlock(context.WithoutCancel(ctx)) }() // On failure, the lock ends with the session.
 	w.Say(worksOn+"%s", task)
 	work(ctx, assigned.Data)
 	return w.finish(ctx, lock, task)
 }
 
-// finish writes down what was done, if nobody else had the lock since, and nobody else has done the task before.
+// finish records the task as completed, provided that this worker still holds the lock and the task was not completed
+// before.
 func (w *Worker) finish(ctx context.Context, lock *client.Held, task string) error {
 	_, err := w.Holt.Txn(ctx, []wire.Op{
-		client.CheckOp(lock.Path, client.Tag(fmt.Sprint("0.", lock.Token))),         // the fencing token
-		client.CreateOp(status+"/"+task, []byte(doneWords+w.Name), client.Making{}), // the completion mark
+		client.CheckOp(lock.Path, client.Tag(fmt.Sprint("0.", lock.Token))),          // the fencing token
+		client.CreateOp(status+"/"+task, []byte(donePrefix+w.Name), client.Making{}), // the completion mark
 		client.CreateOp(ledger+"/line-", []byte(task), client.Making{Mode: client.PersistentSequential}),
 		client.DeleteOp(tasks+"/"+task, client.Any()),
 		client.DeleteOp(assign+"/"+w.Name+"/"+task, client.Any()),
@@ -91,7 +92,8 @@ func (w *Worker) finish(ctx context.Context, lock *client.Held, task string) err
 	return err
 }
 
-// work takes as long as the task says. Like much that is real, it does not look whether the lock is still held.
+// work sleeps for the duration given in the task. Like many real jobs, it does not check whether the lock is still
+// held.
 func work(ctx context.Context, task []byte) {
 	takes, _ := time.ParseDuration(string(task))
 	select {

@@ -8,23 +8,23 @@ import (
 	guard "holt/raftfsm/acl"
 )
 
-// openACL is the ACL that lets everyone do everything.
+// openACL grants every permission to everyone.
 const openACL = "world:anyone:cdrwa"
 
-// acl is one that is not openACL.
+// acl is a ZooKeeper ACL other than openACL.
 type acl struct {
 	ids     []identity
-	missing bool  // the snapshot names it by a number it does not explain
-	number  int64 // that is this one
+	missing bool  // the snapshot refers to an ACL number that it does not define
+	number  int64 // that number
 }
 
-// identity is one line of an ACL.
+// identity is one entry of an ACL.
 type identity struct {
 	perms      int32
 	scheme, id string
 }
 
-// newACL is nil for an ACL that keeps nobody out: openACL, and an empty one.
+// newACL returns the ACL with the given entries, or nil if it is empty or equal to openACL.
 func newACL(ids []identity) *acl {
 	if len(ids) == 0 || len(ids) == 1 && ids[0].String() == openACL {
 		return nil
@@ -32,10 +32,10 @@ func newACL(ids []identity) *acl {
 	return &acl{ids: ids}
 }
 
-// String is the ACL in zkCli's form, with the hashes of passwords left out.
+// String formats the ACL as zkCli does, with password hashes masked.
 func (a *acl) String() string {
 	if a.missing {
-		return fmt.Sprintf("an ACL with the number %d that the snapshot lacks", a.number)
+		return fmt.Sprintf("ACL number %d, which is missing from the snapshot", a.number)
 	}
 	texts := make([]string, len(a.ids))
 	for i, id := range a.ids {
@@ -52,9 +52,10 @@ func (i identity) String() string {
 	return i.scheme + ":" + id + ":" + (guard.Perms(i.perms) & guard.All).String()
 }
 
-// held is the ACL as holt has it; nil is openACL. It is not whole if it names somebody whom holt cannot know: by a scheme that it lacks, or by a hash
-// that the ensemble tells only to who may change the ACL. Then it is without those, so that nobody is let in who was kept out.
-func (a *acl) held() (entries []wire.ACLEntry, whole bool) {
+// convert returns the equivalent holt ACL. A nil receiver means openACL. whole is false if an entry cannot be
+// converted, either because holt does not support its scheme or because the ensemble masked its password hash. Such
+// entries are omitted, so the result never grants more than the original.
+func (a *acl) convert() (entries []wire.ACLEntry, whole bool) {
 	if a == nil {
 		return []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}, true
 	}
@@ -71,7 +72,7 @@ func (a *acl) held() (entries []wire.ACLEntry, whole bool) {
 		}
 	}
 	l, err := guard.NewList(all)
-	if err != nil { // nothing is left, or too much
+	if err != nil { // No entries remain, or the list exceeds holt's limits.
 		return []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: ""}}, false
 	}
 	for e := range l.Entries() {

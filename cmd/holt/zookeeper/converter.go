@@ -13,47 +13,47 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// systemPath is the subtree that ZooKeeper keeps for itself.
+// systemPath is the subtree that ZooKeeper reserves for itself.
 const systemPath = "/zookeeper"
 
-// lineBuffer is how much of the output is gathered before it is written, in bytes.
+// lineBuffer is the size of the output buffer in bytes.
 const lineBuffer = 64 << 10
 
-// found is a znode as it was found, wherever it was.
-type found struct {
+// sourceZnode is a znode read from any kind of source.
+type sourceZnode struct {
 	path    string
 	kind    kind
-	ttl     int64  // ms, of a znode with a TTL
+	ttl     int64  // milliseconds, for a TTL znode
 	created int64  // children ever created
-	data    []byte // nil if it is null, or too large to keep
-	size    int64  // of the data, also of what is too large
-	acl     *acl   // nil is world:anyone:cdrwa
+	data    []byte // nil if the data is null or too large
+	size    int64  // size of the data, even if it is too large
+	acl     *acl   // nil means world:anyone:cdrwa
 }
 
-// mover decides what goes over, writes it and keeps the report. It is used by one goroutine.
-type mover struct {
-	root   string // path of the first line
+// converter decides which znodes are migrated, writes them and builds the report. It is not safe for concurrent use.
+type converter struct {
+	root   string // source path of the first znode
 	opt    Options
 	out    *bufio.Writer
 	enc    *json.Encoder
 	report Report
-	lossy  int64  // znodes whose ACLs would lose entries
-	first  *found // of them
+	lossy  int64        // number of znodes whose ACLs would lose entries
+	first  *sourceZnode // the first such znode
 }
 
-func newMover(w io.Writer, root string, opt Options) *mover {
+func newConverter(w io.Writer, root string, opt Options) *converter {
 	out := bufio.NewWriterSize(w, lineBuffer)
 	enc := json.NewEncoder(out)
 	enc.SetEscapeHTML(false)
-	return &mover{root: root, opt: opt, out: out, enc: enc}
+	return &converter{root: root, opt: opt, out: out, enc: enc}
 }
 
-// lookAt looks at the ACL of a znode that would be moved, and says whether what is below it would be.
-func (m *mover) lookAt(f *found) (bool, error) {
-	if f.path == systemPath || m.refusal(f) != "" {
+// surveyACL checks whether a znode's ACL can be converted, and reports whether its subtree would be migrated.
+func (m *converter) surveyACL(f *sourceZnode) (bool, error) {
+	if f.path == systemPath || m.skipReason(f) != "" {
 		return false, nil
 	}
-	if _, whole := f.acl.held(); whole || f.kind == ephemeral {
+	if _, whole := f.acl.convert(); whole || f.kind == ephemeral {
 		return true, nil
 	}
 	if m.lossy++; m.first == nil {
@@ -62,44 +62,44 @@ func (m *mover) lookAt(f *found) (bool, error) {
 	return true, nil
 }
 
-// checkACLs refuses, behind a look at the whole tree, what would lose entries of ACLs unasked.
-func (m *mover) checkACLs() error {
+// checkACLs returns an *ACLError if the survey found ACL entries that would be lost and the options do not allow that.
+func (m *converter) checkACLs() error {
 	if m.lossy == 0 || m.opt.DropACLs || m.opt.NarrowACLs {
 		return nil
 	}
 	return &ACLError{m.first.path, m.first.acl.String(), m.lossy}
 }
 
-// moveACL is the ACL that a znode gets, nil if none, and notes what is lost.
-func (m *mover) moveACL(f *found) *[]wire.ACLEntry {
+// convertACL returns the ACL to write for a znode, or nil for none, and records any loss in the report.
+func (m *converter) convertACL(f *sourceZnode) *[]wire.ACLEntry {
 	r := &m.report
-	switch entries, whole := f.acl.held(); {
+	switch entries, whole := f.acl.convert(); {
 	case f.kind == ephemeral, m.opt.DropACLs && f.acl == nil:
 		return nil
 	case m.opt.DropACLs:
 		r.ACLsDropped++
-		list(&r.DroppedACLs, f.path+": "+f.acl.String())
+		appendLimited(&r.DroppedACLs, f.path+": "+f.acl.String())
 		return nil
 	case !whole:
 		r.ACLsNarrowed++
-		list(&r.NarrowedACLs, f.path+": "+f.acl.String())
+		appendLimited(&r.NarrowedACLs, f.path+": "+f.acl.String())
 		fallthrough
 	default:
 		return &entries
 	}
 }
 
-// move writes a znode and says whether what is below it can be moved.
-func (m *mover) move(f *found) (bool, error) {
+// write writes a znode and reports whether its subtree can be migrated.
+func (m *converter) write(f *sourceZnode) (bool, error) {
 	if f.path == systemPath {
 		return false, nil
 	}
-	if why := m.refusal(f); why != "" {
+	if why := m.skipReason(f); why != "" {
 		if f.path == m.root {
-			return false, fmt.Errorf("%s cannot be moved: %s", f.path, why)
+			return false, fmt.Errorf("%s cannot be imported: %s", f.path, why)
 		}
 		m.report.SkippedRoots++
-		list(&m.report.Skipped, fmt.Sprintf("%.300q: %s", f.path, why))
+		appendLimited(&m.report.Skipped, fmt.Sprintf("%.300q: %s", f.path, why))
 		return false, nil
 	}
 	data, encoding := string(f.data), wire.UTF8
@@ -107,7 +107,7 @@ func (m *mover) move(f *found) (bool, error) {
 		data, encoding = base64.StdEncoding.EncodeToString(f.data), wire.Base64
 	}
 	l := wire.TreeLine{Path: m.target(f.path), Mode: f.kind.String(), TTLMs: f.ttl, Created: uint64(max(f.created, 0)),
-		Data: &data, Encoding: encoding, ACL: m.moveACL(f)}
+		Data: &data, Encoding: encoding, ACL: m.convertACL(f)}
 	if err := m.enc.Encode(l); err != nil {
 		return false, err
 	}
@@ -115,7 +115,7 @@ func (m *mover) move(f *found) (bool, error) {
 	return true, nil
 }
 
-func (m *mover) count(f *found) {
+func (m *converter) count(f *sourceZnode) {
 	r := &m.report
 	r.Znodes++
 	r.Bytes += int64(len(f.data))
@@ -132,10 +132,10 @@ func (m *mover) count(f *found) {
 	}
 }
 
-// refusal says why a znode cannot be moved, or "".
-func (m *mover) refusal(f *found) string {
+// skipReason returns the reason that a znode cannot be migrated, or "".
+func (m *converter) skipReason(f *sourceZnode) string {
 	if f.size > znode.MaxDataBytes {
-		return fmt.Sprintf("its data is %d bytes, and %d is the limit", f.size, znode.MaxDataBytes)
+		return fmt.Sprintf("its data is %d bytes; the limit is %d", f.size, znode.MaxDataBytes)
 	}
 	if _, err := znode.ParsePath(m.target(f.path)); err != nil {
 		return err.Error()
@@ -143,8 +143,8 @@ func (m *mover) refusal(f *found) string {
 	return ""
 }
 
-// target is where a path goes.
-func (m *mover) target(path string) string {
+// target maps a source path to its path in holt.
+func (m *converter) target(path string) string {
 	if m.opt.Into == "" {
 		return path
 	}
@@ -155,37 +155,37 @@ func (m *mover) target(path string) string {
 	return strings.TrimSuffix(m.opt.Into, "/") + "/" + below
 }
 
-// quota notes a quota that is left behind.
-func (m *mover) quota(path string) {
-	(*notes)(&m.report.Notes).add("the quota on %s is not moved: holt has none", path)
+// quota adds a note about a quota that is not migrated.
+func (m *converter) quota(path string) {
+	(*notes)(&m.report.Notes).add("the quota on %s is not imported, because holt has no quotas on paths", path)
 }
 
-// finish writes what is gathered and completes the report.
-func (m *mover) finish(zxid uint64, more notes) (*Report, error) {
+// finish flushes the output and completes the report.
+func (m *converter) finish(zxid uint64, more notes) (*Report, error) {
 	if err := m.out.Flush(); err != nil {
 		return nil, err
 	}
 	r := &m.report
 	r.Zxid = zxid
 	all := append(notes{}, more...)
-	all.add("versions, times, zxids and sessions are not kept: every znode begins anew, with the numbers of its sequential children going on")
+	all.add("versions, times, zxids and sessions are not preserved: every znode is newly created, but sequence numbers continue")
 	if r.Ephemerals > 0 {
-		all.add("%d ephemeral znodes belong to sessions that do not move: a load skips them", r.Ephemerals)
+		all.add("%d ephemeral znodes are skipped by the import, because their sessions are not migrated", r.Ephemerals)
 	}
 	if r.NullData > 0 {
-		all.add("%d znodes have null for data, which is empty data in holt", r.NullData)
+		all.add("%d znodes have null data, which becomes empty data in holt", r.NullData)
 	}
 	if r.ACLsDropped > 0 {
 		all.add("%d ACLs were dropped: those znodes are open to everyone", r.ACLsDropped)
 	}
 	if r.ACLsNarrowed > 0 {
-		all.add("%d ACLs came without the entries that name somebody whom holt cannot know: those are kept out", r.ACLsNarrowed)
+		all.add("%d ACLs lost entries that holt cannot represent: those identities no longer have access", r.ACLsNarrowed)
 	}
 	if r.SkippedRoots > 0 {
-		all.add("%d znodes were left out with all that is below them", r.SkippedRoots)
+		all.add("%d znodes were skipped together with their subtrees", r.SkippedRoots)
 	}
 	for _, n := range r.Notes {
-		list((*[]string)(&all), n)
+		appendLimited((*[]string)(&all), n)
 	}
 	r.Notes = all
 	return r, nil

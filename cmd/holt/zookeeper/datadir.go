@@ -12,39 +12,39 @@ import (
 	"strconv"
 )
 
-// versionFolder is where ZooKeeper keeps its files in the folders it is given.
-const versionFolder = "version-2"
+// versionDir is the subdirectory in which ZooKeeper stores its files.
+const versionDir = "version-2"
 
-// maxTried bounds how many snapshots are read until one is whole.
+// maxTried limits how many snapshots are tried in the search for an intact one.
 const maxTried = 10
 
-// logName is the name of a transaction log: the zxid is of its first transaction.
+// logName matches a transaction log. The zxid in the name is that of its first transaction.
 var logName = regexp.MustCompile(`^log\.([0-9a-f]{1,16})(\.gz)?$`)
 
-// file is a snapshot or a log, with the zxid in its name.
+// file is a snapshot or log file, with the zxid from its name.
 type file struct {
 	path string
 	zxid uint64
 }
 
-// readFolder reads the newest whole snapshot in a data folder and the transactions after it. logDir is "" if the logs
-// are in the same folder.
-func readFolder(ctx context.Context, dir, logDir string, notes *notes) (*tree, error) {
+// readDataDir reads the newest intact snapshot in a data directory and replays the later transactions. logDir is "" if
+// the logs are in the same directory.
+func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, error) {
 	own := logDir == ""
 	if own {
 		logDir = dir
 	}
-	snapshots, err := files(dir, snapshotName)
+	snapshots, err := listFiles(dir, snapshotName)
 	if err != nil {
 		return nil, err
 	}
-	logs, err := files(logDir, logName)
+	logs, err := listFiles(logDir, logName)
 	if err != nil {
 		return nil, err
 	}
 	if own && len(logs) == 0 && len(snapshots) > 0 {
-		return nil, fmt.Errorf("%s has no transaction logs, and without them its tree would be an old one: name their folder by --log-dir "+
-			"(dataLogDir in zoo.cfg); or, if there are none, the snapshot alone: %s", dir, snapshots[len(snapshots)-1].path)
+		return nil, fmt.Errorf("%s has no transaction logs, so its tree would be out of date: give the log directory with --log-dir "+
+			"(dataLogDir in zoo.cfg), or, if there are no logs, import the snapshot alone: %s", dir, snapshots[len(snapshots)-1].path)
 	}
 	t, err := newestSnapshot(ctx, dir, snapshots, notes)
 	if err != nil {
@@ -53,13 +53,13 @@ func readFolder(ctx context.Context, dir, logDir string, notes *notes) (*tree, e
 	from := t.zxid
 	for _, s := range snapshots {
 		if s.zxid > from {
-			t.marks = append(t.marks, s.zxid)
+			t.laterSnapshots = append(t.laterSnapshots, s.zxid)
 		}
 	}
 	if len(logs) == 0 {
-		notes.add("there are no transaction logs in %s: the tree is that of the snapshot alone", logDir)
+		notes.add("there are no transaction logs in %s, so only the snapshot was read", logDir)
 	}
-	// The first transaction after the snapshot is in the last log that begins before it.
+	// Start with the last log that begins at or before the snapshot, because it may contain later transactions.
 	first := 0
 	for i, l := range logs {
 		if l.zxid <= from {
@@ -72,21 +72,21 @@ func readFolder(ctx context.Context, dir, logDir string, notes *notes) (*tree, e
 			return nil, err
 		}
 		if partial && i == len(logs[first:])-1 {
-			notes.add("the last transaction in %s was not written to its end, and is left out", l.path)
+			notes.add("the last transaction in %s is incomplete and was skipped", l.path)
 		}
 	}
 	if missing := t.missingAtEnd(); missing != 0 {
 		return nil, missingError(missing, t.zxid)
 	}
-	notes.add("the tree is as of zxid %#x: the snapshot of %#x and %d transactions logged after it; the log of a server of an "+
-		"ensemble may end with some that were never committed", t.zxid, from, t.replayed)
+	notes.add("the tree is as of zxid %#x: the snapshot at %#x and %d transactions logged after it; the log of a server in an "+
+		"ensemble may end with transactions that were never committed", t.zxid, from, t.replayed)
 	return t, nil
 }
 
-// newestSnapshot reads the newest snapshot that is whole.
+// newestSnapshot reads the newest intact snapshot.
 func newestSnapshot(ctx context.Context, dir string, snapshots []file, notes *notes) (*tree, error) {
 	if len(snapshots) == 0 {
-		return nil, fmt.Errorf("%s has no snapshot (snapshot.*): it is not a data folder of ZooKeeper's", dir)
+		return nil, fmt.Errorf("%s has no snapshot (snapshot.*), so it is not a ZooKeeper data directory", dir)
 	}
 	var failed []error
 	for _, s := range slices.Backward(snapshots[max(0, len(snapshots)-maxTried):]) {
@@ -98,15 +98,16 @@ func newestSnapshot(ctx context.Context, dir string, snapshots []file, notes *no
 		if ctx.Err() != nil {
 			return nil, err
 		}
-		notes.add("not used: %v", err)
+		notes.add("skipped an unreadable snapshot: %v", err)
 		failed = append(failed, err)
 	}
 	return nil, errors.Join(failed...)
 }
 
-// files are the files in dir, or the folder version-2 in it, with such a name, by zxid.
-func files(dir string, name *regexp.Regexp) ([]file, error) {
-	if inner := filepath.Join(dir, versionFolder); isFolder(inner) {
+// listFiles returns the files whose names match, sorted by zxid. It looks in dir/version-2 if that exists, and
+// otherwise in dir.
+func listFiles(dir string, name *regexp.Regexp) ([]file, error) {
+	if inner := filepath.Join(dir, versionDir); isDir(inner) {
 		dir = inner
 	}
 	all, err := os.ReadDir(dir)
@@ -119,7 +120,7 @@ func files(dir string, name *regexp.Regexp) ([]file, error) {
 		if m == nil {
 			continue
 		}
-		if info, err := os.Stat(filepath.Join(dir, e.Name())); err != nil || !info.Mode().IsRegular() { // behind links, too
+		if info, err := os.Stat(filepath.Join(dir, e.Name())); err != nil || !info.Mode().IsRegular() { // Stat follows symbolic links.
 			continue
 		}
 		zxid, err := strconv.ParseUint(m[1], 16, 64)
@@ -132,7 +133,7 @@ func files(dir string, name *regexp.Regexp) ([]file, error) {
 	return out, nil
 }
 
-func isFolder(path string) bool {
+func isDir(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }

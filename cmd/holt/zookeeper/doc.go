@@ -1,13 +1,13 @@
-// Package zookeeper reads a ZooKeeper tree, so that its users can move: Read writes it in the form PUT /v1/tree takes,
-// one znode a line, parents first, from a snapshot file, a data folder (a snapshot and the transaction logs after it) or
-// a live ensemble.
+// Package zookeeper migrates a ZooKeeper tree to holt. Read converts a snapshot file, a data directory (a snapshot and
+// the later transaction logs) or a live ensemble to the format of PUT /v1/tree: one znode per line, parents first.
 //
-// It promises that what it writes is one state of the tree, or says in the report why it may not be; that it only reads;
-// and that a damaged file is an error: never a panic, never memory for more than is really in it. It keeps paths,
-// data, modes, ACLs and the numbers that sequential names come from. It does not keep versions, times, zxids, sessions, quotas
-// or the null that ZooKeeper tells from empty data; an ACL that names somebody whom holt cannot know it refuses or, told so, narrows; all this is in
-// the report.
+// The output is one consistent state of the tree, or else the Report explains why it may not be. The source is never
+// modified. A damaged file causes an error, not a panic or an allocation much larger than its contents.
 //
-// A file is read into memory first, since its znodes are in no order: that takes the data and about 200 bytes a znode.
-// A live ensemble is walked with a bounded number of answers held.
+// Paths, data, modes, ACLs and sequence counters are preserved. Versions, times, zxids, sessions, quotas and the
+// distinction between null and empty data are not. An ACL entry that holt cannot represent is an error, unless the
+// options allow dropping it. The Report lists all of these losses.
+//
+// Files are loaded into memory first because their znodes are unordered, which takes about 200 bytes per znode plus its
+// data. A live ensemble is traversed with a bounded number of buffered responses.
 package zookeeper

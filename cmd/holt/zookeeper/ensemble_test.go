@@ -261,7 +261,7 @@ func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
 	}
 	live := readAll(t, server.Addr, opt)
 	same(t, "the live server", live.lines, plain(folder.lines))
-	if !live.has("one state") || live.has("WARNING") || !live.has("containers") {
+	if !live.has("one consistent state") || live.has("WARNING") || !live.has("containers") {
 		t.Errorf("the notes of a quiet server are %q", live.report.Notes)
 	}
 	part := readAll(t, server.Addr+"/app", opt)
@@ -317,7 +317,7 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	same(t, "the folder", folder.lines, live.lines)
 
 	// Without the newest snapshot the one before and more of the log give the same.
-	snapshots, err := files(copied, snapshotName)
+	snapshots, err := listFiles(copied, snapshotName)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -327,7 +327,7 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	}
 	older := readAll(t, copied, Options{})
 	same(t, "the snapshot before", older.lines, live.lines)
-	if !older.has("not used") {
+	if !older.has("skipped an unreadable snapshot") {
 		t.Errorf("nothing is said of the damaged snapshot: %q", older.report.Notes)
 	}
 	// With a log missing in between nothing is read. Only the first snapshot stays: where the last ones fall is chance, and they may not need it.
@@ -336,7 +336,7 @@ func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	logs, err := files(copied, logName)
+	logs, err := listFiles(copied, logName)
 	if err != nil {
 		t.Fatal(err)
 	}

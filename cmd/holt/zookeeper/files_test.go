@@ -18,7 +18,7 @@ import (
 // put writes a file into a data folder, beside the others.
 func put(t testing.TB, dir, name, content string) string {
 	t.Helper()
-	path := filepath.Join(dir, versionFolder, name)
+	path := filepath.Join(dir, versionDir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		t.Fatal(err)
 	}
@@ -254,7 +254,7 @@ func TestCompressedSnapshots(t *testing.T) {
 func TestASnapshotAloneSaysWhatItMayLack(t *testing.T) {
 	dir := t.TempDir()
 	m := readAll(t, put(t, dir, "snapshot.5", snapshotOf(nil, root(1), open1("/a", "", 7))), Options{})
-	if m.report.Zxid != 5 || !m.has("while the tree changed") {
+	if m.report.Zxid != 5 || !m.has("while the tree was changing") {
 		t.Errorf("zxid %d, notes %q", m.report.Zxid, m.report.Notes)
 	}
 	m = readAll(t, put(t, dir, "backup", snapshotOf(nil, root(1), open1("/a", "", 7))), Options{})
@@ -274,7 +274,7 @@ func TestLogsInAFolderOfTheirOwn(t *testing.T) {
 		t.Errorf("with the logs: %q", m.order)
 	}
 	put(t, logs, "log.7.gz", gzipped(logOf(txnOf(1, 7, txnCreate, createBody("/b", "", false, 1)))))
-	if err := os.Symlink(filepath.Join(logs, versionFolder, "log.6"), filepath.Join(data, versionFolder, "log.6")); err != nil {
+	if err := os.Symlink(filepath.Join(logs, versionDir, "log.6"), filepath.Join(data, versionDir, "log.6")); err != nil {
 		t.Fatal(err)
 	}
 	if m := readAll(t, data, Options{}); len(m.order) != 2 {

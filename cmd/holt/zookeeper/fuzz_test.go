@@ -75,8 +75,8 @@ func FuzzLog(f *testing.F) {
 
 // writeOut writes a tree as Read does.
 func writeOut(t *testing.T, tree *tree) {
-	m := newMover(io.Discard, "/", Options{})
-	if err := tree.walk(t.Context(), m.move); err != nil {
+	m := newConverter(io.Discard, "/", Options{})
+	if err := tree.walk(t.Context(), m.write); err != nil {
 		t.Fatal(err)
 	}
 	tree.quotas()

@@ -13,23 +13,24 @@ import (
 )
 
 const (
-	// maxText bounds a string, in bytes. ZooKeeper's own limit on a request is 1 MiB unless it is told otherwise.
+	// maxText limits the length of a string in bytes. ZooKeeper's default request limit is 1 MiB.
 	maxText = 4 << 20
-	// atOnce is how much is allocated on the word of a length, in bytes. Of what is longer no more is than there is to read.
-	atOnce = znode.MaxDataBytes
+	// maxPrealloc is the largest length prefix that is trusted for an allocation. Longer values use a buffer that grows
+	// as the data is read.
+	maxPrealloc = znode.MaxDataBytes
 )
 
-// decoder reads jute, ZooKeeper's encoding: big-endian numbers, and lengths before what varies. The first error stays;
-// after it everything is zero.
+// decoder reads Jute, ZooKeeper's serialization format, which has big-endian numbers and length-prefixed values. The
+// first error is sticky, and all later reads return zero values.
 type decoder struct {
 	src io.Reader
-	sum hash.Hash32 // of all that was read; may be nil
+	sum hash.Hash32 // checksum of the bytes read; may be nil
 	err error
 	buf [8]byte
 }
 
-// newSummed is a decoder that keeps the Adler-32 of what it read.
-func newSummed(r io.Reader) *decoder { return &decoder{src: r, sum: adler32.New()} }
+// newChecksumDecoder returns a decoder that computes the Adler-32 checksum of its input.
+func newChecksumDecoder(r io.Reader) *decoder { return &decoder{src: r, sum: adler32.New()} }
 
 func newDecoder(b []byte) *decoder { return &decoder{src: bytes.NewReader(b)} }
 
@@ -43,12 +44,12 @@ func (d *decoder) corrupt(format string, args ...any) {
 	d.fail(fmt.Errorf("%w: %s", ErrCorrupt, fmt.Sprintf(format, args...)))
 }
 
-func (d *decoder) full(b []byte) bool {
+func (d *decoder) readFull(b []byte) bool {
 	if d.err != nil {
 		return false
 	}
 	if _, err := io.ReadFull(d.src, b); err != nil {
-		d.fail(cut(err))
+		d.fail(eofToTruncated(err))
 		return false
 	}
 	if d.sum != nil {
@@ -57,19 +58,19 @@ func (d *decoder) full(b []byte) bool {
 	return true
 }
 
-// errCut is the end of a file in the middle of something.
-var errCut = fmt.Errorf("%w: it is cut off", ErrCorrupt)
+// errTruncated indicates an unexpected end of the file.
+var errTruncated = fmt.Errorf("%w: the file is truncated", ErrCorrupt)
 
-// cut is err, or errCut where it is the end of the file.
-func cut(err error) error {
+// eofToTruncated converts an EOF error to errTruncated and returns other errors unchanged.
+func eofToTruncated(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errCut
+		return errTruncated
 	}
 	return err
 }
 
 func (d *decoder) byte() byte {
-	if !d.full(d.buf[:1]) {
+	if !d.readFull(d.buf[:1]) {
 		return 0
 	}
 	return d.buf[0]
@@ -78,24 +79,24 @@ func (d *decoder) byte() byte {
 func (d *decoder) bool() bool { return d.byte() != 0 }
 
 func (d *decoder) int() int32 {
-	if !d.full(d.buf[:4]) {
+	if !d.readFull(d.buf[:4]) {
 		return 0
 	}
 	return int32(binary.BigEndian.Uint32(d.buf[:4]))
 }
 
 func (d *decoder) long() int64 {
-	if !d.full(d.buf[:8]) {
+	if !d.readFull(d.buf[:8]) {
 		return 0
 	}
 	return int64(binary.BigEndian.Uint64(d.buf[:8]))
 }
 
-// length is a length before bytes or a vector; -1, which stands for null, is told apart.
+// length reads the length prefix of a byte string or vector. The prefix -1 means null.
 func (d *decoder) length() (n int, null bool) {
 	v := d.int()
 	if v < -1 {
-		d.corrupt("a length of %d", v)
+		d.corrupt("invalid length %d", v)
 		return 0, true
 	}
 	return int(max(v, 0)), v == -1
@@ -104,27 +105,27 @@ func (d *decoder) length() (n int, null bool) {
 func (d *decoder) text() string {
 	n, _ := d.length()
 	if n > maxText {
-		d.corrupt("a string of %d bytes", n)
+		d.corrupt("a string of %d bytes is too long", n)
 		return ""
 	}
 	return string(d.bytes(n))
 }
 
-// bytes reads n bytes into memory of their own.
+// bytes reads n bytes into a new slice.
 func (d *decoder) bytes(n int) []byte {
 	if d.err != nil {
 		return nil
 	}
-	if n <= atOnce {
+	if n <= maxPrealloc {
 		b := make([]byte, n)
-		if !d.full(b) {
+		if !d.readFull(b) {
 			return nil
 		}
 		return b
 	}
 	var b bytes.Buffer
 	if _, err := io.CopyN(&b, d.src, int64(n)); err != nil {
-		d.fail(cut(err))
+		d.fail(eofToTruncated(err))
 		return nil
 	}
 	if d.sum != nil {
@@ -133,7 +134,7 @@ func (d *decoder) bytes(n int) []byte {
 	return b.Bytes()
 }
 
-// data reads the data of a znode. What is larger than a znode of holt's can hold is passed over, and nil.
+// data reads the data of a znode. If it exceeds holt's limit, it is skipped and only its size is returned.
 func (d *decoder) data() (data []byte, size int64) {
 	n, null := d.length()
 	switch {
@@ -145,14 +146,14 @@ func (d *decoder) data() (data []byte, size int64) {
 			to = d.sum
 		}
 		if _, err := io.CopyN(to, d.src, int64(n)); err != nil {
-			d.fail(cut(err))
+			d.fail(eofToTruncated(err))
 		}
 		return nil, int64(n)
 	}
 	return d.bytes(n), int64(n)
 }
 
-// count begins a vector or a map; null is empty.
+// count reads the length of a vector or map, treating null as empty.
 func (d *decoder) count() int {
 	n, _ := d.length()
 	return n
@@ -169,7 +170,7 @@ func (d *decoder) acl() *acl {
 	return newACL(ids)
 }
 
-// left is how many bytes are left of a record in memory.
+// left returns the number of unread bytes of an in-memory record.
 func (d *decoder) left() int {
 	r, ok := d.src.(*bytes.Reader)
 	if !ok {

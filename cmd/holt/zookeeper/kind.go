@@ -2,7 +2,7 @@ package zookeeper
 
 import "holt/raftfsm/znode"
 
-// kind is what becomes of a znode by itself.
+// kind is the lifetime of a znode.
 type kind uint8
 
 const (
@@ -16,16 +16,17 @@ func (k kind) String() string {
 	return [...]string{"persistent", "ephemeral", "container", "persistent_with_ttl"}[k]
 }
 
-// Special values of the ephemeral owner, from ZooKeeper's EphemeralType: the highest byte ff and two bytes of 0 mark a
-// TTL, which is in the other five; the highest bit alone marks a container, and in 3.5.3 a TTL in the other bits.
+// Special values of the ephemeral owner, from ZooKeeper's EphemeralType. The bytes ff 00 00 followed by five more bytes
+// encode a TTL. The highest bit alone marks a container. In ZooKeeper 3.5.3, the highest bit with other bits set
+// encodes a TTL.
 const (
 	containerOwner = uint64(1) << 63
 	ttlOwner       = uint64(0xff) << 56
 	ttlMask        = uint64(1)<<40 - 1
 )
 
-// kindOf tells from the owner what a znode is; the time to live is in ms. A session's id may look like a TTL, if the
-// server's number is 128 or more: known says of which ids it is known that they are sessions'.
+// kindOf derives a znode's kind and its TTL in milliseconds from its ephemeral owner. A session ID from a server
+// numbered 128 or higher can look like a TTL, so known reports which IDs are known to be sessions.
 func kindOf(owner int64, known func(int64) bool) (kind, int64) {
 	o := uint64(owner)
 	switch {

@@ -18,17 +18,18 @@ import (
 
 const (
 	sessionTimeout = 30 * time.Second
-	// connectTime is what Options.Timeout is if it is 0.
+	// connectTime is the default for Options.Timeout.
 	connectTime = 30 * time.Second
-	// maxServers bounds the list of addresses.
+	// maxServers limits the number of server addresses.
 	maxServers = 64
-	// maxAnswer bounds an answer, in bytes: that of a znode with very many children is the longest.
-	maxAnswer = 256 << 20
-	// attempts is how often a question is asked when the connection breaks.
+	// maxResponse limits the size of a response in bytes. The largest responses list the children of a very large
+	// directory.
+	maxResponse = 256 << 20
+	// attempts is the number of times that a request is tried if the connection breaks.
 	attempts = 5
 )
 
-// parseEnsemble divides host:port[,host:port...][/path]; the path is "/" if there is none.
+// parseEnsemble parses host:port[,host:port...][/path]. The default path is "/".
 func parseEnsemble(source string) (servers []string, root string, err error) {
 	source = strings.TrimPrefix(strings.TrimSpace(source), "zk://")
 	list, root := source, "/"
@@ -41,7 +42,7 @@ func parseEnsemble(source string) (servers []string, root string, err error) {
 		}
 	}
 	if len(servers) > maxServers {
-		return nil, "", fmt.Errorf("%d servers, and %d is the limit", len(servers), maxServers)
+		return nil, "", fmt.Errorf("%d servers were given; the limit is %d", len(servers), maxServers)
 	}
 	if servers == nil {
 		return nil, "", fmt.Errorf("%q names no server (host:port,...)", source)
@@ -56,19 +57,19 @@ func parseEnsemble(source string) (servers []string, root string, err error) {
 		root = strings.TrimSuffix(root, "/")
 	}
 	if root != "/" {
-		// A path that is holt's own may well be a chroot.
+		// The prefix lets the chroot be a path that holt reserves, such as /holt.
 		if _, err := znode.ParsePath("/x" + root); err != nil {
 			return nil, "", err
 		}
 	}
 	if root == systemPath || strings.HasPrefix(root, systemPath+"/") {
-		return nil, "", fmt.Errorf("%s is ZooKeeper's own: nothing of it is moved", root)
+		return nil, "", fmt.Errorf("%s is reserved by ZooKeeper and cannot be imported", root)
 	}
 	return servers, root, nil
 }
 
-// readLive reads a subtree twice: first what everything is like, then the data. If nothing changed in between, the
-// second reading is the state at the time between the two.
+// readLive reads a subtree twice: first only the metadata, then the data too. If both passes see the same metadata, the
+// second pass is a consistent state of the tree as of the moment between them.
 func readLive(ctx context.Context, servers []string, root string, w io.Writer, opt Options) (*Report, error) {
 	c, err := connect(ctx, servers, cmp.Or(opt.Timeout, connectTime))
 	if err != nil {
@@ -77,63 +78,63 @@ func readLive(ctx context.Context, servers []string, root string, w io.Writer, o
 	defer c.conn.Close()
 	stop := context.AfterFunc(ctx, c.conn.Close)
 	defer stop()
-	report, err := c.move(ctx, root, w, opt)
-	if ctx.Err() != nil { // whatever came of it
+	report, err := c.migrate(ctx, root, w, opt)
+	if ctx.Err() != nil { // Cancellation takes precedence over the error that it caused.
 		return nil, ctx.Err()
 	}
 	return report, err
 }
 
-// move is readLive, connected.
-func (c *client) move(ctx context.Context, root string, w io.Writer, opt Options) (*Report, error) {
-	// What was written before this is read, also from a server that is behind.
-	if err := ask(ctx, root, func() error { _, err := c.conn.Sync(root); return err }); err != nil && !errors.Is(err, zk.ErrNoNode) {
+// migrate implements readLive on an open connection.
+func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Options) (*Report, error) {
+	// Sync ensures that earlier writes are visible, even on a server that lags.
+	if err := withRetry(ctx, root, func() error { _, err := c.conn.Sync(root); return err }); err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return nil, err
 	}
-	survey, before := newMover(io.Discard, root, opt), newFingerprint()
-	if err := c.walk(ctx, root, c.look, func(s *seen) (bool, error) { before.add(s); return survey.lookAt(&s.found) }); err != nil {
+	survey, before := newConverter(io.Discard, root, opt), newFingerprint()
+	if err := c.walk(ctx, root, c.readMetadata, func(s *liveZnode) (bool, error) { before.add(s); return survey.surveyACL(&s.sourceZnode) }); err != nil {
 		return nil, err
 	}
 	if err := survey.checkACLs(); err != nil {
 		return nil, err
 	}
-	m, after := newMover(w, root, opt), newFingerprint()
-	if err := c.walk(ctx, root, c.read, func(s *seen) (bool, error) { after.add(s); return m.move(&s.found) }); err != nil {
+	m, after := newConverter(w, root, opt), newFingerprint()
+	if err := c.walk(ctx, root, c.read, func(s *liveZnode) (bool, error) { after.add(s); return m.write(&s.sourceZnode) }); err != nil {
 		return nil, err
 	}
 	c.quotas(ctx, root, m)
 	if c.conn.SessionID() != c.session {
-		return nil, errors.New("the session ended while the tree was read, so that it may be of several times: read it again")
+		return nil, errors.New("the ZooKeeper session expired while the tree was being read, so the result may be inconsistent; try again")
 	}
 	var notes notes
 	if before.equal(after) {
-		notes.add("the ensemble was read live: nothing changed while it was read, so this is one state, of zxid %#x or later", after.newest)
+		notes.add("nothing changed while the live ensemble was read, so this is one consistent state, at zxid %#x or later", after.newest)
 	} else {
-		notes.add("WARNING: the tree changed while it was read (newest change %#x before, %#x after), so this is not one state: "+
-			"stop the writers and read again, or read a server's data folder", before.newest, after.newest)
+		notes.add("WARNING: the tree changed while it was read (latest zxid %#x before, %#x after), so the result may be inconsistent: "+
+			"stop the writers and try again, or read a server's data directory", before.newest, after.newest)
 	}
-	notes.add("a live ensemble does not tell which znodes are containers or have a TTL: they come as persistent ones; a data " +
-		"folder or a snapshot does tell")
+	notes.add("a live ensemble does not report which znodes are containers or have a TTL, so they become persistent; to preserve them, read a data " +
+		"directory or a snapshot")
 	m.report.Torn = !before.equal(after)
 	return m.finish(after.newest, notes)
 }
 
-// client is a connection that the tree is read over.
+// client is a connection to a live ensemble.
 type client struct {
-	conn    *zk.Conn
-	session int64
-	slots   chan struct{} // taken by what is asked for ahead of its turn
-	asking  sync.WaitGroup
+	conn       *zk.Conn
+	session    int64
+	slots      chan struct{} // semaphore for prefetched znodes
+	prefetches sync.WaitGroup
 }
 
-// silent drops what the library logs: what goes wrong comes back as errors.
+// silent discards the library's log messages. Failures are returned as errors.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}
 
-// connect opens a session, within a time.
+// connect opens a session within the given time.
 func connect(ctx context.Context, servers []string, within time.Duration) (*client, error) {
-	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(silent{}), zk.WithLogInfo(false), zk.WithMaxBufferSize(maxAnswer))
+	conn, events, err := zk.Connect(servers, sessionTimeout, zk.WithLogger(silent{}), zk.WithLogInfo(false), zk.WithMaxBufferSize(maxResponse))
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +148,7 @@ func connect(ctx context.Context, servers []string, within time.Duration) (*clie
 			}
 		case <-deadline.C:
 			conn.Close()
-			return nil, fmt.Errorf("no server of %s gives a session within %v: check that they are ZooKeeper's, and their client port",
+			return nil, fmt.Errorf("could not open a session with %s within %v: check that these are ZooKeeper servers and that you gave their client port",
 				strings.Join(servers, ","), within)
 		case <-ctx.Done():
 			conn.Close()
@@ -156,9 +157,9 @@ func connect(ctx context.Context, servers []string, within time.Duration) (*clie
 	}
 }
 
-// ask asks again when the connection broke. A session that is over is not replaced: another server may be behind what
-// was read already.
-func ask(ctx context.Context, path string, f func() error) error {
+// withRetry calls f again if the connection breaks. It does not replace an expired session, because another server may
+// lag behind the data already read.
+func withRetry(ctx context.Context, path string, f func() error) error {
 	var err error
 	for range attempts {
 		if err = f(); ctx.Err() != nil {
@@ -170,22 +171,22 @@ func ask(ctx context.Context, path string, f func() error) error {
 	}
 	switch {
 	case errors.Is(err, zk.ErrNoAuth):
-		return fmt.Errorf("%s may not be read by everyone: read a server's data folder instead", path)
+		return fmt.Errorf("%s is not readable by anonymous clients: read a server's data directory instead", path)
 	case err != nil && !errors.Is(err, zk.ErrNoNode):
 		return fmt.Errorf("reading %s: %w", path, err)
 	}
 	return err
 }
 
-// seen is a znode at one reading. The names are of its children.
-type seen struct {
-	found
+// liveZnode is a znode as read in one pass, with the names of its children.
+type liveZnode struct {
+	sourceZnode
 	gone  bool
 	names []string
 	stat  zk.Stat
 }
 
-func (s *seen) know(stat *zk.Stat) {
+func (s *liveZnode) setStat(stat *zk.Stat) {
 	s.stat = *stat
 	s.size = int64(stat.DataLength)
 	s.created = (int64(stat.Cversion) + int64(stat.NumChildren)) / 2
@@ -194,23 +195,23 @@ func (s *seen) know(stat *zk.Stat) {
 	}
 }
 
-// look reads everything of a znode but its data.
-func (c *client) look(ctx context.Context, path string) (*seen, error) {
-	s := &seen{found: found{path: path}}
-	err := ask(ctx, path, func() error {
+// readMetadata reads everything about a znode except its data.
+func (c *client) readMetadata(ctx context.Context, path string) (*liveZnode, error) {
+	s := &liveZnode{sourceZnode: sourceZnode{path: path}}
+	err := withRetry(ctx, path, func() error {
 		names, stat, err := c.conn.Children(path)
 		if err != nil {
 			return err
 		}
-		s.know(stat)
+		s.setStat(stat)
 		s.names = names
-		return c.lookAtACL(s)
+		return c.readACL(s)
 	})
 	return s.orGone(err)
 }
 
-// lookAtACL reads a znode's ACL.
-func (c *client) lookAtACL(s *seen) error {
+// readACL reads a znode's ACL.
+func (c *client) readACL(s *liveZnode) error {
 	list, stat, err := c.conn.GetACL(s.path)
 	if err != nil {
 		return err
@@ -225,16 +226,16 @@ func (c *client) lookAtACL(s *seen) error {
 }
 
 // read reads a znode's data, its ACL and the names of its children.
-func (c *client) read(ctx context.Context, path string) (*seen, error) {
-	s := &seen{found: found{path: path}}
-	err := ask(ctx, path, func() error {
+func (c *client) read(ctx context.Context, path string) (*liveZnode, error) {
+	s := &liveZnode{sourceZnode: sourceZnode{path: path}}
+	err := withRetry(ctx, path, func() error {
 		data, stat, err := c.conn.Get(path)
 		if err != nil {
 			return err
 		}
-		s.know(stat)
+		s.setStat(stat)
 		s.data, s.size = data, int64(len(data))
-		if err := c.lookAtACL(s); err != nil || stat.NumChildren == 0 {
+		if err := c.readACL(s); err != nil || stat.NumChildren == 0 {
 			return err
 		}
 		names, below, err := c.conn.Children(path)
@@ -249,17 +250,18 @@ func (c *client) read(ctx context.Context, path string) (*seen, error) {
 	return s.orGone(err)
 }
 
-// orGone takes a znode that went while it was read for what it is; its parent's stat tells that something changed.
-func (s *seen) orGone(err error) (*seen, error) {
+// orGone marks a znode that was deleted while it was being read, instead of failing. The change shows in its parent's
+// stat.
+func (s *liveZnode) orGone(err error) (*liveZnode, error) {
 	if errors.Is(err, zk.ErrNoNode) {
-		return &seen{found: s.found, gone: true}, nil
+		return &liveZnode{sourceZnode: s.sourceZnode, gone: true}, nil
 	}
 	return s, err
 }
 
-// quotas notes the quotas on what is moved. Who may not look at them is told so.
-func (c *client) quotas(ctx context.Context, root string, m *mover) {
-	err := c.walk(ctx, quotaPath, c.look, func(s *seen) (bool, error) {
+// quotas adds a note to the report for each quota in the migrated subtree, or a note that the quotas could not be read.
+func (c *client) quotas(ctx context.Context, root string, m *converter) {
+	err := c.walk(ctx, quotaPath, c.readMetadata, func(s *liveZnode) (bool, error) {
 		path := strings.TrimPrefix(s.path, quotaPath)
 		if of, ok := strings.CutSuffix(path, "/"+limitName); ok && within(of, root) {
 			m.quota("/" + strings.TrimPrefix(of, "/"))
@@ -267,7 +269,7 @@ func (c *client) quotas(ctx context.Context, root string, m *mover) {
 		return true, nil
 	})
 	if err != nil {
-		(*notes)(&m.report.Notes).add("quotas, which are not moved, could not be listed: %v", err)
+		(*notes)(&m.report.Notes).add("quotas are not imported, and listing them failed: %v", err)
 	}
 }
 

@@ -13,41 +13,41 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Options say how a tree is read.
+// Options control how a tree is read.
 type Options struct {
-	// DropACLs moves znodes without their ACLs: they are open to everyone.
+	// DropACLs migrates znodes without their ACLs, which leaves them open to everyone.
 	DropACLs bool
-	// NarrowACLs moves ACLs without the entries that holt cannot hold. Otherwise such an entry is an error.
+	// NarrowACLs omits the ACL entries that holt cannot represent. Otherwise such an entry is an error.
 	NarrowACLs bool
-	// Into is the path that the first line gets, and the others below it; "" is the one it has at the source. It is for
-	// a tree whose own paths holt refuses, such as /holt. The lists in the report have the source's paths.
+	// Into, if not empty, is the path in holt for the root of the source subtree. Use it for a tree whose paths holt
+	// rejects, such as /holt. The lists in the report still use the source paths.
 	Into string
-	// LogDir is the folder with the transaction logs, where they are kept apart from the snapshots (dataLogDir). Only
-	// for a data folder.
+	// LogDir is the directory of the transaction logs, if they are stored apart from the snapshots (dataLogDir). It is
+	// only valid if the source is a data directory.
 	LogDir string
-	// Timeout bounds how long it may take to be served by one of the servers of a live ensemble; 30 s if 0.
+	// Timeout limits the time to open a session with a live ensemble. The default is 30 seconds.
 	Timeout time.Duration
 }
 
-// ACLError says that ACLs name somebody whom holt cannot know. Nothing was written.
+// ACLError indicates that some ACLs have entries that holt cannot represent. No output was written.
 type ACLError struct {
 	Path  string // the first such znode
 	ACL   string // its ACL
-	Count int64  // of such znodes
+	Count int64  // number of such znodes
 }
 
 func (e *ACLError) Error() string {
-	return fmt.Sprintf("the ACLs of %d znodes name somebody whom holt cannot know, the first is %s (%s): it has no other schemes than world, digest, "+
-		"ip and x509, and a live ensemble tells the hashes of digest only to who may change the ACL, which a server's data folder has", e.Count, e.Path, e.ACL)
+	return fmt.Sprintf("the ACLs of %d znodes have entries that holt cannot represent; the first is %s (%s). holt supports only the schemes world, digest, "+
+		"ip and x509. A live ensemble hides digest hashes from clients without the admin permission, but a server's data directory contains them", e.Count, e.Path, e.ACL)
 }
 
-// ErrCorrupt is wrapped by the errors about files that are damaged or not ZooKeeper's.
-var ErrCorrupt = errors.New("damaged, or not a file of ZooKeeper's")
+// ErrCorrupt is wrapped by errors about files that are damaged or were not written by ZooKeeper.
+var ErrCorrupt = errors.New("damaged or not a ZooKeeper file")
 
-// Read writes the tree at source to w, one JSON line a znode with its data, parents first, siblings sorted by name.
-// source is the path of a snapshot file, the path of a data folder (version-2 or the one above it), or
-// host:port[,host:port...][/path] for a live ensemble. With an error from w, ctx or the source what was written is cut
-// off; with an *ACLError nothing was written.
+// Read writes the tree at source to w as one JSON line per znode, with parents first and siblings sorted by name.
+// source is the path of a snapshot file, the path of a data directory (version-2 or its parent), or
+// host:port[,host:port...][/path] for a live ensemble. After an error from w, ctx or the source, the output is
+// incomplete. After an *ACLError, nothing has been written.
 func Read(ctx context.Context, source string, w io.Writer, opt Options) (*Report, error) {
 	if opt.Into != "" {
 		if _, err := znode.ParsePath(opt.Into); err != nil {
@@ -57,17 +57,17 @@ func Read(ctx context.Context, source string, w io.Writer, opt Options) (*Report
 	info, err := os.Stat(source)
 	switch {
 	case err == nil && info.IsDir():
-		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readFolder(ctx, source, opt.LogDir, notes) })
+		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readDataDir(ctx, source, opt.LogDir, notes) })
 	case opt.LogDir != "":
-		return nil, fmt.Errorf("%s is not a data folder: only one of those has a folder of logs beside it", source)
+		return nil, fmt.Errorf("%s is not a data directory, so a log directory cannot be used with it", source)
 	case err == nil && info.Mode().IsRegular():
 		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readSnapshotAlone(ctx, source, notes) })
 	case err == nil:
-		return nil, fmt.Errorf("%s is neither a file nor a folder", source)
+		return nil, fmt.Errorf("%s is neither a file nor a directory", source)
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	case strings.HasPrefix(source, "/") || strings.HasPrefix(source, ".") || !strings.Contains(source, ":"):
-		return nil, fmt.Errorf("%s: no such file or folder, and not the addresses of servers (host:port,...)", source)
+		return nil, fmt.Errorf("%s: no such file or directory, and not a list of servers (host:port,...)", source)
 	}
 	servers, root, err := parseEnsemble(source)
 	if err != nil {
@@ -76,22 +76,22 @@ func Read(ctx context.Context, source string, w io.Writer, opt Options) (*Report
 	return readLive(ctx, servers, root, w, opt)
 }
 
-// readFiles writes the tree that load reads from files.
+// readFiles writes the tree that load reads from the files.
 func readFiles(ctx context.Context, w io.Writer, opt Options, load func(*notes) (*tree, error)) (*Report, error) {
 	var notes notes
 	t, err := load(&notes)
 	if err != nil {
 		return nil, err
 	}
-	survey := newMover(io.Discard, "/", opt)
-	if err := t.walk(ctx, survey.lookAt); err != nil {
+	survey := newConverter(io.Discard, "/", opt)
+	if err := t.walk(ctx, survey.surveyACL); err != nil {
 		return nil, err
 	}
 	if err := survey.checkACLs(); err != nil {
 		return nil, err
 	}
-	m := newMover(w, "/", opt)
-	if err := t.walk(ctx, m.move); err != nil {
+	m := newConverter(w, "/", opt)
+	if err := t.walk(ctx, m.write); err != nil {
 		return nil, err
 	}
 	for _, path := range t.quotas() {

@@ -2,43 +2,46 @@ package zookeeper
 
 import "fmt"
 
-// MaxListed bounds each list in a Report. The counts go on.
+// MaxListed limits the length of each list in a Report. The counts are not limited.
 const MaxListed = 100
 
-// Report says what was read and what cannot be moved.
+// Report describes the migrated tree and everything that could not be migrated.
 type Report struct {
-	Znodes     int64 // lines written, those of ephemerals among them
-	Bytes      int64 // of their data
+	Znodes     int64 // lines written, including ephemeral znodes
+	Bytes      int64 // total size of their data
 	Zxid       uint64
-	Ephemerals int64 // written as such; a load skips them
+	Ephemerals int64 // written with their mode; an import skips them
 	Containers int64
 	TTLs       int64
-	NullData   int64 // znodes with null for data, which is empty data in holt
+	NullData   int64 // znodes with null data, which becomes empty data in holt
 
 	ACLsDropped int64
-	DroppedACLs []string // "path: acl", the first MaxListed
+	DroppedACLs []string // the first MaxListed, as "path: acl"
 
-	ACLsNarrowed int64    // that came without some of their entries
-	NarrowedACLs []string // the same of them
+	ACLsNarrowed int64    // ACLs that lost some of their entries
+	NarrowedACLs []string // the first MaxListed, as "path: acl"
 
-	SkippedRoots int64    // znodes left out with all that is below them
-	Skipped      []string // "path: why", the first MaxListed
+	SkippedRoots int64    // znodes that were skipped together with their subtrees
+	Skipped      []string // the first MaxListed, as "path: reason"
 
-	Torn bool // the tree changed while it was read: it is of several times
+	Torn bool // the tree changed while it was read, so the output is not one consistent state
 
-	Notes []string // what else one should know, in words
+	Notes []string // further human-readable remarks
 }
 
-// LeftOut says whether something that one may count on did not come along. Ephemerals belong to sessions, and dropped ACLs were asked for.
+// LeftOut reports whether the output lacks something that the user may rely on. Ephemeral znodes and ACLs dropped on
+// request do not count.
 func (r *Report) LeftOut() bool { return r.SkippedRoots > 0 || r.ACLsNarrowed > 0 || r.Torn }
 
-// notes gathers sentences of a report, at most MaxListed.
+// notes collects up to MaxListed remarks for a report.
 type notes []string
 
-func (n *notes) add(format string, args ...any) { list((*[]string)(n), fmt.Sprintf(format, args...)) }
+func (n *notes) add(format string, args ...any) {
+	appendLimited((*[]string)(n), fmt.Sprintf(format, args...))
+}
 
-// list appends to a list of a report unless it is full.
-func list(to *[]string, s string) {
+// appendLimited appends s to a list of a report unless the list is full.
+func appendLimited(to *[]string, s string) {
 	if len(*to) < MaxListed {
 		*to = append(*to, s)
 	}

@@ -18,14 +18,14 @@ const (
 	snapshotMagic = "ZKSN"
 	logMagic      = "ZKLG"
 	formatVersion = 2
-	// openACLNumber stands for world:anyone:cdrwa in a snapshot.
+	// openACLNumber represents world:anyone:cdrwa in a snapshot.
 	openACLNumber = -1
-	// readBuffer is how much of a file is read at once, in bytes.
+	// readBuffer is the size of the file read buffer in bytes.
 	readBuffer = 256 << 10
 )
 
-// ErrSnappy says that a snapshot is compressed in a way that is not read here.
-var ErrSnappy = errors.New("it is compressed with snappy, which is not read here: let the server write it with " +
+// ErrSnappy indicates a snapshot with Snappy compression, which is not supported.
+var ErrSnappy = errors.New("snappy compression is not supported: have the server write the snapshot with " +
 	"snapshot.compression.method=gz (or CHECKED), or read the live ensemble")
 
 // The first bytes of compressed snapshots.
@@ -34,10 +34,11 @@ var (
 	snappyMagic = []byte("\x82SNAPPY\x00")
 )
 
-// snapshotName is the name of a snapshot file: the zxid is of the last transaction that is certainly in it.
+// snapshotName matches a snapshot file. The zxid in the name is the last transaction that the snapshot is guaranteed to
+// contain.
 var snapshotName = regexp.MustCompile(`^snapshot\.([0-9a-f]{1,16})(\.gz|\.snappy)?$`)
 
-// readSnapshotAlone reads a snapshot without the logs that belong to it.
+// readSnapshotAlone reads a snapshot without its transaction logs.
 func readSnapshotAlone(ctx context.Context, path string, notes *notes) (*tree, error) {
 	t, err := readSnapshotFile(ctx, path)
 	if err != nil {
@@ -45,19 +46,19 @@ func readSnapshotAlone(ctx context.Context, path string, notes *notes) (*tree, e
 	}
 	if m := snapshotName.FindStringSubmatch(filepath.Base(path)); m == nil {
 		t.zxid = t.newest
-		notes.add("the file's name has no zxid: the newest one in its znodes is %#x", t.zxid)
+		notes.add("the file name has no zxid; the highest zxid in its znodes is %#x", t.zxid)
 	} else if t.zxid, err = strconv.ParseUint(m[1], 16, 64); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	if t.newest > t.zxid {
-		notes.add("this snapshot was written while the tree changed: it is of zxid %#x but has znodes as of %#x, and others "+
-			"may be older than those; its data folder, with the transaction logs, gives one state", t.zxid, t.newest)
+		notes.add("this snapshot was written while the tree was changing: it started at zxid %#x but has znodes as new as %#x, so it "+
+			"may be inconsistent; read the data directory with its transaction logs to get one consistent state", t.zxid, t.newest)
 	}
-	notes.add("a snapshot file without the transaction logs lacks what was written after it")
+	notes.add("changes made after this snapshot are missing, because the transaction logs were not read")
 	return t, nil
 }
 
-// readSnapshotFile reads a file, plain or compressed with gzip.
+// readSnapshotFile reads an uncompressed or gzip-compressed snapshot file.
 func readSnapshotFile(ctx context.Context, path string) (*tree, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -71,7 +72,7 @@ func readSnapshotFile(ctx context.Context, path string) (*tree, error) {
 	return t, nil
 }
 
-// readSnapshot reads a whole snapshot and checks its checksum.
+// readSnapshot reads a snapshot and verifies its checksum.
 func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 	in := bufio.NewReaderSize(r, readBuffer)
 	head, _ := in.Peek(len(snappyMagic))
@@ -85,14 +86,14 @@ func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 	case bytes.HasPrefix(head, snappyMagic):
 		return nil, ErrSnappy
 	case bytes.HasPrefix(head, []byte(logMagic)):
-		return nil, fmt.Errorf("%w: it is a transaction log; read the data folder that it is in", ErrCorrupt)
+		return nil, fmt.Errorf("%w: this is a transaction log; read the data directory that contains it", ErrCorrupt)
 	}
-	d := newSummed(in)
+	d := newChecksumDecoder(in)
 	readHeader(d, snapshotMagic)
 	t := newTree()
 	for n := d.count(); n > 0 && d.err == nil; n-- {
 		t.sessions[d.long()] = struct{}{}
-		d.int() // its timeout
+		d.int() // session timeout
 	}
 	acls := readACLs(d)
 	if err := readNodes(ctx, d, t, acls); err != nil {
@@ -100,22 +101,22 @@ func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 	}
 	sum := int64(d.sum.Sum32())
 	if d.long() != sum || d.text() != "/" || d.err != nil {
-		d.corrupt("the checksum is not that of the content")
+		d.corrupt("checksum mismatch")
 		return nil, d.err
 	}
 	return t, nil
 }
 
-// readHeader reads what snapshots and logs begin with.
+// readHeader reads the file header that snapshots and logs share.
 func readHeader(d *decoder, magic string) {
 	got := d.bytes(len(magic))
 	if d.err == nil && string(got) != magic {
-		d.corrupt("it begins with %q, not %s", got, magic)
+		d.corrupt("the file starts with %q instead of %s", got, magic)
 	}
 	if v := d.int(); d.err == nil && v != formatVersion {
-		d.corrupt("its format is %d, and only %d is known", v, formatVersion)
+		d.corrupt("unsupported format version %d; only version %d is supported", v, formatVersion)
 	}
-	d.long() // the database's number, which says nothing
+	d.long() // database ID, unused
 }
 
 func readACLs(d *decoder) map[int64]*acl {
@@ -128,7 +129,7 @@ func readACLs(d *decoder) map[int64]*acl {
 	return acls
 }
 
-// readNodes reads the znodes, which end with the path "/"; the root's own is "".
+// readNodes reads the znodes. The root has the path "", and the path "/" ends the list.
 func readNodes(ctx context.Context, d *decoder, t *tree, acls map[int64]*acl) error {
 	for i := 0; ; i++ {
 		path := d.text()
@@ -150,12 +151,12 @@ func readNodes(ctx context.Context, d *decoder, t *tree, acls map[int64]*acl) er
 		}
 	}
 	if t.root == nil {
-		return fmt.Errorf("%w: it has no root", ErrCorrupt)
+		return fmt.Errorf("%w: the snapshot has no root znode", ErrCorrupt)
 	}
 	return nil
 }
 
-// readNode reads a znode: data, the number of its ACL, and the stat with the fields in this order.
+// readNode reads a znode's data, ACL number and stat.
 func readNode(d *decoder, t *tree, acls map[int64]*acl) *node {
 	n := &node{}
 	n.data, n.size = d.data()

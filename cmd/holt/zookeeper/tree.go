@@ -8,31 +8,33 @@ import (
 	"strings"
 )
 
-// checkEvery is how many znodes or transactions go by between two looks at the context.
+// checkEvery is the number of znodes or transactions between checks for cancellation.
 const checkEvery = 4096
 
 // node is one znode of a tree in memory.
 type node struct {
-	children map[string]*node // nil if there were never any
-	data     []byte           // nil if it is null, or too large to keep
-	size     int64            // of the data, also of what is too large
-	acl      *acl             // nil is world:anyone:cdrwa
+	children map[string]*node // nil until the first child is added
+	data     []byte           // nil if the data is null or too large
+	size     int64            // size of the data, even if it is too large
+	acl      *acl             // nil means world:anyone:cdrwa
 	owner    int64
 	czxid    int64
 	created  int32 // children ever created: the cversion that ZooKeeper stores
 }
 
-// tree is what the files of a server hold. Transactions are applied to it as ZooKeeper does after a restart: its
-// snapshots are written while the tree changes, so a transaction may find its work done, or undone by a later one.
+// tree is the state recovered from a server's files. Transactions are replayed as ZooKeeper replays them after a
+// restart. Its snapshots are fuzzy (written while the tree changes), so the snapshot may already contain the effect of
+// a transaction or of a later one that reverses it.
 type tree struct {
 	root       *node
-	ephemerals map[int64]map[string]struct{} // by session; those that are there, and perhaps some that were
-	sessions   map[int64]struct{}            // ids that are known to be sessions'
-	zxid       uint64                        // the last transaction that is certainly in
-	newest     uint64                        // the newest one that a znode of a snapshot names
+	ephemerals map[int64]map[string]struct{} // paths by session; may include deleted znodes
+	sessions   map[int64]struct{}            // IDs that are known to be sessions
+	zxid       uint64                        // the last transaction that the tree is guaranteed to contain
+	newest     uint64                        // the highest zxid in any znode of the snapshot
 	replayed   int64                         // transactions applied from logs
-	// marks are the zxids in the names of newer snapshots, in order: the server was there, so a log must be too.
-	marks []uint64
+	// laterSnapshots holds the zxids of newer snapshot files in order. The server reached each of them, so the logs
+	// must too.
+	laterSnapshots []uint64
 }
 
 func newTree() *tree {
@@ -44,7 +46,7 @@ func (t *tree) isSession(id int64) bool {
 	return ok
 }
 
-// find is the znode at a path: "" and "/" are the root. It is nil where there is none.
+// find returns the znode at path, or nil. Both "" and "/" name the root.
 func (t *tree) find(path string) *node {
 	n := t.root
 	for rest := strings.TrimPrefix(path, "/"); rest != "" && n != nil; {
@@ -55,8 +57,8 @@ func (t *tree) find(path string) *node {
 	return n
 }
 
-// divide is the parent's path and the name. Both are "" for what cannot be a path below the root.
-func divide(path string) (parent, name string) {
+// splitPath returns the parent's path and the last name. Both are "" if path is not a valid path below the root.
+func splitPath(path string) (parent, name string) {
 	i := strings.LastIndexByte(path, '/')
 	if i < 0 || path[0] != '/' || strings.Contains(path, "//") {
 		return "", ""
@@ -64,13 +66,13 @@ func divide(path string) (parent, name string) {
 	return path[:i], path[i+1:]
 }
 
-// put adds a znode of a snapshot. Its parent must be there.
+// put adds a znode from a snapshot. Its parent must exist.
 func (t *tree) put(path string, n *node) error {
 	if path == "" {
 		t.root = n
 		return nil
 	}
-	dir, name := divide(path)
+	dir, name := splitPath(path)
 	parent := t.find(dir)
 	if name == "" || parent == nil {
 		return fmt.Errorf("%w: znode %.200q has no parent", ErrCorrupt, path)
@@ -93,10 +95,10 @@ func (t *tree) attach(parent *node, path, name string, n *node) {
 	t.ephemerals[n.owner][path] = struct{}{}
 }
 
-// create carries out a create; created is the parent's count after it, or -1 in the logs of old versions. Where the
-// znode is there, the snapshot was written after this transaction and has a newer state.
+// create replays a create. created is the parent's count of created children afterwards, or -1 in logs from old
+// versions. An existing znode is kept, because it comes from a snapshot written after this transaction.
 func (t *tree) create(path string, n *node, created int32) {
-	dir, name := divide(path)
+	dir, name := splitPath(path)
 	parent := t.find(dir)
 	if name == "" || parent == nil {
 		return
@@ -112,9 +114,9 @@ func (t *tree) create(path string, n *node, created int32) {
 	}
 }
 
-// remove carries out a delete. What is below goes too: it comes from later transactions, which follow.
+// remove replays a delete. Any children came from later transactions, so they are removed too and will be replayed.
 func (t *tree) remove(path string) {
-	dir, name := divide(path)
+	dir, name := splitPath(path)
 	parent := t.find(dir)
 	if name == "" || parent == nil || parent.children[name] == nil {
 		return
@@ -125,7 +127,7 @@ func (t *tree) remove(path string) {
 	delete(parent.children, name)
 }
 
-// closeSession removes what a session leaves: the paths in the transaction, and what is known to be its own.
+// closeSession deletes the paths listed in the transaction and all other ephemeral znodes of the session.
 func (t *tree) closeSession(id int64, paths []string) {
 	for _, p := range paths {
 		t.remove(p)
@@ -138,8 +140,9 @@ func (t *tree) closeSession(id int64, paths []string) {
 	delete(t.ephemerals, id)
 }
 
-// walk shows the znodes to visit, parents first, siblings sorted by name; visit says whether to go below a znode.
-func (t *tree) walk(ctx context.Context, visit func(*found) (bool, error)) error {
+// walk calls visit for each znode, with parents first and siblings sorted by name. visit reports whether to descend
+// into the znode's children.
+func (t *tree) walk(ctx context.Context, visit func(*sourceZnode) (bool, error)) error {
 	seen := 0
 	var below func(path string, n *node) error
 	below = func(path string, n *node) error {
@@ -147,7 +150,7 @@ func (t *tree) walk(ctx context.Context, visit func(*found) (bool, error)) error
 			return ctx.Err()
 		}
 		k, ms := kindOf(n.owner, t.isSession)
-		f := &found{path: path, kind: k, ttl: ms, created: int64(n.created), data: n.data, size: n.size, acl: n.acl}
+		f := &sourceZnode{path: path, kind: k, ttl: ms, created: int64(n.created), data: n.data, size: n.size, acl: n.acl}
 		if in, err := visit(f); err != nil || !in {
 			return err
 		}
@@ -161,20 +164,20 @@ func (t *tree) walk(ctx context.Context, visit func(*found) (bool, error)) error
 	return below("/", t.root)
 }
 
-// limitName is the znode that holds the limits of a quota, below /zookeeper/quota and the path it is for.
+// limitName is the name of the znode that holds a quota's limits, under /zookeeper/quota/PATH.
 const limitName = "zookeeper_limits"
 
 // quotaPath is where ZooKeeper keeps its quotas.
 const quotaPath = systemPath + "/quota"
 
-// quotas are the paths that have one, at most MaxListed.
+// quotas returns up to MaxListed paths that have a quota.
 func (t *tree) quotas() []string {
 	var paths []string
 	var below func(path string, n *node)
 	below = func(path string, n *node) {
 		for _, name := range slices.Sorted(maps.Keys(n.children)) {
 			if name == limitName {
-				list(&paths, "/"+strings.TrimPrefix(path, "/"))
+				appendLimited(&paths, "/"+strings.TrimPrefix(path, "/"))
 			} else if len(paths) < MaxListed {
 				below(path+"/"+name, n.children[name])
 			}

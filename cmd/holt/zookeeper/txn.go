@@ -20,26 +20,26 @@ const (
 	txnCreateTTL       = 21
 )
 
-// digestBytes is the size of what servers from 3.6 on put behind a transaction: a version and a digest of the tree.
+// digestBytes is the size of the version and tree digest that ZooKeeper 3.6 and later append to a transaction.
 const digestBytes = 12
 
-// epochShift divides a zxid into the epoch of a leader and a counter, which begins at 1 and has no gaps.
+// epochShift splits a zxid into the leader's epoch and a counter, which starts at 1 and has no gaps.
 const epochShift = 32
 
-// header is what every transaction begins with.
+// header is the common header of all transactions.
 type header struct {
 	session int64
 	zxid    uint64
 	kind    int32
 }
 
-// applyRecord carries out one transaction of a log, unless it is in the tree already. Transactions that are missing are
-// an error: what they did would be lost without a word.
+// applyRecord replays one logged transaction, unless the tree already contains it. A gap in the zxids is an error,
+// because the missing changes would otherwise be lost silently.
 func (t *tree) applyRecord(record []byte) error {
 	d := newDecoder(record)
 	var h header
 	h.session = d.long()
-	d.int() // the client's own number
+	d.int() // cxid
 	h.zxid = uint64(d.long())
 	d.long() // time
 	h.kind = d.int()
@@ -60,8 +60,9 @@ func (t *tree) applyRecord(record []byte) error {
 	return nil
 }
 
-// missingBefore is a transaction that must have been between the last one and this, or 0. In an epoch the numbers have
-// no gap. Where an epoch ended only a snapshot tells: a follower that was far behind was sent one in place of a log.
+// missingBefore returns the zxid of a transaction that is missing between t.zxid and zxid, or 0. Within an epoch, zxids
+// are consecutive. A gap at the end of an epoch can only be detected from a snapshot, which a follower that was far
+// behind receives instead of the log.
 func (t *tree) missingBefore(zxid uint64) uint64 {
 	next := t.zxid + 1
 	if epoch := zxid >> epochShift; epoch != t.zxid>>epochShift {
@@ -70,19 +71,19 @@ func (t *tree) missingBefore(zxid uint64) uint64 {
 	if next != zxid {
 		return next
 	}
-	for len(t.marks) > 0 && t.marks[0] < zxid {
-		mark := t.marks[0]
-		t.marks = t.marks[1:]
-		if mark > t.zxid && uint32(mark) != 0 { // 0 is an epoch's beginning, and no transaction
+	for len(t.laterSnapshots) > 0 && t.laterSnapshots[0] < zxid {
+		mark := t.laterSnapshots[0]
+		t.laterSnapshots = t.laterSnapshots[1:]
+		if mark > t.zxid && uint32(mark) != 0 { // Counter 0 marks the start of an epoch and is not a transaction.
 			return mark
 		}
 	}
 	return 0
 }
 
-// missingAtEnd is a transaction that must have been behind the last one, or 0.
+// missingAtEnd returns the zxid of a transaction that is missing after t.zxid, or 0.
 func (t *tree) missingAtEnd() uint64 {
-	for _, mark := range t.marks {
+	for _, mark := range t.laterSnapshots {
 		if mark > t.zxid && uint32(mark) != 0 {
 			return mark
 		}
@@ -91,12 +92,12 @@ func (t *tree) missingAtEnd() uint64 {
 }
 
 func missingError(zxid, last uint64) error {
-	return fmt.Errorf("transaction %#x is missing: the logs that there are give no more than %#x and then go on later or end; "+
-		"is there another folder of logs (dataLogDir), or another server's folder?", zxid, last)
+	return fmt.Errorf("transaction %#x is missing: the available logs end or have a gap after %#x; "+
+		"check for a separate log directory (dataLogDir), or use another server's data directory", zxid, last)
 }
 
-// apply carries out a transaction, or one op of a multi, which cannot be a multi itself.
-func (t *tree) apply(h header, body []byte, whole bool) error {
+// apply replays a transaction. If topLevel is false, it is one op of a multi and must not be a multi itself.
+func (t *tree) apply(h header, body []byte, topLevel bool) error {
 	d := newDecoder(body)
 	switch h.kind {
 	case txnCreate, txnCreate2, txnCreateContainer, txnCreateTTL:
@@ -120,19 +121,19 @@ func (t *tree) apply(h header, body []byte, whole bool) error {
 		t.sessions[h.session] = struct{}{}
 	case txnCloseSession:
 		t.closeSession(h.session, closedPaths(body))
-	case txnError, txnCheck: // they change nothing
+	case txnError, txnCheck: // These change nothing.
 	case txnMulti:
-		if !whole {
-			return fmt.Errorf("%w: a multi in a multi", ErrCorrupt)
+		if !topLevel {
+			return fmt.Errorf("%w: a multi transaction contains another multi", ErrCorrupt)
 		}
 		return t.applyMulti(h, d)
 	default:
-		return fmt.Errorf("a transaction of a type that is not known: %d", h.kind)
+		return fmt.Errorf("unknown transaction type %d", h.kind)
 	}
 	return d.err
 }
 
-// applyCreate carries out the four ways to create.
+// applyCreate replays any of the four create transactions.
 func (t *tree) applyCreate(h header, d *decoder) {
 	path := d.text()
 	n := &node{czxid: int64(h.zxid)}
@@ -147,7 +148,7 @@ func (t *tree) applyCreate(h header, d *decoder) {
 		}
 	}
 	created := int32(-1)
-	if d.err == nil && (d.left() > 0 || h.kind != txnCreate) { // the first versions wrote no count
+	if d.err == nil && (d.left() > 0 || h.kind != txnCreate) { // Early versions did not log the count.
 		created = d.int()
 	}
 	if h.kind == txnCreateTTL {
@@ -162,7 +163,7 @@ func (t *tree) applyCreate(h header, d *decoder) {
 	t.create(path, n, created)
 }
 
-// applyMulti carries out the ops of a multi. One that failed is logged with its ops turned into errors.
+// applyMulti replays the ops of a multi. A failed multi is logged with errors in place of its ops, and changes nothing.
 func (t *tree) applyMulti(h header, d *decoder) error {
 	type op struct {
 		kind int32
@@ -174,7 +175,7 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 		o := op{kind: d.int()}
 		size, _ := d.length()
 		if size > d.left() {
-			d.fail(errCut)
+			d.fail(errTruncated)
 		}
 		o.body = d.bytes(size)
 		failed = failed || o.kind == txnError
@@ -191,8 +192,8 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 	return nil
 }
 
-// closedPaths are the paths that a session's end deletes. Before 3.6 they were not logged; a digest may be there all the
-// same, which then does not read as paths.
+// closedPaths returns the paths that a closeSession transaction deletes. ZooKeeper did not log them before 3.6. Such a
+// body may still hold a digest, which does not parse as a list of paths.
 func closedPaths(body []byte) []string {
 	d := newDecoder(body)
 	var paths []string

@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// maxRecord bounds one transaction in a log, in bytes. ZooKeeper's own limit is 1 MiB unless it is told otherwise.
+	// maxRecord limits the size of one logged transaction in bytes. ZooKeeper's default limit is 1 MiB.
 	maxRecord = 256 << 20
-	// endOfRecord stands behind each.
+	// endOfRecord is the byte that follows each record.
 	endOfRecord = 'B'
 )
 
-// errPartial says that the last record of a log was not written to its end, as happens when a server is killed.
-var errPartial = errors.New("the last transaction was not written to its end")
+// errPartial indicates that the last record of a log is incomplete, as happens when a server is killed.
+var errPartial = errors.New("the last transaction is incomplete")
 
-// replayFile applies the transactions of a log that are newer than t.zxid. partial says that the last was cut.
+// replayFile replays the transactions of a log that are newer than t.zxid. partial reports that the last record is
+// incomplete.
 func replayFile(ctx context.Context, path string, t *tree) (partial bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -39,7 +40,7 @@ func replayFile(ctx context.Context, path string, t *tree) (partial bool, err er
 	return false, nil
 }
 
-// replay applies a log. Servers make room in logs ahead: zeros are the end.
+// replay replays a log. ZooKeeper preallocates log files, so zeros mark the end.
 func replay(ctx context.Context, r io.Reader, t *tree) error {
 	in := bufio.NewReaderSize(r, readBuffer)
 	if head, _ := in.Peek(len(gzipMagic)); bytes.Equal(head, gzipMagic) {
@@ -62,7 +63,7 @@ func replay(ctx context.Context, r io.Reader, t *tree) error {
 		record, err := readRecord(d)
 		switch {
 		case errors.Is(err, ErrCorrupt):
-			return fmt.Errorf("behind the transaction %#x: %w", t.zxid, err)
+			return fmt.Errorf("after transaction %#x: %w", t.zxid, err)
 		case err != nil || record == nil:
 			return err
 		}
@@ -73,7 +74,7 @@ func replay(ctx context.Context, r io.Reader, t *tree) error {
 	return d.err
 }
 
-// readRecord reads one transaction; it is nil at the end.
+// readRecord reads one transaction. It returns nil at the end of the log.
 func readRecord(d *decoder) ([]byte, error) {
 	if _, err := d.src.(*bufio.Reader).Peek(1); errors.Is(err, io.EOF) {
 		return nil, nil
@@ -84,17 +85,17 @@ func readRecord(d *decoder) ([]byte, error) {
 		return nil, nil
 	}
 	if n > maxRecord {
-		d.corrupt("a transaction of %d bytes", n)
+		d.corrupt("a transaction of %d bytes is too large", n)
 	}
 	record := d.bytes(n)
 	end := d.byte()
 	switch {
-	case errors.Is(d.err, errCut), d.err == nil && end != endOfRecord:
+	case errors.Is(d.err, errTruncated), d.err == nil && end != endOfRecord:
 		return nil, errPartial
 	case d.err != nil:
 		return nil, d.err
 	case sum != int64(adler32.Checksum(record)):
-		return nil, fmt.Errorf("%w: the checksum is not that of the content", ErrCorrupt)
+		return nil, fmt.Errorf("%w: checksum mismatch", ErrCorrupt)
 	}
 	return record, nil
 }

@@ -11,57 +11,57 @@ import (
 )
 
 const (
-	// maxAhead bounds the answers that are asked for ahead of their turn, all together; with up to 1 MiB of data each.
+	// maxAhead limits the total number of prefetched znodes, each of which holds up to 1 MiB of data.
 	maxAhead = 128
-	// maxSiblings bounds them among the children of one znode.
+	// maxSiblings limits the number of prefetched children of one znode.
 	maxSiblings = 16
 )
 
 // fetch reads one znode.
-type fetch func(ctx context.Context, path string) (*seen, error)
+type fetch func(ctx context.Context, path string) (*liveZnode, error)
 
-// answer is a znode that was asked for. seen and err are set once done is closed.
-type answer struct {
-	done chan struct{}
-	seen *seen
-	err  error
+// prefetch is a request for a znode. Its other fields are set once done is closed.
+type prefetch struct {
+	done  chan struct{}
+	znode *liveZnode
+	err   error
 }
 
-// walk reads the subtree at root, and shows the znodes to visit, parents first, siblings sorted by name. visit says
-// whether to go below. It returns when nothing is under way any more.
-func (c *client) walk(ctx context.Context, root string, f fetch, visit func(*seen) (bool, error)) error {
+// walk reads the subtree at root and calls visit for each znode, with parents first and siblings sorted by name. visit
+// reports whether to descend into the znode's children. walk returns only after all its requests have finished.
+func (c *client) walk(ctx context.Context, root string, f fetch, visit func(*liveZnode) (bool, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
-	defer c.asking.Wait()
+	defer c.prefetches.Wait()
 	defer cancel()
 	first, err := f(ctx, root)
 	switch {
 	case err != nil:
 		return err
 	case first.gone:
-		return fmt.Errorf("there is no znode %s", root)
+		return fmt.Errorf("znode %s does not exist", root)
 	}
-	return c.below(ctx, first, f, visit)
+	return c.walkFrom(ctx, first, f, visit)
 }
 
-// below visits s and then its children.
-func (c *client) below(ctx context.Context, s *seen, f fetch, visit func(*seen) (bool, error)) error {
+// walkFrom visits s and then its descendants.
+func (c *client) walkFrom(ctx context.Context, s *liveZnode, f fetch, visit func(*liveZnode) (bool, error)) error {
 	if in, err := visit(s); err != nil || !in {
 		return err
 	}
 	slices.Sort(s.names)
 	prefix := strings.TrimSuffix(s.path, "/") + "/"
-	ahead := make([]*answer, 0, maxSiblings) // of the names from the i-th on
+	ahead := make([]*prefetch, 0, maxSiblings) // prefetches for s.names[i:]
 	for i, name := range s.names {
 		for len(ahead) < min(maxSiblings, len(s.names)-i) {
-			a := c.askAhead(ctx, prefix+s.names[i+len(ahead)], f)
+			a := c.startPrefetch(ctx, prefix+s.names[i+len(ahead)], f)
 			if a == nil {
 				break
 			}
 			ahead = append(ahead, a)
 		}
-		child, err := (*seen)(nil), error(nil)
+		child, err := (*liveZnode)(nil), error(nil)
 		if len(ahead) > 0 {
-			child, err = c.take(ahead[0])
+			child, err = c.awaitPrefetch(ahead[0])
 			ahead = append(ahead[:0], ahead[1:]...)
 		} else {
 			child, err = f(ctx, prefix+name)
@@ -72,44 +72,44 @@ func (c *client) below(ctx context.Context, s *seen, f fetch, visit func(*seen) 
 		if child.gone {
 			continue
 		}
-		if err := c.below(ctx, child, f, visit); err != nil {
+		if err := c.walkFrom(ctx, child, f, visit); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// askAhead asks for a znode whose turn comes later; nil if too many are asked for already.
-func (c *client) askAhead(ctx context.Context, path string, f fetch) *answer {
+// startPrefetch starts reading a znode in the background. It returns nil if maxAhead prefetches are outstanding.
+func (c *client) startPrefetch(ctx context.Context, path string, f fetch) *prefetch {
 	select {
 	case c.slots <- struct{}{}:
 	default:
 		return nil
 	}
-	a := &answer{done: make(chan struct{})}
-	c.asking.Go(func() {
+	a := &prefetch{done: make(chan struct{})}
+	c.prefetches.Go(func() {
 		defer close(a.done)
-		a.seen, a.err = f(ctx, path)
+		a.znode, a.err = f(ctx, path)
 	})
 	return a
 }
 
-// take waits for what was asked for.
-func (c *client) take(a *answer) (*seen, error) {
+// awaitPrefetch waits for a prefetch and releases its slot.
+func (c *client) awaitPrefetch(a *prefetch) (*liveZnode, error) {
 	<-a.done
 	<-c.slots
-	return a.seen, a.err
+	return a.znode, a.err
 }
 
-// fingerprint is what two readings of a tree are compared by: the znodes and all that changes with them, in order.
+// fingerprint is a hash of the paths and change counters seen in one pass, used to detect changes between two passes.
 type fingerprint struct {
 	sum    hash.Hash
-	newest uint64 // the newest zxid that a znode names
+	newest uint64 // the highest zxid in any znode
 }
 
 func newFingerprint() *fingerprint { return &fingerprint{sum: fnv.New128a()} }
 
-func (p *fingerprint) add(s *seen) {
+func (p *fingerprint) add(s *liveZnode) {
 	b := binary.AppendUvarint(nil, uint64(len(s.path)))
 	b = append(b, s.path...)
 	for _, v := range []int64{s.stat.Czxid, s.stat.Mzxid, s.stat.Pzxid, int64(s.stat.Aversion), s.created} {
