@@ -20,7 +20,7 @@ func TestTheMasterWorkerSystemDoesEachTaskOnce(t *testing.T) {
 	t.Parallel()
 	const script = `
 holt demo master-worker --pause 0s --keep --rounds "$ROUNDS" >told 2>&1 & demo=$!
-until grep -q 'goes on until' told || ! kill -0 $demo; do sleep 0.1; done
+until grep -q 'keeps running until' told || ! kill -0 $demo; do sleep 0.1; done
 cat told
 member=$(sed -n 's|.*\(http://.*\)/ui/.*|\1|p' told)
 curl -s "$member/v1/children/ledger?include=data&limit=10000&consistency=linearizable"
