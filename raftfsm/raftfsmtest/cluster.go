@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -68,6 +69,12 @@ type host struct {
 
 	addr   string // what it listens on, and calls itself
 	joined bool   // it begins no cluster
+}
+
+// machine returns the host part of the member's address, by which the network knows it.
+func (h *host) machine() string {
+	name, _, _ := strings.Cut(h.addr, ":")
+	return name
 }
 
 // process is what runs on a host from a start to a crash.
@@ -224,7 +231,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	}
 	mux, err := peer.Listen(peer.Config{
 		Name: h.name, Cluster: raftfsm.ClusterID(c.members), Secret: []byte("in the bubble"), Listener: ln,
-		Dial: c.dialed.dialer(h.name, &p.dead, c.net.Dialer(h.name)), Logger: c.logger,
+		Dial: c.dialed.dialer(h.machine(), &p.dead, c.net.Dialer(h.machine())), Logger: c.logger,
 	})
 	if err != nil {
 		return nil, err
@@ -235,7 +242,9 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	p.node, err = raftfsm.Open(raftfsm.Config{
 		Watchers: p.aside.Watchers, Sessions: p.aside.Sessions, Now: p.aside.Now, Streams: p.aside.Streams, Version: "of " + h.name,
 		Name: h.name, Members: c.members, Joined: h.joined, RaftAdvertise: h.addr, Mux: mux, Logger: c.logger,
-		Storage:   &raftfsm.Storage{Logs: logs, Stable: stable, Snaps: snaps, Stall: stall},
+		Storage: &raftfsm.Storage{
+			Logs: logs, Stable: stable, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder, Shrink: logs.Shrink,
+		},
 		Heartbeat: c.cfg.Heartbeat, MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve,
 		DigestEvery: c.cfg.DigestEvery, LogVersion: p.aside.LogVersion, Fatal: func(err error) { c.die(h, err) },
@@ -300,7 +309,8 @@ func (c *Cluster) crash(h *host) {
 	// In this order: whatever the dead process still stores is what it stored just before, and nobody hears of what it
 	// believes to have stored after.
 	p.dead.Store(true)
-	c.net.Kill(h.name)
+	c.net.Kill(h.machine())
+	c.net.SetPaused(h.machine(), false)
 	h.disk.freeze()
 	_ = p.close() // its goroutines are all that is left of it; what they say no longer counts
 }

@@ -97,8 +97,9 @@ func (d *Disk) thaw() {
 	d.frozen = false
 }
 
-// errFrozen is an error that the guards take for a full disk, so that what is left of a crashed member ends quietly.
-var errFrozen = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
+// ErrNoSpace is the error of a full disk. The disk of a crashed member also returns it, so that the member's remaining
+// goroutines end quietly.
+var ErrNoSpace = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 
 // write does it and syncs, which takes as long as the disk takes. If the member is killed meanwhile, it was written and not synced.
 func (d *Disk) write(log bool, do func(*records)) error {
@@ -121,7 +122,7 @@ func (d *Disk) write(log bool, do func(*records)) error {
 	case !d.frozen:
 		d.sync(log)
 	case log:
-		return errFrozen
+		return ErrNoSpace
 	}
 	return nil // if it is frozen, nobody hears of it: the member's connections are gone
 }

@@ -2,6 +2,9 @@ package raftfsmtest
 
 import (
 	"fmt"
+	"strings"
+
+	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
 )
@@ -39,7 +42,40 @@ func (c *Cluster) Move(i int, port string) {
 	if h.up.Load() != nil {
 		c.t.Fatalf("%s is up: it cannot move", h.name)
 	}
-	h.addr = h.name + ":" + port
+	h.addr = h.machine() + ":" + port
+}
+
+// SwapAddresses exchanges the addresses of two members and updates the configurations on every disk, as
+// raftfsm.Readdress does for a data directory. All members must be down.
+func (c *Cluster) SwapAddresses(i, j int) {
+	c.t.Helper()
+	c.dying.Wait()
+	a, b := c.hosts[i], c.hosts[j]
+	a.addr, b.addr = b.addr, a.addr
+	readdress := func(conf raft.Configuration) raft.Configuration {
+		conf = conf.Clone()
+		for k, s := range conf.Servers {
+			for _, h := range []*host{a, b} {
+				if string(s.ID) == h.name {
+					old, _, _ := strings.Cut(string(s.Address), " ")
+					conf.Servers[k].Address = raft.ServerAddress(h.addr) + s.Address[len(old):]
+				}
+			}
+		}
+		return conf
+	}
+	for _, h := range c.hosts {
+		if h.up.Load() != nil {
+			c.t.Fatalf("cannot swap addresses while %s is up", h.name)
+		}
+		for _, l := range c.Log(h.index) {
+			if l.Type == raft.LogConfiguration {
+				l.Data = raft.EncodeConfiguration(readdress(raft.DecodeConfiguration(l.Data)))
+				h.disk.forge(l)
+			}
+		}
+		h.snaps.Reconfigure(readdress)
+	}
 }
 
 // Wipe puts an empty disk into the machine of a member that is down; the next start is that of a member that joins.

@@ -35,7 +35,7 @@ func (d *Disk) mount(failed func(error)) (*mounted, error) {
 // heard is what a process hears of a write to its log: nothing good once it is dead.
 func (m *mounted) heard(err error) error {
 	if m.disk.isFrozen() {
-		return errFrozen
+		return ErrNoSpace
 	}
 	return err
 }
@@ -76,7 +76,7 @@ func (f journalFile) WriteAt(p []byte, at int64) (int, error) {
 	defer f.disk.mu.Unlock()
 	switch {
 	case f.disk.frozen:
-		return 0, errFrozen
+		return 0, ErrNoSpace
 	case f.disk.broken != nil:
 		return 0, f.disk.broken
 	}

@@ -27,7 +27,7 @@ func (c *Cluster) Partition(groups ...[]int) {
 	for i := range c.hosts {
 		for j := range i {
 			if of[i] != of[j] {
-				c.net.Cut(c.hosts[i].name, c.hosts[j].name)
+				c.net.Cut(c.hosts[i].machine(), c.hosts[j].machine())
 			}
 		}
 	}
@@ -37,24 +37,30 @@ func (c *Cluster) Partition(groups ...[]int) {
 func (c *Cluster) Isolate(i int) {
 	for j := range c.hosts {
 		if j != i {
-			c.net.Cut(c.hosts[i].name, c.hosts[j].name)
+			c.net.Cut(c.hosts[i].machine(), c.hosts[j].machine())
 		}
 	}
 }
 
 // Cut cuts the link between two members, silently.
-func (c *Cluster) Cut(i, j int) { c.net.Cut(c.hosts[i].name, c.hosts[j].name) }
+func (c *Cluster) Cut(i, j int) { c.net.Cut(c.hosts[i].machine(), c.hosts[j].machine()) }
 
 // Mend undoes the Cut of two members: what it swallowed arrives now.
-func (c *Cluster) Mend(i, j int) { c.net.Heal(c.hosts[i].name, c.hosts[j].name) }
+func (c *Cluster) Mend(i, j int) { c.net.Heal(c.hosts[i].machine(), c.hosts[j].machine()) }
 
-// Heal undoes all cuts.
-func (c *Cluster) Heal() { c.net.HealAll() }
+// Heal undoes all cuts, thaws all frozen members and cancels an armed fault.
+func (c *Cluster) Heal() {
+	c.Disarm()
+	c.net.HealAll()
+	for i := range c.hosts {
+		c.Thaw(i)
+	}
+}
 
 // HangUp ends all connections between two members, as a router that restarts does. What was written before still
 // arrives, and new connections can be made at once.
 func (c *Cluster) HangUp(i, j int) {
-	a, b := c.hosts[i].name, c.hosts[j].name
+	a, b := c.hosts[i].machine(), c.hosts[j].machine()
 	for _, conn := range append(c.dialed.between(a, b), c.dialed.between(b, a)...) {
 		conn.Close()
 	}
@@ -64,12 +70,15 @@ func (c *Cluster) HangUp(i, j int) {
 type dialed struct {
 	mu    sync.Mutex // guards conns
 	conns map[*dialedConn]struct{}
+
+	armed atomic.Pointer[rpcFault] // the fault that waits for a matching request, or nil
 }
 
 type dialedConn struct {
 	net.Conn
 	from, to string
 	set      *dialed
+	fault    atomic.Pointer[rpcFault] // the fault that the request in flight has triggered, or nil
 }
 
 // Close closes and forgets the connection.
@@ -92,7 +101,7 @@ func (d *dialed) dialer(from string, dead *atomic.Bool, dial peer.DialFunc) peer
 			return nil, syscall.ENETDOWN
 		}
 		to, _, _ := strings.Cut(addr, ":")
-		c := &dialedConn{conn, from, to, d}
+		c := &dialedConn{Conn: conn, from: from, to: to, set: d}
 		d.mu.Lock()
 		defer d.mu.Unlock()
 		if d.conns == nil {

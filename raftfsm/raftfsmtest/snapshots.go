@@ -6,7 +6,7 @@ import "holt/raftfsm/guard/guardtest"
 func snapshotsOn(disk *Disk) *guardtest.Snapshots {
 	return &guardtest.Snapshots{Fault: func() error {
 		if disk.isFrozen() {
-			return errFrozen
+			return ErrNoSpace
 		}
 		return nil
 	}}

@@ -49,6 +49,23 @@ func (s *Snapshots) Damage() {
 	}
 }
 
+// DropOlder deletes all snapshots except the newest. It never fails.
+func (s *Snapshots) DropOlder() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.all = s.all[:min(len(s.all), 1)]
+	return nil
+}
+
+// Reconfigure replaces the Raft configuration of every snapshot with the result of change.
+func (s *Snapshots) Reconfigure(change func(raft.Configuration) raft.Configuration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, snap := range s.all {
+		snap.meta.Configuration = change(snap.meta.Configuration)
+	}
+}
+
 // Create begins a snapshot.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()

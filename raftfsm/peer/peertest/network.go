@@ -40,6 +40,7 @@ type Network struct {
 	mu        sync.Mutex // guards the fields below
 	listeners map[string]*listener
 	cut       map[link]struct{}
+	paused    map[string]bool // by host
 	conns     map[*pair]struct{}
 	changed   chan struct{} // closed, and replaced, when listeners or links change
 }
@@ -55,6 +56,7 @@ func New() *Network {
 	return &Network{
 		listeners: make(map[string]*listener),
 		cut:       make(map[link]struct{}),
+		paused:    make(map[string]bool),
 		conns:     make(map[*pair]struct{}),
 		changed:   make(chan struct{}),
 	}
@@ -124,7 +126,7 @@ func (n *Network) try(from, addr string) (*Conn, <-chan struct{}, error) {
 	to := host(addr)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if n.isCut(from, to) || n.isCut(to, from) {
+	if n.isCut(from, to) || n.isCut(to, from) || n.paused[from] || n.paused[to] {
 		return nil, n.changed, nil
 	}
 	l := n.listeners[addr]
@@ -201,10 +203,29 @@ func (n *Network) set(cut bool, links ...link) {
 			delete(n.cut, l)
 		}
 	}
+	n.updateConns()
+}
+
+// SetPaused stops or resumes all traffic to and from a host, as if its process
+// had been sent SIGSTOP or SIGCONT. Unlike a cut, a pause never breaks a
+// connection, because the kernel of a stopped process still acknowledges packets.
+func (n *Network) SetPaused(name string, paused bool) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.paused[name] != paused {
+		n.paused[name] = paused
+		n.updateConns()
+	}
+}
+
+// updateConns applies the current cuts and pauses to open connections and
+// waiting dials. The caller holds mu.
+func (n *Network) updateConns() {
 	for p := range n.conns {
 		there, back := n.isCut(p.dialer, p.listener), n.isCut(p.listener, p.dialer)
-		p.there.setCut(there)
-		p.back.setCut(back)
+		paused := n.paused[p.dialer] || n.paused[p.listener]
+		p.there.setCut(there || paused)
+		p.back.setCut(back || paused)
 		if (there || back) && n.DeadAfter > 0 {
 			time.AfterFunc(n.DeadAfter, func() { n.expire(p) })
 		}
@@ -215,7 +236,10 @@ func (n *Network) set(cut bool, links ...link) {
 // expire breaks a connection that was cut for DeadAfter.
 func (n *Network) expire(p *pair) {
 	since := time.Now().Add(-n.DeadAfter)
-	if p.there.cutSince(since) || p.back.cutSince(since) {
+	n.mu.Lock()
+	cut := n.isCut(p.dialer, p.listener) || n.isCut(p.listener, p.dialer) // It may only be paused by now.
+	n.mu.Unlock()
+	if cut && (p.there.cutSince(since) || p.back.cutSince(since)) {
 		n.breakPair(p, syscall.ETIMEDOUT)
 	}
 }

@@ -1,0 +1,147 @@
+package raftfsmtest
+
+import (
+	"bytes"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// The first byte of a request of raft.NetworkTransport is its type. The request follows as a MessagePack map.
+const (
+	rpcAppendEntries   = 0
+	rpcInstallSnapshot = 2
+)
+
+// Side is one end of a snapshot transfer.
+type Side int
+
+// The ends of a snapshot transfer.
+const (
+	Sender Side = iota
+	Receiver
+)
+
+// Trigger reports on a fault that waits for a particular Raft request. A cluster has at most one armed fault, and
+// the fault fires at most once.
+type Trigger struct{ fired atomic.Bool }
+
+// Fired reports whether the fault has happened.
+func (t *Trigger) Fired() bool { return t.fired.Load() }
+
+// rpcFault is a fault that is injected into the first Raft request that matches. Exactly one of the three actions is set.
+type rpcFault struct {
+	Trigger
+	matches func(conn *dialedConn, request []byte) bool
+
+	beforeRequest func(conn *dialedConn)                           // runs before the request is written
+	writeBody     func(conn *dialedConn, body []byte) (int, error) // replaces the first write after the request
+	loseResponse  func(conn *dialedConn)                           // runs when the response arrives, which is then lost
+}
+
+func (c *Cluster) arm(f *rpcFault) *Trigger {
+	c.dialed.armed.Store(f)
+	return &f.Trigger
+}
+
+// Disarm cancels the armed fault, if there is one.
+func (c *Cluster) Disarm() { c.dialed.armed.Store(nil) }
+
+// Freeze makes member i look to the others like a process that was sent SIGSTOP: it neither sends nor receives
+// anything, but its connections stay open. Its timers keep running. Thaw, Heal and a crash end the freeze.
+func (c *Cluster) Freeze(i int) { c.net.SetPaused(c.hosts[i].machine(), true) }
+
+// Thaw undoes Freeze.
+func (c *Cluster) Thaw(i int) { c.net.SetPaused(c.hosts[i].machine(), false) }
+
+// FreezeInSnapshot freezes one side of the next snapshot transfer once the given fraction, from 0 to 1, of the
+// snapshot has been delivered. For a snapshot above 256 KiB, the fraction applies to the first 256 KiB.
+func (c *Cluster) FreezeInSnapshot(side Side, fraction float64) *Trigger {
+	f := &rpcFault{matches: func(_ *dialedConn, request []byte) bool { return isRequest(request, rpcInstallSnapshot) }}
+	f.writeBody = func(conn *dialedConn, body []byte) (int, error) {
+		n, err := conn.Conn.Write(body[:int(fraction*float64(len(body)))])
+		if err != nil {
+			return n, err
+		}
+		if n < len(body) || side == Sender {
+			time.Sleep(time.Nanosecond) // Virtual time advances only after the receiver has read those bytes.
+		}
+		c.net.SetPaused([]string{Sender: conn.from, Receiver: conn.to}[side], true)
+		f.fired.Store(true)
+		if n == len(body) {
+			return n, nil
+		}
+		rest, err := conn.Conn.Write(body[n:])
+		return n + rest, err
+	}
+	return c.arm(f)
+}
+
+// LoseResponse lets member i process the next append with at least minEntries entries, or the next snapshot, and
+// then breaks the connection, so that the leader never sees the response. If cut is set, the link between the two
+// also stays cut until Mend or Heal.
+func (c *Cluster) LoseResponse(i, minEntries int, cut bool) *Trigger {
+	to := c.hosts[i].machine()
+	return c.arm(&rpcFault{
+		matches: func(conn *dialedConn, request []byte) bool {
+			return conn.to == to && (isRequest(request, rpcInstallSnapshot) || countEntries(request) >= minEntries)
+		},
+		loseResponse: func(conn *dialedConn) {
+			if cut {
+				c.net.Cut(conn.from, conn.to)
+			}
+		},
+	})
+}
+
+// FreezeBeforeAppend freezes the next member that sends an append or a heartbeat, before anything is delivered.
+func (c *Cluster) FreezeBeforeAppend() *Trigger {
+	return c.arm(&rpcFault{
+		matches:       func(_ *dialedConn, request []byte) bool { return isRequest(request, rpcAppendEntries) },
+		beforeRequest: func(conn *dialedConn) { c.net.SetPaused(conn.from, true) },
+	})
+}
+
+// isRequest reports whether a write starts a Raft request of the given type. Every request has the field Addr near
+// its start, which distinguishes it from the other traffic between members.
+func isRequest(b []byte, rpcType byte) bool {
+	return len(b) > 1 && b[0] == rpcType && b[1]&0xf0 == 0x80 && bytes.Contains(b[:min(len(b), 64)], []byte("Addr"))
+}
+
+// countEntries returns the number of log entries in a write that starts an append, or -1 for any other write.
+func countEntries(b []byte) int {
+	if !isRequest(b, rpcAppendEntries) {
+		return -1
+	}
+	return bytes.Count(b, []byte("AppendedAt"))
+}
+
+// Write injects the armed fault if b starts a request that matches it.
+func (c *dialedConn) Write(b []byte) (int, error) {
+	if f := c.fault.Load(); f != nil && f.writeBody != nil {
+		c.fault.Store(nil)
+		return f.writeBody(c, b)
+	}
+	if f := c.set.armed.Load(); f != nil && f.matches(c, b) && c.set.armed.CompareAndSwap(f, nil) {
+		if f.beforeRequest == nil {
+			c.fault.Store(f)
+		} else {
+			f.beforeRequest(c)
+			f.fired.Store(true)
+		}
+	}
+	return c.Conn.Write(b)
+}
+
+// Read drops the response to a request that has triggered LoseResponse.
+func (c *dialedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	f := c.fault.Load()
+	if err != nil || f == nil || f.loseResponse == nil {
+		return n, err
+	}
+	f.loseResponse(c)
+	f.fired.Store(true)
+	c.Close()
+	return 0, syscall.ECONNRESET
+}
