@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -173,9 +172,9 @@ func (c *Conn) fail(cause error) {
 
 // read delivers answers and pushes until the connection ends.
 func (c *Conn) read() error {
-	r := bufio.NewReaderSize(c.nc, readBuffer)
+	r := newFrameReader(c.nc)
 	for {
-		id, kind, payload, err := readFrame(r)
+		id, kind, payload, err := r.next()
 		if err != nil {
 			return err
 		}

@@ -27,6 +27,9 @@ const (
 	// RaftBacklog is how many raft connections may wait for raft to accept them;
 	// the next is closed.
 	RaftBacklog = 64
+	// RequestStallTimeout is how long an incoming Raft request, such as a snapshot,
+	// may go without delivering a byte before its connection is closed.
+	RequestStallTimeout = time.Second
 
 	// MaxFrame is the length in bytes of a frame after its length field.
 	MaxFrame = 10 << 20

@@ -34,13 +34,21 @@ func raftTarget(a raft.ServerAddress) Target {
 // Closing the layer ends its connections in both directions: NetworkTransport
 // closes its layer but not the connections it pooled. A second call replaces the
 // first layer and closes it.
+//
+// An incoming request that stalls for RequestStallTimeout ends its connection.
 func (m *Mux) RaftLayer(advertise string) raft.StreamLayer {
+	return m.RaftLayerWithTimeout(advertise, RequestStallTimeout)
+}
+
+// RaftLayerWithTimeout is like RaftLayer, with stallTimeout in place of RequestStallTimeout.
+func (m *Mux) RaftLayerWithTimeout(advertise string, stallTimeout time.Duration) raft.StreamLayer {
 	l := &raftLayer{
-		mux:       m,
-		advertise: advertise,
-		incoming:  make(chan net.Conn, RaftBacklog),
-		done:      make(chan struct{}),
-		conns:     make(map[*raftConn]struct{}),
+		stallTimeout: stallTimeout,
+		mux:          m,
+		advertise:    advertise,
+		incoming:     make(chan net.Conn, RaftBacklog),
+		done:         make(chan struct{}),
+		conns:        make(map[*raftConn]struct{}),
 	}
 	l.ctx, l.cancel = context.WithCancel(m.ctx)
 	m.mu.Lock()
@@ -57,12 +65,13 @@ func (m *Mux) RaftLayer(advertise string) raft.StreamLayer {
 }
 
 type raftLayer struct {
-	mux       *Mux
-	advertise string
-	incoming  chan net.Conn   // proven, not accepted yet; when full the next is closed
-	done      chan struct{}   // closed by Close
-	ctx       context.Context // of what is being dialed; ends with Close
-	cancel    context.CancelFunc
+	mux          *Mux
+	advertise    string
+	stallTimeout time.Duration
+	incoming     chan net.Conn   // proven, not accepted yet; when full the next is closed
+	done         chan struct{}   // closed by Close
+	ctx          context.Context // of what is being dialed; ends with Close
+	cancel       context.CancelFunc
 
 	mu     sync.Mutex             // guards the fields below
 	conns  map[*raftConn]struct{} // open, both directions
@@ -113,7 +122,7 @@ func (l *raftLayer) serve(c net.Conn) {
 		return
 	}
 	select {
-	case l.incoming <- rc:
+	case l.incoming <- newAcceptedRaftConn(rc, l.stallTimeout):
 		<-rc.done
 	default:
 		rc.Close()

@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -116,9 +115,9 @@ func (s *incoming) fail(cause error) {
 
 // read takes calls until the connection ends.
 func (s *incoming) read() error {
-	r := bufio.NewReaderSize(s.nc, readBuffer)
+	r := newFrameReader(s.nc)
 	for {
-		id, kind, payload, err := readFrame(r)
+		id, kind, payload, err := r.next()
 		if err == nil {
 			err = s.ctx.Err() // what is buffered of a dead connection is not served
 		}
