@@ -43,14 +43,18 @@ func boltOptions() *bbolt.Options {
 func OpenBolt(path string) (*Bolt, error) { return openBolt(osFiles{}, path) }
 
 func openBolt(names files, path string) (*Bolt, error) {
-	store, err := openLibrary(path)
+	lock, err := lockDirectoryOf(path)
 	if err != nil {
 		return nil, err
 	}
-	if err := removeAny(path + besideSuffix); err != nil { // of an exchange that was cut short
-		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close())
+	store, err := openLibrary(path)
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
 	}
-	return &Bolt{files: names, path: path, store: store}, nil
+	if err := removeAny(path + besideSuffix); err != nil { // of an exchange that was cut short
+		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close(), lock.Close())
+	}
+	return &Bolt{files: names, path: path, lock: lock, store: store}, nil
 }
 
 // openLibrary opens the file at path, if it is that once nobody else has it.
@@ -65,12 +69,12 @@ func openLibrary(path string) (*raftboltdb.BoltStore, error) {
 	store, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: options})
 	switch {
 	case errors.Is(err, bolterrors.ErrTimeout):
-		return nil, refuse(ReasonLocked, path, nil, "another holt holds this folder")
+		return nil, errLocked(path)
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
 	if !isAt(opened, path) { // its owner has exchanged it for another, and let go of this one
-		return nil, errors.Join(refuse(ReasonLocked, path, nil, "another holt holds this folder"), store.Close())
+		return nil, errors.Join(errLocked(path), store.Close())
 	}
 	return store, nil
 }

@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"os"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -14,6 +15,7 @@ var errKeyNotFound = raftboltdb.ErrKeyNotFound
 type Bolt struct {
 	files files
 	path  string
+	lock  *os.File // the locked directory; see lockDirectoryOf
 
 	mu    sync.RWMutex // guards store: shared by whoever uses it, held alone while the file is exchanged
 	store *raftboltdb.BoltStore
@@ -21,10 +23,11 @@ type Bolt struct {
 
 var _ Raw = (*Bolt)(nil)
 
-// Close closes the file.
+// Close closes the file and unlocks its directory. It may be called more than once.
 func (b *Bolt) Close() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	defer b.lock.Close() // Nothing was written to it, and only a second Close fails.
 	return b.store.Close()
 }
 

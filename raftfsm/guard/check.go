@@ -29,6 +29,13 @@ func CheckFile(path string) error {
 	if err := checkMeta(path); err != nil {
 		return err
 	}
+	lock, err := lockDirectoryOf(path)
+	if refused := (*StoreError)(nil); errors.As(err, &refused) {
+		return nil // The directory is in use.
+	} else if err != nil {
+		return err
+	}
+	defer lock.Close()
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil

@@ -34,8 +34,8 @@ type Shrinker interface {
 // writes waits meanwhile.
 //
 // The new file is whole and durable before it takes the name of the old, and nothing is written to it before the name is durable. So
-// wherever this ends, the name leads to a file with all that was ever acknowledged. The old file is locked until the new one has its name: who
-// waits for it finds that it is not the folder's any more.
+// wherever this ends, the name leads to a file with all that was ever acknowledged. The lock on the directory keeps other processes
+// out while the old file is closed and reopened.
 func (b *Bolt) Shrink() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -179,3 +179,15 @@ func TestSnapshotsLeaveNothingBehind(t *testing.T) {
 		t.Errorf("%v, %v", list, err)
 	}
 }
+
+// Shrink has to close raft.db and open it again, which releases the lock on that file for a moment.
+func TestDirectoryStaysLockedWhileTheLogFileIsClosed(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "holt")
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	defer store.Close()
+	must(t, store.db.store.Close())
+	if other, err := OpenStore(dir, here); reasonOf(t, other, err) != ReasonLocked {
+		t.Error("a second process could open the data directory of a running member")
+	}
+}

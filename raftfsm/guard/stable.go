@@ -41,6 +41,9 @@ var _ raft.StableStore = (*Stable)(nil)
 
 // SetUint64 stores a number durably, except the term of a vote: that is durable once the candidate is.
 func (s *Stable) SetUint64(key []byte, val uint64) error {
+	if string(key) == keyCurrentTerm {
+		return s.setCurrentTerm(val)
+	}
 	if string(key) != keyVoteTerm {
 		return s.disk.SetUint64(key, val)
 	}
@@ -51,6 +54,24 @@ func (s *Stable) SetUint64(key []byte, val uint64) error {
 	defer s.mu.Unlock()
 	s.pending = &val
 	return nil
+}
+
+// setCurrentTerm stores the term. The library panics if that fails, so even a full disk is fatal here: the member exits
+// with an explanation instead of a stack trace. A term can hit a full disk when raft.db has no free page, and at any
+// time on a copy-on-write file system.
+//
+// The library also stores an unchanged term, at every start and whenever a candidate hears from the leader. That needs
+// no write, because everything that can be read from the store is durable.
+func (s *Stable) setCurrentTerm(term uint64) error {
+	key := []byte(keyCurrentTerm)
+	if stored, err := s.disk.GetUint64(key); err == nil && stored == term && term > 0 {
+		return nil
+	}
+	err := s.disk.SetUint64(key, term)
+	if cleanlyFull(err) {
+		return s.disk.trip(fmt.Errorf("the disk is too full to store Raft term %d; free some space and start the member again: %w", term, err))
+	}
+	return err
 }
 
 // Set stores bytes durably; with the candidate of a vote goes its term.
