@@ -15,6 +15,7 @@ import (
 // moment, the answer is one that was under way then, which raft expects of any network. And it says nothing of the log, since a heartbeat asks
 // nothing of it; what does waits its turn.
 func (t *Transport) heartbeat(rpc raft.RPC) {
+	rpc.Command = withSenderIdentity(rpc.Command)
 	busy := time.NewTicker(t.patience)
 	defer busy.Stop()
 	for {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 )
@@ -21,6 +22,8 @@ type Logs struct {
 	store raft.LogStore
 	disk  *disk // below store
 
+	snapshotIndex atomic.Uint64 // last index of the newest durable snapshot, or 0; written under mu
+
 	mu    sync.Mutex // guards index and term
 	index uint64     // K of the newest snapshot that the log did not agree with, 0: none
 	term  uint64     // its T
@@ -30,6 +33,9 @@ var _ raft.LogStore = (*Logs)(nil)
 
 // Boundary says that a snapshot ending in index and term is durable. Snaps calls it; calling it again is harmless.
 func (l *Logs) Boundary(index, term uint64) error {
+	l.mu.Lock()
+	l.snapshotIndex.Store(max(index, l.snapshotIndex.Load()))
+	l.mu.Unlock()
 	var e raft.Log
 	err := l.store.GetLog(index, &e)
 	if err == nil && e.Term == term {

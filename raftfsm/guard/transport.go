@@ -47,6 +47,9 @@ type TransportConfig struct {
 	Term func() uint64
 	// Logs are the local raft's. Nil: their boundary is not known.
 	Logs *Logs
+	// Applied returns the index of the last entry that the local state machine has applied. It is called from any
+	// goroutine. If it is nil, no entry counts as applied.
+	Applied func() uint64
 	// Patience is how long raft's main loop may let a heartbeat wait before it is answered without it; together with the time between two
 	// heartbeats it must be well below the leader's lease. Zero: heartbeats wait as long as it takes, and Term is not needed.
 	Patience time.Duration
@@ -65,7 +68,7 @@ func (c TransportConfig) Validate() error {
 	return nil
 }
 
-// Transport is a raft.Transport without four bugs.
+// Transport is a raft.Transport that works around several bugs of the library.
 //
 // #695: the library handles a heartbeat on the connection's goroutine, where a newer term in it races the main loop, and two members can
 // store different entries under one index and term. Here raft's own handler is ignored, and a heartbeat waits its turn like every other RPC.
@@ -79,12 +82,16 @@ func (c TransportConfig) Validate() error {
 // sends entries from before the difference only, and with them the follower commits what it should have dropped. Here an append never
 // carries a commit index beyond its own last entry, and a follower that cannot store is no reason to go back.
 //
+// The library identifies candidates by address (see withSenderIdentity), and it cannot repeat entries that a
+// follower has already compacted (see skipCompacted).
+//
 // Beyond that it lets the member speak to its own raft as a peer would: see Inject.
 type Transport struct {
 	Underlying
 	stall    *Stall
 	maxStall time.Duration
 	term     func() uint64
+	applied  func() uint64
 	patience time.Duration
 	logs     *Logs
 
@@ -109,11 +116,15 @@ func NewTransport(c TransportConfig) (*Transport, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
+	if c.Applied == nil {
+		c.Applied = func() uint64 { return 0 }
+	}
 	t := &Transport{
 		Underlying: c.Inner,
 		stall:      c.Stall,
 		maxStall:   c.MaxStall,
 		term:       c.Term,
+		applied:    c.Applied,
 		patience:   c.Patience,
 		logs:       c.Logs,
 		consumer:   make(chan raft.RPC),
@@ -141,11 +152,15 @@ func (t *Transport) pump() {
 		case <-t.closing:
 			return
 		}
+		if t.acknowledgeApplied(rpc) {
+			continue
+		}
+		rpc.Command = withSenderIdentity(rpc.Command)
 		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
 			if t.hold(req) != nil {
 				continue // unanswered: raft would say that it has what it stored early
 			}
-			fits := t.logs.follows(req)
+			fits := t.logs.follows(t.skipCompacted(req))
 			if first := t.commitFirst(fits); first != nil && !t.give(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}) {
 				return
 			}
