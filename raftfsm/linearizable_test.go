@@ -254,52 +254,15 @@ func seenOf(n *znode.Znode) seen {
 	return seen{true, n.Data(), n.Version(), n.Czxid()}
 }
 
-// trouble makes one random fault after another, and leaves a majority of the disks' owners able to come back.
-func trouble(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) {
-	for ctx.Err() == nil {
-		time.Sleep(time.Duration(rng.IntN(int(2*historyLength/historyFaults))) + time.Millisecond)
-		i, j := rng.IntN(c.Len()), rng.IntN(c.Len())
-		if l := c.Leader(); l >= 0 && rng.IntN(2) == 0 {
-			i = l
-		}
-		switch rng.IntN(11) {
-		case 6: // be it up, or killed some time ago
-			c.LosePower(i)
-		case 7:
-			for k := range c.Len() {
-				c.LosePower(k)
-			}
-		case 0:
-			c.Restart(i)
-		case 1:
-			c.Crash(i)
-		case 2:
-			c.Isolate(i)
-		case 3:
-			c.Partition([]int{i, j})
-		case 4:
-			c.HangUp(i, j)
-		case 5:
-			c.Disk(i).Slow(time.Duration(rng.IntN(300)) * time.Millisecond)
-		default:
-			c.Heal()
-			for k := range c.Len() {
-				c.Disk(k).Slow(0)
-				if c.Node(k) == nil {
-					c.Start(k)
-				}
-			}
-		}
-	}
-}
-
-// run makes one history, with faults, in a bubble, and compares the members at its end.
+// run records one history with faults in virtual time. It checks liveness between faults, and compares the members at the end.
 func run(t *testing.T, seed uint64, read readFunc) []porcupine.Operation {
 	var h history
 	synctest.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		c := raftfsmtest.New(t, raftfsmtest.Config{Members: 3 + 2*int(seed%2), SnapshotBytes: historySnapshot})
-		h.during(c, seed, historyLength, read, func(ctx context.Context) { trouble(ctx, c, rng) }, nil)
+		h.during(c, seed, historyLength, read, func(ctx context.Context) {
+			injectFaults(ctx, c, rng, func() { requireLiveMajority(t, c, rng) })
+		}, nil)
 	})
 	return h.ops
 }
@@ -316,13 +279,7 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 	}
 	faults(ctx)
 	wg.Wait()
-	c.Heal()
-	for i := range c.Len() {
-		c.Disk(i).Slow(0)
-		if c.Node(i) == nil {
-			c.Start(i)
-		}
-	}
+	repairAll(c)
 	if mended != nil {
 		mended()
 	}

@@ -110,6 +110,7 @@ func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (ind
 	case err == nil:
 		return f.Index(), nil
 	case notInLog(err):
+		n.noteTransferRefusal(err)
 		return 0, errNotReady
 	}
 	n.log.Warn("it is not known whether a change of the members is committed", "error", err)

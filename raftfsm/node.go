@@ -48,6 +48,8 @@ type Node struct {
 	ready     atomic.Bool // caught up once since the start
 	committed chan struct{}
 
+	transferRefusals atomic.Uint64 // counts requests that the library refused because of a leadership transfer
+
 	addressLatch    latch
 	changing        chan struct{} // a token while this member, leading, changes who the members are
 	committedConfig committedConfig
@@ -125,14 +127,16 @@ func (n *Node) open() error {
 
 // openTransport opens raft's transport and the connections for calls. They are there before raft, which may lead before NewRaft returns.
 func (n *Node) openTransport() (err error) {
+	stream := n.mux.RaftLayerWithTimeout(n.cfg.RaftAdvertise, max(peer.RequestStallTimeout, stallHeartbeats*n.cfg.Heartbeat))
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: n.mux.RaftLayer(n.cfg.RaftAdvertise), MaxPool: 3, MaxRPCsInFlight: guard.MaxRPCsInFlight,
+		Stream: stream, MaxPool: maxPooledConns, MaxRPCsInFlight: guard.MaxRPCsInFlight,
 		Timeout: n.cfg.RPCTimeout, Logger: raftLogger(n.log),
 	})
 	n.trans, err = guard.NewTransport(guard.TransportConfig{
 		Logs:  n.cfg.Storage.guarded(),
 		Inner: memberTransport{inner, n, n.filterRPCs(inner.Consumer())}, Stall: n.cfg.Storage.Stall, MaxStall: n.cfg.MaxStall,
 		Term: n.currentTerm, Patience: n.cfg.Heartbeat / heartbeatPatience,
+		Applied: func() uint64 { return n.progress.latest.Load().index },
 	})
 	if err != nil {
 		return err
@@ -160,7 +164,7 @@ func (n *Node) startRaft() error {
 	conf := n.raftConfig()
 	conf.NoSnapshotRestoreOnStart = true // restoreOnStart has done it
 	stable := voteStore{n.cfg.Storage.Stable, &n.voting}
-	r, err := raft.NewRaft(conf, f, n.cfg.Storage.Logs, stable, snaps, n.trans)
+	r, err := raft.NewRaft(conf, f, n.cfg.Storage.Logs, stable, snaps, retryingTransport{n.trans, n, conf.Logger.Error})
 	if err != nil {
 		return fmt.Errorf("starting raft: %w", err)
 	}

@@ -9,11 +9,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member that does not answer is given minutes to install a large snapshot. Whoever sends it does not wait for that when it stops.
+// The library gives a member minutes to install a large snapshot. A leader that is stopped must not wait that long.
 func TestALeaderThatStopsDoesNotWaitForAMemberThatHangs(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, hangs := c.Leader(), c.Followers()[0]
-		c.Disk(hangs).Slow(time.Hour)
+		c.Crash(hangs)
 		data := make([]byte, 600<<10)
 		for _, p := range []string{"/a", "/b", "/c", "/d", "/e"} {
 			rand.Read(data) // never fails, and cannot be compressed
@@ -22,12 +22,13 @@ func TestALeaderThatStopsDoesNotWaitForAMemberThatHangs(t *testing.T) {
 		for range 300 { // entries, more than are kept behind a snapshot
 			must(t, c, leader, znode.PutOp(path("/f"), string(data[:16<<10])))
 		}
-		c.Eventually("a snapshot is on its way", func() bool { return c.SnapshotReads(leader) > 0 })
+		frozen := c.FreezeInSnapshot(raftfsmtest.Receiver, 0.5)
+		c.Start(hangs)
+		c.Eventually("the member freezes during the transfer", frozen.Fired)
 		begun := time.Now()
 		c.Stop(leader)
 		if took := time.Since(begun); took > 5*time.Second {
 			t.Errorf("it took %v", took)
 		}
-		c.Disk(hangs).Slow(0)
 	})
 }

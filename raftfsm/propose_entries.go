@@ -190,6 +190,7 @@ func (o *outbox) entryFailed(err error, e *batch, term uint64) {
 	switch {
 	case err == nil:
 	case notInLog(err):
+		n.noteTransferRefusal(err)
 		o.pause()
 		o.requeue(n.proposals.takeBack(e.own, attempt{term: term}))
 		for _, b := range e.bundles {

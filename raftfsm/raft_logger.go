@@ -55,13 +55,17 @@ var disconnecting = map[string]bool{"failed to decode incoming command": true, "
 // disconnected says whether one of the values is an error that means that a connection has ended.
 func disconnected(args []any) bool {
 	for _, a := range args {
-		err, ok := a.(error)
-		if ok && (errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) ||
-			errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, raft.ErrTransportShutdown)) {
+		if err, ok := a.(error); ok && connectionEnded(err) {
 			return true
 		}
 	}
 	return false
+}
+
+// connectionEnded reports whether err means that either side has closed the connection.
+func connectionEnded(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe) ||
+		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, raft.ErrTransportShutdown)
 }
 
 // Log is hclog's.

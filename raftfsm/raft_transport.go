@@ -1,13 +1,23 @@
 package raftfsm
 
 import (
+	"errors"
 	"io"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/peer"
+)
+
+const (
+	// maxPooledConns is how many idle Raft connections are kept for each member.
+	maxPooledConns = 3
+	// stallHeartbeats is for how many heartbeats an incoming Raft request may stall, if that is longer than
+	// peer.RequestStallTimeout.
+	stallHeartbeats = 2
 )
 
 // memberTransport stands between raft, to which a member's address is what its configuration has, and the layer that dials, which needs the
@@ -53,7 +63,7 @@ func (d memberTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, re
 	if !d.node.voting.granted.Load() {
 		return errNoVote
 	}
-	return d.NetworkTransport.RequestVote(id, raftAddress(id, at), req, resp)
+	return skipDeadConns(func() error { return d.NetworkTransport.RequestVote(id, raftAddress(id, at), req, resp) })
 }
 
 // RequestPreVote asks a member whether it would vote.
@@ -61,7 +71,7 @@ func (d memberTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	if !d.node.voting.granted.Load() {
 		return errNoVote
 	}
-	return d.NetworkTransport.RequestPreVote(id, raftAddress(id, at), req, resp)
+	return skipDeadConns(func() error { return d.NetworkTransport.RequestPreVote(id, raftAddress(id, at), req, resp) })
 }
 
 // InstallSnapshot sends a snapshot to a member.
@@ -71,7 +81,21 @@ func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 
 // TimeoutNow asks a member to take over.
 func (d memberTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp)
+	return skipDeadConns(func() error { return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp) })
+}
+
+// skipDeadConns repeats a request that failed because its connection was dead. The library does not notice that a pooled
+// connection has ended until it uses it, and it sends a request for a vote only once. After a member has restarted,
+// each dead connection to it would cost one election.
+func skipDeadConns(send func() error) error {
+	err := send()
+	for range maxPooledConns {
+		if !connectionEnded(err) && !errors.Is(err, syscall.ETIMEDOUT) {
+			break
+		}
+		err = send()
+	}
+	return err
 }
 
 // latchTime is how long the latch is closed before the configuration changes, so that those that have just passed it are through.

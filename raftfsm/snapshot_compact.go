@@ -20,10 +20,13 @@ const (
 	MaxTrailingLogs = 16384
 	// znodeOverhead is about what a znode takes in a log entry besides its data.
 	znodeOverhead = 64
+	// minEntryBytes is how much an entry counts towards the next snapshot, however small it is. Storing and replaying
+	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very long.
+	minEntryBytes = 1 << 10
 )
 
-// logSize counts what was applied since the last snapshot and says when the next is due. Raft's own rule counts entries,
-// and one of ours is 100 bytes or half a MiB.
+// logSize counts the entries and bytes applied since the last snapshot, and decides when the next one is due. The
+// library's own rule counts only entries, but an entry can hold anything from 50 bytes to half a MiB.
 type logSize struct {
 	limit   int64 // bytes; SnapshotBytes unless configured
 	due     func()
@@ -41,10 +44,17 @@ func (s *logSize) applied(logs []*raft.Log) {
 		s.bytes += int64(len(l.Data))
 	}
 	s.entries += int64(len(logs))
-	if !s.held && (s.urgent || s.bytes > max(s.limit, s.state()/4)) && s.running.CompareAndSwap(false, true) {
+	if !s.held && (s.urgent || s.overLimit()) && s.running.CompareAndSwap(false, true) {
 		s.due()
 		s.bytes, s.entries, s.urgent = 0, 0, false
 	}
+}
+
+// overLimit reports whether the log since the last snapshot has too many bytes or too many entries. The number of
+// entries matters only above MaxTrailingLogs, because that many are kept after a snapshot anyway.
+func (s *logSize) overLimit() bool {
+	limit := max(s.limit, s.state()/4)
+	return s.bytes > limit || s.entries > max(limit/minEntryBytes, MaxTrailingLogs)
 }
 
 // hold lets no snapshot become due until it is called with false.

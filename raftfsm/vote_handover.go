@@ -47,6 +47,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	case err == nil:
 		return nil
 	case !n.leads(), notInLog(err):
+		n.noteTransferRefusal(err)
 		return errNotReady
 	}
 	return command.Refuse(command.ChangeUnsafe, "%q did not take over: %v", next.Name, err)
