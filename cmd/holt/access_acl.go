@@ -12,8 +12,8 @@ import (
 )
 
 type aclCmd struct {
-	Get aclGetCmd `cmd:"" help:"Print who may do what with a znode, an entry a line."`
-	Set aclSetCmd `cmd:"" exits:"3,5,6,7" help:"Say who may do what with a znode. What is below it has ACLs of its own."`
+	Get aclGetCmd `cmd:"" help:"Print a znode's ACL, one entry per line."`
+	Set aclSetCmd `cmd:"" exits:"3,5,6,7" help:"Replace a znode's ACL."`
 }
 
 type aclGetCmd struct {
@@ -22,7 +22,7 @@ type aclGetCmd struct {
 	Path string `arg:"" help:"The znode." completes:"znode"`
 }
 
-// Run prints the entries as set takes them.
+// Run prints the entries in the form that acl set accepts.
 func (cmd *aclGetCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
@@ -36,10 +36,10 @@ func (cmd *aclGetCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	return cmd.print(con.out, list)
+	return cmd.printACL(con.out, list)
 }
 
-func (f *clientFlags) print(w io.Writer, list *wire.ACL) error {
+func (f *clientFlags) printACL(w io.Writer, list *wire.ACL) error {
 	if f.JSON {
 		return writeJSON(w, list)
 	}
@@ -53,8 +53,8 @@ func (f *clientFlags) print(w io.Writer, list *wire.ACL) error {
 
 type aclSetCmd struct {
 	clientFlags
-	Path    string   `arg:"" help:"The znode." completes:"znode"`
-	Entries []string `arg:"" name:"entry" help:"scheme:id:perms, such as world:anyone:r; auth::cdrwa is --user."`
+	Path    string   `arg:"" help:"The znode. Its descendants keep their own ACLs." completes:"znode"`
+	Entries []string `arg:"" name:"entry" help:"An entry of the form scheme:id:perms, such as world:anyone:r. The entry auth::cdrwa grants all permissions to the authenticated caller."`
 }
 
 // Run sets the ACL and prints it.
@@ -75,13 +75,14 @@ func (cmd *aclSetCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	return cmd.print(con.out, list)
+	return cmd.printACL(con.out, list)
 }
 
-// openACL is that of a znode without one.
+// openACL is the effective ACL of a znode that has none.
 var openACL = []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}
 
-// sameACL says whether two lists say the same, as far as both are known: nil is a tree without ACLs, and who may not change a list sees no hashes in it.
+// sameACL reports whether two ACLs are equal as far as they are known. A nil ACL comes from an export without ACLs and
+// matches any other. So does the hash "x", which callers without admin permission see in place of the real one.
 func sameACL(a, b []wire.ACLEntry) bool {
 	return a == nil || b == nil || slices.EqualFunc(a, b, func(x, y wire.ACLEntry) bool {
 		if x.Scheme == "digest" && y.Scheme == "digest" {

@@ -19,69 +19,75 @@ import (
 const (
 	caName = "ca"
 	caLife = 10 * 365 * 24 * time.Hour
-	// maxCertDays is the longest life of a certificate that browsers take.
+	// maxCertDays is the longest validity period that browsers accept.
 	maxCertDays = 825
-	// dueShare of its life is what a certificate has left when it is renewed: one in so many parts.
+	// A certificate is renewed when less than 1/dueShare of its validity period remains.
 	dueShare = 3
 )
 
-// certsCmd makes certificates for development. It can be run again and again: it does what is missing or due.
+// certsCmd creates certificates for development. It is idempotent: it writes only those that are missing or due for
+// renewal.
 type certsCmd struct {
-	Folder  string   `arg:"" completes:"file" help:"Where the files are: ca.crt, ca.key, and NAME.crt and NAME.key of each."`
-	Members []string `arg:"" optional:"" placeholder:"NAME[=HOST,HOST]" help:"Members, with the names and addresses that clients call them by, besides their own name and localhost."`
-	Client  []string `placeholder:"NAME" help:"Clients, known as x509:CN=NAME."`
-	Days    int      `default:"365" help:"How long a new certificate is valid."`
-	Renew   bool     `help:"Renew all now, not only those that have a third of their time left."`
+	Directory string   `arg:"" completes:"file" help:"The directory for ca.crt and ca.key, and for the NAME.crt and NAME.key of each certificate."`
+	Members   []string `arg:"" optional:"" placeholder:"NAME[=HOST,HOST]" help:"The members, each with any host names and addresses that clients use besides NAME and localhost."`
+	Client    []string `placeholder:"NAME" help:"Also issue a client certificate, which ACLs identify as x509:CN=NAME."`
+	Days      int      `default:"365" help:"The validity period of new certificates, in days."`
+	Renew     bool     `help:"Renew all certificates, not only those in the last third of their validity period."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (certsCmd) Help() string {
-	return `holt certs certs m1=m1.example.com m2=m2.example.com m3=m3.example.com --client bob
-makes a CA in the folder certs and signs a certificate for each. The same again, or holt certs certs alone, renews those that are due; members
-read them again by themselves. ca.key can sign for anybody: keep it where no member is. In production take the CA that you have.`
+	return `This example creates a CA in ./certs and issues certificates for three members and one client:
+
+  holt certs certs m1=m1.example.com m2=m2.example.com m3=m3.example.com --client bob
+
+To renew the certificates that are due, run it again, with or without the names. Members reload them automatically.
+
+Warning: anyone who has ca.key can issue a certificate for any identity. Do not keep it on a member. In production, use
+your own CA.`
 }
 
-// holder is whom a certificate is for.
-type holder struct {
+// certSubject is the member or client that a certificate is issued to.
+type certSubject struct {
 	certs.For
 	client bool
 }
 
-// Run makes and renews.
+// Run creates and renews the certificates.
 func (cmd *certsCmd) Run(con *console) error {
 	if cmd.Days < 1 || cmd.Days > maxCertDays {
 		return usagef("--days must be between 1 and %d", maxCertDays)
 	}
-	holders, err := cmd.holders()
+	subjects, err := cmd.requestedSubjects()
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(cmd.Folder, 0o700); err != nil {
+	if err := os.MkdirAll(cmd.Directory, 0o700); err != nil {
 		return err
 	}
 	ca, err := cmd.authority(con)
 	if err != nil {
 		return err
 	}
-	there, err := cmd.there()
+	existing, err := cmd.existingSubjects()
 	if err != nil {
 		return err
 	}
-	for _, h := range there {
-		if !slices.ContainsFunc(holders, func(n holder) bool { return n.Name == h.Name }) {
-			holders = append(holders, h)
+	for _, h := range existing {
+		if !slices.ContainsFunc(subjects, func(n certSubject) bool { return n.Name == h.Name }) {
+			subjects = append(subjects, h)
 		}
 	}
-	for _, h := range holders {
-		if err := cmd.provide(con, ca, h); err != nil {
-			return fmt.Errorf("the certificate of %s: %w", h.Name, err)
+	for _, h := range subjects {
+		if err := cmd.issueIfNeeded(con, ca, h); err != nil {
+			return fmt.Errorf("certificate for %s: %w", h.Name, err)
 		}
 	}
 	return nil
 }
 
-// holders are those that were named.
-func (cmd *certsCmd) holders() (all []holder, err error) {
+// requestedSubjects returns the members and clients named on the command line.
+func (cmd *certsCmd) requestedSubjects() (all []certSubject, err error) {
 	for _, m := range cmd.Members {
 		name, more, _ := strings.Cut(m, "=")
 		hosts := []string{"localhost", "127.0.0.1", "::1"}
@@ -90,24 +96,26 @@ func (cmd *certsCmd) holders() (all []holder, err error) {
 				hosts = append(hosts, host)
 			}
 		}
-		all = append(all, holder{For: certs.For{Name: name, Hosts: hosts}})
+		all = append(all, certSubject{For: certs.For{Name: name, Hosts: hosts}})
 	}
 	for _, name := range cmd.Client {
-		all = append(all, holder{For: certs.For{Name: name}, client: true})
+		all = append(all, certSubject{For: certs.For{Name: name}, client: true})
 	}
 	seen := map[string]bool{caName: true}
 	for _, h := range all {
 		if h.Name == "" || h.Name != filepath.Base(h.Name) || strings.HasPrefix(h.Name, ".") || seen[h.Name] {
-			return nil, usagef("%q cannot be the name of a certificate's files, or is there twice", h.Name)
+			return nil, usagef("the certificate name %q is repeated, reserved or not a valid file name", h.Name)
 		}
 		seen[h.Name] = true
 	}
 	return all, nil
 }
 
-func (cmd *certsCmd) path(name, ending string) string { return filepath.Join(cmd.Folder, name+ending) }
+func (cmd *certsCmd) path(name, extension string) string {
+	return filepath.Join(cmd.Directory, name+extension)
+}
 
-// authority is the CA in the folder, or a new one where there is none.
+// authority loads the CA from the directory, or creates one if there is none.
 func (cmd *certsCmd) authority(con *console) (*certs.Authority, error) {
 	cert, err := os.ReadFile(cmd.path(caName, ".crt"))
 	key, kerr := os.ReadFile(cmd.path(caName, ".key"))
@@ -118,11 +126,11 @@ func (cmd *certsCmd) authority(con *console) (*certs.Authority, error) {
 			return nil, fmt.Errorf("%s: %w", cmd.path(caName, ".crt"), err)
 		}
 		if time.Now().After(ca.Expires()) {
-			return nil, fmt.Errorf("the CA in %s has expired: make another in a new folder, and let all trust both (one behind the other in a file) while they change", cmd.Folder)
+			return nil, fmt.Errorf("the CA in %s has expired: create a new one in another directory, and trust both (concatenated in one file) until all certificates are replaced", cmd.Directory)
 		}
 		return ca, nil
 	case !errors.Is(err, fs.ErrNotExist) || !errors.Is(kerr, fs.ErrNotExist):
-		return nil, fmt.Errorf("half of the CA is missing: %w", errors.Join(err, kerr))
+		return nil, fmt.Errorf("the CA needs both ca.crt and ca.key: %w", errors.Join(err, kerr))
 	}
 	ca, err := certs.NewAuthority("holt development CA", caLife)
 	if err != nil {
@@ -134,8 +142,8 @@ func (cmd *certsCmd) authority(con *console) (*certs.Authority, error) {
 	return ca, err
 }
 
-// there are those of the certificates in the folder, as they are.
-func (cmd *certsCmd) there() (all []holder, err error) {
+// existingSubjects returns the subjects of the certificates that are already in the directory.
+func (cmd *certsCmd) existingSubjects() (all []certSubject, err error) {
 	files, err := filepath.Glob(cmd.path("*", ".crt"))
 	if err != nil {
 		return nil, err
@@ -149,12 +157,12 @@ func (cmd *certsCmd) there() (all []holder, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, holder{certs.For{Name: name, Hosts: hostsOf(c)}, certs.IsMembers(c) != nil})
+		all = append(all, certSubject{certs.For{Name: name, Hosts: hostsOf(c)}, certs.IsMembers(c) != nil})
 	}
 	return all, nil
 }
 
-// current is the certificate of this name that is in the folder.
+// current loads the named certificate from the directory.
 func (cmd *certsCmd) current(name string) (*x509.Certificate, error) {
 	s, err := certs.Files{Cert: cmd.path(name, ".crt"), Key: cmd.path(name, ".key")}.Read()
 	if err != nil {
@@ -171,8 +179,8 @@ func hostsOf(c *x509.Certificate) []string {
 	return hosts
 }
 
-// provide makes a certificate where there is none that will do for a while.
-func (cmd *certsCmd) provide(con *console, ca *certs.Authority, h holder) error {
+// issueIfNeeded issues a certificate unless the directory has one that is up to date.
+func (cmd *certsCmd) issueIfNeeded(con *console, ca *certs.Authority, h certSubject) error {
 	now, err := cmd.current(h.Name)
 	why := "renewed"
 	switch {
@@ -180,7 +188,7 @@ func (cmd *certsCmd) provide(con *console, ca *certs.Authority, h holder) error 
 		why = "new"
 	case err != nil:
 		return err
-	case cmd.fits(ca, now, h):
+	case cmd.upToDate(ca, now, h):
 		_, err := fmt.Fprintf(con.out, "%s is valid until %s\n", cmd.path(h.Name, ".crt"), day(now.NotAfter))
 		return err
 	}
@@ -200,8 +208,8 @@ func (cmd *certsCmd) provide(con *console, ca *certs.Authority, h holder) error 
 	return cmd.write(con, h.Name, why, cert, key, until)
 }
 
-// fits says whether a certificate can stay.
-func (cmd *certsCmd) fits(ca *certs.Authority, c *x509.Certificate, h holder) bool {
+// upToDate reports whether the certificate can be kept.
+func (cmd *certsCmd) upToDate(ca *certs.Authority, c *x509.Certificate, h certSubject) bool {
 	have, want := hostsOf(c), slices.Clone(h.Hosts)
 	slices.Sort(have)
 	slices.Sort(want)
@@ -209,13 +217,13 @@ func (cmd *certsCmd) fits(ca *certs.Authority, c *x509.Certificate, h holder) bo
 	return !cmd.Renew && !due && slices.Equal(have, want) && (certs.IsMembers(c) != nil) == h.client && ca.Signed(c)
 }
 
-// write puts a certificate and its key into the folder.
+// write saves a certificate and its key in the directory.
 func (cmd *certsCmd) write(con *console, name, why string, cert, key []byte, until time.Time) error {
 	for _, f := range []struct {
-		ending string
-		text   []byte
+		extension string
+		text      []byte
 	}{{".key", key}, {".crt", cert}} {
-		if err := atomicfile.Write(cmd.path(name, f.ending), func(w io.Writer) error { _, err := w.Write(f.text); return err }); err != nil {
+		if err := atomicfile.Write(cmd.path(name, f.extension), func(w io.Writer) error { _, err := w.Write(f.text); return err }); err != nil {
 			return err
 		}
 	}

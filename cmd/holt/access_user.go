@@ -9,27 +9,28 @@ import (
 )
 
 type userCmd struct {
-	Add userAddCmd `cmd:"" help:"Add a user to the list of HOLT_USERS_FILE, or give one another password."`
+	Add userAddCmd `cmd:"" help:"Add a user to the users file, or change a password."`
 }
 
 type userAddCmd struct {
-	Name         string `arg:"" help:"The user."`
-	UsersFile    string `env:"HOLT_USERS_FILE" placeholder:"FILE" completes:"file" help:"The list. It is made if it is not there; only its owner can read a new one."`
-	PasswordFile string `placeholder:"FILE" completes:"file" help:"File with the password in its first line. Else it is asked for, or comes on standard input."`
+	Name         string `arg:"" help:"The user name."`
+	UsersFile    string `env:"HOLT_USERS_FILE" placeholder:"FILE" completes:"file" help:"The users file. If it does not exist, it is created and is readable only by its owner."`
+	PasswordFile string `placeholder:"FILE" completes:"file" help:"A file whose first line is the password. Without it, holt prompts for the password or reads it from standard input."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *userAddCmd) Help() string {
-	return `The list has a salted, slow hash (bcrypt) of each password, as htpasswd -B writes it. Members read it again by themselves. Each has a list of
-its own: copy the file to all. To take a user away, delete the line.
+	return `The users file stores a salted bcrypt hash of each password, in the format of htpasswd -B. Every member reads its own
+copy and reloads it automatically, so copy the file to all members. To remove a user, delete that user's line.
 
-An ACL names a user with their password: after a change of it set the ACL again.`
+Warning: an ACL identifies a user by a digest of the name and the password. After a password change, the user loses
+access until you set those ACLs again.`
 }
 
-// Run adds.
+// Run adds the user or changes the password.
 func (cmd *userAddCmd) Run(ctx context.Context, con *console) error {
 	if cmd.UsersFile == "" {
-		return usagef("where is the list? --users-file or HOLT_USERS_FILE says so")
+		return usagef("no users file given; pass --users-file or set HOLT_USERS_FILE")
 	}
 	if why := acl.CheckUser(cmd.Name); why != "" {
 		return usagef("%s", why)
@@ -42,27 +43,28 @@ func (cmd *userAddCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	what := "has another password"
+	format := "changed the password of %s in %s\n"
 	if added {
-		what = "is added"
+		format = "added %s to %s\n"
 	}
-	_, err = fmt.Fprintf(con.out, "%s %s in %s\n", cmd.Name, what, cmd.UsersFile)
+	_, err = fmt.Fprintf(con.out, format, cmd.Name, cmd.UsersFile)
 	return err
 }
 
 type digestCmd struct {
-	User         string `arg:"" help:"The user."`
-	PasswordFile string `placeholder:"FILE" completes:"file" help:"File with the password in its first line. Else it is asked for, or comes on standard input."`
+	User         string `arg:"" help:"The user name."`
+	PasswordFile string `placeholder:"FILE" completes:"file" help:"A file whose first line is the password. Without it, holt prompts for the password or reads it from standard input."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *digestCmd) Help() string {
-	return `It prints user:hash, the value of HOLT_SUPER. In an ACL digest: comes before it and the permissions behind:
+	return `The output is user:hash, which is the form that HOLT_SUPER takes. In an ACL entry, put it between "digest:" and the
+permissions:
 
     holt acl set /app "digest:$(holt digest bob):cdrwa"`
 }
 
-// Run prints the digest. No member is asked.
+// Run prints the digest. It does not contact the cluster.
 func (cmd *digestCmd) Run(ctx context.Context, con *console) error {
 	if why := acl.CheckUser(cmd.User); why != "" {
 		return usagef("%s", why)

@@ -2,7 +2,7 @@ package main
 
 import "os"
 
-// colour is what a terminal is told to write a line in.
+// colour is the ANSI code of a text colour.
 type colour string
 
 const (
@@ -11,12 +11,12 @@ const (
 	yellow colour = "33"
 )
 
-// wantsColours says whether people read the results in colour. NO_COLOR is how they say no to every program.
+// wantsColours reports whether standard output should be coloured. It honours the NO_COLOR convention.
 func wantsColours() bool {
 	return isTerminal(os.Stdout) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
 
-// painted is the line in a colour, where people see one.
+// painted returns line in the given colour, or unchanged if the console does not use colours.
 func (con *console) painted(c colour, line string) string {
 	if !con.colours {
 		return line

@@ -128,17 +128,17 @@ func parseAndRun(ctx context.Context, cli any, args []string, con *console) (nam
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
-	parsed, err := parser.Parse(verbFirst(parser.Model.Node, args))
+	parsed, err := parser.Parse(subcommandFirst(parser.Model.Node, args))
 	var wrong *kong.ParseError
 	switch {
 	case helped:
 		return "", nil // kong keeps parsing after it prints the help, and would report missing arguments
 	case errors.As(err, &wrong):
-		return verbOf(wrong.Context), err
+		return subcommandName(wrong.Context), err
 	case err != nil:
 		return "", err
 	}
-	if name = verbOf(parsed); !slices.Contains(withoutVariables, name) {
+	if name = subcommandName(parsed); !slices.Contains(withoutVariables, name) {
 		if err := setting.CheckSpelling(os.Environ(), knownVariables()); err != nil {
 			return name, usageError{err}
 		}
@@ -163,8 +163,8 @@ func narrowed(cli any, args []string) any {
 	return cli
 }
 
-// verbOf returns the selected subcommand, such as "get" or "session open", or "" if there is none.
-func verbOf(k *kong.Context) string {
+// subcommandName returns the selected subcommand, such as "get" or "session open", or "" if there is none.
+func subcommandName(k *kong.Context) string {
 	if k == nil {
 		return ""
 	}

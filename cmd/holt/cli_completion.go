@@ -15,25 +15,26 @@ import (
 )
 
 const (
-	// completeTimeout bounds asking a cluster for znodes while somebody waits for a Tab.
+	// completeTimeout limits the lookup of znode paths, since the user is waiting at the prompt.
 	completeTimeout = time.Second
-	// maxCompleted is how many znodes are shown.
+	// maxCompleted is the maximum number of znodes offered.
 	maxCompleted = 200
 )
 
 type completionCmd struct {
-	Shell string `arg:"" enum:"bash,zsh,fish" help:"bash, zsh or fish."`
+	Shell string `arg:"" enum:"bash,zsh,fish" help:"The shell: bash, zsh or fish."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (*completionCmd) Help() string {
-	return `Put this line into ~/.bashrc, into ~/.zshrc behind compinit, or into ~/.config/fish/config.fish; the deb and rpm packages need no line:
+	return `Add the matching line to ~/.bashrc, to ~/.zshrc after compinit, or to ~/.config/fish/config.fish. The deb and rpm
+packages install the scripts for you.
 
   source <(holt completion bash)
   source <(holt completion zsh)
   holt completion fish | source
 
-Paths of znodes are completed, too: at each Tab a member of HOLT_ENDPOINTS or --endpoints is asked for them.`
+Znode paths are completed too, by querying a member from HOLT_ENDPOINTS or --endpoints.`
 }
 
 // Run prints the script.
@@ -42,19 +43,20 @@ func (cmd *completionCmd) Run(con *console) error {
 	return err
 }
 
-// completeCmd is what those scripts run.
+// completeCmd is the hidden subcommand that the completion scripts run.
 type completeCmd struct {
 	clientFlags
-	Shell string   `arg:"" enum:"bash,zsh,fish" help:"Which asks."`
-	Words []string `arg:"" help:"Those behind the name of the program, up to the cursor. Of bash the whole line up to there, and what it takes for the last word."`
+	Shell string   `arg:"" enum:"bash,zsh,fish" help:"The calling shell."`
+	Words []string `arg:"" help:"The words after the program name, up to the cursor. bash passes the whole line and its own idea of the last word."`
 }
 
-// Run prints what the last word may become, a line each, for zsh and fish with its help behind a tab; and :files where the name of a file fits.
+// Run prints the completions of the last word, one per line. For zsh and fish, each is followed by a tab and its
+// description. The line ":files" asks the shell to complete file names.
 func (cmd *completeCmd) Run(ctx context.Context, con *console, parsed *kong.Context) error {
 	words, shown := cmd.Words, func(c complete.Candidate) (string, bool) { return c.Word + "\t" + oneLine(c.Help), true }
 	if cmd.Shell == "bash" {
 		if len(words) != 2 {
-			return usagef("of bash this needs the line and its last word")
+			return usagef("bash completion takes two arguments: the line and its last word")
 		}
 		line, piece := words[0], words[1]
 		all, typed := complete.SplitBash(line)
@@ -74,8 +76,8 @@ func (cmd *completeCmd) Run(ctx context.Context, con *console, parsed *kong.Cont
 	return nil
 }
 
-// znodes are those whose paths begin with word; none where no member says so in time. One that is alone and has children is there with a slash as
-// well, so that no shell takes the word to have ended.
+// znodes returns the paths that start with word, or nothing if no member responds in time. If the only match has
+// children, it is also returned with a trailing slash, so that the shell does not append a space.
 func (cmd *completeCmd) znodes(ctx context.Context, word string, flags map[string]string) (found []complete.Candidate) {
 	if word == "" {
 		word = "/"
@@ -101,7 +103,7 @@ func (cmd *completeCmd) znodes(ctx context.Context, word string, flags map[strin
 	}
 	switch {
 	case page.Next != "":
-		found = append(found, complete.Candidate{Word: word, Help: "there are more"}) // what all of these begin with may be more than all have
+		found = append(found, complete.Candidate{Word: word, Help: "more matches exist"}) // keeps the shell from inserting a prefix that only this page has in common
 	case len(found) == 1 && page.Children[0].Stat.NumChildren > 0:
 		found = append(found, complete.Candidate{Word: found[0].Word + "/"})
 	}

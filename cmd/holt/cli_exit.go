@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -16,7 +17,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Exit codes: scripts decide by them, so that nobody has to read messages. They are the same for every verb.
+// Exit statuses. They mean the same in every subcommand except diff, so scripts do not need to parse messages.
 const (
 	exitDone         = 0
 	exitFailed       = 1
@@ -56,108 +57,109 @@ var exitStatuses = []exitStatus{
 	{127, "The supervised command was not found."},
 }
 
-// A usageError is a mistake on the command line that is found after parsing.
+// A usageError is a mistake on the command line that is detected after parsing.
 type usageError struct{ error }
 
-// Unwrap is the mistake.
 func (e usageError) Unwrap() error { return e.error }
 
-// usagef makes one.
+// usagef formats a usageError.
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// childStatus is the exit status of a command that was run: all is said.
+// childStatus is the exit status of a child command. holt exits with it and prints no message.
 type childStatus int
 
 func (s childStatus) Error() string { return "exit status " + strconv.Itoa(int(s)) }
 
-// advisedStatus is an error with an exit code of its own.
+// advisedStatus is an error that carries its own exit status.
 type advisedStatus struct {
 	error
 	status int
 }
 
-// Unwrap is the error.
 func (e advisedStatus) Unwrap() error { return e.error }
 
-// remedy is what a code comes to on the command line: an exit code, and what to do.
+// remedy is the exit status and the suggested next step for an error code.
 type remedy struct {
 	exit   int
 	advice string
 }
 
-// advised is an error with advice of its verb's own.
+// advised is an error with a suggested next step, which replaces the default one for its code.
 type advised struct {
 	error
 	advice string
-	key    string // the Idempotency-Key to ask again under; "" if there is none
+	key    string // the idempotency key to retry with; "" if there is none
 }
 
-// Unwrap is the error.
 func (e advised) Unwrap() error { return e.error }
 
-// remedyOf is the one table from codes to exit codes.
+// remedyOf maps each error code to its exit status and default advice.
 func remedyOf(code client.Code) remedy {
 	switch code {
 	case client.BadArguments, client.InvalidACL:
-		return remedy{exitUsage, "correct the command line"}
+		return remedy{exitUsage, "check the arguments"}
 	case client.NoNode:
-		return remedy{exitNotFound, "check the path; a parent is made before its children"}
+		return remedy{exitNotFound, "check the path"}
 	case client.NoMember:
-		return remedy{exitNotFound, "holt cluster lists the members"}
+		return remedy{exitNotFound, "run 'holt cluster' to list the members"}
 	case client.NoWatch:
-		return remedy{exitNotFound, "nothing is left to do"}
+		return remedy{exitNotFound, "the watch has already fired or been removed"}
 	case client.BadVersion:
-		return remedy{exitPrecondition, "read it again and decide anew"}
+		return remedy{exitPrecondition, "read the znode again before retrying"}
 	case client.NodeExists:
-		return remedy{exitPrecondition, "leave it, or change it with set"}
+		return remedy{exitPrecondition, "choose another path, or change the znode with 'holt set'"}
 	case client.OutcomeUnknown:
-		return remedy{exitUnknown, "it may or may not have been done: read before you repeat it"}
+		return remedy{exitUnknown, "the write may or may not have been applied, so check the result before retrying"}
 	case client.Unreachable:
-		return remedy{exitUnreachable, "check --endpoints and whether a member is up"}
+		return remedy{exitUnreachable, "check --endpoints and that a member is running"}
 	case client.NoLeader, client.Behind, client.ShuttingDown, client.Throttled, client.ReconfigInProgress:
-		return remedy{exitUnreachable, "nothing was done: try again later"}
+		return remedy{exitUnreachable, "the request was not applied, so try again later"}
 	case client.NotEmpty:
 		return remedy{exitRefused, "delete its children first"}
 	case client.TooLarge:
-		return remedy{exitRefused, "keep large data elsewhere, and its address here"}
+		return remedy{exitRefused, "store large data elsewhere and keep a reference to it in holt"}
 	case client.PreconditionRequired:
-		return remedy{exitRefused, "this server wants --version, --tag or --create"}
+		return remedy{exitRefused, "this cluster requires --version, --tag or --create"}
 	case client.WrongHost:
-		return remedy{exitRefused, "call it as it says, or add the name to its HOLT_ALLOWED_HOSTS"}
-	case client.AuthFailed, client.NoAuth, client.CrossOrigin:
-		return remedy{exitRefused, "ask as somebody who may"}
+		return remedy{exitRefused, "use an allowed host name, or add this one to the member's HOLT_ALLOWED_HOSTS"}
+	case client.AuthFailed:
+		return remedy{exitRefused, "check --user and the password, or --cert"}
+	case client.NoAuth:
+		return remedy{exitRefused, "use --user or --cert to authenticate as a user who has the permission"}
+	case client.CrossOrigin:
+		return remedy{exitRefused, "check whether a proxy adds an Origin header to the request"}
 	case client.DiskFull, client.QuotaExceeded:
-		return remedy{exitRefused, "make room: deleting is still allowed"}
+		return remedy{exitRefused, "free some space; deletes are still allowed"}
 	case client.SessionExpired:
-		return remedy{exitRefused, "open another session; what belonged to this one is gone, or will soon be"}
+		return remedy{exitRefused, "open a new session; this one's ephemeral znodes and locks are gone or will be soon"}
 	case client.NoChildrenEphemerals:
-		return remedy{exitRefused, "an ephemeral znode has no children: make it elsewhere"}
+		return remedy{exitRefused, "choose a parent that is not ephemeral"}
 	case client.IdempotencyMismatch:
-		return remedy{exitRefused, "take another --idempotency-key: this one was another write's"}
+		return remedy{exitRefused, "use a new --idempotency-key, because a different write has used this one"}
 	case client.ReconfigUnsafe:
-		return remedy{exitRefused, "bring those members back first, or remove another"}
+		return remedy{exitRefused, "restart the unreachable members first, or remove a different member"}
 	case client.NoRoute, client.MethodNotAllowed, client.NotImplemented, client.Unexpected:
-		return remedy{exitFailed, "check that the endpoint is holt, and as new as this command"}
+		return remedy{exitFailed, "check that the endpoint is a holt member and is not older than this client"}
 	case client.Internal:
-		return remedy{exitFailed, "the server's log says more"}
+		return remedy{exitFailed, "see the member's log for details"}
 	}
 	return remedy{exitFailed, ""}
 }
 
-// exitCode is what the process ends with after err.
+// exitCode returns the exit status for err.
 func exitCode(err error) int {
 	var failed *client.Error
 	var parse *kong.ParseError
 	var usage usageError
 	var own advisedStatus
-	ofMember := memberExit(err)
+	memberStatus := memberExit(err)
 	switch {
 	case err == nil:
 		return exitDone
 	case errors.As(err, &own):
 		return own.status
-	case ofMember != exitDone:
-		return ofMember
+	case memberStatus != exitDone:
+		return memberStatus
 	case errors.As(err, &parse), errors.As(err, &usage):
 		return exitUsage
 	case errors.Is(err, errLeftOut), errors.As(err, new(leftOutError)), errors.As(err, new(maskedError)):
@@ -172,14 +174,13 @@ func exitCode(err error) int {
 	return exitFailed
 }
 
-// problem is what goes wrong as --json says it.
+// problem is an error as --json prints it.
 type problem struct {
 	wire.Problem
-	IdempotencyKey string `json:"idempotency_key,omitempty"` // of an unknown outcome: to ask again under
+	IdempotencyKey string `json:"idempotency_key,omitempty"` // the key to retry with after an unknown outcome
 }
 
-// problemOf is err as a problem, for --json. What did not come from the client has a code of the command line's own:
-// usage or failed.
+// problemOf converts err for --json. Errors that do not come from the client library get the code "usage" or "failed".
 func problemOf(err error) problem {
 	var failed *client.Error
 	if errors.As(err, &failed) {
@@ -198,42 +199,42 @@ func problemOf(err error) problem {
 	return p
 }
 
-// sentence says in one line what failed, at which path, with which code, and what to do.
-func sentence(verb string, err error) string {
+// sentence formats err as one line: the subcommand, the path, the description, the error code and the next step.
+func sentence(subcommand string, err error) string {
 	var b strings.Builder
-	b.WriteString(strings.TrimSpace("holt "+verb) + ": ")
+	b.WriteString(strings.TrimSpace("holt "+subcommand) + ": ")
 	var failed *client.Error
 	switch {
 	case errors.Is(err, context.Canceled) && !errors.Is(err, client.OutcomeUnknown):
 		b.WriteString("interrupted")
-		if !errors.As(err, &failed) { // which would say that nobody answered
+		if !errors.As(err, &failed) { // a client error would wrongly blame an unreachable member
 			b.WriteString(": " + err.Error())
 		}
 		return oneLine(b.String())
 	case !errors.As(err, &failed):
 		b.WriteString(err.Error())
-		if strings.HasPrefix(err.Error(), "unknown flag -") {
-			b.WriteString("; what begins with - and is no flag comes behind --")
+		if rest, ok := strings.CutPrefix(err.Error(), "unknown flag -"); ok && !strings.HasPrefix(rest, "-") {
+			b.WriteString("; put -- before an argument that starts with a dash")
 		}
 		switch exitCode(err) {
 		case exitUsage:
-			b.WriteString("; see " + strings.TrimSpace("holt "+verb) + " --help")
+			b.WriteString("; see '" + strings.TrimSpace("holt "+subcommand) + " --help'")
 		case exitTransient:
-			b.WriteString("; this may pass: try again")
+			b.WriteString("; the error may be transient, so try again")
 		}
 		return oneLine(b.String())
 	}
-	if p := failed.Problem.Path; p != "" && failed.Code() != client.SessionExpired {
+	if p := failed.Problem.Path; p != "" && failed.Code() != client.SessionExpired && !mentionsPath(detailOf(failed), p) {
 		b.WriteString(p + ": ")
 	}
 	fmt.Fprintf(&b, "%s (%s)", detailOf(failed), failed.Code())
 	how := advised{advice: remedyOf(failed.Code()).advice}
 	errors.As(err, &how)
 	how.advice = cmp.Or(certificateAdvice(failed), how.advice)
-	if foreign(failed) {
-		how.advice = "ask a member directly (--endpoints), or set up what is in between as docs/proxies.md says"
+	if rejectedByProxy(failed) {
+		how.advice = "connect to a member directly with --endpoints, or configure the proxy as docs/proxies.md describes"
 		if how.key != "" {
-			how.advice += "; then run the same with --idempotency-key " + how.key
+			how.advice += "; then repeat the command with --idempotency-key " + how.key
 		}
 	}
 	if how.advice != "" {
@@ -242,19 +243,24 @@ func sentence(verb string, err error) string {
 	return oneLine(b.String())
 }
 
-// foreign says whether something between here and the members answered, and will answer the same again.
-func foreign(e *client.Error) bool {
+// mentionsPath reports whether path appears in text as a whole word.
+func mentionsPath(text, path string) bool {
+	return slices.ContainsFunc(strings.Fields(text), func(word string) bool { return strings.Trim(word, `",:;`) == path })
+}
+
+// rejectedByProxy reports whether a proxy rejected the request and would do so again.
+func rejectedByProxy(e *client.Error) bool {
 	return e.Intermediary != "" && e.Problem.Status < http.StatusInternalServerError
 }
 
-// detailOf is the problem's detail with what broke.
+// detailOf returns the description of e, followed by its underlying cause.
 func detailOf(e *client.Error) string {
 	d := e.Problem.Detail
 	if d == "" {
 		d = e.Problem.Title
 	}
 	if d == "" {
-		d = "the server refused it"
+		d = "the server rejected the request"
 	}
 	if n := e.Problem.Failed; n != nil && !strings.HasPrefix(d, "op ") {
 		d = fmt.Sprintf("op %d: %s", *n, d)
@@ -265,12 +271,12 @@ func detailOf(e *client.Error) string {
 	cause := e.Cause
 	var u *url.Error
 	if errors.As(cause, &u) {
-		cause = u.Err // without method and address, which the detail has
+		cause = u.Err // drop the method and URL, which the detail already contains
 	}
 	return d + ": " + cause.Error()
 }
 
-// oneLine keeps an error of a server, whatever it holds, from spoiling a terminal or a log.
+// oneLine replaces control characters with spaces, so that untrusted text cannot corrupt a terminal or a log.
 func oneLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < ' ' || r >= 0x7f && r <= 0x9f {

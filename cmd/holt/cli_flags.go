@@ -11,12 +11,12 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// withoutVariables are verbs that read no variable: what is misspelt is nothing to them.
+// withoutVariables lists the subcommands that read no environment variables, and so ignore misspelled ones.
 var withoutVariables = []string{"", "version", "check", "bench-bare", "completion", "complete", "man"}
 
-// verbFirst puts flags that every client has behind the verb where they stand before it, as in holt --endpoints URL ls /. --version alone
-// is the verb.
-func verbFirst(program *kong.Node, args []string) []string {
+// subcommandFirst moves common flags that precede the subcommand to after it, so that "holt --endpoints URL ls /"
+// works. A lone --version becomes the version subcommand.
+func subcommandFirst(program *kong.Node, args []string) []string {
 	if len(args) == 1 && args[0] == "--version" {
 		return []string{"version"}
 	}
@@ -24,12 +24,12 @@ func verbFirst(program *kong.Node, args []string) []string {
 	for f := range reflect.TypeFor[clientFlags]().Fields() {
 		takesValue["--"+setting.Flag(f)] = f.Type.Kind() != reflect.Bool
 	}
-	flags := 0 // how many arguments they are
+	flags := 0 // number of leading arguments that are flags or their values
 	for flags < len(args) && strings.HasPrefix(args[flags], "-") {
 		name, _, whole := strings.Cut(args[flags], "=")
 		value, known := takesValue[name]
 		if !known {
-			return args // for kong to complain of
+			return args // kong reports the error
 		}
 		if flags++; value && !whole {
 			flags++
@@ -39,20 +39,20 @@ func verbFirst(program *kong.Node, args []string) []string {
 		return args
 	}
 	end := flags
-	for verb := program; end < len(args); end++ {
-		i := slices.IndexFunc(verb.Children, func(c *kong.Node) bool { return c.Name == args[end] })
+	for subcommand := program; end < len(args); end++ {
+		i := slices.IndexFunc(subcommand.Children, func(c *kong.Node) bool { return c.Name == args[end] })
 		if i < 0 {
 			break
 		}
-		verb = verb.Children[i]
+		subcommand = subcommand.Children[i]
 	}
 	return slices.Concat(args[flags:end], args[:flags], args[end:])
 }
 
-// settingMapper has kong read flags as variables are read.
+// settingMapper makes kong parse flags in the same way as environment variables.
 type settingMapper struct{}
 
-// Decode is kong.Mapper's.
+// Decode implements kong.Mapper.
 func (m settingMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) error {
 	if m.IsBoolFromValue(target) && ctx.Scan.Peek().Type != kong.FlagValueToken {
 		return setting.Read("true", "", target)
@@ -68,18 +68,18 @@ func (m settingMapper) Decode(ctx *kong.DecodeContext, target reflect.Value) err
 	return setting.Read(text, ctx.Value.Tag.Get("reads"), target)
 }
 
-// IsBoolFromValue says whether a flag may stand alone, for true.
+// IsBoolFromValue reports whether the flag may be given without a value, which then means true.
 func (settingMapper) IsBoolFromValue(target reflect.Value) bool {
 	own, ok := target.Addr().Interface().(interface{ IsBool() bool })
 	return target.Kind() == reflect.Bool || ok && own.IsBool()
 }
 
-// settingMappers have it read the flags of holt serve, and the whole numbers of all verbs.
+// settingMappers applies settingMapper to all the flags of holt serve, and to the integer flags of every subcommand.
 func settingMappers() []kong.Option {
 	options := []kong.Option{kong.PostBuild(func(k *kong.Kong) error {
-		for _, verb := range k.Model.Children {
-			for _, f := range verb.Flags {
-				if verb.Name == "serve" && f.Name != "help" {
+		for _, subcommand := range k.Model.Children {
+			for _, f := range subcommand.Flags {
+				if subcommand.Name == "serve" && f.Name != "help" {
 					f.Mapper = settingMapper{}
 				}
 			}
@@ -93,8 +93,8 @@ func settingMappers() []kong.Option {
 	return options
 }
 
-// rawText reads an argument into a string as it is. kong's own way leads through JSON, which has U+FFFD for bytes that are no UTF-8: other
-// data would be stored than was given.
+// rawText copies an argument into a string byte for byte. kong's own mapper goes through JSON, which replaces invalid
+// UTF-8 with U+FFFD and would therefore corrupt the user's data.
 func rawText(ctx *kong.DecodeContext, target reflect.Value) error {
 	token, err := ctx.Scan.PopValue("string")
 	if err != nil {

@@ -9,10 +9,10 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// manCmd is the manual page, made from what --help is made from.
+// manCmd generates the manual page from the same model as --help.
 type manCmd struct{}
 
-// Run prints the page as man(1) reads it.
+// Run prints the page in roff format.
 func (*manCmd) Run(con *console, parsed *kong.Context) error {
 	p := manPage{w: bufio.NewWriter(con.out), common: commonFlags()}
 	sortByGroup(parsed.Model.Children)
@@ -20,10 +20,10 @@ func (*manCmd) Run(con *console, parsed *kong.Context) error {
 	return p.w.Flush()
 }
 
-// manPage writes roff. Its writer keeps the first error.
+// manPage writes roff. The bufio.Writer remembers the first error, and Flush returns it.
 type manPage struct {
 	w      *bufio.Writer
-	common map[string]bool // flags that are told once for all verbs
+	common map[string]bool // flags that are documented once for all subcommands
 }
 
 func (p *manPage) write(program *kong.Application) {
@@ -31,23 +31,24 @@ func (p *manPage) write(program *kong.Application) {
 	p.section("NAME", "holt - "+program.Help)
 	p.section("SYNOPSIS", "holt COMMAND [flags]")
 	p.macro(".SH", "COMMANDS")
-	verbs := program.Leaves(true)
-	for _, verb := range verbs {
-		p.verb(verb)
+	subcommands := program.Leaves(true)
+	for _, subcommand := range subcommands {
+		p.subcommand(subcommand)
 	}
-	p.macro(".SH", "FLAGS OF ALL CLIENTS")
-	get := verbs[slices.IndexFunc(verbs, func(v *kong.Node) bool { return v.Name == "get" })]
+	p.macro(".SH", "COMMON FLAGS")
+	get := subcommands[slices.IndexFunc(subcommands, func(v *kong.Node) bool { return v.Name == "get" })]
 	p.flags(get, true)
 	p.macro(".SH", "EXIT STATUS")
 	for _, s := range exitStatuses {
 		p.item(fmt.Sprint(s.status), s.meaning)
 	}
 	p.macro(".SH", "ENVIRONMENT")
-	p.item("HOLT_ENDPOINTS", "Members to ask, as --endpoints.")
-	p.item("HOLT_USER, HOLT_PASSWORD_FILE", "Who asks, as --user and --password-file.")
-	p.item("HOLT_SESSION", "The session that a verb belongs to, as --session.")
+	p.item("HOLT_ENDPOINTS", "The members to connect to. See --endpoints.")
+	p.item("HOLT_USER, HOLT_PASSWORD_FILE", "The credentials to authenticate with. See --user and --password-file.")
+	p.item("HOLT_CA, HOLT_CERT, HOLT_KEY", "The TLS files. See --ca, --cert and --key.")
+	p.item("HOLT_SESSION", "The session to act on behalf of. See --session.")
 	p.macro(".PP", "")
-	p.text("Each flag of holt serve is a variable, too: --http-addr is HOLT_HTTP_ADDR.")
+	p.text("Every flag of holt serve has a matching variable. For example, HOLT_HTTP_ADDR sets --http-addr.")
 }
 
 func (p *manPage) section(name, text string) {
@@ -55,12 +56,12 @@ func (p *manPage) section(name, text string) {
 	p.text(text)
 }
 
-// verb is a verb with its arguments and the flags that not all have.
-func (p *manPage) verb(v *kong.Node) {
+// subcommand writes the section for a subcommand, without the common flags.
+func (p *manPage) subcommand(v *kong.Node) {
 	p.macro(".SS", "holt "+v.Summary())
 	p.text(v.Help)
 	for paragraph := range strings.SplitSeq(v.Detail, "\n\n") {
-		if strings.HasPrefix(paragraph, " ") { // lines of a shell stay lines
+		if strings.HasPrefix(paragraph, " ") { // an indented example keeps its line breaks
 			p.macro(".PP\n.nf", "")
 			p.text(paragraph)
 			p.macro(".fi", "")
@@ -75,7 +76,7 @@ func (p *manPage) verb(v *kong.Node) {
 	p.flags(v, false)
 }
 
-// flags are those of a verb that all clients have, or the others.
+// flags writes either the common flags of a subcommand or its own flags.
 func (p *manPage) flags(v *kong.Node, common bool) {
 	for _, f := range v.Flags {
 		if !f.Hidden && p.common[f.Name] == common {
@@ -84,7 +85,7 @@ func (p *manPage) flags(v *kong.Node, common bool) {
 	}
 }
 
-// item is a term with what it means.
+// item writes a term and its definition.
 func (p *manPage) item(term, meaning string) {
 	fmt.Fprintf(p.w, ".TP\n\\fB%s\\fR\n", roff.Replace(term))
 	p.text(meaning)
@@ -94,7 +95,7 @@ func (p *manPage) macro(name, text string) {
 	fmt.Fprintln(p.w, strings.TrimSpace(name+" "+roff.Replace(text)))
 }
 
-// text is a paragraph, whose lines man breaks anew.
+// text writes lines of text, which man reflows.
 func (p *manPage) text(s string) {
 	for line := range strings.Lines(s) {
 		if line = strings.TrimSpace(line); line != "" {
@@ -103,5 +104,6 @@ func (p *manPage) text(s string) {
 	}
 }
 
-// roff quotes what means something to man. A line of text must not begin with a dot or an apostrophe, so that all begin with \&.
+// roff escapes special characters. In addition, text starts each line with \&, because a leading dot or apostrophe
+// would be read as a request.
 var roff = strings.NewReplacer(`\`, `\e`, `-`, `\-`, `"`, `\(dq`)

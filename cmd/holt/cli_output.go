@@ -10,7 +10,7 @@ import (
 	"holt/cmd/holt/atomicfile"
 )
 
-// flush passes on what was printed so far.
+// flush writes any buffered output.
 func (con *console) flush() error {
 	if b, ok := con.out.(*bufio.Writer); ok {
 		if err := b.Flush(); err != nil {
@@ -20,12 +20,12 @@ func (con *console) flush() error {
 	return nil
 }
 
-// stdio stands for standard output, or standard input, in the place of a file.
+// stdio is the file name that means standard input or standard output.
 const stdio = "-"
 
-// save has write write to a file, which is there once it is whole, or to standard output, and shows how far it is.
-func (con *console) save(verb, file string, write func(io.Writer) error) error {
-	shown := con.progress(verb, file == stdio)
+// save calls write to produce a file atomically, or to write to standard output, and shows the progress.
+func (con *console) save(subcommand, file string, write func(io.Writer) error) error {
+	shown := con.progress(subcommand, file == stdio)
 	defer shown.end()
 	counted := func(w io.Writer) error { return write(io.MultiWriter(w, shown)) }
 	if file == stdio {
@@ -34,8 +34,8 @@ func (con *console) save(verb, file string, write func(io.Writer) error) error {
 	return atomicfile.Write(file, counted)
 }
 
-// handed is standard output as a command gets it that may outlive this process: the file itself, where there is one, and no pipe that would
-// close.
+// handed returns the standard output to give to a child process. It is the underlying file if there is one, because a
+// pipe would close when holt exits and the child may outlive holt.
 func (con *console) handed() io.Writer {
 	if f, ok := con.under.(*os.File); ok {
 		return f

@@ -8,32 +8,33 @@ import (
 	"time"
 )
 
-// progressEvery is how often a progress is written anew, at most.
+// progressEvery is the minimum interval between updates of the progress line.
 const progressEvery = 200 * time.Millisecond
 
-// progress is a line on a terminal that says how many bytes have come or gone so far. Where it is nil there is none.
+// progress is a line on the terminal that shows how many bytes have been transferred. A nil *progress shows nothing.
 type progress struct {
-	w    io.Writer
-	verb string
+	w          io.Writer
+	subcommand string
 
-	mu    sync.Mutex // guards what follows: a body is read on a goroutine of the transport
+	mu    sync.Mutex // guards the fields below, because the HTTP transport reads bodies on its own goroutine
 	bytes int64
-	total int64 // 0: not known
+	total int64 // 0 if unknown
 	began time.Time
-	shown time.Time // zero: not yet, or not any more
+	shown time.Time // time of the last update; zero before the first
 	ended bool
 }
 
-// progress is that of a verb; nil where standard error is no terminal, or the result comes to one as well.
-func (con *console) progress(verb string, resultToOut bool) *progress {
+// progress returns the progress line for a subcommand. It returns nil with --json, if standard error is not a terminal,
+// or if the result is also being written to a terminal.
+func (con *console) progress(subcommand string, resultToOut bool) *progress {
 	if !con.terminal || con.json || resultToOut && isTerminal(con.under) {
 		return nil
 	}
-	return &progress{w: con.err, verb: verb, began: time.Now()}
+	return &progress{w: con.err, subcommand: subcommand, began: time.Now()}
 }
 
-// through counts what is read of r, from the beginning: it may be another try.
-func (p *progress) through(r io.ReadCloser) io.ReadCloser {
+// track returns a reader that counts the bytes read from r. It resets the count, since this may be a retry.
+func (p *progress) track(r io.ReadCloser) io.ReadCloser {
 	if p == nil {
 		return r
 	}
@@ -51,7 +52,7 @@ func (p *progress) through(r io.ReadCloser) io.ReadCloser {
 	}{io.TeeReader(r, p), r}
 }
 
-// Write counts b.
+// Write adds len(b) to the count.
 func (p *progress) Write(b []byte) (int, error) {
 	if p == nil {
 		return len(b), nil
@@ -66,11 +67,11 @@ func (p *progress) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// clearLine goes to the beginning of a terminal's line and empties it.
+// clearLine moves the cursor to the start of the line and erases the line.
 const clearLine = "\r\x1b[K"
 
 func (p *progress) line(now time.Time) string {
-	line := fmt.Sprintf("holt %s: %s", p.verb, size(uint64(p.bytes)))
+	line := fmt.Sprintf("holt %s: %s", p.subcommand, size(uint64(p.bytes)))
 	if p.total > 0 {
 		line += fmt.Sprintf(" of %s (%d %%)", size(uint64(p.total)), p.bytes*100/p.total)
 	}
@@ -80,7 +81,7 @@ func (p *progress) line(now time.Time) string {
 	return line
 }
 
-// end takes the line away, before something else is said.
+// end erases the progress line. Call it before printing anything else.
 func (p *progress) end() {
 	if p == nil {
 		return
@@ -93,7 +94,7 @@ func (p *progress) end() {
 	p.ended = true
 }
 
-// isTerminal says whether people are at the other end of a stream: they read what is written as it comes, or type what is read.
+// isTerminal reports whether stream is a character device, which is taken to mean a terminal.
 func isTerminal(stream any) bool {
 	f, ok := stream.(*os.File)
 	if !ok {

@@ -23,7 +23,7 @@ type shellCmd struct {
 	History      string   `default:"~/.holt_history" placeholder:"FILE" completes:"file" help:"Where lines are kept (default ~/.holt_history). Those that begin with a space are not."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (*shellCmd) Help() string {
 	return `Each line is a command of holt without its first word, such as ls /app, with quotes as in a shell. Tab completes commands, flags and
 paths of znodes; the arrows bring back earlier lines. Ctrl-C ends the command that runs, exit or Ctrl-D the shell.

@@ -7,17 +7,18 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// clientVariables are those that other verbs than serve read, and what holt watch --exec and holt lock set for their commands, which
-// may well be holt.
+// clientVariables are the environment variables that client subcommands read, and those that they set for supervised
+// commands. The latter must be known too, because a supervised command may itself be holt.
 var clientVariables = []string{"HOLT_ENDPOINTS", "HOLT_USER", "HOLT_PASSWORD_FILE", "HOLT_SESSION", "HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID", "HOLT_DATA",
 	"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_LEASH", "HOLT_ATTEMPT", "HOLT_CA", "HOLT_CERT", "HOLT_KEY"}
 
-// knownVariables are all that any verb reads or sets.
+// knownVariables returns every environment variable that any subcommand reads or sets.
 func knownVariables() []string {
 	return slices.Concat(clientVariables, memberVariables())
 }
 
-// tidyVariables gives the verbs of a client their variables as they were meant: kong takes what there is.
+// tidyVariables strips surrounding whitespace and byte-order marks from the client's variables, because kong uses their
+// values verbatim.
 func tidyVariables() {
 	for _, name := range []string{"HOLT_ENDPOINTS", "HOLT_SESSION", "HOLT_HTTP_ADDR"} {
 		text, set := os.LookupEnv(name)

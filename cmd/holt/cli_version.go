@@ -8,13 +8,13 @@ import (
 
 type versionCmd struct{}
 
-// Run prints what the build recorded: the module's version, or the commit it was built from.
+// Run prints the module version or, if there is none, the commit that the program was built from.
 func (cmd *versionCmd) Run(con *console) error {
 	_, err := fmt.Fprintf(con.out, "holt %s %s %s/%s\n", buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	return err
 }
 
-// version is set by the linker where the build knows better than what Go records, as that of the container image does.
+// version overrides the version that Go records. The build of the container image sets it through the linker.
 var version string
 
 func buildVersion() string {

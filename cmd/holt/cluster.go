@@ -13,19 +13,19 @@ import (
 )
 
 const (
-	// voteWait bounds how long add --wait waits: a new member may have a large state to fetch.
+	// voteWait is the time limit of add --wait. It is long because a new member may have to fetch a large snapshot.
 	voteWait = 10 * time.Minute
-	// voteEvery is the pause between two looks.
-	voteEvery = 500 * time.Millisecond
+	// votePollInterval is the interval at which add --wait checks the member.
+	votePollInterval = 500 * time.Millisecond
 )
 
 type clusterCmd struct {
-	Status   clusterStatusCmd   `cmd:"" default:"withargs" exits:"6,7" help:"List the members, as one of them knows them."`
-	Add      clusterAddCmd      `cmd:"" help:"Make a server a member, or tell a new address of one. Members started with HOLT_JOIN do that themselves."`
-	Remove   clusterRemoveCmd   `cmd:"" help:"Take a member out, running or dead. Stop it afterwards; it does not come back by itself."`
-	Promote  clusterPromoteCmd  `cmd:"" help:"Let an observer vote, once it has caught up."`
-	Demote   clusterDemoteCmd   `cmd:"" help:"Make a voter an observer, which serves and never votes."`
-	Transfer clusterTransferCmd `cmd:"" help:"Let another member lead: the one named, or the one that is most up to date."`
+	Status   clusterStatusCmd   `cmd:"" default:"withargs" exits:"6,7" help:"List the members and their roles."`
+	Add      clusterAddCmd      `cmd:"" help:"Add a member, or change a member's addresses."`
+	Remove   clusterRemoveCmd   `cmd:"" help:"Remove a member, whether or not it is running."`
+	Promote  clusterPromoteCmd  `cmd:"" help:"Make an observer a voter once it has caught up."`
+	Demote   clusterDemoteCmd   `cmd:"" help:"Make a voter a non-voting observer."`
+	Transfer clusterTransferCmd `cmd:"" help:"Transfer leadership to another voter."`
 }
 
 type clusterStatusCmd struct{ clientFlags }
@@ -48,7 +48,7 @@ func (cmd *clusterStatusCmd) Run(ctx context.Context, con *console) error {
 }
 
 func writeCluster(w io.Writer, cl *wire.Cluster) error {
-	fmt.Fprintf(w, "leader %s, term %d, zxid %d, as member %s knows it\n", cmp.Or(cl.Leader, "none"), cl.Term, cl.Zxid, cl.Name)
+	fmt.Fprintf(w, "leader %s, term %d, zxid %d, according to member %s\n", cmp.Or(cl.Leader, "none"), cl.Term, cl.Zxid, cl.Name)
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "MEMBER\tROLE\tURL\tRAFT ADDRESS")
 	for _, m := range cl.Members {
@@ -71,11 +71,16 @@ func roleOf(m wire.Member) string {
 
 type clusterAddCmd struct {
 	clientFlags
-	Name     string `arg:"" help:"Its name (HOLT_NAME), for ever."`
-	RaftAddr string `arg:"" name:"raft-addr" help:"Where the other members reach it, host:port (HOLT_RAFT_ADVERTISE)."`
-	URL      string `arg:"" name:"url" help:"Where clients reach it (HOLT_URL)."`
-	Observer bool   `help:"It never votes: it serves reads and streams and passes on writes."`
-	Wait     bool   `help:"Return once it has caught up and, unless it is an observer, votes; ten minutes at most."`
+	Name     string `arg:"" help:"The member's permanent name (HOLT_NAME)."`
+	RaftAddr string `arg:"" name:"raft-addr" help:"The host:port at which other members reach it (HOLT_RAFT_ADVERTISE)."`
+	URL      string `arg:"" name:"url" help:"The URL at which clients reach it (HOLT_URL)."`
+	Observer bool   `help:"Add an observer, which serves reads and watches and forwards writes, but never votes."`
+	Wait     bool   `help:"Wait up to 10 minutes until the member has caught up and, unless it is an observer, become a voter."`
+}
+
+// Help returns the detailed description for --help.
+func (*clusterAddCmd) Help() string {
+	return "A member that is started with HOLT_JOIN adds itself and does not need this subcommand."
 }
 
 // Run adds the member.
@@ -92,11 +97,11 @@ func (cmd *clusterAddCmd) Run(ctx context.Context, con *console) error {
 			cl, err = c.Cluster(ctx)
 		}
 	}
-	return cmd.tell(con, cl, err, cmd.Name)
+	return cmd.printMemberChange(con, cl, err, cmd.Name)
 }
 
-// tell says what a member is after a change.
-func (f *clientFlags) tell(con *console, cl *wire.Cluster, err error, name string) error {
+// printMemberChange prints a member's role after a membership change, or returns err if the change failed.
+func (f *clientFlags) printMemberChange(con *console, cl *wire.Cluster, err error, name string) error {
 	switch {
 	case err != nil:
 		return err
@@ -108,23 +113,23 @@ func (f *clientFlags) tell(con *console, cl *wire.Cluster, err error, name strin
 		switch {
 		case m.ID != name:
 		case m.Voter:
-			is = "is a member and votes"
+			is = "is a voting member"
 		case m.Observer:
 			is = "is an observer"
 		default:
-			is = "is a member, and votes once it has caught up"
+			is = "is a member and will become a voter once it has caught up"
 		}
 	}
 	_, err = fmt.Fprintf(con.out, "%s %s\n", name, is)
 	return err
 }
 
-// awaitMember waits until a member has caught up and, if it is to be a voter, votes.
+// awaitMember waits until a member has caught up and has the requested role.
 func awaitMember(ctx context.Context, c *client.Client, name string, voter bool) error {
 	ctx, cancel := context.WithTimeout(ctx, voteWait)
 	defer cancel()
-	look := time.NewTicker(voteEvery)
-	defer look.Stop()
+	poll := time.NewTicker(votePollInterval)
+	defer poll.Stop()
 	for {
 		report, err := c.ClusterReport(ctx)
 		if err == nil {
@@ -135,16 +140,16 @@ func awaitMember(ctx context.Context, c *client.Client, name string, voter bool)
 			}
 		}
 		select {
-		case <-look.C:
+		case <-poll.C:
 		case <-ctx.Done():
-			return fmt.Errorf("%s is a member, but was not seen to have caught up: holt status tells how it is: %w", name, ctx.Err())
+			return fmt.Errorf("%s was added but has not caught up yet (see 'holt status'): %w", name, ctx.Err())
 		}
 	}
 }
 
 type clusterRemoveCmd struct {
 	clientFlags
-	Name string `arg:"" help:"The member to take out."`
+	Name string `arg:"" help:"The member to remove. Stop it afterwards; it does not rejoin automatically."`
 }
 
 // Run removes the member.
@@ -158,7 +163,7 @@ func (cmd *clusterRemoveCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	if !cmd.JSON {
-		_, err := fmt.Fprintf(con.out, "%s is no longer a member: stop it; its data folder is of no more use\n", cmd.Name)
+		_, err := fmt.Fprintf(con.out, "%s is no longer a member; stop it and delete its data directory\n", cmd.Name)
 		return err
 	}
 	cl, err := c.Cluster(ctx)
@@ -170,25 +175,25 @@ func (cmd *clusterRemoveCmd) Run(ctx context.Context, con *console) error {
 
 type clusterPromoteCmd struct {
 	clientFlags
-	Name string `arg:"" help:"The member that is to vote."`
+	Name string `arg:"" help:"The observer to promote."`
 }
 
-// Run has the member vote.
+// Run makes the member a voter.
 func (cmd *clusterPromoteCmd) Run(ctx context.Context, con *console) error {
 	return cmd.setVoter(ctx, con, cmd.Name, true)
 }
 
 type clusterDemoteCmd struct {
 	clientFlags
-	Name string `arg:"" help:"The member that is not to vote any more."`
+	Name string `arg:"" help:"The voter to demote."`
 }
 
-// Run takes the member's vote.
+// Run makes the member an observer.
 func (cmd *clusterDemoteCmd) Run(ctx context.Context, con *console) error {
 	return cmd.setVoter(ctx, con, cmd.Name, false)
 }
 
-// setVoter changes the kind of a member and nothing else about it.
+// setVoter changes a member's role and keeps its addresses.
 func (f *clientFlags) setVoter(ctx context.Context, con *console, name string, voter bool) error {
 	c, err := f.connect()
 	if err != nil {
@@ -202,7 +207,7 @@ func (f *clientFlags) setVoter(ctx context.Context, con *console, name string, v
 	for _, m := range cl.Members {
 		if m.ID == name {
 			cl, err = c.AddMember(ctx, wire.NewMember{ID: name, RaftAddr: m.RaftAddr, URL: m.URL, Voter: &voter})
-			return f.tell(con, cl, err, name)
+			return f.printMemberChange(con, cl, err, name)
 		}
 	}
 	none := &client.Error{Op: "GET /v1/cluster"}
@@ -212,10 +217,10 @@ func (f *clientFlags) setVoter(ctx context.Context, con *console, name string, v
 
 type clusterTransferCmd struct {
 	clientFlags
-	Name string `arg:"" optional:"" help:"The voter that is to lead."`
+	Name string `arg:"" optional:"" help:"The new leader (default: the most up-to-date voter)."`
 }
 
-// Run hands the leadership over.
+// Run transfers leadership.
 func (cmd *clusterTransferCmd) Run(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
@@ -229,6 +234,6 @@ func (cmd *clusterTransferCmd) Run(ctx context.Context, con *console) error {
 	case cmd.JSON:
 		return writeJSON(con.out, cl)
 	}
-	_, err = fmt.Fprintf(con.out, "%s leads\n", cmp.Or(cl.Leader, cmd.Name, "another member"))
+	_, err = fmt.Fprintf(con.out, "%s is the leader\n", cmp.Or(cl.Leader, cmd.Name, "another member"))
 	return err
 }

@@ -17,24 +17,29 @@ import (
 )
 
 const (
-	// healthWait bounds the whole of a health check.
+	// healthWait is the time limit for the whole health check.
 	healthWait = 3 * time.Second
-	// maxHealth bounds the answer that is read, in bytes.
+	// maxHealth is the maximum number of bytes read from a response.
 	maxHealth = 64 << 10
 )
 
-// healthCmd needs no client: it asks each member once, and its answer is its exit code.
+// healthCmd sends one request to each member, without the retries of the regular client.
 type healthCmd struct {
-	URL  string `arg:"" optional:"" help:"The member to ask. (By default the one that listens at HOLT_HTTP_ADDR on this machine, or else those of HOLT_ENDPOINTS, of which one that answers is enough.)"`
-	Live bool   `help:"Whether the process is worth keeping, in place of whether it can be used: it needs no leader."`
+	URL  string `arg:"" optional:"" help:"The member to check. The default is the local member at HOLT_HTTP_ADDR if that is set, and otherwise the members in HOLT_ENDPOINTS, of which one must be healthy."`
+	Live bool   `help:"Check liveness instead of readiness. A member can be live without a leader."`
 
-	HTTPAddr  string   `name:"http-addr" env:"HOLT_HTTP_ADDR" placeholder:"HOST:PORT" help:"Where the member listens, if no URL is given (default 127.0.0.1:7070)."`
-	Endpoints []string `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Members to ask, separated by commas, if neither is given."`
-	TLSCert   string   `name:"tls-cert" env:"HOLT_TLS_CERT" placeholder:"FILE" help:"Certificate of the member that listens at HOLT_HTTP_ADDR: with it, that one is asked in HTTPS."`
-	CA        string   `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA of the members, where a URL has https and the system does not know it."`
+	HTTPAddr  string   `name:"http-addr" env:"HOLT_HTTP_ADDR" placeholder:"HOST:PORT" help:"The local member's listen address, used if no URL is given (default 127.0.0.1:7070)."`
+	Endpoints []string `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Comma-separated members to check if neither a URL nor --http-addr is given."`
+	TLSCert   string   `name:"tls-cert" env:"HOLT_TLS_CERT" placeholder:"FILE" help:"The local member's certificate. If it is set, the check uses HTTPS."`
+	CA        string   `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA certificate for https URLs, if the system does not already trust it."`
 }
 
-// Run asks and says what was answered.
+// Help returns the detailed description for --help.
+func (*healthCmd) Help() string {
+	return "The exit status is 0 if the member is healthy and 1 if it is not, as container health checks expect."
+}
+
+// Run prints "ok" if any of the members is healthy, and otherwise returns all their errors.
 func (cmd *healthCmd) Run(ctx context.Context, con *console) error {
 	targets, err := cmd.targets()
 	if err != nil {
@@ -46,11 +51,12 @@ func (cmd *healthCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	if cmd.local() {
-		// Nothing is told to who answers on this machine, and a certificate that has expired is no better after a restart.
+		// Verification is unnecessary, because the request stays on this machine and carries no secrets. It would also
+		// fail the check for an expired certificate, which restarting the member cannot fix.
 		secure = &tls.Config{InsecureSkipVerify: true}
 	}
 	for _, target := range targets {
-		err := healthy(ctx, target, secure, healthWait/time.Duration(len(targets)))
+		err := checkHealth(ctx, target, secure, healthWait/time.Duration(len(targets)))
 		if err == nil {
 			_, err = fmt.Fprintln(con.out, "ok")
 			return err
@@ -60,8 +66,8 @@ func (cmd *healthCmd) Run(ctx context.Context, con *console) error {
 	return errors.Join(all...)
 }
 
-// healthy asks one member, and says what is wrong with it.
-func healthy(ctx context.Context, target string, secure *tls.Config, within time.Duration) error {
+// checkHealth returns an error that describes the problem if the member is not healthy.
+func checkHealth(ctx context.Context, target string, secure *tls.Config, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, target, nil)
@@ -72,7 +78,7 @@ func healthy(ctx context.Context, target string, secure *tls.Config, within time
 	res, err := (&http.Client{Transport: transport}).Do(req)
 	if err != nil {
 		if errors.Is(err, context.DeadlineExceeded) {
-			err = fmt.Errorf("no answer from %s within %v", target, within)
+			err = fmt.Errorf("no response from %s within %v", target, within)
 		}
 		return certs.Explain(err)
 	}
@@ -84,17 +90,17 @@ func healthy(ctx context.Context, target string, secure *tls.Config, within time
 	if res.StatusCode != http.StatusOK {
 		var p wire.Problem
 		if json.Unmarshal(body, &p) != nil || p.Detail == "" {
-			p.Detail = "no answer of holt's"
+			p.Detail = "the response did not come from holt"
 		}
 		return fmt.Errorf("status %d: %s", res.StatusCode, p.Detail)
 	}
 	return nil
 }
 
-// local says whether the member that listens on this machine is asked.
+// local reports whether the check targets the member on this machine.
 func (cmd *healthCmd) local() bool { return cmd.URL == "" && cmd.HTTPAddr != "" }
 
-// targets are the URLs to ask.
+// targets returns the URLs to check.
 func (cmd *healthCmd) targets() ([]string, error) {
 	path := "/readyz"
 	if cmd.Live {
@@ -117,7 +123,7 @@ func (cmd *healthCmd) targets() ([]string, error) {
 	targets := make([]string, len(given))
 	for i, member := range given {
 		if cmd.URL == "" && !strings.Contains(member, "://") {
-			member = "http://" + member // as for every other verb
+			member = "http://" + member // the default in every subcommand
 		}
 		if err := setting.CheckURL(member); err != nil {
 			return nil, err

@@ -18,29 +18,29 @@ import (
 
 type snapshotCmd struct {
 	Save    snapshotSaveCmd    `cmd:"" exits:"6,7" help:"Write a backup of the whole tree to a file."`
-	Verify  snapshotVerifyCmd  `cmd:"" help:"Check a backup to the last byte; asks no member."`
-	Inspect snapshotInspectCmd `cmd:"" help:"Tell what is in a backup; asks no member."`
-	Restore snapshotRestoreCmd `cmd:"" exits:"5,6,7" help:"Put a backup in the place of the tree of the whole cluster. All sessions end."`
+	Verify  snapshotVerifyCmd  `cmd:"" help:"Check that a backup file is intact."`
+	Inspect snapshotInspectCmd `cmd:"" help:"Summarize the contents of a backup file."`
+	Restore snapshotRestoreCmd `cmd:"" exits:"5,6,7" help:"Replace the tree with a backup, ending all sessions."`
 }
 
 type snapshotSaveCmd struct {
 	clientFlags
 	readFlags
-	File  string `arg:"" help:"Where to, - for standard output. A file is there when it is whole, not before; only its owner can read a new one. What is no regular file is written into." completes:"file"`
-	Force bool   `help:"Overwrite a file that is there."`
+	File  string `arg:"" help:"The output file, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
+	Force bool   `help:"Overwrite an existing file."`
 }
 
-// saved says what a backup was, for --json.
-type saved struct {
+// backupReport is the output of snapshot save and snapshot verify with --json.
+type backupReport struct {
 	File  string `json:"file"`
 	Zxid  uint64 `json:"zxid"`
 	Bytes int64  `json:"bytes"`
 }
 
-// Run saves.
+// Run saves a backup.
 func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
 	if info, err := os.Stat(cmd.File); err == nil && info.Mode().IsRegular() && !cmd.Force && cmd.File != stdio {
-		return usagef("%s is there already; --force overwrites it", cmd.File)
+		return usagef("%s already exists; use --force to overwrite it", cmd.File)
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -52,7 +52,7 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
 			return err
 		}
 	}
-	done := saved{File: cmd.File}
+	done := backupReport{File: cmd.File}
 	write := func(w io.Writer) error {
 		var sum znode.Checksum
 		if done.Zxid, done.Bytes, err = c.Backup(ctx, io.MultiWriter(w, &sum)); err != nil {
@@ -71,12 +71,12 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// backupFile is a file that holds a backup, as an argument.
+// backupFile is the argument that names a backup.
 type backupFile struct {
-	File string `arg:"" help:"The backup, - for standard input." completes:"file"`
+	File string `arg:"" help:"The backup file, or - for standard input." completes:"file"`
 }
 
-// open opens it.
+// open opens the file, or standard input.
 func (f *backupFile) open(con *console) (io.ReadCloser, error) {
 	if f.File == stdio {
 		return io.NopCloser(con.in), nil
@@ -84,14 +84,14 @@ func (f *backupFile) open(con *console) (io.ReadCloser, error) {
 	return os.Open(f.File)
 }
 
-// read reads and checks all of it.
+// read decodes and verifies the whole backup. It also returns the size in bytes.
 func (f *backupFile) read(con *console) (*znode.State, int64, error) {
 	in, err := f.open(con)
 	if err != nil {
 		return nil, 0, err
 	}
 	defer in.Close()
-	n := &counted{r: in}
+	n := &countingReader{r: in}
 	s, err := znode.DecodeState(n)
 	if err != nil {
 		return nil, n.bytes, fmt.Errorf("%s: %w", f.File, err)
@@ -99,13 +99,13 @@ func (f *backupFile) read(con *console) (*znode.State, int64, error) {
 	return s, n.bytes, nil
 }
 
-// counted counts what is read.
-type counted struct {
+// countingReader counts the bytes that are read through it.
+type countingReader struct {
 	r     io.Reader
 	bytes int64
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.bytes += int64(n)
 	return n, err
@@ -113,55 +113,55 @@ func (c *counted) Read(p []byte) (int, error) {
 
 type snapshotVerifyCmd struct {
 	backupFile
-	JSON bool `name:"json" help:"Print JSON, errors too."`
+	JSON bool `name:"json" help:"Print results and errors as JSON."`
 }
 
-// Run verifies.
+// Run verifies the backup.
 func (cmd *snapshotVerifyCmd) Run(con *console) error {
 	s, bytes, err := cmd.read(con)
 	switch {
 	case err != nil:
 		return err
 	case cmd.JSON:
-		return writeJSON(con.out, saved{File: cmd.File, Zxid: uint64(s.Zxid), Bytes: bytes})
+		return writeJSON(con.out, backupReport{File: cmd.File, Zxid: uint64(s.Zxid), Bytes: bytes})
 	}
-	_, err = fmt.Fprintf(con.out, "%s is whole: %d bytes, %d znodes at zxid %d\n", cmd.File, bytes, s.Tree.Len(), s.Zxid)
+	_, err = fmt.Fprintf(con.out, "%s is intact: %d bytes, %d znodes at zxid %d\n", cmd.File, bytes, s.Tree.Len(), s.Zxid)
 	return err
 }
 
 type snapshotInspectCmd struct {
 	backupFile
-	JSON bool `name:"json" help:"Print JSON, errors too."`
-	Top  int  `default:"10" help:"How many of the largest directories to list."`
+	JSON bool `name:"json" help:"Print results and errors as JSON."`
+	Top  int  `default:"10" help:"The number of largest subtrees to list."`
 }
 
-// contents is what a backup holds, for --json.
-type contents struct {
-	File       string      `json:"file"`
-	Bytes      int64       `json:"bytes"`
-	Format     int         `json:"format"`
-	Zxid       uint64      `json:"zxid"`
-	Time       int64       `json:"time"` // of the last transaction, ms since the Unix epoch
-	Znodes     int         `json:"znodes"`
-	DataBytes  int64       `json:"data_bytes"`
-	Sessions   int         `json:"sessions"`
-	Ephemerals int         `json:"ephemerals"`
-	Watches    int         `json:"watches"`
-	Largest    []directory `json:"largest"`
+// backupContents is the output of snapshot inspect --json.
+type backupContents struct {
+	File       string        `json:"file"`
+	Bytes      int64         `json:"bytes"`
+	Format     int           `json:"format"`
+	Zxid       uint64        `json:"zxid"`
+	Time       int64         `json:"time"` // of the last transaction, ms since the Unix epoch
+	Znodes     int           `json:"znodes"`
+	DataBytes  int64         `json:"data_bytes"`
+	Sessions   int           `json:"sessions"`
+	Ephemerals int           `json:"ephemerals"`
+	Watches    int           `json:"watches"`
+	Largest    []subtreeSize `json:"largest"`
 }
 
-// Run tells.
+// Run prints a summary of the backup.
 func (cmd *snapshotInspectCmd) Run(con *console) error {
 	if cmd.Top < 0 {
-		return usagef("--top is a number from 0")
+		return usagef("--top must not be negative")
 	}
 	s, bytes, err := cmd.read(con)
 	if err != nil {
 		return err
 	}
-	in := contents{
+	in := backupContents{
 		File: cmd.File, Bytes: bytes, Format: s.Format(), Zxid: uint64(s.Zxid), Time: s.Time, Znodes: s.Tree.Len(), DataBytes: s.Tree.Bytes(),
-		Sessions: s.Sessions.Len(), Ephemerals: s.Sessions.NumEphemerals(), Watches: s.Sessions.NumWatches(), Largest: largest(s.Tree, cmd.Top),
+		Sessions: s.Sessions.Len(), Ephemerals: s.Sessions.NumEphemerals(), Watches: s.Sessions.NumWatches(), Largest: largestSubtrees(s.Tree, cmd.Top),
 	}
 	if cmd.JSON {
 		return writeJSON(con.out, in)
@@ -178,7 +178,7 @@ func (cmd *snapshotInspectCmd) Run(con *console) error {
 	if len(in.Largest) == 0 {
 		return nil
 	}
-	fmt.Fprintln(con.out, "\nlargest directories, all below them counted:")
+	fmt.Fprintln(con.out, "\nlargest subtrees:")
 	fmt.Fprintln(t, "ZNODES\tBYTES\tPATH")
 	for _, d := range in.Largest {
 		fmt.Fprintf(t, "%d\t%d\t%s\n", d.Znodes, d.Bytes, oneLine(d.Path))
@@ -189,17 +189,19 @@ func (cmd *snapshotInspectCmd) Run(con *console) error {
 type snapshotRestoreCmd struct {
 	clientFlags
 	backupFile
-	Replace bool `help:"Also where there are znodes: they go, with all that was written since the backup."`
+	Replace bool `help:"Restore even if the cluster contains znodes. They are deleted, so all writes since the backup are lost."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *snapshotRestoreCmd) Help() string {
-	return `The backup is checked by the member that gets it before anything is done. Then the tree is replaced on all members at once, or, if
-that is interrupted, on none. Ephemerals are left out, all sessions end, streams are told to read again; zxids go on from the greater of
-the cluster's and the backup's. It is sent to one member, the first that answers, and not sent again.`
+	return `The member that receives the backup verifies it first. The tree is then replaced atomically on all members; an
+interrupted restore changes none of them.
+
+Ephemeral znodes are not restored, all sessions end, and watch streams receive a reset. Zxids continue from the
+cluster's or the backup's, whichever is higher. holt sends the backup to the first member that responds and does not retry.`
 }
 
-// Run restores.
+// Run restores the backup.
 func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
@@ -212,13 +214,13 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 	}
 	defer in.Close()
 	shown := con.progress("snapshot restore", false)
-	done, err := c.Restore(ctx, shown.through(in), cmd.Replace)
+	done, err := c.Restore(ctx, shown.track(in), cmd.Replace)
 	shown.end()
 	switch {
 	case errors.Is(err, client.NotEmpty):
-		return advised{error: err, advice: "--replace, if what is there may go"}
+		return advised{error: err, advice: "use --replace to discard the existing znodes"}
 	case errors.Is(err, client.BadArguments):
-		return advised{error: err, advice: "holt snapshot verify says more"}
+		return advised{error: err, advice: "run 'holt snapshot verify' for details"}
 	case err != nil:
 		return err
 	case cmd.JSON:
@@ -228,20 +230,20 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// directory is how much there is below a znode, itself included.
-type directory struct {
+// subtreeSize is the size of a subtree, including its root.
+type subtreeSize struct {
 	Path   string `json:"path"`
 	Znodes int    `json:"znodes"`
 	Bytes  int64  `json:"bytes"` // of data
 }
 
-// largest are the directories with the most bytes below them, at most n.
-func largest(t *znode.Tree, n int) []directory {
-	all := make(map[string]*directory)
+// largestSubtrees returns the n subtrees with the most data. Leaves do not count as subtrees.
+func largestSubtrees(t *znode.Tree, n int) []subtreeSize {
+	all := make(map[string]*subtreeSize)
 	for node := range t.All() {
 		path := node.Path().String()
 		if node.NumChildren() > 0 {
-			all[path] = &directory{Path: path}
+			all[path] = &subtreeSize{Path: path}
 		}
 		for up := path; ; {
 			if d := all[up]; d != nil {
@@ -259,13 +261,13 @@ func largest(t *znode.Tree, n int) []directory {
 	return mostBytes(all, n)
 }
 
-// mostBytes are the n directories with the most bytes, then znodes; of equal ones the first by path.
-func mostBytes(all map[string]*directory, n int) []directory {
-	out := make([]directory, 0, len(all))
+// mostBytes returns the first n subtrees, ordered by descending bytes, then by descending znodes, then by path.
+func mostBytes(all map[string]*subtreeSize, n int) []subtreeSize {
+	out := make([]subtreeSize, 0, len(all))
 	for _, d := range all {
 		out = append(out, *d)
 	}
-	slices.SortFunc(out, func(a, b directory) int {
+	slices.SortFunc(out, func(a, b subtreeSize) int {
 		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), cmp.Compare(b.Znodes, a.Znodes), strings.Compare(a.Path, b.Path))
 	})
 	return out[:min(n, len(out))]

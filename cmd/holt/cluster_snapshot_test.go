@@ -34,9 +34,9 @@ func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
 		t.Error(said)
 	}
 	_, said := ends(t, exitDone, "", "snapshot", "save", file, "--force", "--json", "--consistency", "linearizable")
-	var is saved
+	var is backupReport
 	b, err := os.ReadFile(file)
-	if err != nil || json.Unmarshal([]byte(said), &is) != nil || is != (saved{file, uint64(zxid), int64(len(b))}) {
+	if err != nil || json.Unmarshal([]byte(said), &is) != nil || is != (backupReport{file, uint64(zxid), int64(len(b))}) {
 		t.Errorf("%v, said %s of %d bytes", err, said, len(b))
 	}
 	if out, _ := ends(t, exitDone, "", "snapshot", "save", "-"); out != string(b) {
@@ -48,13 +48,13 @@ func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
 		}
 	}
 	out, _ := ends(t, exitDone, "", "snapshot", "inspect", file, "--json", "--top", "2")
-	var has contents
+	var has backupContents
 	if err := json.Unmarshal([]byte(out), &has); err != nil {
 		t.Fatal(err)
 	}
 	tree := s.State().Tree
 	if has.Zxid != uint64(zxid) || has.Znodes != tree.Len() || has.DataBytes != tree.Bytes() || has.Sessions != 1 || has.Ephemerals != 1 || has.Format != s.State().Format() ||
-		len(has.Largest) != 2 || has.Largest[0] != (directory{"/", tree.Len(), tree.Bytes()}) || has.Largest[1] != (directory{"/app", tree.Len() - 1, tree.Bytes()}) {
+		len(has.Largest) != 2 || has.Largest[0] != (subtreeSize{"/", tree.Len(), tree.Bytes()}) || has.Largest[1] != (subtreeSize{"/app", tree.Len() - 1, tree.Bytes()}) {
 		t.Errorf("%+v", has)
 	}
 	if out, _ := ends(t, exitDone, "", "snapshot", "inspect", file); !strings.Contains(out, "last change  1970-01-01T00:00:00Z\n") || !strings.Contains(out, "/app\n") {

@@ -12,12 +12,17 @@ import (
 	"holt/httpapi/wire"
 )
 
-// farBehind is the lag, in transactions, that is worth saying: a moment of a busy cluster is not.
+// farBehind is the lag, in transactions, above which a member is reported. Smaller lags are normal in a busy cluster.
 const farBehind = 1000
 
 type statusCmd struct{ clientFlags }
 
-// Run prints how all members are. What is wrong is the error.
+// Help returns the detailed description for --help.
+func (*statusCmd) Help() string {
+	return "If the cluster is not healthy, holt describes the problems on standard error and exits with status 1."
+}
+
+// Run prints the state of all members, and returns any problems as an error.
 func (cmd *statusCmd) Run(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
@@ -33,25 +38,25 @@ func (cmd *statusCmd) Run(ctx context.Context, con *console) error {
 	} else {
 		err = con.writeStatus(report, time.Now())
 	}
-	if wrong := faults(report); err == nil && wrong != nil {
-		err = errors.New(strings.Join(wrong, "; "))
+	if problems := clusterProblems(report); err == nil && problems != nil {
+		err = errors.New(strings.Join(problems, "; "))
 	}
 	return err
 }
 
-// writeStatus prints the table, what is wrong in red; now is for how long ago things were.
+// writeStatus prints the table of members, with unhealthy ones in red. Ages are relative to now.
 func (con *console) writeStatus(r *wire.ClusterReport, now time.Time) error {
-	voters, there := 0, 0
+	voters, reachable := 0, 0
 	for _, m := range r.Members {
 		if m.Voter {
 			voters++
 			if m.Reachable {
-				there++
+				reachable++
 			}
 		}
 	}
-	fmt.Fprintf(con.out, "leader %s, term %d, zxid %d; %d of %d voters answer, %d are a majority; as member %s knows it\n",
-		cmp.Or(r.Leader, "none"), r.Term, r.Zxid, there, voters, voters/2+1, r.Name)
+	fmt.Fprintf(con.out, "leader %s, term %d, zxid %d; %d of %d voters reachable, quorum is %d; according to member %s\n",
+		cmp.Or(r.Leader, "none"), r.Term, r.Zxid, reachable, voters, voters/2+1, r.Name)
 	var table strings.Builder
 	t := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, "MEMBER\tROLE\tSTATE\tZXID\tLAG\tZNODES\tSESSIONS\tSTREAMS\tDISK FREE\tLAST SNAPSHOT\tVERSION\tUP")
@@ -95,33 +100,33 @@ func stateOf(m *wire.MemberReport) string {
 	return "ready"
 }
 
-// faults are sentences for all that is wrong; nil if all is well.
-func faults(r *wire.ClusterReport) (wrong []string) {
+// clusterProblems describes each problem in the report. It returns nil if the cluster is healthy.
+func clusterProblems(r *wire.ClusterReport) (problems []string) {
 	if r.Leader == "" {
-		wrong = append(wrong, "there is no leader")
+		problems = append(problems, "there is no leader")
 	}
 	for i := range r.Members {
 		m := &r.Members[i]
 		switch {
 		case !m.Reachable:
-			wrong = append(wrong, fmt.Sprintf("member %s does not answer", m.ID))
+			problems = append(problems, fmt.Sprintf("member %s is unreachable", m.ID))
 		case !m.Ready:
-			wrong = append(wrong, fmt.Sprintf("member %s is not ready", m.ID))
+			problems = append(problems, fmt.Sprintf("member %s is not ready", m.ID))
 		case m.Lag > farBehind:
-			wrong = append(wrong, fmt.Sprintf("member %s is %d transactions behind", m.ID, m.Lag))
+			problems = append(problems, fmt.Sprintf("member %s is %d transactions behind", m.ID, m.Lag))
 		}
 		if m.DiskFull {
-			wrong = append(wrong, fmt.Sprintf("the disk of member %s is nearly full, %s are left", m.ID, size(m.DiskFreeBytes)))
+			problems = append(problems, fmt.Sprintf("the disk of member %s is nearly full (%s free)", m.ID, size(m.DiskFreeBytes)))
 		}
 	}
 	if r.Leader == "" {
-		wrong = append(wrong, silence(r)...)
+		problems = append(problems, quorumAdvice(r)...)
 	}
-	return wrong
+	return problems
 }
 
-// silence says what to do where there is no leader because too few voters are found; nil if that is not why.
-func silence(r *wire.ClusterReport) []string {
+// quorumAdvice suggests the next step if too few voters are reachable to form a quorum, and otherwise returns nil.
+func quorumAdvice(r *wire.ClusterReport) []string {
 	voters, silent := 0, []string{}
 	for _, m := range r.Members {
 		if m.Voter {
@@ -134,11 +139,11 @@ func silence(r *wire.ClusterReport) []string {
 	if voters-len(silent) > voters/2 || voters == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("member %s looks for %s: start those that are down; if they have moved, holt readdress --help says what to do",
+	return []string{fmt.Sprintf("member %s cannot reach %s: start the members that are down or, if they have moved, see 'holt readdress --help'",
 		r.Name, strings.Join(silent, ", "))}
 }
 
-// age is a time in its largest unit, with the next one: people do not count seconds of days.
+// age formats a duration using at most its two largest units, such as 3d4h.
 func age(d time.Duration) string {
 	switch s := int64(max(d, 0) / time.Second); {
 	case s < 60:
@@ -152,7 +157,7 @@ func age(d time.Duration) string {
 	}
 }
 
-// size is a number of bytes for people.
+// size formats a number of bytes with a binary unit.
 func size(n uint64) string {
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB"}
 	v, u := float64(n), 0

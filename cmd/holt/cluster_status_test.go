@@ -60,7 +60,7 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		{"", func(m *wire.MemberReport) { m.DiskFull, m.DiskFreeBytes = true, 1000 }, []string{"there is no leader", "the disk of member b is nearly full, 1000 B are left"}},
 	} {
 		r := &wire.ClusterReport{Leader: c.leader, Members: []wire.MemberReport{member("a", func(*wire.MemberReport) {}), member("b", c.change)}}
-		if got := faults(r); !slices.Equal(got, c.want) {
+		if got := clusterProblems(r); !slices.Equal(got, c.want) {
 			t.Errorf("%q, want %q", got, c.want)
 		}
 		var out strings.Builder

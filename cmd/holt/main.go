@@ -1,4 +1,4 @@
-// Command holt is a member of a cluster (holt serve) and the client of one (every other verb).
+// Command holt runs a cluster member (holt serve) and is the command-line client (every other subcommand).
 package main
 
 import (
@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// cli is every verb.
+// cli holds all the subcommands.
 type cli struct {
 	memberCommands
 	clientCommands
@@ -18,8 +18,8 @@ func main() {
 	os.Exit(run())
 }
 
-// endings are the signals that end a client's verb in order. A terminal that is closed is one, but for who was started to go on without it
-// (nohup).
+// endings returns the signals that stop a client subcommand gracefully. SIGHUP is one of them unless the process was
+// started with SIGHUP ignored, as nohup does.
 func endings() []os.Signal {
 	all := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
@@ -29,7 +29,7 @@ func endings() []os.Signal {
 }
 
 func run() int {
-	// A member stops in its own way, and a shell ends its commands; the other verbs stop when ctx ends.
+	// serve and shell handle signals themselves. All other subcommands stop when ctx is cancelled.
 	ctx := context.Background()
 	if len(os.Args) < 2 || os.Args[1] != "serve" && os.Args[1] != "shell" {
 		var stop context.CancelFunc

@@ -13,13 +13,14 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// checkCmd is holt check. holt serve runs it as a child before it opens the file itself, because the library ends the
-// process on some damage.
+// checkCmd is holt check. holt serve runs it in a child process before opening the database, because some kinds of
+// damage make bbolt crash the process.
 type checkCmd struct {
-	Path string `arg:"" help:"The data folder, or raft.db in it." type:"path" completes:"file"`
+	Path string `arg:"" help:"The data directory of a stopped member, or the raft.db file in it." type:"path" completes:"file"`
 }
 
-// Run says nothing if all is well. Of a folder it judges what holt serve would; of a file only the file.
+// Run prints nothing if there is no damage. For a directory it runs the same checks as holt serve. For a file it checks
+// only that file.
 func (c *checkCmd) Run() error {
 	info, err := os.Stat(c.Path)
 	if err != nil {
@@ -27,7 +28,7 @@ func (c *checkCmd) Run() error {
 	}
 	if !info.IsDir() {
 		if filepath.Base(c.Path) == guard.JournalFile {
-			return usageError{fmt.Errorf("%s is checked with the folder that it is in: holt check %s", c.Path, filepath.Dir(c.Path))}
+			return usageError{fmt.Errorf("%s can only be checked together with its directory; run 'holt check %s'", c.Path, filepath.Dir(c.Path))}
 		}
 		return guard.CheckFile(c.Path)
 	}
@@ -36,7 +37,7 @@ func (c *checkCmd) Run() error {
 		return err
 	}
 	if !lived {
-		return usageError{fmt.Errorf("%s is not the data folder of a member", c.Path)}
+		return usageError{fmt.Errorf("%s is not a member's data directory", c.Path)}
 	}
 	if err := checkInChild(c.Path); err != nil {
 		return err
@@ -44,15 +45,15 @@ func (c *checkCmd) Run() error {
 	return guard.CheckFolder(c.Path)
 }
 
-// checkInChild looks for damage in the log of a data folder, in a process of its own: bbolt ends the process on some.
+// checkInChild checks the database in a data directory. It uses a child process, since bbolt may crash on damage.
 func checkInChild(dir string) error {
 	self, err := os.Executable()
 	if err != nil {
-		return fmt.Errorf("finding this program: %w", err)
+		return fmt.Errorf("locating the holt executable: %w", err)
 	}
 	path := filepath.Join(dir, guard.BoltFile)
 	if _, err := os.Stat(path); errors.Is(err, os.ErrNotExist) {
-		return nil // opening the folder says what that means
+		return nil // opening the directory reports the missing file
 	}
 	return guard.CheckInChild(exec.Command(self, "check", path), path)
 }

@@ -15,18 +15,22 @@ import (
 
 // readdressCmd is holt readdress.
 type readdressCmd struct {
-	Members string `arg:"" name:"list" help:"Where members are now, as in HOLT_CLUSTER: NAME=RAFT_ADDR=URL,… Who is not in it stays where it is."`
-	DataDir string `env:"HOLT_DATA_DIR" default:"./holt-data" placeholder:"DIR" help:"The data folder of a member; it must not run (default ${default})." completes:"file"`
-	JSON    bool   `name:"json" help:"Print JSON, errors too (as problems, on standard error)."`
+	Members string `arg:"" name:"list" help:"The new addresses, in the format of HOLT_CLUSTER: NAME=RAFT_ADDR=URL,... Members that are not listed keep their addresses."`
+	DataDir string `env:"HOLT_DATA_DIR" default:"./holt-data" placeholder:"DIR" help:"The data directory of a stopped member (default ${default})." completes:"file"`
+	JSON    bool   `name:"json" help:"Print results and errors as JSON. Errors go to standard error."`
 }
 
-// Help is behind the flags in --help.
+// Help returns the detailed description for --help.
 func (readdressCmd) Help() string {
-	return "For a cluster of which so many members have moved at once that no majority finds each other. Nothing is lost: only the addresses " +
-		"that the folder knows members by become others. (A member that moves while a majority stays tells the others itself.)\n\n" +
-		"Stop all members, run this with the same list on each folder, then start all. HOLT_RAFT_ADDR and HOLT_HTTP_ADDR are where a member " +
-		"listens now; HOLT_RAFT_ADVERTISE and HOLT_URL, if they are set, must be as in the list. HOLT_CLUSTER counts on the first start only. " +
-		"It may be run again, with other addresses, too."
+	return `Use this when so many members have moved at once that they can no longer form a quorum. It changes only the stored
+addresses, so no data is lost. You do not need it while a quorum keeps its addresses, because a member that has moved
+then announces its new address itself.
+
+Stop all members, run this subcommand with the same list on each data directory, and start all members again. Set
+HOLT_RAFT_ADDR and HOLT_HTTP_ADDR to the new listen addresses. If HOLT_RAFT_ADVERTISE and HOLT_URL are set, they must
+match the list. HOLT_CLUSTER is used only on the first start.
+
+It is safe to run this subcommand again, including with different addresses.`
 }
 
 // readdressedMember is a member as holt readdress --json prints it.
@@ -38,7 +42,7 @@ type readdressedMember struct {
 	OldURL      string `json:"old_url"`
 }
 
-// Run replaces the addresses and tells all there are.
+// Run updates the addresses and prints all the members.
 func (cmd *readdressCmd) Run(_ context.Context, con *console) error {
 	moved, err := member.ParseMembers(cmd.Members)
 	if err != nil {
@@ -55,7 +59,7 @@ func (cmd *readdressCmd) Run(_ context.Context, con *console) error {
 		return err
 	}
 	if !lived {
-		return usagef("--data-dir %s is not the data folder of a member%s", cmd.DataDir, setting.PathHint(cmd.DataDir))
+		return usagef("--data-dir %s is not a member's data directory%s", cmd.DataDir, setting.PathHint(cmd.DataDir))
 	}
 	if err := checkInChild(cmd.DataDir); err != nil {
 		return err

@@ -16,13 +16,14 @@ type serveCmd struct {
 	member.Config `embed:""`
 }
 
-// Help is behind the flags in --help.
+// Help returns the detailed description for --help.
 func (serveCmd) Help() string {
-	return "Each flag is also a variable: --http-addr is HOLT_HTTP_ADDR. Flags win; a misspelt variable is an error; an " +
-		"empty one counts as unset. With nothing set this is a durable cluster of one on this machine alone."
+	return `Every flag has a matching environment variable; for example, HOLT_HTTP_ADDR sets --http-addr. Flags take precedence.
+An empty variable counts as unset, and a misspelled one is an error. With no settings, holt runs a durable single-member
+cluster that is reachable only from this machine.`
 }
 
-// Run serves until a signal, or until the disk can no longer be trusted.
+// Run serves until the process receives a signal or the disk fails.
 func (s *serveCmd) Run(parsed *kong.Context) error {
 	given := make(map[string]bool)
 	for _, f := range parsed.Flags() {

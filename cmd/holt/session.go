@@ -10,19 +10,19 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Bounds of the closing of a session that a verb opened: when the verb is done or interrupted, and when the session is
-// lost already, so that nobody is likely to answer.
+// Time limits for closing a session that a subcommand opened. closeWait applies after a normal exit or an interrupt.
+// lostWait applies if the session is already lost, when the cluster is unlikely to respond.
 const (
 	closeWait = 5 * time.Second
 	lostWait  = time.Second
 )
 
-// sessionFlags are the flags of the verbs that can belong to a session.
+// sessionFlags are the flags of subcommands that can act on behalf of a session.
 type sessionFlags struct {
-	Session string `env:"HOLT_SESSION" placeholder:"ID" help:"The session it is done for: nothing is if the session is over, and it is renewed."`
+	Session string `env:"HOLT_SESSION" placeholder:"ID" help:"Act on behalf of this session and renew it. The request fails if the session has ended."`
 }
 
-// as is the client for the session, if there is one.
+// as returns a client that acts on behalf of the session, or c itself if no session was given.
 func (f *sessionFlags) as(c *client.Client) *client.Client {
 	if f.Session == "" {
 		return c
@@ -31,20 +31,25 @@ func (f *sessionFlags) as(c *client.Client) *client.Client {
 }
 
 type sessionCmd struct {
-	Open      sessionOpenCmd      `cmd:"" exits:"5,6,7" help:"Open a session and print its id, which is the key to it: who has it is the session."`
-	Keepalive sessionKeepaliveCmd `cmd:"" help:"Renew sessions, by id, and print how long they have and when to renew them again."`
-	Close     sessionCloseCmd     `cmd:"" exits:"5,6,7" help:"End a session by its id; its ephemerals and watches go with it, at once."`
-	Kill      sessionKillCmd      `cmd:"" exits:"5,6,7" help:"End somebody else's session by its public name."`
-	Ls        sessionLsCmd        `cmd:"" help:"List all sessions: public name, timeout, how long each has, since when."`
-	Show      sessionShowCmd      `cmd:"" help:"Print what a session has, without renewing it."`
+	Open      sessionOpenCmd      `cmd:"" exits:"5,6,7" help:"Open a session and print its secret ID."`
+	Keepalive sessionKeepaliveCmd `cmd:"" help:"Renew sessions and print their remaining time."`
+	Close     sessionCloseCmd     `cmd:"" exits:"5,6,7" help:"Close a session, given its secret ID."`
+	Kill      sessionKillCmd      `cmd:"" exits:"5,6,7" help:"End any session, given its public name."`
+	Ls        sessionLsCmd        `cmd:"" help:"List all sessions."`
+	Show      sessionShowCmd      `cmd:"" help:"Show a session without renewing it."`
 }
 
 type sessionOpenCmd struct {
 	clientFlags
 	keyFlags
 	openFlags
-	SessionTimeout time.Duration `placeholder:"TIME" help:"How long it lives without being renewed, such as 10s; the server has limits, and a default of 30s."`
-	Keep           bool          `help:"Renew it until interrupted, then close it. Exit code 7 if it is over before that."`
+	SessionTimeout time.Duration `placeholder:"TIME" help:"How long the session lasts without being renewed, such as 10s. The server sets the limits and the default of 30s."`
+	Keep           bool          `help:"Renew the session until interrupted, then close it. Exit with status 7 if the session ends first."`
+}
+
+// Help returns the detailed description for --help.
+func (*sessionOpenCmd) Help() string {
+	return "Keep the ID secret: anyone who has it can act as the session."
 }
 
 // Run opens a session.
@@ -77,19 +82,20 @@ func (cmd *sessionOpenCmd) Run(ctx context.Context, con *console) error {
 	return hold(ctx, s, err)
 }
 
-// openFlags are the flags of the verbs that open a session.
+// openFlags are the flags of subcommands that open a session.
 type openFlags struct {
-	SessionName string `placeholder:"NAME" help:"What people see the session as, in lists of sessions and in the queues of locks."`
+	SessionName string `placeholder:"NAME" help:"A label for the session, shown in session lists and lock queues."`
 }
 
 func (f *openFlags) openSession(ctx context.Context, c *client.Client, timeout time.Duration) (*client.Session, error) {
 	if timeout < 0 {
-		return nil, usagef("--session-timeout must be more than 0")
+		return nil, usagef("--session-timeout must be positive")
 	}
 	return c.OpenNamedSession(ctx, f.SessionName, timeout)
 }
 
-// hold keeps a session until ctx ends, unless there was an error already, and closes it. Being interrupted is no error.
+// hold keeps a session alive until ctx is cancelled and then closes it. If err is not nil, it closes the session
+// immediately and returns err. An interrupt is not an error.
 func hold(ctx context.Context, s *client.Session, err error) error {
 	wait := closeWait
 	if err == nil {
@@ -109,13 +115,13 @@ func hold(ctx context.Context, s *client.Session, err error) error {
 
 type sessionKeepaliveCmd struct {
 	clientFlags
-	IDs []string `arg:"" optional:"" name:"id" env:"HOLT_SESSION" help:"The sessions."`
+	IDs []string `arg:"" optional:"" name:"id" env:"HOLT_SESSION" help:"The IDs of the sessions."`
 }
 
 // Run renews the sessions in one request.
 func (cmd *sessionKeepaliveCmd) Run(ctx context.Context, con *console) error {
 	if len(cmd.IDs) == 0 {
-		return usagef("which session? Give its id, or set HOLT_SESSION")
+		return usagef("no session given; pass its ID or set HOLT_SESSION")
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -162,16 +168,16 @@ func (cmd *sessionKeepaliveCmd) print(con *console, r client.Renewal) error {
 
 type sessionCloseCmd struct {
 	clientFlags
-	ID string `arg:"" optional:"" env:"HOLT_SESSION" help:"The session."`
+	ID string `arg:"" optional:"" env:"HOLT_SESSION" help:"The ID of the session. Its ephemeral znodes and watches are deleted immediately."`
 }
 
-// Run closes the session. It is quiet.
+// Run closes the session.
 func (cmd *sessionCloseCmd) Run(ctx context.Context) error {
 	switch {
 	case cmd.ID == "":
-		return usagef("which session? Give its id, or set HOLT_SESSION")
+		return usagef("no session given; pass its ID or set HOLT_SESSION")
 	case isOwner(cmd.ID):
-		return usagef("%s is a public name; whoever ends a session that is not its own says kill", cmd.ID)
+		return usagef("%s is a public name, not a session ID; use 'holt session kill' to end a session by name", cmd.ID)
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -183,13 +189,13 @@ func (cmd *sessionCloseCmd) Run(ctx context.Context) error {
 
 type sessionKillCmd struct {
 	clientFlags
-	Owner string `arg:"" help:"Its public name, such as s17: the ephemeral_owner of its znodes."`
+	Owner string `arg:"" help:"The session's public name, such as s17. This is the ephemeral_owner of its znodes."`
 }
 
-// Run ends the session. It is quiet.
+// Run ends the session.
 func (cmd *sessionKillCmd) Run(ctx context.Context) error {
 	if !isOwner(cmd.Owner) {
-		return usagef("this needs the public name of a session, such as s17; with its id, say close")
+		return usagef("expected a session's public name, such as s17; use 'holt session close' to end a session by ID")
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -199,7 +205,7 @@ func (cmd *sessionKillCmd) Run(ctx context.Context) error {
 	return c.KillSession(ctx, cmd.Owner)
 }
 
-// isOwner says whether s looks like a public name.
+// isOwner reports whether s has the form of a session's public name, such as s17.
 func isOwner(s string) bool {
 	digits, ok := strings.CutPrefix(s, "s")
 	return ok && digits != "" && strings.Trim(digits, "0123456789") == ""

@@ -10,10 +10,15 @@ import (
 
 type sessionLsCmd struct {
 	clientFlags
-	Long bool `short:"l" help:"Also the address that each was opened from, and its name."`
+	Long bool `short:"l" help:"Also show each session's client address and label."`
 }
 
-// Run prints a line for each session, as the pages come.
+// Help returns the detailed description for --help.
+func (*sessionLsCmd) Help() string {
+	return "The columns are the public name, the timeout, the time until the session expires, and the time it was opened."
+}
+
+// Run prints one line per session, page by page.
 func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
@@ -44,7 +49,7 @@ func (cmd *sessionLsCmd) line(s *wire.SessionRow) string {
 	return line
 }
 
-// span is a length of time in ms for people; "?" where no leader can say.
+// span formats milliseconds as seconds. It returns "?" for nil, which means that no leader could supply the value.
 func span(ms *int64) string {
 	if ms == nil {
 		return "?"
@@ -54,13 +59,13 @@ func span(ms *int64) string {
 
 type sessionShowCmd struct {
 	clientFlags
-	Session string `arg:"" optional:"" env:"HOLT_SESSION" help:"Its public name, such as s17, or its id."`
+	Session string `arg:"" optional:"" env:"HOLT_SESSION" help:"The session's public name, such as s17, or its ID."`
 }
 
 // Run prints the session, its ephemerals and its watches.
 func (cmd *sessionShowCmd) Run(ctx context.Context, con *console) error {
 	if cmd.Session == "" {
-		return usagef("which session? Give its public name or its id, or set HOLT_SESSION")
+		return usagef("no session given; pass its public name or ID, or set HOLT_SESSION")
 	}
 	c, err := cmd.connect()
 	if err != nil {

@@ -14,28 +14,30 @@ import (
 )
 
 type benchCmd struct {
-	Endpoints []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Members to measure, separated by commas; the clients are spread over them (default ${endpoint})."`
-	CA        string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA of the members, where they have https and the system does not know it."`
-	JSON      bool          `name:"json" help:"Print JSON, when all is measured."`
-	Work      []bench.Work  `default:"read,linearizable,write,mixed" help:"What to measure; pipeline, too, if it is named."`
-	Clients   []int         `default:"1,16,64,256" help:"Numbers of clients, each with one connection."`
-	Duration  time.Duration `default:"2s" help:"How long each cell is measured, and again its yardstick."`
-	Warmup    time.Duration `default:"500ms" help:"How long each runs before."`
-	Size      int           `default:"256" help:"Bytes of a znode's data."`
-	Keys      int           `default:"1024" help:"How many znodes are read and written."`
-	Mix       int           `default:"90" help:"Reads in a hundred, of the mixed work."`
-	Keyed     bool          `help:"Give each line of the pipeline an idempotency key."`
-	Dir       string        `placeholder:"FOLDER" help:"Where the loop of fdatasync writes: a folder on the disk the cluster uses (the temporary one by default)." completes:"file"`
+	Endpoints []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Comma-separated members to measure. The clients are spread across them (default ${endpoint})."`
+	CA        string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA certificate for https endpoints, if the system does not already trust it."`
+	JSON      bool          `name:"json" help:"Print the results as JSON when the benchmark has finished."`
+	Work      []bench.Work  `default:"read,linearizable,write,mixed" help:"The workloads to measure. The pipeline workload runs only if you list it."`
+	Clients   []int         `default:"1,16,64,256" help:"The numbers of concurrent clients to test. Each client has one connection."`
+	Duration  time.Duration `default:"2s" help:"The length of each measurement, and of its baseline."`
+	Warmup    time.Duration `default:"500ms" help:"The warm-up time before each measurement."`
+	Size      int           `default:"256" help:"The size of each znode's data, in bytes."`
+	Keys      int           `default:"1024" help:"The number of znodes to read and write."`
+	Mix       int           `default:"90" help:"The percentage of reads in the mixed workload."`
+	Keyed     bool          `help:"Send an idempotency key with each pipeline line."`
+	Dir       string        `placeholder:"DIR" help:"The directory for the fdatasync baseline. Choose one on the same disk as the cluster's data (default: the temporary directory)." completes:"file"`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *benchCmd) Help() string {
-	return "Each cell takes turns with a yardstick run on this machine: reads with a bare net/http server that serves as " +
-		"many bytes, writes with a loop that appends a record of that size and waits for fdatasync. The ratio is " +
-		"ops/s over the yardstick's. Everything happens below one znode, /holt-bench-<random>, removed at the end."
+	return `Each measurement alternates with a baseline on this machine. Reads are compared with a bare net/http server that returns
+the same number of bytes. Writes are compared with a loop that appends a record of that size and calls fdatasync. The
+ratio is holt's throughput divided by the baseline's.
+
+The benchmark works under the znode /holt-bench-<random> and deletes it at the end.`
 }
 
-// Run measures and prints the rows as they come.
+// Run runs the benchmark and prints each row when it is ready.
 func (cmd *benchCmd) Run(ctx context.Context, con *console) error {
 	cfg := bench.Config{Endpoints: cmd.endpoints(), Works: cmd.Work, Clients: cmd.Clients, Duration: cmd.Duration,
 		Warmup: cmd.Warmup, Size: cmd.Size, Keys: cmd.Keys, Mix: cmd.Mix, Keyed: cmd.Keyed, Dir: cmd.Dir, Bare: startBare,
@@ -71,7 +73,7 @@ func (cmd *benchCmd) endpoints() []string {
 	return all
 }
 
-// startBare runs this very program as the bare server.
+// startBare starts this executable as the baseline HTTP server.
 func startBare(ctx context.Context, size int) (*bench.Bare, error) {
 	exe, err := os.Executable()
 	if err != nil {
@@ -83,7 +85,7 @@ func startBare(ctx context.Context, size int) (*bench.Bare, error) {
 }
 
 type benchBareCmd struct {
-	Size int `default:"256" help:"Bytes of the body."`
+	Size int `default:"256" help:"The size of the response body, in bytes."`
 }
 
 // Run serves until standard input ends.
@@ -91,7 +93,7 @@ func (cmd *benchBareCmd) Run(ctx context.Context, con *console) error {
 	return bench.ServeBare(ctx, con.in, flushed{con}, cmd.Size)
 }
 
-// flushed passes what is written on at once.
+// flushed writes to the console's output and flushes after every write.
 type flushed struct{ con *console }
 
 func (f flushed) Write(p []byte) (int, error) {

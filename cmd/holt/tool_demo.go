@@ -14,31 +14,32 @@ import (
 )
 
 type demoCmd struct {
-	MasterWorker demoStoryCmd  `cmd:"" name:"master-worker" help:"Run a master-worker system on a cluster of its own, and break it on purpose."`
-	Master       demoMasterCmd `cmd:"" hidden:"" help:"Be one of its masters."`
-	Worker       demoWorkerCmd `cmd:"" hidden:"" help:"Be one of its workers."`
+	MasterWorker demoMasterWorkerCmd `cmd:"" name:"master-worker" help:"Run a master-worker system and inject failures."`
+	Master       demoMasterCmd       `cmd:"" hidden:"" help:"Run one master of the demonstration."`
+	Worker       demoWorkerCmd       `cmd:"" hidden:"" help:"Run one worker of the demonstration."`
 }
 
-type demoStoryCmd struct {
-	Tasks  int           `default:"12" placeholder:"N" help:"How many tasks are put at a time."`
-	Rounds int           `default:"1" placeholder:"N" help:"How often everything is killed in turn."`
-	Pause  time.Duration `default:"3s" placeholder:"TIME" help:"How long to wait between two steps."`
-	Keep   bool          `help:"Let it all go on behind the end, until interrupted."`
+type demoMasterWorkerCmd struct {
+	Tasks  int           `default:"12" placeholder:"N" help:"The number of tasks to submit at a time."`
+	Rounds int           `default:"1" placeholder:"N" help:"The number of times to repeat the sequence of failures."`
+	Pause  time.Duration `default:"3s" placeholder:"TIME" help:"The pause between steps."`
+	Keep   bool          `help:"Keep everything running after the last step, until interrupted."`
 }
 
-// Help is the end of the help text.
-func (cmd *demoStoryCmd) Help() string {
-	return `Three members of holt, two masters and three workers run on this machine, each a process of its own. A master, a worker and a member are killed,
-and a worker is cut off, each in the middle of tasks. A sentence tells each step, and the page whose address is printed shows the tree
-as it changes. In the end the tasks are counted by what they changed: exit code 0 if each was done once.
+// Help returns the detailed description for --help.
+func (cmd *demoMasterWorkerCmd) Help() string {
+	return `Starts three holt members, two masters and three workers as separate processes on this machine. While tasks are running,
+it kills a master, a worker and a member, and disconnects a worker. It describes each step, and prints the address of
+the web UI, where you can watch the tree change. Finally it counts the effects of the tasks, and exits with status 0 if
+each task took effect exactly once.
 
-Nothing of it stays: its data is in a temporary folder.`
+The data is kept in a temporary directory, which is deleted afterwards.`
 }
 
-// Run tells the story.
-func (cmd *demoStoryCmd) Run(ctx context.Context, con *console) error {
+// Run runs the demonstration.
+func (cmd *demoMasterWorkerCmd) Run(ctx context.Context, con *console) error {
 	if cmd.Tasks < 1 || cmd.Tasks > demo.MaxTasks || cmd.Rounds < 1 || cmd.Rounds > demo.MaxRounds || cmd.Pause < 0 {
-		return usagef("--tasks is 1 to %d, --rounds 1 to %d, and --pause cannot be negative", demo.MaxTasks, demo.MaxRounds)
+		return usagef("--tasks must be from 1 to %d, --rounds must be from 1 to %d, and --pause must not be negative", demo.MaxTasks, demo.MaxRounds)
 	}
 	self, err := os.Executable()
 	if err != nil {
@@ -47,16 +48,16 @@ func (cmd *demoStoryCmd) Run(ctx context.Context, con *console) error {
 	return demo.Run(ctx, demo.Config{Program: self, Out: flushed{con}, Tasks: cmd.Tasks, Rounds: cmd.Rounds, Pause: cmd.Pause, Keep: cmd.Keep})
 }
 
-// demoRole is what masters and workers are told.
+// demoRole holds the arguments of a master or a worker.
 type demoRole struct {
 	clientFlags
-	Name string `arg:"" help:"Its name."`
+	Name string `arg:"" help:"The name of this master or worker."`
 }
 
-// play connects and plays a role until ctx ends.
+// play connects to the cluster and runs role until ctx is cancelled.
 func (r *demoRole) play(ctx context.Context, con *console, role func(*client.Client, func(string, ...any))) error {
 	if r.Name == "" || strings.Contains(r.Name, "/") {
-		return usagef("%q is no name", r.Name)
+		return usagef("the name %q is empty or contains a slash", r.Name)
 	}
 	c, err := client.New(client.Config{Endpoints: r.endpoints(), Timeout: demo.Patience})
 	if err != nil {
@@ -65,14 +66,14 @@ func (r *demoRole) play(ctx context.Context, con *console, role func(*client.Cli
 	defer c.Close()
 	role(c, func(format string, args ...any) {
 		fmt.Fprintln(con.out, oneLine(fmt.Sprintf(format, args...)))
-		_ = con.flush() // who does not listen misses it
+		_ = con.flush() // the parent may have stopped reading
 	})
 	return nil
 }
 
 type demoMasterCmd struct{ demoRole }
 
-// Run is a master until it is interrupted.
+// Run acts as a master until it is interrupted.
 func (cmd *demoMasterCmd) Run(ctx context.Context, con *console) error {
 	return cmd.play(ctx, con, func(c *client.Client, say func(string, ...any)) {
 		(&demo.Master{Name: cmd.Name, Holt: c, Say: say}).Run(ctx)
@@ -81,7 +82,7 @@ func (cmd *demoMasterCmd) Run(ctx context.Context, con *console) error {
 
 type demoWorkerCmd struct{ demoRole }
 
-// Run is a worker until it is interrupted.
+// Run acts as a worker until it is interrupted.
 func (cmd *demoWorkerCmd) Run(ctx context.Context, con *console) error {
 	return cmd.play(ctx, con, func(c *client.Client, say func(string, ...any)) {
 		(&demo.Worker{Name: cmd.Name, Holt: c, Say: say}).Run(ctx)

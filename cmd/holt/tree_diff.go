@@ -14,32 +14,32 @@ type diffCmd struct {
 	clientFlags
 	readFlags
 	sessionFlags
-	A            string `arg:"" help:"A tree: the path of a znode (/app), of one of another cluster (http://host:port/app), or an export (FILE, @/path/of/it, - for standard input)."`
-	B            string `arg:"" help:"Another."`
+	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), or an export (FILE, @/absolute/FILE, or - for standard input)."`
+	B            string `arg:"" help:"The second subtree, in any of the same forms."`
 	NoData       bool   `help:"Do not compare the data."`
 	NoACLs       bool   `name:"no-acls" help:"Do not compare the ACLs."`
-	NoEphemerals bool   `help:"Leave out ephemerals, which no import restores."`
-	Counters     bool   `help:"Also compare how many children were ever created, which sequential names are made from."`
+	NoEphemerals bool   `help:"Ignore ephemeral znodes, which an import does not restore."`
+	Counters     bool   `help:"Also compare the counters from which sequential names are generated."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *diffCmd) Help() string {
-	return `What it takes to come from A to B, a line each, with the path in B: + a znode that is made, - one that goes, ~ one with other
-data, mode, ttl or ACL. Versions and times are not compared, nor ACLs with an export that has none. Neither tree is held in memory.
+	return `Prints the changes that turn A into B, one per line, using the paths in B: + for an added znode, - for a removed one,
+and ~ for one whose data, mode, TTL or ACL differs. Versions and times are not compared, and ACLs are not compared if an
+export has none. Neither subtree is held in memory.
 
-Exit codes, as of diff(1): 0 they are equal, 1 they differ, 2 anything else.`
+As with diff(1), the exit status is 0 if the subtrees are equal, 1 if they differ, and 2 after any error.`
 }
 
-// errDifferent is the outcome of a diff that is no error.
+// errDifferent means that the comparison succeeded and found differences.
 var errDifferent = errors.New("the trees differ")
 
-// diffError is why there is no outcome.
+// diffError wraps an error that prevented the comparison.
 type diffError struct{ error }
 
-// Unwrap is the error.
 func (e diffError) Unwrap() error { return e.error }
 
-// Run compares.
+// Run compares the subtrees.
 func (cmd *diffCmd) Run(ctx context.Context, con *console) error {
 	different, err := cmd.compare(ctx, con)
 	switch {
@@ -66,7 +66,7 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	}
 	defer b.close()
 	if cmd.NoEphemerals {
-		a.leaves, b.leaves = isEphemeral, isEphemeral
+		a.skip, b.skip = isEphemeral, isEphemeral
 	}
 	d := &treeDiff{data: !cmd.NoData, acls: !cmd.NoACLs, counters: cmd.Counters, found: func(c treeChange) error { return cmd.print(con, c) }}
 	if err := d.run(a, b); err != nil {
@@ -84,7 +84,7 @@ func (cmd *diffCmd) print(con *console, c treeChange) error {
 	return con.printChange(c)
 }
 
-// printChange prints a change for people.
+// printChange prints a change as a line of text.
 func (con *console) printChange(c treeChange) error {
 	line := ""
 	switch c.Change {
@@ -101,7 +101,7 @@ func (con *console) printChange(c treeChange) error {
 	return err
 }
 
-// open opens a tree, wherever it is.
+// open opens the subtree that an argument names: a znode path, a URL or an export.
 func (cmd *diffCmd) open(ctx context.Context, con *console, arg string) (*treeSide, error) {
 	flags := cmd.clientFlags
 	if strings.HasPrefix(arg, "http://") || strings.HasPrefix(arg, "https://") {

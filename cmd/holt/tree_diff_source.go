@@ -14,21 +14,21 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// treeSide is one of two trees that are compared, read from its beginning to its end. Its znodes come in the order of an export, so that
-// two sides can be merged without either being held in memory.
+// treeSide is a cursor over one of the two subtrees being compared. Znodes arrive in export order, so the two sides can
+// be merged without holding either in memory.
 type treeSide struct {
-	name   string
-	next   func() ([]byte, error) // io.EOF behind the last line
-	close  func()
-	leaves func(*client.TreeNode) bool // what is passed over; nil: nothing
+	name  string
+	next  func() ([]byte, error) // returns io.EOF after the last line
+	close func()
+	skip  func(*client.TreeNode) bool // selects the znodes to skip; may be nil
 
-	node *client.TreeNode // where it is; nil behind the last
-	root string           // path of the first
-	at   string           // path of node below root, "" for the first itself
+	node *client.TreeNode // the current znode; nil after the last one
+	root string           // path of the first znode
+	at   string           // path of node relative to root; "" for the root itself
 	line int64
 }
 
-// fileSide reads an export: "-" for standard input.
+// fileSide reads an export from a file, or from standard input if name is "-".
 func fileSide(name string, con *console) (*treeSide, error) {
 	var in io.ReadCloser
 	if name == "-" {
@@ -43,28 +43,28 @@ func fileSide(name string, con *console) (*treeSide, error) {
 	lines := client.NewTreeLines(in)
 	next := func() ([]byte, error) {
 		text, err := lines.Next()
-		if err == nil { // a member's lines may have fields that are not known here; what somebody wrote is held to what there is
+		if err == nil { // files are checked strictly, whereas a newer member may send unknown fields
 			text = []byte(wire.WithoutMark(string(text)))
-			err = checkWritten(string(text))
+			err = checkExportLine(string(text))
 		}
 		return text, err
 	}
 	return &treeSide{name: name, next: next, close: func() { in.Close() }}, nil
 }
 
-// checkWritten refuses a line that no export has and that would pass for a znode that differs.
-func checkWritten(text string) error {
+// checkExportLine rejects a malformed line, which would otherwise be reported as a difference.
+func checkExportLine(text string) error {
 	var line wire.TreeLine
 	if err := wire.Decode(text, &line); err != nil {
 		return err
 	}
 	if mode, ok := znode.ParseMode(line.Mode); !ok || mode.Sequential() {
-		return fmt.Errorf("mode is persistent, ephemeral, container or persistent_with_ttl, not %q", line.Mode)
+		return fmt.Errorf("mode must be persistent, ephemeral, container or persistent_with_ttl, not %q", line.Mode)
 	}
 	return nil
 }
 
-// liveSide reads a tree from a cluster. A znode that is not there is a tree without znodes where absent is allowed.
+// liveSide reads a subtree from a cluster. If absent is true, a missing znode is treated as an empty subtree.
 func liveSide(ctx context.Context, c *client.Client, path string, how client.TreeQuery, absent bool) (*treeSide, error) {
 	tree, err := c.Tree(ctx, path, how)
 	if errors.Is(err, client.NoNode) && absent {
@@ -76,14 +76,14 @@ func liveSide(ctx context.Context, c *client.Client, path string, how client.Tre
 	next := func() ([]byte, error) {
 		line, err := tree.Next()
 		if n := tree.LeftOut(); err == io.EOF && n > 0 {
-			err = leftOutError(n) // what is not told would pass for what is not there
+			err = leftOutError(n) // unreadable znodes would otherwise look as if they did not exist
 		}
 		return line, err
 	}
 	return &treeSide{name: path, next: next, close: func() { tree.Close() }}, nil
 }
 
-// advance goes to the next znode that is not passed over.
+// advance moves to the next znode that is not skipped.
 func (s *treeSide) advance() error {
 	for {
 		text, err := s.next()
@@ -101,19 +101,19 @@ func (s *treeSide) advance() error {
 			n, err = client.ParseTreeLine(text)
 		}
 		if err == nil {
-			err = s.take(n)
+			err = s.setCurrent(n)
 		}
 		if err != nil {
 			return fmt.Errorf("%s, line %d: %w", s.name, s.line, err)
 		}
-		if s.leaves == nil || !s.leaves(n) {
+		if s.skip == nil || !s.skip(n) {
 			return nil
 		}
 	}
 }
 
-// take makes n the znode where the side is, if that is where one may come.
-func (s *treeSide) take(n *client.TreeNode) error {
+// setCurrent makes n the current znode, after checking that it is under the root and in export order.
+func (s *treeSide) setCurrent(n *client.TreeNode) error {
 	if s.line == 1 {
 		s.root, s.node, s.at = n.Path, n, ""
 		return nil
@@ -123,14 +123,14 @@ func (s *treeSide) take(n *client.TreeNode) error {
 		return fmt.Errorf("%s is not below %s", n.Path, s.root)
 	}
 	if !treeLess(s.at, below) {
-		return fmt.Errorf("%s comes behind %s%s: not in the order of an export", n.Path, strings.TrimSuffix(s.root, "/"), s.at)
+		return fmt.Errorf("%s comes after %s%s, which is not the order of an export", n.Path, strings.TrimSuffix(s.root, "/"), s.at)
 	}
 	s.node, s.at = n, below
 	return nil
 }
 
-// treeLess says whether path a comes before b in a tree: parents before what is below them, and that before the next sibling. It is
-// the order of bytes if a slash comes before all others.
+// treeLess reports whether path a precedes path b in export order: a parent, then its descendants, then its next
+// sibling. This is byte order with the slash sorted before every other byte.
 func treeLess(a, b string) bool {
 	for i := range min(len(a), len(b)) {
 		if x, y := a[i], b[i]; x != y {
@@ -140,17 +140,17 @@ func treeLess(a, b string) bool {
 	return len(a) < len(b)
 }
 
-// treeChange is a way in which two trees differ.
+// treeChange is one difference between two subtrees.
 type treeChange struct {
-	Change string   `json:"change"` // added, removed or changed; of an import, also kept
-	Path   string   `json:"path"`   // as the second tree has it, or would
-	What   []string `json:"what"`   // of a change: data, mode, ttl, acl, counter
+	Change string   `json:"change"` // added, removed or changed; import --dry-run also uses kept
+	Path   string   `json:"path"`   // the path in the second subtree
+	What   []string `json:"what"`   // the attributes that differ: data, mode, ttl, acl, counter
 }
 
 // treeDiff compares two trees.
 type treeDiff struct {
-	root     string // what the paths of changes begin with, whatever the roots of the sides are; "": that of the second
-	data     bool   // whether to compare it
+	root     string // prefix of the reported paths; "" means the root of the second subtree
+	data     bool   // whether to compare the data
 	acls     bool
 	counters bool
 	found    func(treeChange) error
@@ -158,7 +158,7 @@ type treeDiff struct {
 	added, removed, changed, same int64
 }
 
-// run compares.
+// run compares the two sides and calls found for each difference.
 func (d *treeDiff) run(a, b *treeSide) error {
 	if err := errors.Join(a.advance(), b.advance()); err != nil {
 		return err
@@ -176,7 +176,7 @@ func (d *treeDiff) run(a, b *treeSide) error {
 			d.added++
 			err = errors.Join(d.found(treeChange{"added", d.path(b.at), []string{}}), b.advance())
 		default:
-			err = errors.Join(d.both(a, b), a.advance(), b.advance())
+			err = errors.Join(d.compareZnode(a, b), a.advance(), b.advance())
 		}
 		if err != nil {
 			return err
@@ -192,13 +192,13 @@ func (d *treeDiff) path(at string) string {
 	return strings.TrimSuffix(d.root, "/") + at
 }
 
-// both compares a znode that both sides have.
-func (d *treeDiff) both(a, b *treeSide) error {
+// compareZnode compares a znode that exists on both sides.
+func (d *treeDiff) compareZnode(a, b *treeSide) error {
 	what := []string{}
 	if d.data {
 		for _, s := range []*treeSide{a, b} {
 			if s.node.Data == nil {
-				return fmt.Errorf("%s has no data of %s: export with it, or compare with --no-data", s.name, s.node.Path)
+				return fmt.Errorf("%s has no data for %s: export it with the data, or compare with --no-data", s.name, s.node.Path)
 			}
 		}
 		if string(a.node.Data) != string(b.node.Data) {

@@ -13,38 +13,39 @@ type exportCmd struct {
 	clientFlags
 	readFlags
 	sessionFlags
-	Path   string `arg:"" default:"/" help:"The znode that is exported with all below it (/ by default)." completes:"znode"`
-	Output string `short:"o" placeholder:"FILE" help:"Where to (standard output by default). A file is there when it is whole, not before; only its owner can read a new one. What is no regular file is written into." completes:"file"`
-	NoData bool   `help:"Without the data: for looking and comparing, not for import."`
-	NoACLs bool   `name:"no-acls" help:"Without the ACLs: what is imported from it is open to all."`
-	Depth  *int   `placeholder:"N" help:"Only so many levels below the znode."`
+	Path   string `arg:"" default:"/" help:"The root of the subtree to export (default /)." completes:"znode"`
+	Output string `short:"o" placeholder:"FILE" help:"The output file (default: standard output). A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
+	NoData bool   `help:"Omit the data. The result can be inspected and compared, but not imported."`
+	NoACLs bool   `name:"no-acls" help:"Omit the ACLs. Anyone can read and write the znodes that are imported from such an export."`
+	Depth  *int   `placeholder:"N" help:"Export only N levels below the root of the subtree."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *exportCmd) Help() string {
-	return `A line of JSON for each znode, parents first, all as they were at one zxid: what holt import reads. How many there were, how
-many bytes were written, and the zxid are said on standard error (as JSON with --json). On standard output an export that broke
-off looks like one that did not, but for the exit code.`
+	return `Writes one line of JSON per znode, parents first, in the format that holt import reads. All the lines reflect the same
+zxid. The number of znodes, the size and the zxid are printed on standard error, as JSON with --json.
+
+When you export to standard output, check the exit status: an interrupted export looks like a complete one.`
 }
 
-// exported says what an export was, for --json.
-type exported struct {
+// exportReport is the summary that export prints with --json.
+type exportReport struct {
 	Path   string `json:"path"`
 	Zxid   uint64 `json:"zxid"`
 	Znodes int64  `json:"znodes"`
 	Bytes  int64  `json:"bytes"` // written
 
-	LeftOut int64 `json:"left_out,omitempty"` // znodes that may not be read; what is below them is not counted
-	Masked  int64 `json:"masked,omitempty"`   // znodes whose ACL lacks the hashes
+	LeftOut int64 `json:"left_out,omitempty"` // unreadable znodes, not counting their descendants
+	Masked  int64 `json:"masked,omitempty"`   // znodes whose ACL was exported without its hashes
 }
 
-// Run exports.
+// Run exports the subtree.
 func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
 	if cmd.Depth != nil && *cmd.Depth < 0 {
-		return usagef("--depth is a number from 0")
+		return usagef("--depth must not be negative")
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -56,7 +57,7 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer tree.Close()
-	done := exported{Path: cmd.Path, Zxid: tree.Zxid}
+	done := exportReport{Path: cmd.Path, Zxid: tree.Zxid}
 	err = con.save("export", cmp.Or(cmd.Output, stdio), func(w io.Writer) error { return done.write(w, tree) })
 	switch {
 	case err != nil:
@@ -76,22 +77,22 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// maskedError is a tree that no import takes: so many of its ACLs lack the hashes.
+// maskedError is the number of znodes whose ACLs were exported without hashes. Such an export cannot be imported.
 type maskedError int64
 
 func (n maskedError) Error() string {
-	return fmt.Sprintf("no import takes it: you may not change the ACLs of %d of its znodes, so they came without hashes (ask as somebody who may, or --no-acls)", int64(n))
+	return fmt.Sprintf("this export cannot be imported: you lack admin permission on %d of its znodes, so their ACLs have no hashes; export as a user who has it, or use --no-acls", int64(n))
 }
 
-// leftOutError is a tree without what its reader may not read: so many znodes, with all below them.
+// leftOutError is the number of znodes that were left out, with their descendants, because the caller cannot read them.
 type leftOutError int64
 
 func (n leftOutError) Error() string {
-	return fmt.Sprintf("not all of the tree is there: you may not read %d of its znodes, nor what is below them", int64(n))
+	return fmt.Sprintf("the subtree is incomplete: you lack read permission on %d of its znodes, so they and their descendants were left out", int64(n))
 }
 
-// write writes all that is left of a tree, a line each, and counts it.
-func (e *exported) write(w io.Writer, tree *client.Tree) error {
+// write copies the remaining lines of tree to w and updates the counts.
+func (e *exportReport) write(w io.Writer, tree *client.Tree) error {
 	for {
 		line, err := tree.Next()
 		if err == io.EOF {

@@ -17,39 +17,40 @@ type importCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Path          string  `arg:"" help:"Where the first znode of the export comes to; all others come below it as they were below the first." completes:"znode"`
-	Input         *string `short:"i" xor:"from" placeholder:"FILE" help:"The export (standard input by default, or -)." completes:"file"`
-	FromZookeeper *string `xor:"from" placeholder:"SOURCE" help:"A ZooKeeper tree instead: a snapshot file, a data folder, or host:port[,host:port...][/path] of a live ensemble."`
-	LogDir        string  `placeholder:"DIR" help:"With a ZooKeeper data folder: where its transaction logs are, if they are elsewhere (dataLogDir)." completes:"file"`
-	DropACLs      bool    `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs: what is made is open to all."`
-	Replace       bool    `help:"Give znodes that are there with other data or another ACL those of the export; else they are kept."`
-	Parents       bool    `help:"Make the parents of PATH that are missing."`
-	AllowMissing  bool    `help:"Exit code 0 although some of a ZooKeeper tree could not come along, or changed while it was read. Needed where ACLs name somebody whom holt cannot know: they come without those entries."`
-	DryRun        bool    `help:"Import nothing: print what would be made (+) and changed (~), and what is there and would be kept (=)."`
+	Path          string  `arg:"" help:"The destination of the export's root. The other znodes keep their paths relative to the root." completes:"znode"`
+	Input         *string `short:"i" xor:"from" placeholder:"FILE" help:"The export file (default: standard input, also written as -)." completes:"file"`
+	FromZookeeper *string `xor:"from" placeholder:"SOURCE" help:"Import from ZooKeeper: a snapshot file, a data directory, or a live ensemble as host:port[,host:port...][/path]."`
+	LogDir        string  `placeholder:"DIR" help:"The directory of ZooKeeper's transaction logs (dataLogDir), if it differs from the data directory." completes:"file"`
+	DropACLs      bool    `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs. Anyone can read and write the imported znodes."`
+	Replace       bool    `help:"Overwrite the data and ACLs of existing znodes. By default they are kept."`
+	Parents       bool    `help:"Create the missing parents of PATH."`
+	AllowMissing  bool    `help:"Exit with status 0 even if part of a ZooKeeper tree could not be imported or changed while it was read. Required if ACLs contain identities that holt does not support; those entries are dropped."`
+	DryRun        bool    `help:"Change nothing, and print the znodes that would be created (+), changed (~) or kept despite a difference (=)."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *importCmd) Help() string {
-	return `Data, modes, times to live, ACLs and the counters of sequential names are restored; versions, times and zxids are new ones. Ephemerals
-are skipped and listed: they belong to a session. What has ACLs is best imported as the user of HOLT_SUPER: an ACL may keep others from making
-what is below it.
+	return `An import restores data, modes, TTLs, ACLs and the counters for sequential names. The znodes get new versions, times and
+zxids. Ephemeral znodes belong to a session, so they are skipped and listed. If the export has ACLs, import it as the
+superuser (HOLT_SUPER), because an imported ACL may forbid other users to create the znode's children.
 
-An import is not one transaction: it is many, in the order of the lines. One that broke off is run again and goes on: what is there
-already stays as it is. From a file it does so by itself, at the next member; standard input cannot be read twice.`
+An import is not atomic: it applies the lines in order, in many transactions. If it is interrupted, run it again, and it
+continues with the znodes that are still missing. When the input is a file, holt retries automatically on the next
+member. It cannot do that with standard input.`
 }
 
-// Run imports.
+// Run imports the subtree.
 func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
 	for _, source := range []*string{cmd.Input, cmd.FromZookeeper} {
-		if source != nil && *source == "" { // of a variable that is not set: standard input is not what is meant
+		if source != nil && *source == "" { // probably an unset shell variable, so do not fall back to standard input
 			return usagef("--input and --from-zookeeper must not be empty")
 		}
 	}
 	if cmd.FromZookeeper == nil && (cmd.DropACLs || cmd.AllowMissing || cmd.LogDir != "") {
-		return usagef("--drop-acls, --allow-missing and --log-dir are for --from-zookeeper")
+		return usagef("--drop-acls, --allow-missing and --log-dir require --from-zookeeper")
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -67,7 +68,7 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 		}
 		shown := con.progress("import", false)
 		defer shown.end()
-		done, err = writer.LoadTree(ctx, cmd.Path, begun(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents})
+		done, err = writer.LoadTree(ctx, cmd.Path, awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents})
 		return err
 	}
 	var from *zookeeper.Report
@@ -78,9 +79,9 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	}
 	switch {
 	case err != nil:
-		return cmd.broken(con, err)
+		return cmd.explainFailure(con, err)
 	case !cmd.DryRun:
-		err = cmd.tell(con, done, from)
+		err = cmd.printSummary(con, done, from)
 	}
 	if err == nil && from != nil && from.LeftOut() && !cmd.AllowMissing {
 		return errLeftOut
@@ -88,10 +89,10 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// errLeftOut is an import that brought less than there was, and said so.
-var errLeftOut = errors.New("not all of the tree came along: see what was said of it (--allow-missing, if it may be missing)")
+// errLeftOut means that an import finished without some of the source. The details have already been printed.
+var errLeftOut = errors.New("part of the tree was not imported; see the report, and use --allow-missing to accept that")
 
-// open opens the export, standard input once.
+// open returns a function that opens the export. Standard input can be opened only once.
 func (cmd *importCmd) open(con *console) func() (io.ReadCloser, error) {
 	used := false
 	return func() (io.ReadCloser, error) {
@@ -106,19 +107,19 @@ func (cmd *importCmd) open(con *console) func() (io.ReadCloser, error) {
 	}
 }
 
-// begun is open, and shows how far it is read; but waits for the first byte, for however long it takes: a ZooKeeper tree is looked through before any of it comes,
-// and a member waits for a body that has begun only so long.
-func begun(open func() (io.ReadCloser, error), shown *progress) func() (io.ReadCloser, error) {
+// awaitFirstByte wraps open to show progress and to wait, without a time limit, for the first byte. A ZooKeeper tree is
+// scanned completely before any of it is produced, and a member would time out a request whose body stalled that long.
+func awaitFirstByte(open func() (io.ReadCloser, error), shown *progress) func() (io.ReadCloser, error) {
 	return func() (io.ReadCloser, error) {
 		from, err := open()
 		if err != nil {
 			return nil, err
 		}
-		from = shown.through(from)
+		from = shown.track(from)
 		r := bufio.NewReader(from)
 		if _, err := r.Peek(1); err != nil && err != io.EOF {
 			from.Close()
-			return nil, fmt.Errorf("reading what is to be loaded: %w", err)
+			return nil, fmt.Errorf("reading the input: %w", err)
 		}
 		return struct {
 			io.Reader
@@ -127,7 +128,7 @@ func begun(open func() (io.ReadCloser, error), shown *progress) func() (io.ReadC
 	}
 }
 
-// fromZookeeper has load load what a ZooKeeper has, and says what of it holt does not have.
+// fromZookeeper passes a ZooKeeper tree to load, and reports the parts that could not be imported.
 func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -135,10 +136,10 @@ func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, load func
 		report *zookeeper.Report
 		err    error
 	}
-	var under chan read // of the reading that was begun last
+	var latest chan read // receives the result of the latest attempt to read
 	err := load(func() (io.ReadCloser, error) {
-		if under != nil {
-			<-under // its pipe is closed
+		if latest != nil {
+			<-latest // returns promptly, because the previous pipe is closed
 		}
 		r, w := io.Pipe()
 		ended := make(chan read, 1)
@@ -148,26 +149,26 @@ func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, load func
 			w.CloseWithError(err)
 			ended <- read{report, err}
 		}()
-		under = ended
+		latest = ended
 		return r, nil
 	})
 	cancel()
-	if under == nil {
+	if latest == nil {
 		return nil, err
 	}
-	end := <-under
+	end := <-latest
 	var acl *zookeeper.ACLError
 	switch {
 	case errors.As(end.err, &acl):
-		return nil, fmt.Errorf("%w: --allow-missing leaves those entries out, --drop-acls all ACLs", acl)
+		return nil, fmt.Errorf("%w: use --allow-missing to drop those entries, or --drop-acls to drop all ACLs", acl)
 	case err == nil && !cmd.JSON:
-		tellZookeeper(con.err, end.report)
+		printZookeeperReport(con.err, end.report)
 	}
 	return end.report, err
 }
 
-// tellZookeeper says what a ZooKeeper tree had that did not come along.
-func tellZookeeper(w io.Writer, r *zookeeper.Report) {
+// printZookeeperReport summarizes a ZooKeeper tree and lists the parts that were not imported.
+func printZookeeperReport(w io.Writer, r *zookeeper.Report) {
 	if r == nil {
 		return
 	}
@@ -178,8 +179,8 @@ func tellZookeeper(w io.Writer, r *zookeeper.Report) {
 		what  string
 		lines []string
 	}{
-		{r.ACLsDropped, "ACLs were dropped", r.DroppedACLs}, {r.ACLsNarrowed, "ACLs came without some of their entries", r.NarrowedACLs},
-		{r.SkippedRoots, "znodes were left out, with all below", r.Skipped},
+		{r.ACLsDropped, "ACLs were dropped", r.DroppedACLs}, {r.ACLsNarrowed, "ACLs lost some of their entries", r.NarrowedACLs},
+		{r.SkippedRoots, "znodes were left out, with their descendants", r.Skipped},
 		{int64(len(r.Notes)), "notes", r.Notes},
 	} {
 		if list.count > 0 {
@@ -191,13 +192,13 @@ func tellZookeeper(w io.Writer, r *zookeeper.Report) {
 	}
 }
 
-// tell says what was done.
-func (cmd *importCmd) tell(con *console, done *client.Loaded, from *zookeeper.Report) error {
+// printSummary prints the outcome of the import.
+func (cmd *importCmd) printSummary(con *console, done *client.Loaded, from *zookeeper.Report) error {
 	if cmd.JSON {
 		return writeJSON(con.out, struct {
 			wire.TreeLoaded
-			ZooKeeper *leftBehind `json:"zookeeper,omitempty"`
-		}{done.TreeLoaded, leftBehindOf(from)})
+			ZooKeeper *zookeeperSummary `json:"zookeeper,omitempty"`
+		}{done.TreeLoaded, summarizeZookeeper(from)})
 	}
 	for _, path := range done.SkippedPaths {
 		fmt.Fprintf(con.out, "skipped %s\n", path)
@@ -205,54 +206,54 @@ func (cmd *importCmd) tell(con *console, done *client.Loaded, from *zookeeper.Re
 	if n := done.Skipped - int64(len(done.SkippedPaths)); n > 0 {
 		fmt.Fprintf(con.out, "skipped %d more\n", n)
 	}
-	_, err := fmt.Fprintln(con.out, summary(done.Made, done.Changed, done.Same, done.Kept, done.Skipped))
+	_, err := fmt.Fprintln(con.out, importSummary(done.Made, done.Changed, done.Same, done.Kept, done.Skipped))
 	return err
 }
 
-// leftBehind is what a ZooKeeper tree had that did not come along, for --json. Lists have the first hundred.
-type leftBehind struct {
+// zookeeperSummary is the JSON form of the report on a ZooKeeper tree. Each list is limited to 100 entries.
+type zookeeperSummary struct {
 	Znodes      int64    `json:"znodes"` // read
 	Zxid        uint64   `json:"zxid"`
 	Ephemerals  int64    `json:"ephemerals"`
-	LeftOut     int64    `json:"left_out"` // znodes, with all below them
+	LeftOut     int64    `json:"left_out"` // roots of the subtrees that were left out
 	LeftOutList []string `json:"left_out_list"`
 	ACLsDropped int64    `json:"acls_dropped"`
 	Narrowed    int64    `json:"acls_narrowed"`
-	Changed     bool     `json:"changed"` // while it was read
+	Changed     bool     `json:"changed"` // the tree changed while it was being read
 	Notes       []string `json:"notes"`
 }
 
-func leftBehindOf(r *zookeeper.Report) *leftBehind {
+func summarizeZookeeper(r *zookeeper.Report) *zookeeperSummary {
 	if r == nil {
 		return nil
 	}
-	return &leftBehind{r.Znodes, r.Zxid, r.Ephemerals, r.SkippedRoots, append([]string{}, r.Skipped...), r.ACLsDropped, r.ACLsNarrowed, r.Torn, append([]string{}, r.Notes...)}
+	return &zookeeperSummary{r.Znodes, r.Zxid, r.Ephemerals, r.SkippedRoots, append([]string{}, r.Skipped...), r.ACLsDropped, r.ACLsNarrowed, r.Torn, append([]string{}, r.Notes...)}
 }
 
-func summary(made, changed, same, kept, skipped int64) string {
+func importSummary(made, changed, same, kept, skipped int64) string {
 	return fmt.Sprintf("%d made, %d changed, %d the same, %d kept, %d skipped", made, changed, same, kept, skipped)
 }
 
-// broken says how far an import came that broke off.
-func (cmd *importCmd) broken(con *console, err error) error {
+// explainFailure prints how far a failed import got, and adds a suggested next step to the error.
+func (cmd *importCmd) explainFailure(con *console, err error) error {
 	var failed *client.Error
 	if !errors.As(err, &failed) {
 		return err
 	}
 	d := failed.Problem.Loaded
 	if d != nil && d.Lines > 0 && !cmd.JSON {
-		fmt.Fprintf(con.err, "after %d lines: %s\n", d.Lines, summary(d.Made, d.Changed, d.Same, d.Kept, d.Skipped))
+		fmt.Fprintf(con.err, "after %d lines: %s\n", d.Lines, importSummary(d.Made, d.Changed, d.Same, d.Kept, d.Skipped))
 	}
 	switch {
 	case failed.Code() == client.OutcomeUnknown, d != nil && failed.Problem.Retryable:
-		return advised{err, "run it again: what is loaded stays, and the rest follows", failed.Key}
+		return advised{err, "run the import again to load the remaining znodes", failed.Key}
 	case d == nil:
 	case failed.Code() == client.NoNode:
-		return advised{err, "--parents makes it", ""}
+		return advised{err, "use --parents to create the missing parents", ""}
 	case failed.Code() == client.BadArguments, failed.Code() == client.TooLarge, failed.Code() == client.InvalidACL:
-		return advised{err, "correct the export and run it again", ""}
+		return advised{err, "correct the export and run the import again", ""}
 	case failed.Code() == client.NoAuth:
-		return advised{err, "run it again as the user of HOLT_SUPER: what is loaded stays, and the rest follows", ""}
+		return advised{err, "run the import again as the superuser (HOLT_SUPER) to load the remaining znodes", ""}
 	}
 	return err
 }

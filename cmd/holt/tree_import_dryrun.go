@@ -14,21 +14,23 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// there is what a dry run keeps of a znode that is there, so that the lines of an export may come in any order that an import takes.
-type there struct {
+// existingZnode is the part of a live znode that a dry run needs. Keeping these in a map lets the export be in any
+// order that a real import accepts.
+type existingZnode struct {
 	mode client.Mode
 	ttl  int64 // ms
 	data [sha256.Size]byte
 	acl  []wire.ACLEntry
 }
 
-// compare is --dry-run: it reads the export as a server does, and says what it would make of it.
+// compare implements --dry-run. It parses the export with the server's own reader and prints the changes that an import
+// would make.
 func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Client, open func() (io.ReadCloser, error)) error {
 	into, err := znode.ParsePath(cmd.Path)
 	if err != nil {
 		return usageError{err}
 	}
-	in, err := begun(open, nil)() // first: a member does not wait for whoever reads a tree
+	in, err := awaitFirstByte(open, nil)() // before reading the live tree, whose stream would time out meanwhile
 	if err != nil {
 		return err
 	}
@@ -37,7 +39,7 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 	if err != nil {
 		return err
 	}
-	live, err := cmd.live(ctx, c, into)
+	live, err := cmd.existingZnodes(ctx, c, into)
 	if err != nil {
 		return err
 	}
@@ -48,7 +50,7 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 			break
 		}
 		if problem, ok := httpapi.ProblemOf(err); ok {
-			return advised{&client.Error{Op: "reading the export", Problem: problem}, "correct the export and run it again", ""}
+			return advised{&client.Error{Op: "reading the export", Problem: problem}, "correct the export and run the import again", ""}
 		}
 		if err != nil {
 			return err
@@ -63,7 +65,7 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 			made++
 			change.Change = "added"
 		default:
-			if change.What = old.differs(n); len(change.What) == 0 {
+			if change.What = old.differences(n); len(change.What) == 0 {
 				same++
 				continue
 			}
@@ -87,19 +89,20 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 	if cmd.JSON {
 		return nil
 	}
-	_, err = io.WriteString(con.out, summary(made, changed, same, kept, skipped)+"\n")
+	_, err = io.WriteString(con.out, importSummary(made, changed, same, kept, skipped)+"\n")
 	return err
 }
 
-// live is what there is at and below a path, which an import needs the parent of.
-func (cmd *importCmd) live(ctx context.Context, c *client.Client, into znode.Path) (map[string]there, error) {
-	all := make(map[string]there)
+// existingZnodes reads the subtree at into. Like an import, it fails if the parent is missing, unless --parents is
+// given.
+func (cmd *importCmd) existingZnodes(ctx context.Context, c *client.Client, into znode.Path) (map[string]existingZnode, error) {
+	all := make(map[string]existingZnode)
 	tree, err := c.Tree(ctx, into.String(), client.TreeQuery{WithData: true, WithACL: true})
 	if errors.Is(err, client.NoNode) {
 		if !cmd.Parents {
 			_, err := c.Stat(ctx, into.Parent().String(), client.Local)
 			if errors.Is(err, client.NoNode) {
-				return nil, advised{err, "--parents makes it", ""}
+				return nil, advised{err, "use --parents to create the missing parents", ""}
 			}
 			return all, err
 		}
@@ -122,14 +125,14 @@ func (cmd *importCmd) live(ctx context.Context, c *client.Client, into znode.Pat
 			return nil, err
 		}
 		if slices.Equal(n.ACL, openACL) {
-			n.ACL = openACL // which nearly all have: once is enough
+			n.ACL = openACL // share one slice among the many znodes that have this ACL
 		}
-		all[strings.Clone(n.Path)] = there{n.Mode, n.TTL.Milliseconds(), sha256.Sum256(n.Data), n.ACL}
+		all[strings.Clone(n.Path)] = existingZnode{n.Mode, n.TTL.Milliseconds(), sha256.Sum256(n.Data), n.ACL}
 	}
 }
 
-// differs says in what the znode of an export is another. The root has no mode to differ in.
-func (t there) differs(n *httpapi.TreeZnode) []string {
+// differences lists the attributes in which an exported znode differs. The root's mode and TTL are ignored.
+func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 	what := []string{}
 	if t.data != sha256.Sum256([]byte(n.Data)) {
 		what = append(what, "data")

@@ -14,25 +14,25 @@ type createCmd struct {
 	sessionFlags
 	openFlags
 	keyFlags
-	Path           string         `arg:"" help:"The znode; with --sequential what comes before the number, such as /queue/job-." completes:"znode"`
-	Data           string         `arg:"" optional:"" help:"The data (none by default): the argument itself, - for standard input, @file for a file, @@x for @x."`
-	Sequential     bool           `help:"Let the server put a number behind the path, one higher each time."`
-	Ephemeral      bool           `xor:"mode" help:"A znode that goes with a session: that of --session, else one of its own."`
-	Mode           client.Mode    `xor:"mode" placeholder:"MODE" help:"persistent (by default); container: it goes by itself some time after its last child has gone; persistent_with_ttl: see --ttl."`
-	TTL            *time.Duration `name:"ttl" placeholder:"TIME" help:"A znode that goes by itself once its data was not set for so long, if it has no children then (--mode persistent_with_ttl may be left out)."`
-	Parents        bool           `help:"Make missing parents, too, persistent ones."`
-	SessionTimeout time.Duration  `placeholder:"TIME" help:"Of a session of its own: how long the znode outlives this command if it is killed (30s, if not given)."`
+	Path           string         `arg:"" help:"The znode to create. With --sequential, the prefix of its path, such as /queue/job-." completes:"znode"`
+	Data           string         `arg:"" optional:"" help:"The data (default: empty). Use - for standard input, @FILE for a file, and @@x for the text @x."`
+	Sequential     bool           `help:"Append an increasing sequence number to the path."`
+	Ephemeral      bool           `xor:"mode" help:"Delete the znode when the session ends. Without --session, holt opens a session and keeps running."`
+	Mode           client.Mode    `xor:"mode" placeholder:"MODE" help:"One of persistent (the default), container (deleted some time after its last child is deleted) and persistent_with_ttl (see --ttl)."`
+	TTL            *time.Duration `name:"ttl" placeholder:"TIME" help:"Delete the znode when its data has not been set for this long and it has no children. Implies --mode persistent_with_ttl."`
+	Parents        bool           `help:"Create missing parents as persistent znodes."`
+	SessionTimeout time.Duration  `placeholder:"TIME" help:"Timeout of the session that --ephemeral opens, which is how long the znode survives if holt is killed (default 30s)."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *createCmd) Help() string {
-	return `With --ephemeral and without a session, the command opens one, makes the znode, prints its path at once, and stays: it
-renews the session until it is interrupted; then it closes the session, so that the znode is gone at once, and ends with
-exit code 0. If the session is over before that, or nobody could say for its whole timeout that it is not, the command
-ends with exit code 7: the znode is gone, or will soon be.`
+	return `With --ephemeral and no --session, holt opens a session, creates the znode, prints its path and keeps running to renew
+the session. When interrupted, it closes the session, which deletes the znode, and exits with status 0. If the session
+ends earlier, or cannot be renewed within its timeout, holt exits with status 7. The znode has then been deleted or
+soon will be.`
 }
 
-// Run makes the znode and prints its path.
+// Run creates the znode and prints its path.
 func (cmd *createCmd) Run(ctx context.Context, con *console) error {
 	if err := cmd.check(); err != nil {
 		return err
@@ -65,26 +65,26 @@ func (cmd *createCmd) check() error {
 	timed := cmd.Mode == client.PersistentWithTTL
 	switch {
 	case cmd.Mode != "" && cmd.Mode != client.Persistent && cmd.Mode != client.Container && !timed:
-		return usagef("--mode is persistent, container or persistent_with_ttl, not %s; there are --sequential and --ephemeral, too", cmd.Mode)
+		return usagef("--mode must be persistent, container or persistent_with_ttl, not %s; for other modes use --sequential and --ephemeral", cmd.Mode)
 	case cmd.SessionTimeout != 0 && !own:
-		return usagef("--session-timeout is for --ephemeral without a session (--session, HOLT_SESSION)")
+		return usagef("--session-timeout applies only to --ephemeral without --session or HOLT_SESSION")
 	case cmd.SessionName != "" && !own:
-		return usagef("--session-name is for --ephemeral without a session (--session, HOLT_SESSION)")
+		return usagef("--session-name applies only to --ephemeral without --session or HOLT_SESSION")
 	case cmd.IdempotencyKey != nil && own:
-		return usagef("--idempotency-key with --ephemeral needs a session (--session, HOLT_SESSION): one of this command's own is another each time")
+		return usagef("--idempotency-key with --ephemeral requires --session or HOLT_SESSION, because a retry would otherwise open a different session")
 	case cmd.TTL != nil && (*cmd.TTL <= 0 || *cmd.TTL%time.Millisecond != 0):
-		return usagef("--ttl is a time like 10m, in whole milliseconds")
+		return usagef("--ttl must be a positive duration such as 10m, in whole milliseconds")
 	case timed && cmd.TTL == nil:
-		return usagef("--mode persistent_with_ttl needs --ttl")
+		return usagef("--mode persistent_with_ttl requires --ttl")
 	case cmd.TTL != nil && (cmd.Ephemeral || cmd.Mode != "" && !timed):
-		return usagef("--ttl is for --mode persistent_with_ttl")
+		return usagef("--ttl applies only to --mode persistent_with_ttl")
 	case cmd.Sequential && cmd.Mode == client.Container:
-		return usagef("there is no sequential container")
+		return usagef("a container znode cannot be sequential")
 	}
 	return checkPath(cmd.Path)
 }
 
-// create makes the znode by c and prints its path.
+// create creates the znode through c and prints its path.
 func (cmd *createCmd) create(ctx context.Context, c *client.Client, con *console, data []byte) error {
 	how := client.Making{Mode: cmd.mode(), Parents: cmd.Parents}
 	if cmd.TTL != nil {
@@ -93,7 +93,7 @@ func (cmd *createCmd) create(ctx context.Context, c *client.Client, con *console
 	w, err := c.CreateAs(ctx, cmd.Path, data, how)
 	switch {
 	case err != nil:
-		return parentless(err)
+		return suggestParents(err)
 	case cmd.JSON:
 		err = writeJSON(con.out, wire.Written{Path: w.Path, Stat: w.Stat})
 	default:

@@ -11,20 +11,20 @@ import (
 type findCmd struct {
 	clientFlags
 	readFlags
-	Text  string `arg:"" help:"What to look for, whatever the case of its letters. With a slash it is looked for in whole paths."`
-	Path  string `arg:"" default:"/" help:"The znode at and below which to look (/ by default)." completes:"znode"`
-	In    string `enum:"name,data,both" default:"both" help:"Where: in the name, in the data, or in both (default)."`
-	Long  bool   `short:"l" help:"With what stands around it in the data."`
-	Limit int    `placeholder:"N" help:"No more than so many."`
+	Text  string `arg:"" help:"The text to find, ignoring case. Text that contains a slash is matched against whole paths."`
+	Path  string `arg:"" default:"/" help:"The root of the subtree to search (default /)." completes:"znode"`
+	In    string `enum:"name,data,both" default:"both" help:"Where to search: name, data or both."`
+	Long  bool   `short:"l" help:"Show the data around each match."`
+	Limit int    `placeholder:"N" help:"Stop after N matches."`
 }
 
-// Run prints what is found as it comes.
+// Run prints the matches as they arrive.
 func (cmd *findCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
 	if cmd.Limit < 0 {
-		return usagef("--limit is a number from 1")
+		return usagef("--limit must not be negative")
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -60,7 +60,7 @@ func (cmd *findCmd) line(con *console, f wire.Found) (err error) {
 		_, err = fmt.Fprintln(con.out, f.Path)
 	}
 	if err == nil && con.terminal {
-		err = con.flush() // who waits sees it as it comes
+		err = con.flush() // show each match immediately
 	}
 	return err
 }

@@ -6,12 +6,12 @@ import (
 	"holt/httpapi/client"
 )
 
-// keyFlags are the flags of the verbs that are one write.
+// keyFlags are the flags of subcommands that perform a single write.
 type keyFlags struct {
-	IdempotencyKey *string `placeholder:"KEY" help:"A name for this write, such as the one that a message about an unknown outcome gives: asked for again under it within 10 minutes, the write is done once. (By default a random one, for the repetitions of this command.)"`
+	IdempotencyKey *string `placeholder:"KEY" help:"Apply the write only once if it is repeated with this key within 10 minutes. After an unknown outcome, pass the key from the error message. The default is a random key that covers holt's own retries."`
 }
 
-// keyed is the client for the write.
+// keyed returns a client that sends the idempotency key from the flags, if one was given.
 func (f *keyFlags) keyed(c *client.Client) (*client.Client, error) {
 	switch {
 	case f.IdempotencyKey == nil:
@@ -22,15 +22,15 @@ func (f *keyFlags) keyed(c *client.Client) (*client.Client, error) {
 	return c.Keyed(*f.IdempotencyKey), nil
 }
 
-// parentless adds to the refusal of a znode whose parent is missing how to make that, too.
-func parentless(err error) error {
+// suggestParents adds a hint about --parents to a no_node error.
+func suggestParents(err error) error {
 	if errors.Is(err, client.NoNode) {
-		return advised{err, "check the path; --parents makes what is missing above it", ""}
+		return advised{err, "check the path, or use --parents to create the missing parents", ""}
 	}
 	return err
 }
 
-// advise adds to an unknown outcome how to ask for it.
+// advise adds retry instructions to an error whose outcome is unknown.
 func (f *keyFlags) advise(err error) error {
 	var failed *client.Error
 	if !errors.As(err, &failed) || failed.Code() != client.OutcomeUnknown {
@@ -43,5 +43,5 @@ func (f *keyFlags) advise(err error) error {
 	if key == "" {
 		return err
 	}
-	return advised{err, "the outcome is unknown: run the same again with --idempotency-key " + key, key}
+	return advised{err, "the outcome is unknown, so repeat the command with --idempotency-key " + key, key}
 }

@@ -13,13 +13,13 @@ import (
 type lsCmd struct {
 	clientFlags
 	readFlags
-	Path      string `arg:"" default:"/" help:"The znode whose children are listed (/ by default)." completes:"znode"`
-	Long      bool   `short:"l" help:"With version, number of children, bytes and time of the last change of the data."`
-	Recursive bool   `short:"R" help:"All that is below, as whole paths, parents before children."`
-	Prefix    string `help:"Only names that begin with this, at the first level."`
+	Path      string `arg:"" default:"/" help:"The znode whose children to list (default /)." completes:"znode"`
+	Long      bool   `short:"l" help:"Also show the version, number of children, data size and modification time."`
+	Recursive bool   `short:"R" help:"List the full paths of all descendants, parents before children."`
+	Prefix    string `help:"List only the direct children whose names start with this prefix."`
 }
 
-// Run prints the children as the pages come, so that a large directory needs no memory here.
+// Run prints the children page by page, so memory use does not depend on their number.
 func (cmd *lsCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
@@ -37,7 +37,7 @@ func (cmd *lsCmd) list(ctx context.Context, c *client.Client, con *console, dir,
 		WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
 	for child, err := range c.AllChildren(ctx, dir, want) {
 		if errors.Is(err, client.NoNode) && dir != cmd.Path {
-			return nil // deleted while we were on the way to it
+			return nil // the znode was deleted after its parent was listed
 		}
 		if err != nil {
 			return err
@@ -61,7 +61,7 @@ func (cmd *lsCmd) line(con *console, path string, child client.Child) error {
 		name = path
 	}
 	if (cmd.JSON || cmd.Long || cmd.Recursive) && child.Stat == nil {
-		return fmt.Errorf("the server sent no stat of %s", path)
+		return fmt.Errorf("the server sent no stat for %s", path)
 	}
 	var err error
 	switch s := child.Stat; {

@@ -15,28 +15,33 @@ import (
 type pipelineCmd struct {
 	clientFlags
 	sessionFlags
-	IdempotencyKey *string `placeholder:"KEY" help:"A name for all the lines, such as the one that a message about an unknown outcome gives: the same lines sent again under it within 10 minutes are done once. (By default a random one, for the repetitions of this command.)"`
-	Keyless        bool    `help:"Without keys: cheaper, but lines are sent once, and an answer that is lost leaves the outcome unknown."`
+	IdempotencyKey *string `placeholder:"KEY" help:"Apply each line only once if the same lines are sent again with this key within 10 minutes. After an unknown outcome, pass the key from the error message. The default is a random key that covers holt's own retries."`
+	Keyless        bool    `help:"Send no idempotency keys. This is cheaper, but lines are not retried, so a lost response leaves the outcome unknown."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *pipelineCmd) Help() string {
-	return `Each line of standard input is an op as in txn, or {"txn":[ops]} for several that are done together or not at all, and may have
-an "id" that comes back:
+	return `Each line of standard input is one operation, as in holt txn, or {"txn":[...]} to apply several atomically. An optional
+"id" is echoed in the result:
 
   {"id":1,"op":"create","path":"/jobs/j-","mode":"persistent_sequential","data":"hello"}
 
-They are done strictly in the order sent, each a transaction of its own, many at a time, and answered in the same order,
-a line each: {"line":1,"id":1,"zxid":43,"code":"ok","result":{…}}, or "code" and "detail" of a line that was refused, after
-which the others go on, unless a line ends in the middle: nothing behind that is done. Answers are printed as they come;
-"line" counts from 1, without empty lines. Where the connection breaks the command goes on with any member, from the first
-line without an answer, and nothing is done twice.
+Each line is its own transaction. Many lines are in flight at once, but they are applied strictly in order. Results are
+printed as they arrive, one per line and in the same order:
 
---timeout is how long to wait for the next answer. If lines were refused, the exit code is that of the first of them; every
-line was sent, and answered, all the same. If it ends before that, the exit code says why: what was answered was printed.`
+  {"line":1,"id":1,"zxid":43,"code":"ok","result":{...}}
+
+"line" counts from 1 and skips empty lines. A rejected line has an error "code" and a "detail", and the following lines
+are still applied. The exception is a truncated line: no later line is applied.
+
+If the connection breaks, holt resumes on any member from the first line without a result. No line is applied twice.
+--timeout limits the wait for the next result.
+
+If any lines were rejected, holt still processes all the input and then exits with the status for the first rejection.
+If it has to stop early, the exit status gives the reason, and every result that it received has been printed.`
 }
 
-// Run sends standard input and prints the answers.
+// Run sends the lines on standard input and prints the results.
 func (cmd *pipelineCmd) Run(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
@@ -50,17 +55,17 @@ func (cmd *pipelineCmd) Run(ctx context.Context, con *console) error {
 	p := writer.Pipeline(ctx)
 	defer p.Close()
 	reading := make(chan error, 1)
-	go func() { // which is left behind where the pipeline fails before the input ends: nothing can end its Read
+	go func() { // leaks if the pipeline fails before the input ends, because a Read cannot be interrupted
 		reading <- sendLines(p, con.in)
 	}()
-	refused, err := printAnswers(p, con)
+	refused, err := printPipelineResults(p, con)
 	if err != nil {
 		return cmd.advise(err)
 	}
 	return errors.Join(<-reading, refused.error())
 }
 
-// client is the one that the flags ask for.
+// client returns a client configured with the session and idempotency flags.
 func (cmd *pipelineCmd) client(c *client.Client) (*client.Client, error) {
 	switch c = cmd.as(c); {
 	case cmd.Keyless && cmd.IdempotencyKey != nil:
@@ -69,26 +74,26 @@ func (cmd *pipelineCmd) client(c *client.Client) (*client.Client, error) {
 		return c.Keyless(), nil
 	}
 	if cmd.IdempotencyKey == nil {
-		key := rand.Text() // which can be told, where an outcome stays unknown
+		key := rand.Text() // chosen here so that an unknown outcome can report it
 		cmd.IdempotencyKey = &key
 	}
 	flag := keyFlags{cmd.IdempotencyKey}
 	return flag.keyed(c)
 }
 
-// advise adds to an unknown outcome what to do.
+// advise adds retry instructions to an error whose outcome is unknown.
 func (cmd *pipelineCmd) advise(err error) error {
 	if cmd.Keyless || !errors.Is(err, client.OutcomeUnknown) {
 		return err
 	}
-	return advised{err, "run the same again with the same lines and --idempotency-key " + *cmd.IdempotencyKey +
-		": those that were done are not done again", *cmd.IdempotencyKey}
+	return advised{err, "repeat the command with the same input and --idempotency-key " + *cmd.IdempotencyKey +
+		" (lines that were already applied are skipped)", *cmd.IdempotencyKey}
 }
 
-// maxLine bounds a line of the input, in bytes. Servers take as much.
+// maxLine is the maximum length of an input line in bytes. It matches the server's limit.
 const maxLine = 16 << 20
 
-// sendLines sends the lines of in, but for the empty ones.
+// sendLines sends every line of in that is not blank.
 func sendLines(p *client.Pipeline, in io.Reader) error {
 	defer p.CloseSend()
 	lines := bufio.NewScanner(in)
@@ -99,15 +104,15 @@ func sendLines(p *client.Pipeline, in io.Reader) error {
 			continue
 		}
 		if err := p.SendText(lines.Bytes()); err != nil {
-			return nil // the answers say why
+			return nil // Receive reports the error
 		}
 	}
 	err := lines.Err()
 	if errors.Is(err, bufio.ErrTooLong) {
-		return usagef("line %d has more than %d bytes; all lines before it were sent", number, maxLine)
+		return usagef("line %d is longer than %d bytes; all earlier lines were sent", number, maxLine)
 	}
 	if err != nil {
-		return fmt.Errorf("reading standard input, of which all lines before were sent: %w", err)
+		return fmt.Errorf("reading standard input (all earlier lines were sent): %w", err)
 	}
 	return nil
 }
@@ -121,14 +126,14 @@ func isBlank(line []byte) bool {
 	return true
 }
 
-// refusals are the answers that were not ok.
-type refusals struct {
+// rejectedLines counts the results of a pipeline and keeps the first rejection.
+type rejectedLines struct {
 	lines, refused int
 	first          wire.PipelineResult
 }
 
-// error is what they come to, nil if there were none.
-func (r *refusals) error() error {
+// error summarizes the rejections, or returns nil if there were none.
+func (r *rejectedLines) error() error {
 	if r.refused == 0 {
 		return nil
 	}
@@ -136,13 +141,13 @@ func (r *refusals) error() error {
 	return &client.Error{Op: "POST /v1/pipeline", Problem: wire.Problem{
 		Code: f.Code, Status: f.Status, Path: f.Path, Zxid: f.Zxid, Retryable: f.Retryable, Limit: f.Limit, Size: f.Size, Reason: f.Reason,
 		CurrentVersion: f.CurrentVersion,
-		Detail:         fmt.Sprintf("%d of %d lines refused, the first is line %d: %s", r.refused, r.lines, f.Line, f.Detail),
+		Detail:         fmt.Sprintf("%d of %d lines were rejected, starting with line %d: %s", r.refused, r.lines, f.Line, f.Detail),
 	}}
 }
 
-// printAnswers prints the answers as they come, and gives those that were refused.
-func printAnswers(p *client.Pipeline, con *console) (refusals, error) {
-	var r refusals
+// printPipelineResults prints the results as they arrive and counts the rejected lines.
+func printPipelineResults(p *client.Pipeline, con *console) (rejectedLines, error) {
+	var r rejectedLines
 	for {
 		answer, err := p.Receive()
 		if err == io.EOF {
@@ -160,7 +165,7 @@ func printAnswers(p *client.Pipeline, con *console) (refusals, error) {
 			}
 		}
 		if _, err := con.out.Write(append(answer.Text, '\n')); err != nil {
-			return r, fmt.Errorf("writing the answers: %w", err)
+			return r, fmt.Errorf("writing the results: %w", err)
 		}
 		if p.Ready() == 0 {
 			if err := con.flush(); err != nil {

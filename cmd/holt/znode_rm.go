@@ -12,21 +12,21 @@ type rmCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Path      string `arg:"" help:"The znode." completes:"znode"`
-	Version   *int64 `xor:"when" placeholder:"N" help:"Only if it has this version."`
-	Tag       string `xor:"when" placeholder:"T" help:"Only if it has this tag, as stat prints it."`
-	Recursive bool   `short:"r" help:"With all that is below it, in one transaction, which the servers bound (10,000 znodes)."`
-	Batch     bool   `help:"With --recursive: in as many transactions as it takes, the deepest first."`
+	Path      string `arg:"" help:"The znode to delete." completes:"znode"`
+	Version   *int64 `xor:"when" placeholder:"N" help:"Delete the znode only if it has this version."`
+	Tag       string `xor:"when" placeholder:"T" help:"Delete the znode only if it has this ETag, as printed by holt stat."`
+	Recursive bool   `short:"r" help:"Delete the whole subtree in one transaction, which is limited to 10,000 znodes."`
+	Batch     bool   `help:"With --recursive, use as many transactions as necessary, deleting the deepest znodes first."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *rmCmd) Help() string {
-	return `--recursive deletes all or nothing. --recursive --batch is not atomic: others see the tree shrink, and may change it; what
-they make meanwhile goes, too. It ends when the znode is gone, and can be interrupted and begun again at any time. How far
-it is, is said on standard error every second.`
+	return `--recursive is atomic, but --recursive --batch is not. Other clients see the subtree shrink, and any znodes that they
+create in it meanwhile are deleted too. You can interrupt --batch and run it again at any time. It reports its progress
+on standard error every second.`
 }
 
-// Run deletes the znode. It is quiet: the zxid is in --json.
+// Run deletes the znode. It prints nothing, except for the zxid with --json.
 func (cmd *rmCmd) Run(ctx context.Context, con *console) error {
 	only, err := cmd.check()
 	if err != nil {
@@ -67,13 +67,13 @@ func (cmd *rmCmd) check() (only client.Precondition, err error) {
 	}
 	switch {
 	case cmd.Path == "/":
-		return only, usagef("/ itself always stays: name what is to go below it (holt ls / lists it)")
+		return only, usagef("the root znode / cannot be deleted; delete its children instead")
 	case cmd.Batch && !cmd.Recursive:
-		return only, usagef("--batch is for --recursive")
+		return only, usagef("--batch requires --recursive")
 	case cmd.Batch && cmd.IdempotencyKey != nil:
-		return only, usagef("--batch is many writes, --idempotency-key is for one")
+		return only, usagef("--idempotency-key applies to a single write and cannot be used with --batch")
 	case cmd.Batch && (cmd.Version != nil || cmd.Tag != ""):
-		return only, usagef("--batch is not atomic, so that no --version or --tag can hold for all of it")
+		return only, usagef("--version and --tag cannot be used with --batch, which is not atomic")
 	}
 	return versionOrTag(cmd.Version, cmd.Tag)
 }

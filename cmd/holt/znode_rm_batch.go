@@ -12,45 +12,46 @@ import (
 )
 
 const (
-	// pruneOps bounds the ops of a transaction of rm --batch, and the children that are read for it.
+	// pruneOps is the maximum number of operations in one transaction of rm --batch, and its page size for listing.
 	pruneOps = 1000
-	// pruneTellEvery is how often it says how far it is.
-	pruneTellEvery = time.Second
+	// pruneReportInterval is the interval between progress messages.
+	pruneReportInterval = time.Second
 )
 
-// pruned says what rm --batch did, for --json.
+// pruned is the output of rm --batch --json.
 type pruned struct {
 	Zxid         uint64 `json:"zxid"` // of the last transaction
 	Deleted      int64  `json:"deleted"`
 	Transactions int64  `json:"transactions"`
 }
 
-// pruner deletes a tree in steps. A step is a transaction that deletes several subtrees; where that is too much for one it
-// tries half as many, and of a single subtree that is too large first what is below its top.
+// pruner deletes a large subtree in steps. Each step is one transaction that deletes several subtrees. If the
+// transaction is too large, pruner halves the number of subtrees. If a single subtree is too large, it deletes that
+// subtree's children first.
 type pruner struct {
 	c    *client.Client
-	step int // how many subtrees the next transaction is to delete
+	step int // number of subtrees to delete in the next transaction
 	pruned
-	tell func(at string) // after each step
+	report func(at string) // called after each step
 }
 
-// prune is rm --recursive --batch.
+// prune implements rm --recursive --batch.
 func (cmd *rmCmd) prune(ctx context.Context, c *client.Client, con *console) error {
 	if _, err := c.Stat(ctx, cmd.Path, client.Local); err != nil {
 		return err
 	}
 	p := &pruner{c: c, step: 1}
-	told := time.Now()
-	p.tell = func(at string) {
-		if time.Since(told) >= pruneTellEvery && !cmd.JSON {
-			told = time.Now()
+	reported := time.Now()
+	p.report = func(at string) {
+		if time.Since(reported) >= pruneReportInterval && !cmd.JSON {
+			reported = time.Now()
 			fmt.Fprintln(con.err, oneLine(fmt.Sprintf("holt rm: %d znodes deleted so far, now at %s", p.Deleted, at)))
 		}
 	}
 	err := p.remove(ctx, []string{cmd.Path})
 	switch {
 	case err != nil && p.Deleted > 0 && !cmd.JSON:
-		fmt.Fprintf(con.err, "holt rm: %d znodes were deleted, the rest is left: run it again\n", p.Deleted)
+		fmt.Fprintf(con.err, "holt rm: %d znodes were deleted; run the command again to delete the rest\n", p.Deleted)
 		return err
 	case err != nil:
 		return err
@@ -60,7 +61,8 @@ func (cmd *rmCmd) prune(ctx context.Context, c *client.Client, con *console) err
 	return nil
 }
 
-// remove deletes subtrees. It ends early when one of them was gone: others may be, too, and there is a newer list.
+// remove deletes the given subtrees. It returns early if one of them no longer exists, since the list is then out of
+// date and the caller should fetch a new one.
 func (p *pruner) remove(ctx context.Context, paths []string) error {
 	for len(paths) > 0 {
 		n := min(p.step, len(paths))
@@ -72,14 +74,14 @@ func (p *pruner) remove(ctx context.Context, paths []string) error {
 		switch {
 		case err == nil:
 			p.count(done)
-			p.tell(paths[n-1])
+			p.report(paths[n-1])
 			paths, p.step = paths[n:], min(max(p.step, n+n/2+1), pruneOps)
 		case errors.Is(err, client.NoNode):
 			return nil
 		case errors.Is(err, client.TooLarge) && n > 1:
 			p.step = n / 2
 		case errors.Is(err, client.TooLarge):
-			if err := p.below(ctx, paths[0]); err != nil {
+			if err := p.removeChildren(ctx, paths[0]); err != nil {
 				return err
 			}
 		default:
@@ -89,8 +91,9 @@ func (p *pruner) remove(ctx context.Context, paths []string) error {
 	return nil
 }
 
-// below deletes all children of a znode, page by page from the first: what was read is deleted, so the next page is there.
-func (p *pruner) below(ctx context.Context, path string) error {
+// removeChildren deletes all the children of a znode. It always reads the first page, since the previous one has been
+// deleted.
+func (p *pruner) removeChildren(ctx context.Context, path string) error {
 	for {
 		page, err := p.c.Children(ctx, path, client.ChildrenQuery{Limit: pruneOps})
 		switch {
@@ -111,7 +114,7 @@ func (p *pruner) below(ctx context.Context, path string) error {
 	}
 }
 
-// count adds a transaction.
+// count adds a committed transaction to the totals.
 func (p *pruner) count(done *client.TxnDone) {
 	p.Zxid = done.Zxid
 	p.Transactions++

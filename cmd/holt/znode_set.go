@@ -12,16 +12,16 @@ type setCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Path     string `arg:"" help:"The znode." completes:"znode"`
-	Data     string `arg:"" help:"The data: the argument itself, - for standard input, @file for a file, @@x for @x."`
-	Version  *int64 `xor:"when" placeholder:"N" help:"Only if the znode exists with this version."`
-	Tag      string `xor:"when" placeholder:"T" help:"Only if the znode has this tag, as stat prints it: a znode deleted and made again has another."`
-	Create   bool   `xor:"when" help:"Only if the znode does not exist."`
-	Existing bool   `xor:"when" help:"Only if the znode exists."`
-	Parents  bool   `help:"Make missing parents, too, where the znode is made."`
+	Path     string `arg:"" help:"The znode to write." completes:"znode"`
+	Data     string `arg:"" help:"The data. Use - for standard input, @FILE for a file, and @@x for the text @x."`
+	Version  *int64 `xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
+	Tag      string `xor:"when" placeholder:"T" help:"Write only if the znode has this ETag, as printed by holt stat. Unlike a version, an ETag also changes when the znode is deleted and recreated."`
+	Create   bool   `xor:"when" help:"Write only if the znode does not exist."`
+	Existing bool   `xor:"when" help:"Write only if the znode exists."`
+	Parents  bool   `help:"Create missing parents."`
 }
 
-// Run writes the data. It is quiet: the version that was made is in --json.
+// Run writes the data. It prints nothing, except for the new stat with --json.
 func (cmd *setCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
@@ -45,7 +45,7 @@ func (cmd *setCmd) Run(ctx context.Context, con *console) error {
 	}
 	w, err := writer.PutAs(ctx, cmd.Path, data, only, client.Making{Parents: cmd.Parents})
 	if !cmd.Existing && cmd.Version == nil && cmd.Tag == "" {
-		err = parentless(err)
+		err = suggestParents(err)
 	}
 	if err != nil || !cmd.JSON {
 		return cmd.advise(err)
@@ -56,7 +56,7 @@ func (cmd *setCmd) Run(ctx context.Context, con *console) error {
 func (cmd *setCmd) precondition() (client.Precondition, error) {
 	switch {
 	case cmd.Parents && (cmd.Existing || cmd.Version != nil || cmd.Tag != ""):
-		return client.Any(), usagef("--parents is for a znode that is made, not for one that must exist")
+		return client.Any(), usagef("--parents cannot be used with --existing, --version or --tag, which require an existing znode")
 	case cmd.Create:
 		return client.CreateOnly(), nil
 	case cmd.Existing:
@@ -65,19 +65,19 @@ func (cmd *setCmd) precondition() (client.Precondition, error) {
 	return versionOrTag(cmd.Version, cmd.Tag)
 }
 
-// tagForm is what stat prints, or a version alone; quotes optional.
+// tagForm matches an ETag as stat prints it, or a bare version. The quotes are optional.
 var tagForm = regexp.MustCompile(`^("[0-9]+(\.[0-9]+)?"|[0-9]+(\.[0-9]+)?)$`)
 
-// versionOrTag is the precondition of --version and --tag. What can fit no znode is a mistake on the command line, not a
-// precondition that does not hold: a script that reads again and tries again would never end.
+// versionOrTag returns the precondition for --version and --tag. A value that no znode could match is a usage error
+// rather than a failed precondition; otherwise a script that retries failed preconditions would loop forever.
 func versionOrTag(version *int64, tag string) (client.Precondition, error) {
 	switch {
 	case version != nil && *version < 0:
-		return client.Any(), usagef("--version is a number from 0; leave it out for any version")
+		return client.Any(), usagef("--version must not be negative; omit it to accept any version")
 	case version != nil:
 		return client.Version(*version), nil
 	case tag != "" && !tagForm.MatchString(tag):
-		return client.Any(), usagef("--tag %q is not a tag as stat prints it", tag)
+		return client.Any(), usagef("--tag %q is not an ETag as printed by 'holt stat'", tag)
 	case tag != "":
 		return client.Tag(tag), nil
 	}

@@ -15,7 +15,7 @@ type statCmd struct {
 	Path string `arg:"" help:"The znode." completes:"znode"`
 }
 
-// Run prints the stat, aligned.
+// Run prints the znode's metadata.
 func (cmd *statCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
@@ -25,7 +25,7 @@ func (cmd *statCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
-	z, err := c.GetJSON(ctx, cmd.Path, cmd.Consistency) // with the data, since headers do not tell the mode
+	z, err := c.GetJSON(ctx, cmd.Path, cmd.Consistency) // fetches the data too, because the headers lack the mode
 	switch {
 	case err != nil:
 		return err

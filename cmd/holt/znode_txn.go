@@ -15,27 +15,31 @@ type txnCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Ops     string `arg:"" default:"-" help:"The ops, JSON: the argument itself, - for standard input (by default), @file for a file."`
-	Keyless bool   `help:"Without a key: what the ops read beside others that write may be 4 MiB then, not 64 KiB, but an answer that is lost leaves the outcome unknown."`
+	Ops     string `arg:"" default:"-" help:"The operations as JSON. Use - for standard input (the default) and @FILE for a file."`
+	Keyless bool   `help:"Send no idempotency key. A transaction that writes may then read up to 4 MiB instead of 64 KiB, but a lost response leaves the outcome unknown."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed description for --help.
 func (cmd *txnCmd) Help() string {
-	return `The ops are a list, or {"ops": the list}, and are carried out in its order, all or none. Each is one of
+	return `The input is a JSON list of operations, or {"ops": [...]}. They are applied in order and atomically. These are the
+operations, with their optional fields on the right:
 
-  {"op":"create","path":P}         data encoding mode ttl_ms parents
+  {"op":"create","path":P}         data encoding mode ttl_ms parents acl
   {"op":"set","path":P,"data":D}   encoding version czxid
   {"op":"delete","path":P}         version czxid recursive
   {"op":"check","path":P}          version czxid, or absent
   {"op":"check_session"}           owner
-  {"op":"get","path":P}            and children, exists: they see what the ops before them did
+  {"op":"get","path":P}
+  {"op":"children","path":P}
+  {"op":"exists","path":P}
 
-with the fields that it may have beside it; "encoding":"base64" is for data that is no text. A line for each op says what
-came of it, --json prints the answer as it was sent. If one is refused nothing is done, and the exit code is that op's;
-ops are counted from 0.`
+Reads see the effects of earlier operations. Use "encoding":"base64" for binary data.
+
+holt prints one line per operation, or the server's response with --json. If any operation is rejected, none is applied,
+and the exit status reflects that operation's error. Messages number the operations from 0.`
 }
 
-// Run carries the ops out and prints what came of each.
+// Run applies the operations and prints the result of each.
 func (cmd *txnCmd) Run(ctx context.Context, con *console) error {
 	text, err := dataOf(cmd.Ops, con)
 	if err != nil {
@@ -43,7 +47,7 @@ func (cmd *txnCmd) Run(ctx context.Context, con *console) error {
 	}
 	ops, err := parseOps(text)
 	if err != nil {
-		return usageError{fmt.Errorf("the ops are not the JSON that belongs here: %w", err)}
+		return usageError{fmt.Errorf("invalid operations: %w", err)}
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -57,7 +61,7 @@ func (cmd *txnCmd) Run(ctx context.Context, con *console) error {
 	done, err := writer.Txn(ctx, ops)
 	switch {
 	case err != nil:
-		return cmd.refused(err, ops)
+		return cmd.adviseOn(err, ops)
 	case cmd.JSON:
 		_, err = con.out.Write(done.JSON)
 		return err
@@ -70,21 +74,21 @@ func (cmd *txnCmd) Run(ctx context.Context, con *console) error {
 	return nil
 }
 
-// refused adds to an error what to do.
-func (cmd *txnCmd) refused(err error, ops []wire.Op) error {
+// adviseOn adds a suggested next step to the error of a transaction.
+func (cmd *txnCmd) adviseOn(err error, ops []wire.Op) error {
 	var failed *client.Error
 	if errors.As(err, &failed) && failed.Code() == client.TooLarge && failed.Problem.Failed != nil {
 		switch op := ops[*failed.Problem.Failed]; {
 		case op.Op == "delete":
-			return advised{err, "delete it in steps with rm --recursive --batch, which is not atomic", ""}
+			return advised{err, "delete it in steps with 'holt rm --recursive --batch', which is not atomic", ""}
 		case op.Data == nil && !cmd.Keyless:
-			return advised{err, "read less at once, or with --keyless", ""}
+			return advised{err, "read less data in one transaction, or use --keyless", ""}
 		}
 	}
 	return cmd.advise(err)
 }
 
-// client is the one that the flags ask for.
+// client returns a client configured with the session and idempotency flags.
 func (cmd *txnCmd) client(c *client.Client) (*client.Client, error) {
 	if cmd.Keyless && cmd.IdempotencyKey != nil {
 		return nil, usagef("--keyless and --idempotency-key cannot be used together")
@@ -95,7 +99,8 @@ func (cmd *txnCmd) client(c *client.Client) (*client.Client, error) {
 	return cmd.keyed(c)
 }
 
-// parseOps reads a list of ops, or an object with one, as strictly as the server: what is dropped here it could not refuse.
+// parseOps parses a list of operations, or an object that contains one. It is as strict as the server, because the
+// server cannot reject an unknown field that was dropped here.
 func parseOps(text []byte) ([]wire.Op, error) {
 	text = []byte(wire.WithoutMark(string(text)))
 	var txn wire.Txn
@@ -109,7 +114,7 @@ func parseOps(text []byte) ([]wire.Op, error) {
 	return txn.Ops, nil
 }
 
-// printResult prints what came of an op, on a line: names and data quoted.
+// printResult prints the result of one operation on one line, with names and data quoted.
 func printResult(w io.Writer, r wire.TxnResult) error {
 	var b bytes.Buffer
 	b.WriteString(r.Op)

@@ -1,4 +1,4 @@
-// Package atomicfile writes files that are there once they are whole.
+// Package atomicfile replaces files atomically, so that readers never see a partly written file.
 package atomicfile
 
 import (
@@ -11,21 +11,21 @@ import (
 	"path/filepath"
 )
 
-// bufferSize is how much is written to a file at once.
+// bufferSize is the size of the write buffer in bytes.
 const bufferSize = 256 << 10
 
-// Write makes a file that is there once it is whole and on the disk. Until then it has another name, and goes if that never is. One that was
-// there keeps its mode and its owner; a link stays, and what it leads to is written. What is no regular file, such as a pipe, is written
-// into.
+// Write calls write to produce the contents of a file. It writes a temporary file, syncs it and renames it to name. After
+// an error the temporary file is removed. An existing file keeps its mode and owner, and a new one gets mode 0600.
+// Symbolic links are followed and stay in place. Anything that is not a regular file, such as a pipe, is written directly.
 func Write(name string, write func(io.Writer) error) (err error) {
 	if name, err = filepath.Abs(name); err != nil {
 		return err
 	}
-	name, there, err := target(name)
+	name, existing, err := resolveLinks(name)
 	switch {
 	case err != nil:
 		return err
-	case there != nil && !there.Mode().IsRegular():
+	case existing != nil && !existing.Mode().IsRegular():
 		return writeInto(name, write)
 	}
 	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
@@ -38,7 +38,7 @@ func Write(name string, write func(io.Writer) error) (err error) {
 			os.Remove(f.Name())
 		}
 	}()
-	if err := keepOwner(f, there); err != nil {
+	if err := keepOwner(f, existing); err != nil {
 		return err
 	}
 	w := bufio.NewWriterSize(f, bufferSize)
@@ -57,11 +57,11 @@ func Write(name string, write func(io.Writer) error) (err error) {
 	return os.Rename(f.Name(), name)
 }
 
-// maxLinks bounds how many links are followed, one leading to another.
+// maxLinks is the longest chain of symbolic links that is followed.
 const maxLinks = 40
 
-// target is the name behind all links, with what is there; nil if nothing is.
-func target(name string) (string, fs.FileInfo, error) {
+// resolveLinks follows symbolic links and returns the final name. The FileInfo is nil if that file does not exist.
+func resolveLinks(name string) (string, fs.FileInfo, error) {
 	for range maxLinks {
 		info, err := os.Lstat(name)
 		if errors.Is(err, fs.ErrNotExist) {
@@ -79,10 +79,10 @@ func target(name string) (string, fs.FileInfo, error) {
 		}
 		name = to
 	}
-	return "", nil, fmt.Errorf("%s: more than %d links lead on from one another", name, maxLinks)
+	return "", nil, fmt.Errorf("%s: more than %d levels of symbolic links", name, maxLinks)
 }
 
-// writeInto writes to what is there.
+// writeInto writes directly to an existing pipe or device.
 func writeInto(name string, write func(io.Writer) error) error {
 	f, err := os.OpenFile(name, os.O_WRONLY, 0)
 	if err != nil {

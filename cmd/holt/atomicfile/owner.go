@@ -9,16 +9,16 @@ import (
 	"syscall"
 )
 
-// keepOwner gives f the mode and the owner of the file that it will replace.
-func keepOwner(f *os.File, there fs.FileInfo) error {
-	if there == nil {
+// keepOwner gives f the mode and owner of the file that it will replace, if there is one.
+func keepOwner(f *os.File, existing fs.FileInfo) error {
+	if existing == nil {
 		return nil
 	}
-	old, ok := there.Sys().(*syscall.Stat_t)
+	old, ok := existing.Sys().(*syscall.Stat_t)
 	if ok && (int(old.Uid) != os.Geteuid() || int(old.Gid) != os.Getegid()) {
 		if err := f.Chown(int(old.Uid), int(old.Gid)); err != nil {
-			return fmt.Errorf("%s belongs to somebody else, and would not any more: write to standard output instead (%w)", there.Name(), err)
+			return fmt.Errorf("cannot replace %s and keep its owner (%w); run as its owner, or write to standard output", existing.Name(), err)
 		}
 	}
-	return f.Chmod(there.Mode().Perm())
+	return f.Chmod(existing.Mode().Perm())
 }

@@ -5,5 +5,5 @@ import (
 	"os"
 )
 
-// keepOwner leaves f as it is: on Windows a file has its folder's owner and rights.
+// keepOwner does nothing, because on Windows a new file inherits its permissions from the directory.
 func keepOwner(*os.File, fs.FileInfo) error { return nil }

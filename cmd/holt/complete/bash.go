@@ -2,8 +2,9 @@ package complete
 
 import "strings"
 
-// SplitBash splits a command line, which ends at the cursor, into words as bash does. The first is the name of the program, the last may be empty;
-// typed is the last as it stands in the line.
+// SplitBash splits an unfinished command line, which ends at the cursor, into words as bash does. The first word is the
+// program name and the last may be empty. typed is the last word with its original quoting. Open quotes are tolerated,
+// so use SplitBash only for completion and never to run a line.
 func SplitBash(line string) (words []string, typed string) {
 	var word strings.Builder
 	start, inWord, quote := 0, false, byte(0)
@@ -33,11 +34,12 @@ func SplitBash(line string) (words []string, typed string) {
 	return append(words, word.String()), line[start:]
 }
 
-// bashPlain are the characters of ASCII that mean nothing to bash.
+// bashPlain contains the ASCII characters that need no quoting in bash.
 const bashPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/-_.,:=@%+"
 
-// ForBash is what bash is to put in the place of piece, the end of what was typed: for bash a word also begins behind a colon and an equals sign.
-// What it would read as something else is quoted. It is not ok where the word was begun with quotes of another kind.
+// ForBash returns the text with which bash should replace piece in order to complete typed to word. piece is a suffix
+// of typed, because bash also splits words at colons and equals signs. Special characters are escaped with backslashes.
+// ok is false if typed uses a different style of quoting.
 func ForBash(word, typed, piece string) (rest string, ok bool) {
 	var quoted strings.Builder
 	for i := range len(word) {

@@ -1,5 +1,6 @@
-// Package complete says what a word of a command line may become: it reads the description of the verbs that also parses the line, and asks
-// for the paths of znodes. What each shell needs of its own is a small script, which runs holt complete at each Tab.
+// Package complete implements tab completion for holt. It derives subcommands and flags from the kong model that parses
+// the command line, and looks up znode paths through a callback. Each shell has a small script that runs holt complete
+// on every Tab.
 package complete
 
 import (
@@ -9,28 +10,28 @@ import (
 	"github.com/alecthomas/kong"
 )
 
-// Candidate is what a word may become.
+// Candidate is a possible completion of a word.
 type Candidate struct {
 	Word string
-	Help string // shown beside it by shells that do so; may be empty
+	Help string // description, for shells that show one; may be empty
 }
 
-// What an argument or the value of a flag is, in the tag "completes" of its field.
+// Values of the "completes" struct tag, which states the kind of value that an argument or flag takes.
 const (
 	completesZnode = "znode"
 	completesFile  = "file"
 )
 
-// Znodes gives the znodes whose paths begin with word. flags are the values given so far, by the names of their flags.
+// Znodes returns the znode paths that start with word. flags maps the flags typed so far to their values.
 type Znodes func(word string, flags map[string]string) []Candidate
 
-// Line says what the last of words may become. words are those behind the name of the program; the last may be empty. With files the name of a
-// file fits as well, which the shell completes.
+// Line returns the completions of the last word, which may be empty. words excludes the program name. If files is true,
+// the shell should complete file names.
 func Line(program *kong.Node, words []string, znodes Znodes) (found []Candidate, files bool) {
 	if len(words) == 0 {
 		return nil, false
 	}
-	l := &line{verb: program, given: make(map[string]string), znodes: znodes}
+	l := &line{subcommand: program, given: make(map[string]string), znodes: znodes}
 	last := len(words) - 1
 	for _, word := range words[:last] {
 		l.read(word)
@@ -38,17 +39,17 @@ func Line(program *kong.Node, words []string, znodes Znodes) (found []Candidate,
 	return l.complete(words[last])
 }
 
-// line is a command line, as far as it was read.
+// line is the state of parsing a command line.
 type line struct {
-	verb      *kong.Node
-	arguments int               // how many the verb was given
-	given     map[string]string // values of flags, by name
-	awaiting  *kong.Flag        // its value is the next word; nil: it is none's
-	noFlags   bool              // -- was read
-	znodes    Znodes
+	subcommand *kong.Node
+	arguments  int               // number of positional arguments so far
+	given      map[string]string // values of flags, by name
+	awaiting   *kong.Flag        // the flag whose value is the next word, or nil
+	noFlags    bool              // -- has been read
+	znodes     Znodes
 }
 
-// read takes the next word.
+// read consumes the next word.
 func (l *line) read(word string) {
 	switch {
 	case l.awaiting != nil:
@@ -63,9 +64,9 @@ func (l *line) read(word string) {
 }
 
 func (l *line) readArgument(word string) {
-	i := slices.IndexFunc(l.verb.Children, func(v *kong.Node) bool { return v.Name == word })
+	i := slices.IndexFunc(l.subcommand.Children, func(v *kong.Node) bool { return v.Name == word })
 	if l.arguments == 0 && i >= 0 {
-		l.verb = l.verb.Children[i]
+		l.subcommand = l.subcommand.Children[i]
 		return
 	}
 	l.arguments++
@@ -83,7 +84,8 @@ func (l *line) readFlag(word string) {
 	}
 }
 
-// flag is the flag that is called --name or, as the last of several letters, -n; nil if there is none.
+// flag looks up a flag by its long name (--name) or by the last letter of a group of short flags (-ln). It returns nil
+// if there is no such flag.
 func (l *line) flag(name string) *kong.Flag {
 	for _, f := range l.flags() {
 		if name == "--"+f.Name || f.Short != 0 && !strings.HasPrefix(name, "--") && strings.HasSuffix(name, string(f.Short)) {
@@ -93,14 +95,15 @@ func (l *line) flag(name string) *kong.Flag {
 	return nil
 }
 
-// flags are those of the verb. Before a verb stand flags that all clients have.
+// flags returns the flags of the current subcommand. Before a subcommand is typed, it returns those of all subcommands,
+// because common flags may come first.
 func (l *line) flags() []*kong.Flag {
-	verbs := []*kong.Node{l.verb}
-	if l.verb.Type == kong.ApplicationNode {
-		verbs = append(verbs, l.verb.Children...)
+	subcommands := []*kong.Node{l.subcommand}
+	if l.subcommand.Type == kong.ApplicationNode {
+		subcommands = append(subcommands, l.subcommand.Children...)
 	}
 	var all []*kong.Flag
-	for _, v := range verbs {
+	for _, v := range subcommands {
 		for _, group := range v.AllFlags(true) {
 			all = append(all, group...)
 		}
@@ -108,7 +111,7 @@ func (l *line) flags() []*kong.Flag {
 	return all
 }
 
-// complete says what the next word may become.
+// complete returns the completions of word in the current state.
 func (l *line) complete(word string) (found []Candidate, files bool) {
 	name, value, assigned := strings.Cut(word, "=")
 	switch {
@@ -132,13 +135,13 @@ func (l *line) complete(word string) (found []Candidate, files bool) {
 
 func (l *line) completeArgument(word string) (found []Candidate, files bool) {
 	if l.arguments == 0 {
-		for _, v := range l.verb.Children {
+		for _, v := range l.subcommand.Children {
 			if !v.Hidden && strings.HasPrefix(v.Name, word) {
 				found = append(found, Candidate{v.Name, v.Help})
 			}
 		}
 	}
-	taken := l.verb.Positional
+	taken := l.subcommand.Positional
 	switch {
 	case l.arguments < len(taken):
 		return l.values(taken[l.arguments], word)
@@ -148,10 +151,10 @@ func (l *line) completeArgument(word string) (found []Candidate, files bool) {
 	return found, false
 }
 
-// flagNames are the flags that begin with word and were not given yet.
+// flagNames returns the flags that start with word, except those that were already given and cannot be repeated.
 func (l *line) flagNames(word string) (found []Candidate) {
-	if l.verb.Type == kong.ApplicationNode {
-		return nil // the verb comes first
+	if l.subcommand.Type == kong.ApplicationNode {
+		return nil // flags are offered only after the subcommand
 	}
 	for _, f := range l.flags() {
 		_, given := l.given[f.Name]
@@ -162,7 +165,7 @@ func (l *line) flagNames(word string) (found []Candidate) {
 	return found
 }
 
-// values are what an argument or a flag may be.
+// values returns the completions for the value of an argument or flag.
 func (l *line) values(v *kong.Value, word string) (found []Candidate, files bool) {
 	switch {
 	case v.Tag.Get("completes") == completesFile:

@@ -2,7 +2,7 @@ package complete
 
 import _ "embed"
 
-// The scripts that have a shell complete the lines of holt.
+// The completion scripts for each shell.
 var (
 	//go:embed scripts/holt.bash
 	Bash string

@@ -7,12 +7,12 @@ import (
 	"strings"
 )
 
-// keptLines is how many lines the history has.
+// keptLines is the number of lines that remain when the history file is trimmed.
 const keptLines = 1000
 
-// history is term.History's, in a file.
+// history implements term.History and saves the lines in a file.
 type history struct {
-	file  string // "": none
+	file  string // "" keeps the history only in memory
 	lines []string
 }
 
@@ -27,23 +27,24 @@ func openHistory(file string) *history {
 	}
 	text, err := os.ReadFile(h.file)
 	if err != nil {
-		return h // there is none yet
+		return h // the file may not exist yet
 	}
 	h.lines = strings.Split(strings.TrimSuffix(string(text), "\n"), "\n")
-	if len(h.lines) > 2*keptLines { // it only grows at its end
+	if len(h.lines) > 2*keptLines { // Add only appends, so the file is trimmed here
 		h.lines = h.lines[len(h.lines)-keptLines:]
 		_ = os.WriteFile(h.file, []byte(strings.Join(h.lines, "\n")+"\n"), 0o600)
 	}
 	return h
 }
 
-// Len is how many lines there are.
+// Len returns the number of lines.
 func (h *history) Len() int { return len(h.lines) }
 
-// At is a line, 0 the last.
+// At returns a line. Index 0 is the most recent.
 func (h *history) At(i int) string { return h.lines[len(h.lines)-1-i] }
 
-// Add adds a line, unless it is the last again or begins with a space. Who cannot write the file has the lines of now.
+// Add appends a line, unless it repeats the previous line or starts with a space. If the file is not writable, the line
+// is kept only in memory.
 func (h *history) Add(line string) {
 	if line == "" || line[0] == ' ' || len(h.lines) > 0 && h.At(0) == line {
 		return

@@ -1,4 +1,4 @@
-// Package prompt reads lines from a terminal, with a history that outlives the program and words that are completed at Tab.
+// Package prompt reads lines from a terminal, with a persistent history and tab completion.
 package prompt
 
 import (
@@ -12,20 +12,21 @@ import (
 	"holt/cmd/holt/complete"
 )
 
-// Prompt reads lines.
+// Prompt is an interactive line editor.
 type Prompt struct {
 	in       *os.File
 	terminal *term.Terminal
-	ready    bool // a Tab brought nothing new, so the next shows what there is
+	afterTab bool // the previous key was Tab, so another Tab lists the candidates
 
-	// candidates are what the last word of a line may become.
+	// candidates returns the completions of the last word of a line.
 	candidates func(line string) []string
 }
 
-// Usable says whether somebody types at this file.
+// Usable reports whether in is a terminal.
 func Usable(in *os.File) bool { return term.IsTerminal(int(in.Fd())) }
 
-// New reads from a terminal behind a prompt. History is the file of earlier lines; where it cannot be used there are only those of now.
+// New returns a Prompt that reads from the terminal in. history is the path of the history file. If the file cannot be
+// used, the history is kept only in memory.
 func New(in, out *os.File, prompt, history string, candidates func(line string) []string) *Prompt {
 	p := newPrompt(in, out, prompt, history, candidates)
 	p.in = in
@@ -37,13 +38,13 @@ func newPrompt(in io.Reader, out io.Writer, prompt, history string, candidates f
 	p.terminal = term.NewTerminal(struct {
 		io.Reader
 		io.Writer
-	}{keys{in}, out}, prompt)
+	}{interruptFilter{in}, out}, prompt)
 	p.terminal.History = openHistory(history)
 	p.terminal.AutoCompleteCallback = p.complete
 	return p
 }
 
-// Read gives the next line, io.EOF behind the last. While it reads, the terminal sends keys as they are typed.
+// Read returns the next line, or io.EOF at the end of the input. The terminal is in raw mode during the call.
 func (p *Prompt) Read(ctx context.Context) (string, error) {
 	was, err := term.MakeRaw(int(p.in.Fd()))
 	if err != nil {
@@ -51,7 +52,7 @@ func (p *Prompt) Read(ctx context.Context) (string, error) {
 	}
 	defer func() { _ = term.Restore(int(p.in.Fd()), was) }()
 	if width, height, err := term.GetSize(int(p.in.Fd())); err == nil && width > 0 {
-		_ = p.terminal.SetSize(width, height) // or lines break elsewhere
+		_ = p.terminal.SetSize(width, height) // so that long lines wrap at the right column
 	}
 	type read struct {
 		line string
@@ -73,13 +74,13 @@ func (p *Prompt) Read(ctx context.Context) (string, error) {
 	}
 }
 
-// keys are those that are typed. The terminal would take Ctrl-C for the end: here it drops the line.
-type keys struct{ in io.Reader }
+// interruptFilter makes Ctrl-C discard the current line. term.Terminal would treat it as the end of the input.
+type interruptFilter struct{ in io.Reader }
 
-// dropLine goes to the end of the line, deletes all of it and ends it.
+// dropLine is Ctrl-E, Ctrl-U, Enter: move to the end of the line, erase the line and submit it.
 const dropLine = "\x05\x15\r"
 
-func (k keys) Read(b []byte) (int, error) {
+func (k interruptFilter) Read(b []byte) (int, error) {
 	if len(b) < len(dropLine) {
 		return k.in.Read(b)
 	}
@@ -87,10 +88,10 @@ func (k keys) Read(b []byte) (int, error) {
 	return copy(b, strings.ReplaceAll(string(b[:n]), "\x03", dropLine)), err
 }
 
-// complete completes the word before the cursor at Tab.
+// complete handles Tab by completing the word before the cursor.
 func (p *Prompt) complete(line string, pos int, key rune) (string, int, bool) {
 	if key != '\t' {
-		p.ready = false
+		p.afterTab = false
 		return "", 0, false
 	}
 	_, typed := complete.SplitBash(line[:pos])
@@ -100,7 +101,7 @@ func (p *Prompt) complete(line string, pos int, key rune) (string, int, bool) {
 			words = append(words, quoted)
 		}
 	}
-	word := common(words)
+	word := commonPrefix(words)
 	switch {
 	case len(words) == 0:
 		return line, pos, true
@@ -108,16 +109,16 @@ func (p *Prompt) complete(line string, pos int, key rune) (string, int, bool) {
 		word = words[1]
 	case len(words) == 1:
 		word += " "
-	case word == typed && p.ready:
+	case word == typed && p.afterTab:
 		_, _ = io.WriteString(p.terminal, strings.Join(words, "  ")+"\n")
 	}
-	p.ready = true
+	p.afterTab = true
 	begun := line[:pos-len(typed)] + word
 	return begun + line[pos:], len(begun), true
 }
 
-// common is what all words begin with.
-func common(words []string) string {
+// commonPrefix returns the longest common prefix of words.
+func commonPrefix(words []string) string {
 	if len(words) == 0 {
 		return ""
 	}

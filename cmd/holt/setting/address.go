@@ -8,7 +8,7 @@ import (
 	"unicode"
 )
 
-// CheckAddr refuses what is not host:port, or has a port there cannot be.
+// CheckAddr returns an error unless addr is host:port with a valid port.
 func CheckAddr(addr string) error {
 	_, port, err := net.SplitHostPort(addr)
 	if err == nil {
@@ -20,12 +20,13 @@ func CheckAddr(addr string) error {
 	return nil
 }
 
-// HasBlank says whether there is a space or a control character in s, which no name and no address has.
+// HasBlank reports whether s contains whitespace or a control character, neither of which is valid in a name or
+// address.
 func HasBlank(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) })
 }
 
-// CheckURL refuses what is not the URL of a server.
+// CheckURL returns an error unless s is an http or https URL with a host.
 func CheckURL(s string) error {
 	if u, err := url.Parse(s); err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || HasBlank(s) {
 		return fmt.Errorf("%q is not an http URL", s)
@@ -33,17 +34,17 @@ func CheckURL(s string) error {
 	return nil
 }
 
-// Unspecified says whether an address names no machine: it is only good to listen at.
+// Unspecified reports whether addr has a wildcard host, which can be listened on but not dialled.
 func Unspecified(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return false // CheckAddr refuses it, or it has no port
+		return false // CheckAddr reports malformed addresses
 	}
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()
 }
 
-// Dialable is where this machine reaches what listens at addr, which may be all its addresses.
+// Dialable returns the address at which this machine reaches a listener on addr. A wildcard host becomes 127.0.0.1.
 func Dialable(addr string) string {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

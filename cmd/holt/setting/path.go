@@ -5,7 +5,8 @@ import (
 	"unicode"
 )
 
-// OddPath says what of a path was hardly meant, "" if nothing: env files keep quotes, editors leave line ends, and only a shell expands ~.
+// OddPath describes a likely mistake in a path, or returns "" if it finds none. Such mistakes arise because env files
+// keep quotes, editors add line endings, and only a shell expands ~.
 func OddPath(path string) string {
 	switch {
 	case strings.HasPrefix(path, ByteOrderMark):
@@ -13,20 +14,20 @@ func OddPath(path string) string {
 	case Quoted(strings.TrimSpace(path)):
 		return "has quotes around it"
 	case strings.HasPrefix(path, "~"):
-		return "begins with ~, which means nothing here"
+		return "begins with ~, which only a shell expands"
 	}
 	for _, r := range path {
 		if unicode.IsControl(r) {
-			return "has " + controlName(r) + " in it"
+			return "contains " + controlName(r)
 		}
 	}
 	if strings.TrimSpace(path) != path {
-		return "has a space at its end"
+		return "starts or ends with a space"
 	}
 	return ""
 }
 
-// PathHint is what to add to an error where nothing is found at a path: "" unless the path is odd.
+// PathHint returns a suffix for a "not found" error that points out a likely mistake in the path, or "".
 func PathHint(path string) string {
 	if odd := OddPath(path); odd != "" {
 		return "; the path " + odd

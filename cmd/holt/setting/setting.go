@@ -1,5 +1,6 @@
-// Package setting reads what people set: by a variable, a flag or a file, it is read alike. Text is taken as it was meant, without what
-// editors, shells and env files leave around it, and what cannot be meant is refused by a sentence that never shows the value.
+// Package setting parses configuration values in the same way whether they come from an environment variable, a flag or
+// a file. It strips the whitespace and byte-order marks that editors, shells and env files add. The errors of Read
+// never include the value, which may be a secret.
 package setting
 
 import (
@@ -12,18 +13,19 @@ import (
 	"unicode"
 )
 
-// How the text of a setting is read, in the tag "reads" of its field. Without one it is a word: no quotes belong to it.
+// Values of the "reads" struct tag, which selects how a setting is parsed. A field without the tag is a single word,
+// and surrounding quotes are an error.
 const (
-	readsName   = "name"   // quotes are judged by whoever reads it
-	readsLine   = "line"   // for people: quotes are meant
-	readsPath   = "path"   // as it is; see OddPath
-	readsSecret = "secret" // as it is
+	readsName   = "name"   // the consumer decides whether quotes are valid
+	readsLine   = "line"   // free text, in which quotes are kept
+	readsPath   = "path"   // taken verbatim; see OddPath
+	readsSecret = "secret" // taken verbatim
 )
 
-// ByteOrderMark begins what some editors save.
+// ByteOrderMark is the prefix that some editors add to UTF-8 files.
 const ByteOrderMark = "\uFEFF"
 
-// Read puts the text of a setting into its field of a configuration; reads is the field's tag of that name.
+// Read parses text and stores the value in field. reads is the field's "reads" tag.
 func Read(text, reads string, field reflect.Value) error {
 	if reads == readsPath || reads == readsSecret {
 		field.SetString(text)
@@ -31,7 +33,7 @@ func Read(text, reads string, field reflect.Value) error {
 	}
 	if field.Kind() == reflect.Slice {
 		for _, item := range List(text) {
-			item, err := plain(item, reads)
+			item, err := clean(item, reads)
 			if err != nil {
 				return err
 			}
@@ -39,7 +41,7 @@ func Read(text, reads string, field reflect.Value) error {
 		}
 		return nil
 	}
-	text, err := plain(text, reads)
+	text, err := clean(text, reads)
 	if err != nil {
 		return err
 	}
@@ -75,24 +77,24 @@ func Read(text, reads string, field reflect.Value) error {
 
 var errNotANumber = errors.New("is not a whole number in range")
 
-// Word is the text of a single word, such as an address, as it was meant.
-func Word(text string) (string, error) { return plain(text, "") }
+// Word cleans up a single-word value, such as an address.
+func Word(text string) (string, error) { return clean(text, "") }
 
-// plain is text without a byte-order mark and without space at its ends.
-func plain(text, reads string) (string, error) {
+// clean strips a byte-order mark and surrounding whitespace. It rejects control characters, and quotes around a word.
+func clean(text, reads string) (string, error) {
 	text = strings.TrimSpace(strings.TrimPrefix(text, ByteOrderMark))
 	for _, r := range text {
 		if unicode.IsControl(r) {
-			return "", fmt.Errorf("has %s in it", controlName(r))
+			return "", fmt.Errorf("contains %s", controlName(r))
 		}
 	}
 	if reads == "" && Quoted(text) {
-		return "", errors.New("has quotes around it: leave them out, as env files keep them")
+		return "", errors.New("has quotes around it: remove them, because an env file makes them part of the value")
 	}
 	return text, nil
 }
 
-// controlName is what people call a control character.
+// controlName describes a control character for an error message.
 func controlName(r rune) string {
 	switch r {
 	case '\t':
@@ -107,12 +109,12 @@ func controlName(r rune) string {
 	return fmt.Sprintf("the control character %U", r)
 }
 
-// Quoted says whether there are quotes around s.
+// Quoted reports whether s is enclosed in matching quotes.
 func Quoted(s string) bool {
 	return len(s) > 1 && (s[0] == '"' || s[0] == '\'') && s[len(s)-1] == s[0]
 }
 
-// List has the items of a list, with commas between them. Space around them, and commas behind which nothing comes, mean nothing.
+// List splits a comma-separated list. It trims each item and drops empty ones.
 func List(text string) (items []string) {
 	for item := range strings.SplitSeq(strings.TrimPrefix(text, ByteOrderMark), ",") {
 		if item = strings.TrimSpace(item); item != "" {
@@ -122,7 +124,7 @@ func List(text string) (items []string) {
 	return items
 }
 
-// decimal takes the zeros away that would make a number octal: nobody means that. 0x10 stays what it is.
+// decimal strips leading zeros, so that 010 is ten rather than an octal eight. A prefix such as 0x is kept.
 func decimal(s string) string {
 	sign := ""
 	if s != "" && (s[0] == '-' || s[0] == '+') {

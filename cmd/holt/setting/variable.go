@@ -7,10 +7,10 @@ import (
 	"strings"
 )
 
-// prefix of all variables.
+// prefix starts the name of every environment variable.
 const prefix = "HOLT_"
 
-// Flag is the name of the flag that sets a field, as kong makes it.
+// Flag returns the name that kong gives to the flag for a field.
 func Flag(f reflect.StructField) string {
 	if name := f.Tag.Get("name"); name != "" {
 		return name
@@ -25,13 +25,13 @@ func Flag(f reflect.StructField) string {
 	return strings.ToLower(b.String())
 }
 
-// Variable is the name of the variable that sets a field.
+// Variable returns the name of the environment variable for a field.
 func Variable(f reflect.StructField) string {
 	return prefix + strings.ToUpper(strings.ReplaceAll(Flag(f), "-", "_"))
 }
 
-// CheckSpelling refuses a variable that nearly spells a known one: whoever set it counts on it. Others that begin alike are somebody
-// else's, such as those that Kubernetes sets for a service called holt.
+// CheckSpelling returns an error for a variable that looks like a misspelling of a known one, since the user expects it
+// to take effect. Other HOLT_ variables are allowed, such as those that Kubernetes sets for a service named holt.
 func CheckSpelling(environ, known []string) error {
 	for _, kv := range environ {
 		name, value, _ := strings.Cut(kv, "=")
@@ -39,13 +39,14 @@ func CheckSpelling(environ, known []string) error {
 			continue
 		}
 		if meant := nearest(name, known); meant != "" {
-			return fmt.Errorf("there is no variable %s: is %s meant?", name, meant)
+			return fmt.Errorf("unknown variable %s: did you mean %s?", name, meant)
 		}
 	}
 	return nil
 }
 
-// nearest is the known variable that name is a misspelling of, "" if it is of none: a letter in four may be wrong, or words be left out.
+// nearest returns the known variable that name is a misspelling of, or "". A misspelling has at most one wrong letter
+// in four, or omits whole words.
 func nearest(name string, known []string) string {
 	word := strings.TrimPrefix(name, prefix)
 	best, least := "", max(1, len(word)/4)+1
@@ -58,15 +59,15 @@ func nearest(name string, known []string) string {
 		return best
 	}
 	for _, k := range known {
-		if within(strings.Split(word, "_"), strings.Split(strings.TrimPrefix(k, prefix), "_")) {
+		if isSubsequence(strings.Split(word, "_"), strings.Split(strings.TrimPrefix(k, prefix), "_")) {
 			return k
 		}
 	}
 	return ""
 }
 
-// within says whether all words are among others, in their order.
-func within(words, others []string) bool {
+// isSubsequence reports whether all of words appear in others, in the same order.
+func isSubsequence(words, others []string) bool {
 	for _, o := range others {
 		if len(words) > 0 && words[0] == o {
 			words = words[1:]
@@ -75,7 +76,7 @@ func within(words, others []string) bool {
 	return len(words) == 0
 }
 
-// distance is how many letters are wrong, missing, too many, or changed places with the next one.
+// distance returns the edit distance, counting substitutions, insertions, deletions and swaps of adjacent letters.
 func distance(a, b string) int {
 	before, last := make([]int, len(b)+1), make([]int, len(b)+1)
 	for j := range last {

@@ -1,7 +1,8 @@
-// Package users is the list of who may log in: a file with a line for each, name:hash. The hashes are bcrypt's, so that htpasswd -B writes such a
-// file as well. Lines that are empty or begin with # say nothing.
+// Package users reads and writes the users file, which has one name:hash line for each user who may log in. The hashes
+// use bcrypt, so htpasswd -B can write the file too. Empty lines and lines that start with # are ignored.
 //
-// Whoever reads the list looks at the file again, so that a change counts within lookEvery; one that cannot be read leaves the list as it was.
+// Lookups check the file for changes, at most once per second. If the changed file cannot be read, the previous users
+// stay in effect.
 package users
 
 import (
@@ -21,33 +22,34 @@ import (
 	"holt/raftfsm/acl"
 )
 
-// Limits of the list.
+// Limits of the users file.
 const (
-	// MaxFileBytes bounds the file.
+	// MaxFileBytes is the maximum size of the file.
 	MaxFileBytes = 16 << 20
-	// MaxPasswordBytes bounds a password: bcrypt looks at no more of it.
+	// MaxPasswordBytes is the maximum length of a password. bcrypt would ignore any further bytes.
 	MaxPasswordBytes = 72
-	// MaxCost bounds how slow a hash may be. At each step it takes twice as long: 10, which is what new ones have, takes about 50 ms, 14 a second.
+	// MaxCost is the highest bcrypt cost allowed. Each step doubles the time: cost 10, which new hashes use, takes
+	// about 50 ms, and cost 14 about a second.
 	MaxCost = 14
 
-	// lookEvery is between two looks at the file.
-	lookEvery = time.Second
+	// reloadInterval is the minimum interval between checks of the file for changes.
+	reloadInterval = time.Second
 )
 
-// List is a list that is read from a file. Its methods may be called from many goroutines.
+// List holds the contents of a users file. It is safe for concurrent use.
 type List struct {
 	path string
 	log  *slog.Logger
 
-	mu     sync.Mutex // guards what follows
-	hashes map[string]string
-	file   os.FileInfo // as it was read
-	looked time.Time
+	mu      sync.Mutex // guards the fields below
+	hashes  map[string]string
+	file    os.FileInfo // the file as it was when last read
+	checked time.Time
 }
 
-// Open reads the list of a file. The log is told when it is read again.
+// Open reads a users file. Later reloads are reported to log.
 func Open(path string, log *slog.Logger) (*List, error) {
-	l := &List{path: path, log: log, looked: time.Now()}
+	l := &List{path: path, log: log, checked: time.Now()}
 	info, err := os.Stat(path)
 	if err == nil {
 		err = l.read(info)
@@ -55,7 +57,7 @@ func Open(path string, log *slog.Logger) (*List, error) {
 	return l, err
 }
 
-// read reads the file; mu is held, or nobody else knows l.
+// read loads the file. The caller holds mu, unless l is not shared yet.
 func (l *List) read(info os.FileInfo) error {
 	text, err := readFile(l.path)
 	if err != nil {
@@ -77,18 +79,18 @@ func readFile(path string) ([]byte, error) {
 	defer f.Close()
 	text, err := io.ReadAll(io.LimitReader(f, MaxFileBytes+1))
 	if err == nil && len(text) > MaxFileBytes {
-		err = fmt.Errorf("%s has more than %d bytes", path, MaxFileBytes)
+		err = fmt.Errorf("%s is larger than %d bytes", path, MaxFileBytes)
 	}
 	return text, err
 }
 
-// parse reads the lines. Errors name a line, and never what is in it.
+// parse maps user names to hashes. Its errors give a line number but never the contents of the line.
 func parse(text []byte) (map[string]string, error) {
 	hashes := make(map[string]string)
 	n := 0
 	for line := range bytes.Lines(text) {
 		n++
-		name, hash, ok := cut(line)
+		name, hash, ok := splitLine(line)
 		if !ok {
 			continue
 		}
@@ -97,19 +99,19 @@ func parse(text []byte) (map[string]string, error) {
 		case acl.CheckUser(name) != "":
 			return nil, fmt.Errorf("line %d: %s", n, acl.CheckUser(name))
 		case err != nil:
-			return nil, fmt.Errorf("line %d: what follows the name is no hash of bcrypt's, as holt user add and htpasswd -B write it", n)
+			return nil, fmt.Errorf("line %d: the name is not followed by a bcrypt hash; create one with 'holt user add' or 'htpasswd -B'", n)
 		case cost > MaxCost:
-			return nil, fmt.Errorf("line %d: the hash has the cost %d, %d is the limit", n, cost, MaxCost)
+			return nil, fmt.Errorf("line %d: the bcrypt cost %d exceeds the limit of %d", n, cost, MaxCost)
 		case hashes[name] != "":
-			return nil, fmt.Errorf("line %d: the same user is there twice", n)
+			return nil, fmt.Errorf("line %d: the user is listed twice", n)
 		}
 		hashes[name] = hash
 	}
 	return hashes, nil
 }
 
-// cut is a line's name and hash; false of one that says nothing.
-func cut(line []byte) (name, hash string, ok bool) {
+// splitLine returns the name and hash on a line. ok is false for an empty line or a comment.
+func splitLine(line []byte) (name, hash string, ok bool) {
 	text := strings.TrimSpace(string(line))
 	if text == "" || text[0] == '#' {
 		return "", "", false
@@ -118,19 +120,19 @@ func cut(line []byte) (name, hash string, ok bool) {
 	return name, hash, true
 }
 
-// Hash is what is kept of a user's password, "" if there is no such user.
+// Hash returns the user's password hash, or "" if there is no such user.
 func (l *List) Hash(user string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if time.Since(l.looked) >= lookEvery {
-		l.look()
-		l.looked = time.Now()
+	if time.Since(l.checked) >= reloadInterval {
+		l.reloadIfChanged()
+		l.checked = time.Now()
 	}
 	return l.hashes[user]
 }
 
-// look reads the file again if it is another; mu is held.
-func (l *List) look() {
+// reloadIfChanged reads the file again if it has changed. The caller holds mu.
+func (l *List) reloadIfChanged() {
 	info, err := os.Stat(l.path)
 	if err == nil && os.SameFile(info, l.file) && info.ModTime().Equal(l.file.ModTime()) && info.Size() == l.file.Size() {
 		return
@@ -140,14 +142,14 @@ func (l *List) look() {
 		err = l.read(info)
 	}
 	if err != nil {
-		l.log.Warn("the list of users cannot be read: it stays as it was", "error", err)
+		l.log.Warn("cannot reload the users file; keeping the previous users", "error", err)
 		return
 	}
-	l.log.Info("the list of users was read again", "users", len(l.hashes), "before", before)
+	l.log.Info("reloaded the users file", "users", len(l.hashes), "before", before)
 }
 
-// nobody is a hash that no password is known for.
-var nobody = sync.OnceValue(func() []byte {
+// dummyHash is compared in place of an unknown user's hash, only to take the same amount of time.
+var dummyHash = sync.OnceValue(func() []byte {
 	hash, err := bcrypt.GenerateFromPassword([]byte("nobody"), bcrypt.DefaultCost)
 	if err != nil {
 		panic("users: " + err.Error())
@@ -155,27 +157,27 @@ var nobody = sync.OnceValue(func() []byte {
 	return hash
 })
 
-// Fits says whether a hash is that of a password. It takes long on purpose, also for "", which fits none: nobody can tell by the time who is on the
-// list.
+// Fits reports whether password matches hash. The empty hash of an unknown user matches no password but takes as long
+// as a real one, so that timing does not reveal which users exist.
 func (l *List) Fits(hash, password string) bool {
 	if hash == "" {
-		_ = bcrypt.CompareHashAndPassword(nobody(), []byte(password))
+		_ = bcrypt.CompareHashAndPassword(dummyHash(), []byte(password))
 		return false
 	}
 	return len(password) <= MaxPasswordBytes && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
 }
 
-// Set gives a user a password, in a file that is made if there is none. All other lines stay as they are.
+// Set sets a user's password, creating the file if necessary. All other lines are preserved.
 func Set(path, user, password string) (added bool, err error) {
 	if why := acl.CheckUser(user); why != "" {
 		return false, errors.New(why)
 	}
 	if strings.TrimSpace(user) != user || strings.HasPrefix(user, "#") {
-		return false, errors.New("the name of a user on the list neither begins with # nor has space around it")
+		return false, errors.New("a user name must not start with # or have leading or trailing spaces")
 	}
 	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
 	if errors.Is(err, bcrypt.ErrPasswordTooLong) {
-		return false, fmt.Errorf("a password has at most %d bytes", MaxPasswordBytes)
+		return false, fmt.Errorf("a password must not be longer than %d bytes", MaxPasswordBytes)
 	}
 	if err != nil {
 		return false, err
@@ -191,11 +193,11 @@ func Set(path, user, password string) (added bool, err error) {
 	return added, atomicfile.Write(path, func(w io.Writer) error { _, err := w.Write(text); return err })
 }
 
-// replace puts a line in the place of that of a user, or behind all others.
+// replace replaces the user's line, or appends the line if the user is new.
 func replace(text []byte, user, line string) (out []byte, added bool) {
 	added = true
 	for old := range bytes.Lines(text) {
-		if name, _, ok := cut(old); ok && name == user {
+		if name, _, ok := splitLine(old); ok && name == user {
 			out, added = append(out, line...), false
 			continue
 		}

@@ -45,7 +45,7 @@ func TestAListIsReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	old := l.Hash("bob")
-	look := func() string { l.looked = time.Time{}; return l.Hash("bob") }
+	look := func() string { l.checked = time.Time{}; return l.Hash("bob") }
 	if look() != old {
 		t.Error("nothing has changed")
 	}

@@ -1,16 +1,16 @@
-# bash completion for holt. Into this shell: source <(holt completion bash)
+# bash completion for holt. To load it: source <(holt completion bash)
 
 _holt() {
 	local word
 	COMPREPLY=()
 	while IFS= read -r word; do
 		if [ "$word" = :files ]; then
-			return # -o default completes their names
+			return # -o default makes bash complete file names
 		fi
 		COMPREPLY+=("$word")
 	done < <("${1/#\~\//$HOME/}" complete bash -- "${COMP_LINE:0:COMP_POINT}" "$2" 2>/dev/null)
 	if [ ${#COMPREPLY[@]} = 0 ]; then
-		compopt +o default 2>/dev/null # which bash 3 does not have
+		compopt +o default 2>/dev/null # bash 3 has no compopt
 	fi
 }
 

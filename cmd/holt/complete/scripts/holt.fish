@@ -1,4 +1,4 @@
-# fish completion for holt. Into this shell: holt completion fish | source
+# fish completion for holt. To load it: holt completion fish | source
 
 function __holt_complete
     set -l words (commandline -opc)

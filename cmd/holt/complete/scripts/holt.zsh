@@ -1,5 +1,5 @@
 #compdef holt
-# zsh completion for holt. Into this shell: source <(holt completion zsh), after compinit
+# zsh completion for holt. To load it: source <(holt completion zsh), after compinit
 
 _holt() {
 	local word text
