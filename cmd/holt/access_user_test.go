@@ -13,11 +13,11 @@ import (
 func TestUsersAndDigests(t *testing.T) {
 	list := filepath.Join(t.TempDir(), "users")
 	out, _ := ends(t, exitDone, "secret\n", "user", "add", "bob", "--users-file", list)
-	if out != "bob is added in "+list+"\n" {
+	if out != "added bob to "+list+"\n" {
 		t.Errorf("printed %q", out)
 	}
 	t.Setenv("HOLT_USERS_FILE", list)
-	if out, _ = ends(t, exitDone, "better", "user", "add", "bob"); !strings.HasPrefix(out, "bob has another password") {
+	if out, _ = ends(t, exitDone, "better", "user", "add", "bob"); !strings.HasPrefix(out, "changed the password of bob") {
 		t.Errorf("printed %q", out)
 	}
 	l, err := users.Open(list, slog.New(slog.DiscardHandler))

@@ -20,7 +20,7 @@ func TestAMisspeltVariableIsRefusedAndNobodyElses(t *testing.T) {
 		"HOLT_VERSION": "", "HOLT_CPUS": "", "HOLT_TEST_KILLS": "", "HOLTER_ENDPOINT": "", "HOLT_EVENT": "", "HOLT_ZXID": "",
 	} {
 		err := setting.CheckSpelling([]string{"PATH=/bin", name + "=tcp://10.0.0.1:7070"}, knownVariables())
-		if (err != nil) != (meant != "") || err != nil && (!strings.Contains(err.Error(), name+":") || !strings.Contains(err.Error(), "is "+meant+" meant")) {
+		if (err != nil) != (meant != "") || err != nil && (!strings.Contains(err.Error(), name+":") || !strings.Contains(err.Error(), "did you mean "+meant+"?")) {
 			t.Errorf("%s: %v, want %q", name, err, meant)
 		}
 	}

@@ -33,7 +33,7 @@ func TestHealth(t *testing.T) {
 		{"0.0.0.0:" + port, none, "health", apitest.Faults{}, 0, "ok"},
 		{":" + port, none, "health --live", sick, 0, "ok"},
 		{addr, none, "health", sick, 1, "holt health: status 503: failing: leader (there is none)"},
-		{addr, none, "health " + other.URL, apitest.Faults{}, 1, "status 404: no answer of holt's"},
+		{addr, none, "health " + other.URL, apitest.Faults{}, 1, "status 404: the response did not come from holt"},
 		{addr, none, "health " + none, apitest.Faults{}, 1, "connection refused"},
 		{"", addr, "health", apitest.Faults{}, 0, "ok"},
 		{"", none + "," + s.URL + "/", "health", apitest.Faults{}, 0, "ok"},
@@ -61,7 +61,7 @@ func TestHealthWaitsThreeSeconds(t *testing.T) {
 	defer l.Close()
 	begun := time.Now()
 	exit, _, said := holt(t.Context(), "", "health", "http://"+l.Addr().String())
-	if took := time.Since(begun); exit != 1 || took > 2*healthWait || !strings.Contains(said, "no answer from http://"+l.Addr().String()+"/readyz within 3s") {
+	if took := time.Since(begun); exit != 1 || took > 2*healthWait || !strings.Contains(said, "no response from http://"+l.Addr().String()+"/readyz within 3s") {
 		t.Errorf("exit %d after %v: %s", exit, took, said)
 	}
 }

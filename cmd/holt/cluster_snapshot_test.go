@@ -43,7 +43,7 @@ func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
 		t.Error("on standard output it is another")
 	}
 	for _, in := range [][2]string{{file, ""}, {"-", string(b)}} {
-		if out, _ := ends(t, exitDone, in[1], "snapshot", "verify", in[0]); !strings.Contains(out, "is whole") {
+		if out, _ := ends(t, exitDone, in[1], "snapshot", "verify", in[0]); !strings.Contains(out, "is intact") {
 			t.Error(out)
 		}
 	}

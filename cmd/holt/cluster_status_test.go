@@ -27,7 +27,7 @@ func TestStatusOfAClusterThatIsWell(t *testing.T) {
 		},
 	})
 	exit, out, err := holt(t.Context(), "", "status")
-	want := "leader n1, term 1, zxid 3; 2 of 2 voters answer, 2 are a majority; as member n1 knows it\n" +
+	want := "leader n1, term 1, zxid 3; 2 of 2 voters reachable, quorum is 2; according to member n1\n" +
 		"MEMBER +ROLE +STATE +ZXID +LAG +ZNODES +SESSIONS +STREAMS +DISK FREE +LAST SNAPSHOT +VERSION +UP\n" +
 		`n1 +leader +ready +3 +0 +4 +2 +3 +1.0 GiB +\d+[dhms]\d*[hms]? ago +test +0s` + "\n" +
 		`n2 +follower +ready +3 +0 +0 +0 +0 +1.5 GiB +none +v2 +1d1h` + "\n" +
@@ -54,10 +54,10 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 		{"a", func(*wire.MemberReport) {}, nil},
 		{"a", func(m *wire.MemberReport) { m.Lag = 1000 }, nil},
 		{"", func(*wire.MemberReport) {}, []string{"there is no leader"}},
-		{"a", func(m *wire.MemberReport) { m.Reachable, m.Ready = false, false }, []string{"member b does not answer"}},
+		{"a", func(m *wire.MemberReport) { m.Reachable, m.Ready = false, false }, []string{"member b is unreachable"}},
 		{"a", func(m *wire.MemberReport) { m.Ready = false }, []string{"member b is not ready"}},
 		{"a", func(m *wire.MemberReport) { m.Lag = 1001 }, []string{"member b is 1001 transactions behind"}},
-		{"", func(m *wire.MemberReport) { m.DiskFull, m.DiskFreeBytes = true, 1000 }, []string{"there is no leader", "the disk of member b is nearly full, 1000 B are left"}},
+		{"", func(m *wire.MemberReport) { m.DiskFull, m.DiskFreeBytes = true, 1000 }, []string{"there is no leader", "the disk of member b is nearly full (1000 B free)"}},
 	} {
 		r := &wire.ClusterReport{Leader: c.leader, Members: []wire.MemberReport{member("a", func(*wire.MemberReport) {}), member("b", c.change)}}
 		if got := clusterProblems(r); !slices.Equal(got, c.want) {
@@ -71,8 +71,8 @@ func TestStatusSaysWhatIsWrong(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{NoLeader: true, Others: []httpapi.Member{{ID: "n2", RaftAddr: "old:7071", Voter: true}}})
 	exit, out, err := holt(t.Context(), "", "status")
-	if exit != exitFailed || err != "holt status: there is no leader; member n2 does not answer; "+
-		"member n1 looks for n2 at old:7071: start those that are down; if they have moved, holt readdress --help says what to do\n" || !strings.Contains(out, "n2      follower  no answer  -") {
+	if exit != exitFailed || err != "holt status: there is no leader; member n2 is unreachable; "+
+		"member n1 cannot reach n2 at old:7071: start the members that are down or, if they have moved, see 'holt readdress --help'\n" || !strings.Contains(out, "n2      follower  no answer  -") {
 		t.Errorf("exit %d, said %q, printed\n%s", exit, err, out)
 	}
 }

@@ -19,18 +19,18 @@ func TestClusterVerbs(t *testing.T) {
 		exit      int
 		err       string
 	}{
-		{args: "cluster add n2 n2:7071 http://n2:7070", out: "n2 is a member and votes\n"},
+		{args: "cluster add n2 n2:7071 http://n2:7070", out: "n2 is a voting member\n"},
 		{args: "cluster add n2 n2:7072 http://n2:7070 --observer", out: "n2 is an observer\n"},
 		{args: "cluster", out: "leader n1,.*\nMEMBER .*\nn1 +leader .*\nn3 +joining +http://n3:7070 +n3:7071\nn2 +observer +http://n2:7070 +n2:7072\n"},
-		{args: "cluster promote n2", out: "n2 is a member and votes\n"},
+		{args: "cluster promote n2", out: "n2 is a voting member\n"},
 		{args: "cluster status", out: "(.*\n)*n2 +follower +http://n2:7070 +n2:7072\n"},
 		{args: "cluster demote n2 --json", out: `{"name":"n1",.*{"id":"n2",.*"voter":false,"observer":true,.*}\n`},
-		{args: "cluster promote n9", exit: exitNotFound, err: `holt cluster promote: there is no member "n9" (no_member); holt cluster lists the members`},
-		{args: "cluster transfer n2", out: "n2 leads\n"},
+		{args: "cluster promote n9", exit: exitNotFound, err: `holt cluster promote: there is no member "n9" (no_member); run 'holt cluster' to list the members`},
+		{args: "cluster transfer n2", out: "n2 is the leader\n"},
 		{args: "cluster transfer --json", out: `{"name":"n1",.*"leader":"n3",.*}\n`},
-		{args: "cluster remove n2", out: "n2 is no longer a member: .*\n"},
+		{args: "cluster remove n2", out: "n2 is no longer a member; .*\n"},
 		{args: "cluster remove n2", exit: exitNotFound, err: "holt cluster remove: there is no member \"n2\" (no_member)"},
-		{args: "cluster remove n1", exit: exitRefused, err: "holt cluster remove: n1 is needed (reconfig_unsafe); bring those members back"},
+		{args: "cluster remove n1", exit: exitRefused, err: "holt cluster remove: n1 is needed (reconfig_unsafe); restart the unreachable members"},
 		{args: "cluster remove n3 --json", out: `{"name":"n1",.*"members":\[{"id":"n1",[^{]*\]}\n`},
 		{args: "cluster add n2 n2 http://n2:7070", exit: exitUsage, err: `raft_addr is host:port, not "n2" (bad_arguments)`},
 		{args: "cluster add n2 n2:7071", exit: exitUsage, err: "holt cluster add"},
@@ -61,7 +61,7 @@ func TestAddWaitsForTheMember(t *testing.T) {
 		}
 		s.Node.Fail(f)
 	})
-	if exit, out, err := holt(t.Context(), "", "cluster", "add", "n2", "n2:7071", "http://n2:7070", "--wait"); exit != 0 || looks != 3 || out != "n2 is a member and votes\n" {
+	if exit, out, err := holt(t.Context(), "", "cluster", "add", "n2", "n2:7071", "http://n2:7070", "--wait"); exit != 0 || looks != 3 || out != "n2 is a voting member\n" {
 		t.Errorf("exit %d after %d looks: %q %q", exit, looks, out, err)
 	}
 }

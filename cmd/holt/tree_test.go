@@ -272,7 +272,7 @@ func TestAnImportGoesOnElsewhere(t *testing.T) {
 	}
 	cuts = 0
 	_, said := ends(t, exitUnknown, lines.String(), "import", "/other")
-	if !strings.Contains(said, "run it again") {
+	if !strings.Contains(said, "run the import again") {
 		t.Errorf("said %q", said)
 	}
 	s.Before(nil)

@@ -43,5 +43,5 @@ func (f *keyFlags) advise(err error) error {
 	if key == "" {
 		return err
 	}
-	return advised{err, "the outcome is unknown, so repeat the command with --idempotency-key " + key, key}
+	return advised{err, "to retry safely, repeat the command with --idempotency-key " + key, key}
 }

@@ -26,7 +26,7 @@ func TestPipelineVerb(t *testing.T) {
 			`{"line":1,"id":"a",|{"line":2,|"version":1`, ""},
 		{"nothing to do", "\n", "", exitDone, "", ""},
 		{"a line is refused, the rest is done", "{}\n" + `{"op":"set","path":"/app","data":"x"}`, "", exitUsage,
-			`"code":"bad_arguments"|{"line":2,|"code":"ok"`, "1 of 2 lines refused, the first is line 1"},
+			`"code":"bad_arguments"|{"line":2,|"code":"ok"`, "1 of 2 lines were rejected, starting with line 1"},
 		{"the exit code is that of the first", `{"op":"get","path":"/none"}` + "\n{}", "", exitNotFound, `"code":"no_node"`, "2 of 2 lines refused"},
 		{"without keys", `{"op":"create","path":"/p"}`, "--keyless", exitDone, `"code":"ok"`, ""},
 		{"both", "", "--keyless --idempotency-key k", exitUsage, "", "together"},
@@ -105,7 +105,7 @@ func TestPipelineVerbWhoseConnectionBreaks(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	exit, _, err := holt(ctx, `{"op":"create","path":"/q"}`, "pipeline", "--timeout", "500ms", "--idempotency-key", "mine")
-	if exit != exitUnknown || !strings.Contains(err, "run the same again") {
+	if exit != exitUnknown || !strings.Contains(err, "repeat the command") {
 		t.Errorf("exit %d: %s", exit, err)
 	}
 }

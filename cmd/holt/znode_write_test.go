@@ -85,7 +85,7 @@ func TestUnknownOutcomesCanBeAskedFor(t *testing.T) {
 		s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 		args := append(strings.Fields(c.args), "--timeout=500ms")
 		exit, out, err := holt(t.Context(), "", args...)
-		found := regexp.MustCompile(`\(outcome_unknown\); the outcome is unknown: run the same again with --idempotency-key (\S+)\n$`).FindStringSubmatch(err)
+		found := regexp.MustCompile(`\(outcome_unknown\); to retry safely, repeat the command with --idempotency-key (\S+)\n$`).FindStringSubmatch(err)
 		if exit != exitUnknown || out != "" || found == nil {
 			t.Errorf("%s: exit %d, printed %q, said %q", c.args, exit, out, err)
 			continue
@@ -115,7 +115,7 @@ func TestSessionOpenedUnderAKey(t *testing.T) {
 	s := serve(t)
 	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	exit, _, err := holt(t.Context(), "", "session", "open", "--idempotency-key", "boot-17", "--timeout=500ms")
-	if exit != exitUnknown || !strings.HasSuffix(err, "run the same again with --idempotency-key boot-17\n") {
+	if exit != exitUnknown || !strings.HasSuffix(err, "repeat the command with --idempotency-key boot-17\n") {
 		t.Errorf("exit %d, said %q", exit, err)
 	}
 	s.Node.Fail(apitest.Faults{})
@@ -148,7 +148,7 @@ func TestUnknownOutcomesWithoutAdvice(t *testing.T) {
 			panic(http.ErrAbortHandler)
 		})
 		exit, _, err := holt(t.Context(), "", append(strings.Fields(args), "--timeout=500ms")...)
-		if exit != exitUnknown || strings.Contains(err, "idempotency") || !strings.Contains(err, "read before you repeat it") {
+		if exit != exitUnknown || strings.Contains(err, "idempotency") || !strings.Contains(err, "check the result before retrying") {
 			t.Errorf("%s: exit %d, said %q", args, exit, err)
 		}
 	}
@@ -167,7 +167,7 @@ func TestTxn(t *testing.T) {
 		{args: "txn --json", in: reads, out: `{"zxid":4,"results":\[{"op":"create","path":"/new","stat":{.*},{"op":"delete",.*"deleted":3}\]}\n`, at: "/new=\xff"},
 		{args: "txn @" + file, out: "set /app version 1\n", at: "/app=two"},
 		{args: `txn [{"op":"set","path":"/app","data":"two"},{"op":"delete","path":"/none"}]`, exit: exitNotFound,
-			err: "holt txn: /none: op 1: there is no znode at /none (no_node)", at: "/app=one"},
+			err: "holt txn: op 1: there is no znode at /none (no_node)", at: "/app=one"},
 		{args: `txn [{"op":"check","path":"/app","version":3}]`, exit: exitPrecondition, err: "op 0: ", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app"}]`, exit: exitUsage, err: "op 0: a set has data", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app","dat":"x"}]`, exit: exitUsage, err: "unknown field", at: "/app=one"},
@@ -180,7 +180,7 @@ func TestTxn(t *testing.T) {
 		{args: `txn {}`, exit: exitUsage, err: "at least one op"},
 		{args: `txn [{"op":"set","path":"/app","data":"x"}]x`, exit: exitUsage, err: "something follows", at: "/app=one"},
 		{args: "txn", exit: exitUsage, err: "empty"},
-		{args: "txn", in: "<html>", exit: exitUsage, err: "not the JSON"},
+		{args: "txn", in: "<html>", exit: exitUsage, err: "invalid operations"},
 		{args: "txn [] --keyless --idempotency-key=k", exit: exitUsage, err: "together"},
 		{args: "txn @/no/such/file", exit: exitFailed, err: "no such file"},
 		{args: "txn", in: strings.Repeat(" ", maxInput+1), exit: exitRefused, err: "(too_large)"},
@@ -192,7 +192,7 @@ func TestTxnThatReadsMuch(t *testing.T) {
 	s := serve(t)
 	s.Apply(znode.PutOp(znode.MustPath("/app"), strings.Repeat("x", 100_000)))
 	ops := `[{"op":"get","path":"/app"},{"op":"delete","path":"/app/x"}]`
-	if exit, _, err := holt(t.Context(), ops, "txn"); exit != exitRefused || !strings.Contains(err, "(too_large); read less at once, or with --keyless") {
+	if exit, _, err := holt(t.Context(), ops, "txn"); exit != exitRefused || !strings.Contains(err, "(too_large); read less data in one transaction, or use --keyless") {
 		t.Errorf("exit %d, said %q", exit, err)
 	}
 	if exit, out, err := holt(t.Context(), ops, "txn", "--keyless"); exit != exitDone || len(out) < 100_000 {
@@ -297,7 +297,7 @@ func TestRmInStepsThatBreaksOff(t *testing.T) {
 		}
 	})
 	exit, _, err := holt(t.Context(), "", "rm", "-r", "--batch", "/big", "--timeout=500ms")
-	if exit != exitUnreachable || !regexp.MustCompile(`^holt rm: \d+ znodes were deleted, the rest is left: run it again\nholt rm: .*\(no_leader\)`).MatchString(err) {
+	if exit != exitUnreachable || !regexp.MustCompile(`^holt rm: \d+ znodes were deleted; run the command again
 		t.Errorf("exit %d, said %q", exit, err)
 	}
 	if dataAt(s, "/big") == "(none)" || bytes.Contains([]byte(err), []byte(" 0 znodes")) {
