@@ -91,7 +91,7 @@ func TestABackupOfABusyClusterIsRestoredIntoAFreshOne(t *testing.T) {
 	l.end()
 	for _, file := range files {
 		s := decoded(t, file)
-		if out := snapshotVerb(t, 0, "verify", file); !strings.Contains(out, "is whole") {
+		if out := snapshotVerb(t, 0, "verify", file); !strings.Contains(out, "is intact") {
 			t.Error(out)
 		}
 		out := snapshotVerb(t, 0, "inspect", file)

@@ -89,7 +89,7 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 
 	before := folder(t, left.Dir)
 	code, out := holt(t, "recover", "--data-dir", left.Dir)
-	if code != 0 || !strings.Contains(out, "Nothing was changed") || !strings.Contains(out, "LOST FOR EVER") || folder(t, left.Dir) != before {
+	if code != 0 || !strings.Contains(out, "Nothing was changed") || !strings.Contains(out, "LOST PERMANENTLY") || folder(t, left.Dir) != before {
 		t.Fatalf("what it would do: exit code %d\n%s", code, out)
 	}
 	left.Start().Listening()
@@ -97,7 +97,7 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 		t.Fatalf("while the member runs: exit code %d\n%s", code, out)
 	}
 	left.Kill()
-	recoverFolder(t, left, "Done: "+left.Name+" is the only member", "IS LOST", "HOLT_JOIN="+left.URL, lost[0].Name+", "+lost[1].Name)
+	recoverFolder(t, left, "Done: "+left.Name+" is the only member", "ARE LOST", "HOLT_JOIN="+left.URL, lost[0].Name+", "+lost[1].Name)
 
 	left.Start().Ready()
 	l.c = alone
@@ -244,9 +244,9 @@ func TestWhatHoltRecoverRefuses(t *testing.T) {
 		code   int
 		says   []string
 	}{
-		"a folder that is none":      {"/no/such/folder", nil, exitUsage, []string{"--data-dir", "not the data folder of a member"}},
-		"a folder nobody was in":     {empty, nil, exitUsage, []string{"not the data folder of a member"}},
-		"a log that is cut":          {"", halve, exitStorage, []string{"cut short", "what to do: ", "another member that is left"}},
+		"a folder that is none":      {"/no/such/folder", nil, exitUsage, []string{"--data-dir", "not a member's data directory"}},
+		"a folder nobody was in":     {empty, nil, exitUsage, []string{"not a member's data directory"}},
+		"a log that is cut":          {"", halve, exitStorage, []string{"cut short", "what to do: ", "another surviving member"}},
 		"a log with a lost page":     {"", zeroPages, exitStorage, []string{"damaged", "what to do: ", "snapshot"}},
 		"a log that is gone":         {"", func(t *testing.T, dir string) { remove(t, dir+"/"+logFile) }, exitStorage, []string{"missing", "what to do: "}},
 		"an identity that is broken": {"", func(t *testing.T, dir string) { write(t, dir+"/"+identityFile, []byte("{")) }, exitStorage, []string{identityFile, "what to do: "}},

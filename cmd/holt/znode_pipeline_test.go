@@ -27,7 +27,7 @@ func TestPipelineVerb(t *testing.T) {
 		{"nothing to do", "\n", "", exitDone, "", ""},
 		{"a line is refused, the rest is done", "{}\n" + `{"op":"set","path":"/app","data":"x"}`, "", exitUsage,
 			`"code":"bad_arguments"|{"line":2,|"code":"ok"`, "1 of 2 lines were rejected, starting with line 1"},
-		{"the exit code is that of the first", `{"op":"get","path":"/none"}` + "\n{}", "", exitNotFound, `"code":"no_node"`, "2 of 2 lines refused"},
+		{"the exit code is that of the first", `{"op":"get","path":"/none"}` + "\n{}", "", exitNotFound, `"code":"no_node"`, "2 of 2 lines were rejected"},
 		{"without keys", `{"op":"create","path":"/p"}`, "--keyless", exitDone, `"code":"ok"`, ""},
 		{"both", "", "--keyless --idempotency-key k", exitUsage, "", "together"},
 		{"a key that cannot be", `{"op":"create","path":"/p"}`, "--idempotency-key " + strings.Repeat("k", 120), exitUsage, "", "107"},

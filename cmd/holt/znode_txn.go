@@ -24,11 +24,12 @@ func (cmd *txnCmd) Help() string {
 	return `The input is a JSON list of operations, or {"ops": [...]}. They are applied in order and atomically. These are the
 operations, with their optional fields on the right:
 
-  {"op":"create","path":P}         data encoding mode ttl_ms parents acl
-  {"op":"set","path":P,"data":D}   encoding version czxid
-  {"op":"delete","path":P}         version czxid recursive
-  {"op":"check","path":P}          version czxid, or absent
-  {"op":"check_session"}           owner
+  {"op":"create","path":P}          data encoding mode ttl_ms parents acl
+  {"op":"set","path":P,"data":D}    encoding version czxid
+  {"op":"delete","path":P}          version czxid recursive
+  {"op":"check","path":P}           version czxid, or absent
+  {"op":"set_acl","path":P,"acl":A} version czxid
+  {"op":"check_session"}            owner
   {"op":"get","path":P}
   {"op":"children","path":P}
   {"op":"exists","path":P}
