@@ -10,69 +10,71 @@ import (
 )
 
 const (
-	// MaxWaiting bounds the sessions whose answers are waited for on one member, of each kind of question.
+	// MaxWaiting is the maximum number of sessions for which callers on one member can wait. Renewals and lookups are
+	// counted separately.
 	MaxWaiting = 100_000
-	// MaxTouches bounds the sessions that wait to be touched and that nobody waits for.
+	// MaxTouches is the maximum number of queued background renewals.
 	MaxTouches = 10_000
-	// batchGap is from the start of one question to that of the next. The first after a rest goes at once.
+	// batchGap is the minimum time between the starts of two requests. The first request after an idle period is sent
+	// immediately.
 	batchGap = 25 * time.Millisecond
 )
 
-// batcher asks the leader about many sessions at a time, for many callers. One question is under way at a time, and a session is
-// asked about again until it is answered or nobody waits for it any more.
+// batcher combines the calls of many goroutines into requests to the leader. One request is in flight at a time. A
+// session is retried until the leader has replied or no caller waits for it.
 type batcher[K comparable] struct {
-	// ask asks the leader once. It returns an answer for each key, or none if nobody waits for any.
-	ask  func(ctx context.Context, keys []K, waitedFor bool) ([]answer, error)
-	wake chan struct{} // has room for one
-	last time.Time     // when the last question began; used by the loop alone
+	// send sends one request to the leader. It returns a reply for each key, or no replies if waitedFor is false.
+	send func(ctx context.Context, keys []K, waitedFor bool) ([]leaseReply, error)
+	wake chan struct{} // buffered, with capacity 1
+	last time.Time     // when the last request started; used only by the run goroutine
 
-	mu      sync.Mutex // guards what follows, and all callers until they are done
-	wants   map[K]*want
-	queue   []K // keys of wants, in the order in which they came
-	waiting int // places in wants and in the question under way
-	given   int // of these, places of callers that have given up
-	touches int // wants that began as touches
-	closed  bool
+	mu        sync.Mutex // guards the fields below, and each caller until it is done
+	pending   map[K]*pendingSession
+	queue     []K // the keys of pending, in order of arrival
+	waiting   int // result slots in pending and in the request in flight
+	abandoned int // how many of those slots belong to callers that have given up
+	touches   int // pending sessions that were queued by a touch
+	closed    bool
 }
 
-// want is a session that the leader is to be asked about.
-type want struct {
-	places []place // who waits for the answer
-	touch  bool    // it is asked about even if nobody waits
-	began  bool    // as a touch
+// pendingSession is a session that is queued for a request to the leader.
+type pendingSession struct {
+	slots         []resultSlot // the callers that wait for the reply
+	touch         bool         // the session is sent even if no caller waits
+	queuedByTouch bool         // the session counts toward MaxTouches
 }
 
-// place is where the answer belongs.
-type place struct {
+// resultSlot identifies where a reply is stored.
+type resultSlot struct {
 	caller *caller
-	at     int // in caller.leases
+	index  int // the index in caller.leases
 }
 
-// caller waits for the answers about its sessions.
+// caller is one call that waits for the leases of its sessions.
 type caller struct {
-	leases []command.Lease
-	asked  []time.Time   // for each lease, when the request that returned it was sent; ExpiresIn counts from then
-	left   int           // answers that are missing
-	done   chan struct{} // closed when ended is set
-	ended  bool
-	given  bool // up
-	err    error
+	leases  []command.Lease
+	sentAt  []time.Time   // for each lease, when the request that returned it was sent; ExpiresIn counts from then
+	missing int           // the number of replies that are still missing
+	done    chan struct{} // closed when ended is set
+	ended   bool
+	gaveUp  bool // the caller's context has ended
+	err     error
 }
 
-func newBatcher[K comparable](ask func(context.Context, []K, bool) ([]answer, error)) *batcher[K] {
-	return &batcher[K]{ask: ask, wake: make(chan struct{}, 1), wants: make(map[K]*want)}
+func newBatcher[K comparable](send func(context.Context, []K, bool) ([]leaseReply, error)) *batcher[K] {
+	return &batcher[K]{send: send, wake: make(chan struct{}, 1), pending: make(map[K]*pendingSession)}
 }
 
-// get waits for the answers.
+// get queues the sessions and waits for their leases.
 func (b *batcher[K]) get(ctx context.Context, keys []K) ([]command.Lease, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	c := &caller{leases: make([]command.Lease, len(keys)), asked: make([]time.Time, len(keys)), left: len(keys), done: make(chan struct{})}
+	c := &caller{leases: make([]command.Lease, len(keys)), sentAt: make([]time.Time, len(keys)), missing: len(keys), done: make(chan struct{})}
 	if err := b.add(c, keys); err != nil {
 		return nil, err
 	}
-	b.poke()
+	b.signal()
 	select {
 	case <-c.done:
 		return c.result()
@@ -90,12 +92,12 @@ func (c *caller) result() ([]command.Lease, error) {
 	now := time.Now()
 	for i := range c.leases {
 		l := &c.leases[i]
-		l.ExpiresIn = max(0, (time.Duration(l.ExpiresIn)*time.Millisecond - now.Sub(c.asked[i])).Milliseconds())
+		l.ExpiresIn = max(0, (time.Duration(l.ExpiresIn)*time.Millisecond - now.Sub(c.sentAt[i])).Milliseconds())
 	}
 	return c.leases, nil
 }
 
-func (b *batcher[K]) poke() {
+func (b *batcher[K]) signal() {
 	select {
 	case b.wake <- struct{}{}:
 	default:
@@ -110,7 +112,7 @@ func (b *batcher[K]) add(c *caller, keys []K) error {
 		return command.ErrShuttingDown
 	}
 	if b.waiting+len(keys) > MaxWaiting {
-		if b.given > MaxWaiting/4 {
+		if b.abandoned > MaxWaiting/4 {
 			b.sweep()
 		}
 		if b.waiting+len(keys) > MaxWaiting {
@@ -119,54 +121,54 @@ func (b *batcher[K]) add(c *caller, keys []K) error {
 	}
 	b.waiting += len(keys)
 	for i, k := range keys {
-		w := b.want(k)
-		w.places = append(w.places, place{c, i})
+		w := b.pendingFor(k)
+		w.slots = append(w.slots, resultSlot{c, i})
 	}
 	return nil
 }
 
-// want returns the want of a session. If there is none, it makes one and queues it.
-func (b *batcher[K]) want(k K) *want {
-	w := b.wants[k]
+// pendingFor returns the pending entry of a session, and queues a new one if there is none.
+func (b *batcher[K]) pendingFor(k K) *pendingSession {
+	w := b.pending[k]
 	if w == nil {
-		w = &want{}
-		b.wants[k] = w
+		w = &pendingSession{}
+		b.pending[k] = w
 		b.queue = append(b.queue, k)
 	}
 	return w
 }
 
-// touch adds a session that nobody waits for.
+// touch queues a session for which no caller waits.
 func (b *batcher[K]) touch(k K) {
 	b.mu.Lock()
-	w := b.wants[k]
+	w := b.pending[k]
 	switch {
 	case b.closed || w == nil && b.touches >= MaxTouches:
 		b.mu.Unlock()
 		return
 	case w == nil:
-		w = b.want(k)
-		w.began = true
+		w = b.pendingFor(k)
+		w.queuedByTouch = true
 		b.touches++
 	}
 	w.touch = true
 	b.mu.Unlock()
-	b.poke()
+	b.signal()
 }
 
-// giveUp ends the wait of a caller. Its places are removed later, see drop.
+// giveUp ends the wait of a caller. Its result slots are removed later, by dropAbandoned.
 func (b *batcher[K]) giveUp(c *caller) ([]command.Lease, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if c.ended {
 		return c.result()
 	}
-	c.given = true
-	b.given += c.left
+	c.gaveUp = true
+	b.abandoned += c.missing
 	return nil, command.ErrNoLeader
 }
 
-// run asks until ctx ends.
+// run sends requests until ctx is done.
 func (b *batcher[K]) run(ctx context.Context) {
 	for {
 		select {
@@ -174,18 +176,18 @@ func (b *batcher[K]) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for b.some() {
-			if !rest(ctx, batchGap-time.Since(b.last)) {
+		for b.hasQueued() {
+			if !sleep(ctx, batchGap-time.Since(b.last)) {
 				return
 			}
 			b.last = time.Now()
-			b.once(ctx)
+			b.sendBatch(ctx)
 		}
 	}
 }
 
-// rest waits for that time, and says whether ctx has not ended.
-func rest(ctx context.Context, d time.Duration) bool {
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
 	if d <= 0 {
 		return ctx.Err() == nil
 	}
@@ -199,132 +201,133 @@ func rest(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-func (b *batcher[K]) some() bool {
+func (b *batcher[K]) hasQueued() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return len(b.queue) > 0
 }
 
-// once asks one question.
-func (b *batcher[K]) once(ctx context.Context) {
-	keys, wants, waitedFor := b.take()
+// sendBatch sends one request and distributes its replies.
+func (b *batcher[K]) sendBatch(ctx context.Context) {
+	keys, batch, waitedFor := b.takeBatch()
 	if len(keys) == 0 {
 		return
 	}
-	asked := time.Now()
-	answers, err := b.ask(ctx, keys, waitedFor)
+	sentAt := time.Now()
+	replies, err := b.send(ctx, keys, waitedFor)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
 	case errors.Is(err, command.ErrShuttingDown):
-		for _, w := range wants {
-			b.end(w, err)
+		for _, w := range batch {
+			b.fail(w, err)
 		}
 	case err == nil && waitedFor:
-		for i, w := range wants {
-			b.answer(keys[i], w, &answers[i], asked)
+		for i, w := range batch {
+			b.deliver(keys[i], w, &replies[i], sentAt)
 		}
-	default: // for touches this does nothing: they are not repeated
-		for i, w := range wants {
-			b.again(keys[i], w)
+	default: // touches have no result slots, so they are not retried
+		for i, w := range batch {
+			b.requeue(keys[i], w)
 		}
 	}
 }
 
-// take removes the sessions of the next question from the queue, and says whether anybody waits for one of them.
-func (b *batcher[K]) take() (keys []K, wants []*want, waitedFor bool) {
+// takeBatch removes the sessions of the next request from the queue, and reports whether a caller waits for any of
+// them.
+func (b *batcher[K]) takeBatch() (keys []K, batch []*pendingSession, waitedFor bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	n := 0
 	for ; n < len(b.queue) && len(keys) < MaxBatch; n++ {
 		k := b.queue[n]
-		w := b.wants[k]
-		delete(b.wants, k)
-		if w.began {
+		w := b.pending[k]
+		delete(b.pending, k)
+		if w.queuedByTouch {
 			b.touches--
 		}
-		b.drop(w)
-		if len(w.places) == 0 && !w.touch {
+		b.dropAbandoned(w)
+		if len(w.slots) == 0 && !w.touch {
 			continue
 		}
-		keys, wants = append(keys, k), append(wants, w)
-		waitedFor = waitedFor || len(w.places) > 0
+		keys, batch = append(keys, k), append(batch, w)
+		waitedFor = waitedFor || len(w.slots) > 0
 	}
 	if b.queue = b.queue[n:]; len(b.queue) == 0 {
 		b.queue = nil
 	}
-	return keys, wants, waitedFor
+	return keys, batch, waitedFor
 }
 
-// drop removes the places of callers that have given up.
-func (b *batcher[K]) drop(w *want) {
-	kept := w.places[:0]
-	for _, p := range w.places {
-		if p.caller.given {
-			b.given--
+// dropAbandoned removes the result slots of callers that have given up.
+func (b *batcher[K]) dropAbandoned(w *pendingSession) {
+	kept := w.slots[:0]
+	for _, p := range w.slots {
+		if p.caller.gaveUp {
+			b.abandoned--
 			b.waiting--
 		} else {
 			kept = append(kept, p)
 		}
 	}
-	clear(w.places[len(kept):])
-	w.places = kept
+	clear(w.slots[len(kept):])
+	w.slots = kept
 }
 
-// sweep removes all places of callers that have given up, and the sessions that nobody else wants.
+// sweep removes all abandoned result slots, and the sessions that are no longer needed as a result.
 func (b *batcher[K]) sweep() {
 	kept := b.queue[:0]
 	for _, k := range b.queue {
-		w := b.wants[k]
-		if b.drop(w); len(w.places) > 0 || w.touch {
+		w := b.pending[k]
+		if b.dropAbandoned(w); len(w.slots) > 0 || w.touch {
 			kept = append(kept, k)
 		} else {
-			delete(b.wants, k)
+			delete(b.pending, k)
 		}
 	}
 	b.queue = kept
 }
 
-// answer gives the answer to all who wait for it, or asks again if the leader wants that.
-func (b *batcher[K]) answer(k K, w *want, got *answer, asked time.Time) {
-	if got.status == askAgain {
-		b.again(k, w)
+// deliver passes a reply to all callers that wait for it, or requeues the session if the leader asked for a retry.
+func (b *batcher[K]) deliver(k K, w *pendingSession, got *leaseReply, sentAt time.Time) {
+	if got.status == statusRetry {
+		b.requeue(k, w)
 		return
 	}
-	b.drop(w)
-	for _, p := range w.places {
+	b.dropAbandoned(w)
+	for _, p := range w.slots {
 		b.waiting--
 		c := p.caller
 		if c.ended {
 			continue
 		}
-		c.leases[p.at], c.asked[p.at] = got.lease, asked
-		if c.left--; c.left == 0 {
+		c.leases[p.index], c.sentAt[p.index] = got.lease, sentAt
+		if c.missing--; c.missing == 0 {
 			c.end(nil)
 		}
 	}
 }
 
-// again queues a session again if somebody waits for it.
-func (b *batcher[K]) again(k K, w *want) {
-	b.drop(w)
-	if len(w.places) == 0 {
+// requeue queues a session again if a caller still waits for it.
+func (b *batcher[K]) requeue(k K, w *pendingSession) {
+	b.dropAbandoned(w)
+	if len(w.slots) == 0 {
 		return
 	}
 	if b.closed {
-		b.end(w, command.ErrShuttingDown)
+		b.fail(w, command.ErrShuttingDown)
 		return
 	}
-	to := b.want(k)
-	to.places = append(to.places, w.places...)
+	to := b.pendingFor(k)
+	to.slots = append(to.slots, w.slots...)
 }
 
-// end ends the wait for a session with an error.
-func (b *batcher[K]) end(w *want, err error) {
-	for _, p := range w.places {
+// fail ends the wait of all callers of a session with an error.
+func (b *batcher[K]) fail(w *pendingSession, err error) {
+	for _, p := range w.slots {
 		b.waiting--
-		if p.caller.given {
-			b.given--
+		if p.caller.gaveUp {
+			b.abandoned--
 		}
 		p.caller.end(err)
 	}
@@ -337,14 +340,14 @@ func (c *caller) end(err error) {
 	}
 }
 
-// close ends all waits. The question under way ends with the context of run.
+// close fails all queued calls. The request in flight ends with the context of run.
 func (b *batcher[K]) close() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.closed = true
-	for _, w := range b.wants {
-		b.end(w, command.ErrShuttingDown)
+	for _, w := range b.pending {
+		b.fail(w, command.ErrShuttingDown)
 	}
-	clear(b.wants)
+	clear(b.pending)
 	b.queue = nil
 }

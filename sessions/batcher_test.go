@@ -20,7 +20,7 @@ type oracle struct {
 	now    int
 	takes  time.Duration
 	err    error
-	status status
+	status replyStatus
 }
 
 type inquiry struct {
@@ -29,23 +29,23 @@ type inquiry struct {
 	waitedFor bool
 }
 
-func (o *oracle) ask(ctx context.Context, owners []znode.Owner, waitedFor bool) ([]answer, error) {
+func (o *oracle) ask(ctx context.Context, owners []znode.Owner, waitedFor bool) ([]leaseReply, error) {
 	o.mu.Lock()
 	o.asks = append(o.asks, inquiry{time.Now(), len(owners), waitedFor})
 	o.now++
 	o.most = max(o.most, o.now)
 	takes := o.takes
 	o.mu.Unlock()
-	rest(ctx, takes)
+	sleep(ctx, takes)
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.now--
 	if o.err != nil || ctx.Err() != nil {
 		return nil, errors.Join(command.ErrNoLeader, o.err)
 	}
-	answers := make([]answer, len(owners))
+	answers := make([]leaseReply, len(owners))
 	for i, owner := range owners {
-		answers[i] = answer{isAlive, command.Lease{Owner: owner, Alive: true}}
+		answers[i] = leaseReply{statusAlive, command.Lease{Owner: owner, Alive: true}}
 		if o.status != 0 {
 			answers[i].status = o.status
 		}
@@ -76,9 +76,9 @@ func asking(t *testing.T, o *oracle, tell func(t *testing.T, a *batcher[znode.Ow
 		o.set(func(o *oracle) { o.err, o.status = nil, 0 })
 		time.Sleep(10 * time.Second)
 		a.mu.Lock()
-		if a.waiting != 0 || a.given != 0 || a.touches != 0 || len(a.wants) != 0 || len(a.queue) != 0 {
+		if a.waiting != 0 || a.abandoned != 0 || a.touches != 0 || len(a.pending) != 0 || len(a.queue) != 0 {
 			t.Errorf("at the end: %d waiting, %d given up, %d touches, %d wants, %d in the queue",
-				a.waiting, a.given, a.touches, len(a.wants), len(a.queue))
+				a.waiting, a.abandoned, a.touches, len(a.pending), len(a.queue))
 		}
 		a.mu.Unlock()
 		cancel()
@@ -161,10 +161,10 @@ func TestQuestionIsAskedAgain(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		err    error
-		status status
+		status replyStatus
 	}{
 		{"nobody answers", command.ErrNoLeader, 0},
-		{"it is being decided", nil, askAgain},
+		{"it is being decided", nil, statusRetry},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			o := &oracle{err: tt.err, status: tt.status}
@@ -310,7 +310,7 @@ func TestLeasesThatWereNotStarted(t *testing.T) {
 		if _, err := l.Keepalive(ctx, []znode.SessionKey{key(1)}); err != command.ErrNoLeader {
 			t.Error(err)
 		}
-		if _, err := l.OnAsk(ctx, appendKeys(nil, askRenew, []znode.SessionKey{key(1)})); !errors.Is(err, command.ErrNoLeader) {
+		if _, err := l.OnAsk(ctx, appendKeys(nil, kindRenew, []znode.SessionKey{key(1)})); !errors.Is(err, command.ErrNoLeader) {
 			t.Error(err)
 		}
 		if err := l.Close(); err != nil {

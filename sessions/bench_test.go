@@ -51,13 +51,13 @@ func BenchmarkKeepaliveBatch(b *testing.B) {
 	for i := range keys {
 		keys[i] = key(i * 7919 % benchSessions)
 	}
-	payload := appendKeys(nil, askRenew, keys)
+	payload := appendKeys(nil, kindRenew, keys)
 	for b.Loop() {
 		answer, err := f.members[0].leases.OnAsk(b.Context(), payload)
 		if err != nil {
 			b.Fatal(err)
 		}
-		if answers, err := decodeAnswers(answer, askRenew); err != nil || len(answers) != MaxBatch || answers[0].status != isAlive {
+		if answers, err := decodeReplies(answer, kindRenew); err != nil || len(answers) != MaxBatch || answers[0].status != statusAlive {
 			b.Fatal(err)
 		}
 	}
@@ -66,10 +66,10 @@ func BenchmarkKeepaliveBatch(b *testing.B) {
 
 // What a member does for one caller that renews one session, 1,000 at a time, without the leader.
 func BenchmarkGather(b *testing.B) {
-	a := newBatcher(func(_ context.Context, keys []znode.SessionKey, _ bool) ([]answer, error) {
-		answers := make([]answer, len(keys))
+	a := newBatcher(func(_ context.Context, keys []znode.SessionKey, _ bool) ([]leaseReply, error) {
+		answers := make([]leaseReply, len(keys))
 		for i := range answers {
-			answers[i].status = isAlive
+			answers[i].status = statusAlive
 		}
 		return answers, nil
 	})
@@ -78,12 +78,12 @@ func BenchmarkGather(b *testing.B) {
 		keys[i] = key(i)
 	}
 	for i := 0; b.Loop(); i++ {
-		c := &caller{leases: make([]command.Lease, 1), left: 1, done: make(chan struct{})}
+		c := &caller{leases: make([]command.Lease, 1), missing: 1, done: make(chan struct{})}
 		if err := a.add(c, keys[i%1000:i%1000+1]); err != nil {
 			b.Fatal(err)
 		}
 		if i%1000 == 999 {
-			a.once(b.Context())
+			a.sendBatch(b.Context())
 		}
 	}
 }

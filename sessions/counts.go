@@ -2,23 +2,23 @@ package sessions
 
 import "sync/atomic"
 
-// Counts is what the leases of a member have counted since it started. Only the member that leads counts renewals.
+// Counts holds a member's lease statistics since it started. Only the leader counts renewals and touches.
 type Counts struct {
-	Kept      int    // leases that this member keeps now; 0 where it does not lead
-	Renewals  uint64 // of sessions, that somebody waited for
-	Touches   uint64 // the same, that nobody waited for
-	Questions uint64 // that this member asked its leader, each about many sessions
-	Stalls    uint64 // times this member took itself to have been stalled while it led
+	Kept      int    // leases that this member currently tracks; 0 unless it is the leader
+	Renewals  uint64 // renewals for which a caller waited
+	Touches   uint64 // background renewals, for which no caller waited
+	Questions uint64 // batched requests that this member sent to the leader
+	Stalls    uint64 // stalls that this member detected while it was the leader
 }
 
-// tally is where Counts come from.
-type tally struct {
+// counters holds the running totals that Counts reports.
+type counters struct {
 	renewals, touches, questions, stalls atomic.Uint64
 }
 
-// Counts never waits for another member.
+// Counts returns the current statistics. It never waits for another member.
 func (l *Leases) Counts() Counts {
-	t, c := l.tracker, &l.tracker.tally
+	t, c := l.tracker, &l.tracker.counters
 	out := Counts{Renewals: c.renewals.Load(), Touches: c.touches.Load(), Questions: c.questions.Load(), Stalls: c.stalls.Load()}
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -1,41 +1,48 @@
-// Package sessions keeps the leases of sessions: until when each must be renewed, and what happens to those that are not.
+// Package sessions tracks session leases: the deadline by which each session must be renewed, and the expiry of
+// sessions that miss it.
 //
-// Which sessions exist is replicated state and not this package's business. When each was last renewed is in the memory of the
-// member that leads, and nowhere else: a renewal writes no log entry. Every member gathers the renewals of its clients and asks
-// the leader about many at a time. The leader ends a session by proposing that; it has ended when that is committed.
+// The set of sessions is replicated state, which this package does not own. The time of each session's last renewal
+// exists only in the leader's memory, so a renewal writes no log entry. Every member batches the renewals of its
+// clients and sends them to the leader. The leader proposes the expiry of an overdue session, and the session ends when
+// that proposal is committed.
 //
-// A renewal goes through these files:
+// A renewal passes through these files:
 //
-//	leases         Keepalive; asks the tracker of this member if it leads, and the leader's OnAsk if not
-//	batcher        gathers what callers ask
-//	frame          questions and answers between members
-//	leader         the tracker: takes the leases over in a new term, and looks for stalls
-//	leader_renew   records renewals, has a quorum confirm that this member leads, answers
-//	leader_expiry  ends sessions that have passed their deadlines
-//	leader_table   the leases and their deadlines
+//	leases.go         Keepalive; calls the local tracker on the leader, and the leader's OnAsk on other members
+//	batcher.go        combines concurrent calls into one request
+//	frame.go          encodes the requests and responses between members
+//	leader.go         the tracker; takes over the leases in a new term and detects stalls
+//	leader_renew.go   records renewals, has a quorum confirm leadership, and replies
+//	leader_expiry.go  expires sessions that have passed their deadlines
+//	leader_table.go   stores the leases and their deadlines
 //
-// What is promised:
+// # Guarantees
 //
-//   - An acknowledged renewal counts. Before Keepalive says that a session is alive, the leader has recorded the renewal, and
-//     after that a quorum has confirmed that it still leads. So a later leader began to lead after the renewal, and it grants every
-//     session its timeout when it begins.
+// An acknowledged renewal survives a change of leader. Before Keepalive reports a session as alive, the leader records
+// the renewal, and then a quorum confirms its leadership. Any later leader therefore takes over after the renewal, and
+// a new leader grants every session a full timeout.
 //
-//   - A session does not end before its timeout has passed since its last acknowledged renewal.
+// A session does not expire until its timeout has passed since its last acknowledged renewal. The remaining time that
+// Keepalive and Lookup report never exceeds the real one, because the time in transit is subtracted.
 //
-//   - A silent session ends at most one second after its timeout; one timeout later for each change of leader, and one more if a
-//     leader was stalled, however often. A stall is that the leader's loop did not run for stallLimit, or that a quorum could not be
-//     asked or took so long to answer: clients could not renew meanwhile. All this holds as long as the log takes the ends that
-//     are proposed: at most MaxProposals at a time, so that thousands at once do not block it.
+// A silent session expires at most one second after its timeout. Each change of leader adds one timeout, and stalls of
+// a leader add one more, however many there are. A stall means that clients may have been unable to renew: the leader's
+// loop did not run for stallLimit, or a quorum could not be reached or took that long to respond. These bounds hold as
+// long as the log accepts the proposed expiries. At most MaxProposals are in flight, so that thousands of simultaneous
+// expiries do not block the log.
 //
-//   - Once the end of a session is proposed, no renewal of it is acknowledged before the outcome is known. If the end was certainly
-//     not carried out, the session can be renewed again, and has at least retryPause for that. If the outcome is unknown, the end is
-//     proposed again, and the session cannot be renewed while this leader leads.
+// Once a session's expiry is proposed, no renewal is acknowledged until the outcome is known. If the expiry was
+// certainly not applied, the session can be renewed again, and has at least retryPause to do so. If the outcome is
+// unknown, the expiry is proposed again, and the session cannot be renewed under this leader.
 //
-//   - The end is bound to the leader's term, and refused in another (znode.ExpireSessionOp).
+// An expiry is bound to the leader's term and is rejected in any other term (see znode.ExpireSessionOp). It is also
+// rejected if the session was used after the expiry was proposed, because a transaction that changes the state renews
+// its session when it is applied. A transaction that changes nothing, or is rejected, renews its session only on a
+// best-effort basis, as Touch does.
 //
-//   - The end is also refused if the session was used after it was proposed: a transaction that changed something renews its
-//     session when it is applied. One that changed nothing, or was refused, renews it as Touch does: most likely.
+// # Timing
 //
-// Deadlines are judged by the monotonic clock. There is no goroutine or timer for each session: one loop checks a heap of
-// deadlines ten times a second. A renewal only records the time; the heap is corrected when the session's deadline is checked.
+// Deadlines use the monotonic clock. There is no goroutine or timer per session: one loop checks a heap of deadlines
+// ten times a second. A renewal only records its time, and the heap is corrected when the session's old deadline comes
+// up.
 package sessions

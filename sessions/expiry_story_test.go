@@ -56,7 +56,7 @@ func TestKeepaliveWaitsForTheEnd(t *testing.T) {
 		{"it is carried out", (*fake).carryOut, false},
 		{"it is not done", func(*fake, *znode.Txn) (*znode.Result, error) { return nil, command.ErrNoLeader }, true},
 		{"there is no room", func(*fake, *znode.Txn) (*znode.Result, error) {
-			return nil, errors.Join(command.ErrThrottled, errFrame)
+			return nil, errors.Join(command.ErrThrottled, errMalformedFrame)
 		}, true},
 		{"unknown, and was done", func(f *fake, txn *znode.Txn) (*znode.Result, error) {
 			_, _ = f.carryOut(txn)
@@ -126,7 +126,7 @@ func TestEndIsProposedBeforeTheRenewalIsConfirmed(t *testing.T) {
 		f.members[0].set(func(m *member) {
 			m.confirm = func(ctx context.Context) error {
 				if confirms.Add(1) == 1 {
-					rest(ctx, 400*time.Millisecond)
+					sleep(ctx, 400*time.Millisecond)
 				}
 				return nil
 			}
@@ -220,7 +220,7 @@ func TestManyEndTogether(t *testing.T) {
 		m.set(func(m *member) {
 			m.latency = 3 * time.Millisecond
 			m.propose = func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
-				rest(ctx, time.Duration(txn.Ops[0].Session.Owner%5)*6*time.Millisecond)
+				sleep(ctx, time.Duration(txn.Ops[0].Session.Owner%5)*6*time.Millisecond)
 				return f.carryOut(txn)
 			}
 		})
@@ -235,7 +235,7 @@ func TestManyEndTogether(t *testing.T) {
 		if n := len(f.ended()); n != sessions {
 			t.Errorf("%d of %d ended, %v after their timeout", n, sessions, time.Since(begin)-2*time.Second)
 		}
-		if c := m.counted(); c.most > MaxProposals || c.proposed != sessions || c.confirms > 1+1+sessions/nextBatch {
+		if c := m.counted(); c.most > MaxProposals || c.proposed != sessions || c.confirms > 1+1+sessions/refillThreshold {
 			t.Errorf("%+v", c)
 		}
 	})

@@ -47,7 +47,7 @@ type ending struct {
 type asked struct {
 	at   time.Time
 	from *member
-	kind askKind
+	kind requestKind
 	keys int
 }
 
@@ -194,7 +194,7 @@ func (m *member) Confirm(ctx context.Context) error {
 	if instead != nil {
 		return instead(ctx)
 	}
-	if !rest(ctx, latency) || !m.leads() {
+	if !sleep(ctx, latency) || !m.leads() {
 		return command.ErrNoLeader
 	}
 	return nil
@@ -212,7 +212,7 @@ func (m *member) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, er
 	if instead != nil {
 		return instead(ctx, txn)
 	}
-	if !rest(ctx, latency) {
+	if !sleep(ctx, latency) {
 		return nil, command.ErrUnknown
 	}
 	m.mu.Lock()
@@ -262,11 +262,11 @@ func (m *member) AskLeader(ctx context.Context, payload []byte) ([]byte, error) 
 	m.mu.Lock()
 	cut, latency := m.cut, m.latency
 	m.mu.Unlock()
-	if to == nil || to == m || cut || to.isCut() || !rest(ctx, latency) {
+	if to == nil || to == m || cut || to.isCut() || !sleep(ctx, latency) {
 		return nil, command.ErrNoLeader
 	}
 	to.pass("ask")
-	q, err := decodeQuestion(payload)
+	q, err := decodeRequest(payload)
 	if err != nil {
 		m.Error(err)
 	}
@@ -274,7 +274,7 @@ func (m *member) AskLeader(ctx context.Context, payload []byte) ([]byte, error) 
 	m.fake.asks = append(m.fake.asks, asked{time.Now(), m, q.kind, len(q.keys) + len(q.owners)})
 	m.fake.mu.Unlock()
 	b, err := to.leases.OnAsk(ctx, payload)
-	if err == nil && (!rest(ctx, latency) || to.isCut() || m.isCut()) {
+	if err == nil && (!sleep(ctx, latency) || to.isCut() || m.isCut()) {
 		err = errors.New("the answer was lost")
 	}
 	if err != nil {

@@ -71,7 +71,7 @@ func TestQuorumDoesNotAnswer(t *testing.T) {
 	}{
 		{"it hangs", func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }},
 		{"it fails", func(context.Context) error { return command.ErrNoLeader }},
-		{"it is slow to fail", func(ctx context.Context) error { rest(ctx, time.Second); return command.ErrNoLeader }},
+		{"it is slow to fail", func(ctx context.Context) error { sleep(ctx, time.Second); return command.ErrNoLeader }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			story(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestSlowQuorumIsAStall(t *testing.T) {
 		f.open(2, 2*time.Second)
 		time.Sleep(time.Second)
 		f.members[0].set(func(m *member) {
-			m.confirm = func(ctx context.Context) error { rest(ctx, 600*time.Millisecond); return nil }
+			m.confirm = func(ctx context.Context) error { sleep(ctx, 600*time.Millisecond); return nil }
 		})
 		f.mustKeep(1, 2)
 		answered := time.Now()
@@ -156,7 +156,7 @@ func TestAnswerDoesNotSayTooMuch(t *testing.T) {
 		time.Sleep(time.Second)
 		// A renewal over a network that is slow, on the one that does not know.
 		go func() {
-			_, _ = f.members[0].leases.OnAsk(t.Context(), appendKeys(nil, askRenew, []znode.SessionKey{key(1)}))
+			_, _ = f.members[0].leases.OnAsk(t.Context(), appendKeys(nil, kindRenew, []znode.SessionKey{key(1)}))
 		}()
 		synctest.Wait()
 		f.members[0].resume()

@@ -9,89 +9,92 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// MaxBatch bounds the sessions that one question to the leader is about.
+// MaxBatch is the maximum number of sessions in one request to the leader.
 const MaxBatch = 10_000
 
-// frameVersion is the first byte of every question and of every answer.
+// frameVersion is the first byte of every request and response.
 const frameVersion = 1
 
-// askKind is what a member asks of the leader. A number is never used twice.
-type askKind uint8
+// requestKind is the operation that a member requests from the leader. The values are part of the peer protocol and
+// must never be reused.
+type requestKind uint8
 
 const (
-	askRenew  askKind = 1 // renew, and say how they stand
-	askTouch  askKind = 2 // renew; nobody waits for it
-	askLookup askKind = 3 // say how they stand
+	kindRenew  requestKind = 1 // renew the sessions and return their leases
+	kindTouch  requestKind = 2 // renew the sessions without acknowledging the renewals
+	kindLookup requestKind = 3 // return the leases without renewing them
 )
 
-// status is how a session stands, as the leader says it. A number is never used twice.
-type status uint8
+// replyStatus is the leader's verdict on one session. The values are part of the peer protocol and must never be
+// reused.
+type replyStatus uint8
 
 const (
-	isAlive  status = 1
-	isOver   status = 2
-	askAgain status = 3 // that is being decided, or the renewal could not be noted
+	statusAlive replyStatus = 1
+	statusEnded replyStatus = 2
+	statusRetry replyStatus = 3 // the session's expiry is being decided, or the renewal could not be recorded
 )
 
-// question is what a member asks.
-type question struct {
-	kind   askKind
-	keys   []znode.SessionKey // of askRenew and askTouch
-	owners []znode.Owner      // of askLookup
+// leaseRequest is a member's request to the leader.
+type leaseRequest struct {
+	kind   requestKind
+	keys   []znode.SessionKey // for kindRenew and kindTouch
+	owners []znode.Owner      // for kindLookup
 }
 
-// encode is the question as another member reads it.
-func (q *question) encode() []byte {
-	if q.kind == askLookup {
+// encode returns the request in its wire format.
+func (q *leaseRequest) encode() []byte {
+	if q.kind == kindLookup {
 		return appendOwners(nil, q.owners)
 	}
 	return appendKeys(nil, q.kind, q.keys)
 }
 
-// answer is how one session stands.
-type answer struct {
-	status status
-	lease  command.Lease // unless it is to be asked for again
+// leaseReply is the part of the leader's response that concerns one session.
+type leaseReply struct {
+	status replyStatus
+	lease  command.Lease // not set for statusRetry
 }
 
-// errFrame says that a question or an answer cannot be read.
-var errFrame = errors.New("malformed")
+// errMalformedFrame reports that a request or response cannot be decoded.
+var errMalformedFrame = errors.New("malformed frame")
 
-func appendHead(b []byte, kind askKind, n int) []byte {
+func appendHeader(b []byte, kind requestKind, n int) []byte {
 	return binary.AppendUvarint(append(b, frameVersion, byte(kind)), uint64(n))
 }
 
-// appendKeys encodes a question about keys: version, kind, their number, 32 bytes each.
-func appendKeys(b []byte, kind askKind, keys []znode.SessionKey) []byte {
-	b = appendHead(b, kind, len(keys))
+// appendKeys encodes a request that identifies sessions by key: the version, the kind, the count, and 32 bytes per key.
+func appendKeys(b []byte, kind requestKind, keys []znode.SessionKey) []byte {
+	b = appendHeader(b, kind, len(keys))
 	for i := range keys {
 		b = append(b, keys[i][:]...)
 	}
 	return b
 }
 
-// appendOwners encodes a question about owners: version, kind, their number, a varint each.
+// appendOwners encodes a lookup request: the version, the kind, the count, and one varint per owner.
 func appendOwners(b []byte, owners []znode.Owner) []byte {
-	b = appendHead(b, askLookup, len(owners))
+	b = appendHeader(b, kindLookup, len(owners))
 	for _, o := range owners {
 		b = binary.AppendUvarint(b, uint64(o))
 	}
 	return b
 }
 
-// appendAnswers encodes answers: version, kind of the question, their number, then of each its status and: of one that is
-// alive its owner, timeout and what is left of it; of one that is over its owner and the reason.
-func appendAnswers(b []byte, kind askKind, answers []answer) []byte {
-	b = appendHead(b, kind, len(answers))
-	for i := range answers {
-		a := &answers[i]
+// appendReplies encodes a response: the version, the request's kind, the count, and one status per session. For a live
+// session, the status is followed by the owner, the timeout and the remaining time. For an ended session, it is
+// followed by the owner and the reason.
+func appendReplies(b []byte, kind requestKind, replies []leaseReply) []byte {
+	b = appendHeader(b, kind, len(replies))
+	for i := range replies {
+		a := &replies[i]
 		b = append(b, byte(a.status))
 		switch a.status {
-		case isAlive:
+		case statusAlive:
 			b = binary.AppendUvarint(b, uint64(a.lease.Owner))
 			b = binary.AppendUvarint(b, uint64(a.lease.Timeout))
 			b = binary.AppendUvarint(b, uint64(a.lease.ExpiresIn))
-		case isOver:
+		case statusEnded:
 			b = binary.AppendUvarint(b, uint64(a.lease.Owner))
 			b = append(b, byte(a.lease.Reason))
 		}
@@ -99,22 +102,22 @@ func appendAnswers(b []byte, kind askKind, answers []answer) []byte {
 	return b
 }
 
-// reader takes a frame apart. Once something is wrong, everything reads as zero.
-type reader struct {
+// frameReader decodes a frame. After the first error, every read returns zero.
+type frameReader struct {
 	b   []byte
 	err error
 }
 
-func (r *reader) fail(format string, args ...any) {
+func (r *frameReader) fail(format string, args ...any) {
 	if r.err == nil {
-		r.err = fmt.Errorf("%w: "+format, append([]any{errFrame}, args...)...)
+		r.err = fmt.Errorf("%w: "+format, append([]any{errMalformedFrame}, args...)...)
 		r.b = nil
 	}
 }
 
-func (r *reader) byte() byte {
+func (r *frameReader) byte() byte {
 	if len(r.b) == 0 {
-		r.fail("it is cut short")
+		r.fail("truncated")
 		return 0
 	}
 	c := r.b[0]
@@ -122,48 +125,48 @@ func (r *reader) byte() byte {
 	return c
 }
 
-func (r *reader) num() uint64 {
+func (r *frameReader) uvarint() uint64 {
 	v, n := binary.Uvarint(r.b)
 	if n <= 0 {
-		r.fail("it is cut short")
+		r.fail("truncated")
 		return 0
 	}
 	r.b = r.b[n:]
 	return v
 }
 
-// head reads version, kind and number.
-func (r *reader) head() (askKind, int) {
+// header reads the version, the kind and the count.
+func (r *frameReader) header() (requestKind, int) {
 	if v := r.byte(); v != frameVersion {
-		r.fail("version %d, this program reads %d", v, frameVersion)
+		r.fail("unsupported version %d (this member supports %d)", v, frameVersion)
 	}
-	kind := askKind(r.byte())
-	if kind != askRenew && kind != askTouch && kind != askLookup {
+	kind := requestKind(r.byte())
+	if kind != kindRenew && kind != kindTouch && kind != kindLookup {
 		r.fail("unknown kind %d", kind)
 	}
-	n := r.num()
+	n := r.uvarint()
 	if n > MaxBatch {
-		r.fail("about %d sessions, the limit is %d", n, MaxBatch)
+		r.fail("%d sessions exceed the limit of %d", n, MaxBatch)
 		n = 0
 	}
 	return kind, int(n)
 }
 
-func (r *reader) end() error {
+func (r *frameReader) end() error {
 	if len(r.b) > 0 {
-		r.fail("%d bytes too many", len(r.b))
+		r.fail("%d trailing bytes", len(r.b))
 	}
 	return r.err
 }
 
-func decodeQuestion(b []byte) (*question, error) {
-	r := reader{b: b}
-	kind, n := r.head()
-	q := &question{kind: kind}
-	if r.err == nil && kind == askLookup {
+func decodeRequest(b []byte) (*leaseRequest, error) {
+	r := frameReader{b: b}
+	kind, n := r.header()
+	q := &leaseRequest{kind: kind}
+	if r.err == nil && kind == kindLookup {
 		q.owners = make([]znode.Owner, 0, min(n, len(r.b)))
 		for range n {
-			q.owners = append(q.owners, znode.Owner(r.num()))
+			q.owners = append(q.owners, znode.Owner(r.uvarint()))
 		}
 	} else if r.err == nil {
 		if len(r.b) != n*len(znode.SessionKey{}) {
@@ -176,47 +179,47 @@ func decodeQuestion(b []byte) (*question, error) {
 		}
 	}
 	if err := r.end(); err != nil {
-		return nil, fmt.Errorf("a question about sessions: %w", err)
+		return nil, fmt.Errorf("decoding a lease request: %w", err)
 	}
 	return q, nil
 }
 
-// decodeAnswers reads the answers to a question of that kind.
-func decodeAnswers(b []byte, kind askKind) ([]answer, error) {
-	r := reader{b: b}
-	k, n := r.head()
+// decodeReplies decodes the response to a request of the given kind.
+func decodeReplies(b []byte, kind requestKind) ([]leaseReply, error) {
+	r := frameReader{b: b}
+	k, n := r.header()
 	if k != kind {
-		r.fail("the answer to a question of kind %d, not %d", k, kind)
+		r.fail("response of kind %d to a request of kind %d", k, kind)
 	}
-	answers := make([]answer, 0, min(n, len(r.b)))
+	replies := make([]leaseReply, 0, min(n, len(r.b)))
 	for range n {
-		answers = append(answers, r.answer())
+		replies = append(replies, r.reply())
 		if r.err != nil {
 			break
 		}
 	}
 	if err := r.end(); err != nil {
-		return nil, fmt.Errorf("an answer about sessions: %w", err)
+		return nil, fmt.Errorf("decoding a lease response: %w", err)
 	}
-	return answers, nil
+	return replies, nil
 }
 
-func (r *reader) answer() answer {
-	a := answer{status: status(r.byte())}
+func (r *frameReader) reply() leaseReply {
+	a := leaseReply{status: replyStatus(r.byte())}
 	l := &a.lease
 	switch a.status {
-	case isAlive:
-		owner, timeout, left := r.num(), r.num(), r.num()
+	case statusAlive:
+		owner, timeout, left := r.uvarint(), r.uvarint(), r.uvarint()
 		if owner == 0 || timeout > znode.MaxSessionTimeout || left > timeout {
 			r.fail("session %d with %d of %d ms left", owner, left, timeout)
 		}
 		*l = command.Lease{Owner: znode.Owner(owner), Alive: true, Timeout: int64(timeout), ExpiresIn: int64(left)}
-	case isOver:
-		*l = command.Lease{Owner: znode.Owner(r.num()), Reason: znode.Reason(r.byte())}
+	case statusEnded:
+		*l = command.Lease{Owner: znode.Owner(r.uvarint()), Reason: znode.Reason(r.byte())}
 		if l.Reason > znode.Killed {
 			r.fail("unknown reason %d", l.Reason)
 		}
-	case askAgain:
+	case statusRetry:
 	default:
 		r.fail("unknown status %d", a.status)
 	}

@@ -12,12 +12,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
-func someAnswers() []answer {
-	return []answer{
-		{isAlive, command.Lease{Owner: 300, Alive: true, Timeout: 10_000, ExpiresIn: 9_999}},
-		{isOver, command.Lease{Owner: 2, Reason: znode.Killed}},
-		{isOver, command.Lease{}},
-		{status: askAgain},
+func someAnswers() []leaseReply {
+	return []leaseReply{
+		{statusAlive, command.Lease{Owner: 300, Alive: true, Timeout: 10_000, ExpiresIn: 9_999}},
+		{statusEnded, command.Lease{Owner: 2, Reason: znode.Killed}},
+		{statusEnded, command.Lease{}},
+		{status: statusRetry},
 	}
 }
 
@@ -29,10 +29,10 @@ func TestFramesAreFixed(t *testing.T) {
 		got  []byte
 		want []byte
 	}{
-		{"renew", appendKeys(nil, askRenew, []znode.SessionKey{k}), append([]byte{1, 1, 1}, k[:]...)},
-		{"touch", appendKeys(nil, askTouch, []znode.SessionKey{k}), append([]byte{1, 2, 1}, k[:]...)},
+		{"renew", appendKeys(nil, kindRenew, []znode.SessionKey{k}), append([]byte{1, 1, 1}, k[:]...)},
+		{"touch", appendKeys(nil, kindTouch, []znode.SessionKey{k}), append([]byte{1, 2, 1}, k[:]...)},
 		{"lookup", appendOwners(nil, []znode.Owner{5, 300}), []byte{1, 3, 2, 5, 0xac, 2}},
-		{"answers", appendAnswers(nil, askRenew, someAnswers()), []byte{1, 1, 4, 1, 0xac, 2, 0x90, 0x4e, 0x8f, 0x4e, 2, 2, 3, 2, 0, 0, 3}},
+		{"answers", appendReplies(nil, kindRenew, someAnswers()), []byte{1, 1, 4, 1, 0xac, 2, 0x90, 0x4e, 0x8f, 0x4e, 2, 2, 3, 2, 0, 0, 3}},
 	} {
 		if !bytes.Equal(tt.got, tt.want) {
 			t.Errorf("%s is written as %x, want %x", tt.name, tt.got, tt.want)
@@ -46,28 +46,28 @@ func TestFramesRoundTrip(t *testing.T) {
 	for i := range keys {
 		keys[i], owners[i] = key(i), znode.Owner(i*i)
 	}
-	for _, kind := range []askKind{askRenew, askTouch} {
-		if q, err := decodeQuestion(appendKeys(nil, kind, keys)); err != nil || q.kind != kind || !reflect.DeepEqual(q.keys, keys) {
+	for _, kind := range []requestKind{kindRenew, kindTouch} {
+		if q, err := decodeRequest(appendKeys(nil, kind, keys)); err != nil || q.kind != kind || !reflect.DeepEqual(q.keys, keys) {
 			t.Errorf("kind %d: %v", kind, err)
 		}
 	}
-	if q, err := decodeQuestion(appendOwners(nil, owners)); err != nil || q.kind != askLookup || !reflect.DeepEqual(q.owners, owners) {
+	if q, err := decodeRequest(appendOwners(nil, owners)); err != nil || q.kind != kindLookup || !reflect.DeepEqual(q.owners, owners) {
 		t.Error(err)
 	}
-	if got, err := decodeAnswers(appendAnswers(nil, askLookup, someAnswers()), askLookup); err != nil || !reflect.DeepEqual(got, someAnswers()) {
+	if got, err := decodeReplies(appendReplies(nil, kindLookup, someAnswers()), kindLookup); err != nil || !reflect.DeepEqual(got, someAnswers()) {
 		t.Errorf("%+v, %v", got, err)
 	}
 }
 
 func TestMalformedFramesAreRefused(t *testing.T) {
-	question := appendKeys(nil, askRenew, []znode.SessionKey{key(1), key(2)})
-	answers := appendAnswers(nil, askRenew, someAnswers())
+	question := appendKeys(nil, kindRenew, []znode.SessionKey{key(1), key(2)})
+	answers := appendReplies(nil, kindRenew, someAnswers())
 	refused := func(what string, b []byte) {
 		t.Helper()
-		if _, err := decodeQuestion(b); !errors.Is(err, errFrame) {
+		if _, err := decodeRequest(b); !errors.Is(err, errMalformedFrame) {
 			t.Errorf("question, %s: %v", what, err)
 		}
-		if _, err := decodeAnswers(b, askRenew); !errors.Is(err, errFrame) {
+		if _, err := decodeReplies(b, kindRenew); !errors.Is(err, errMalformedFrame) {
 			t.Errorf("answer, %s: %v", what, err)
 		}
 	}
@@ -97,51 +97,51 @@ func TestMalformedFramesAreRefused(t *testing.T) {
 	} {
 		refused(tt.name, tt.b)
 	}
-	if _, err := decodeAnswers(answers, askLookup); !errors.Is(err, errFrame) {
+	if _, err := decodeReplies(answers, kindLookup); !errors.Is(err, errMalformedFrame) {
 		t.Errorf("the answer to another kind: %v", err)
 	}
 }
 
 // What is accepted reads the same when it is written again, and is within the limits.
 func FuzzDecodeQuestion(f *testing.F) {
-	f.Add(appendKeys(nil, askRenew, []znode.SessionKey{key(1), key(2)}))
-	f.Add(appendKeys(nil, askTouch, nil))
+	f.Add(appendKeys(nil, kindRenew, []znode.SessionKey{key(1), key(2)}))
+	f.Add(appendKeys(nil, kindTouch, nil))
 	f.Add(appendOwners(nil, []znode.Owner{1, math.MaxUint64}))
 	l := New(Config{})
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if _, err := l.OnAsk(t.Context(), b); err == nil {
 			t.Fatal("answered by one that keeps no leases")
 		}
-		q, err := decodeQuestion(b)
+		q, err := decodeRequest(b)
 		if err != nil {
-			if !errors.Is(err, errFrame) {
+			if !errors.Is(err, errMalformedFrame) {
 				t.Fatalf("an error that is not about the bytes: %v", err)
 			}
 			return
 		}
 		again := appendKeys(nil, q.kind, q.keys)
-		if q.kind == askLookup {
+		if q.kind == kindLookup {
 			again = appendOwners(nil, q.owners)
 		}
-		if q2, err := decodeQuestion(again); err != nil || !reflect.DeepEqual(q, q2) || len(q.keys)+len(q.owners) > MaxBatch {
+		if q2, err := decodeRequest(again); err != nil || !reflect.DeepEqual(q, q2) || len(q.keys)+len(q.owners) > MaxBatch {
 			t.Fatalf("%+v reads as %+v, %v", q, q2, err)
 		}
 	})
 }
 
 func FuzzDecodeAnswers(f *testing.F) {
-	f.Add(appendAnswers(nil, askRenew, someAnswers()))
-	f.Add(appendAnswers(nil, askTouch, nil))
+	f.Add(appendReplies(nil, kindRenew, someAnswers()))
+	f.Add(appendReplies(nil, kindTouch, nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, kind := range []askKind{askRenew, askTouch, askLookup} {
-			answers, err := decodeAnswers(b, kind)
+		for _, kind := range []requestKind{kindRenew, kindTouch, kindLookup} {
+			answers, err := decodeReplies(b, kind)
 			if err != nil {
-				if !errors.Is(err, errFrame) {
+				if !errors.Is(err, errMalformedFrame) {
 					t.Fatalf("an error that is not about the bytes: %v", err)
 				}
 				continue
 			}
-			got, err := decodeAnswers(appendAnswers(nil, kind, answers), kind)
+			got, err := decodeReplies(appendReplies(nil, kind, answers), kind)
 			if err != nil || !reflect.DeepEqual(got, answers) || len(got) > MaxBatch {
 				t.Fatalf("%+v reads as %+v, %v", answers, got, err)
 			}

@@ -11,78 +11,80 @@ import (
 )
 
 const (
-	// tick is how often deadlines are checked.
+	// tick is the interval at which deadlines are checked.
 	tick = 100 * time.Millisecond
-	// stallLimit is how long the loop may take from one step to the next, and a quorum to answer, before this leader counts
-	// as stalled.
+	// stallLimit is the longest gap between two steps of the loop, and the longest wait for a quorum, that does not
+	// count as a stall.
 	stallLimit = 500 * time.Millisecond
-	// maxBacklog bounds the changes that gather while a new leader makes its table; with more it begins again.
+	// maxBacklog bounds the changes that accumulate while a new leader builds its table. If there are more, the leader
+	// starts over.
 	maxBacklog = 100_000
-	// maxSteps bounds the checks made at a time, since applying waits meanwhile.
+	// maxSteps bounds the deadline checks under one acquisition of the mutex, because applying log entries waits for
+	// it.
 	maxSteps = 2048
 )
 
-// tracker keeps the leases while its member leads.
+// tracker tracks the leases while its member is the leader.
 type tracker struct {
-	log    *slog.Logger
-	member Member
-	ctx    context.Context // ends everything
-	base   time.Time       // of the clock
-	wake   chan struct{}   // has room for one: the loop is to run before its next tick
-	wg     sync.WaitGroup  // of proposals
-	tally  tally
+	log      *slog.Logger
+	member   Member
+	ctx      context.Context // canceled when the Leases are closed
+	base     time.Time       // the origin of the tracker's clock
+	wake     chan struct{}   // buffered, with capacity 1; runs the loop before its next tick
+	wg       sync.WaitGroup  // counts the proposals in flight
+	counters counters
 
-	// Used by the loop alone.
-	seen       time.Duration                 // when it read the clock last
-	ending     map[znode.SessionKey]znode.Op // ends that were proposed in endingTerm, in case this member leads in that term again
+	// These fields are used only by the loop.
+	lastClock  time.Duration                 // when the loop last read the clock
+	ending     map[znode.SessionKey]znode.Op // expiries proposed in endingTerm, kept in case this member resumes leading in that term
 	endingTerm uint64
-	batch      [MaxProposals]*lease // room
+	batch      [MaxProposals]*lease // scratch space for chooseExpiring
 
-	mu       sync.Mutex  // guards what follows, and leading.table
-	leading  *leadership // nil while this member keeps no leases
-	starting bool        // between reading a state and having a table of it; changes gather in backlog
+	mu       sync.Mutex  // guards the fields below, and leading.table
+	leading  *leadership // nil while this member does not track the leases
+	starting bool        // the table is being built from a state; meanwhile, changes accumulate in backlog
 	backlog  []command.SessionChange
-	stalls   int  // in a row
-	stalled  bool // every session must be granted its timeout before any can expire
+	stalls   int  // the number of consecutive stalls
+	stalled  bool // every session must be granted a full timeout before any can expire
 }
 
-// leadership is what the leader keeps in one term.
+// leadership is the leader's lease state for one term.
 type leadership struct {
 	term   uint64
-	ctx    context.Context // ends with it
+	ctx    context.Context // canceled when the leadership ends
 	cancel context.CancelFunc
 
-	// Guarded by tracker.mu.
-	table    *table
-	underWay int     // proposals
-	again    []retry // by time
+	// These fields are guarded by tracker.mu.
+	table    *leaseTable
+	inFlight int           // the number of proposals in flight
+	retries  []expiryRetry // ordered by time
 }
 
 func newTracker(ctx context.Context, log *slog.Logger) *tracker {
 	return &tracker{ctx: ctx, log: log, base: time.Now(), wake: make(chan struct{}, 1)}
 }
 
-// now is the time on the tracker's clock.
+// now returns the time on the tracker's clock.
 func (t *tracker) now() time.Duration { return time.Since(t.base) }
 
-// clock is now for the loop. It notices a stall when the loop has not read it for too long.
-func (t *tracker) clock() time.Duration {
+// loopClock is the loop's version of now. It records a stall if the loop has not read the clock for too long.
+func (t *tracker) loopClock() time.Duration {
 	now := t.now()
-	if gap := now - t.seen; gap > stallLimit {
-		t.noteStall("the leases were not checked", gap)
+	if gap := now - t.lastClock; gap > stallLimit {
+		t.noteStall("the lease loop did not run in time", gap)
 	}
-	t.seen = now
+	t.lastClock = now
 	return now
 }
 
-// noteStall lets no session expire before all have been granted their timeout.
+// noteStall prevents any session from expiring until all have been granted a full timeout.
 func (t *tracker) noteStall(why string, took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leading != nil && !t.stalled {
 		t.stalled = true
-		t.tally.stalls.Add(1)
-		t.log.Warn("this leader may have been stalled: nobody expires until a quorum confirms that it leads, and then every session is granted its timeout",
+		t.counters.stalls.Add(1)
+		t.log.Warn("the leader may have stalled; no session expires until a quorum confirms its leadership and the leases have been extended",
 			"reason", why, "took", took, "term", t.leading.term)
 	}
 }
@@ -94,16 +96,16 @@ func (t *tracker) signal() {
 	}
 }
 
-// run is the loop.
+// run is the tracker's loop. It returns when the Leases are closed.
 func (t *tracker) run() {
 	ticker := time.NewTicker(tick)
 	defer ticker.Stop()
-	t.seen = t.now()
+	t.lastClock = t.now()
 	for {
 		t.step()
 		select {
 		case <-t.ctx.Done():
-			t.stopKeeping()
+			t.stopTracking()
 			t.wg.Wait()
 			return
 		case <-ticker.C:
@@ -112,51 +114,52 @@ func (t *tracker) run() {
 	}
 }
 
-// step takes over or gives up the leases when leadership has changed, and ends sessions otherwise.
+// step starts or stops tracking the leases if leadership has changed, and otherwise expires overdue sessions.
 func (t *tracker) step() {
-	t.clock()
-	ld := t.kept()
+	t.loopClock()
+	ld := t.tracked()
 	term, leads := t.member.LeaderTerm()
 	if ld != nil && (!leads || term != ld.term) {
-		t.stopKeeping()
+		t.stopTracking()
 		ld = nil
 	}
 	switch {
 	case !leads:
 	case ld == nil:
-		t.startKeeping(term)
+		t.startTracking(term)
 	default:
 		t.expire(ld)
 	}
 }
 
-// kept is the leadership whose leases are kept, or nil. The member may have lost it.
-func (t *tracker) kept() *leadership {
+// tracked returns the leadership whose leases are being tracked, or nil. The member may already have lost it.
+func (t *tracker) tracked() *leadership {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.leading
 }
 
-// stillLeads says whether this member leads in the same term as ld, as far as it knows.
+// stillLeads reports whether this member, as far as it knows, is still the leader in the term of ld.
 func (t *tracker) stillLeads(ld *leadership) bool {
 	term, leads := t.member.LeaderTerm()
 	return leads && term == ld.term
 }
 
-// startKeeping takes over the leases: every session is granted its timeout. Changes that are applied while the table is made
-// gather in backlog, and are then applied to it; those that the state had already change nothing.
-func (t *tracker) startKeeping(term uint64) {
+// startTracking takes over the leases and grants every session a full timeout. Changes that are applied while the table
+// is being built accumulate in backlog and are applied to it afterwards. Those that the state already included have no
+// effect.
+func (t *tracker) startTracking(term uint64) {
 	t.mu.Lock()
 	t.starting, t.backlog = true, nil
 	t.mu.Unlock()
 	ld, now := &leadership{term: term}, time.Duration(0)
 	state, err := t.member.State()
 	if err == nil {
-		ld.table = newTable(state.Sessions, t.clock())
-		now = t.clock()
-		ld.table.begin(now)
+		ld.table = newLeaseTable(state.Sessions, t.loopClock())
+		now = t.loopClock()
+		ld.table.renewAll(now)
 		if t.endingTerm == term {
-			ld.markEnding(t.ending, now)
+			ld.restoreExpiries(t.ending, now)
 		}
 	}
 	t.mu.Lock()
@@ -164,18 +167,18 @@ func (t *tracker) startKeeping(term uint64) {
 	backlog := t.backlog
 	t.starting, t.backlog = false, nil
 	if err != nil || len(backlog) > maxBacklog {
-		t.log.Warn("the leases could not be taken over yet", "term", term, "error", err)
+		t.log.Warn("could not take over the session leases; retrying", "term", term, "error", err)
 		return
 	}
 	ld.table.apply(backlog, now)
 	ld.ctx, ld.cancel = context.WithCancel(t.ctx)
 	t.leading, t.stalled, t.ending = ld, false, nil
-	t.log.Info("keeping the leases: every session is granted its timeout", "term", term, "sessions", len(ld.table.leases))
+	t.log.Info("took over the session leases and granted every session a full timeout", "term", term, "sessions", len(ld.table.leases))
 }
 
-// stopKeeping forgets the leases, but for the ends that were proposed: if the member turns out to lead in the same term still,
-// these sessions must not be renewed.
-func (t *tracker) stopKeeping() {
+// stopTracking discards the leases, but remembers the proposed expiries. If the member turns out to be the leader in
+// the same term after all, those sessions must not be renewed.
+func (t *tracker) stopTracking() {
 	t.mu.Lock()
 	ld := t.leading
 	t.leading = nil
@@ -185,15 +188,15 @@ func (t *tracker) stopKeeping() {
 	}
 	ld.cancel()
 	t.endingTerm, t.ending = ld.term, make(map[znode.SessionKey]znode.Op)
-	for key, l := range ld.table.leases { // nobody else uses it any more
-		if l.state != held {
-			t.ending[key] = *l.end
+	for key, l := range ld.table.leases { // no other goroutine uses the table any more
+		if l.state != leaseActive {
+			t.ending[key] = *l.expiry
 		}
 	}
-	t.log.Info("no longer keeping the leases", "term", ld.term)
+	t.log.Info("stopped tracking session leases", "term", ld.term)
 }
 
-// applied takes over what committed commands meant for sessions.
+// applied updates the leases with the session changes of committed commands.
 func (t *tracker) applied(changes []command.SessionChange) {
 	now := t.now()
 	t.mu.Lock()

@@ -9,29 +9,30 @@ import (
 )
 
 const (
-	// MaxProposals bounds the ends of sessions that are proposed and not yet committed.
+	// MaxProposals is the maximum number of session expiries that are proposed but not yet committed.
 	MaxProposals = 64
-	// nextBatch is at how many of them the next are proposed: a quorum is asked once for each batch.
-	nextBatch = MaxProposals / 2
-	// confirmTimeout bounds how long a quorum is waited for.
+	// refillThreshold is the number of proposals in flight at which the next batch is proposed. Each batch costs one
+	// confirmation by a quorum.
+	refillThreshold = MaxProposals / 2
+	// confirmTimeout bounds the wait for a quorum to confirm leadership.
 	confirmTimeout = 2 * time.Second
-	// proposeTimeout bounds how long the end of a session may take; then its outcome is unknown.
+	// proposeTimeout bounds the proposal of an expiry. After the timeout, its outcome is unknown.
 	proposeTimeout = 5 * time.Second
-	// retryPause is how long an end of unknown outcome rests before it is proposed again.
+	// retryPause is the delay before an expiry with an unknown outcome is proposed again.
 	retryPause = time.Second
 )
 
-// retry is a lease whose end is to be proposed again.
-type retry struct {
+// expiryRetry is a lease whose expiry must be proposed again.
+type expiryRetry struct {
 	lease *lease
 	at    time.Duration
 }
 
-// expire proposes the ends of the next batch of sessions that have passed their deadlines.
+// expire proposes the expiry of the next batch of sessions that have passed their deadlines.
 //
-// Before a deadline counts, a quorum has to confirm that this member leads, and all that was committed before has to be
-// applied here: a transaction may have renewed the session. The clock is read after that, so that the wait for the quorum is
-// noticed if it was a stall.
+// Before a deadline is acted on, a quorum must confirm that this member is the leader, and everything committed earlier
+// must be applied here, because a transaction may have renewed the session. The clock is read afterwards, so that a
+// slow confirmation is detected as a stall.
 func (t *tracker) expire(ld *leadership) {
 	if !t.anyDue(ld) {
 		return
@@ -39,21 +40,21 @@ func (t *tracker) expire(ld *leadership) {
 	ctx, cancel := context.WithTimeout(ld.ctx, confirmTimeout)
 	err := t.confirm(ctx)
 	cancel()
-	now := t.clock()
+	now := t.loopClock()
 	if err != nil || !t.stillLeads(ld) {
 		return // the next tick tries again
 	}
-	batch := t.choose(ld, now)
+	batch := t.chooseExpiring(ld, now)
 	if len(batch) == 0 {
 		return
 	}
-	t.log.Info("sessions were not heard of in time: ending them", "sessions", len(batch), "term", ld.term)
+	t.log.Info("expiring sessions that were not renewed in time", "sessions", len(batch), "term", ld.term)
 	for _, l := range batch {
 		t.wg.Go(func() { t.propose(ld, l) })
 	}
 }
 
-// anyDue says whether there is anything to do that a quorum has to be asked for.
+// anyDue reports whether there is work that needs a confirmation by a quorum.
 func (t *tracker) anyDue(ld *leadership) bool {
 	for {
 		due, complete := t.checkDue(ld)
@@ -63,104 +64,106 @@ func (t *tracker) anyDue(ld *leadership) bool {
 	}
 }
 
-// checkDue is a part of anyDue, of maxSteps at most; complete is false if that was not enough.
+// checkDue performs at most maxSteps checks for anyDue. If they were not enough, complete is false.
 func (t *tracker) checkDue(ld *leadership) (due, complete bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case t.stalled:
 		return true, true
-	case ld.underWay > nextBatch:
-		return false, true // the proposals that end will wake the loop
-	case len(ld.again) > 0 && ld.again[0].at <= t.seen:
+	case ld.inFlight > refillThreshold:
+		return false, true // finishing proposals will wake the loop
+	case len(ld.retries) > 0 && ld.retries[0].at <= t.lastClock:
 		return true, true
 	}
-	return ld.table.due(t.seen, maxSteps)
+	return ld.table.due(t.lastClock, maxSteps)
 }
 
-// maxStalls is from which stall in a row on sessions expire all the same. A quorum that is always slow must not keep silent
-// sessions alive: they have been granted their timeout by then, and were not renewed in it.
+// maxStalls is the number of consecutive stalls at which sessions expire regardless. A quorum that is always slow must
+// not keep silent sessions alive: by then they have been granted a full timeout and were not renewed within it.
 const maxStalls = 3
 
-// choose makes a batch of leases closing, once a quorum has confirmed that this member leads. After a stall it grants every
-// session its timeout and chooses none, up to maxStalls.
-func (t *tracker) choose(ld *leadership, now time.Duration) []*lease {
+// chooseExpiring marks a batch of leases as expiring. A quorum has just confirmed that this member is the leader. After
+// a stall, it grants every session a full timeout and chooses none, unless maxStalls is reached.
+func (t *tracker) chooseExpiring(ld *leadership, now time.Duration) []*lease {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.stalled {
 		t.stalled = false
 		ld.table.grant(now)
-		t.log.Info("every session that was heard of since the last stall is granted its timeout", "term", ld.term, "sessions", len(ld.table.leases))
+		t.log.Info("granted a full timeout to every session that was renewed since the last stall", "term", ld.term, "sessions", len(ld.table.leases))
 		if t.stalls++; t.stalls < maxStalls {
 			return nil
 		}
 	}
 	t.stalls = 0
-	batch := t.batch[:0:max(MaxProposals-ld.underWay, 0)]
-	for len(batch) < cap(batch) && len(ld.again) > 0 && ld.again[0].at <= now {
-		if l := ld.again[0].lease; l.state == unsure {
+	batch := t.batch[:0:max(MaxProposals-ld.inFlight, 0)]
+	for len(batch) < cap(batch) && len(ld.retries) > 0 && ld.retries[0].at <= now {
+		if l := ld.retries[0].lease; l.state == leaseExpiryUnknown {
 			batch = append(batch, l)
 		}
-		ld.again = ld.again[1:]
+		ld.retries = ld.retries[1:]
 	}
-	// What maxSteps do not find comes with the next batch.
-	batch, _ = ld.table.take(batch, now, ld.term, maxSteps)
-	ld.underWay += len(batch)
+	// Overdue leases that are not found within maxSteps go into the next batch.
+	batch, _ = ld.table.takeOverdue(batch, now, ld.term, maxSteps)
+	ld.inFlight += len(batch)
 	return batch
 }
 
-// propose proposes the end of one session and waits for the outcome.
+// propose proposes the expiry of one session and waits for the outcome.
 func (t *tracker) propose(ld *leadership, l *lease) {
 	ctx, cancel := context.WithTimeout(ld.ctx, proposeTimeout)
 	defer cancel()
-	r, err := t.member.Propose(ctx, &znode.Txn{Ops: []znode.Op{*l.end}})
+	r, err := t.member.Propose(ctx, &znode.Txn{Ops: []znode.Op{*l.expiry}})
 	if err != nil {
-		t.log.Debug("the end of a session was not carried out", "session", l.end.Session.Owner, "term", ld.term, "error", err)
+		t.log.Debug("proposing the expiry of a session failed", "session", l.expiry.Session.Owner, "term", ld.term, "error", err)
 	}
-	if t.endProposal(ld, l, r, err) {
+	if t.finishProposal(ld, l, r, err) {
 		t.signal()
 	}
 }
 
-// endProposal notes the outcome of a proposal, and says whether there is room for the next batch now.
-func (t *tracker) endProposal(ld *leadership, l *lease, r *znode.Result, err error) bool {
+// finishProposal records the outcome of a proposal, and reports whether the next batch can now be proposed.
+func (t *tracker) finishProposal(ld *leadership, l *lease, r *znode.Result, err error) bool {
 	now := t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leading != ld {
 		return false
 	}
-	ld.endProposal(l, r, err, now)
-	return ld.underWay == nextBatch || ld.underWay == 0
+	ld.finishProposal(l, r, err, now)
+	return ld.inFlight == refillThreshold || ld.inFlight == 0
 }
 
-// endProposal updates a lease by the outcome of a proposal of its end.
-func (ld *leadership) endProposal(l *lease, r *znode.Result, err error, now time.Duration) {
-	ld.underWay--
+// finishProposal updates a lease with the outcome of its proposed expiry.
+func (ld *leadership) finishProposal(l *lease, r *znode.Result, err error, now time.Duration) {
+	ld.inFlight--
 	switch {
-	case l.state == gone:
+	case l.state == leaseEnded:
 	case err == nil && (r.Code == znode.OK || r.Code == znode.SessionExpired):
 		ld.table.remove(l)
 	case err == nil && r.Code == znode.SessionUsed:
-		// A transaction of the session was applied before its end. Every other proposal of that end is refused likewise.
+		// A transaction of the session was applied before the expiry. Any other proposal of the same expiry is rejected
+		// too.
 		ld.table.revive(l, now)
-	case l.state == closing && command.NotDone(err):
+	case l.state == leaseExpiring && command.NotDone(err):
 		ld.table.reviveFor(l, now, retryPause)
 	default:
-		// The outcome is unknown, or the proposal was refused in another term, which the next step notices. Once unknown, a lease
-		// stays unsure: the first proposal may still be applied, whatever becomes of the next.
-		l.state = unsure
-		ld.again = append(ld.again, retry{l, now + retryPause})
+		// Either the outcome is unknown, or the proposal was rejected in another term, which the next step detects. A
+		// lease stays in this state whatever happens to later proposals, because the first one may still be applied.
+		l.state = leaseExpiryUnknown
+		ld.retries = append(ld.retries, expiryRetry{l, now + retryPause})
 	}
 }
 
-// markEnding makes leases unsure whose end was proposed in this term before, unless the session was used since.
-func (ld *leadership) markEnding(ends map[znode.SessionKey]znode.Op, now time.Duration) {
+// restoreExpiries marks the outcome as unknown for leases whose expiry was proposed earlier in this term, unless the
+// session has been used since.
+func (ld *leadership) restoreExpiries(ends map[znode.SessionKey]znode.Op, now time.Duration) {
 	for k, end := range ends {
 		if l := ld.table.leases[k]; l != nil && l.session.Used <= end.Session.Used {
-			l.state, l.end = unsure, &end
+			l.state, l.expiry = leaseExpiryUnknown, &end
 			ld.table.stale++
-			ld.again = append(ld.again, retry{l, now})
+			ld.retries = append(ld.retries, expiryRetry{l, now})
 		}
 	}
 }

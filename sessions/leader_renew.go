@@ -9,45 +9,46 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// errNotKept says that this member keeps no leases: it does not lead, or has not begun to.
-var errNotKept = fmt.Errorf("%w: this member keeps no leases", command.ErrNoLeader)
+// errNotTracking reports that this member does not track the leases: it is not the leader, or has not taken them over
+// yet.
+var errNotTracking = fmt.Errorf("%w: this member does not track session leases", command.ErrNoLeader)
 
-// current is the leadership in which this member keeps the leases and still leads, as far as it knows.
+// current returns the leadership in which this member tracks the leases, if it is still the leader as far as it knows.
 func (t *tracker) current() (*leadership, error) {
-	ld := t.kept()
+	ld := t.tracked()
 	if ld == nil || !t.stillLeads(ld) {
 		t.signal()
-		return nil, errNotKept
+		return nil, errNotTracking
 	}
 	return ld, nil
 }
 
-// answer answers a question of a member, this one or another. The error says that this member cannot answer now.
-func (t *tracker) answer(ctx context.Context, q *question) ([]answer, error) {
+// handle serves a request from this member or another. An error means that this member cannot respond now.
+func (t *tracker) handle(ctx context.Context, q *leaseRequest) ([]leaseReply, error) {
 	switch q.kind {
-	case askRenew:
+	case kindRenew:
 		return t.renew(ctx, q.keys)
-	case askTouch:
+	case kindTouch:
 		return nil, t.touch(q.keys)
 	default:
 		return t.lookup(ctx, q.owners)
 	}
 }
 
-// confirm asks a quorum whether this member leads. If it fails or takes too long, that is a stall.
+// confirm asks a quorum to confirm this member's leadership. A failure or a slow response counts as a stall.
 func (t *tracker) confirm(ctx context.Context) error {
 	start := t.now()
 	err := t.member.Confirm(ctx)
 	switch took := t.now() - start; {
 	case took > stallLimit:
-		t.noteStall("a quorum did not answer in time", took)
+		t.noteStall("a quorum did not respond in time", took)
 	case err != nil && ctx.Err() == nil:
-		t.noteStall("a quorum could not be asked", took)
+		t.noteStall("a quorum could not be reached", took)
 	}
 	return err
 }
 
-// touch renews sessions without acknowledging it.
+// touch renews sessions without acknowledging the renewals.
 func (t *tracker) touch(keys []znode.SessionKey) error {
 	ld, err := t.current()
 	if err != nil {
@@ -56,13 +57,13 @@ func (t *tracker) touch(keys []znode.SessionKey) error {
 	return t.record(ld, keys, t.now(), nil)
 }
 
-// record renews the leases of these sessions. If recorded is not nil, it gets those that could be renewed, at the indexes of
-// their keys.
+// record renews the leases of the given sessions. If recorded is not nil, each renewed lease is stored in it at the
+// index of its key.
 func (t *tracker) record(ld *leadership, keys []znode.SessionKey, at time.Duration, recorded []*lease) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.leading != ld {
-		return errNotKept
+		return errNotTracking
 	}
 	renewed := uint64(0)
 	for i, k := range keys {
@@ -76,16 +77,17 @@ func (t *tracker) record(ld *leadership, keys []znode.SessionKey, at time.Durati
 		}
 	}
 	if recorded != nil {
-		t.tally.renewals.Add(renewed)
+		t.counters.renewals.Add(renewed)
 	} else {
-		t.tally.touches.Add(renewed)
+		t.counters.touches.Add(renewed)
 	}
 	return nil
 }
 
-// renew renews sessions and says how they stand. An acknowledged renewal counts under the next leader too, since a quorum
-// confirms after the renewal that this member leads: a later leader grants every session its timeout later than that.
-func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]answer, error) {
+// renew renews sessions and returns their leases. An acknowledged renewal also holds under the next leader: a quorum
+// confirms this member's leadership after the renewal is recorded, so any later leader grants its full timeouts later
+// still.
+func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]leaseReply, error) {
 	ld, err := t.current()
 	if err != nil {
 		return nil, err
@@ -94,95 +96,95 @@ func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]answer,
 	if err := t.record(ld, keys, t.now(), recorded); err != nil {
 		return nil, err
 	}
-	return t.confirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []answer {
-		answers := make([]answer, 0, len(keys))
+	return t.replyWhenConfirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
+		replies := make([]leaseReply, 0, len(keys))
 		for i, k := range keys {
-			answers = append(answers, ld.renewed(sessions, k, recorded[i], time.Since(since), now))
+			replies = append(replies, ld.renewalReply(sessions, k, recorded[i], time.Since(since), now))
 		}
-		return answers
+		return replies
 	})
 }
 
-// confirmed has a quorum confirm that this member leads, and then gets the answers from a state that has all that was committed
-// before.
-func (t *tracker) confirmed(ctx context.Context, ld *leadership, answers func(*znode.Sessions, time.Duration) []answer) ([]answer, error) {
+// replyWhenConfirmed has a quorum confirm this member's leadership, and then builds the replies from a state that
+// includes everything committed earlier.
+func (t *tracker) replyWhenConfirmed(ctx context.Context, ld *leadership, replies func(*znode.Sessions, time.Duration) []leaseReply) ([]leaseReply, error) {
 	if err := t.confirm(ctx); err != nil {
 		return nil, err
 	}
 	if !t.stillLeads(ld) {
-		return nil, errNotKept
+		return nil, errNotTracking
 	}
 	now := t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	// The state is read under the lock, so the table has no later changes than it.
+	// The state is read under the mutex, so the table contains no change that the state lacks.
 	state, err := t.member.State()
 	if err != nil || t.leading != ld {
-		return nil, errNotKept
+		return nil, errNotTracking
 	}
-	return answers(state.Sessions, now), nil
+	return replies(state.Sessions, now), nil
 }
 
-// renewed is the answer about a session, by a state that has all that was committed before the renewal. recorded is nil if its
-// lease could not be renewed.
+// renewalReply returns the reply to the renewal of one session. The state includes everything committed before the
+// renewal. If the lease could not be renewed, recorded is nil.
 //
-// The time left counts from that renewal, so long ago. A later one may be recorded already, but no quorum has confirmed that
-// this member led then.
-func (ld *leadership) renewed(s *znode.Sessions, k znode.SessionKey, recorded *lease, ago, now time.Duration) answer {
-	if recorded != nil && recorded.state == held {
-		return recorded.alive(recorded.timeout() - ago)
+// The remaining time counts from this renewal, whose age is ago. A later renewal may already be recorded, but no quorum
+// has confirmed that this member was still the leader at that time.
+func (ld *leadership) renewalReply(s *znode.Sessions, k znode.SessionKey, recorded *lease, ago, now time.Duration) leaseReply {
+	if recorded != nil && recorded.state == leaseActive {
+		return recorded.aliveReply(recorded.timeout() - ago)
 	}
 	session := s.ByKey(k)
 	if session == nil {
-		return over(s.EndedByKey(k))
+		return endedReply(s.EndedByKey(k))
 	}
 	if ld.table.leases[k] == nil {
-		ld.table.open(session, now) // it was opened just now
+		ld.table.open(session, now) // the session has only just been opened
 	}
-	return answer{status: askAgain}
+	return leaseReply{status: statusRetry}
 }
 
-// lookup says how sessions stand, without renewing them.
-func (t *tracker) lookup(ctx context.Context, owners []znode.Owner) ([]answer, error) {
+// lookup returns the leases of sessions without renewing them.
+func (t *tracker) lookup(ctx context.Context, owners []znode.Owner) ([]leaseReply, error) {
 	ld, err := t.current()
 	if err != nil {
 		return nil, err
 	}
-	return t.confirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []answer {
-		answers := make([]answer, 0, len(owners))
+	return t.replyWhenConfirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
+		replies := make([]leaseReply, 0, len(owners))
 		for _, owner := range owners {
-			answers = append(answers, ld.status(sessions, owner, now))
+			replies = append(replies, ld.lookupReply(sessions, owner, now))
 		}
-		return answers
+		return replies
 	})
 }
 
-// status is how a session stands.
-func (ld *leadership) status(sessions *znode.Sessions, owner znode.Owner, now time.Duration) answer {
+// lookupReply returns the reply to the lookup of one session.
+func (ld *leadership) lookupReply(sessions *znode.Sessions, owner znode.Owner, now time.Duration) leaseReply {
 	session := sessions.Get(owner)
 	if session == nil {
-		return over(sessions.Ended(owner))
+		return endedReply(sessions.Ended(owner))
 	}
 	l := ld.table.leases[session.Key]
 	if l == nil {
 		l = ld.table.open(session, now)
 	}
-	if l.state != held {
-		return l.alive(0) // its end is proposed
+	if l.state != leaseActive {
+		return l.aliveReply(0) // its expiry has been proposed
 	}
-	return l.alive(ld.table.deadline(l) - now)
+	return l.aliveReply(ld.table.deadline(l) - now)
 }
 
-// alive is the answer about a live session that has so much time left.
-func (l *lease) alive(left time.Duration) answer {
+// aliveReply returns the reply for a live session with the given remaining time.
+func (l *lease) aliveReply(left time.Duration) leaseReply {
 	ms := min(max(left.Milliseconds(), 0), l.session.Timeout)
-	return answer{status: isAlive, lease: command.Lease{Owner: l.session.Owner, Alive: true, Timeout: l.session.Timeout, ExpiresIn: ms}}
+	return leaseReply{status: statusAlive, lease: command.Lease{Owner: l.session.Owner, Alive: true, Timeout: l.session.Timeout, ExpiresIn: ms}}
 }
 
-// over is the answer about a session that has ended; t is nil if it is not known, or forgotten.
-func over(t *znode.Tombstone) answer {
+// endedReply returns the reply for a session that has ended. If the session is unknown or forgotten, t is nil.
+func endedReply(t *znode.Tombstone) leaseReply {
 	if t == nil {
-		return answer{status: isOver}
+		return leaseReply{status: statusEnded}
 	}
-	return answer{status: isOver, lease: command.Lease{Owner: t.Owner, Reason: t.Reason}}
+	return leaseReply{status: statusEnded, lease: command.Lease{Owner: t.Owner, Reason: t.Reason}}
 }

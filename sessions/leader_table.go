@@ -8,50 +8,50 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// lease is what the leader remembers of a live session.
+// lease is the leader's record of a live session.
 type lease struct {
-	session *znode.Session // shared with the state
-	end     *znode.Op      // the proposal of its end, unless it is held
-	renewed time.Duration  // when, by the tracker's clock
+	session *znode.Session // shared with the replicated state
+	expiry  *znode.Op      // the proposed expiry; meaningless while the lease is active
+	renewed time.Duration  // the time of the last renewal, on the tracker's clock
 	state   leaseState
 }
 
-// leaseState says whether a lease can be renewed.
+// leaseState determines whether a lease can be renewed.
 type leaseState uint8
 
 const (
-	held    leaseState = iota
-	closing            // its end is proposed: it cannot be renewed
-	unsure             // the same, and the outcome of a proposal is unknown
-	gone               // the session has ended
+	leaseActive        leaseState = iota
+	leaseExpiring                 // the expiry has been proposed, so the lease cannot be renewed
+	leaseExpiryUnknown            // like leaseExpiring, and the outcome of a proposal is unknown
+	leaseEnded                    // the session has ended
 )
 
-// check is when a lease is checked next: never later than its deadline.
-type check struct {
+// deadlineCheck schedules the next check of a lease, which is never later than its deadline.
+type deadlineCheck struct {
 	at    time.Duration
 	lease *lease
 }
 
-// table holds the leases of one leader's term. It is not for several goroutines at once.
-type table struct {
+// leaseTable holds the leases of one leader's term. It is not safe for concurrent use.
+type leaseTable struct {
 	leases map[znode.SessionKey]*lease
-	checks []check // a heap by at: every held lease once, others maybe
-	stale  int     // about how many in checks are not held
-	// grants is when every session was granted its timeout, in order. A lease counts as renewed by the first grant after its
-	// last renewal and by no other, or a silent session could live as long as the leader stalls now and then.
+	checks []deadlineCheck // a min-heap by time; contains every active lease once, and possibly others
+	stale  int             // the approximate number of checks whose leases are not active
+	// grants lists the times at which all sessions were granted a full timeout, in order. Only the first grant after a
+	// lease's last renewal applies to it. Otherwise, occasional stalls could keep a silent session alive indefinitely.
 	grants []time.Duration
 }
 
-// maxGrants bounds the grants that are kept; a lease that the oldest was for then counts from the next.
+// maxGrants bounds the remembered grants. When the oldest is dropped, its leases count from the next one.
 const maxGrants = 64
 
-// maxStale bounds the checks of leases that are not held, beyond half of all.
+// maxStale is the number of stale checks, beyond half of all checks, that triggers a sweep.
 const maxStale = 1024
 
-// newTable grants every session of a state its timeout, from now on.
-func newTable(s *znode.Sessions, now time.Duration) *table {
+// newLeaseTable returns a table in which every session has a full timeout, starting now.
+func newLeaseTable(s *znode.Sessions, now time.Duration) *leaseTable {
 	n := s.Len()
-	t := &table{leases: make(map[znode.SessionKey]*lease, n), checks: make([]check, 0, n)}
+	t := &leaseTable{leases: make(map[znode.SessionKey]*lease, n), checks: make([]deadlineCheck, 0, n)}
 	for session := range s.All(0) {
 		t.open(session, now)
 	}
@@ -60,7 +60,7 @@ func newTable(s *znode.Sessions, now time.Duration) *table {
 
 func (l *lease) timeout() time.Duration { return time.Duration(l.session.Timeout) * time.Millisecond }
 
-func (t *table) deadline(l *lease) time.Duration {
+func (t *leaseTable) deadline(l *lease) time.Duration {
 	at := l.renewed
 	if i := sort.Search(len(t.grants), func(i int) bool { return t.grants[i] > at }); i < len(t.grants) {
 		at = t.grants[i]
@@ -68,23 +68,23 @@ func (t *table) deadline(l *lease) time.Duration {
 	return at + l.timeout()
 }
 
-// begin makes every session renewed now: making the table can take a while.
-func (t *table) begin(now time.Duration) {
+// renewAll sets the renewal time of every lease to now. It compensates for the time taken to build the table.
+func (t *leaseTable) renewAll(now time.Duration) {
 	for _, l := range t.leases {
 		l.renewed = now
 	}
 }
 
-// grant gives every session its timeout from now on, unless it was silent since the last time.
-func (t *table) grant(now time.Duration) {
+// grant gives every session a full timeout from now, except those that have been silent since the previous grant.
+func (t *leaseTable) grant(now time.Duration) {
 	if len(t.grants) == maxGrants {
 		t.grants = t.grants[:copy(t.grants, t.grants[1:])]
 	}
 	t.grants = append(t.grants, now)
 }
 
-// open begins a lease, or renews the one that is there.
-func (t *table) open(s *znode.Session, now time.Duration) *lease {
+// open creates the lease of a session, or renews it if it exists.
+func (t *leaseTable) open(s *znode.Session, now time.Duration) *lease {
 	l := t.leases[s.Key]
 	if l == nil {
 		l = &lease{session: s, renewed: now}
@@ -95,43 +95,43 @@ func (t *table) open(s *znode.Session, now time.Duration) *lease {
 	return l
 }
 
-// renew says whether the lease could be renewed. A renewal that comes late takes nothing back.
-func (t *table) renew(l *lease, at time.Duration) bool {
-	if l.state != held {
+// renew renews a lease and reports whether that was possible. A renewal that arrives late never shortens the lease.
+func (t *leaseTable) renew(l *lease, at time.Duration) bool {
+	if l.state != leaseActive {
 		return false
 	}
 	l.renewed = max(l.renewed, at)
 	return true
 }
 
-// revive makes a lease whose end was proposed held again, with its full timeout.
-func (t *table) revive(l *lease, now time.Duration) {
-	l.state, l.renewed = held, max(l.renewed, now)
+// revive reactivates a lease whose expiry was proposed, with a full timeout.
+func (t *leaseTable) revive(l *lease, now time.Duration) {
+	l.state, l.renewed = leaseActive, max(l.renewed, now)
 	t.push(l)
 }
 
-// reviveFor is revive with only so much time left, in which it can be renewed.
-func (t *table) reviveFor(l *lease, now, left time.Duration) {
+// reviveFor is like revive, but leaves only the given time for a renewal.
+func (t *leaseTable) reviveFor(l *lease, now, left time.Duration) {
 	t.revive(l, now-max(0, l.timeout()-left))
 }
 
-// remove ends a lease.
-func (t *table) remove(l *lease) {
-	if l.state == gone {
+// remove deletes the lease of an ended session.
+func (t *leaseTable) remove(l *lease) {
+	if l.state == leaseEnded {
 		return
 	}
-	if l.state == held {
+	if l.state == leaseActive {
 		t.stale++
 	}
-	l.state = gone
+	l.state = leaseEnded
 	delete(t.leases, l.session.Key)
 	if t.stale > maxStale+len(t.checks)/2 {
 		t.sweep()
 	}
 }
 
-// apply updates the leases by committed changes. To apply one again changes nothing.
-func (t *table) apply(changes []command.SessionChange, now time.Duration) {
+// apply updates the leases with committed changes. Applying a change twice is harmless.
+func (t *leaseTable) apply(changes []command.SessionChange, now time.Duration) {
 	for _, c := range changes {
 		l := t.leases[c.Session.Key]
 		switch {
@@ -147,30 +147,31 @@ func (t *table) apply(changes []command.SessionChange, now time.Duration) {
 	}
 }
 
-// due says whether a session has passed its deadline. It makes at most so many checks; complete is false if that was not enough.
-func (t *table) due(now time.Duration, steps int) (due, complete bool) {
+// due reports whether any session has passed its deadline. It performs at most steps checks; if they were not enough,
+// complete is false.
+func (t *leaseTable) due(now time.Duration, steps int) (due, complete bool) {
 	for range steps {
 		if len(t.checks) == 0 || t.checks[0].at > now {
 			return false, true
 		}
-		if t.first(now) != nil {
+		if t.checkFirst(now) != nil {
 			return true, true
 		}
 	}
 	return false, false
 }
 
-// take appends the leases that have passed their deadlines to batch, up to its capacity, and makes them closing. Their ends are
-// bound to the term. It makes at most so many checks; complete is false if that was not enough.
-func (t *table) take(batch []*lease, now time.Duration, term uint64, steps int) (taken []*lease, complete bool) {
+// takeOverdue appends overdue leases to batch, up to its capacity, and marks them as expiring in the given term. It
+// performs at most steps checks; if they were not enough, complete is false.
+func (t *leaseTable) takeOverdue(batch []*lease, now time.Duration, term uint64, steps int) (taken []*lease, complete bool) {
 	for range steps {
 		if len(batch) == cap(batch) || len(t.checks) == 0 || t.checks[0].at > now {
 			return batch, true
 		}
-		if l := t.first(now); l != nil {
-			l.state = closing
+		if l := t.checkFirst(now); l != nil {
+			l.state = leaseExpiring
 			end := znode.ExpireSessionOp(l.session.Owner, l.session.Used, term)
-			l.end = &end
+			l.expiry = &end
 			t.pop()
 			batch = append(batch, l)
 		}
@@ -178,10 +179,11 @@ func (t *table) take(batch []*lease, now time.Duration, term uint64, steps int) 
 	return batch, false
 }
 
-// first is the lease of the first check if it has passed its deadline. Otherwise it is nil, and the check is moved or removed.
-func (t *table) first(now time.Duration) *lease {
+// checkFirst returns the lease at the top of the heap if it is overdue. Otherwise it reschedules or removes that check
+// and returns nil.
+func (t *leaseTable) checkFirst(now time.Duration) *lease {
 	l := t.checks[0].lease
-	if l.state != held {
+	if l.state != leaseActive {
 		t.pop()
 		t.stale = max(t.stale-1, 0)
 		return nil
@@ -194,8 +196,8 @@ func (t *table) first(now time.Duration) *lease {
 	return l
 }
 
-func (t *table) push(l *lease) {
-	t.checks = append(t.checks, check{t.deadline(l), l})
+func (t *leaseTable) push(l *lease) {
+	t.checks = append(t.checks, deadlineCheck{t.deadline(l), l})
 	for i := len(t.checks) - 1; i > 0; {
 		parent := (i - 1) / 2
 		if t.checks[parent].at <= t.checks[i].at {
@@ -206,15 +208,15 @@ func (t *table) push(l *lease) {
 	}
 }
 
-func (t *table) pop() {
+func (t *leaseTable) pop() {
 	last := len(t.checks) - 1
 	t.checks[0] = t.checks[last]
-	t.checks[last] = check{}
+	t.checks[last] = deadlineCheck{}
 	t.checks = t.checks[:last]
 	t.down(0)
 }
 
-func (t *table) down(i int) {
+func (t *leaseTable) down(i int) {
 	for {
 		child := 2*i + 1
 		if child >= len(t.checks) {
@@ -231,11 +233,12 @@ func (t *table) down(i int) {
 	}
 }
 
-// sweep drops the checks of leases that are not held. Otherwise those of closed sessions with long timeouts would stay as long.
-func (t *table) sweep() {
+// sweep removes the checks of inactive leases. Without it, the check of a closed session would remain for the session's
+// whole timeout.
+func (t *leaseTable) sweep() {
 	kept := t.checks[:0]
 	for _, e := range t.checks {
-		if e.lease.state == held {
+		if e.lease.state == leaseActive {
 			kept = append(kept, e)
 		}
 	}

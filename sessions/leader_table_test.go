@@ -17,7 +17,7 @@ type naive map[znode.Owner]time.Duration
 func TestTableAgreesWithNaive(t *testing.T) {
 	for seed := range uint64(200) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		table, model := newTable(znode.NewMachine().State().Sessions, 0), naive{}
+		table, model := newLeaseTable(znode.NewMachine().State().Sessions, 0), naive{}
 		all, taken := map[znode.Owner]*znode.Session{}, map[znode.Owner]*lease{}
 		now := time.Duration(0)
 		granted := map[znode.Owner]bool{} // those that were not heard of since a grant
@@ -73,11 +73,11 @@ func TestTableAgreesWithNaive(t *testing.T) {
 }
 
 // takeAll takes what is due and compares.
-func takeAll(t *testing.T, table *table, model naive, taken map[znode.Owner]*lease, now time.Duration) {
+func takeAll(t *testing.T, table *leaseTable, model naive, taken map[znode.Owner]*lease, now time.Duration) {
 	t.Helper()
 	for {
 		due, complete := table.due(now, 3)
-		batch, all := table.take(make([]*lease, 0, 2), now, 1, 1000)
+		batch, all := table.takeOverdue(make([]*lease, 0, 2), now, 1, 1000)
 		if complete && due != (len(batch) > 0) {
 			t.Fatalf("due: %v, taken %d", due, len(batch))
 		}
@@ -102,7 +102,7 @@ func takeAll(t *testing.T, table *table, model naive, taken map[znode.Owner]*lea
 
 // Sessions that are closed long before their time leave nothing behind.
 func TestClosedSessionsLeaveNothing(t *testing.T) {
-	table := newTable(znode.NewMachine().State().Sessions, 0)
+	table := newLeaseTable(znode.NewMachine().State().Sessions, 0)
 	for i := range 20_000 {
 		s := &znode.Session{Key: key(i), Owner: znode.Owner(i + 1), Timeout: 3_600_000}
 		for _, kind := range []command.ChangeKind{command.SessionOpened, command.SessionClosed} {
@@ -130,7 +130,7 @@ func TestMemoryOfALease(t *testing.T) {
 		return int64(m.HeapAlloc)
 	}
 	before := inUse()
-	table := newTable(znode.NewMachine().State().Sessions, 0)
+	table := newLeaseTable(znode.NewMachine().State().Sessions, 0)
 	for _, s := range sessions {
 		table.apply([]command.SessionChange{{Session: s, Kind: command.SessionOpened}}, 0)
 	}

@@ -11,46 +11,48 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Member is what leases need of the member they are on.
+// Member is the interface that Leases needs from its cluster member.
 type Member interface {
-	// Propose carries out a transaction. Errors are those of package command.
+	// Propose commits and applies a transaction. It returns the errors of package command.
 	Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error)
-	// State is this member's own, without waiting for anyone.
+	// State returns this member's local state, without waiting.
 	State() (*znode.State, error)
-	// LeaderTerm says whether this member leads, in which term, and has applied an entry of it. It does not wait.
+	// LeaderTerm returns the current term, and reports whether this member is the leader and has applied an entry of
+	// that term. It does not wait.
 	LeaderTerm() (term uint64, leads bool)
-	// Confirm returns nil once a quorum has confirmed, after the call, that this member leads, and all that was committed
-	// before the call is applied here and was told to Leases.Applied.
+	// Confirm returns nil once a quorum has confirmed, after the call began, that this member is the leader, and
+	// everything committed before the call has been applied here and passed to Leases.Applied.
 	Confirm(ctx context.Context) error
-	// AskLeader sends a payload to Leases.OnAsk of the member that leads, if that is another, and returns its answer.
+	// AskLeader sends a payload to Leases.OnAsk on the leader, which must be another member, and returns the response.
 	AskLeader(ctx context.Context, payload []byte) ([]byte, error)
 }
 
-// Config is what Leases are made of.
+// Config configures Leases.
 type Config struct {
-	// Logger gets what happens. Nil: nobody does.
+	// Logger receives log messages. If it is nil, they are discarded.
 	Logger *slog.Logger
 }
 
-// askTimeout bounds one question to the leader.
-const askTimeout = 2 * time.Second
+// requestTimeout bounds one request to the leader.
+const requestTimeout = 2 * time.Second
 
-// Leases keeps the leases while its member leads, and asks whoever does otherwise. All its methods can be called by many.
+// Leases tracks the leases while its member is the leader, and forwards calls to the leader otherwise. Its methods are
+// safe for concurrent use.
 type Leases struct {
 	tracker  *tracker
 	renewals *batcher[znode.SessionKey]
-	lookups  *batcher[znode.Owner] // questions that renew nothing
-	member   Member                // since Start; of the goroutines that it starts
+	lookups  *batcher[znode.Owner] // requests that do not renew
+	member   Member                // set by Start; used by the goroutines that Start launches
 
-	ctx    context.Context // ends everything
+	ctx    context.Context // canceled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards closed
 	closed bool
 }
 
-// New is leases of a member that is not there yet: until Start, questions wait and nobody expires.
+// New returns Leases that have no member yet. Until Start is called, calls wait and no session expires.
 func New(cfg Config) *Leases {
 	log := cfg.Logger
 	if log == nil {
@@ -59,12 +61,12 @@ func New(cfg Config) *Leases {
 	l := &Leases{}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.tracker = newTracker(l.ctx, log)
-	l.renewals = newBatcher(l.askRenewal)
-	l.lookups = newBatcher(l.askLookup)
+	l.renewals = newBatcher(l.sendRenewal)
+	l.lookups = newBatcher(l.sendLookup)
 	return l
 }
 
-// Start begins to work for a member. It is called once.
+// Start attaches the member and starts the background goroutines. It must be called only once.
 func (l *Leases) Start(m Member) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -77,7 +79,7 @@ func (l *Leases) Start(m Member) {
 	l.wg.Go(func() { l.lookups.run(l.ctx) })
 }
 
-// Close ends what is waiting with command.ErrShuttingDown and waits for all goroutines. Nobody expires by it.
+// Close fails waiting calls with command.ErrShuttingDown and waits for all goroutines. It does not expire any session.
 func (l *Leases) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -89,75 +91,77 @@ func (l *Leases) Close() error {
 	return nil
 }
 
-// Applied takes the changes of sessions by committed commands, in their order, once a state that has them can be read. It does
-// not block and does not keep the slice.
+// Applied receives the session changes of committed commands, in order, once a state that includes them is readable. It
+// does not block and does not retain the slice.
 func (l *Leases) Applied(changes []command.SessionChange) { l.tracker.applied(changes) }
 
-// OnAsk answers a question that another member sent to its leader with AskLeader. The error says that this member cannot answer now.
+// OnAsk handles a request that another member sent with AskLeader. An error means that this member cannot respond now.
 func (l *Leases) OnAsk(ctx context.Context, payload []byte) ([]byte, error) {
-	q, err := decodeQuestion(payload)
+	q, err := decodeRequest(payload)
 	if err != nil {
 		return nil, err
 	}
-	answers, err := l.tracker.answer(ctx, q)
+	replies, err := l.tracker.handle(ctx, q)
 	if err != nil {
 		return nil, err
 	}
-	return appendAnswers(nil, q.kind, answers), nil
+	return appendReplies(nil, q.kind, replies), nil
 }
 
-// Keepalive renews the sessions with these keys, through whoever leads, and says of each how it stands, in their order.
-// It waits for a leader as long as ctx lasts, and so it does for the end of a session that is being proposed.
+// Keepalive renews the sessions with the given keys through the leader, and returns their leases in the same order.
+// Each ExpiresIn is a lower bound, counted from when Keepalive returns. Until ctx is done, Keepalive waits for a leader
+// to be elected, and for the outcome of any expiry that has been proposed for one of the sessions.
 //
-// Any error means that nothing is known to be renewed: command.ErrNoLeader when ctx ends first, command.ErrThrottled when
-// more than MaxWaiting are waiting on this member, command.ErrShuttingDown.
+// After an error, no session is known to be renewed. The error is command.ErrNoLeader if ctx is done first,
+// command.ErrThrottled if more than MaxWaiting sessions would be waiting on this member, or command.ErrShuttingDown.
 func (l *Leases) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
 	return l.renewals.get(ctx, keys)
 }
 
-// Lookup says how sessions stand, in the order of their names, without renewing them. Errors are those of Keepalive.
+// Lookup is like Keepalive, but identifies sessions by their public names and does not renew them.
 func (l *Leases) Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error) {
 	return l.lookups.get(ctx, owners)
 }
 
-// Touch passes on in the background that the session with this key was heard of. It never waits. If the leader cannot be
-// asked at once, or more than MaxTouches are waiting, it is forgotten.
+// Touch renews a session in the background, on a best-effort basis. It never waits. The renewal is dropped if the first
+// attempt to reach the leader fails, or if MaxTouches renewals are already queued.
 func (l *Leases) Touch(k znode.SessionKey) { l.renewals.touch(k) }
 
-// askRenewal asks the leader once. Where nobody waits for the answer, the leader need not confirm anything.
-func (l *Leases) askRenewal(ctx context.Context, keys []znode.SessionKey, waitedFor bool) ([]answer, error) {
-	kind := askTouch
+// sendRenewal sends one renewal request. If no caller waits for the result, the leader does not need to consult a
+// quorum.
+func (l *Leases) sendRenewal(ctx context.Context, keys []znode.SessionKey, waitedFor bool) ([]leaseReply, error) {
+	kind := kindTouch
 	if waitedFor {
-		kind = askRenew
+		kind = kindRenew
 	}
-	answers, err := l.ask(ctx, &question{kind: kind, keys: keys})
+	replies, err := l.send(ctx, &leaseRequest{kind: kind, keys: keys})
 	// The leader recorded each renewal after this request was sent, so the whole timeout remained at that moment. The
 	// leader's own figure is already reduced by its wait for a quorum, which the batcher would subtract a second time.
-	for i := range answers {
-		answers[i].lease.ExpiresIn = answers[i].lease.Timeout
+	for i := range replies {
+		replies[i].lease.ExpiresIn = replies[i].lease.Timeout
 	}
-	return answers, err
+	return replies, err
 }
 
-func (l *Leases) askLookup(ctx context.Context, owners []znode.Owner, _ bool) ([]answer, error) {
-	return l.ask(ctx, &question{kind: askLookup, owners: owners})
+func (l *Leases) sendLookup(ctx context.Context, owners []znode.Owner, _ bool) ([]leaseReply, error) {
+	return l.send(ctx, &leaseRequest{kind: kindLookup, owners: owners})
 }
 
-// ask asks the leader once: the tracker of this member if that leads, and another member if not.
-func (l *Leases) ask(ctx context.Context, q *question) ([]answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+// send sends one request: to the local tracker if this member is the leader, and to the remote leader otherwise.
+func (l *Leases) send(ctx context.Context, q *leaseRequest) ([]leaseReply, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	l.tracker.tally.questions.Add(1)
+	l.tracker.counters.questions.Add(1)
 	if _, leads := l.member.LeaderTerm(); leads {
-		return l.tracker.answer(ctx, q)
+		return l.tracker.handle(ctx, q)
 	}
 	b, err := l.member.AskLeader(ctx, q.encode())
 	if err != nil {
 		return nil, err
 	}
-	answers, err := decodeAnswers(b, q.kind)
-	if err == nil && q.kind != askTouch && len(answers) != len(q.keys)+len(q.owners) {
-		err = errors.New("the leader answered another question")
+	replies, err := decodeReplies(b, q.kind)
+	if err == nil && q.kind != kindTouch && len(replies) != len(q.keys)+len(q.owners) {
+		err = errors.New("the leader's response does not match the number of sessions in the request")
 	}
-	return answers, err
+	return replies, err
 }

@@ -170,7 +170,7 @@ func (c *chaos) tried(i int) {
 func (c *chaos) touched(i int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.twins[i].tried = time.Now().Add(2 * askTimeout)
+	c.twins[i].tried = time.Now().Add(2 * requestTimeout)
 }
 
 func (c *chaos) silence(i int, quiet bool) {
@@ -221,7 +221,7 @@ func (c *chaos) trouble() {
 		m.set(func(m *member) {
 			m.confirm = func(ctx context.Context) error {
 				if how > 0 {
-					rest(ctx, time.Duration(how)*time.Second)
+					sleep(ctx, time.Duration(how)*time.Second)
 				}
 				return command.ErrNoLeader
 			}
@@ -245,7 +245,7 @@ func (c *chaos) trouble() {
 // mess is a log that does all that a log may.
 func (c *chaos) mess(m *member) func(context.Context, *znode.Txn) (*znode.Result, error) {
 	return func(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
-		rest(ctx, time.Duration(c.intn(int(time.Second))))
+		sleep(ctx, time.Duration(c.intn(int(time.Second))))
 		switch c.intn(5) {
 		case 0:
 			return nil, command.ErrNoLeader
