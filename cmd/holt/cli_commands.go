@@ -24,6 +24,8 @@ type clientCommands struct {
 	Create createCmd `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Create a znode and print its path."`
 	Ls     lsCmd     `cmd:"" group:"znodes" exits:"3,6,7" help:"List a znode's children in sorted order."`
 	Rm     rmCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Delete a znode or a subtree."`
+	Cp     cpCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Copy a znode and its descendants."`
+	Mv     mvCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Move or rename a znode and its descendants."`
 	Stat   statCmd   `cmd:"" group:"znodes" exits:"3,6,7" help:"Print a znode's metadata."`
 	Find   findCmd   `cmd:"" group:"znodes" exits:"3,6,7" help:"Search the names and data of znodes."`
 	Watch  watchCmd  `cmd:"" group:"znodes" exits:"3,6,7" help:"Print changes as they happen, or run a command for each."`

@@ -1,0 +1,187 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// expectRun runs a command line of space-separated words. It checks the exit status, and that the output contains want.
+func expectRun(t *testing.T, status int, want, args string) {
+	t.Helper()
+	if exit, out, err := holt(t.Context(), "", strings.Fields(args)...); exit != status || !strings.Contains(out+err, want) {
+		t.Errorf("holt %s: exit status %d, %.400q; want %d and %q", args, exit, out+err, status, want)
+	}
+}
+
+// loginFlags returns the flags that authenticate as user, with a leading space.
+func loginFlags(t *testing.T, user string) string {
+	t.Helper()
+	file := filepath.Join(t.TempDir(), "password")
+	if err := os.WriteFile(file, []byte("secret"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return " --user " + user + " --password-file " + file
+}
+
+// addChildren creates parent with n children that all hold data.
+func addChildren(s *clienttest.Server, parent string, n int, data string) {
+	s.Apply(znode.CreateOp(znode.MustPath(parent), "", znode.Persistent))
+	for i := range n {
+		s.Apply(znode.CreateOp(znode.MustPath(fmt.Sprintf("%s/n%04d", parent, i)), data, znode.Persistent))
+	}
+}
+
+// beforeTxn calls f just before the server handles the nth transaction from now.
+func beforeTxn(s *clienttest.Server, n int32, f func()) {
+	var seen atomic.Int32
+	s.Before(func(_ http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/txn" && seen.Add(1) == n {
+			f()
+		}
+	})
+}
+
+func TestCopyAndMove(t *testing.T) {
+	tryAll(t, []verbCase{
+		{args: "cp /app /apple", at: "/apple/y=\xff"},
+		{args: "cp -r /app /b", at: "/app/x=é"},
+		{args: "mv /app /b --json", out: `{"path":"/b","zxid":4,"znodes":3,"atomic":true,"skipped":\[\]}\n`, at: "/app=(none)"},
+		{args: "mv /app/x /app/y/z", at: "/app/y/z=é"},
+		{args: "mv /app /a/b --parents", at: "/a/b/x=é"},
+		{args: "mv /app /a/b", exit: exitNotFound, err: "--parents", at: "/app=one"},
+		{args: "mv /app/x /app/y", exit: exitPrecondition, err: "(node_exists)", at: "/app/x=é"},
+		{args: "mv /app/x /", exit: exitPrecondition, err: "(node_exists)", at: "/app/x=é"},
+		{args: "mv /none /b", exit: exitNotFound, err: "(no_node)", at: "/b=(none)"},
+		{args: "mv /app /app", exit: exitUsage, err: "outside the source", at: "/app=one"},
+		{args: "mv /app /app/x/z", exit: exitUsage, err: "outside the source", at: "/app=one"},
+		{args: "cp / /b", exit: exitUsage, err: "outside the source", at: "/b=(none)"},
+		{args: "cp /app /b/", exit: exitUsage, err: "invalid path", at: "/b=(none)"},
+		{args: "mv /app /b --session " + strings.Repeat("0", 32), exit: exitRefused, err: "(session_expired)", at: "/app=one"},
+	})
+}
+
+func TestCopyPreservesModesAndACLs(t *testing.T) {
+	serve(t)
+	bob, eve := loginFlags(t, "bob"), loginFlags(t, "eve")
+	expectRun(t, 0, "", "create /app/box --mode container")
+	expectRun(t, 0, "", "create /app/box/lease --ttl 1h")
+	expectRun(t, 0, "", "acl set /app/x auth::cdrwa"+bob)
+	expectRun(t, exitRefused, "lack read permission on 1 ", "mv /app /b"+eve)
+	expectRun(t, 0, "", "acl set /app/x auth::cdrwa world:anyone:r"+bob)
+	expectRun(t, exitRefused, "admin permission", "cp /app /b"+eve)
+	expectRun(t, 0, "", "acl set /app world:anyone:r"+bob) // which forbids bob to create the children of the copy
+	expectRun(t, exitRefused, "(no_auth)", "cp /app /deep/b --parents"+bob)
+	expectRun(t, exitRefused, "(no_auth)", "mv /app /b"+bob)
+	expectRun(t, 0, `"atomic":true`, "cp /app /b --json"+bob)
+	expectRun(t, 0, "", "diff /app /b"+bob)
+	expectRun(t, exitRefused, "(no_auth)", "create /b/new"+eve)
+}
+
+func TestEphemeralsAreNeitherCopiedNorMoved(t *testing.T) {
+	s := serve(t)
+	_, id, _ := holt(t.Context(), "", "session", "open")
+	expectRun(t, 0, "", "create /app/alive --ephemeral --session "+id)
+	expectRun(t, exitRefused, "/app/alive is ephemeral", "mv /app /b")
+	expectRun(t, exitRefused, "/app/alive is ephemeral", "cp /app/alive /b")
+	expectRun(t, 0, "skipped the ephemeral znode /app/alive", "cp /app /b")
+	if dataAt(s, "/b/x") != "é" || dataAt(s, "/b/alive") != "(none)" {
+		t.Error("the copy does not consist of exactly the persistent znodes")
+	}
+}
+
+func TestAMovedQueueKeepsItsOrder(t *testing.T) {
+	serve(t)
+	for range 3 {
+		expectRun(t, 0, "", "create --sequential --parents /app/jobs/j-")
+	}
+	expectRun(t, 0, "", "rm /app/jobs/j-0000000000")
+	expectRun(t, 0, "", "mv /app /b")
+	expectRun(t, 0, "/b/jobs/j-0000000003\n", "create --sequential /b/jobs/j-")
+}
+
+func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
+	x := znode.MustPath("/app/x")
+	for name, ops := range map[string][]znode.Op{
+		"set":       {znode.SetOp(x, "new")},
+		"recreated": {znode.DeleteOp(x), znode.CreateOp(x, "new", znode.Persistent)},
+		"deleted":   {znode.DeleteOp(x)},
+		"new child": {znode.CreateOp(znode.MustPath("/app/x/new"), "", znode.Persistent)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := serve(t)
+			beforeTxn(s, 1, func() { s.Apply(ops...) })
+			expectRun(t, exitPrecondition, "nothing was moved", "mv /app /b")
+			if dataAt(s, "/app/y") != "\xff" || dataAt(s, "/b") != "(none)" {
+				t.Error("the move was partly applied")
+			}
+		})
+	}
+}
+
+func TestCopyIsAtomicUpToTheLimitsOfATransaction(t *testing.T) {
+	s := serve(t)
+	_, id, _ := holt(t.Context(), "", "session", "open")
+	addChildren(s, "/many", znode.MaxTxnOps/2-1, "v")
+	expectRun(t, 0, `"znodes":512,"atomic":true`, "mv /many /b --atomic --json --session "+id)
+	expectRun(t, 0, "", "create /b/more")
+	expectRun(t, exitRefused, "omit --atomic", "mv /b /c --atomic")
+	expectRun(t, 0, `"atomic":true`, "cp /b /reference --json")
+	expectRun(t, 0, "does not fit in one transaction", "mv /b /c")
+	expectRun(t, 0, "", "diff /reference /c")
+	expectRun(t, exitNotFound, "", "get /b")
+
+	addChildren(s, "/binary", 4, strings.Repeat("\xff", 1<<20))
+	expectRun(t, 0, `"atomic":true`, "cp /binary /d --json")
+	expectRun(t, 0, "", "set /binary x")
+	expectRun(t, 0, `"atomic":false`, "cp /binary /e --json")
+	expectRun(t, 0, "", "diff /binary /e")
+	addChildren(s, "/escaped", 3, strings.Repeat("\x01", 1<<20)) // six bytes each in JSON
+	expectRun(t, 0, `"atomic":false`, "cp /escaped /f --json")
+}
+
+func TestAFailedLargeMoveReportsItsState(t *testing.T) {
+	for _, c := range []struct {
+		name   string
+		txn    int32 // two transactions create the copy, and two delete the source
+		faults apitest.Faults
+		status int
+		want   string
+	}{
+		{"no leader while copying", 2, apitest.Faults{Propose: command.ErrNoLeader}, exitUnreachable, "/big is untouched, and /b is an unfinished copy with at least 1024 of 1101"},
+		{"unknown outcome while deleting", 3, apitest.Faults{Swallow: command.ErrUnknown}, exitUnknown, "the copy at /b is complete, and at least 0 of 1101"},
+		{"concurrent write", 4, apitest.Faults{}, exitPrecondition, "at least 1024 of 1101 znodes were deleted from /big: /big changed during the move"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			s := serve(t)
+			addChildren(s, "/big", 1100, "old")
+			beforeTxn(s, c.txn, func() {
+				s.Apply(znode.SetOp(znode.MustPath("/big/n0000"), "new"))
+				s.Node.Fail(c.faults)
+			})
+			expectRun(t, c.status, c.want, "mv /big /b --timeout 1s")
+			if got := dataAt(s, "/big/n0000"); got != "new" {
+				t.Errorf("the concurrent write was lost: %s", got)
+			}
+		})
+	}
+}
+
+func TestMoveWithALostResponse(t *testing.T) {
+	s := serve(t)
+	s.Lose(1)
+	expectRun(t, 0, "", "mv /app /b") // the retry has the same idempotency key
+	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
+	expectRun(t, exitUnknown, "check whether /c exists", "mv /b /c --timeout 500ms")
+	expectRun(t, exitUnknown, string(client.OutcomeUnknown), "cp /c /d --timeout 500ms --json")
+}
