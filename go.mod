@@ -31,6 +31,7 @@ require (
 	github.com/r3labs/sse/v2 v2.10.0
 	golang.org/x/crypto v0.57.0
 	golang.org/x/term v0.46.0
+	mvdan.cc/sh/v3 v3.14.1
 )
 
 require (

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,29 +15,35 @@ import (
 
 	"holt/cmd/holt/complete"
 	"holt/cmd/holt/prompt"
+	"holt/cmd/holt/setting"
+	"holt/cmd/holt/shellwords"
 )
 
 type shellCmd struct {
-	Endpoints    []string `placeholder:"URL" help:"Members to ask, for all commands; as HOLT_ENDPOINTS."`
-	User         string   `placeholder:"NAME" help:"Who asks, for all commands; as HOLT_USER."`
-	PasswordFile string   `placeholder:"FILE" completes:"file" help:"File with the password of --user, for all commands; as HOLT_PASSWORD_FILE."`
-	History      string   `default:"~/.holt_history" placeholder:"FILE" completes:"file" help:"Where lines are kept (default ~/.holt_history). Those that begin with a space are not."`
+	Endpoints    []string `placeholder:"URL" help:"The members that all subcommands connect to. Sets HOLT_ENDPOINTS."`
+	User         string   `placeholder:"NAME" help:"The user that all subcommands authenticate as. Sets HOLT_USER."`
+	PasswordFile string   `placeholder:"FILE" completes:"file" help:"A file that contains the password of --user. Sets HOLT_PASSWORD_FILE."`
+	History      string   `default:"~/.holt_history" placeholder:"FILE" completes:"file" help:"The history file (default ~/.holt_history). Lines that start with a space are not saved."`
 }
 
 // Help returns the detailed description for --help.
 func (*shellCmd) Help() string {
-	return `Each line is a command of holt without its first word, such as ls /app, with quotes as in a shell. Tab completes commands, flags and
-paths of znodes; the arrows bring back earlier lines. Ctrl-C ends the command that runs, exit or Ctrl-D the shell.
+	return `Each line is one subcommand, such as: ls /app. Quotes, backslashes and # comments work as in a POSIX shell. Nothing is
+expanded, so $HOME and * stay as typed. Pipes, redirections and other operators are errors unless you quote them.
 
-Where standard input is no terminal its lines are run in turn, and the exit code is that of the last.`
+Tab completes subcommands, flags and znode paths, and the arrow keys recall earlier lines. Ctrl-C interrupts the running
+subcommand. Type exit or press Ctrl-D to leave.
+
+If standard input is not a terminal, the lines are run in order and the exit status is that of the last one. A syntax
+error, such as an unclosed quote, stops the script with status 2.`
 }
 
-// Run runs lines until there are no more.
+// Run reads and runs lines until the input ends.
 func (cmd *shellCmd) Run(ctx context.Context, con *console) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	interrupts := make(chan os.Signal, 1)
-	signal.Notify(interrupts, os.Interrupt) // between two commands it means nothing
+	signal.Notify(interrupts, os.Interrupt) // ignore Ctrl-C between subcommands
 	defer signal.Stop(interrupts)
 	for name, value := range map[string]string{
 		"HOLT_ENDPOINTS": strings.Join(cmd.Endpoints, ","), "HOLT_USER": cmd.User, "HOLT_PASSWORD_FILE": cmd.PasswordFile,
@@ -47,48 +54,61 @@ func (cmd *shellCmd) Run(ctx context.Context, con *console) error {
 	}
 	if in, ok := con.in.(*os.File); ok && prompt.Usable(in) {
 		p := prompt.New(in, os.Stdout, "holt> ", cmd.History, func(line string) []string { return candidates(ctx, line) })
-		return runLines(ctx, con, p.Read)
+		return runLines(ctx, con, true, p.Read)
 	}
 	in := bufio.NewScanner(con.in)
 	in.Buffer(nil, maxInput)
-	return runLines(ctx, con, func(context.Context) (string, error) {
+	return runLines(ctx, con, false, func(context.Context) (string, error) {
 		if !in.Scan() {
-			return "", errors.Join(in.Err(), io.EOF)
+			return "", cmp.Or(in.Err(), io.EOF)
 		}
 		return in.Text(), nil
 	})
 }
 
-// runLines runs one line after the other. The error is the exit code of the last.
-func runLines(ctx context.Context, con *console, next func(context.Context) (string, error)) error {
-	code := exitDone
-	for {
+// runLines runs the lines that next returns, and returns the exit status of the last one as an error. A syntax error ends
+// a script, because the following lines may be the rest of a quoted text rather than subcommands.
+func runLines(ctx context.Context, con *console, interactive bool, next func(context.Context) (string, error)) error {
+	status := exitDone
+	for number := 1; ; number++ {
 		line, err := next(ctx)
-		words, _ := complete.SplitBash(strings.TrimSpace(line) + " ")
-		words = words[:len(words)-1]
-		switch {
-		case errors.Is(err, io.EOF), err == nil && len(words) == 1 && (words[0] == "exit" || words[0] == "quit"):
-			if code != exitDone {
-				return childStatus(code)
-			}
-			return nil
-		case err != nil:
-			return err
-		case len(words) == 0 || words[0][0] == '#':
-			continue
-		case words[0] == "help":
-			words = []string{"--help"}
-		case words[0] == "holt":
-			words = words[1:]
+		if errors.Is(err, io.EOF) {
+			break
 		}
-		code = runLine(ctx, con, words)
+		if err != nil {
+			return fmt.Errorf("reading line %d: %w", number, err)
+		}
+		words, err := shellwords.Split(strings.TrimPrefix(line, setting.ByteOrderMark))
+		if len(words) == 1 && (words[0] == "exit" || words[0] == "quit") {
+			break
+		}
+		switch {
+		case err != nil && !interactive:
+			return usagef("syntax error in line %d: %w", number, err)
+		case err != nil:
+			fmt.Fprintln(con.err, sentence("shell", fmt.Errorf("syntax error: %w", err)))
+			status = exitUsage
+		case len(words) > 0:
+			status = runLine(ctx, con, words)
+		}
 	}
+	if status != exitDone {
+		return childStatus(status)
+	}
+	return nil
 }
 
-// runLine runs a command, which an interrupt ends.
+// runLine runs one subcommand, which Ctrl-C interrupts, and returns its exit status.
 func runLine(ctx context.Context, con *console, words []string) int {
-	if words[0] == "shell" {
-		fmt.Fprintln(con.err, "holt shell: this is one")
+	if words[0] == "holt" {
+		words = words[1:]
+	}
+	switch {
+	case len(words) == 0:
+	case words[0] == "help":
+		words = append(words[1:], "--help")
+	case words[0] == "shell":
+		fmt.Fprintln(con.err, "holt shell: shells cannot be nested")
 		return exitUsage
 	}
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt)
@@ -98,7 +118,7 @@ func runLine(ctx context.Context, con *console, words []string) int {
 	return execute(ctx, &cli{}, words, &own)
 }
 
-// candidates are what the last word of a line may become, as the scripts of other shells learn it.
+// candidates returns the completions of the last word of a line. It runs holt complete, as the completion scripts do.
 func candidates(ctx context.Context, line string) (all []string) {
 	words, _ := complete.SplitBash(line)
 	var out bytes.Buffer

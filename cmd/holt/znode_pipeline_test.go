@@ -116,7 +116,7 @@ func TestPipelineVerbThatMustBeRunAgain(t *testing.T) {
 	s.Node.Fail(apitest.Faults{Swallow: command.ErrUnknown})
 	lines := strings.Repeat(`{"op":"create","path":"/n-","mode":"persistent_sequential"}`+"\n", 3)
 	exit, _, err := holt(t.Context(), lines, "pipeline", "--timeout", "500ms")
-	key := regexp.MustCompile(` --idempotency-key (\S+): those that were done are not done again\n$`).FindStringSubmatch(err)
+	key := regexp.MustCompile(` --idempotency-key (\S+) \(lines that were already applied are skipped\)\n$`).FindStringSubmatch(err)
 	if exit != exitUnknown || key == nil {
 		t.Fatalf("exit %d: %s", exit, err)
 	}

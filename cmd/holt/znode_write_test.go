@@ -101,7 +101,7 @@ func TestUnknownOutcomesCanBeAskedFor(t *testing.T) {
 		if exit, out, err := holt(t.Context(), "", append(strings.Fields(c.args), "--idempotency-key", found[1])...); exit != exitDone || out != c.out {
 			t.Errorf("%s again: exit %d, printed %q, said %q", c.args, exit, out, err)
 		}
-		if exit, _, err := holt(t.Context(), "", "rm", "/app/x", "--idempotency-key", found[1]); exit != exitRefused || !strings.Contains(err, "(idempotency_mismatch); take another") {
+		if exit, _, err := holt(t.Context(), "", "rm", "/app/x", "--idempotency-key", found[1]); exit != exitRefused || !strings.Contains(err, "(idempotency_mismatch); use a new") {
 			t.Errorf("another write under that key: exit %d, said %q", exit, err)
 		}
 		if now := s.State().Zxid; now != zxid {

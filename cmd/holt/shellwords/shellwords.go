@@ -1,0 +1,74 @@
+// Package shellwords splits a line into words by the quoting rules of the POSIX shell. It never expands or runs anything.
+package shellwords
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"mvdan.cc/sh/v3/syntax"
+)
+
+// Split returns the words of a single line, with quotes and escapes removed and without any trailing comment.
+//
+// Expansions such as $HOME, $(date), ~ and * are kept exactly as typed. An unclosed quote, a trailing backslash and an
+// unquoted operator such as | or > are errors, because ignoring them would run a different command than the user meant.
+func Split(line string) ([]string, error) {
+	// The parser would drop these characters silently.
+	if i := strings.IndexAny(line, "\x00\n"); i >= 0 {
+		return nil, fmt.Errorf("column %d: unexpected control character %q", i+1, line[i])
+	}
+	var words []string
+	for word, err := range syntax.NewParser(syntax.Variant(syntax.LangPOSIX)).WordsSeq(strings.NewReader(line)) {
+		var parseErr syntax.ParseError
+		if errors.As(err, &parseErr) {
+			return nil, fmt.Errorf("column %d: %s", parseErr.Pos.Offset()+1, parseErr.Text)
+		}
+		if err != nil {
+			return nil, err
+		}
+		var text strings.Builder
+		if err := unquote(&text, line, word.Parts, false); err != nil {
+			return nil, err
+		}
+		words = append(words, text.String())
+	}
+	return words, nil
+}
+
+// unquote appends the value of parts, which were parsed from line, to text.
+func unquote(text *strings.Builder, line string, parts []syntax.WordPart, inDoubleQuotes bool) (err error) {
+	for _, part := range parts {
+		switch part := part.(type) {
+		case *syntax.SglQuoted:
+			text.WriteString(part.Value)
+		case *syntax.DblQuoted:
+			err = unquote(text, line, part.Parts, true)
+		case *syntax.Lit:
+			err = unescape(text, part.Value, inDoubleQuotes)
+		default:
+			text.WriteString(line[part.Pos().Offset():part.End().Offset()])
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unescape appends literal to text without the backslashes that act as escapes. Inside double quotes, a backslash escapes
+// only four characters and is otherwise kept.
+func unescape(text *strings.Builder, literal string, inDoubleQuotes bool) error {
+	for i := 0; i < len(literal); i++ {
+		if literal[i] == '\\' {
+			if i+1 == len(literal) {
+				return errors.New("the line ends with a backslash, but a command cannot continue on the next line")
+			}
+			if !inDoubleQuotes || strings.IndexByte("$`\"\\", literal[i+1]) >= 0 {
+				i++
+			}
+		}
+		text.WriteByte(literal[i])
+	}
+	return nil
+}
