@@ -10,8 +10,8 @@ type Lease struct {
 	Alive bool
 	// Timeout is the timeout of a live session in milliseconds.
 	Timeout int64
-	// ExpiresIn is the time until the session expires without a renewal, in milliseconds from when the leader was
-	// asked.
+	// ExpiresIn is the time in milliseconds for which the session is certain to stay alive without a renewal. It is
+	// counted from the return of the call that produced the lease.
 	ExpiresIn int64
 	// Reason is why the session ended. It is 0 if the session never existed or ended too long ago.
 	Reason znode.Reason
