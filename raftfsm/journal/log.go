@@ -131,8 +131,8 @@ func (l *Log) StoreLogs(entries []*raft.Log) error {
 	return l.SyncTo(end)
 }
 
-// WriteLogs is like StoreLogs, but does not sync. The entries are readable immediately, and their disk space is already
-// allocated. They and all earlier entries are durable once SyncTo(end) returns nil.
+// WriteLogs is like StoreLogs, but does not sync. The entries are readable immediately and have their space in the
+// journal. They and all earlier entries are durable once SyncTo(end) returns nil.
 func (l *Log) WriteLogs(entries []*raft.Log) (end uint64, err error) {
 	if len(entries) == 0 {
 		return 0, nil
