@@ -85,6 +85,23 @@ linters:
           list-mode: strict
           files: ["**/sessions/*.go", "!$test"]
           allow: [$gostd, holt/raftfsm/command, holt/raftfsm/znode]
+        limits:
+          list-mode: strict
+          files: ["**/sessions/limits/*.go", "!$test"]
+          allow: [$gostd]
+        login:
+          list-mode: strict
+          files: ["**/sessions/login/*.go", "!$test"]
+          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/certs]
+        service:
+          list-mode: strict
+          files: ["**/sessions/service/*.go", "!$test"]
+          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login]
+        no-protocol: # The rules about clients hold for every protocol.
+          list-mode: lax
+          files: ["**/sessions/**/*.go", "!$test"]
+          deny:
+            - {pkg: net/http, desc: "HTTP belongs in httpapi"}
         wire:
           list-mode: strict
           files: ["**/httpapi/wire/*.go", "!$test"]
@@ -120,8 +137,10 @@ linters:
             - holt/raftfsm/acl
             - holt/raftfsm/certs
             - holt/raftfsm/command
-            - holt/raftfsm/watch
             - holt/raftfsm/znode
+            - holt/sessions/limits
+            - holt/sessions/login
+            - holt/sessions/service
             - github.com/go-chi/chi/v5
             - github.com/tidwall/btree
         web:

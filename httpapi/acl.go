@@ -41,9 +41,9 @@ func (req *request) writeACL(path znode.Path, l acl.List, stat *znode.Stat) erro
 	b := buffers.Get().(*[]byte)
 	defer giveBack(b)
 	*b = codec.AppendString(append(*b, `{"path":`...), path.String())
-	*b = codec.AppendACL(append(*b, ','), l, !l.Allows(req.who(), acl.Admin))
+	*b = codec.AppendACL(append(*b, ','), l, req.caller.Permissions(l)&acl.Admin == 0)
 	*b = codec.AppendStat(append(*b, `,"stat":`...), stat)
-	*b = append(codec.AppendString(append(*b, `,"may":`...), req.permitted(l).String()), '}', '\n')
+	*b = append(codec.AppendString(append(*b, `,"may":`...), req.caller.Permissions(l).String()), '}', '\n')
 	return req.writeJSON(http.StatusOK, *b)
 }
 
@@ -68,18 +68,18 @@ func (a *API) putACL(req *request) error {
 	if err != nil {
 		return err
 	}
-	res, err := req.propose(single(znode.SetACLOp(path, l, tags...)))
+	res, err := req.write(znode.SetACLOp(path, l, tags...))
 	switch {
 	case err != nil:
 		return err
 	case res.Code == znode.BadVersion && res.Ops[0].Found():
 		stat := res.Ops[0].Stat()
-		p := refusal(res)
+		p := req.refusal(res)
 		p.CurrentVersion = &stat.Aversion
 		p.Detail = "the ACL of " + path.String() + " is at version " + strconv.FormatInt(stat.Aversion, 10) + " (aversion), czxid " + strconv.FormatUint(uint64(stat.Czxid), 10)
 		return p
 	case res.Code != znode.OK:
-		return refusal(res)
+		return req.refusal(res)
 	}
 	stat := res.Ops[0].Stat()
 	req.setZxid(res.Zxid)
@@ -112,7 +112,7 @@ func (req *request) newACL(entries []wire.ACLEntry) (acl.List, error) {
 	if err != nil {
 		return acl.List{}, err
 	}
-	return req.listOf(all)
+	return req.api.service.NewACL(&req.caller, all)
 }
 
 func parseEntries(entries []wire.ACLEntry) ([]acl.Entry, error) {
@@ -167,23 +167,7 @@ func (req *request) aclParameter() (acl.List, error) {
 	if len(values) == 0 {
 		return acl.List{}, nil
 	}
-	return req.listOf(all)
-}
-
-// listOf is the list of some entries, with the request's identities in the place of auth.
-func (req *request) listOf(entries []acl.Entry) (acl.List, error) {
-	if err := req.api.checkRules("an ACL", znode.FourthRules); err != nil {
-		return acl.List{}, err
-	}
-	entries, err := acl.Expand(entries, req.who())
-	if err != nil {
-		return acl.List{}, invalidACL(err)
-	}
-	l, err := acl.NewList(entries)
-	if err != nil {
-		return l, invalidACL(err)
-	}
-	return l, nil
+	return req.api.service.NewACL(&req.caller, all)
 }
 
 func invalidACL(err error) *problem { return refuse(wire.InvalidACL, err.Error()) }
@@ -191,7 +175,7 @@ func invalidACL(err error) *problem { return refuse(wire.InvalidACL, err.Error()
 // getWhoAmI answers GET /v1/whoami: the identities of the request.
 func (a *API) getWhoAmI(req *request) error {
 	me := wire.WhoAmI{}
-	for id := range req.who().IDs() {
+	for id := range req.caller.Identity.Who().IDs() {
 		me.Identities = append(me.Identities, wire.Identity{Scheme: id.Scheme.String(), ID: id.Name})
 	}
 	me.Identities = append(me.Identities, wire.Identity{Scheme: acl.World.String(), ID: acl.Anyone})

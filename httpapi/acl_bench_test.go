@@ -46,8 +46,9 @@ func BenchmarkWhatACLsCost(b *testing.B) {
 				if _, err := node.Propose(b.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
 					b.Fatal(err)
 				}
-				a, err := httpapi.New(httpapi.Config{Proposer: node, Reader: node, Cluster: node, Sessions: node, Hub: node.Hub, Logger: slog.New(slog.DiscardHandler),
-					Users: &guests{of: map[string]string{"ann": "ann"}}})
+				cfg := node.Config()
+				cfg.Login.Users = &guests{of: map[string]string{"ann": "ann"}}
+				a, err := cfg.NewAPI()
 				if err != nil {
 					b.Fatal(err)
 				}

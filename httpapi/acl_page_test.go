@@ -4,14 +4,14 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 )
 
 // A page can say what one may not do before one tries: an ACL says what it permits whoever asks, a list how much it leaves out.
 func TestWhatOneMayNotDoIsTold(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.Super = acl.DigestOf("root", "root").Name })
+	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/a?acl=world:anyone:r&acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)
 	for _, name := range []string{"b", "c", "d"} {
 		s.do("PUT /v1/znodes/a/" + name + "?acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
@@ -89,7 +88,7 @@ func TestAWriteThatMeetsTheFirstACL(t *testing.T) {
 
 // A tree is told with its ACLs, and has them where it is loaded. Who may not change one does not see the hashes in it, and is told so.
 func TestATreeBringsItsACLs(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.Super = acl.DigestOf("root", "root").Name })
+	s := start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	s.do("PUT /v1/znodes/a?acl=auth::cdrwa,world:anyone:r" + basic("ann") + "\n\nx").is(201)
 	s.do("PUT /v1/znodes/a/b?acl=auth::cdrwa" + basic("ann") + "\n\ny").is(201)
 	s.do("PUT /v1/znodes/a/c" + basic("ann") + "\n\nz").is(201)

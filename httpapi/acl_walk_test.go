@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 )
@@ -221,7 +221,7 @@ func TestTheClusterIsForSuper(t *testing.T) {
 	for _, r := range requests {
 		s.do(r+basic("ann")).fails(403, wire.NoAuth)
 	}
-	s = start(t, func(c *httpapi.Config) { c.Super = acl.DigestOf("root", "root").Name })
+	s = start(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
 	for _, r := range requests {
 		s.do(r).fails(403, wire.NoAuth)
 		if a := s.do(r + basic("root")); a.status == 403 {

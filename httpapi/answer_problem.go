@@ -12,6 +12,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // kind is what all errors of one code have in common.
@@ -56,20 +57,6 @@ var kinds = map[wire.Code]kind{
 	wire.DiskFull:             {507, "The disk is nearly full", false},
 }
 
-// outcomes says which code the errors of a Proposer and a Reader have.
-var outcomes = []struct {
-	err  error
-	code wire.Code
-}{
-	{command.ErrUnknown, wire.OutcomeUnknown}, // first: it must never pass for one that says "not done"
-	{command.ErrNoLeader, wire.NoLeader},
-	{command.ErrAlone, wire.Behind}, // before what it wraps
-	{command.ErrBehind, wire.Behind},
-	{command.ErrShuttingDown, wire.ShuttingDown},
-	{command.ErrThrottled, wire.Throttled},
-	{command.ErrDiskFull, wire.DiskFull},
-}
-
 // retryAfter is the spread of Retry-After, in seconds: those turned away together should not come back together.
 const minRetryAfter, maxRetryAfter = 1, 3
 
@@ -109,19 +96,14 @@ func (p *problem) at(z znode.Zxid) *problem {
 	return p
 }
 
-// noNode is the answer to a read of a znode that does not exist.
-func noNode(path znode.Path, z znode.Zxid) *problem {
-	return refuse(wire.NoNode, "there is no znode at "+path.String()).of(path, z)
-}
-
 // refusal is the problem of a refused transaction.
-func refusal(res *znode.Result) *problem {
+func (req *request) refusal(res *znode.Result) *problem {
 	op := res.Ops[res.Failed]
 	path := op.Path.String()
 	p := refuse(wire.Code(op.Code.String()), "").of(op.Path, res.Zxid)
 	switch op.Code {
 	case znode.NoAuth:
-		p.Detail = notPermitted(op.Path)
+		p.Detail = "permission denied: the ACL of " + path + " does not allow this operation for " + req.caller.Identity.String()
 	case znode.BadVersion:
 		if !op.Found() {
 			p.Detail = path + " is at another version, which who may not read it is not told"
@@ -155,45 +137,45 @@ func refusal(res *znode.Result) *problem {
 
 // refused is refusal with what it takes the transaction and this member's state to know: how much was too much, and why a session
 // is over.
-func (a *API) refused(txn *znode.Txn, res *znode.Result) *problem {
-	op := &txn.Ops[res.Failed]
+func (req *request) refused(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
+	op := &ops[res.Failed]
 	switch {
 	case res.Code == znode.SessionExpired && op.Session != nil:
-		p := a.over(subject{owner: op.Session.Owner}, res.Zxid)
+		p := problemOf(req.api.service.SessionEnded(service.SessionRef{Owner: op.Session.Owner}, res.Zxid))
 		p.Detail = "session " + op.Session.Owner.String() + " is over: " + p.Reason
 		return p
 	case res.Code == znode.TooLarge && op.Kind == znode.Delete:
-		return a.tooManyZnodes(op.Path, res)
+		return req.tooManyZnodes(op.Path, res)
 	case res.Code == znode.TooLarge && !op.Reads():
-		p := refusal(res)
+		p := req.refusal(res)
 		limit := int64(znode.MaxParents)
 		p.Limit = &limit
 		p.Detail = "one transaction makes at most " + strconv.FormatInt(limit, 10) + " missing parents"
 		return p
 	case res.Code == znode.TooLarge:
-		p := refusal(res)
+		p := req.refusal(res)
 		limit := int64(znode.MaxReadBytes)
-		if txn.Once != nil {
+		if hasKey {
 			limit = znode.MaxKeptReadBytes
 		}
 		p.Limit = &limit
 		p.Detail = "the transaction reads more than " + strconv.FormatInt(limit, 10) + " bytes of data and names"
-		if txn.Once != nil {
+		if hasKey {
 			p.Detail += ", which are kept with its outcome; without an idempotency key it may read " + strconv.Itoa(znode.MaxReadBytes)
 		}
 		return p
 	}
-	return refusal(res)
+	return req.refusal(res)
 }
 
 // tooManyZnodes is the refusal of a recursive delete. How many znodes there are is counted here, not by every member: as they are
 // now, so that a refusal of long ago goes without.
-func (a *API) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
-	p := refusal(res)
+func (req *request) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
+	p := req.refusal(res)
 	limit := int64(znode.MaxTreeDelete)
 	p.Limit = &limit
 	p.Detail = "one transaction deletes at most " + strconv.FormatInt(limit, 10) + " znodes recursively"
-	if s, err := a.cfg.Reader.State(); err == nil && !res.Replayed && !s.Tree.Guarded() {
+	if s, err := req.current(); err == nil && !res.Replayed && !s.Tree.Guarded() {
 		size := int64(0)
 		for range s.Tree.Subtree(path) {
 			size++
@@ -204,24 +186,21 @@ func (a *API) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
 	return p
 }
 
-// problemOf is any error as a problem, and whether it is one that nobody foresaw.
-func problemOf(err error) (p *problem, unforeseen bool) {
-	if errors.As(err, &p) {
-		return p, false
+// problemOf converts any error to a problem. An unexpected error gets the code internal and no detail.
+func problemOf(err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok {
+		return p
 	}
-	if change := (*command.ChangeError)(nil); errors.As(err, &change) && changeCodes[change.Reason] != "" {
-		return refuse(changeCodes[change.Reason], change.Detail), false
+	if change, ok := errors.AsType[*command.ChangeError](err); ok && changeCodes[change.Reason] != "" {
+		return refuse(changeCodes[change.Reason], change.Detail)
 	}
-	for _, o := range outcomes {
-		if errors.Is(err, o.err) {
-			p := refuse(o.code, o.err.Error())
-			if o.code == wire.OutcomeUnknown {
-				p.Detail += ": sent again under the same idempotency key it is done once, and what became of it is told; without a key, read before you repeat it"
-			}
-			return p, false
-		}
+	e := service.ErrorOf(err)
+	p := refuse(wire.Code(e.Code), e.Detail)
+	p.Path, p.Zxid, p.zxided, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
+	if e.Code == service.OutcomeUnknown {
+		p.Detail += ": repeat the request with the same idempotency key to learn the outcome; without a key, read the znode before you repeat it"
 	}
-	return refuse(wire.Internal, ""), true
+	return p
 }
 
 // fail answers with a problem. Of one that nobody foresaw the log gets all and the client nothing.
@@ -230,8 +209,8 @@ func (req *request) fail(err error) {
 		req.api.log.Debug("answer broke off", "route", req.at.route, "method", req.r.Method, "error", err)
 		panic(http.ErrAbortHandler) // what has begun can only be cut off
 	}
-	p, unforeseen := problemOf(err)
-	if unforeseen {
+	p := problemOf(err)
+	if p.Code == wire.Internal && !errors.As(err, new(*problem)) {
 		req.api.log.Error("request failed", "route", req.at.route, "method", req.r.Method, "error", err)
 	}
 	if !p.zxided {
@@ -243,6 +222,12 @@ func (req *request) fail(err error) {
 	}
 	if p.Status != http.StatusNotFound {
 		delete(h, "Preference-Applied") // nothing was waited for
+	}
+	if p.Code == wire.AuthFailed {
+		h["Www-Authenticate"] = basicChallenge
+		if len(req.r.Header["X-Requested-With"]) > 0 {
+			h["Www-Authenticate"] = scriptChallenge
+		}
 	}
 	if p.Retryable {
 		h["Retry-After"] = []string{strconv.Itoa(minRetryAfter + rand.IntN(maxRetryAfter-minRetryAfter+1))}

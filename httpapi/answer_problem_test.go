@@ -146,7 +146,7 @@ func TestDoneNotDoneAndUnknownAreToldApart(t *testing.T) {
 		{apitest.Faults{Hold: true}, 504, wire.OutcomeUnknown, false},
 	} {
 		for _, w := range writes {
-			s := start(t, func(c *httpapi.Config) { c.WriteWait = 5 * time.Millisecond })
+			s := start(t, func(c *apitest.Config) { c.WriteWait = 5 * time.Millisecond })
 			s.do("PUT /v1/znodes/a").is(201)
 			s.Fail(c.faults)
 			a := s.do(w)
@@ -208,7 +208,7 @@ func TestHealth(t *testing.T) {
 }
 
 func TestARequestForAnotherHostIsRefused(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.AllowedHosts = []string{"holt-1.Example:7070", "[fd00::1]", "10.1.1.1"} })
+	s := start(t, func(c *apitest.Config) { c.AllowedHosts = []string{"holt-1.Example:7070", "[fd00::1]", "10.1.1.1"} })
 	for host, status := range map[string]int{
 		"localhost": 200, "LOCALHOST:1": 200, "localhost.": 200, "127.0.0.1:9": 200, "127.9.9.9": 200, "[::1]:7070": 200, "[::1]": 200,
 		"holt-1.example": 200, "HOLT-1.example:80": 200, "10.1.1.1:7070": 200, "[fd00::1]:7070": 200,
@@ -223,7 +223,7 @@ func TestARequestForAnotherHostIsRefused(t *testing.T) {
 			s.do("GET /readyz\nHost: " + host).is(200) // a balancer may ask by any name
 		}
 	}
-	any := start(t, func(c *httpapi.Config) { c.AllowedHosts = []string{"*"} })
+	any := start(t, func(c *apitest.Config) { c.AllowedHosts = []string{"*"} })
 	any.do("GET /v1/cluster\nHost: evil.example").is(200)
 }
 

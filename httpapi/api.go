@@ -4,15 +4,20 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
-	"sync/atomic"
 
 	"github.com/go-chi/chi/v5"
+
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // API answers HTTP requests. It starts no goroutines of its own and needs no closing, but EndStreams before its server is
 // shut down; it may be used by any number of goroutines.
 type API struct {
 	cfg       Config
+	service   *service.Service
+	settings  service.Settings
+	limits    *limits.Table
 	log       *slog.Logger
 	meter     StreamMetrics
 	mux       *chi.Mux
@@ -20,17 +25,9 @@ type API struct {
 	unrouted  RouteMetrics
 	origins   *http.CrossOriginProtection
 	hosts     hostList
-	inWork    atomic.Int64 // requests that count against MaxRequests
-	streams   atomic.Int64 // requests that count against MaxStreams
-	treeReads atomic.Int64 // those of them that count against MaxTreeReads
-	finds     atomic.Int64 // and against MaxFinds
-	restoring atomic.Bool  // a backup is being restored through this member
-	pipelines atomic.Int64 // those of them that count against MaxPipelines
-	requests  sync.Pool    // of *request
-	streaming streaming    // what streams share
-	logins    *logins
-	lines     lines // who waits for a lock
-	inLine    waitingSessions
+	requests  sync.Pool // of *request
+	streaming streaming // what streams share
+	locks     lockTable
 
 	ending   chan struct{} // closed when streams and long polls must end
 	endsOnce sync.Once     // closes ending
@@ -44,7 +41,7 @@ func New(cfg Config) (*API, error) {
 		return nil, err
 	}
 	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(),
-		logins: newLogins(), ending: make(chan struct{})}
+		service: cfg.Service, settings: cfg.Service.Settings(), limits: cfg.Service.Limits(), ending: make(chan struct{})}
 	a.hosts.fill(cfg.AllowedHosts, cfg.Cluster)
 	a.requests.New = func() any { return &request{api: a, found: chi.NewRouteContext()} }
 	a.unrouted, a.meter = a.cfg.Metrics.Route("", ""), a.cfg.Metrics.Streams()

@@ -8,43 +8,6 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Proposer carries out transactions.
-type Proposer interface {
-	// Propose carries txn out on the whole cluster and gives its result once this member's own state holds it.
-	// Errors are those of package command: ErrUnknown says that txn may still be carried out, every other that it was
-	// not and will not be. When ctx ends first, the error is ErrUnknown, or ErrNoLeader if it was never proposed.
-	// The transaction must be valid and not change afterwards.
-	Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error)
-	// ProposeAll is Propose of several transactions, each for itself: they are carried out in this order with nothing in between,
-	// and share one fate: with an error, either none was or none is known to have been. The results are in the same order. Their number,
-	// ops and bytes are within command.MaxBatchTxns, command.MaxBatchOps and znode.MaxTxnBytes.
-	ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error)
-}
-
-// Reader gives states to read from. None of its calls blocks a write or another read.
-type Reader interface {
-	// State is this member's own, however old, without waiting for anyone; command.ErrBehind while the member has not
-	// yet caught up for the first time since its start.
-	State() (*znode.State, error)
-	// StateAt is a state of at least zxid, waited for until ctx ends (command.ErrBehind then).
-	StateAt(ctx context.Context, zxid znode.Zxid) (*znode.State, error)
-	// Linearizable is a state that holds every write acknowledged by any member before the call. It needs a quorum:
-	// command.ErrNoLeader when ctx ends first.
-	Linearizable(ctx context.Context) (*znode.State, error)
-}
-
-// Sessions says who is alive, which is the leader's to know. Every call may be made on any member.
-type Sessions interface {
-	// Keepalive renews sessions and gives what became of each, in the same order. Those that it says are alive have been
-	// renewed by one that still leads, those that are not are over for good. With an error (of package command) nothing is
-	// known to be renewed; when ctx ends first, it is ErrNoLeader.
-	Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error)
-	// Lookup is Keepalive without renewing.
-	Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error)
-	// Touch renews in the background, if all goes well. It never waits.
-	Touch(key znode.SessionKey)
-}
-
 // Cluster says who the members are and how they are, and changes that. It never waits, but for Reports and for changes.
 type Cluster interface {
 	Status() Status
@@ -101,8 +64,6 @@ type Metrics interface {
 	Route(route, method string) RouteMetrics
 	// Streams gives what counts streams and long polls. It is called while the API is made.
 	Streams() StreamMetrics
-	// LoginFailed counts a login that was wrong, or was put off since too many were.
-	LoginFailed(putOff bool)
 }
 
 // RouteMetrics counts the requests of one route and method. Its methods are on every request's way: they must be cheap.
@@ -115,6 +76,5 @@ type RouteMetrics interface {
 type uncounted struct{}
 
 func (uncounted) Route(string, string) RouteMetrics { return uncounted{} }
-func (uncounted) LoginFailed(bool)                  {}
 func (uncounted) Begin()                            {}
 func (uncounted) End(int, time.Duration)            {}

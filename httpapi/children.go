@@ -11,6 +11,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // listing is what a request for children asks for.
@@ -19,8 +20,7 @@ type listing struct {
 	offset        int // how many to leave out from the front; nothing is asked for after or by prefix then
 	after         string
 	prefix        string
-	codec.Include // what to tell of each child
-	may           func(*znode.Znode, acl.Perms) bool
+	codec.Include     // what to tell of each child
 	leftOut       int // of those gone through, since they may not be read
 }
 
@@ -54,8 +54,8 @@ func (a *API) getChildren(req *request) error {
 		}
 	}
 	path := n.Path()
-	offset := l.findStart(s.Tree, path, int(stat.NumChildren))
-	next := l.next(s.Tree, path)
+	offset := l.findStart(s, path, int(stat.NumChildren))
+	next := l.next(s, path)
 	if next != "" {
 		target := "/v1/children"
 		if !path.IsRoot() {
@@ -63,12 +63,11 @@ func (a *API) getChildren(req *request) error {
 		}
 		req.linkNext(target, next)
 	}
-	return req.writeChildren(s.Tree, path, &stat, l, next, offset)
+	return req.writeChildren(s, path, &stat, l, next, offset)
 }
 
 // listing reads the parameters.
 func (req *request) listing() (l listing, err error) {
-	l.may = req.may
 	if l.limit, err = req.limit(0, math.MaxInt); err != nil {
 		return l, err
 	}
@@ -109,25 +108,25 @@ func (l *listing) more() bool { return l.Stat || l.Data || l.ACL }
 
 // findStart finds where the listing begins: how many of the children sort before the first that is asked for. A listing by offset
 // goes on as one after a name.
-func (l *listing) findStart(t *znode.Tree, path znode.Path, children int) int {
+func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 	if l.offset == 0 {
-		return t.Rank(path, max(l.after, justBefore(l.prefix)))
+		return v.Tree.Rank(path, max(l.after, justBefore(l.prefix)))
 	}
 	at := min(l.offset, children)
-	if n := t.Nth(path, at-1); n != nil {
+	if n := v.Tree.Nth(path, at-1); n != nil {
 		l.after = n.Name()
 	}
 	return at
 }
 
 // in yields the children that are asked for, however many.
-func (l *listing) in(t *znode.Tree, path znode.Path) iter.Seq[*znode.Znode] {
+func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
-		for n := range t.Children(path, max(l.after, justBefore(l.prefix))) {
+		for n := range v.Tree.Children(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
 			}
-			if l.more() && !l.may(n, acl.Read) {
+			if l.more() && !v.Can(n, acl.Read) {
 				l.leftOut++
 				continue // its name alone could be told
 			}
@@ -152,12 +151,12 @@ func justBefore(s string) string {
 }
 
 // next is the last name of this page if there is another page, else "".
-func (l *listing) next(t *znode.Tree, path znode.Path) (last string) {
+func (l *listing) next(v service.View, path znode.Path) (last string) {
 	if l.limit == 0 {
 		return ""
 	}
 	seen := 0
-	for n := range l.in(t, path) {
+	for n := range l.in(v, path) {
 		if seen++; seen > l.limit {
 			return last
 		}
@@ -167,19 +166,19 @@ func (l *listing) next(t *znode.Tree, path znode.Path) (last string) {
 }
 
 // writeChildren writes wire.Children, or wire.ChildrenWith, in pieces.
-func (req *request) writeChildren(t *znode.Tree, path znode.Path, stat *znode.Stat, l listing, next string, offset int) error {
+func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.Stat, l listing, next string, offset int) error {
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())
 	w.b = append(w.b, `,"children":[`...)
 	written := 0
 	l.leftOut = 0
-	for n := range l.in(t, path) {
+	for n := range l.in(v, path) {
 		if l.limit > 0 && written == l.limit || !w.comma(written) {
 			break
 		}
 		written++
-		l.Masked = l.ACL && !l.may(n, acl.Admin)
+		l.Masked = l.ACL && !v.Can(n, acl.Admin)
 		w.b = codec.AppendChild(w.b, n, l.Include)
 	}
 	w.b = codec.AppendStat(append(w.b, `],"stat":`...), stat)

@@ -5,6 +5,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // getCluster answers GET /v1/cluster from what this member knows; it works without a leader. With verbose the others are asked, too.
@@ -71,17 +72,7 @@ func fillReport(row *wire.MemberReport, r *Report, newest znode.Zxid) {
 
 // postSync answers POST /v1/sync once this member has applied all that was committed when it was asked.
 func (a *API) postSync(req *request) error {
-	asked, err := req.askedZxid()
-	if err != nil {
-		return err
-	}
-	s, err := req.linearState()
-	if err == nil && s.Zxid < asked {
-		s, err = req.stateAt(asked)
-	}
-	if err == nil && req.holder != nil {
-		err = req.requireAliveIn(s, true)
-	}
+	s, err := req.readAt(service.Linearizable)
 	if err != nil {
 		return err
 	}

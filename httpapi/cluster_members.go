@@ -96,7 +96,7 @@ func (a *API) postLeader(req *request) error {
 
 // change carries out a change of the members, for as long as a write may take.
 func (req *request) change(f func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.WriteWait)
+	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.settings.WriteWait)
 	defer cancel()
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {

@@ -10,14 +10,13 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
-	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // Limits of searches.
 const (
-	// MaxFinds bounds the searches at once; more are told to come again.
-	MaxFinds = 8
 	// MaxFindTextBytes bounds the text that is looked for.
 	MaxFindTextBytes = 256
 	// MaxFindTime is how long one searches; the answer says where to go on.
@@ -38,7 +37,7 @@ const (
 // search looks for a text at and below a znode, in one state.
 type search struct {
 	req  *request
-	tree *znode.Tree
+	view service.View
 	top  znode.Path
 	text needle
 
@@ -46,7 +45,6 @@ type search struct {
 	limit              int    // finds
 	after              string // a path: the search goes on behind it
 
-	sight   sight
 	b       []byte // lines that are not written yet
 	end     wire.FindEnd
 	until   time.Time
@@ -66,23 +64,19 @@ func (a *API) getFind(req *request) error {
 		if err := req.countAsStream(); err != nil {
 			return err
 		}
-		if err := a.beginFind(); err != nil {
+		if err := a.limits.Acquire(limits.Searches); err != nil {
 			return err
 		}
-		defer a.endFind()
+		defer a.limits.Release(limits.Searches)
 	}
-	state, err := req.state()
+	state, err := req.read()
 	if err != nil {
 		return err
 	}
-	n := state.Tree.Get(s.top)
-	switch {
-	case n == nil:
-		return noNode(s.top, state.Zxid)
-	case !req.may(n, acl.Read):
-		return noAuth(s.top, state.Zxid)
+	if _, err := state.Get(s.top); err != nil {
+		return err
 	}
-	s.tree, s.zxid = state.Tree, state.Zxid
+	s.view, s.zxid = state, state.Zxid
 	req.setZxid(state.Zxid)
 	h := req.Header()
 	h["Content-Type"], h["Cache-Control"], h["X-Content-Type-Options"] = typeNDJSON, noStore, noSniff
@@ -92,17 +86,6 @@ func (a *API) getFind(req *request) error {
 	}
 	return s.run()
 }
-
-// beginFind counts a search as under way until endFind, or refuses it.
-func (a *API) beginFind() error {
-	if a.finds.Add(1) > MaxFinds {
-		a.endFind()
-		return refuse(wire.Throttled, strconv.Itoa(MaxFinds)+" searches are under way already")
-	}
-	return nil
-}
-
-func (a *API) endFind() { a.finds.Add(-1) }
 
 // parseNeedle reads the parameter text.
 func parseNeedle(text string) (needle, error) {
@@ -155,10 +138,9 @@ func (s *search) run() error {
 	defer func() { *b = s.b; giveBack(b) }()
 	s.busy = time.Now()
 	s.until = s.busy.Add(min(MaxFindTime, s.req.api.cfg.AnswerTimeout/2))
-	s.sight = sight{req: s.req, tree: s.tree, top: s.top}
 	work := 0
-	for n := range s.tree.Within(s.top, s.after) {
-		if s.sight.sees(n) {
+	for n, visible := range s.view.Scan(s.top, s.after) {
+		if visible {
 			s.look(n)
 		}
 		if work += znodeWork; s.data {
@@ -233,11 +215,10 @@ func (s *search) rest() (late bool, err error) {
 
 // hasCompany says whether others need the processor: another search, or writers. Where there is only one, anybody may.
 func (s *search) hasCompany(now time.Time) bool {
-	api := s.req.api
-	if state, err := api.cfg.Reader.State(); err == nil && state.Zxid != s.zxid {
+	if state, err := s.req.current(); err == nil && state.Zxid != s.zxid {
 		s.zxid, s.written = state.Zxid, now
 	}
-	return now.Sub(s.written) < findQuiet || api.finds.Load() > 1 || runtime.GOMAXPROCS(0) == 1
+	return now.Sub(s.written) < findQuiet || s.req.api.limits.InUse(limits.Searches) > 1 || runtime.GOMAXPROCS(0) == 1
 }
 
 // write sends what is gathered.
@@ -249,39 +230,4 @@ func (s *search) write() error {
 		err = http.NewResponseController(s.req.ResponseWriter).Flush()
 	}
 	return err
-}
-
-// sight says which znodes at and below one a request may read, as the lines of a tree do: not what is below one that it may not.
-type sight struct {
-	req  *request
-	tree *znode.Tree
-	top  znode.Path // which it may read
-	dirs []seenDir  // the last of each depth; znodes come a directory at a time
-}
-
-type seenDir struct {
-	path string
-	seen bool
-}
-
-func (v *sight) sees(n *znode.Znode) bool {
-	if !v.tree.Guarded() || n.Path() == v.top {
-		return true
-	}
-	return v.req.may(n, acl.Read) && v.below(n.Path().Parent())
-}
-
-// below says whether the children of p may be listed.
-func (v *sight) below(p znode.Path) bool {
-	if p == v.top || p.IsRoot() {
-		return true
-	}
-	if v.dirs == nil {
-		v.dirs = make([]seenDir, znode.MaxPathDepth+1)
-	}
-	d := &v.dirs[p.Depth()]
-	if d.path != p.String() {
-		*d = seenDir{p.String(), v.req.may(v.tree.Get(p), acl.Read) && v.below(p.Parent())}
-	}
-	return d.seen
 }

@@ -12,6 +12,7 @@ import (
 	"holt/httpapi"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // found is the paths of an answer of GET /v1/find, with "=" where it is in the data, and its end.
@@ -121,7 +122,7 @@ func TestSearchesEnd(t *testing.T) {
 	}
 	const query = "/v1/find?text=nnn&limit=10000"
 	var open []net.Conn
-	for range httpapi.MaxFinds {
+	for range limits.MaxSearches {
 		c := s.raw("GET " + query)
 		if _, err := c.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)

@@ -5,8 +5,10 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/login"
+	"holt/sessions/service"
 )
 
 // getLimits answers GET /v1/limits.
@@ -18,13 +20,13 @@ func (a *API) getLimits(req *request) error {
 	return req.writeValue(http.StatusOK, &wire.Limits{
 		PathBytes:          znode.MaxPathBytes,
 		PathDepth:          znode.MaxPathDepth,
-		DataBytes:          int64(a.cfg.MaxDataBytes),
+		DataBytes:          int64(a.settings.MaxDataBytes),
 		TxnOps:             znode.MaxTxnOps,
 		TxnBytes:           znode.MaxTxnBytes,
 		TxnBodyBytes:       MaxTxnBodyBytes,
 		PreconditionTags:   znode.MaxTags,
 		HeaderBytes:        MaxHeaderBytes,
-		Requests:           int64(a.cfg.MaxRequests),
+		Requests:           a.limits.Limit(limits.Requests),
 		ConcurrentStreams:  MaxConcurrentStreams,
 		DrainBytes:         MaxDrainBytes,
 		WaitingWrites:      a.cfg.Core.WaitingWrites,
@@ -34,9 +36,9 @@ func (a *API) getLimits(req *request) error {
 		IdleTimeoutMs:      IdleTimeout.Milliseconds(),
 		BodyTimeoutMs:      a.cfg.BodyTimeout.Milliseconds(),
 		AnswerTimeoutMs:    a.cfg.AnswerTimeout.Milliseconds(),
-		WriteWaitMs:        a.cfg.WriteWait.Milliseconds(),
-		ZxidWaitMs:         a.cfg.ZxidWait.Milliseconds(),
-		LinearizableWaitMs: a.cfg.LinearWait.Milliseconds(),
+		WriteWaitMs:        a.settings.WriteWait.Milliseconds(),
+		ZxidWaitMs:         a.settings.ZxidWait.Milliseconds(),
+		LinearizableWaitMs: a.settings.LinearWait.Milliseconds(),
 
 		Sessions:                znode.MaxSessions,
 		SessionEphemerals:       znode.MaxSessionEphemerals,
@@ -45,16 +47,16 @@ func (a *API) getLimits(req *request) error {
 		Watches:                 znode.MaxWatches,
 		Keepalives:              MaxKeepalives,
 		PageRows:                maxRows,
-		Streams:                 int64(a.cfg.MaxStreams),
-		StreamPaths:             watch.MaxPaths,
-		AllStreamPaths:          watch.MaxAllPaths,
+		Streams:                 a.limits.Limit(limits.Streams),
+		StreamPaths:             service.MaxFilterPaths,
+		AllStreamPaths:          service.MaxAllFilterPaths,
 		InitialStreams:          MaxDumps,
 		StreamBytes:             MaxStreamBytes,
 		HistoryRecords:          znode.MaxHistoryRecords,
 		HistoryBytes:            znode.MaxHistoryBytes,
-		SessionTimeoutMinMs:     a.cfg.MinSessionTimeout.Milliseconds(),
-		SessionTimeoutMaxMs:     a.cfg.MaxSessionTimeout.Milliseconds(),
-		SessionTimeoutDefaultMs: a.cfg.SessionTimeout.Milliseconds(),
+		SessionTimeoutMinMs:     a.settings.MinSessionTimeout.Milliseconds(),
+		SessionTimeoutMaxMs:     a.settings.MaxSessionTimeout.Milliseconds(),
+		SessionTimeoutDefaultMs: a.settings.SessionTimeout.Milliseconds(),
 		EndedSessionMs:          znode.TombstoneTime,
 		PollWaitMs:              MaxPollWait.Milliseconds(),
 		StreamBookmarkMs:        a.cfg.Heartbeat.Milliseconds(),
@@ -72,19 +74,19 @@ func (a *API) getLimits(req *request) error {
 		TTLMs:               znode.MaxTTL,
 		ContainerGraceMs:    znode.ContainerGrace,
 		ContainerLingerMs:   znode.ContainerLinger,
-		Pipelines:           MaxPipelines,
+		Pipelines:           limits.MaxPipelines,
 		PipelineLineBytes:   MaxPipelineLineBytes,
 		PipelineIDBytes:     MaxPipelineIDBytes,
 		PipelineWholeBytes:  MaxPipelineWholeBytes,
 		PipelineIdleMs:      a.cfg.PipelineIdle.Milliseconds(),
-		TreeReads:           MaxTreeReads,
+		TreeReads:           limits.MaxTreeReads,
 		TreeRate:            MinTreeRate,
 		TreeLineBytes:       MaxTreeLineBytes,
 		TreeLoadOps:         MaxLoadOps,
 		TreeLoadBytes:       MaxLoadBytes,
 		TreeLoadMinBytes:    MinLoadBytes,
 		TreeLoadWaitMs:      MaxLoadWait.Milliseconds(),
-		Finds:               MaxFinds,
+		Finds:               limits.MaxSearches,
 		FindTextBytes:       MaxFindTextBytes,
 		FindMs:              MaxFindTime.Milliseconds(),
 		BatchTxns:           command.MaxBatchTxns,
@@ -94,10 +96,10 @@ func (a *API) getLimits(req *request) error {
 		RestoreBytes:        MaxRestoreBytes,
 		RestoreWaitMs:       MaxRestoreWait.Milliseconds(),
 
-		FailedLogins:      MaxFailedLogins,
-		FailedLoginMs:     FailedLoginTime.Milliseconds(),
-		FailedUserLogins:  MaxFailedUserLogins,
-		FailedUserLoginMs: FailedUserLoginTime.Milliseconds(),
-		PasswordChecks:    MaxPasswordChecks,
+		FailedLogins:      login.MaxFailedLogins,
+		FailedLoginMs:     login.FailedLoginTime.Milliseconds(),
+		FailedUserLogins:  login.MaxFailedUserLogins,
+		FailedUserLoginMs: login.FailedUserLoginTime.Milliseconds(),
+		PasswordChecks:    login.MaxPasswordChecks,
 	})
 }

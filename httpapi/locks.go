@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // MaxLockLimit is the largest limit that a shared lock can have.
@@ -81,7 +82,7 @@ func (req *request) parseAcquisition() (lr *lockRequest, op znode.Op, err error)
 	if err != nil {
 		return nil, op, badPath(name, err)
 	}
-	data, err := req.body(req.api.cfg.MaxDataBytes)
+	data, err := req.body(req.api.settings.MaxDataBytes)
 	if err != nil {
 		return nil, op, err
 	}
@@ -92,38 +93,38 @@ func (req *request) parseAcquisition() (lr *lockRequest, op znode.Op, err error)
 
 // parseLockRequest parses the lock's path, the session and the holder name. It also returns a state in which the
 // session is alive.
-func (req *request) parseLockRequest() (*lockRequest, *znode.State, error) {
+func (req *request) parseLockRequest() (lr *lockRequest, s service.View, err error) {
 	path, err := req.znodePath()
 	switch {
 	case err != nil:
-		return nil, nil, err
+		return nil, s, err
 	case path.IsRoot():
-		return nil, nil, badArguments("the root znode cannot be used as a lock")
-	case req.holder == nil:
-		return nil, nil, badArguments("the Holt-Session header is required, because a lock is held by a session")
+		return nil, s, badArguments("the root znode cannot be used as a lock")
+	case req.caller.Session == nil:
+		return nil, s, badArguments("the Holt-Session header is required, because a lock is held by a session")
 	}
-	lr := &lockRequest{lock: path}
+	lr = &lockRequest{lock: path}
 	if v, ok := req.query.get("holder"); ok {
 		if v == "" {
-			return nil, nil, badArguments("invalid holder name: it must not be empty")
+			return nil, s, badArguments("invalid holder name: it must not be empty")
 		}
 		if reason := queue.CheckHolder(v); reason != "" {
-			return nil, nil, badArguments("invalid holder name: " + reason)
+			return nil, s, badArguments("invalid holder name: " + reason)
 		}
 		lr.holder = v
 	}
 	// A session that this member knows needs no separate renewal, because the proposal that follows renews it.
-	s, err := req.api.cfg.Reader.State()
+	s, err = req.current()
 	if err == nil {
-		lr.session = s.Sessions.ByKey(*req.holder)
+		lr.session = s.Sessions.ByKey(*req.caller.Session)
 	}
 	if lr.session == nil {
-		if lr.session, s, err = req.findSession(subject{key: req.holder}); err != nil {
-			return nil, nil, err
+		if lr.session, s, err = req.findSession(service.SessionRef{Key: req.caller.Session}); err != nil {
+			return nil, s, err
 		}
 	}
 	if s.Rules < znode.ThirdRules {
-		return nil, nil, refuse(wire.Behind,
+		return nil, s, refuse(wire.Behind,
 			"locks are unavailable until every member is known to support them, which takes a moment after a start or an upgrade")
 	}
 	return lr, s, nil
@@ -156,13 +157,13 @@ func (req *request) lockKind() (k queue.Kind, err error) {
 // enqueue proposes the queue op and records the resulting entry in lr. It reports whether the op created the entry.
 // The request began no later than start.
 func (req *request) enqueue(lr *lockRequest, op znode.Op, start time.Time) (created bool, err error) {
-	res, err := req.propose(single(op))
+	res, err := req.write(op)
 	if err != nil {
 		return false, err
 	}
 	req.key = "" // the idempotency key belongs to this proposal, not to a later clean-up
 	if res.Code != znode.OK {
-		p := refusal(res)
+		p := req.refusal(res)
 		if res.Code == znode.NoChildrenForEphemerals {
 			p.Detail = p.Path + " is ephemeral and cannot be used as a lock"
 		}
@@ -183,7 +184,7 @@ func (req *request) enqueue(lr *lockRequest, op znode.Op, start time.Time) (crea
 // rejectConflictingEntry returns an error if the entry conflicts with an earlier one, and then deletes the entry if this
 // request created it.
 func (req *request) rejectConflictingEntry(lr *lockRequest, created bool) error {
-	s, q, err := req.api.currentLockQueue(lr.lock)
+	s, q, err := req.api.currentLockQueue(&req.caller, lr.lock)
 	if err != nil {
 		return err
 	}
@@ -192,7 +193,7 @@ func (req *request) rejectConflictingEntry(lr *lockRequest, created bool) error 
 		return nil
 	}
 	if created {
-		if _, err := req.propose(single(deleteByCzxid(lr.entryPath(), lr.czxid))); err != nil {
+		if _, err := req.write(deleteByCzxid(lr.entryPath(), lr.czxid)); err != nil {
 			return err
 		}
 	}
@@ -248,4 +249,14 @@ func (req *request) writeLockStatus(lr *lockRequest, status lockStatus) error {
 	w.b = strconv.AppendInt(append(w.b, `,"position":`...), int64(status.position), 10)
 	w.b = append(w.b, '}', '\n')
 	return w.end()
+}
+
+// remainingLease returns the number of milliseconds for which the session is certain to stay alive, counted from now.
+// It renews the session unless more than half of the timeout is known to remain.
+func (req *request) remainingLease(lr *lockRequest) (int64, error) {
+	if remaining := time.Until(lr.leaseUntil).Milliseconds(); remaining > lr.session.Timeout/2 {
+		return remaining, nil
+	}
+	lease, err := req.api.service.Renew(req.r.Context(), &req.caller)
+	return max(0, lease.ExpiresIn), err
 }

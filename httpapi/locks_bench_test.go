@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"runtime"
@@ -12,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/znode"
 )
@@ -33,7 +31,9 @@ func newLockFixture(tb testing.TB, entries int, mode string) *lockFixture {
 	n := apitest.NewNode()
 	tb.Cleanup(n.Close)
 	f := &lockFixture{staleOnce: &staleOnce{Node: n}, tb: tb}
-	api, err := httpapi.New(httpapi.Config{Proposer: n, Reader: f.staleOnce, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler)})
+	cfg := n.Config()
+	cfg.Reader = f.staleOnce
+	api, err := cfg.NewAPI()
 	if err != nil {
 		tb.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/queue"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // getLock handles GET /v1/locks{path}. It lists the holders and waiters from a single state. The ETag is that of the
@@ -33,7 +34,7 @@ func (a *API) getLock(req *request) error {
 	if same {
 		return req.notModified()
 	}
-	q := a.lockQueueAt(s, n.Path())
+	q := a.lockQueueAt(s.State, n.Path())
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), n.Path().String())
@@ -44,7 +45,7 @@ func (a *API) getLock(req *request) error {
 }
 
 // appendLockEntries appends the holders and waiting fields, with at most limit entries in total. A limit of 0 means all.
-func (w *streamed) appendLockEntries(s *znode.State, lock znode.Path, q *queue.Queue, limit int) {
+func (w *streamed) appendLockEntries(s service.View, lock znode.Path, q *queue.Queue, limit int) {
 	w.b = append(w.b, `,"holders":[`...)
 	written, inArray, inWaiting := 0, 0, false
 	for p, holds := range q.All {
@@ -58,7 +59,7 @@ func (w *streamed) appendLockEntries(s *znode.State, lock znode.Path, q *queue.Q
 			return
 		}
 		n := s.Tree.Get(lock.Child(p.Name))
-		w.b = appendLockEntry(w.b, n, s.Sessions.Get(n.Owner()), p, w.req.may(n, acl.Read))
+		w.b = appendLockEntry(w.b, n, s.Sessions.Get(n.Owner()), p, s.Can(n, acl.Read))
 		written++
 		inArray++
 	}

@@ -6,6 +6,7 @@ import (
 
 	"holt/httpapi/queue"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 const (
@@ -34,23 +35,23 @@ type cachedLockQueue struct {
 }
 
 // currentLockQueue returns this member's current state and the queue of a lock in that state.
-func (a *API) currentLockQueue(lock znode.Path) (*znode.State, *queue.Queue, error) {
-	s, err := a.cfg.Reader.State()
+func (a *API) currentLockQueue(c *service.Caller, lock znode.Path) (service.View, *queue.Queue, error) {
+	s, err := a.service.Current(c)
 	if err != nil {
-		return nil, nil, err
+		return s, nil, err
 	}
-	return s, a.lockQueueAt(s, lock), nil
+	return s, a.lockQueueAt(s.State, lock), nil
 }
 
 // lockQueueAt returns the queue of a lock exactly as it is in state s. The caller must not modify the queue.
 func (a *API) lockQueueAt(s *znode.State, lock znode.Path) *queue.Queue {
 	n := s.Tree.Get(lock)
 	if !isLargeLock(n) {
-		a.lines.queues.forget(lock)
+		a.locks.queues.forget(lock)
 		return readLockQueue(s, lock)
 	}
 	pzxid, restored := n.Stat().Pzxid, s.History.Restored()
-	c := a.lines.queues.get(s, lock)
+	c := a.locks.queues.get(s, lock)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var q *queue.Queue
@@ -62,7 +63,7 @@ func (a *API) lockQueueAt(s *znode.State, lock znode.Path) *queue.Queue {
 		q = patchLockQueue(c.queue, s, n, &s.History, c.pzxid, pzxid)
 	default:
 		// A concurrent request has already advanced the cache beyond s. Only a later state has the history to go back.
-		if latest, err := a.cfg.Reader.State(); err == nil && latest.Zxid >= c.pzxid {
+		if latest, err := a.service.Current(nil); err == nil && latest.Zxid >= c.pzxid {
 			q = patchLockQueue(c.queue, s, n, &latest.History, pzxid, c.pzxid)
 		}
 	}

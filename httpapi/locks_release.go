@@ -1,12 +1,12 @@
 package httpapi
 
 import (
-	"context"
 	"net/http"
 	"strconv"
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // deleteLock handles DELETE /v1/locks{path}. It removes the session's queue entry, which releases the lock or cancels
@@ -42,7 +42,7 @@ func (a *API) deleteLock(req *request) error {
 	case res.Code == znode.BadVersion, res.Code == znode.NoNode, res.Code == noEntryCode:
 		return refuse(wire.NoNode, "the session neither holds the lock nor waits for it").of(lr.lock, res.Zxid)
 	}
-	return refusal(res)
+	return req.refusal(res)
 }
 
 // fencingToken parses the fencing_token parameter. It returns 0 if the parameter is absent.
@@ -60,14 +60,14 @@ func (req *request) fencingToken() (znode.Zxid, error) {
 
 // releaseNow releases a lock without an idempotency key. The next holder is waiting, so it first tries the entry in the
 // local state s, and pays for a linearizable read only if s turns out to be stale.
-func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s *znode.State) (*znode.Result, error) {
+func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s service.View) (*znode.Result, error) {
 	if ops, expected := req.api.releaseOps(lr, token, s); expected == znode.OK {
-		res, err := req.propose(&znode.Txn{Ops: ops})
+		res, err := req.write(ops...)
 		if err != nil || res.Code != znode.NoNode && res.Code != znode.BadVersion {
 			return res, err
 		}
 	}
-	s, err := req.linearStateWithoutRenewal()
+	s, err := req.api.service.Latest(req.r.Context(), &req.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -75,7 +75,7 @@ func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s *znode.State
 	if expected != znode.OK {
 		return &znode.Result{Code: expected, Zxid: s.Zxid}, nil
 	}
-	return req.propose(&znode.Txn{Ops: ops})
+	return req.write(ops...)
 }
 
 // releaseOnce releases a lock under the request's idempotency key.
@@ -83,7 +83,7 @@ func (req *request) releaseNow(lr *lockRequest, token znode.Zxid, s *znode.State
 // The first outcome is final, so the entry is looked up in a linearizable state. An op is proposed even if it is certain
 // to fail, because a duplicate must get the same failure instead of releasing an entry that was created in the meantime.
 func (req *request) releaseOnce(lr *lockRequest, token znode.Zxid) (*znode.Result, error) {
-	s, err := req.linearStateWithoutRenewal()
+	s, err := req.api.service.Latest(req.r.Context(), &req.caller)
 	if err != nil {
 		return nil, err
 	}
@@ -92,15 +92,18 @@ func (req *request) releaseOnce(lr *lockRequest, token znode.Zxid) (*znode.Resul
 	// request. The description is not a valid op, so no other request has the same fingerprint.
 	description := deleteByCzxid(lr.lock, token)
 	description.Data = "release by holder " + lr.holder
-	once := znode.NewOnce(req.ownKey(req.key), &znode.Txn{Session: req.holder, Ops: []znode.Op{description}})
-	req.key = "" // keeps propose from deriving the fingerprint from the op
+	if err := req.parseSeenZxid(); err != nil {
+		return nil, err
+	}
 	// An outcome can be replayed only for the same number of ops, so any further entries are deleted separately.
-	res, err := req.propose(&znode.Txn{Ops: ops[:1], Once: once})
+	res, err := req.api.service.WriteDerived(req.r.Context(), &req.caller, req.key, description, ops[0])
+	req.markReplayed(res, err)
+	req.key = ""
 	if err != nil || res.Code != znode.OK || res.Replayed || len(ops) == 1 {
 		return res, err
 	}
 	// The release itself is applied, so it is not reported as a failure. The remaining entries were never granted.
-	if rest, err := req.propose(&znode.Txn{Ops: ops[1:]}); err == nil {
+	if rest, err := req.write(ops[1:]...); err == nil {
 		res = &znode.Result{Zxid: rest.Zxid}
 	}
 	return res, nil
@@ -112,8 +115,8 @@ const noEntryCode = znode.BadArguments
 
 // releaseOps returns at least one op for a release, and the result that the ops have in state s. A holder has more than
 // one entry only until an entry that was rejected as conflicting has been deleted.
-func (a *API) releaseOps(lr *lockRequest, token znode.Zxid, s *znode.State) (ops []znode.Op, expected znode.Code) {
-	entries := a.lockQueueAt(s, lr.lock).OwnedBy(uint64(lr.session.Owner), lr.holder)
+func (a *API) releaseOps(lr *lockRequest, token znode.Zxid, s service.View) (ops []znode.Op, expected znode.Code) {
+	entries := a.lockQueueAt(s.State, lr.lock).OwnedBy(uint64(lr.session.Owner), lr.holder)
 	if len(entries) == 0 {
 		return []znode.Op{znode.DeleteOp(znode.Root)}, noEntryCode
 	}
@@ -132,11 +135,4 @@ func (a *API) releaseOps(lr *lockRequest, token znode.Zxid, s *znode.State) (ops
 // queue entry, because sequence numbers restart when the lock's znode is deleted and created again.
 func deleteByCzxid(path znode.Path, czxid znode.Zxid) znode.Op {
 	return znode.DeleteOp(path, znode.Tag{Version: znode.AnyVersion, Czxid: czxid})
-}
-
-// linearStateWithoutRenewal returns a linearizable state. Unlike linearState, it does not renew the request's session.
-func (req *request) linearStateWithoutRenewal() (*znode.State, error) {
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.LinearWait)
-	defer cancel()
-	return req.api.cfg.Reader.Linearizable(ctx)
 }

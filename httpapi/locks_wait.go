@@ -10,12 +10,12 @@ import (
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
-// lines is the member-local state of all locks.
-type lines struct {
+// lockTable is the member-local state of all locks.
+type lockTable struct {
 	queues lockQueueCache
 
 	mu       sync.Mutex // guards watchers and lockWatcher.requests
@@ -27,7 +27,7 @@ type lines struct {
 type lockWatcher struct {
 	api      *API
 	lock     znode.Path
-	sub      *watch.Subscription
+	sub      *service.Feed
 	done     chan struct{} // closed when the last request has left
 	requests int           // the requests that have joined and not yet left
 
@@ -59,11 +59,11 @@ func (req *request) awaitLock(lr *lockRequest, wait time.Duration) (lockStatus, 
 	if err != nil || status.held || wait == 0 {
 		return status, err
 	}
-	watcher, waiter, err := req.api.lines.join(req.api, lr)
+	watcher, waiter, err := req.api.locks.join(req.api, lr)
 	if err != nil {
 		return status, err
 	}
-	defer req.api.lines.leave(watcher, waiter)
+	defer req.api.locks.leave(watcher, waiter)
 	// The watcher may have processed the decisive change just before this request joined.
 	if status, err = req.lockStatus(lr); err != nil || status.held {
 		return status, err
@@ -81,12 +81,12 @@ func (req *request) awaitLock(lr *lockRequest, wait time.Duration) (lockStatus, 
 
 // lockStatus returns the status of the entry in this member's current state, or an error if the entry has been deleted.
 func (req *request) lockStatus(lr *lockRequest) (status lockStatus, err error) {
-	s, q, err := req.api.currentLockQueue(lr.lock)
+	s, q, err := req.api.currentLockQueue(&req.caller, lr.lock)
 	if err != nil {
 		return status, err
 	}
 	if !existsWithCzxid(s, lr.entryPath(), lr.czxid) {
-		if err := req.requireAliveIn(s, true); err != nil {
+		if err := s.RequireNotEnded(); err != nil {
 			return status, err
 		}
 		return status, refuse(wire.NoNode, "the session's entry in the lock queue has been released or deleted").of(lr.entryPath(), s.Zxid)
@@ -96,7 +96,7 @@ func (req *request) lockStatus(lr *lockRequest) (status lockStatus, err error) {
 }
 
 // existsWithCzxid reports whether the znode exists and was created at the given zxid.
-func existsWithCzxid(s *znode.State, p znode.Path, czxid znode.Zxid) bool {
+func existsWithCzxid(s service.View, p znode.Path, czxid znode.Zxid) bool {
 	n := s.Tree.Get(p)
 	return n != nil && n.Czxid() == czxid
 }
@@ -107,8 +107,8 @@ func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Du
 		return err
 	}
 	a := req.api
-	a.inLine.enter(*req.holder, lr.leaseUntil)
-	defer func() { lr.leaseUntil = a.inLine.leave(*req.holder) }()
+	finishTracking := a.service.TrackLease(&req.caller, lr.leaseUntil)
+	defer func() { lr.leaseUntil = finishTracking() }()
 	req.setWriteDeadline(time.Now().Add(wait + a.cfg.AnswerTimeout))
 	a.meter.PollBegin()
 	defer a.meter.PollEnd()
@@ -126,14 +126,14 @@ func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Du
 }
 
 // join registers a request with the watcher of its lock, and starts the watcher if necessary.
-func (ls *lines) join(a *API, lr *lockRequest) (*lockWatcher, *lockWaiter, error) {
+func (ls *lockTable) join(a *API, lr *lockRequest) (*lockWatcher, *lockWaiter, error) {
 	ls.mu.Lock()
 	defer ls.mu.Unlock()
 	lw := ls.watchers[lr.lock]
 	if lw == nil {
-		sub, err := a.cfg.Hub.Subscribe(watch.Filter{Paths: []znode.Path{lr.lock}, Recursive: true, Data: true}, a.ownZxid())
+		sub, err := a.service.Observe(service.Filter{Paths: []znode.Path{lr.lock}, Recursive: true, Data: true}, a.ownZxid())
 		if err != nil {
-			return nil, nil, subscribing(err)
+			return nil, nil, err
 		}
 		if ls.watchers == nil {
 			ls.watchers = map[znode.Path]*lockWatcher{}
@@ -156,7 +156,7 @@ func (ls *lines) join(a *API, lr *lockRequest) (*lockWatcher, *lockWaiter, error
 }
 
 // leave unregisters a request. The last request to leave stops the watcher.
-func (ls *lines) leave(lw *lockWatcher, w *lockWaiter) {
+func (ls *lockTable) leave(lw *lockWatcher, w *lockWaiter) {
 	lw.mu.Lock()
 	lw.waiters.Delete(w)
 	lw.mu.Unlock()
@@ -171,7 +171,7 @@ func (ls *lines) leave(lw *lockWatcher, w *lockWaiter) {
 
 // run processes the lock's events until the last request has left or the subscription ends.
 func (lw *lockWatcher) run() {
-	var batch [16]*watch.Message
+	var batch [16]*service.Message
 	for {
 		select {
 		case <-lw.sub.Ready():
@@ -191,11 +191,11 @@ func (lw *lockWatcher) run() {
 
 // wakeAffected wakes the waiters whose entries were deleted or now hold the lock. If lost is set, some events are
 // unknown, and every waiter is checked.
-func (lw *lockWatcher) wakeAffected(batch []*watch.Message, lost bool) error {
+func (lw *lockWatcher) wakeAffected(batch []*service.Message, lost bool) error {
 	lw.mu.Lock()
 	defer lw.mu.Unlock()
 	// Reading the state under the mutex ensures that it is not older than the entry of any waiter.
-	s, q, err := lw.api.currentLockQueue(lw.lock)
+	s, q, err := lw.api.currentLockQueue(nil, lw.lock)
 	if err != nil {
 		return err
 	}

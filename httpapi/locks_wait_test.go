@@ -9,7 +9,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -44,7 +43,7 @@ func TestAReleaseAmongAThousandWakesOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const many = 1000
 		counts := &tally{}
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.Metrics = counts })
+		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
 		session, _, _ := w.openSession(1)
 		told := w.queueUp(many, session)
 		counts.is(t, "polls", many-1)

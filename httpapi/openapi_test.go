@@ -17,7 +17,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/getkin/kin-openapi/openapi3"
 	"github.com/go-chi/chi/v5"
@@ -25,13 +24,14 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // nothing is a Proposer, Reader, Sessions and Cluster that is never asked.
 type nothing struct {
-	Proposer
-	Reader
-	Sessions
+	service.Proposer
+	service.Reader
+	service.Sessions
 	Cluster
 }
 
@@ -41,7 +41,12 @@ type memberless struct{ Cluster }
 func (memberless) Status() Status { return Status{} }
 
 func testConfig() Config {
-	return Config{Proposer: nothing{}, Reader: nothing{}, Cluster: nothing{}, Sessions: nothing{}, Hub: &watch.Hub{}, Logger: slog.New(slog.DiscardHandler)}
+	log := slog.New(slog.DiscardHandler)
+	s, err := service.New(service.Config{Proposer: nothing{}, Reader: nothing{}, Sessions: nothing{}, Hub: &watch.Hub{}, Logger: log})
+	if err != nil {
+		panic(err)
+	}
+	return Config{Service: s, Cluster: nothing{}, Logger: log}
 }
 
 // wireCodes are the codes that package wire declares.
@@ -167,33 +172,6 @@ func TestTheAddressARequestCameInAtIsAHost(t *testing.T) {
 		addr := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(c.local))
 		if got := l.allows(r.WithContext(context.WithValue(t.Context(), http.LocalAddrContextKey, addr))); got != c.want {
 			t.Errorf("host %q at %s: %v, want %v", c.host, c.local, got, c.want)
-		}
-	}
-}
-
-func TestConfigsThatCannotWork(t *testing.T) {
-	for want, change := range map[string]func(*Config){
-		"no proposer": func(c *Config) { c.Proposer = nil },
-		"no reader":   func(c *Config) { c.Reader = nil },
-		"no cluster":  func(c *Config) { c.Cluster = nil },
-		"no sessions": func(c *Config) { c.Sessions = nil },
-		"no hub":      func(c *Config) { c.Hub = nil },
-		"no logger":   func(c *Config) { c.Logger = nil },
-		"1048577":     func(c *Config) { c.MaxDataBytes = znode.MaxDataBytes + 1 },
-		"-1":          func(c *Config) { c.MaxDataBytes = -1 },
-		"-7 requests": func(c *Config) { c.MaxRequests = -7 },
-		"negative":    func(c *Config) { c.ZxidWait = -1 },
-		"-3 streams":  func(c *Config) { c.MaxStreams = -3 },
-		"for streams": func(c *Config) { c.Heartbeat = -1 },
-		"100ms to":    func(c *Config) { c.MinSessionTimeout = 99 * time.Millisecond },
-		"to 24h":      func(c *Config) { c.MaxSessionTimeout = 25 * time.Hour },
-		"more than":   func(c *Config) { c.MinSessionTimeout = 2 * time.Hour },
-		`":7070"`:     func(c *Config) { c.AllowedHosts = []string{"ok", ":7070"} },
-	} {
-		cfg := testConfig()
-		change(&cfg)
-		if _, err := New(cfg); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("the error is %v, want one with %q", err, want)
 		}
 	}
 }

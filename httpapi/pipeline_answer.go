@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // pipelineWriteBytes is how many bytes of answers are written together.
@@ -24,13 +25,12 @@ func (p *pipeline) write() bool {
 	}
 	for {
 		select {
-		case b, ok := <-p.done:
+		case b, ok := <-p.writes.Done():
 			if !ok {
 				return p.writeEnd()
 			}
 			p.writeBatch(b)
-			b.reset()
-			p.free <- b // there is room for all there are
+			p.writes.Release(b)
 		case <-ending:
 			ending = nil
 			p.halt(refuse(wire.ShuttingDown, "this server is shutting down"), false)
@@ -48,35 +48,36 @@ func (p *pipeline) clientGone() {
 }
 
 // writeBatch writes the answers of a batch. They are passed on unless the next are there already.
-func (p *pipeline) writeBatch(b *batch) {
-	p.answered = b.lines[len(b.lines)-1].number
+func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
+	last, _ := b.At(b.Len() - 1)
+	p.answered = last.number
+	if err := b.Err(); err != nil {
+		if problemOf(err).Code == wire.Internal {
+			p.req.api.log.Error("pipeline failed", "error", err)
+		}
+		p.halt(err, false)
+	}
 	if p.gone {
 		return
 	}
-	if req := p.req; req.holder != nil {
-		for _, r := range b.results {
-			req.zxid = max(req.zxid, r.Zxid)
-		}
-		req.awaitEvents()
-	}
-	for i := range b.lines {
-		p.out = p.appendAnswer(p.out, b, &b.lines[i])
+	p.req.zxid = max(p.req.zxid, b.Zxid())
+	p.req.awaitEvents()
+	for i := range b.Len() {
+		l, outcome := b.At(i)
+		p.out = p.appendAnswer(p.out, l, outcome)
 		if len(p.out) >= pipelineWriteBytes && !p.passOn() {
 			return
 		}
 	}
-	if len(p.done) == 0 && p.passOn() && p.flush() != nil {
+	if len(p.writes.Done()) == 0 && p.passOn() && p.flush() != nil {
 		p.clientGone()
 	}
 }
 
 // writeEnd writes why the pipeline ended, if its request did not end by itself.
 func (p *pipeline) writeEnd() bool {
-	p.mu.Lock()
-	end := p.ended
-	p.mu.Unlock()
-	if end != nil && !p.gone {
-		p.out = appendEnd(p.out, end, p.answered)
+	if end := p.writes.Err(); end != nil && !p.gone {
+		p.out = appendEnd(p.out, problemOf(end), p.answered)
 	}
 	return !p.gone && p.passOn() && p.flush() == nil
 }
@@ -110,7 +111,7 @@ func appendEnd(b []byte, end *problem, answered uint64) []byte {
 }
 
 // appendAnswer is wire.PipelineResult, the answer to a line.
-func (p *pipeline) appendAnswer(b []byte, of *batch, l *inputLine) []byte {
+func (p *pipeline) appendAnswer(b []byte, l *inputLine, o service.Outcome) []byte {
 	b = append(b, `{"line":`...)
 	b = strconv.AppendUint(b, l.number, 10)
 	if l.id != "" {
@@ -120,30 +121,21 @@ func (p *pipeline) appendAnswer(b []byte, of *batch, l *inputLine) []byte {
 	switch {
 	case l.refused != nil:
 		b = p.appendRefused(b, l.refused, false)
-	case of.err != nil:
-		refused, _ := problemOf(of.err)
-		b = p.appendRefused(b, refused, false)
+	case o.Err != nil:
+		b = p.appendRefused(b, problemOf(o.Err), service.ErrorOf(o.Err).Replayed)
 	default:
-		b = p.appendOutcome(b, l, of.results[l.at])
+		b = p.appendOutcome(b, l, o.Txn, o.Result)
 	}
 	return append(b, '}', '\n')
 }
 
 // appendOutcome is the answer to a line that was proposed, behind its id.
-func (p *pipeline) appendOutcome(b []byte, l *inputLine, r *znode.Result) []byte {
-	if r.Code != znode.OK || r.Gone {
-		a, refused := p.req.api, (*problem)(nil)
-		switch {
-		case r.Gone:
-			refused = a.gone(&l.txn, r)
-		case r.SessionOver:
-			refused = a.over(subject{key: l.txn.Session}, r.Zxid)
-		case l.many:
-			refused = a.txnRefused(&l.txn, r)
-		default:
-			refused = a.refused(&l.txn, r)
-		}
-		return p.appendRefused(b, refused, r.Replayed)
+func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znode.Result) []byte {
+	switch {
+	case r.Code != znode.OK && l.many:
+		return p.appendRefused(b, p.req.txnRefused(txn.Ops, txn.Once != nil, r), r.Replayed)
+	case r.Code != znode.OK:
+		return p.appendRefused(b, p.req.refused(txn.Ops, txn.Once != nil, r), r.Replayed)
 	}
 	b = append(b, `,"zxid":`...)
 	b = strconv.AppendUint(b, uint64(r.Zxid), 10)
@@ -152,14 +144,14 @@ func (p *pipeline) appendOutcome(b []byte, l *inputLine, r *znode.Result) []byte
 		b = append(b, `,"replayed":true`...)
 	}
 	if !l.many {
-		return codec.AppendOpResult(append(b, `,"result":`...), &l.txn.Ops[0], &r.Ops[0])
+		return codec.AppendOpResult(append(b, `,"result":`...), &txn.Ops[0], &r.Ops[0])
 	}
 	b = append(b, `,"results":[`...)
 	for i := range r.Ops {
 		if i > 0 {
 			b = append(b, ',')
 		}
-		b = codec.AppendOpResult(b, &l.txn.Ops[i], &r.Ops[i])
+		b = codec.AppendOpResult(b, &txn.Ops[i], &r.Ops[i])
 	}
 	return append(b, ']')
 }

@@ -26,7 +26,7 @@ func BenchmarkPipeline(b *testing.B) {
 func benchPipeline(b *testing.B, protocol string, keyed bool) {
 	n := apitest.NewNode()
 	defer n.Close()
-	a, err := httpapi.New(httpapi.Config{Proposer: n, Reader: n, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler)})
+	a, err := n.Config().NewAPI()
 	if err != nil {
 		b.Fatal(err)
 	}

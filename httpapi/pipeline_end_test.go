@@ -8,11 +8,11 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
+	"holt/sessions/limits"
 )
 
 // set is a line that sets /a, with a number for an id.
@@ -77,7 +77,7 @@ func TestPipelineEndsWhereNothingCanBeDone(t *testing.T) {
 	} {
 		t.Run(string(tt.code), func(t *testing.T) {
 			t.Parallel()
-			s := start(t, func(c *httpapi.Config) { c.WriteWait = 2 * time.Second })
+			s := start(t, func(c *apitest.Config) { c.WriteWait = 2 * time.Second })
 			s.do("PUT /v1/znodes/a\n\n0")
 			s.Fail(apitest.Faults{Propose: tt.err})
 			before := s.Asked()
@@ -155,7 +155,7 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 func TestPipelineWhoseClientGoesAway(t *testing.T) {
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
-			s := start(t, func(c *httpapi.Config) { c.MaxStreams = 1 })
+			s := start(t, func(c *apitest.Config) { c.Limits.MaxStreams = 1 })
 			s.do("PUT /v1/znodes/a")
 			s.Fail(apitest.Faults{Hold: true})
 			p := s.pipeline(protocol)
@@ -184,7 +184,7 @@ func TestPipelineWaitsOnlySoLong(t *testing.T) {
 		for what, begun := range map[string]string{"no line came": "", "the rest of line 2 did not arrive": `{"id":2,`} {
 			t.Run(protocol+", "+what, func(t *testing.T) {
 				t.Parallel()
-				s := start(t, func(c *httpapi.Config) {
+				s := start(t, func(c *apitest.Config) {
 					c.PipelineIdle, c.BodyTimeout = time.Minute, time.Minute
 					if begun == "" {
 						c.PipelineIdle = 2 * time.Second // within which the first line comes even where little else does
@@ -214,7 +214,7 @@ func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 		t.Run(protocol, func(t *testing.T) {
 			t.Parallel()
 			const idle = 2 * time.Second
-			s := start(t, func(c *httpapi.Config) { c.PipelineIdle, c.BodyTimeout = idle, idle })
+			s := start(t, func(c *apitest.Config) { c.PipelineIdle, c.BodyTimeout = idle, idle })
 			s.do("PUT /v1/znodes/a")
 			p := s.pipeline(protocol)
 			s.Fail(apitest.Faults{Hold: true})
@@ -306,7 +306,7 @@ func TestPipelineHoldsBackWhoDoesNotRead(t *testing.T) {
 
 // A client that takes no answers for too long is cut off.
 func TestPipelineCutsOffWhoNeverReads(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.AnswerTimeout, c.MaxStreams = time.Second, 1 })
+	s := start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = time.Second, 1 })
 	s.do("PUT /v1/znodes/a")
 	c := s.dial()
 	c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
@@ -353,7 +353,7 @@ func TestNoLineOvertakesTheEventsOfItsSession(t *testing.T) {
 // There are only so many pipelines.
 func TestPipelinesAreCounted(t *testing.T) {
 	s := start(t)
-	for range httpapi.MaxPipelines {
+	for range limits.MaxPipelines {
 		c := s.dial()
 		c.say("POST /v1/pipeline HTTP/1.1", "Host: localhost", "Transfer-Encoding: chunked", "")
 		if res, err := http.ReadResponse(c.in, nil); err != nil || res.StatusCode != http.StatusOK {
@@ -381,7 +381,7 @@ func TestPipelineRefusedWhileItIsOpen(t *testing.T) {
 func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
-			s := start(t, func(c *httpapi.Config) { c.AnswerTimeout = time.Second })
+			s := start(t, func(c *apitest.Config) { c.AnswerTimeout = time.Second })
 			s.do("PUT /v1/znodes/a")
 			p := s.pipeline(protocol)
 			for i := range 2 {

@@ -14,23 +14,29 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// parseLine makes l of a line: a transaction, or why it is none.
-func (req *request) parseLine(l *inputLine, text string) {
-	l.bytes = len(text)
+// lineWrite is the transaction that a line requests, with its idempotency key.
+type lineWrite struct {
+	ops []znode.Op
+	key string
+}
+
+// parseLine fills in l and returns the line's transaction. For an invalid line, it sets l.refused instead.
+func (req *request) parseLine(l *inputLine, text string) (w lineWrite) {
 	var line wire.PipelineLine
 	if !codec.ScanPipelineLine(text, &line) {
 		line = wire.PipelineLine{}
 		if err := wire.Decode(text, &line); err != nil {
 			l.id, l.cut = findID(text), endsInside(text)
 			l.refused = badArguments("the line is not the JSON that belongs here: " + err.Error())
-			return
+			return w
 		}
 	}
 	l.many = line.Txn != nil
-	if err := req.parseLineTxn(l, &line); err != nil {
-		l.refused, _ = problemOf(err)
-		l.txn = znode.Txn{}
+	if err := req.parseLineTxn(l, &line, &w); err != nil {
+		l.refused = problemOf(err)
+		return lineWrite{}
 	}
+	return w
 }
 
 // endsInside says whether a line that could not be read ends in the middle of a JSON value. Behind a mistake only the brackets can tell.
@@ -45,7 +51,7 @@ func endsInside(text string) bool {
 	return strings.Count(rest, "{")+strings.Count(rest, "[") > strings.Count(rest, "}")+strings.Count(rest, "]")
 }
 
-func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine) error {
+func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineWrite) (err error) {
 	if len(line.ID) > 0 {
 		if why := checkID(line.ID); why != "" {
 			return badArguments(why)
@@ -56,36 +62,26 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine) error {
 	case !l.many:
 		op, err := req.parseOp(&line.Op)
 		if err == nil {
-			err = req.api.checkOpSize(&op, &l.data)
+			err = req.api.checkOpSize(&op, new(int))
 		}
 		if err != nil {
 			return err
 		}
-		l.txn.Ops = []znode.Op{op}
-		if _, err := req.api.checkConditional(l.txn.Ops); err != nil {
+		w.ops = []znode.Op{op}
+		if _, err := req.api.checkConditional(w.ops); err != nil {
 			return err
 		}
 	case !reflect.ValueOf(line.Op).IsZero():
 		return badArguments("a line has an op, or with txn a list of them, and not both")
 	default:
-		txn, err := req.parseTxn(line.Txn)
-		if err != nil {
+		if w.ops, err = req.parseTxn(line.Txn); err != nil {
 			return err
 		}
-		l.txn = *txn
-		for i := range txn.Ops {
-			l.data += txn.Ops[i].Bytes()
-		}
 	}
-	l.txn.Session = req.holder
 	if line.Key != nil {
-		key, err := parseKey(*line.Key)
-		if err != nil {
-			return err
-		}
-		l.txn.Once = znode.NewOnce(req.ownKey(key), &l.txn)
+		w.key, err = parseKey(*line.Key)
 	}
-	return nil
+	return err
 }
 
 // checkID says what is wrong with an id, "" if nothing is.

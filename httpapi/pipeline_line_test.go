@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"holt/httpapi/wire"
+	"holt/sessions/service"
 )
 
 // The id of a line that is refused is never text that would break the answer.
@@ -31,7 +32,7 @@ func FuzzFindID(f *testing.F) {
 
 func BenchmarkParseLine(b *testing.B) {
 	text := `{"id":123456,"op":"set","path":"/service-0001/instance-0001","data":"` + strings.Repeat("x", 256) + `"}`
-	req := &request{api: &API{cfg: Config{MaxDataBytes: 1 << 20}}}
+	req := &request{api: &API{settings: service.Settings{MaxDataBytes: 1 << 20}}}
 	b.SetBytes(int64(len(text)))
 	b.ReportAllocs()
 	for b.Loop() {

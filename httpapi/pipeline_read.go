@@ -17,7 +17,7 @@ func (p *pipeline) read() {
 		in.r = p.whole
 	}
 	in.before = func() {
-		p.offer()
+		p.writes.Flush()
 		p.deadline.set(in.number, in.begun)
 	}
 	for {
@@ -30,6 +30,7 @@ func (p *pipeline) read() {
 			return
 		}
 		l := inputLine{number: in.number}
+		var w lineWrite
 		switch text, ok := p.lineJSON(line, in.number); {
 		case err != nil:
 			l.refused = tooMany("the line has more than "+strconv.Itoa(MaxPipelineLineBytes)+" bytes", MaxPipelineLineBytes, -1)
@@ -37,9 +38,9 @@ func (p *pipeline) read() {
 			p.finishAt(gap(in.number), in)
 			return
 		default:
-			p.req.parseLine(&l, string(text))
+			w = p.req.parseLine(&l, string(text))
 		}
-		if !p.add(&l) {
+		if !p.writes.Add(l, len(line), w.key, w.ops) {
 			in.discard(MaxDrainBytes)
 			return
 		}
@@ -65,12 +66,12 @@ func (p *pipeline) finishInput(err error, in *lineReader) {
 		p.finishAt(end, in)
 		return
 	}
-	p.finish(end)
+	p.writes.Close(end)
 }
 
 // finishAt is finish where the client may still be sending: what it sends is read for a moment, so that it hears of the end.
-func (p *pipeline) finishAt(end *problem, in *lineReader) {
-	p.finish(end)
+func (p *pipeline) finishAt(end error, in *lineReader) {
+	p.writes.Close(end)
 	p.deadline.final(time.Now().Add(drainTime))
 	in.discard(MaxDrainBytes)
 }
@@ -84,7 +85,7 @@ func cutLine(number uint64) *problem {
 }
 
 // inputEnd is why no more lines come, nil if that is their end.
-func (p *pipeline) inputEnd(err error, in *lineReader) *problem {
+func (p *pipeline) inputEnd(err error, in *lineReader) error {
 	req := p.req
 	switch {
 	case err == io.EOF:

@@ -5,13 +5,13 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 )
 
 // A pipeline whose answers must wait for a stream that takes nothing is cut off, and leaves nothing behind: not the batches that
 // were carried out meanwhile either.
 func TestPipelineBehindAStuckStreamEnds(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.StreamWriteTimeout, c.MaxStreams = time.Millisecond, 1 })
+	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout, c.Limits.MaxStreams = time.Millisecond, 1 })
 	o := s.open()
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do(setWatch(o, "/a", "persistent")).is(201)

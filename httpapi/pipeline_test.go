@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -197,7 +197,7 @@ func TestPipelineOfASession(t *testing.T) {
 
 // A pipeline waits for the state it was told of, and is refused as a whole where what it says of itself cannot be heeded.
 func TestPipelineHeaders(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.ZxidWait = 1 })
+	s := start(t, func(c *apitest.Config) { c.ZxidWait = 1 })
 	for _, tt := range []struct {
 		headers string
 		status  int

@@ -6,35 +6,35 @@ import (
 	"runtime/debug"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/go-chi/chi/v5"
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // request is one request and the answer to it, on its way through the API. It is used again for others, so
 // nothing may keep it. As a ResponseWriter it notes the status.
 type request struct {
 	http.ResponseWriter
-	r      *http.Request
-	api    *API
-	at     *endpoint
-	path   string // the request's path behind the endpoint's prefix, still escaped
-	query  params
-	status int  // 0 until the answer has begun
-	head   bool // whether the method is HEAD
-	zxid   znode.Zxid
-	holder *znode.SessionKey // the session the request belongs to, nil if to none
-	login  login
-	conn   *connection   // nil: not looked for, or the server is another
-	key    string        // its Idempotency-Key, "" if it has none
-	counts *atomic.Int64 // what counts the request, nil if nothing does
-	id     string        // its X-Request-Id, "" if it has none and needs none
-	logged bool          // whether it is to be logged
-	sent   counted       // the ResponseWriter, if so
+	r        *http.Request
+	api      *API
+	at       *endpoint
+	path     string // the request's path behind the endpoint's prefix, still escaped
+	query    params
+	status   int  // 0 until the answer has begun
+	head     bool // whether the method is HEAD
+	zxid     znode.Zxid
+	caller   service.Caller
+	key      string // its Idempotency-Key, "" if it has none
+	admitted bool   // whether the request holds one unit of pool
+	pool     limits.Pool
+	id       string  // its X-Request-Id, "" if it has none and needs none
+	logged   bool    // whether it is to be logged
+	sent     counted // the ResponseWriter, if so
 
 	found *chi.Context // room for looking up the route
 }
@@ -84,57 +84,51 @@ func (req *request) answer() error {
 	if err := req.checkQuery(); err != nil {
 		return err
 	}
-	if err := req.checkLogin(); err != nil {
+	if err := req.authenticate(); err != nil {
 		return err
 	}
 	if err := req.checkHeaders(); err != nil {
 		return err
 	}
-	if req.at.superOnly {
-		if err := req.requireSuper(); err != nil {
+	if req.at.superOnly && !(req.at.forMembers && req.caller.Identity.IsMember()) {
+		if err := a.service.RequireSuperuser(&req.caller); err != nil {
 			return err
 		}
 	}
 	return req.at.handle(req)
 }
 
-// admit takes the request's place among those in work.
+// admit counts the request against the budget of its endpoint.
 func (req *request) admit() error {
-	a := req.api
 	switch {
 	case req.at.uncounted:
 		return nil
 	case req.at.streams:
-		return req.countAsStream()
-	case a.inWork.Add(1) > int64(a.cfg.MaxRequests):
-		a.inWork.Add(-1)
-		return refuse(wire.Throttled, strconv.Itoa(a.cfg.MaxRequests)+" requests are in work already")
+		return req.moveTo(limits.Streams)
+	default:
+		return req.moveTo(limits.Requests)
 	}
-	req.counts = &a.inWork
-	return nil
 }
 
-// countAsStream says that the request will take long without doing much, as streams and long polls do: from now on it counts
-// against MaxStreams, and no longer against MaxRequests.
-func (req *request) countAsStream() error {
-	a := req.api
-	if req.counts == &a.streams {
+// countAsStream moves a request that will last long and do little, such as a long poll, to the budget of streams.
+func (req *request) countAsStream() error { return req.moveTo(limits.Streams) }
+
+func (req *request) moveTo(pool limits.Pool) error {
+	if req.admitted && req.pool == pool {
 		return nil
 	}
-	if a.streams.Add(1) > int64(a.cfg.MaxStreams) {
-		a.streams.Add(-1)
-		return refuse(wire.Throttled, strconv.Itoa(a.cfg.MaxStreams)+" streams and long polls are open already")
+	if err := req.api.limits.Acquire(pool); err != nil {
+		return err
 	}
 	req.release()
-	req.counts = &a.streams
+	req.admitted, req.pool = true, pool
 	return nil
 }
 
-// release gives back the request's place.
 func (req *request) release() {
-	if req.counts != nil {
-		req.counts.Add(-1)
-		req.counts = nil
+	if req.admitted {
+		req.api.limits.Release(req.pool)
+		req.admitted = false
 	}
 }
 
@@ -145,7 +139,7 @@ func (a *API) finish(req *request, begun time.Time) {
 		a.log.Error("request panicked", "route", req.at.route, "method", req.r.Method, "panic", trouble,
 			"stack", string(debug.Stack()))
 		if req.status == 0 {
-			trouble, req.holder = nil, nil // nothing more to wait for
+			trouble, req.caller.Session = nil, nil // nothing more to wait for
 			req.fail(refuse(wire.Internal, ""))
 		}
 	}
@@ -153,8 +147,8 @@ func (a *API) finish(req *request, begun time.Time) {
 	req.at.metrics.End(req.status, took)
 	req.access(took)
 	req.release()
-	req.ResponseWriter, req.r, req.at, req.path, req.holder, req.key, req.zxid = nil, nil, nil, "", nil, "", 0
-	req.id, req.sent, req.login, req.conn = "", counted{}, login{}, nil
+	req.ResponseWriter, req.r, req.at, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
+	req.id, req.sent, req.caller = "", counted{}, service.Caller{}
 	req.query.reset()
 	if trouble != nil {
 		panic(http.ErrAbortHandler) // the answer is cut off, so that nobody takes it for whole
@@ -184,18 +178,16 @@ func loggable(path string) string {
 // WriteHeader notes the status. An answer to a request of a session begins behind the events it may know of.
 func (req *request) WriteHeader(status int) {
 	if status >= http.StatusOK && req.status == 0 {
-		if req.holder != nil {
-			req.awaitEvents()
-		}
+		req.awaitEvents()
 		req.status = status
 	}
 	req.ResponseWriter.WriteHeader(status)
 }
 
-// Write is the ResponseWriter's.
+// Write begins the response through WriteHeader, so that no handler can bypass the wait for events.
 func (req *request) Write(b []byte) (int, error) {
 	if req.status == 0 {
-		req.status = http.StatusOK
+		req.WriteHeader(http.StatusOK)
 	}
 	return req.ResponseWriter.Write(b)
 }
@@ -223,8 +215,8 @@ func (req *request) setZxid(z znode.Zxid) {
 
 // ownZxid is where this member is. Its state is at hand; the whole status would be made for one number.
 func (a *API) ownZxid() znode.Zxid {
-	if s, err := a.cfg.Reader.State(); err == nil {
-		return s.Zxid
+	if now, err := a.service.Current(nil); err == nil {
+		return now.Zxid
 	}
 	return a.cfg.Cluster.Status().Zxid // before it has caught up
 }

@@ -22,13 +22,9 @@ import (
 )
 
 // instant is a Proposer that has the result before it is asked.
-type instant struct{ res *znode.Result }
+type instant []*znode.Result
 
-func (p instant) Propose(context.Context, *znode.Txn) (*znode.Result, error) { return p.res, nil }
-
-func (p instant) ProposeAll(context.Context, []znode.Txn) ([]*znode.Result, error) {
-	return []*znode.Result{p.res}, nil
-}
+func (p instant) ProposeAll(context.Context, []znode.Txn) ([]*znode.Result, error) { return p, nil }
 
 // named is a handler with what to call it.
 type named struct {
@@ -57,10 +53,9 @@ func benchHandlers(b *testing.B) []named {
 	if err != nil {
 		b.Fatal(err)
 	}
-	a, err := httpapi.New(httpapi.Config{
-		Proposer: instant{&znode.Result{Zxid: s.Zxid, Failed: -1, Ops: []znode.OpResult{{Znode: s.Tree.Get(path)}}}},
-		Reader:   n, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler), Metrics: m,
-	})
+	cfg := n.Config()
+	cfg.Proposer, cfg.Metrics = instant{{Zxid: s.Zxid, Failed: -1, Ops: []znode.OpResult{{Znode: s.Tree.Get(path)}}}}, m
+	a, err := cfg.NewAPI()
 	if err != nil {
 		b.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -155,7 +156,7 @@ func TestTheAccessLogNamesTheClientBehindAProxy(t *testing.T) {
 		{"127.0.0.1/32", "", ""},
 	} {
 		log := &safeBuffer{}
-		s := start(t, func(c *httpapi.Config) {
+		s := start(t, func(c *apitest.Config) {
 			c.AccessLog, c.Logger = true, slog.New(slog.NewTextHandler(log, nil))
 			for _, p := range strings.Fields(tt.trusted) {
 				c.TrustedProxies = append(c.TrustedProxies, netip.MustParsePrefix(p))

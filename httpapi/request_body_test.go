@@ -15,6 +15,7 @@ import (
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // wireConn is a connection that says what it is told to.
@@ -76,7 +77,7 @@ func isTimeout(err error) bool {
 const hello = "PUT /v1/znodes/a HTTP/1.1"
 
 func TestDataThatIsTooLargeLeavesTheConnectionUsable(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxDataBytes = 1000 })
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
 	for _, size := range []int{1001, 100_000, 1000 + httpapi.MaxDrainBytes} {
 		c.say(hello, "Host: localhost", fmt.Sprint("Content-Length: ", size), "")
@@ -96,7 +97,7 @@ func TestDataThatIsTooLargeLeavesTheConnectionUsable(t *testing.T) {
 }
 
 func TestDataThatIsMuchTooLargeIsNotWaitedFor(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxDataBytes = 1000 })
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
 	c.say(hello, "Host: localhost", "Content-Length: 1000000000000", "")
 	if p := c.hear("PUT").fails(413, wire.TooLarge); *p.Size != 1_000_000_000_000 {
@@ -116,7 +117,7 @@ func TestDataThatIsMuchTooLargeIsNotWaitedFor(t *testing.T) {
 }
 
 func TestAClientThatAsksFirstIsToldFirst(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxDataBytes = 1000 })
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	c := s.dial()
 	c.say(hello, "Host: localhost", "Content-Length: 1000", "Expect: 100-continue", "")
 	c.hear("PUT").is(100)
@@ -132,7 +133,7 @@ func TestAClientThatAsksFirstIsToldFirst(t *testing.T) {
 }
 
 func TestABodyThatDoesNotComeIsNotWaitedForForEver(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.BodyTimeout = 20 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 20 * time.Millisecond })
 	for _, head := range []string{"Content-Length: 10", "Transfer-Encoding: chunked"} {
 		c := s.dial()
 		c.say(hello, "Host: localhost", head, "")
@@ -170,7 +171,7 @@ func TestABodyThatBreaksOffChangesNothing(t *testing.T) {
 }
 
 func TestABodyTimeoutDoesNotEndTheWaitForTheOutcome(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.BodyTimeout = 150 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 150 * time.Millisecond })
 	s.Fail(apitest.Faults{Hold: true})
 	done := make(chan answer)
 	go func() { done <- s.do("PUT /v1/znodes/a\n\nx") }()
@@ -187,7 +188,7 @@ func TestABodyTimeoutDoesNotEndTheWaitForTheOutcome(t *testing.T) {
 }
 
 func TestAnAnswerNobodyReadsIsCutOff(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.AnswerTimeout = 50 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.AnswerTimeout = 50 * time.Millisecond })
 	ops := []znode.Op{znode.PutOp(znode.MustPath("/big"), strings.Repeat("x", 1<<20))}
 	propose(t, s.Node, &znode.Txn{Ops: ops})
 	c := s.dial()
@@ -226,7 +227,7 @@ func TestLimitsOfNetHTTP(t *testing.T) {
 }
 
 func TestMoreRequestsThanTheServerTakesAreToldToComeAgain(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxRequests = 2 })
+	s := start(t, func(c *apitest.Config) { c.Limits.MaxRequests = 2 })
 	s.Fail(apitest.Faults{Hold: true})
 	held := make(chan answer, 2)
 	for range 2 {
@@ -280,10 +281,10 @@ func TestARefusalOverHTTP2TakesTheBodyFirst(t *testing.T) {
 }
 
 // broken panics where a Reader should answer.
-type broken struct{ httpapi.Reader }
+type broken struct{ service.Reader }
 
 func TestAPanicIsLoggedAndNotShown(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.Reader = broken{} })
+	s := start(t, func(c *apitest.Config) { c.Reader = broken{} })
 	p := s.do("GET /v1/znodes/a").fails(500, wire.Internal)
 	if b, _ := json.Marshal(p); strings.Contains(string(b), "nil") {
 		t.Errorf("the client is told %s", b)

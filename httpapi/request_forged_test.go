@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 )
 
 // Nobody can have a session under an id of their choice, and so none that they have made somebody else use.
@@ -30,7 +30,7 @@ func TestNobodyChoosesTheIDOfASession(t *testing.T) {
 func TestNoRequestWritesALineOfTheLog(t *testing.T) {
 	const forged = "level=ERROR msg=forged"
 	log := &safeBuffer{}
-	s := start(t, func(c *httpapi.Config) {
+	s := start(t, func(c *apitest.Config) {
 		c.AccessLog, c.Logger = true, slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	escaped := strings.ReplaceAll(forged, " ", "%20")

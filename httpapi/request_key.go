@@ -1,16 +1,8 @@
 package httpapi
 
 import (
-	"crypto/hmac"
-	"crypto/rand"
-	"crypto/sha256"
-	"crypto/subtle"
-	"encoding/hex"
-	"errors"
 	"net/textproto"
 	"strconv"
-
-	"holt/raftfsm/znode"
 )
 
 // MaxIdempotencyKeyBytes bounds an Idempotency-Key, without its quotes.
@@ -53,35 +45,4 @@ func parseKey(value string) (string, error) {
 		}
 	}
 	return key, nil
-}
-
-// sealNonceBytes is how much of a Seal is random; the rest is the id.
-const sealNonceBytes = len(znode.Seal{}) - sessionIDBytes
-
-// sealID is the id of a session to open under a key, for the state to keep: who has the key can read it, who has the state cannot.
-func sealID(key string, id [sessionIDBytes]byte) (seal znode.Seal) {
-	_, _ = rand.Read(seal[:sealNonceBytes]) // which never fails
-	subtle.XORBytes(seal[sealNonceBytes:], id[:], sealMask(key, seal))
-	return seal
-}
-
-// unsealID is the id that sealID was given with the same key.
-func unsealID(key string, seal znode.Seal) (id [sessionIDBytes]byte) {
-	subtle.XORBytes(id[:], seal[sealNonceBytes:], sealMask(key, seal))
-	return id
-}
-
-func sealMask(key string, seal znode.Seal) []byte {
-	mac := hmac.New(sha256.New, []byte(key))
-	mac.Write(seal[:sealNonceBytes])
-	return mac.Sum(nil)[:sessionIDBytes]
-}
-
-// sealedID is the id of the session that was opened under the request's key, maybe by an earlier request.
-func (req *request) sealedID(op *znode.OpResult) (string, error) {
-	id := unsealID(req.key, op.Seal)
-	if sha256.Sum256(id[:]) != op.Session.Key {
-		return "", errors.New("the sealed id is not that of session " + op.Session.Owner.String())
-	}
-	return hex.EncodeToString(id[:]), nil
 }

@@ -72,8 +72,8 @@ func (req *request) access(took time.Duration) {
 		attrs = append(attrs, slog.Uint64("zxid", uint64(req.zxid)))
 	}
 	attrs = append(attrs, slog.String("request_id", req.id), slog.String("remote", req.r.RemoteAddr))
-	if client := req.api.clientOf(req.r); client != "" {
-		attrs = append(attrs, slog.String("client", client))
+	if client := req.api.forwardedFor(req.r); client.IsValid() {
+		attrs = append(attrs, slog.String("client", client.String()))
 	}
 	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, "request", attrs...)
 }

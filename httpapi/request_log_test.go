@@ -12,12 +12,13 @@ import (
 	"time"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 )
 
 // logging is a server whose log is JSON, of a level.
 func logging(t *testing.T, level slog.Level, access bool) (*server, func(n int) []map[string]any) {
 	log := &safeBuffer{}
-	s := start(t, func(c *httpapi.Config) {
+	s := start(t, func(c *apitest.Config) {
 		c.AccessLog = access
 		c.Logger = slog.New(slog.NewJSONHandler(log, &slog.HandlerOptions{Level: level}))
 	})
@@ -118,7 +119,7 @@ func TestNobodyAskedForAnAccessLog(t *testing.T) {
 func TestStreamsAreLoggedWhenTheyEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &safeBuffer{}
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) {
+		w := newWorld(t, newPipes(), func(c *apitest.Config) {
 			c.AccessLog = true
 			c.Logger = slog.New(slog.NewJSONHandler(log, nil))
 		})

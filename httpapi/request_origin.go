@@ -1,9 +1,9 @@
 package httpapi
 
 import (
-	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"holt/httpapi/wire"
@@ -20,49 +20,29 @@ func foreignPage(r *http.Request) *problem {
 		"; a proxy must pass on Host as it came (nginx: proxy_set_header Host $http_host)")
 }
 
-// clientOf is the address that the access log names: the peer's, or the one that a trusted proxy says it asked for. What a request says of
-// itself counts only as far as each hop is trusted, so the list is read from its end.
-func (a *API) clientOf(r *http.Request) string {
-	host, _, err := net.SplitHostPort(r.RemoteAddr)
-	if err != nil || !a.trusts(host) {
-		return ""
+// forwardedFor returns the client's address as reported by trusted proxies, or the zero Addr if the request did not come
+// through one. X-Forwarded-For is read from the end, because each entry is only as reliable as the hop that added it.
+func (a *API) forwardedFor(r *http.Request) (client netip.Addr) {
+	if len(a.cfg.TrustedProxies) == 0 {
+		return client
 	}
-	client := ""
-	hops := strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")
-	for i := len(hops) - 1; i >= 0; i-- {
-		ip, err := netip.ParseAddr(strings.TrimSpace(hops[i]))
+	if peer, err := netip.ParseAddrPort(r.RemoteAddr); err != nil || !a.isTrustedProxy(peer.Addr()) {
+		return client
+	}
+	for _, hop := range slices.Backward(strings.Split(strings.Join(r.Header["X-Forwarded-For"], ","), ",")) {
+		ip, err := netip.ParseAddr(strings.TrimSpace(hop))
 		if err != nil {
 			break
 		}
-		if client = ip.Unmap().String(); !a.trusts(client) {
+		if client = ip.Unmap(); !a.isTrustedProxy(client) {
 			break
 		}
 	}
 	return client
 }
 
-// clientAddr is the address of the client, for people and for limits, never for ACLs. It is not valid if there is none.
-func (req *request) clientAddr() netip.Addr {
-	addr, err := netip.ParseAddr(req.api.clientOf(req.r))
-	if err != nil {
-		peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
-		addr = peer.Addr()
-	}
-	return addr.Unmap().WithZone("")
-}
-
-// trusts says whether an address is that of a trusted proxy.
-func (a *API) trusts(host string) bool {
-	if len(a.cfg.TrustedProxies) == 0 {
-		return false
-	}
-	ip, err := netip.ParseAddr(host)
-	for _, p := range a.cfg.TrustedProxies {
-		if err == nil && p.Contains(ip.Unmap().WithZone("")) {
-			return true
-		}
-	}
-	return false
+func (a *API) isTrustedProxy(ip netip.Addr) bool {
+	return slices.ContainsFunc(a.cfg.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(ip.Unmap().WithZone("")) })
 }
 
 // needsHTTP11 refuses HTTP/1.0 an answer of unknown length: it has neither chunks nor a trailer, so that half of one looks like all of it.

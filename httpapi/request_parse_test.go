@@ -57,7 +57,7 @@ func FuzzPath(f *testing.F) {
 		req := &request{path: escaped}
 		p, err := req.znodePath()
 		if err != nil {
-			if pr, _ := problemOf(err); pr.Code != wire.BadArguments || !utf8.ValidString(pr.Path) {
+			if pr := problemOf(err); pr.Code != wire.BadArguments || !utf8.ValidString(pr.Path) {
 				t.Fatalf("refused with %+v", pr)
 			}
 			return
@@ -85,7 +85,7 @@ func FuzzPrecondition(f *testing.F) {
 	f.Fuzz(func(t *testing.T, header string) {
 		tags, err := matchTags([]string{header}, path)
 		if err != nil {
-			if pr, _ := problemOf(err); pr.Code != wire.BadArguments {
+			if pr := problemOf(err); pr.Code != wire.BadArguments {
 				t.Fatalf("refused with %+v", pr)
 			}
 			return

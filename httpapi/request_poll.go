@@ -1,15 +1,14 @@
 package httpapi
 
 import (
-	"errors"
 	"net/textproto"
 	"strconv"
 	"strings"
 	"time"
 
 	"holt/raftfsm/command"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // MaxPollWait bounds how long an answer may be held.
@@ -34,6 +33,14 @@ func (of aspect) tag(s *znode.Stat) (tag, bare string) {
 	}
 	t := string(appendTag(nil, s))
 	return t[1 : len(t)-1], strconv.FormatInt(s.Version, 10)
+}
+
+// get returns the znode at path if the caller may read this aspect of it.
+func (of aspect) get(v service.View, path znode.Path) (*znode.Znode, error) {
+	if of == itsACL {
+		return v.GetACL(path)
+	}
+	return v.Get(path)
 }
 
 // mayPoll says, cheaply, whether the request may ask for the answer to be held.
@@ -82,7 +89,7 @@ func preference(values []string, name string) (value string, ok bool) {
 //
 // It misses nothing: the subscription begins where the state ends that was looked at, and no tag ever comes again. What
 // was made and deleted again before it could be read has nothing to be answered with.
-func (req *request) longPoll(path znode.Path, s *znode.State, of aspect) (*znode.State, error) {
+func (req *request) longPoll(path znode.Path, s service.View, of aspect) (service.View, error) {
 	wait, err := req.pollTime()
 	if err != nil || wait == 0 {
 		return s, err
@@ -91,14 +98,14 @@ func (req *request) longPoll(path znode.Path, s *znode.State, of aspect) (*znode
 		return s, err
 	}
 	if err := req.countAsStream(); err != nil {
-		return nil, err
+		return s, err
 	}
 	req.setWriteDeadline(time.Now().Add(wait + req.api.cfg.AnswerTimeout))
 	req.api.meter.PollBegin()
 	defer req.api.meter.PollEnd()
-	sub, err := req.api.cfg.Hub.Subscribe(watch.Filter{Paths: []znode.Path{path}, Data: true, Children: of == itsChildren, ACL: of == itsACL}, s.Zxid)
+	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{path}, Data: true, Children: of == itsChildren, ACL: of == itsACL}, s.Zxid)
 	if err != nil {
-		return nil, subscribing(err)
+		return s, err
 	}
 	defer sub.Close()
 	timeUp := time.NewTimer(wait)
@@ -114,17 +121,15 @@ func (req *request) longPoll(path znode.Path, s *znode.State, of aspect) (*znode
 		case <-req.r.Context().Done():
 			return s, nil // nobody is there any more
 		case <-req.api.ending:
-			return nil, command.ErrShuttingDown
+			return s, command.ErrShuttingDown
 		case <-sub.Done():
-			return nil, command.ErrShuttingDown
+			return s, command.ErrShuttingDown
 		}
-		if s, err = req.api.cfg.Reader.State(); err != nil {
-			return nil, err
+		if s, err = req.current(); err == nil {
+			err = req.requireAlive()
 		}
-		if req.holder != nil {
-			if err := req.requireAliveIn(s, false); err != nil {
-				return nil, err
-			}
+		if err != nil {
+			return s, err
 		}
 		if done, err := req.worthAnswering(path, s, of); done || err != nil {
 			return s, err
@@ -134,7 +139,7 @@ func (req *request) longPoll(path znode.Path, s *znode.State, of aspect) (*znode
 }
 
 // worthAnswering says whether there is something to answer besides that there is nothing new.
-func (req *request) worthAnswering(path znode.Path, s *znode.State, of aspect) (bool, error) {
+func (req *request) worthAnswering(path znode.Path, s service.View, of aspect) (bool, error) {
 	n := s.Tree.Get(path)
 	none := req.r.Header["If-None-Match"]
 	if n == nil || len(none) == 0 {
@@ -147,8 +152,8 @@ func (req *request) worthAnswering(path znode.Path, s *znode.State, of aspect) (
 }
 
 // takeAll empties a subscription and says whether anything was in it. What it was is read from the state.
-func takeAll(sub *watch.Subscription) (some bool) {
-	var batch [16]*watch.Message
+func takeAll(sub *service.Feed) (some bool) {
+	var batch [16]*service.Message
 	for {
 		n, _, lost := sub.Take(batch[:])
 		some = some || n > 0 || lost
@@ -156,12 +161,4 @@ func takeAll(sub *watch.Subscription) (some bool) {
 			return some
 		}
 	}
-}
-
-// subscribing is what it means for a request that the hub takes no subscription.
-func subscribing(err error) error {
-	if errors.Is(err, watch.ErrTooMany) {
-		return command.ErrThrottled
-	}
-	return command.ErrShuttingDown
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -134,10 +133,10 @@ func TestWaitHasItsLimits(t *testing.T) {
 }
 
 func TestHeldAnswersAreCountedByThemselves(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxRequests, c.MaxStreams = 1, 2 })
+	s := start(t, func(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 1, 2 })
 	first, second := s.poll("GET /v1/znodes/n?wait=1m"), s.poll("GET /v1/znodes/n?wait=1m")
 	s.do("GET /v1/cluster").is(200)
-	if p := s.do("GET /v1/znodes/n?wait=1m").fails(429, wire.Throttled); !p.Retryable || !strings.Contains(p.Detail, "2 streams") {
+	if p := s.do("GET /v1/znodes/n?wait=1m").fails(429, wire.Throttled); !p.Retryable || !strings.Contains(p.Detail, "2 concurrent streams") {
 		t.Errorf("the problem is %+v", p)
 	}
 	s.do("GET /v1/watch/n").fails(429, wire.Throttled)
@@ -215,7 +214,7 @@ func TestAHeldAnswerWaitsForNoLeader(t *testing.T) {
 }
 
 func TestAHeldAnswerOverHTTP2(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.AnswerTimeout = time.Second })
+	s := start(t, func(c *apitest.Config) { c.AnswerTimeout = time.Second })
 	protocols := new(http.Protocols)
 	protocols.SetUnencryptedHTTP2(true)
 	transport := &http.Transport{Protocols: protocols}

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // params is a query: few parameters, each at most once but for the one the endpoint lets repeat, all of them known to it.
@@ -106,11 +106,11 @@ func (req *request) checkHeaders() error {
 		}
 		key, err := sessionKey(textproto.TrimString(ids[0]))
 		if err != nil {
-			p, _ := problemOf(err)
+			p := problemOf(err)
 			p.Detail = "header Holt-Session: " + p.Detail
 			return p
 		}
-		req.holder = &key
+		req.caller.Session = &key
 	}
 	if req.r.ContentLength != 0 && !req.at.takesBody {
 		how := ""
@@ -125,27 +125,27 @@ func (req *request) checkHeaders() error {
 	return nil
 }
 
-// askedZxid is the request's Holt-Zxid: the least state it may be answered from, 0 for any.
-func (req *request) askedZxid() (znode.Zxid, error) {
+// parseSeenZxid reads the header Holt-Zxid into the caller.
+func (req *request) parseSeenZxid() error {
 	values := req.r.Header["Holt-Zxid"]
 	if len(values) == 0 {
-		return 0, nil
+		return nil
 	}
 	z, err := strconv.ParseUint(textproto.TrimString(values[0]), 10, 63)
 	if err != nil || len(values) > 1 {
-		return 0, badArguments("header Holt-Zxid is one integer, not " + quoted(strings.Join(values, ", ")))
+		return badArguments("header Holt-Zxid must be one integer, not " + quoted(strings.Join(values, ", ")))
 	}
-	return znode.Zxid(z), nil
+	req.caller.Seen = znode.Zxid(z)
+	return nil
 }
 
-// linearizable is the parameter consistency.
-func (req *request) linearizable() (bool, error) {
+func (req *request) consistency() (service.Consistency, error) {
 	switch value, ok := req.query.get("consistency"); {
 	case !ok || value == "local":
-		return false, nil
+		return service.Local, nil
 	case value == "linearizable":
-		return true, nil
+		return service.Linearizable, nil
 	default:
-		return false, refuse(wire.BadArguments, "consistency is local or linearizable, not "+quoted(value))
+		return 0, badArguments("consistency must be local or linearizable, not " + quoted(value))
 	}
 }

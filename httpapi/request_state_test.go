@@ -7,7 +7,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -99,7 +98,7 @@ func propose(t *testing.T, n *apitest.Node, txn *znode.Txn) {
 }
 
 func TestAReadWaitsForTheStateItsClientHasSeen(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.ZxidWait = 20 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.ZxidWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201).has("Holt-Zxid", "1")
 	s.do("GET /v1/znodes/a\nHolt-Zxid: 1").is(200)
 	p := s.do("GET /v1/znodes/a\nHolt-Zxid: 2").fails(503, wire.Behind)
@@ -133,7 +132,7 @@ func TestAReadThatIsEarlyGetsTheStateWhenItComes(t *testing.T) {
 }
 
 func TestConsistency(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.LinearWait = 20 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	s.do("PUT /v1/znodes/a").is(201)
 	for _, path := range []string{"/v1/znodes/a", "/v1/children/a", "/v1/snapshot"} {
 		s.do("GET " + path + "?consistency=local").is(200)

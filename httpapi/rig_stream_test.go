@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"io"
-	"log/slog"
 	"net"
 	"net/http"
 	"runtime"
@@ -33,18 +32,16 @@ type world struct {
 }
 
 // newWorld is a world that listens on l, or on a loopback address if that is nil.
-func newWorld(t *testing.T, l net.Listener, change ...func(*httpapi.Config)) *world {
+func newWorld(t *testing.T, l net.Listener, change ...func(*apitest.Config)) *world {
 	t.Helper()
 	n := apitest.NewNode()
 	w := &world{Node: n, t: t}
-	cfg := httpapi.Config{
-		Proposer: n, Reader: n, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler),
-	}
+	cfg := n.Config()
 	for _, f := range change {
 		f(&cfg)
 	}
 	var err error
-	if w.api, err = httpapi.New(cfg); err != nil {
+	if w.api, err = cfg.NewAPI(); err != nil {
 		t.Fatal(err)
 	}
 	if l == nil {

@@ -61,14 +61,15 @@ func (s *safeBuffer) String() string {
 }
 
 // start starts a server, with a Config that the caller may change.
-func start(t *testing.T, change ...func(*httpapi.Config)) *server {
+func start(t *testing.T, change ...func(*apitest.Config)) *server {
 	t.Helper()
 	s := &server{Node: apitest.NewNode(), t: t, log: &safeBuffer{}}
-	cfg := httpapi.Config{Proposer: s.Node, Reader: s.Node, Cluster: s.Node, Sessions: s.Node, Hub: s.Hub, Restore: s.Restore, Logger: slog.New(slog.NewTextHandler(s.log, nil))}
+	cfg := s.Config()
+	cfg.Logger = slog.New(slog.NewTextHandler(s.log, nil))
 	for _, f := range change {
 		f(&cfg)
 	}
-	api, err := httpapi.New(cfg)
+	api, err := cfg.NewAPI()
 	if err != nil {
 		t.Fatal(err)
 	}

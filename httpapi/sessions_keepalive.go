@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"context"
 	"encoding/json"
 	"math/rand/v2"
 	"mime"
@@ -12,6 +11,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 const (
@@ -24,24 +24,16 @@ const (
 // renewal is what a renewal is answered with. The next is due after a third of the timeout: two more can fail. Up to a
 // fifth less, by chance, so that those who came together do not for ever.
 func renewal(l *command.Lease) wire.Kept {
-	third := l.Timeout / 3
+	third := min(l.Timeout/3, max(0, l.ExpiresIn)/2)
 	return wire.Kept{TimeoutMs: l.Timeout, ExpiresInMs: max(0, l.ExpiresIn), NextKeepaliveMs: third - rand.Int64N(third/5+1)}
 }
 
 // postSessionKeepalive answers POST /v1/sessions/{id}/keepalive.
 func (a *API) postSessionKeepalive(req *request) error {
-	key, err := req.ownSession()
-	if err != nil {
+	if _, err := req.ownSession(); err != nil {
 		return err
 	}
-	if s, err := a.cfg.Reader.State(); err == nil {
-		if err := req.requireAliveIn(s, true); err != nil {
-			return err // over for good, which takes no leader to know
-		}
-	}
-	ctx, cancel := context.WithTimeout(req.r.Context(), a.cfg.LinearWait)
-	defer cancel()
-	lease, err := a.renew(ctx, key)
+	lease, err := a.service.Renew(req.r.Context(), &req.caller)
 	if err != nil {
 		return err
 	}
@@ -62,18 +54,14 @@ func (a *API) postKeepalive(req *request) error {
 	keys := make([]znode.SessionKey, len(ids))
 	for i, id := range ids {
 		if keys[i], err = sessionKey(id); err != nil {
-			p, _ := problemOf(err)
+			p := problemOf(err)
 			p.Detail = "entry " + strconv.Itoa(i) + ": " + p.Detail
 			return p
 		}
 	}
-	var leases []command.Lease
-	if len(keys) > 0 {
-		ctx, cancel := context.WithTimeout(req.r.Context(), a.cfg.LinearWait)
-		defer cancel()
-		if leases, err = a.keepalive(ctx, keys); err != nil {
-			return err
-		}
+	leases, err := a.service.RenewAll(req.r.Context(), keys)
+	if err != nil {
+		return err
 	}
 	req.setOwnZxid()
 	results := make([]wire.KeepaliveResult, len(ids))
@@ -99,8 +87,8 @@ func keepaliveResult(id string, l *command.Lease) wire.KeepaliveResult {
 		k := renewal(l)
 		return wire.KeepaliveResult{ID: id, Kept: &k}
 	}
-	p := sessionOver(l.Reason)
-	return wire.KeepaliveResult{ID: id, Code: p.Code, Reason: p.Reason}
+	e := service.EndedError(l.Reason)
+	return wire.KeepaliveResult{ID: id, Code: wire.Code(e.Code), Reason: e.Reason}
 }
 
 // keepaliveIDs reads the body; list says that it is one JSON list and not a line for each.

@@ -13,6 +13,8 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // heldPaths is how many paths a row names of those that its session holds.
@@ -21,7 +23,7 @@ const heldPaths = 3
 // sessionList is what is asked of GET /v1/sessions.
 type sessionList struct {
 	req   *request
-	state *znode.State
+	state service.View
 
 	limit      int
 	text       *needle // nil: all
@@ -52,7 +54,7 @@ func (a *API) getSessions(req *request) error {
 	if err != nil {
 		return err
 	}
-	if l.state, err = req.state(); err != nil {
+	if l.state, err = req.read(); err != nil {
 		return err
 	}
 	page, err := l.first(l.limit + 1)
@@ -105,10 +107,10 @@ func (l *sessionList) read() (err error) {
 func (l *sessionList) first(n int) ([]sessionRank, error) {
 	asStored := l.sort == "opened" && !l.descending
 	if !asStored || l.text != nil {
-		if err := l.req.api.beginFind(); err != nil {
+		if err := l.req.api.limits.Acquire(limits.Searches); err != nil {
 			return nil, err
 		}
-		defer l.req.api.endFind()
+		defer l.req.api.limits.Release(limits.Searches)
 	}
 	var from znode.Owner
 	if asStored {
@@ -168,7 +170,7 @@ func (l *sessionList) matches(s *znode.Session) bool {
 		return true
 	}
 	for p := range l.state.Sessions.Ephemerals(s.Owner) {
-		if l.text.in(p.String()) >= 0 && l.req.sees(l.state.Tree, p) {
+		if l.text.in(p.String()) >= 0 && l.state.CanSee(p) {
 			return true
 		}
 	}
@@ -178,7 +180,7 @@ func (l *sessionList) matches(s *znode.Session) bool {
 // held is how many ephemerals of a session the request may read, and the paths of the first so many.
 func (l *sessionList) held(o znode.Owner, first int) (n int, paths []string) {
 	for p := range l.state.Sessions.Ephemerals(o) {
-		if !l.req.sees(l.state.Tree, p) {
+		if !l.state.CanSee(p) {
 			continue
 		}
 		if n++; n <= first {
@@ -194,8 +196,7 @@ func (l *sessionList) write(page []sessionRank, next string) error {
 	for i, r := range page {
 		owners[i] = r.owner
 	}
-	leases := l.req.leases(owners)
-	l.req.setZxid(l.state.Zxid)
+	leases := l.req.leases(l.state, owners)
 	w := l.req.begin(http.StatusOK)
 	defer w.free()
 	w.b = append(w.b, `{"sessions":[`...)

@@ -7,13 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
 
-func behindAProxy(c *httpapi.Config) {
+func behindAProxy(c *apitest.Config) {
 	c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
 }
 

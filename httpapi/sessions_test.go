@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -104,7 +103,7 @@ func TestTimeoutsAreBroughtWithinBounds(t *testing.T) {
 		s.do("POST /v1/sessions?timeout="+bad).fails(400, wire.BadArguments)
 	}
 	s.do("POST /v1/sessions\n\nbody").fails(400, wire.BadArguments)
-	narrow := start(t, func(c *httpapi.Config) { c.MinSessionTimeout, c.MaxSessionTimeout = time.Second, 5*time.Second })
+	narrow := start(t, func(c *apitest.Config) { c.MinSessionTimeout, c.MaxSessionTimeout = time.Second, 5*time.Second })
 	if o := read[wire.SessionOpened](narrow.do("POST /v1/sessions").is(201)); o.TimeoutMs != 5000 {
 		t.Errorf("the default is %d ms where 5s are the most", o.TimeoutMs)
 	}
@@ -192,7 +191,7 @@ func TestMalformedIDsAreRefusedAndSoIsThePublicName(t *testing.T) {
 
 func TestIDsAreInNoLog(t *testing.T) {
 	log := &safeBuffer{}
-	s := start(t, func(c *httpapi.Config) {
+	s := start(t, func(c *apitest.Config) {
 		c.Logger = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
 	o := s.open()

@@ -15,7 +15,7 @@ func (a *API) getSnapshot(req *request) error {
 	if err := req.needsHTTP11("a snapshot"); err != nil && !req.head {
 		return err
 	}
-	s, err := req.state()
+	s, err := req.read()
 	if err != nil {
 		return err
 	}

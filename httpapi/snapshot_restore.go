@@ -13,6 +13,8 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 const (
@@ -46,12 +48,12 @@ func (a *API) putSnapshot(req *request) error {
 	if err := req.countAsStream(); err != nil {
 		return err
 	}
-	if !a.restoring.CompareAndSwap(false, true) {
-		return refuse(wire.Throttled, command.ErrRestoring.Error())
+	if err := a.limits.Acquire(limits.Restores); err != nil {
+		return err
 	}
-	defer a.restoring.Store(false)
+	defer a.limits.Release(limits.Restores)
 	if !replace { // before the body: it may be long in coming
-		switch s, err := req.linearState(); {
+		switch s, err := a.service.Read(req.r.Context(), &req.caller, service.Linearizable); {
 		case err != nil:
 			return err
 		case s.Tree.Len() > 1:
@@ -66,7 +68,7 @@ func (a *API) putSnapshot(req *request) error {
 }
 
 // notEmpty refuses to restore over what there is.
-func notEmpty(s *znode.State) error {
+func notEmpty(s service.View) error {
 	return refuse(wire.NotEmpty, "the tree is not empty (znodes besides the root: "+strconv.Itoa(s.Tree.Len()-1)+
 		"); with ?replace=true the backup takes their place, and all sessions end").of(znode.Root, s.Zxid)
 }
@@ -119,7 +121,7 @@ func (req *request) restore(s *znode.State, replace bool) error {
 	case errors.Is(err, command.ErrUnknown):
 		return err
 	case errors.Is(err, command.ErrNotEmpty):
-		now, err := req.api.cfg.Reader.State()
+		now, err := req.current()
 		if err != nil {
 			return err
 		}

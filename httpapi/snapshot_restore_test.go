@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
@@ -120,7 +119,7 @@ func TestARestoreIsDoneNotDoneOrUnknown(t *testing.T) {
 	s.put("", backup).fails(503, wire.NoLeader)
 	s.Fail(apitest.Faults{})
 	s.put("", backup).is(200)
-	none := start(t, func(c *httpapi.Config) { c.Restore = nil })
+	none := start(t, func(c *apitest.Config) { c.Restore = nil })
 	if p := none.put("", backup).fails(501, wire.NotImplemented); !strings.Contains(p.Detail, "snapshot") {
 		t.Error(p.Detail)
 	}
@@ -128,7 +127,7 @@ func TestARestoreIsDoneNotDoneOrUnknown(t *testing.T) {
 
 func TestOneRestoreAtATimeThroughAMember(t *testing.T) {
 	entered, leave := make(chan struct{}), make(chan struct{})
-	s := start(t, func(c *httpapi.Config) {
+	s := start(t, func(c *apitest.Config) {
 		c.Restore = func(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
 			close(entered)
 			<-leave
@@ -215,7 +214,7 @@ func (s *server) half(backup string, then func()) string {
 }
 
 func TestABackupThatDoesNotCome(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.BodyTimeout = 300 * time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 300 * time.Millisecond })
 	backup := s.do("GET /v1/snapshot").is(200).body
 	if got := s.half(backup, func() {}); !strings.Contains(got, " 400 ") || !strings.Contains(got, "too little") {
 		t.Errorf("answered %s", got)

@@ -1,24 +1,21 @@
 package httpapi
 
 import (
-	"context"
 	"errors"
 	"net/textproto"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
-	"holt/httpapi/wire"
 	"holt/raftfsm/command"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // Limits of streams.
 const (
 	// MaxWatchPaths bounds the paths of one stream.
-	MaxWatchPaths = watch.MaxPaths
+	MaxWatchPaths = service.MaxFilterPaths
 	// MaxDumps bounds the streams that are sent the present state at once; more wait for their turn.
 	MaxDumps = 64
 	// MaxStreamBytes bounds the large blocks that all streams together hold while they are on their way to their clients:
@@ -35,7 +32,7 @@ type streaming struct {
 
 // streamOptions is what the client of a stream asks for.
 type streamOptions struct {
-	filter  watch.Filter
+	filter  service.Filter
 	data    bool // with the data of what was created or changed
 	initial bool // the present state first
 	once    bool // end after the first message that tells of a change, or that one may be missing
@@ -58,23 +55,19 @@ func (a *API) getWatch(req *request) error {
 	return req.stream(w, now)
 }
 
-// firstState is the state a stream begins from, as of any read; but nil where there is none yet. A browser gives up for
-// ever on any answer but 200, so what passes is waited for in the stream.
-func (req *request) firstState() (*znode.State, error) {
-	now, err := req.state()
-	switch {
-	case err == nil:
-		return now, nil
-	case errors.Is(err, command.ErrBehind) || errors.Is(err, command.ErrShuttingDown):
-		return nil, nil
-	default:
-		return nil, err
+// firstState returns the view from which a stream begins, or a zero View if this member has no state yet. A browser's
+// EventSource never reconnects after a status other than 200, so a transient error is waited out inside the stream.
+func (req *request) firstState() (service.View, error) {
+	now, err := req.read()
+	if errors.Is(err, command.ErrBehind) || errors.Is(err, command.ErrShuttingDown) {
+		return service.View{}, nil
 	}
+	return now, err
 }
 
 // watchOptions is the parameters of a watch.
 func (req *request) watchOptions() (*streamOptions, error) {
-	w := &streamOptions{filter: watch.Filter{Data: true, Children: true}}
+	w := &streamOptions{filter: service.Filter{Data: true, Children: true}}
 	var err error
 	if w.filter.Paths, err = req.watchPaths(); err != nil {
 		return nil, err
@@ -154,7 +147,9 @@ func (req *request) readStreamOptions(w *streamOptions) (err error) {
 	// The header wins: a browser that comes back repeats the first URL, with an old position or none.
 	if v := textproto.TrimString(req.r.Header.Get("Last-Event-ID")); v != "" {
 		z, err := strconv.ParseUint(v, 10, 63)
-		w.resumes, w.since, w.lost = true, znode.Zxid(z), err != nil
+		if w.resumes, w.since, w.lost = true, znode.Zxid(z), err != nil; w.lost {
+			w.since = 0
+		}
 	}
 	return nil
 }
@@ -174,14 +169,11 @@ func (a *API) getSessionEvents(req *request) error {
 	if err != nil {
 		return err
 	}
-	owner, err := req.streamSession(key, now)
+	owner, err := a.service.ResumeSession(req.r.Context(), now, key, w.since)
 	if err != nil {
 		return err
 	}
 	w.filter.Session = owner
-	if now != nil && !w.lost {
-		req.forgetSpent(now, key, owner, w.since)
-	}
 	if w.lost {
 		w.since = znode.Zxid(owner)
 	} else {
@@ -191,46 +183,8 @@ func (a *API) getSessionEvents(req *request) error {
 	return req.stream(w, now)
 }
 
-// forgetSpentWait bounds the wait until it is forgotten what a session has heard of.
-const forgetSpentWait = 2 * time.Second
-
-// forgetSpent has the state forget which one-shot watches were spent up to where the client has heard all. If that fails, the next time will do.
-func (req *request) forgetSpent(now *znode.State, key znode.SessionKey, owner znode.Owner, upTo znode.Zxid) {
-	for w := range now.Sessions.Spent(owner) {
-		if w.Zxid > upTo || upTo > now.Zxid {
-			continue
-		}
-		txn := single(znode.HeardOp(upTo))
-		txn.Session = &key
-		ctx, cancel := context.WithTimeout(req.r.Context(), forgetSpentWait)
-		defer cancel()
-		if _, err := req.api.cfg.Proposer.Propose(ctx, txn); err != nil {
-			req.api.log.Debug("spent watches are kept that the session has heard of", "session", owner, "error", err)
-		}
-		return
-	}
-}
-
-// streamSession is the session of a stream, alive and renewed. Where now, which may be nil, does not know it the leader
-// is asked.
-func (req *request) streamSession(key znode.SessionKey, now *znode.State) (znode.Owner, error) {
-	if now != nil {
-		if live := now.Sessions.ByKey(key); live != nil {
-			req.api.cfg.Sessions.Touch(key)
-			return live.Owner, nil
-		}
-		if t := now.Sessions.EndedByKey(key); t != nil {
-			return 0, sessionOver(t.Reason).at(now.Zxid)
-		}
-	}
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.ZxidWait)
-	defer cancel()
-	lease, err := req.api.renew(ctx, key)
-	return lease.Owner, err
-}
-
 // sessionEnd is how the session of a stream ended, nil while it has not. now is not older than its opening.
-func sessionEnd(now *znode.State, owner znode.Owner) *znode.Tombstone {
+func sessionEnd(now service.View, owner znode.Owner) *znode.Tombstone {
 	if owner == 0 || now.Sessions.Get(owner) != nil {
 		return nil
 	}
@@ -238,9 +192,4 @@ func sessionEnd(now *znode.State, owner znode.Owner) *znode.Tombstone {
 		return t
 	}
 	return &znode.Tombstone{Owner: owner, Reason: znode.Expired} // long ago
-}
-
-// tooManyStreams is the answer where the hub is full.
-func tooManyStreams() *problem {
-	return refuse(wire.Throttled, "this server has as many streams as it can carry")
 }

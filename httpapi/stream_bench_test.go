@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"context"
-	"log/slog"
 	"net/http"
 	"strconv"
 	"sync"
@@ -46,10 +45,9 @@ func (s *source) change() { s.propose(znode.SetOp(s.path, "x")) }
 
 // handler is the API.
 func (s *source) handler() http.Handler {
-	a, err := httpapi.New(httpapi.Config{
-		Proposer: s, Reader: s, Cluster: s, Sessions: s, Hub: s.Hub, Logger: slog.New(slog.DiscardHandler),
-		MaxStreams: 100_000,
-	})
+	cfg := s.Config()
+	cfg.Limits.MaxStreams = 100_000
+	a, err := cfg.NewAPI()
 	if err != nil {
 		s.b.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 )
 
 // tally is an httpapi.Metrics that notes what it is told of streams.
@@ -58,7 +59,7 @@ func (unroutedTally) End(int, time.Duration) {}
 func TestStreamsAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		counts := &tally{}
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.Metrics = counts })
+		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Metrics = counts })
 		w.do("create /a")
 		id, _, _ := w.openSession(1)
 		left, once, session := w.watch("/v1/watch/a"), w.watch("/v1/watch/a?once=true"), w.watch(events(id))
@@ -98,7 +99,7 @@ func TestStreamsAreCounted(t *testing.T) {
 
 func TestLongPollsAreCounted(t *testing.T) {
 	counts := &tally{}
-	s := start(t, func(c *httpapi.Config) { c.Metrics = counts })
+	s := start(t, func(c *apitest.Config) { c.Metrics = counts })
 	s.do("GET /v1/znodes/a?wait=10ms").is(404)
 	s.do("GET /v1/znodes/?wait=10ms").is(200) // at once
 	counts.is(t, "polled", 1)

@@ -6,29 +6,32 @@ import (
 	"time"
 
 	"holt/httpapi/codec"
-	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // dump is the present state on its way to a client: one block a znode, gathered and written now and then.
 type dump struct {
 	*stream
-	tree *znode.Tree
-	b    []byte
+	b []byte
 }
 
 // dump sends the znodes of the stream as they are in now, each once, parents first.
-func (s *stream) dump(now *znode.State) error {
+func (s *stream) dump(now service.View) error {
 	b := buffers.Get().(*[]byte)
-	d := &dump{stream: s, tree: now.Tree, b: *b}
+	d := &dump{stream: s, b: *b}
 	defer func() { *b = d.b; giveBack(b) }()
 	f := &s.options.filter
+	depth := 0
+	if f.Recursive {
+		depth = service.AnyDepth
+	}
 	for _, p := range f.Paths {
 		n := now.Tree.Get(p)
 		if n == nil || f.Recursive && s.covered(p) {
 			continue
 		}
-		if err := d.add(n); err != nil {
+		if _, err := now.Walk(n, depth, d.addOne); err != nil {
 			return err
 		}
 	}
@@ -43,25 +46,6 @@ func (s *stream) covered(p znode.Path) bool {
 		}
 	}
 	return false
-}
-
-// add sends a znode and, in a recursive stream, what is below it; what may not be read is left out, with all below. No path is deep enough for the recursion to matter.
-func (d *dump) add(n *znode.Znode) error {
-	if !d.req.may(n, acl.Read) {
-		return nil
-	}
-	if err := d.addOne(n); err != nil {
-		return err
-	}
-	if !d.options.filter.Recursive || n.NumChildren() == 0 {
-		return nil
-	}
-	for child := range d.tree.Children(n.Path(), "") {
-		if err := d.add(child); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 func (d *dump) addOne(n *znode.Znode) error {

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"holt/httpapi/codec"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 const (
@@ -32,10 +32,10 @@ type stream struct {
 	req     *request
 	options *streamOptions
 	control *http.ResponseController
-	sub     *watch.Subscription // nil until it begins
-	at      znode.Zxid          // all up to here has been said
-	opened  bool                // whether the client may go on from there
-	done    bool                // whether the client has all it asked for
+	sub     *service.Subscription // nil until it begins
+	at      znode.Zxid            // all up to here has been said
+	opened  bool                  // whether the client may go on from there
+	done    bool                  // whether the client has all it asked for
 
 	unflushed      int       // bytes written since the deadline was set
 	unsentMessages int       // messages among them
@@ -43,7 +43,7 @@ type stream struct {
 	heartbeatAt    time.Time // when the next bookmark is due
 	timer          *time.Timer
 
-	batch [streamBatch]*watch.Message
+	batch [streamBatch]*service.Message
 }
 
 // start sets the stream's times.
@@ -134,7 +134,7 @@ func (s *stream) keepsManySpent() bool {
 	if owner == 0 {
 		return false
 	}
-	now, err := s.req.api.cfg.Reader.State()
+	now, err := s.req.current()
 	if err != nil {
 		return false
 	}
@@ -176,7 +176,10 @@ func appendRetry(b []byte) []byte { return codec.AppendRetry(b, minRetry+rand.N(
 
 // deliver sends the messages that are there, all in one flush. When there are more, the subscription is ready again.
 func (s *stream) deliver() error {
-	n, upTo, lost := s.sub.Take(s.batch[:])
+	n, upTo, lost, err := s.sub.Take(s.batch[:])
+	if err != nil {
+		return errEnding
+	}
 	defer clear(s.batch[:n])
 	if lost && upTo > s.at {
 		if err := s.restartLagged(); err != nil {
@@ -190,12 +193,8 @@ func (s *stream) deliver() error {
 		if m.Zxid <= s.at {
 			continue // in the state that was sent
 		}
-		if m, err := s.visible(m); err != nil {
+		if err := s.sendMessage(m); err != nil {
 			return err
-		} else if m != nil {
-			if err := s.sendMessage(m); err != nil {
-				return err
-			}
 		}
 		s.at = m.Zxid
 		if s.done {
@@ -203,8 +202,7 @@ func (s *stream) deliver() error {
 		}
 	}
 	s.at = max(s.at, upTo)
-	err := s.flush()
-	if err == nil && s.options.filter.Session != 0 {
+	if err = s.flush(); err == nil {
 		s.sub.Sent(s.at)
 	}
 	return err
@@ -212,7 +210,7 @@ func (s *stream) deliver() error {
 
 // restartLagged begins the stream anew from now, because it was too slow for the history.
 func (s *stream) restartLagged() error {
-	now, err := s.req.api.cfg.Reader.State()
+	now, err := s.req.current()
 	if err != nil {
 		return errEnding
 	}
@@ -223,7 +221,7 @@ func (s *stream) restartLagged() error {
 }
 
 // sendMessage sends what a transaction did.
-func (s *stream) sendMessage(m *watch.Message) error {
+func (s *stream) sendMessage(m *service.Message) error {
 	if e := m.Events[0]; e.Type == znode.SessionEnded { // always alone: with the session its watches went
 		s.done = true
 		return s.writeBlock(func(b []byte) []byte { return codec.AppendSessionEnd(b, m.Zxid, s.options.filter.Session, e.Cause) })
@@ -238,7 +236,7 @@ func (s *stream) sendMessage(m *watch.Message) error {
 }
 
 // encode sends a message in one of its forms.
-func (s *stream) encode(m *watch.Message, form int) error {
+func (s *stream) encode(m *service.Message, form int) error {
 	now, err := s.dataOf(form)
 	if err != nil {
 		return err
@@ -255,15 +253,15 @@ func (s *stream) dataOf(form int) (*znode.State, error) {
 	if form == withoutData {
 		return nil, nil
 	}
-	now, err := s.req.api.cfg.Reader.State()
+	now, err := s.req.current()
 	if err != nil {
 		return nil, errEnding
 	}
-	return now, nil
+	return now.State, nil
 }
 
 // encodeLarge is encode for what has to wait for room. The state is not held while it waits.
-func (s *stream) encodeLarge(m *watch.Message, size, form int) error {
+func (s *stream) encodeLarge(m *service.Message, size, form int) error {
 	room := &s.req.api.streaming.data
 	if form == withoutData {
 		room = &s.req.api.streaming.events // those who share a message share one form of it

@@ -10,8 +10,8 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/raftfsm/command"
-	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // Why a stream is reset.
@@ -28,7 +28,7 @@ var (
 )
 
 // stream answers with a stream. now is the state it begins from, nil if there is none yet.
-func (req *request) stream(w *streamOptions, now *znode.State) error {
+func (req *request) stream(w *streamOptions, now service.View) error {
 	req.setStreamHeaders(now)
 	if req.head {
 		req.WriteHeader(http.StatusOK)
@@ -55,8 +55,8 @@ func (req *request) stream(w *streamOptions, now *znode.State) error {
 	panic(http.ErrAbortHandler) // so that the client does not take this for an end that was meant
 }
 
-func (req *request) setStreamHeaders(now *znode.State) {
-	if now == nil {
+func (req *request) setStreamHeaders(now service.View) {
+	if now.State == nil {
 		req.setOwnZxid()
 	} else {
 		req.setZxid(now.Zxid)
@@ -75,13 +75,13 @@ var (
 )
 
 // run is the stream from its first block to its end; nil when the client has all it asked for.
-func (s *stream) run(now *znode.State) error {
+func (s *stream) run(now service.View) error {
 	if s.ending() {
 		return errEnding
 	}
 	s.start()
 	w := s.options
-	if now == nil || w.resumes && w.since > now.Zxid {
+	if now.State == nil || w.resumes && w.since > now.Zxid {
 		var err error
 		if now, err = s.awaitPosition(); err != nil {
 			return err
@@ -112,10 +112,10 @@ func (s *stream) subscribe(after znode.Zxid) error {
 		s.sub.Close()
 		s.sub = nil
 	}
-	sub, err := s.req.api.cfg.Hub.Subscribe(s.options.filter, after)
+	sub, err := s.req.api.service.Subscribe(&s.req.caller, s.options.filter, after)
 	switch {
-	case errors.Is(err, watch.ErrTooMany) && s.req.status == 0:
-		return tooManyStreams()
+	case errors.Is(err, service.ErrTooManySubscriptions) && s.req.status == 0:
+		return err
 	case err != nil:
 		return errEnding // to come back later, or elsewhere
 	}
@@ -124,7 +124,7 @@ func (s *stream) subscribe(after znode.Zxid) error {
 }
 
 // reason is why the stream cannot simply go on where its client stands, "" if it can; now is the state it begins from.
-func (s *stream) reason(now *znode.State) string {
+func (s *stream) reason(now service.View) string {
 	switch w := s.options; {
 	case !w.resumes:
 		return ""
@@ -141,38 +141,25 @@ func (s *stream) reason(now *znode.State) string {
 	}
 }
 
-// awaitTurn is how long the member is given to come to a position by itself before a quorum is asked whether there is
-// such a position at all.
-const awaitTurn = 200 * time.Millisecond
-
 // awaitPosition waits until this member's state is as far as the client's, which may come from another member. The state that it
 // gives is not so far if a quorum says that there is none that is.
-func (s *stream) awaitPosition() (*znode.State, error) {
-	api := s.req.api
+func (s *stream) awaitPosition() (service.View, error) {
 	ctx, stop := s.untilEnding()
 	defer stop()
 	for {
-		turn, over := context.WithTimeout(ctx, awaitTurn)
-		now, err := api.cfg.Reader.StateAt(turn, s.options.since)
-		over()
-		if err == nil {
-			return now, nil
-		}
-		turn, over = context.WithTimeout(ctx, api.cfg.LinearWait)
-		now, err = api.cfg.Reader.Linearizable(turn)
-		over()
+		now, err := s.req.api.service.CatchUp(ctx, &s.req.caller, s.options.since)
 		switch {
 		case err == nil:
 			return now, nil
 		case s.req.r.Context().Err() != nil:
-			return nil, errGone
+			return now, errGone
 		case s.ending() || !time.Now().Before(s.endsAt) || errors.Is(err, command.ErrShuttingDown):
-			return nil, errEnding
+			return now, errEnding
 		}
 		if s.req.status == 0 || !time.Now().Before(s.heartbeatAt) {
 			s.scheduleHeartbeat()
 			if err := s.comment("waiting for zxid " + strconv.FormatUint(uint64(s.options.since), 10)); err != nil {
-				return nil, err
+				return now, err
 			}
 		}
 	}
@@ -195,7 +182,7 @@ func (s *stream) untilEnding() (ctx context.Context, stop func()) {
 
 // startFrom sends why the stream is reset, if it is, then the state of now, or of a later one, if it is asked for, then
 // open: all up to that state has been said then.
-func (s *stream) startFrom(now *znode.State, reason string) error {
+func (s *stream) startFrom(now service.View, reason string) error {
 	s.opened = false
 	if s.options.initial {
 		dumps := &s.req.api.streaming.dumps
@@ -206,7 +193,7 @@ func (s *stream) startFrom(now *znode.State, reason string) error {
 		}
 		if turn.granted != nil {
 			var err error
-			if now, err = s.req.api.cfg.Reader.State(); err != nil {
+			if now, err = s.req.current(); err != nil {
 				return errEnding
 			}
 		}
@@ -238,12 +225,12 @@ func (s *stream) startFrom(now *znode.State, reason string) error {
 const resetBytes = 256 << 10
 
 // reset says that something may be missing, and what is known of it.
-func (s *stream) reset(now *znode.State, reason string) error {
+func (s *stream) reset(now service.View, reason string) error {
 	events, whole := s.provenChanges(now, reason), true
 	if owner := s.options.filter.Session; owner != 0 {
 		events, whole = now.SpentSince(owner, s.at)
 	}
-	events = slices.DeleteFunc(events, func(e znode.Event) bool { return !s.req.sees(now.Tree, e.Path) })
+	events = slices.DeleteFunc(events, func(e znode.Event) bool { return !now.CanSee(e.Path) })
 	for {
 		n, size := 0, 0
 		for ; n < len(events) && size < resetBytes; n++ {
@@ -263,7 +250,7 @@ func (s *stream) reset(now *znode.State, reason string) error {
 }
 
 // open says that the stream is live from s.at; or, where the session that it is of has ended by then, that it has.
-func (s *stream) open(now *znode.State) error {
+func (s *stream) open(now service.View) error {
 	if end := sessionEnd(now, s.options.filter.Session); end != nil && end.Zxid <= s.at {
 		s.done = true
 		return s.writeBlock(func(b []byte) []byte { return codec.AppendSessionEnd(b, s.at, end.Owner, end.Reason) })
@@ -275,7 +262,7 @@ func (s *stream) open(now *znode.State) error {
 // provenChanges is what the stats of the stream's own paths say about the time since s.at, as ZooKeeper's setWatches: nothing of
 // what is below them, nor of what came and went. What is not there may have been deleted, unless its parent says that
 // nothing was. Of a position that is none there is nothing to say.
-func (s *stream) provenChanges(now *znode.State, reason string) []znode.Event {
+func (s *stream) provenChanges(now service.View, reason string) []znode.Event {
 	var events []znode.Event
 	f := &s.options.filter
 	if s.options.lost && reason == resetHistory || s.at > now.Zxid {

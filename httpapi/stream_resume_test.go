@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -243,7 +242,7 @@ func TestReset(t *testing.T) {
 
 // TestSinceAhead: a position that this member does not have yet is waited for; one that no member has is none.
 func TestSinceAhead(t *testing.T) {
-	w := newWorld(t, nil, func(c *httpapi.Config) { c.LinearWait = 20 * time.Millisecond })
+	w := newWorld(t, nil, func(c *apitest.Config) { c.LinearWait = 20 * time.Millisecond })
 	w.do("create /a")
 	old, _ := w.State()
 	w.watch("/v1/watch/a?since=99").says(reset(1, true, "restored"), mark("open", 1))

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"holt/raftfsm/watch"
+	"holt/sessions/service"
 )
 
 // room is so many places that are taken for a while, first come, first served. Whoever wants a place for a message that
@@ -12,7 +12,7 @@ import (
 type room struct {
 	mu    sync.Mutex // guards what follows, and the claims' granted and share
 	used  int
-	held  map[*watch.Message]*share
+	held  map[*service.Message]*share
 	queue []*claim // waiting; no more than there are streams
 }
 
@@ -26,7 +26,7 @@ type share struct {
 
 // claim is somebody's request for a place.
 type claim struct {
-	message *watch.Message // nil for nothing to share
+	message *service.Message // nil for nothing to share
 	size    int
 	granted chan struct{} // closed when the place is there; nil if it was there at once
 	share   *share        // nil until then
@@ -34,7 +34,7 @@ type claim struct {
 
 // ask claims a place of a size in a room of a limit. What is larger than the room gets all of it. The claim must be
 // given back, also one that is not granted yet.
-func (r *room) ask(limit, size int, m *watch.Message) *claim {
+func (r *room) ask(limit, size int, m *service.Message) *claim {
 	c := &claim{message: m, size: min(size, limit)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,7 +54,7 @@ func (r *room) grant(c *claim, limit int, mayTake bool) bool {
 		r.used += c.size
 		if c.message != nil {
 			if r.held == nil {
-				r.held = make(map[*watch.Message]*share)
+				r.held = make(map[*service.Message]*share)
 			}
 			r.held[c.message] = c.share
 		}
@@ -89,7 +89,7 @@ func (r *room) giveBack(limit int, c *claim) {
 }
 
 // join lets those who wait for a message share the place that it has now; r.mu is held.
-func (r *room) join(limit int, m *watch.Message) {
+func (r *room) join(limit int, m *service.Message) {
 	r.queue = slices.DeleteFunc(r.queue, func(c *claim) bool {
 		if c.message != m {
 			return false

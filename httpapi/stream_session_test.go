@@ -114,7 +114,7 @@ func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
 // TestSessionStreamAndHistory: where the history was overtaken the session is told so, and of its end all the same.
 func TestSessionStreamAndHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		id, key, owner := w.openSession(1)
 		w.forget()
 		now, _ := w.State()

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/raftfsm/znode"
 )
 
@@ -17,7 +18,7 @@ import (
 // with the next bookmark.
 func TestLiveAfterLagWithStates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		w.do("create /a")
 		conn := w.rawWatch("/v1/watch/a?initial=true")
 		synctest.Wait() // its first block waits to be read
@@ -107,7 +108,7 @@ func TestDumpsEnd(t *testing.T) {
 	for name, data := range map[string]string{"small": "", "large": strings.Repeat("x", 20_000)} {
 		for _, stops := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.StreamLife = 2 * time.Minute })
+				w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamLife = 2 * time.Minute })
 				w.do("create /a")
 				const znodes = 300
 				for i := range znodes {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -145,7 +146,7 @@ func TestWatchRefusals(t *testing.T) {
 }
 
 func TestTooManyStreams(t *testing.T) {
-	w := newWorld(t, nil, func(c *httpapi.Config) { c.MaxStreams = 2 })
+	w := newWorld(t, nil, func(c *apitest.Config) { c.Limits.MaxStreams = 2 })
 	one, two := w.watch("/v1/watch/a"), w.watch("/v1/watch/b")
 	one.says(mark("open", 0))
 	two.says(mark("open", 0))

@@ -177,7 +177,7 @@ func readUntil(t *testing.T, r io.Reader, what string) string {
 // TestLagged: who is slower than the history is told that something is missing, what stats prove, and goes on from there.
 func TestLagged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.StreamWriteTimeout = time.Hour })
+		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
 		w.do("create /a")
 		for _, tt := range []struct {
 			query  string
@@ -286,7 +286,7 @@ func TestDumpTurns(t *testing.T) {
 // TestManyIdleStreams: ten thousand clients that only wait cost little, and leave nothing behind.
 func TestManyIdleStreams(t *testing.T) {
 	const many = 10_000
-	w := newWorld(t, newPipes(), func(c *httpapi.Config) { c.Heartbeat = time.Hour })
+	w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Heartbeat = time.Hour })
 	w.waits = hang // this is no bubble
 	good := w.watch("/v1/watch/a")
 	good.says(mark("open", 0))
@@ -326,7 +326,7 @@ func TestManyIdleStreams(t *testing.T) {
 
 // TestHTTP2: many streams on one connection, one of which is not read.
 func TestHTTP2(t *testing.T) {
-	w := newWorld(t, nil, func(c *httpapi.Config) {
+	w := newWorld(t, nil, func(c *apitest.Config) {
 		c.Heartbeat = 2500 * time.Millisecond // give or take a tenth, which is more than the next
 		c.StreamWriteTimeout = 2 * time.Second
 	})

@@ -92,19 +92,6 @@ func (req *request) checkLines() error {
 	return nil
 }
 
-// awaitSeen waits for the state that the request says it has seen.
-func (req *request) awaitSeen() error {
-	asked, err := req.askedZxid()
-	if err != nil || asked == 0 {
-		return err
-	}
-	if s, err := req.api.cfg.Reader.State(); err == nil && s.Zxid >= asked {
-		return nil
-	}
-	_, err = req.stateAt(asked)
-	return err
-}
-
 // readUntilEnding ends the wait for more of the body when the member stops; it gives what ends the watch over it.
 func (req *request) readUntilEnding() (end func()) {
 	over, ended := make(chan struct{}), make(chan struct{})
@@ -152,7 +139,7 @@ func (l *treeLoad) run() error {
 
 // line takes a line into the batch.
 func (l *treeLoad) line(text []byte) error {
-	in, err := l.req.api.parseTreeLine(string(text))
+	in, err := parseTreeLine(string(text), l.req.api.settings.MaxDataBytes)
 	if err != nil {
 		return err
 	}
@@ -212,7 +199,7 @@ func (l *treeLoad) checkACL(op *znode.Op) error {
 	if !op.WithACL {
 		return nil
 	}
-	err := l.req.api.checkRules("a tree with ACLs", znode.FifthRules)
+	err := l.req.api.service.RequireRules("a tree with ACLs", znode.FifthRules)
 	if err != nil && op.ACL.IsOpen() {
 		op.WithACL, err = false, nil
 	}
@@ -250,9 +237,9 @@ func (l *treeLoad) lineError(err error) error {
 // problem is the problem of a load that broke off, with what was done before.
 func (l *treeLoad) problem(err error) error {
 	req := l.req
-	p, _ := problemOf(err)
+	p := problemOf(err)
 	if failed := new(batchError); errors.As(err, &failed) {
-		p, _ = problemOf(failed.err)
+		p = problemOf(failed.err)
 		if p.Line == nil {
 			p.Line = &failed.first
 		}

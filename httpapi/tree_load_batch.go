@@ -1,14 +1,10 @@
 package httpapi
 
 import (
-	"context"
-	"errors"
-	"math/rand/v2"
 	"strconv"
 	"time"
 
 	"holt/httpapi/wire"
-	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 )
 
@@ -20,9 +16,6 @@ const (
 	MaxLoadWait = 30 * time.Second
 	// maxSkippedPaths bounds the paths in an answer.
 	maxSkippedPaths = 100
-
-	firstLoadPause = 20 * time.Millisecond
-	longLoadPause  = time.Second
 )
 
 // treeBatch is some lines that are loaded together, or not at all.
@@ -93,14 +86,13 @@ func (l *treeLoad) propose() error {
 	l.batch = new(treeBatch)
 	end := make(chan batchEnd, 1)
 	l.under = end
-	txn := &znode.Txn{Ops: b.ops}
 	key := l.key
 	if key != "" {
 		key += "\x00tree " + strconv.Itoa(l.next) // a NUL is in no client's key
 	}
 	l.next++
 	go func(req *request) {
-		res, err := req.proposeUntil(txn, key)
+		res, err := req.api.service.WriteRetrying(req.r.Context(), &req.caller, key, b.ops, MaxLoadWait, req.api.ending)
 		end <- batchEnd{b, res, err}
 	}(l.req)
 	return nil
@@ -134,7 +126,7 @@ func (l *treeLoad) await() error {
 	case end.err != nil:
 		return &batchError{end.err, b.first}
 	case end.res.Code != znode.OK:
-		return &batchError{refusal(end.res), b.first}
+		return &batchError{l.req.refusal(end.res), b.first}
 	case l.done.Lines == 0 && len(b.ops) > b.own && end.res.Ops[b.own].Loaded == znode.LoadedNot:
 		parent := l.target.Parent()
 		p := refuse(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").of(parent, end.res.Zxid)
@@ -185,64 +177,4 @@ func (l *treeLoad) listSkipped(path string) {
 	if len(l.done.SkippedPaths) < maxSkippedPaths {
 		l.done.SkippedPaths = append(l.done.SkippedPaths, path)
 	}
-}
-
-// proposeUntil proposes a batch until it is carried out or refused, or MaxLoadWait is over. One of unknown outcome is proposed again
-// only under a key, by which it happens once.
-func (req *request) proposeUntil(txn *znode.Txn, key string) (*znode.Result, error) {
-	if req.holder != nil {
-		if err := req.joinSession(txn); err != nil {
-			return nil, err
-		}
-	}
-	if key != "" {
-		txn.Once = znode.NewOnce(req.ownKey(key), txn)
-	}
-	deadline := time.NewTimer(MaxLoadWait)
-	defer deadline.Stop()
-	var unknown error // an attempt that may have been carried out, or yet be
-	for pause := firstLoadPause; ; pause = min(2*pause, longLoadPause) {
-		res, err := req.proposeOnce(txn)
-		switch {
-		case err == nil:
-			return res, nil
-		case errors.Is(err, command.ErrUnknown) && key != "":
-			unknown = err
-		case !command.MayRetry(err):
-			return nil, orUnknown(unknown, err)
-		}
-		rest := time.NewTimer(pause/2 + rand.N(pause/2))
-		select {
-		case <-rest.C:
-			continue
-		case <-deadline.C:
-		case <-req.api.ending:
-		case <-req.r.Context().Done():
-		}
-		rest.Stop()
-		return nil, orUnknown(unknown, err)
-	}
-}
-
-// orUnknown is err, unless an attempt before it may have been carried out.
-func orUnknown(unknown, err error) error {
-	if unknown != nil {
-		return unknown
-	}
-	return err
-}
-
-func (req *request) proposeOnce(txn *znode.Txn) (*znode.Result, error) {
-	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.WriteWait)
-	defer cancel()
-	res, err := req.proposeAsked(ctx, txn)
-	switch {
-	case err != nil:
-		return nil, err
-	case res == nil:
-		return nil, command.ErrUnknown // a Proposer that breaks its promise
-	case res.SessionOver:
-		return nil, req.api.over(subject{key: txn.Session}, res.Zxid)
-	}
-	return res, nil
 }

@@ -120,7 +120,7 @@ func (p *slowBody) ending() bool {
 }
 
 // parseTreeLine is a line as a load of the path it names. An ephemeral is no load: it goes with its session, and none comes along.
-func (a *API) parseTreeLine(text string) (l treeLine, err error) {
+func parseTreeLine(text string, maxData int) (l treeLine, err error) {
 	var in wire.TreeLine
 	if !codec.ScanTreeLine(text, &in) {
 		in = wire.TreeLine{}
@@ -146,8 +146,8 @@ func (a *API) parseTreeLine(text string) (l treeLine, err error) {
 	if err != nil {
 		return l, err
 	}
-	if len(data) > a.cfg.MaxDataBytes {
-		return l, tooMany("the data of "+in.Path+" has more than "+strconv.Itoa(a.cfg.MaxDataBytes)+" bytes", a.cfg.MaxDataBytes, int64(len(data)))
+	if len(data) > maxData {
+		return l, tooMany("the data of "+in.Path+" has more than "+strconv.Itoa(maxData)+" bytes", maxData, int64(len(data)))
 	}
 	l.path, l.ephemeral, l.created = path, mode.Ephemeral(), in.Created
 	if l.ephemeral {

@@ -55,9 +55,9 @@ func (s *treeShape) place(in *treeLine) (to znode.Path, parent int, err error) {
 // TreeReader reads the lines of a tree as PUT /v1/tree{path} does and refuses what that refuses, without a cluster: for who wants to know
 // before. It is for one goroutine.
 type TreeReader struct {
-	lines *treeLines
-	shape treeShape
-	api   *API
+	lines   *treeLines
+	shape   treeShape
+	maxData int
 }
 
 // TreeZnode is a znode as it would be loaded.
@@ -72,7 +72,7 @@ type TreeZnode struct {
 
 // NewTreeReader reads lines whose first znode would come to target, on a server that takes so much data for one.
 func NewTreeReader(r io.Reader, target znode.Path, maxData int) *TreeReader {
-	return &TreeReader{lines: newTreeLines(r), shape: treeShape{target: target}, api: &API{cfg: Config{MaxDataBytes: maxData}}}
+	return &TreeReader{lines: newTreeLines(r), shape: treeShape{target: target}, maxData: maxData}
 }
 
 // Next is the next znode, io.EOF behind the last one. An error is about a line: see ProblemOf.
@@ -86,7 +86,7 @@ func (t *TreeReader) Next() (*TreeZnode, error) {
 	}
 	var in treeLine
 	if err == nil {
-		in, err = t.api.parseTreeLine(string(text))
+		in, err = parseTreeLine(string(text), t.maxData)
 	}
 	var out *TreeZnode
 	if err == nil {
@@ -127,7 +127,7 @@ func (t *treeLines) fault(err error) *problem {
 	case !t.whole():
 		p = hangUp(badArguments(at + "the body broke off: " + err.Error()))
 	default:
-		p, _ = problemOf(err)
+		p = problemOf(err)
 		p.Detail = at + p.Detail
 	}
 	line := t.n

@@ -176,7 +176,7 @@ func TestHostileLines(t *testing.T) {
 		"of a path too deep":  {leaf("/a"+strings.Repeat("/b", 128), ""), 400, wire.BadArguments, "line 2: "},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := start(t, func(c *httpapi.Config) { c.MaxDataBytes = 1000 })
+			s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 			good := `{"path":"/a","mode":"persistent","ttl_ms":0,"created":0,"stat":` + stat + `,"data":"good","encoding":"utf8"}`
 			p := s.do(put("/x", good, c.line, leaf("/a/after", ""))).fails(c.status, c.code)
 			if !strings.Contains(p.Detail, c.says) || !strings.Contains(p.Detail, "line 2: ") {

@@ -11,13 +11,12 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // Limits of trees that are read.
 const (
-	// MaxTreeReads bounds the trees that are read at once; more are told to come again. Each holds a state, and with it what has
-	// been replaced since.
-	MaxTreeReads = 16
 	// MinTreeRate is how fast a client must take a tree, in bytes a second on the average, beyond the AnswerTimeout that it has
 	// for anything: a state is not held for whoever does not read.
 	MinTreeRate = 16 << 10
@@ -62,32 +61,29 @@ func (a *API) getTree(req *request) error {
 		if err := req.countAsStream(); err != nil {
 			return err
 		}
-		defer a.treeReads.Add(-1)
-		if a.treeReads.Add(1) > MaxTreeReads {
-			return refuse(wire.Throttled, strconv.Itoa(MaxTreeReads)+" trees are being read already")
+		if err := a.limits.Acquire(limits.TreeReads); err != nil {
+			return err
 		}
+		defer a.limits.Release(limits.TreeReads)
 	}
-	s, err := req.state()
+	s, err := req.read()
 	if err != nil {
 		return err
 	}
-	n := s.Tree.Get(path)
-	switch {
-	case n == nil:
-		return noNode(path, s.Zxid)
-	case !req.may(n, acl.Read):
-		return noAuth(path, s.Zxid)
+	n, err := s.Get(path)
+	if err != nil {
+		return err
 	}
 	req.setZxid(s.Zxid)
 	if want.count {
-		return req.countTree(s.Tree, n, want.depth)
+		return req.countTree(s, n, want.depth)
 	}
-	return req.sendTree(s.Tree, n, want)
+	return req.sendTree(s, n, want)
 }
 
 // subtree reads the parameters.
 func (req *request) subtree() (want subtree, err error) {
-	want.depth = -1
+	want.depth = service.AnyDepth
 	if v, ok := req.query.get("depth"); ok {
 		want.depth, err = strconv.Atoi(v)
 		if err != nil || want.depth < 0 || want.depth > znode.MaxPathDepth {
@@ -114,15 +110,14 @@ func (req *request) subtree() (want subtree, err error) {
 }
 
 // countTree answers with how much there is.
-func (req *request) countTree(t *znode.Tree, n *znode.Znode, depth int) error {
+func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 	c := wire.TreeCount{Path: n.Path().String()}
-	if n.Path().IsRoot() && depth < 0 && !t.Guarded() {
-		c.Descendants, c.Bytes = int64(t.Len()-1), t.Bytes()
+	if n.Path().IsRoot() && depth < 0 && !v.Tree.Guarded() {
+		c.Descendants, c.Bytes = int64(v.Tree.Len()-1), v.Tree.Bytes()
 		return req.writeValue(http.StatusOK, &c)
 	}
 	c.Descendants = -1 // itself
-	walk := treeWalk{req: req, tree: t}
-	err := walk.each(n, depth, func(n *znode.Znode) error {
+	_, err := v.Walk(n, depth, func(n *znode.Znode) error {
 		c.Descendants++
 		c.Bytes += int64(len(n.Data()))
 		if c.Descendants%countBatch == 0 {
@@ -137,34 +132,8 @@ func (req *request) countTree(t *znode.Tree, n *znode.Znode, depth int) error {
 	return req.writeValue(http.StatusOK, &c)
 }
 
-// treeWalk goes through a tree for a request.
-type treeWalk struct {
-	req     *request
-	tree    *znode.Tree
-	leftOut int // znodes that the request may not read
-}
-
-// each calls f for n and what is below it down to a depth, parents first and a znode's descendants right behind it, siblings by
-// name. What the request may not read is left out, with all that is below: its children cannot be listed. No path is deep enough for the recursion
-// to matter.
-func (w *treeWalk) each(n *znode.Znode, depth int, f func(*znode.Znode) error) error {
-	if !w.req.may(n, acl.Read) {
-		w.leftOut++
-		return nil
-	}
-	if err := f(n); err != nil || depth == 0 || n.NumChildren() == 0 {
-		return err
-	}
-	for child := range w.tree.Children(n.Path(), "") {
-		if err := w.each(child, depth-1, f); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // sendTree answers with the znodes, a line for each.
-func (req *request) sendTree(t *znode.Tree, n *znode.Znode, want subtree) error {
+func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error {
 	h := req.Header()
 	h["Content-Type"] = typeNDJSON
 	h["Cache-Control"] = noStore
@@ -174,17 +143,17 @@ func (req *request) sendTree(t *znode.Tree, n *znode.Znode, want subtree) error 
 		return nil
 	}
 	h["Trailer"] = []string{treeEnd}
-	if t.Guarded() {
+	if v.Tree.Guarded() {
 		h["Trailer"] = []string{treeEnd, treeLeftOut, treeMasked}
 	}
 	req.WriteHeader(http.StatusOK)
 	b := buffers.Get().(*[]byte)
 	w := &treeWriter{req: req, b: *b, began: time.Now(), busy: time.Now()}
 	defer func() { *b = w.b; giveBack(b) }()
-	znodes, masked, walk := 0, 0, treeWalk{req: req, tree: t}
-	err := walk.each(n, want.depth, func(n *znode.Znode) error {
+	znodes, masked := 0, 0
+	leftOut, err := v.Walk(n, want.depth, func(n *znode.Znode) error {
 		znodes++
-		if want.Masked = want.ACL && !req.may(n, acl.Admin) && n.ACL().HasHashes(); want.Masked {
+		if want.Masked = want.ACL && !v.Can(n, acl.Admin) && n.ACL().HasHashes(); want.Masked {
 			masked++
 		}
 		w.b = codec.AppendTreeLine(w.b, n, want.Include)
@@ -200,8 +169,8 @@ func (req *request) sendTree(t *znode.Tree, n *znode.Znode, want subtree) error 
 		return err // which cuts the answer off
 	}
 	h[treeEnd] = []string{strconv.Itoa(znodes)}
-	if t.Guarded() {
-		h[treeLeftOut] = []string{strconv.Itoa(walk.leftOut)}
+	if v.Tree.Guarded() {
+		h[treeLeftOut] = []string{strconv.Itoa(leftOut)}
 		h[treeMasked] = []string{strconv.Itoa(masked)}
 	}
 	return nil

@@ -12,9 +12,10 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // apply carries out ops behind the back of HTTP.
@@ -241,7 +242,7 @@ func TestWhoDoesNotReadATreeIsCutOff(t *testing.T) {
 	var c net.Conn
 	// It has its place for as long as an answer may take, and not for longer.
 	for _, may := range []time.Duration{time.Minute, 2 * time.Second} {
-		s = start(t, func(c *httpapi.Config) { c.AnswerTimeout, c.MaxStreams = may, 1 })
+		s = start(t, func(c *apitest.Config) { c.AnswerTimeout, c.Limits.MaxStreams = may, 1 })
 		orchard(s, 40, 1<<20) // more than sockets hold
 		c = s.raw("GET /v1/tree/app?include=data")
 		if _, err := c.Read(make([]byte, 1)); err != nil {
@@ -276,7 +277,7 @@ func TestSoManyTreesAtOnce(t *testing.T) {
 	s := start(t)
 	orchard(s, 40, 1<<20)
 	var open []net.Conn
-	for range httpapi.MaxTreeReads {
+	for range limits.MaxTreeReads {
 		c := s.raw("GET /v1/tree/app?include=data")
 		if _, err := c.Read(make([]byte, 1)); err != nil {
 			t.Fatal(err)

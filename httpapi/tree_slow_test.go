@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 )
 
@@ -54,7 +54,7 @@ func (s *server) putSlowly(target string) (*slowly, <-chan answer) {
 
 // A body that gets on takes as long as it takes; one that does not is cut off.
 func TestALoadMayTakeLong(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.BodyTimeout, c.AnswerTimeout = 3*time.Second, 3*time.Second })
+	s := start(t, func(c *apitest.Config) { c.BodyTimeout, c.AnswerTimeout = 3*time.Second, 3*time.Second })
 	body, got := s.putSlowly("/v1/tree/x")
 	body.lines <- leaf("/a", "") + "\n"
 	tick := time.NewTicker(300 * time.Millisecond)
@@ -88,7 +88,7 @@ func TestAMemberThatStopsEndsLoads(t *testing.T) {
 
 // HTTP/2 has its own trailers, deadlines, and its own way to end a request that is refused in the middle.
 func TestTreesOverHTTP2(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.BodyTimeout = 3 * time.Second })
+	s := start(t, func(c *apitest.Config) { c.BodyTimeout = 3 * time.Second })
 	orchard(s, 3000, 100)
 	client := s.bare()
 	protocols := new(http.Protocols)

@@ -18,16 +18,16 @@ func (a *API) postTxn(req *request) error {
 	if err := req.decode(&body, MaxTxnBodyBytes, `{"ops":[{"op":"set","path":"/a","data":"x"}]}`); err != nil {
 		return err
 	}
-	txn, err := req.parseTxn(body.Ops)
+	ops, err := req.parseTxn(body.Ops)
 	if err != nil {
 		return err
 	}
-	res, err := req.propose(txn)
+	res, err := req.write(ops...)
 	if err != nil {
 		return err
 	}
 	if res.Code != znode.OK {
-		return a.txnRefused(txn, res)
+		return req.txnRefused(ops, req.key != "", res)
 	}
 	req.setZxid(res.Zxid)
 	w := req.begin(http.StatusOK)
@@ -38,15 +38,15 @@ func (a *API) postTxn(req *request) error {
 		if !w.comma(i) {
 			break
 		}
-		w.b = codec.AppendOpResult(w.b, &txn.Ops[i], &res.Ops[i])
+		w.b = codec.AppendOpResult(w.b, &ops[i], &res.Ops[i])
 	}
 	w.b = append(w.b, ']', '}', '\n')
 	return w.end()
 }
 
 // txnRefused is the problem of a refused transaction of several ops.
-func (a *API) txnRefused(txn *znode.Txn, res *znode.Result) *problem {
-	p := a.refused(txn, res)
+func (req *request) txnRefused(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
+	p := req.refused(ops, hasKey, res)
 	if res.Code == znode.IdempotencyMismatch {
 		return p // no op was looked at
 	}
@@ -86,14 +86,14 @@ func (req *request) writeValue(status int, v any) error {
 }
 
 // parseTxn is the transaction of some ops.
-func (req *request) parseTxn(ops []wire.Op) (*znode.Txn, error) {
+func (req *request) parseTxn(ops []wire.Op) ([]znode.Op, error) {
 	switch n := len(ops); {
 	case n == 0:
 		return nil, badArguments("a transaction has at least one op")
 	case n > znode.MaxTxnOps:
 		return nil, tooMany("a transaction has at most "+strconv.Itoa(znode.MaxTxnOps)+" ops", znode.MaxTxnOps, int64(n))
 	}
-	txn := &znode.Txn{Ops: make([]znode.Op, len(ops))}
+	parsed := make([]znode.Op, len(ops))
 	bytes := 0
 	for i := range ops {
 		op, err := req.parseOp(&ops[i])
@@ -103,17 +103,17 @@ func (req *request) parseTxn(ops []wire.Op) (*znode.Txn, error) {
 		if err != nil {
 			return nil, ofOp(i, err)
 		}
-		txn.Ops[i] = op
+		parsed[i] = op
 	}
-	if i, err := req.api.checkConditional(txn.Ops); err != nil {
+	if i, err := req.api.checkConditional(parsed); err != nil {
 		return nil, ofOp(i, err)
 	}
-	return txn, nil
+	return parsed, nil
 }
 
 // ofOp is what is wrong with an op of a transaction, and with which.
 func ofOp(i int, err error) *problem {
-	p, _ := problemOf(err)
+	p := problemOf(err)
 	p.Detail = "op " + strconv.Itoa(i) + ": " + p.Detail
 	p.Failed = &i
 	return p
@@ -121,8 +121,8 @@ func ofOp(i int, err error) *problem {
 
 // checkOpSize holds an op to the limits on data; sum is that of the transaction.
 func (a *API) checkOpSize(op *znode.Op, sum *int) error {
-	if n := len(op.Data); n > a.cfg.MaxDataBytes {
-		return tooMany("the data has more than "+strconv.Itoa(a.cfg.MaxDataBytes)+" bytes", a.cfg.MaxDataBytes, int64(n))
+	if n := len(op.Data); n > a.settings.MaxDataBytes {
+		return tooMany("the data has more than "+strconv.Itoa(a.settings.MaxDataBytes)+" bytes", a.settings.MaxDataBytes, int64(n))
 	}
 	if *sum += op.Bytes(); *sum > znode.MaxTxnBytes {
 		return tooMany("the data of the transaction has more than "+strconv.Itoa(znode.MaxTxnBytes)+" bytes",

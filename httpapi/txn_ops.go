@@ -50,7 +50,7 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	}
 	tags, err := opTags(o, path)
 	if err == nil && o.Czxid != nil && (o.Version == nil || *o.Version == znode.AnyVersion) {
-		err = req.api.checkRules("czxid without version", znode.SecondRules)
+		err = req.api.service.RequireRules("czxid without version", znode.SecondRules)
 	}
 	if err != nil {
 		return op, err
@@ -126,7 +126,7 @@ func checkTTL(mode znode.Mode, ttl int64, given bool, name string) error {
 func (req *request) parseCheckSession(o *wire.Op) (op znode.Op, err error) {
 	owner, ok := znode.ParseOwner(o.Owner)
 	switch {
-	case o.Owner == "" && req.holder == nil:
+	case o.Owner == "" && req.caller.Session == nil:
 		return op, badArguments("check_session needs owner, the public name of a session, or header Holt-Session for its own")
 	case o.Owner != "" && !ok:
 		return op, badArguments("owner is the public name of a session, like s17, not " + quotedName(o.Owner))
@@ -180,15 +180,6 @@ func decodeData(data, encoding string) (string, error) {
 	default:
 		return "", badArguments("encoding is " + wire.UTF8 + " or " + wire.Base64 + ", not " + quoted(encoding))
 	}
-}
-
-// checkRules refuses what the cluster does not know how to carry out before all its members do: soon after it began, or was upgraded.
-func (a *API) checkRules(what string, since znode.Rules) error {
-	s, err := a.cfg.Reader.State()
-	if err == nil && s.Rules < since {
-		err = refuse(wire.Behind, what+" is for clusters of which every member is of this version, or a later one")
-	}
-	return err
 }
 
 // opTags is the precondition of an op: none without a version, or with -1, which is ZooKeeper's "any". A czxid counts in any case.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 )
 
@@ -66,7 +67,7 @@ func TestTheStatusOfATransactionIsThatOfTheOpThatWasRefused(t *testing.T) {
 }
 
 func TestBadTransactions(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.MaxDataBytes = 1000 })
+	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 1000 })
 	s.do("PUT /v1/znodes/a").is(201)
 	before := s.bytes()
 	big := func(n int) string { return `{"op":"set","path":"/a","data":"` + strings.Repeat("x", n) + `"}` }

@@ -5,15 +5,14 @@ import (
 	"net/http"
 	"testing"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/web"
 )
 
 // withPages gives the server its web page.
-func withPages(t *testing.T) func(*httpapi.Config) {
-	return func(c *httpapi.Config) {
+func withPages(t *testing.T) func(*apitest.Config) {
+	return func(c *apitest.Config) {
 		pages, err := web.New(web.Config{Member: "n1", Banner: web.Banner{Text: "test", Colour: "green"}})
 		if err != nil {
 			t.Fatal(err)
@@ -54,7 +53,7 @@ func TestAServerWithoutAPageSaysSo(t *testing.T) {
 
 // The page is what an operator looks at when there is too much to do.
 func TestThePageComesThroughWhenTheServerIsBusy(t *testing.T) {
-	s := start(t, withPages(t), func(c *httpapi.Config) { c.MaxRequests = 1 })
+	s := start(t, withPages(t), func(c *apitest.Config) { c.Limits.MaxRequests = 1 })
 	s.Fail(apitest.Faults{Hold: true})
 	done := make(chan struct{})
 	go func() {

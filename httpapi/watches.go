@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // MaxWatchBodyBytes bounds the JSON that asks for a watch: a path, escaped, and a word.
@@ -31,12 +32,12 @@ func (a *API) postWatch(req *request) error {
 	if err != nil {
 		return err
 	}
-	res, err := req.propose(single(znode.AddWatchOp(path, mode)))
+	res, err := req.write(znode.AddWatchOp(path, mode))
 	if err != nil {
 		return err
 	}
 	if res.Code != znode.OK {
-		p := refusal(res)
+		p := req.refusal(res)
 		if res.Code == znode.QuotaExceeded {
 			p.Detail = "the session, or all together, have as many watches as they can: session_watches and watches in /v1/limits"
 		}
@@ -108,12 +109,12 @@ func (a *API) deleteWatch(req *request) error {
 			return err
 		}
 	}
-	res, err := req.propose(single(znode.RemoveWatchOp(path, mode)))
+	res, err := req.write(znode.RemoveWatchOp(path, mode))
 	if err != nil {
 		return err
 	}
 	if res.Code != znode.OK {
-		return refusal(res)
+		return req.refusal(res)
 	}
 	req.setZxid(res.Zxid)
 	req.WriteHeader(http.StatusNoContent)
@@ -147,16 +148,16 @@ func (a *API) getSessionWatches(req *request) error {
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = append(w.b, `{"watches":[`...)
-	w.appendWatches(s, live.Owner, sub.key == nil)
+	w.appendWatches(s, live.Owner, sub)
 	w.b = append(w.b, ']', '}', '\n')
 	return w.end()
 }
 
 // appendWatches is a session's watches, each a wire.Watch. Another one's are only those at paths that the request may read.
-func (w *streamed) appendWatches(s *znode.State, o znode.Owner, another bool) {
+func (w *streamed) appendWatches(s service.View, o znode.Owner, ref service.SessionRef) {
 	n := 0
 	for one := range s.Sessions.Watches(o) {
-		if another && !w.req.sees(s.Tree, one.Path) {
+		if !s.CanSeeInSession(ref, one.Path) {
 			continue
 		}
 		if !w.comma(n) {
@@ -186,7 +187,7 @@ func (a *API) getWatches(req *request) error {
 	if err != nil {
 		return err
 	}
-	s, err := req.state()
+	s, err := req.read()
 	if err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ func (a *API) getWatches(req *request) error {
 	req.setZxid(s.Zxid)
 	page := make([]*znode.Watch, 0, min(limit, defaultRows))
 	for row := range rows {
-		if !req.sees(s.Tree, row.Path) {
+		if !s.CanSee(row.Path) {
 			continue
 		}
 		if len(page) == limit {

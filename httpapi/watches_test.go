@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
@@ -295,7 +296,7 @@ func (s *server) overtakes(answered <-chan answer, request string) bool {
 }
 
 func TestAnAnswerThatWouldOvertakeIsCutOff(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.StreamWriteTimeout = time.Millisecond })
+	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout = time.Millisecond })
 	o := s.open()
 	s.do("PUT /v1/znodes/a").is(201)
 	s.do(setWatch(o, "/a", "data")).is(201)
@@ -304,7 +305,7 @@ func TestAnAnswerThatWouldOvertakeIsCutOff(t *testing.T) {
 	c.say("PUT /v1/znodes/a HTTP/1.1", "Host: localhost", "Content-Length: 0", "Holt-Session: "+o.ID, "")
 	c.isClosed()
 	s.do("GET /v1/znodes/a").is(200).has("Znode-Version", "1") // it was carried out all the same
-	if !strings.Contains(s.log.String(), "answer cut off") {
+	if !strings.Contains(s.log.String(), "response aborted") {
 		t.Errorf("the log is %s", s.log)
 	}
 	ctx, cancel := context.WithCancel(t.Context())

@@ -78,16 +78,16 @@ func (a *API) putZnode(req *request) error {
 	if err != nil {
 		return err
 	}
-	data, err := req.body(a.cfg.MaxDataBytes)
+	data, err := req.body(a.settings.MaxDataBytes)
 	if err != nil {
 		return err
 	}
-	res, err := req.propose(putTxn(path, data, &pre, &options))
+	res, err := req.put(path, data, &pre, &options)
 	if err != nil {
 		return err
 	}
 	if res.Code != znode.OK {
-		p := failedPrecondition(res, path, pre)
+		p := req.failedPrecondition(res, path, pre)
 		if options.mode.Ephemeral() && res.Code == znode.NodeExists && !pre.absent {
 			notOwn(p, &res.Ops[res.Failed])
 		}
@@ -96,8 +96,8 @@ func (a *API) putZnode(req *request) error {
 	return req.written(res)
 }
 
-// putTxn is the transaction of a PUT.
-func putTxn(path znode.Path, data string, pre *precondition, options *createOptions) *znode.Txn {
+// put applies the transaction of a PUT.
+func (req *request) put(path znode.Path, data string, pre *precondition, options *createOptions) (*znode.Result, error) {
 	switch {
 	case !pre.exists:
 		op := znode.PutOp(path, data)
@@ -105,13 +105,13 @@ func putTxn(path znode.Path, data string, pre *precondition, options *createOpti
 			op.Kind = znode.Create
 		}
 		op.Mode, op.TTL, op.Parents, op.ACL = options.mode, options.ttl, options.parents, options.acl
-		return single(op)
+		return req.write(op)
 	case path.IsRoot():
-		return single(znode.SetOp(path, data, pre.tags...))
+		return req.write(znode.SetOp(path, data, pre.tags...))
 	default:
 		// What fails without the precondition fails in the same way with it (RFC 9110, 13.2.1): where the parent is missing. The
 		// parent is looked at in the transaction, since by the time of the answer, or of a replay, it may have come or gone.
-		return &znode.Txn{Ops: []znode.Op{znode.CheckOp(path.Parent()), znode.SetOp(path, data, pre.tags...)}}
+		return req.write(znode.CheckOp(path.Parent()), znode.SetOp(path, data, pre.tags...))
 	}
 }
 
@@ -183,15 +183,15 @@ func (a *API) postZnode(req *request) error {
 	} else if op.Path, err = req.znodePath(); err != nil {
 		return err
 	}
-	if op.Data, err = req.body(a.cfg.MaxDataBytes); err != nil {
+	if op.Data, err = req.body(a.settings.MaxDataBytes); err != nil {
 		return err
 	}
-	res, err := req.propose(single(op))
+	res, err := req.write(op)
 	if err != nil {
 		return err
 	}
 	if res.Code != znode.OK {
-		return refusal(res)
+		return req.refusal(res)
 	}
 	return req.written(res)
 }
@@ -202,7 +202,7 @@ func (req *request) parseMode(name string) (znode.Mode, error) {
 	switch {
 	case !ok:
 		return 0, badArguments("mode is " + modeNames + ", not " + quoted(name))
-	case mode.Ephemeral() && req.holder == nil:
+	case mode.Ephemeral() && req.caller.Session == nil:
 		return 0, badArguments("mode " + name + " needs header Holt-Session: the znode goes when the session does")
 	}
 	return mode, nil
@@ -229,28 +229,18 @@ func (a *API) deleteZnode(req *request) error {
 	if op.Recursive, err = req.query.flag("recursive"); err != nil {
 		return err
 	}
-	res, err := req.propose(single(op))
+	res, err := req.write(op)
 	switch {
 	case err != nil:
 		return err
 	case res.Code == znode.TooLarge:
-		return a.tooManyZnodes(path, res)
+		return req.tooManyZnodes(path, res)
 	case res.Code != znode.OK:
-		return failedPrecondition(res, path, pre)
+		return req.failedPrecondition(res, path, pre)
 	}
 	req.setZxid(res.Zxid)
 	req.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// single is the transaction of one op, in one piece of memory.
-func single(op znode.Op) *znode.Txn {
-	t := &struct {
-		txn znode.Txn
-		ops [1]znode.Op
-	}{ops: [1]znode.Op{op}}
-	t.txn.Ops = t.ops[:]
-	return &t.txn
 }
 
 // written answers a write with the znode as its last op left it.
@@ -270,8 +260,8 @@ func (req *request) written(res *znode.Result) error {
 }
 
 // failedPrecondition is the problem of a write that was refused: 412 where its precondition is the reason.
-func failedPrecondition(res *znode.Result, path znode.Path, pre precondition) *problem {
-	p := refusal(res)
+func (req *request) failedPrecondition(res *znode.Result, path znode.Path, pre precondition) *problem {
+	p := req.refusal(res)
 	op := &res.Ops[res.Failed]
 	switch {
 	case op.Code == znode.NoNode && pre.exists && op.Path == path:

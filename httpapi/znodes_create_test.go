@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -108,7 +108,7 @@ func TestBadWaysOfMaking(t *testing.T) {
 }
 
 func TestATreeIsDeletedWhole(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.RequirePrecondition = true })
+	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	for _, path := range []string{"/a/b/c", "/a/b/d", "/a/e", "/ab", "/b"} {
 		s.do("PUT /v1/znodes" + path + "?parents=true\nIf-None-Match: *").is(201)
 	}

@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
@@ -14,7 +13,7 @@ import (
 
 // A server that asks for preconditions everywhere takes no set and no delete of a znode whatever it is, however it comes.
 func TestAServerMayAskForPreconditionsInTransactions(t *testing.T) {
-	both := func(c *httpapi.Config) { c.RequirePrecondition, c.RequirePreconditionInTxns = true, true }
+	both := func(c *apitest.Config) { c.RequirePrecondition, c.RequirePreconditionInTxns = true, true }
 	s := start(t, both)
 	const set, del, check = `{"op":"set","path":"/a","data":"x"}`, `{"op":"delete","path":"/a"}`, `{"op":"check","path":"/a"}`
 	s.do("PUT /v1/znodes/a").fails(428, wire.PreconditionRequired)
@@ -39,7 +38,7 @@ func TestAServerMayAskForPreconditionsInTransactions(t *testing.T) {
 		}
 	}
 
-	s = start(t, func(c *httpapi.Config) { c.RequirePrecondition = true }) // as it was: transactions are their own business
+	s = start(t, func(c *apitest.Config) { c.RequirePrecondition = true }) // as it was: transactions are their own business
 	s.do(txn(`{"op":"create","path":"/a"}`, set, del)).is(200)
 }
 

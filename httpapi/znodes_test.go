@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"holt/httpapi"
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 )
 
@@ -141,7 +141,7 @@ func TestATagOfADeletedZnodeDoesNotFitTheNextOne(t *testing.T) {
 }
 
 func TestAServerMayAskForPreconditions(t *testing.T) {
-	s := start(t, func(c *httpapi.Config) { c.RequirePrecondition = true })
+	s := start(t, func(c *apitest.Config) { c.RequirePrecondition = true })
 	s.do("PUT /v1/znodes/a").fails(428, wire.PreconditionRequired)
 	s.do("PUT /v1/znodes/a\nIf-None-Match: *").is(201)
 	s.do("DELETE /v1/znodes/a").fails(428, wire.PreconditionRequired)

@@ -4,12 +4,12 @@ import (
 	"context"
 	"math"
 
-	"holt/httpapi"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
-var _ httpapi.Sessions = (*Node)(nil)
+var _ service.Sessions = (*Node)(nil)
 
 // Keepalive is a Sessions'.
 func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {

@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"context"
-	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
 )
@@ -41,8 +39,9 @@ type memMember struct {
 func newMemCluster(t *testing.T) *memCluster {
 	c := &memCluster{node: apitest.NewNode(), members: map[string]*memMember{}}
 	c.password.Store("old")
-	api, err := httpapi.New(httpapi.Config{Proposer: c.node, Reader: c.node, Cluster: c.node, Sessions: c.node, Hub: c.node.Hub,
-		Logger: slog.New(slog.DiscardHandler), AllowedHosts: []string{"*"}, Users: c})
+	cfg := c.node.Config()
+	cfg.AllowedHosts, cfg.Login.Users = []string{"*"}, c
+	api, err := cfg.NewAPI()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -65,7 +65,7 @@ func New(reg prometheus.Registerer) (*Metrics, error) {
 // Streams is an httpapi.Metrics'.
 func (m *Metrics) Streams() httpapi.StreamMetrics { return m.streams }
 
-// LoginFailed is an httpapi.Metrics'.
+// LoginFailed counts a failed login. It is meant for login.Config.OnFailure.
 func (m *Metrics) LoginFailed(putOff bool) {
 	if putOff {
 		m.logins[1].Inc()

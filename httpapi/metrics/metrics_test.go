@@ -1,7 +1,6 @@
 package metrics_test
 
 import (
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -11,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/metrics"
 )
@@ -26,10 +24,9 @@ func scrape(t *testing.T, requests ...string) []string {
 	}
 	n := apitest.NewNode()
 	t.Cleanup(n.Close)
-	a, err := httpapi.New(httpapi.Config{
-		Proposer: n, Reader: n, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler),
-		Metrics: m, MetricsHandler: promhttp.HandlerFor(reg, promhttp.HandlerOpts{}),
-	})
+	cfg := n.Config()
+	cfg.Metrics, cfg.MetricsHandler = m, promhttp.HandlerFor(reg, promhttp.HandlerOpts{})
+	a, err := cfg.NewAPI()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,9 +9,10 @@ import (
 	"github.com/kelseyhightower/envconfig"
 
 	"holt/cmd/holt/setting"
-	"holt/httpapi"
 	"holt/raftfsm"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // DefaultDataDir is where a member keeps what it holds unless it is told otherwise.
@@ -20,72 +21,72 @@ const DefaultDataDir = "./holt-data"
 // Config is what holt serve can be told, by variable or flag of the same name. The defaults are no zero values and come with Load, so that an
 // empty variable counts as unset, as an unset flag does.
 type Config struct {
-	Name          string `reads:"name" help:"This member's name. It is kept in the data folder and never changes. [host name]" placeholder:"NAME"`
-	HTTPAddr      string `name:"http-addr" help:"Address to listen on for clients; :PORT listens on all addresses of this machine. [127.0.0.1:7070]" placeholder:"HOST:PORT"`
-	URL           string `name:"url" help:"URL by which clients and other members reach this member. [as in the cluster list, else http:// and the address]" placeholder:"URL"`
+	Name          string `reads:"name" help:"Name of this member. It is stored in the data directory and cannot be changed. [host name]" placeholder:"NAME"`
+	HTTPAddr      string `name:"http-addr" help:"Address to listen on for clients. :PORT listens on all interfaces. [127.0.0.1:7070]" placeholder:"HOST:PORT"`
+	URL           string `name:"url" help:"URL at which clients and other members reach this member. [from the cluster list, otherwise from the listen address]" placeholder:"URL"`
 	RaftAddr      string `help:"Address to listen on for other members. [127.0.0.1:7071]" placeholder:"HOST:PORT"`
-	RaftAdvertise string `help:"Address by which other members reach this member; a host name is resolved at each connection. [as in the cluster list, else the address]" placeholder:"HOST:PORT"`
-	DataDir       string `reads:"path" help:"Folder for the log, the snapshots and the member's identity. [./holt-data]" placeholder:"DIR" completes:"file"`
-	Cluster       string `reads:"list" help:"First start only: all members of the cluster, the same list on each. [this one alone]" placeholder:"NAME=RAFT_ADDR=URL,…"`
+	RaftAdvertise string `help:"Address at which other members reach this member. A host name is resolved for each connection. [from the cluster list, otherwise the listen address]" placeholder:"HOST:PORT"`
+	DataDir       string `reads:"path" help:"Directory for the log, the snapshots and the member's identity. [./holt-data]" placeholder:"DIR" completes:"file"`
+	Cluster       string `reads:"list" help:"Initial members of the cluster. Use the same list on each member. Applies only to the first start. [this member only]" placeholder:"NAME=RAFT_ADDR=URL,…"`
 
-	Join  []string `help:"First start only: members of the cluster to join. Without it, a new cluster begins." placeholder:"URL"`
-	Voter bool     `help:"Whether a member that joins votes once it has caught up. If not, it is an observer: it serves reads and streams and forwards writes. [true]"`
+	Join  []string `help:"URLs of members of an existing cluster to join. Without it, a new cluster is bootstrapped. Applies only to the first start." placeholder:"URL"`
+	Voter bool     `help:"Whether a joining member becomes a voter once it has caught up. If false, it stays an observer, which serves reads and streams and forwards writes. [true]"`
 
-	PeerSecret     secret `reads:"secret" help:"Secret that all members share, 16 characters or more. Required unless they are all on this machine or have certificates." placeholder:"SECRET"`
-	PeerSecretFile string `reads:"path" help:"File to read that secret from." placeholder:"FILE" completes:"file"`
+	PeerSecret     secret `reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
+	PeerSecretFile string `reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
 
-	TLSCert     string `reads:"path" name:"tls-cert" help:"Certificate to serve clients in HTTPS with, in PEM. It, its key and the CA are read again when they change." placeholder:"FILE" completes:"file"`
-	TLSKey      string `reads:"path" name:"tls-key" help:"Key of that certificate." placeholder:"FILE" completes:"file"`
-	TLSClientCA string `reads:"path" name:"tls-client-ca" help:"CA whose certificates say who a client is, for ACLs." placeholder:"FILE" completes:"file"`
-	TLSOptional bool   `name:"tls-optional" help:"Also serve clients without TLS, at the same port: while they move to HTTPS."`
+	TLSCert     string `reads:"path" name:"tls-cert" help:"PEM certificate for serving clients over HTTPS. The certificate, key and CA are reloaded when their files change." placeholder:"FILE" completes:"file"`
+	TLSKey      string `reads:"path" name:"tls-key" help:"Private key for HOLT_TLS_CERT." placeholder:"FILE" completes:"file"`
+	TLSClientCA string `reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs." placeholder:"FILE" completes:"file"`
+	TLSOptional bool   `name:"tls-optional" help:"Also accept plaintext HTTP on the same port. Use it while clients migrate to HTTPS."`
 
-	PeerTLSCert     string `reads:"path" name:"peer-tls-cert" help:"Certificate by which the other members know this one, in PEM. With it, members speak TLS." placeholder:"FILE" completes:"file"`
-	PeerTLSKey      string `reads:"path" name:"peer-tls-key" help:"Key of that certificate." placeholder:"FILE" completes:"file"`
-	PeerTLSCA       string `reads:"path" name:"peer-tls-ca" help:"CA of all members' certificates." placeholder:"FILE" completes:"file"`
-	PeerTLSOptional bool   `name:"peer-tls-optional" help:"Also speak without TLS to members that have no certificate yet: while a cluster moves."`
+	PeerTLSCert     string `reads:"path" name:"peer-tls-cert" help:"PEM certificate that identifies this member to the others. Setting it enables TLS between members." placeholder:"FILE" completes:"file"`
+	PeerTLSKey      string `reads:"path" name:"peer-tls-key" help:"Private key for HOLT_PEER_TLS_CERT." placeholder:"FILE" completes:"file"`
+	PeerTLSCA       string `reads:"path" name:"peer-tls-ca" help:"CA that signs the certificates of all members." placeholder:"FILE" completes:"file"`
+	PeerTLSOptional bool   `name:"peer-tls-optional" help:"Also allow plaintext connections with members that have no certificate. Use it while a cluster migrates to TLS."`
 
-	CA string `reads:"path" name:"ca" help:"CA of the URLs of other members, besides the system's and that of HOLT_PEER_TLS_CA." placeholder:"FILE" completes:"file"`
+	CA string `reads:"path" name:"ca" help:"CA for verifying the HTTPS URLs of other members, in addition to the system CAs and HOLT_PEER_TLS_CA." placeholder:"FILE" completes:"file"`
 
-	Super string `help:"Who may everything whatever ACLs say, as user:base64(sha256(user:password)). The same on every member." placeholder:"USER:HASH"`
+	Super string `help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
-	UsersFile    string `reads:"path" help:"List of the users that may log in, as holt user add writes it. It is read again when it changes. Without it, any user with any password is somebody." placeholder:"FILE" completes:"file"`
-	RequireLogin bool   `help:"Refuse requests without a login, but for /livez, /readyz and the web page. Needs HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
+	UsersFile    string `reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
+	RequireLogin bool   `help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
 
-	MaxDataBytes        int           `help:"Maximum data of a znode, in bytes. [1048576, which is also the most]" placeholder:"N"`
-	MaxRequests         int           `help:"Maximum number of requests served at once. [4096]" placeholder:"N"`
-	AllowedHosts        []string      `help:"Further host names by which clients may call this server; * allows all. [localhost, addresses of this machine, names in the members' URLs]" placeholder:"NAME"`
-	RequirePrecondition precondition  `help:"Refuse to overwrite or delete without If-Match or If-None-Match. With all, also in transactions and pipelines without version, czxid or a check of the path."`
-	MaxStreams          int           `help:"Maximum number of event streams and long polls at once. They do not count as requests. [20000]" placeholder:"N"`
-	SessionTimeoutMin   time.Duration `help:"Shortest timeout of a session. A client that asks for less gets this. [2s]" placeholder:"DURATION"`
-	SessionTimeoutMax   time.Duration `help:"Longest timeout of a session. A client that asks for more gets this. [1h]" placeholder:"DURATION"`
+	MaxDataBytes        int           `help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
+	MaxRequests         int           `help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
+	AllowedHosts        []string      `help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
+	RequirePrecondition precondition  `help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
+	MaxStreams          int           `help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
+	SessionTimeoutMin   time.Duration `help:"Minimum session timeout. A shorter requested timeout is raised to this value. [2s]" placeholder:"DURATION"`
+	SessionTimeoutMax   time.Duration `help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
 	WriteWait           time.Duration `help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
-	Heartbeat     time.Duration `help:"How long a follower waits for its leader before it starts an election. [500ms]" placeholder:"DURATION"`
-	SnapshotBytes int64         `help:"Minimum of log, in bytes, that is applied between two snapshots. [67108864]" placeholder:"N"`
-	DiskReserve   uint64        `help:"Free space on the disk, in bytes, below which only deletes are accepted; 0 turns this off. [268435456]" placeholder:"N"`
-	DigestEvery   time.Duration `help:"How often members compare their states; 0 for never. [1m]" placeholder:"DURATION"`
+	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
+	SnapshotBytes int64         `help:"Minimum amount of log to apply between two snapshots, in bytes. [67108864]" placeholder:"N"`
+	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
+	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state. 0 disables the comparison. [1m]" placeholder:"DURATION"`
 
-	BackupDir   string        `reads:"path" help:"Folder for scheduled backups of this member. Members must not share one." placeholder:"DIR" completes:"file"`
-	BackupEvery time.Duration `help:"Time between scheduled backups; 0 for none. Needs HOLT_BACKUP_DIR. None is written while nothing changes. [0]" placeholder:"DURATION"`
+	BackupDir   string        `reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
+	BackupEvery time.Duration `help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
 	BackupKeep  int           `help:"Number of scheduled backups to keep. [24]" placeholder:"N"`
 
-	UIBanner   string `reads:"line" name:"ui-banner" help:"A line above every view of the web page, as text or colour:text. Colours: red (the default), orange, green, blue, purple, grey." placeholder:"TEXT"`
-	UIReadOnly bool   `name:"ui-read-only" help:"The web page offers no changes. The API still accepts them."`
+	UIBanner   string `reads:"line" name:"ui-banner" help:"Banner at the top of the web UI, as text or colour:text. The colours are red (the default), orange, green, blue, purple and grey." placeholder:"TEXT"`
+	UIReadOnly bool   `name:"ui-read-only" help:"Make the web UI read-only. The API still accepts writes."`
 
-	LogLevel  string `help:"debug, info, warn or error; debug logs each request. [info]" placeholder:"LEVEL"`
-	LogFormat string `help:"text or json. [text]" placeholder:"FORMAT"`
+	LogLevel  string `help:"Log level: debug, info, warn or error. At debug, every request is logged. [info]" placeholder:"LEVEL"`
+	LogFormat string `help:"Log format: text or json. [text]" placeholder:"FORMAT"`
 
-	PprofAddr string `help:"Address for profiles of the process (/debug/pprof/). It must be a loopback address, since profiles show data. [nowhere]" placeholder:"HOST:PORT"`
-	AccessLog bool   `help:"Log each request as one line, at level info."`
+	PprofAddr string `help:"Address that serves Go profiles at /debug/pprof/. It must be a loopback address, because profiles can reveal data. [disabled]" placeholder:"HOST:PORT"`
+	AccessLog bool   `help:"Log one line for each request, at level info."`
 
-	TrustedProxies []string `help:"Addresses and CIDRs of proxies whose X-Forwarded-For names the client in the access log, in the list of sessions, and where failed logins are counted. It is used for nothing else." placeholder:"CIDR"`
+	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access log, the session list and the rate limit on failed logins." placeholder:"CIDR"`
 }
 
 func defaults() Config {
 	return Config{
 		Voter: true, HTTPAddr: "127.0.0.1:7070", RaftAddr: "127.0.0.1:7071", DataDir: DefaultDataDir, MaxDataBytes: znode.MaxDataBytes,
-		MaxRequests: httpapi.DefaultMaxRequests, MaxStreams: httpapi.DefaultMaxStreams, SessionTimeoutMin: httpapi.DefaultMinSessionTimeout,
-		SessionTimeoutMax: httpapi.DefaultMaxSessionTimeout, WriteWait: httpapi.DefaultWriteWait, Heartbeat: raftfsm.DefaultHeartbeat,
+		MaxRequests: limits.DefaultMaxRequests, MaxStreams: limits.DefaultMaxStreams, SessionTimeoutMin: service.DefaultMinSessionTimeout,
+		SessionTimeoutMax: service.DefaultMaxSessionTimeout, WriteWait: service.DefaultWriteWait, Heartbeat: raftfsm.DefaultHeartbeat,
 		SnapshotBytes: raftfsm.SnapshotBytes, DiskReserve: raftfsm.DefaultDiskReserve, DigestEvery: raftfsm.DefaultDigestEvery, LogLevel: "info", LogFormat: "text",
 		BackupKeep: defaultBackupKeep,
 	}

@@ -42,8 +42,8 @@ const (
 	cgroupNoLimit = math.MaxInt64 / 2
 )
 
-// limits are those of the machine that a member would otherwise meet by surprise.
-type limits struct {
+// machineLimits are those of the machine that a member would otherwise meet by surprise.
+type machineLimits struct {
 	files        uint64 // 0: not known
 	memory       uint64 // bytes; 0: not known
 	memorySource string // whose limit that is
@@ -65,7 +65,7 @@ func (c Config) demand(znodes, dataBytes uint64) demand {
 }
 
 // warnings are sentences on files, memory and disk, "" where there is enough.
-func (l limits) warnings(d demand) (sentences [3]string) {
+func (l machineLimits) warnings(d demand) (sentences [3]string) {
 	if l.files > 0 && d.files > l.files {
 		sentences[0] = fmt.Sprintf("this process may open %d files, and HOLT_MAX_STREAMS and HOLT_MAX_REQUESTS allow clients to take %d: "+
 			"raise the limit (LimitNOFILE= of a unit, ulimits of a container, ulimit -n) or lower them", l.files, d.files)
@@ -104,8 +104,8 @@ func (m *member) warnOfLimits(ctx context.Context) {
 	}
 }
 
-// limits are those of now.
-func (m *member) limits() (l limits) {
+// machineLimits are those of now.
+func (m *member) limits() (l machineLimits) {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
 		l.files = files.Cur // the runtime has raised the soft limit to the hard one

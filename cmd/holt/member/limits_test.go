@@ -13,15 +13,15 @@ import (
 func TestWhatIsTooLowIsSaidWithNumbersAndWhatToSet(t *testing.T) {
 	n := demand{files: 24352, memory: 900 << 20, disk: 600 << 20}
 	for name, c := range map[string]struct {
-		has  limits
+		has  machineLimits
 		want [3][]string
 	}{
-		"enough of all": {limits{files: 24352, memory: 900 << 20, disk: 600 << 20}, [3][]string{}},
-		"nothing known": {limits{}, [3][]string{}},
-		"files":         {limits{files: 1024}, [3][]string{{"1024", "24352", "LimitNOFILE", "HOLT_MAX_STREAMS", "HOLT_MAX_REQUESTS"}}},
-		"memory": {limits{memory: 512 << 20, memorySource: "the limit of its cgroup"},
+		"enough of all": {machineLimits{files: 24352, memory: 900 << 20, disk: 600 << 20}, [3][]string{}},
+		"nothing known": {machineLimits{}, [3][]string{}},
+		"files":         {machineLimits{files: 1024}, [3][]string{{"1024", "24352", "LimitNOFILE", "HOLT_MAX_STREAMS", "HOLT_MAX_REQUESTS"}}},
+		"memory": {machineLimits{memory: 512 << 20, memorySource: "the limit of its cgroup"},
 			[3][]string{nil, {"512 MiB", "900 MiB", "the limit of its cgroup", "HOLT_MAX_STREAMS"}}},
-		"disk": {limits{disk: 599 << 20}, [3][]string{nil, nil, {"599 MiB", "600 MiB", "HOLT_DATA_DIR", "HOLT_SNAPSHOT_BYTES", "HOLT_DISK_RESERVE"}}},
+		"disk": {machineLimits{disk: 599 << 20}, [3][]string{nil, nil, {"599 MiB", "600 MiB", "HOLT_DATA_DIR", "HOLT_SNAPSHOT_BYTES", "HOLT_DISK_RESERVE"}}},
 	} {
 		for i, says := range c.has.warnings(n) {
 			if (says == "") != (c.want[i] == nil) {

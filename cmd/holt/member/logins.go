@@ -9,12 +9,12 @@ import (
 
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
-	"holt/httpapi"
+	"holt/sessions/login"
 )
 
 // checkLogins says what is wrong with who may log in. Whether the list of users can be read turns out when it is opened.
 func (c Config) checkLogins() error {
-	if err := httpapi.CheckSuper(c.Super); err != nil {
+	if err := login.CheckSuper(c.Super); err != nil {
 		return fmt.Errorf("HOLT_SUPER: %w", err)
 	}
 	if c.RequireLogin && c.UsersFile == "" && c.TLSClientCA == "" {
@@ -49,5 +49,5 @@ func (c Config) memberLogin() (user, password string) {
 	meant, _ := secretForms(string(c.PeerSecret))
 	sum := hmac.New(sha256.New, meant)
 	sum.Write([]byte("holt: a member asks another over HTTP"))
-	return httpapi.MemberUser, base64.StdEncoding.EncodeToString(sum.Sum(nil))
+	return login.MemberUser, base64.StdEncoding.EncodeToString(sum.Sum(nil))
 }

@@ -18,12 +18,13 @@ import (
 	"holt/raftfsm/peer"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // metrics are what /metrics shows. No label holds a path or a name of a client.
 type metrics struct {
 	registry *prometheus.Registry
-	requests httpapi.Metrics
+	requests *httpmetrics.Metrics
 	fsync    prometheus.Histogram
 	entries  prometheus.Counter
 	bytes    prometheus.Counter
@@ -117,7 +118,7 @@ func (m *metrics) ReadIndex(took time.Duration) { m.readIndex.Observe(took.Secon
 // pipelines adds how many pipelines the API serves.
 func (m *metrics) pipelines(a *httpapi.API) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "holt_pipelines", Help: fmt.Sprintf("Pipelines that are open at this member, which takes %d at once.", httpapi.MaxPipelines),
+		Name: "holt_pipelines", Help: fmt.Sprintf("Pipelines that are open at this member, which takes %d at once.", limits.MaxPipelines),
 	}, func() float64 { return float64(a.Pipelines()) }))
 }
 

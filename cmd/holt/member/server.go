@@ -7,8 +7,29 @@ import (
 
 	"holt/httpapi"
 	"holt/raftfsm"
+	"holt/sessions/limits"
+	"holt/sessions/login"
+	"holt/sessions/service"
 	"holt/web"
 )
+
+// newService creates the service that the protocols of this member share.
+func (m *member) newService() (*service.Service, error) {
+	logins := login.Config{Super: m.cfg.Super, RequireLogin: m.cfg.RequireLogin, OnFailure: m.metrics.requests.LoginFailed}
+	if m.users != nil {
+		logins.Users = m.users
+	}
+	_, logins.MemberPassword = m.cfg.memberLogin()
+	return service.New(service.Config{
+		Proposer: m.node, Reader: m.node, Sessions: m.leases, Hub: m.hub, Logger: m.log,
+		Login:  logins,
+		Limits: limits.Config{MaxRequests: m.cfg.MaxRequests, MaxStreams: m.cfg.MaxStreams},
+		Settings: service.Settings{
+			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
+			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
+		},
+	})
+}
 
 func (m *member) openServer() error {
 	banner, err := web.ParseBanner(m.cfg.UIBanner)
@@ -23,24 +44,21 @@ func (m *member) openServer() error {
 	if err != nil {
 		return err
 	}
-	config := httpapi.Config{
-		Proposer: m.node, Reader: m.node, Cluster: clusterAdapter{m.node, m.registration}, Hub: m.hub, Sessions: m.leases, Logger: m.log, AllowedHosts: m.hosts(),
-		Restore: m.node.Restore,
-		Super:   m.cfg.Super, RequireLogin: m.cfg.RequireLogin,
-		MaxDataBytes: m.cfg.MaxDataBytes, MaxRequests: m.cfg.MaxRequests,
-		RequirePrecondition: m.cfg.RequirePrecondition != preconditionOptional, RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,
-		MaxStreams: m.cfg.MaxStreams, MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
+	clients, err := m.newService()
+	if err != nil {
+		return err
+	}
+	api, err := httpapi.New(httpapi.Config{
+		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
+		AllowedHosts: m.hosts(), TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
+		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,
+		RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,
 		Core: httpapi.CoreLimits{
 			WaitingWrites: raftfsm.MaxProposals, WaitingWriteBytes: raftfsm.MaxProposalBytes, DiskReserveBytes: int64(m.cfg.DiskReserve),
 			Members: raftfsm.MaxMembers, Voters: raftfsm.MaxVoters,
 		},
-		WriteWait: m.cfg.WriteWait, AccessLog: m.cfg.AccessLog, TrustedProxies: trusted, Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
-	}
-	if m.users != nil {
-		config.Users = m.users
-	}
-	_, config.MemberPassword = m.cfg.memberLogin()
-	api, err := httpapi.New(config)
+		Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
+	})
 	if err != nil {
 		return err
 	}

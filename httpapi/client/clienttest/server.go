@@ -5,13 +5,11 @@ package clienttest
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 
-	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/raftfsm/znode"
 )
@@ -32,10 +30,7 @@ type Server struct {
 // New starts a server with nothing but the root. Close stops it.
 func New() *Server {
 	n := apitest.NewNode()
-	api, err := httpapi.New(httpapi.Config{
-		Proposer: n, Reader: n, Cluster: n, Sessions: n, Hub: n.Hub, Logger: slog.New(slog.DiscardHandler),
-		Restore: n.Restore,
-	})
+	api, err := n.Config().NewAPI()
 	if err != nil {
 		panic(err) // the configuration above is wrong
 	}

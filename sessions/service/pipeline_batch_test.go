@@ -1,4 +1,4 @@
-package httpapi
+package service
 
 import (
 	"strings"
@@ -23,7 +23,7 @@ func TestWhichSessionIsOver(t *testing.T) {
 	m := znode.NewMachine()
 	m.Advance(1000, 1)
 	alive, over := znode.SessionKey{1}, znode.SessionKey{2}
-	m.Apply(single(znode.OpenSessionOp(alive, 10_000)))
+	m.Apply(&znode.Txn{Ops: []znode.Op{znode.OpenSessionOp(alive, 10_000)}})
 	for what, tt := range map[string]struct {
 		key  znode.SessionKey
 		op   znode.Op
@@ -34,7 +34,7 @@ func TestWhichSessionIsOver(t *testing.T) {
 		"its own":                            {over, znode.CheckOp(znode.Root), true},
 		"another":                            {alive, znode.CheckSessionOp(99), false},
 	} {
-		txn := single(tt.op)
+		txn := &znode.Txn{Ops: []znode.Op{tt.op}}
 		txn.Session = &tt.key
 		if got := applied(t, m, txn).SessionOver; got != tt.want {
 			t.Errorf("%s: own is %t", what, got)
@@ -62,14 +62,14 @@ func TestABatchHasSoMuchWork(t *testing.T) {
 		"parents":           {deep, 10, 31},
 		"sets":              {znode.SetOp(znode.Root, ""), 1, command.MaxBatchTxns},
 	} {
-		var b batch
+		var b Batch[int]
 		fit := 0
 		for ; ; fit++ {
-			l := inputLine{number: uint64(fit + 1), bytes: 100}
+			var txn znode.Txn
 			for range tt.ops {
-				l.txn.Ops = append(l.txn.Ops, tt.op)
+				txn.Ops = append(txn.Ops, tt.op)
 			}
-			if !b.add(&l) {
+			if !b.add(fit, 100, &txn) {
 				break
 			}
 		}

@@ -1,7 +1,6 @@
 package httpapi
 
 import (
-	"encoding/hex"
 	"strings"
 	"testing"
 
@@ -17,26 +16,8 @@ func TestIdempotencyKeys(t *testing.T) {
 		"ä": "", "\x7f": "", "\xff": "", long + "k": "", `"` + long + `k"`: "", `"a", "b"`: "",
 	} {
 		key, err := parseKey(value)
-		if p, _ := problemOf(err); key != want || (want == "") != (err != nil) || err != nil && p.Code != wire.BadArguments {
+		if p := problemOf(err); key != want || (want == "") != (err != nil) || err != nil && p.Code != wire.BadArguments {
 			t.Errorf("%q: %q, %v; want %q", value, key, err, want)
 		}
-	}
-}
-
-// TestASealIsOpenedByItsKeyAlone: two seals of an id have nothing in common, and neither shows it.
-func TestASealIsOpenedByItsKeyAlone(t *testing.T) {
-	id := [sessionIDBytes]byte{1, 2, 3, 15: 16}
-	one, two := sealID("key", id), sealID("key", id)
-	if one == two {
-		t.Error("two seals are the same")
-	}
-	if unsealID("key", one) != id || unsealID("key", two) != id {
-		t.Error("the key does not open its seal")
-	}
-	if unsealID("kez", one) == id {
-		t.Error("another key opens the seal")
-	}
-	if strings.Contains(hex.EncodeToString(one[:]), hex.EncodeToString(id[:])) {
-		t.Error("the seal shows the id")
 	}
 }

@@ -1,0 +1,90 @@
+package httpapi
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"sync/atomic"
+
+	"holt/httpapi/wire"
+	"holt/sessions/login"
+)
+
+// basicChallenge is the WWW-Authenticate header of a 401 response (RFC 9110, 11.6.1). Scripts in a browser get
+// scriptChallenge instead, because the browser would respond to Basic by showing its own login dialog.
+var (
+	basicChallenge  = []string{`Basic realm="holt", charset="UTF-8"`}
+	scriptChallenge = []string{`Page realm="holt"`}
+)
+
+// authenticate fills in the caller's addresses and identity. It rejects wrong credentials, and anonymous callers if a
+// login is required.
+func (req *request) authenticate() error {
+	logins, caller := req.api.service.Logins(), &req.caller
+	required := logins.LoginRequired() && !req.at.forAnybody
+	if !required && (req.at.anyQuery || req.at.uncounted) {
+		return nil
+	}
+	peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
+	caller.Identity.Peer, caller.Address = peer.Addr(), peer.Addr().Unmap().WithZone("")
+	if client := req.api.forwardedFor(req.r); client.IsValid() {
+		caller.Address = client.WithZone("")
+	}
+	if s := req.r.TLS; s != nil && len(s.VerifiedChains) > 0 {
+		if err := logins.Certificate(&caller.Identity, s.VerifiedChains[0][0]); err != nil {
+			return err
+		}
+	}
+	if values, ok := req.r.Header["Authorization"]; ok {
+		if err := req.readAuthorization(values); err != nil {
+			return err
+		}
+	}
+	if required && !caller.Identity.Verified() {
+		return refuse(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
+	}
+	return nil
+}
+
+// readAuthorization verifies the Authorization header, unless the previous request on the connection had the same.
+func (req *request) readAuthorization(values []string) error {
+	logins, id := req.api.service.Logins(), &req.caller.Identity
+	user, password, ok := "", "", len(values) == 1
+	conn, _ := req.r.Context().Value(connectionKey{}).(*connection)
+	if ok && conn != nil {
+		if last := conn.lastLogin.Load(); last != nil && last.header == values[0] && logins.StillValid(&last.identity) {
+			*id = last.identity
+			return nil
+		}
+	}
+	if ok {
+		user, password, ok = req.r.BasicAuth()
+	}
+	if !ok {
+		return refuse(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password)")
+	}
+	if err := logins.Password(req.r.Context(), id, user, password, req.caller.Address); err != nil {
+		return err
+	}
+	if conn != nil {
+		id.Who() // Later requests then share the cached digests.
+		conn.lastLogin.Store(&acceptedLogin{values[0], *id})
+	}
+	return nil
+}
+
+// connection holds the state that the requests of one connection share.
+type connection struct{ lastLogin atomic.Pointer[acceptedLogin] }
+
+// acceptedLogin is an Authorization header and the identity that it proved.
+type acceptedLogin struct {
+	header   string
+	identity login.Identity
+}
+
+type connectionKey struct{}
+
+// withConnection is the ConnContext of the http.Server.
+func withConnection(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, new(connection))
+}

@@ -1,0 +1,60 @@
+package httpapi_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+)
+
+// While a stream of a session cannot send an event, no route may respond to that session: the response is aborted when
+// the wait ends. The requests are those of walks, which another test checks against openapi.yaml.
+func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
+	showNoState := []string{
+		"POST /v1/keepalive", "POST /v1/sessions/{id}/keepalive",
+		"GET /livez", "GET /readyz", "GET /metrics", "GET /", "GET /ui", "GET /ui/{path}",
+	}
+	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout = time.Millisecond })
+	s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2"}}})
+	session := s.open()
+	s.do("PUT /v1/znodes/vault").is(201)
+	s.do(setWatch(session, "/vault", "persistent")).is(201)
+	s.stuck(session)
+	s.do("PUT /v1/znodes/vault\n\n" + hush).is(200)
+
+	var requests sync.WaitGroup
+	defer requests.Wait()
+	for route, targets := range walks {
+		method, _, _ := strings.Cut(route, " ")
+		for _, target := range targets {
+			text := strings.NewReplacer("ID", session.Owner, "MINE", session.ID).Replace(typed(strings.TrimPrefix(target, "*"), ""))
+			head, body, _ := strings.Cut(text, "\n\n")
+			lines := strings.Split(head, "\n")
+			r, err := http.NewRequest(method, "http://"+s.addr+lines[0], strings.NewReader(body))
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.Close = true
+			r.Header.Set("Holt-Session", session.ID)
+			for _, line := range lines[1:] {
+				name, value, _ := strings.Cut(line, ": ")
+				r.Header.Set(name, value)
+			}
+			client := s.bare()
+			requests.Go(func() {
+				res, err := client.Do(r)
+				if err == nil {
+					res.Body.Close()
+				}
+				if responded, want := err == nil, slices.Contains(showNoState, route); responded != want {
+					t.Errorf("%s %s: responded: %t, want %t", method, lines[0], responded, want)
+				}
+			})
+		}
+	}
+}

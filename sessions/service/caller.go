@@ -1,0 +1,75 @@
+package service
+
+import (
+	"net/netip"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/login"
+)
+
+// Caller describes the sender of a request. A protocol keeps one for each request or connection, and must not change
+// it during a call. The zero value is an anonymous client without a session.
+type Caller struct {
+	// Identity is the set of credentials that permissions are checked against.
+	Identity login.Identity
+	// Address is the client's address for display and rate limits. Behind a trusted proxy, it is the address that the
+	// proxy reports. ACLs never use it.
+	Address netip.Addr
+	// Session is the key of the session that the request belongs to, or nil.
+	Session *znode.SessionKey
+	// Seen is the last zxid that the client has seen. Reads and writes wait until this member has reached it.
+	Seen znode.Zxid
+}
+
+// Permissions returns all permissions that an ACL grants to the caller.
+func (c *Caller) Permissions(l acl.List) (granted acl.Perms) {
+	if l.IsOpen() {
+		return acl.All
+	}
+	for _, p := range []acl.Perms{acl.Create, acl.Delete, acl.Read, acl.Write, acl.Admin} {
+		if l.Allows(c.Identity.Who(), p) {
+			granted |= p
+		}
+	}
+	return granted
+}
+
+// NewACL validates the entries of an ACL and replaces the scheme auth with the caller's identities.
+func (s *Service) NewACL(c *Caller, entries []acl.Entry) (l acl.List, err error) {
+	if err := s.RequireRules("an ACL", znode.FourthRules); err != nil {
+		return l, err
+	}
+	if entries, err = acl.Expand(entries, c.Identity.Who()); err == nil {
+		l, err = acl.NewList(entries)
+	}
+	if err != nil {
+		return l, &Error{Code: InvalidACL, Detail: err.Error()}
+	}
+	return l, nil
+}
+
+// RequireSuperuser guards operations on the whole cluster. They are open to everyone as long as no superuser is
+// configured and no znode has an ACL.
+func (s *Service) RequireSuperuser(c *Caller) error {
+	if c.Identity.IsSuperuser() {
+		return nil
+	}
+	if !s.logins.HasSuperuser() {
+		state, err := s.reader.State()
+		if err != nil || !state.Tree.Guarded() {
+			return err
+		}
+	}
+	return &Error{Code: NoAuth, Detail: "permission denied for " + c.Identity.String() + ": only the superuser (HOLT_SUPER) may do this"}
+}
+
+// RequireRules rejects a feature until every member runs a version that can apply it. That is the case a few seconds
+// after the cluster starts or its last member is upgraded.
+func (s *Service) RequireRules(feature string, since znode.Rules) error {
+	state, err := s.reader.State()
+	if err == nil && state.Rules < since {
+		return &Error{Code: Behind, Detail: feature + " is not available until every member has been upgraded to a version that supports it"}
+	}
+	return err
+}

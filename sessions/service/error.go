@@ -1,0 +1,94 @@
+package service
+
+import (
+	"errors"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/login"
+)
+
+// Code classifies an Error. The codes are spelled as in the HTTP API; other protocols map them to their own.
+type Code string
+
+// The codes of the errors that the Service returns. A rejected transaction has a znode.Code in its result instead.
+const (
+	BadArguments   Code = "bad_arguments"
+	InvalidACL     Code = "invalid_acl"
+	AuthFailed     Code = "auth_failed"
+	NoAuth         Code = "no_auth"
+	NoNode         Code = "no_node"
+	SessionExpired Code = "session_expired"
+	Throttled      Code = "throttled"
+	Internal       Code = "internal"
+	NoLeader       Code = "no_leader"
+	Behind         Code = "behind"
+	ShuttingDown   Code = "shutting_down"
+	DiskFull       Code = "disk_full"
+	// OutcomeUnknown is the only code after which a write may still be applied.
+	OutcomeUnknown Code = "outcome_unknown"
+)
+
+// Error describes a failed operation in terms that every protocol can encode.
+type Error struct {
+	Code Code
+	// Detail is a message for people. It never contains a secret.
+	Detail string
+	// Path is the znode that the error is about, or "".
+	Path string
+	// Zxid is the state in which the operation failed, if HasZxid is set.
+	Zxid    znode.Zxid
+	HasZxid bool
+	// Reason is the reason why the session ended, for the code SessionExpired.
+	Reason string
+	// Replayed means that the error is the stored outcome of an earlier write with the same idempotency key.
+	Replayed bool
+	// Applied means that the write was applied earlier, but its effects ended with its session.
+	Applied bool
+}
+
+func (e *Error) Error() string { return string(e.Code) + ": " + e.Detail }
+
+func (e *Error) at(z znode.Zxid) *Error {
+	e.Zxid, e.HasZxid = z, true
+	return e
+}
+
+// backendErrors maps the errors of a Proposer, a Reader and Sessions to codes. The first match counts.
+var backendErrors = []struct {
+	err  error
+	code Code
+}{
+	{command.ErrUnknown, OutcomeUnknown}, // This must be first, so that it is never reported as "not applied".
+	{command.ErrNoLeader, NoLeader},
+	{command.ErrAlone, Behind}, // It wraps ErrBehind and has a more helpful message.
+	{command.ErrBehind, Behind},
+	{command.ErrShuttingDown, ShuttingDown},
+	{command.ErrThrottled, Throttled},
+	{command.ErrDiskFull, DiskFull},
+}
+
+// ErrorOf classifies an error of this package or of the packages login and limits. Any other error gets the code
+// Internal and no detail: the protocol should log it and not show it to the client.
+func ErrorOf(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	for _, known := range backendErrors {
+		if errors.Is(err, known.err) {
+			return &Error{Code: known.code, Detail: known.err.Error()}
+		}
+	}
+	if e, ok := errors.AsType[*limits.FullError](err); ok {
+		return &Error{Code: Throttled, Detail: e.Error()}
+	}
+	switch e, ok := errors.AsType[*login.Error](err); {
+	case !ok:
+		return &Error{Code: Internal}
+	case e.Throttled:
+		return &Error{Code: Throttled, Detail: e.Detail}
+	default:
+		return &Error{Code: AuthFailed, Detail: e.Detail}
+	}
+}

@@ -1,0 +1,114 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// Consistency selects how recent the state of a read must be.
+type Consistency uint8
+
+const (
+	// Local reads this member's state, which may be stale. It needs no leader.
+	Local Consistency = iota
+	// Linearizable reads a state that contains every write acknowledged before the read began.
+	Linearizable
+)
+
+// catchUpWait is how long CatchUp lets this member reach a zxid by itself before it asks a quorum.
+const catchUpWait = 200 * time.Millisecond
+
+// Read returns the state from which to serve a read: one of the requested consistency that is no older than c.Seen.
+// If the caller has a session, the session must be alive, and it is renewed.
+func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) (View, error) {
+	var state *znode.State
+	var err error
+	if consistency == Linearizable {
+		state, err = s.linearizableAndRenew(ctx, c.Session)
+		if err == nil && state.Zxid < c.Seen {
+			state, err = s.awaitZxid(ctx, c.Seen)
+		}
+	} else {
+		state, err = s.awaitZxid(ctx, c.Seen)
+	}
+	if err == nil && c.Session != nil {
+		if consistency == Linearizable {
+			err = requireNotEnded(state, *c.Session)
+		} else {
+			_, err = s.touch(ctx, state, *c.Session)
+		}
+	}
+	return View{state, c}, err
+}
+
+// Current returns this member's state at once. It ignores c.Seen and the caller's session, so it is meant for the
+// later steps of an operation that began with Read or Write. c may be nil if the view is used only for its State.
+func (s *Service) Current(c *Caller) (View, error) {
+	state, err := s.reader.State()
+	return View{state, c}, err
+}
+
+// Latest is like Current, but linearizable.
+func (s *Service) Latest(ctx context.Context, c *Caller) (View, error) {
+	state, err := s.linearizableAndRenew(ctx, nil)
+	return View{state, c}, err
+}
+
+// CatchUp waits until this member has reached a zxid that the client may have from another member. If a quorum
+// confirms that the cluster has not reached that zxid, as after a restore, it returns the latest state instead.
+func (s *Service) CatchUp(ctx context.Context, c *Caller, z znode.Zxid) (View, error) {
+	briefly, cancel := context.WithTimeout(ctx, catchUpWait)
+	defer cancel()
+	if state, err := s.reader.StateAt(briefly, z); err == nil {
+		return View{state, c}, nil
+	}
+	return s.Latest(ctx, c)
+}
+
+// AwaitSeen waits until this member has reached c.Seen. Read and Write do this by themselves. An operation that
+// consists of many writes calls it first, so that it can fail before it has accepted any input.
+func (s *Service) AwaitSeen(ctx context.Context, c *Caller) (err error) {
+	if c.Seen > 0 {
+		_, err = s.awaitZxid(ctx, c.Seen)
+	}
+	return err
+}
+
+// awaitZxid returns a state of at least z. Unless z is 0, it also waits for a member that has just started.
+func (s *Service) awaitZxid(ctx context.Context, z znode.Zxid) (*znode.State, error) {
+	state, err := s.reader.State()
+	if z == 0 || err == nil && state.Zxid >= z {
+		return state, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.settings.ZxidWait)
+	defer cancel()
+	state, err = s.reader.StateAt(ctx, z)
+	if errors.Is(err, command.ErrBehind) {
+		return nil, &Error{Code: Behind, Detail: fmt.Sprintf("this member has not reached zxid %d within %s", z, s.settings.ZxidWait)}
+	}
+	return state, err
+}
+
+// linearizableAndRenew returns a linearizable state, and renews the session in parallel unless it is nil.
+func (s *Service) linearizableAndRenew(ctx context.Context, session *znode.SessionKey) (*znode.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.LinearWait)
+	defer cancel()
+	if session == nil {
+		return s.reader.Linearizable(ctx)
+	}
+	renewed := make(chan error, 1)
+	go func(ctx context.Context, key znode.SessionKey) {
+		_, err := s.renew(ctx, key)
+		renewed <- err
+	}(ctx, *session)
+	state, err := s.reader.Linearizable(ctx)
+	if err := <-renewed; err != nil {
+		return nil, err
+	}
+	return state, err
+}

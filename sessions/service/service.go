@@ -1,0 +1,121 @@
+package service
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"holt/raftfsm/watch"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/login"
+)
+
+// Defaults for the zero values in Settings.
+const (
+	DefaultWriteWait         = 10 * time.Second
+	DefaultZxidWait          = 5 * time.Second
+	DefaultLinearWait        = 5 * time.Second
+	DefaultMinSessionTimeout = 2 * time.Second
+	DefaultMaxSessionTimeout = time.Hour
+	DefaultSessionTimeout    = 30 * time.Second
+)
+
+// Config configures a Service. The fields from Proposer to Logger are required.
+type Config struct {
+	Proposer Proposer
+	Reader   Reader
+	Sessions Sessions
+	Hub      *watch.Hub
+	Logger   *slog.Logger
+
+	Login  login.Config
+	Limits limits.Config
+	Settings
+}
+
+// Settings are the sizes and timeouts that apply to every protocol. A zero selects the default.
+type Settings struct {
+	// MaxDataBytes bounds the data of a znode. The default and the maximum are znode.MaxDataBytes.
+	MaxDataBytes int
+	// WriteWait bounds the wait for the outcome of a write.
+	WriteWait time.Duration
+	// ZxidWait bounds the wait for this member to reach the last zxid that a caller has seen.
+	ZxidWait time.Duration
+	// LinearWait bounds the wait for a quorum to confirm a linearizable read or a renewal.
+	LinearWait time.Duration
+	// MinSessionTimeout and MaxSessionTimeout are the range to which the timeout of a new session is clamped. They must
+	// be between 100 ms and 24 h.
+	MinSessionTimeout, MaxSessionTimeout time.Duration
+	// SessionTimeout is the timeout of a new session that requests none, before clamping.
+	SessionTimeout time.Duration
+}
+
+// Service performs the operations of clients on one member. It is safe for concurrent use and needs no closing.
+type Service struct {
+	proposer Proposer
+	reader   Reader
+	sessions Sessions
+	hub      *watch.Hub
+	log      *slog.Logger
+	settings Settings
+	logins   *login.Authenticator
+	limits   *limits.Table
+
+	leases leaseTracker
+}
+
+// New returns a Service, or an error if cfg is invalid.
+func New(cfg Config) (*Service, error) {
+	if cfg.Proposer == nil || cfg.Reader == nil || cfg.Sessions == nil || cfg.Hub == nil || cfg.Logger == nil {
+		return nil, errors.New("service: Proposer, Reader, Sessions, Hub and Logger are required")
+	}
+	settings := cfg.Settings.withDefaults()
+	logins, loginErr := login.New(cfg.Login)
+	table, limitsErr := limits.New(cfg.Limits)
+	if err := errors.Join(settings.validate(), loginErr, limitsErr); err != nil {
+		return nil, err
+	}
+	return &Service{
+		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger,
+		settings: settings, logins: logins, limits: table,
+	}, nil
+}
+
+// Settings returns the settings in effect, with defaults filled in.
+func (s *Service) Settings() Settings { return s.settings }
+
+// Logins returns the Authenticator that fills in the Identity of a Caller.
+func (s *Service) Logins() *login.Authenticator { return s.logins }
+
+// Limits returns the budgets that all protocols share.
+func (s *Service) Limits() *limits.Table { return s.limits }
+
+func (s Settings) withDefaults() Settings {
+	return Settings{
+		MaxDataBytes:      cmp.Or(s.MaxDataBytes, znode.MaxDataBytes),
+		WriteWait:         cmp.Or(s.WriteWait, DefaultWriteWait),
+		ZxidWait:          cmp.Or(s.ZxidWait, DefaultZxidWait),
+		LinearWait:        cmp.Or(s.LinearWait, DefaultLinearWait),
+		MinSessionTimeout: cmp.Or(s.MinSessionTimeout, DefaultMinSessionTimeout),
+		MaxSessionTimeout: cmp.Or(s.MaxSessionTimeout, DefaultMaxSessionTimeout),
+		SessionTimeout:    cmp.Or(s.SessionTimeout, DefaultSessionTimeout),
+	}
+}
+
+func (s Settings) validate() error {
+	const shortest, longest = znode.MinSessionTimeout * time.Millisecond, znode.MaxSessionTimeout * time.Millisecond
+	switch {
+	case s.MaxDataBytes < 0 || s.MaxDataBytes > znode.MaxDataBytes:
+		return fmt.Errorf("service: the data limit must be at most %d bytes, not %d", znode.MaxDataBytes, s.MaxDataBytes)
+	case min(s.WriteWait, s.ZxidWait, s.LinearWait, s.SessionTimeout) < 0:
+		return errors.New("service: a timeout is negative")
+	case s.MinSessionTimeout < shortest || s.MaxSessionTimeout > longest:
+		return fmt.Errorf("service: session timeouts must be between %s and %s", shortest, longest)
+	case s.MinSessionTimeout > s.MaxSessionTimeout:
+		return fmt.Errorf("service: the minimum session timeout, %s, is above the maximum", s.MinSessionTimeout)
+	}
+	return nil
+}

@@ -1,0 +1,188 @@
+package service
+
+import (
+	"context"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// lookupWait bounds the wait for leases in Leases, where they are optional.
+const lookupWait = time.Second
+
+// SessionRef names a session, either by the key of its secret ID or by its public name.
+type SessionRef struct {
+	Key   *znode.SessionKey // nil if Owner names the session
+	Owner znode.Owner
+}
+
+// in looks the session up. Both results are nil if the state does not know it.
+func (r SessionRef) in(state *znode.State) (*znode.Session, *znode.Tombstone) {
+	if r.Key != nil {
+		return state.Sessions.ByKey(*r.Key), state.Sessions.EndedByKey(*r.Key)
+	}
+	return state.Sessions.Get(r.Owner), state.Sessions.Ended(r.Owner)
+}
+
+// EndedError returns the error for a session that has ended for the given reason, which is 0 if it is not known.
+func EndedError(reason znode.Reason) *Error {
+	e := &Error{Code: SessionExpired, Reason: reason.String()}
+	switch reason {
+	case 0:
+		e.Reason, e.Detail = "unknown", "the session ended long ago or never existed"
+	case znode.Expired:
+		e.Detail = "the session has expired because it was not renewed in time"
+	case znode.Closed:
+		e.Detail = "the session was closed"
+	case znode.Killed:
+		e.Detail = "the session was ended by an operator"
+	}
+	return e
+}
+
+// SessionEnded returns the error for a session that the transaction at zxid z found to have ended.
+func (s *Service) SessionEnded(ref SessionRef, z znode.Zxid) *Error {
+	var reason znode.Reason
+	if state, err := s.reader.State(); err == nil {
+		if _, ended := ref.in(state); ended != nil {
+			reason = ended.Reason
+		}
+	}
+	return EndedError(reason).at(z)
+}
+
+// RequireNotEnded returns an error if the caller has a session that has ended in this state. It renews nothing.
+func (v View) RequireNotEnded() error {
+	if v.caller.Session == nil {
+		return nil
+	}
+	return requireNotEnded(v.State, *v.caller.Session)
+}
+
+func requireNotEnded(state *znode.State, key znode.SessionKey) error {
+	if ended := state.Sessions.EndedByKey(key); ended != nil {
+		return EndedError(ended.Reason).at(state.Zxid)
+	}
+	return nil
+}
+
+// RequireAlive checks and renews the caller's session, if it has one, for an operation that reads no state.
+func (s *Service) RequireAlive(ctx context.Context, c *Caller) error {
+	if c.Session == nil {
+		return nil
+	}
+	state, err := s.reader.State()
+	if err == nil {
+		_, err = s.touch(ctx, state, *c.Session)
+	}
+	return err
+}
+
+// touch renews a session in the background and returns its public name. If state is nil or does not know the session,
+// this member may be behind, so it waits for the leader's verdict.
+func (s *Service) touch(ctx context.Context, state *znode.State, key znode.SessionKey) (znode.Owner, error) {
+	if state != nil {
+		if live := state.Sessions.ByKey(key); live != nil {
+			s.sessions.Touch(key)
+			return live.Owner, nil
+		}
+		if err := requireNotEnded(state, key); err != nil {
+			return 0, err
+		}
+	}
+	return s.askLeader(ctx, SessionRef{Key: &key})
+}
+
+// askLeader returns the public name of a session that the leader confirms to be alive.
+func (s *Service) askLeader(ctx context.Context, ref SessionRef) (znode.Owner, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.ZxidWait)
+	defer cancel()
+	if ref.Key != nil {
+		lease, err := s.renew(ctx, *ref.Key)
+		return lease.Owner, err
+	}
+	leases, err := s.sessions.Lookup(ctx, []znode.Owner{ref.Owner})
+	if err == nil && !leases[0].Alive {
+		err = EndedError(leases[0].Reason)
+	}
+	return ref.Owner, err
+}
+
+// FindSession returns a live session and a view that contains it, which is v or a later one.
+func (s *Service) FindSession(ctx context.Context, v View, ref SessionRef) (*znode.Session, View, error) {
+	live, ended := ref.in(v.State)
+	if live == nil && ended == nil {
+		owner, err := s.askLeader(ctx, ref)
+		if err == nil {
+			v.State, err = s.awaitZxid(ctx, znode.Zxid(owner)) // The public name is the zxid that opened the session.
+		}
+		if err != nil {
+			return nil, v, err
+		}
+		live, ended = ref.in(v.State)
+	}
+	switch {
+	case live != nil:
+		return live, v, nil
+	case ended != nil:
+		return nil, v, EndedError(ended.Reason).at(v.Zxid)
+	default:
+		return nil, v, command.ErrBehind
+	}
+}
+
+// Renew renews the caller's session and waits for the leader's confirmation.
+func (s *Service) Renew(ctx context.Context, c *Caller) (command.Lease, error) {
+	if state, err := s.reader.State(); err == nil { // An ended session can be reported without a leader.
+		if err := requireNotEnded(state, *c.Session); err != nil {
+			return command.Lease{}, err
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.settings.LinearWait)
+	defer cancel()
+	return s.renew(ctx, *c.Session)
+}
+
+// RenewAll renews many sessions and returns their leases in the same order. An ended session is not an error.
+func (s *Service) RenewAll(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+	if len(keys) == 0 {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.settings.LinearWait)
+	defer cancel()
+	return s.keepalive(ctx, keys)
+}
+
+func (s *Service) renew(ctx context.Context, key znode.SessionKey) (command.Lease, error) {
+	leases, err := s.keepalive(ctx, []znode.SessionKey{key})
+	switch {
+	case err != nil:
+		return command.Lease{}, err
+	case !leases[0].Alive:
+		return leases[0], EndedError(leases[0].Reason)
+	}
+	return leases[0], nil
+}
+
+func (s *Service) keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+	leases, err := s.sessions.Keepalive(ctx, keys)
+	if err == nil {
+		s.leases.record(keys, leases)
+	}
+	return leases, err
+}
+
+// Leases returns the leases of sessions without renewing them, or nil if the leader does not respond promptly.
+func (s *Service) Leases(ctx context.Context, owners []znode.Owner) []command.Lease {
+	if len(owners) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lookupWait)
+	defer cancel()
+	leases, err := s.sessions.Lookup(ctx, owners)
+	if err != nil {
+		return nil
+	}
+	return leases
+}

@@ -1,0 +1,23 @@
+package service
+
+import (
+	"bytes"
+	"testing"
+)
+
+func TestOnlyItsKeyOpensASeal(t *testing.T) {
+	id := SessionID{1, 2, 3, 15: 16}
+	one, two := seal("key", id), seal("key", id)
+	if one == two {
+		t.Error("two seals of one ID are equal")
+	}
+	if unseal("key", one) != id || unseal("key", two) != id {
+		t.Error("the key does not open its seal")
+	}
+	if unseal("kez", one) == id {
+		t.Error("another key opens the seal")
+	}
+	if bytes.Contains(one[:], id[:]) {
+		t.Error("the seal contains the ID")
+	}
+}

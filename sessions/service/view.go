@@ -1,0 +1,135 @@
+package service
+
+import (
+	"iter"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// View is one immutable state as one caller may see it. Its methods enforce read permissions. The embedded State does
+// not: use it for the zxid, and for the names and positions of the children of a znode that Get has returned.
+type View struct {
+	*znode.State
+	caller *Caller
+}
+
+// Can reports whether the caller has a permission on n. For a znode without an ACL, it takes one comparison.
+func (v View) Can(n *znode.Znode, p acl.Perms) bool {
+	l := n.ACL()
+	return l.IsOpen() || l.Allows(v.caller.Identity.Who(), p)
+}
+
+// Get returns the znode at path if the caller may read it. Otherwise the error has the code NoNode or NoAuth.
+func (v View) Get(path znode.Path) (*znode.Znode, error) {
+	switch n := v.Tree.Get(path); {
+	case n == nil:
+		return nil, (&Error{Code: NoNode, Detail: "znode " + path.String() + " does not exist", Path: path.String()}).at(v.Zxid)
+	case !v.Can(n, acl.Read):
+		detail := "permission denied: " + v.caller.Identity.String() + " has no read permission on " + path.String()
+		return nil, (&Error{Code: NoAuth, Detail: detail, Path: path.String()}).at(v.Zxid)
+	default:
+		return n, nil
+	}
+}
+
+// GetACL is like Get, for a caller that wants only the ACL. The permission to change an ACL is enough to read it.
+func (v View) GetACL(path znode.Path) (*znode.Znode, error) {
+	if n := v.Tree.Get(path); n != nil && v.Can(n, acl.Admin) {
+		return n, nil
+	}
+	return v.Get(path)
+}
+
+// CanSee reports whether the caller may learn of a path that it did not name. If no znode exists at the path, the
+// nearest ancestor that exists decides.
+func (v View) CanSee(p znode.Path) bool {
+	if !v.Tree.Guarded() {
+		return true
+	}
+	n := v.Tree.Get(p)
+	for ; n == nil; n = v.Tree.Get(p) {
+		p = p.Parent()
+	}
+	return v.Can(n, acl.Read)
+}
+
+// AnyDepth is the depth for a Walk without a limit.
+const AnyDepth = -1
+
+// Walk calls visit for n and for its descendants down to the given depth, in preorder with siblings sorted by name. It
+// skips each znode that the caller may not read, together with its subtree, and returns the number of such znodes. It
+// stops at the first error from visit. The recursion is bounded by znode.MaxPathDepth.
+func (v View) Walk(n *znode.Znode, depth int, visit func(*znode.Znode) error) (skipped int, err error) {
+	w := walker{view: v, visit: visit}
+	err = w.walk(n, depth)
+	return w.skipped, err
+}
+
+type walker struct {
+	view    View
+	visit   func(*znode.Znode) error
+	skipped int
+}
+
+func (w *walker) walk(n *znode.Znode, depth int) error {
+	if !w.view.Can(n, acl.Read) {
+		w.skipped++
+		return nil
+	}
+	if err := w.visit(n); err != nil || depth == 0 || n.NumChildren() == 0 {
+		return err
+	}
+	for child := range w.view.Tree.Children(n.Path(), "") {
+		if err := w.walk(child, depth-1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Scan yields the znodes at and below top that follow the path after, in storage order, which is faster than Walk and
+// can be resumed. The caller must be allowed to read top. The second value reports whether Walk would visit the znode;
+// the others are yielded only so that a long scan can pace itself.
+func (v View) Scan(top znode.Path, after string) iter.Seq2[*znode.Znode, bool] {
+	return func(yield func(*znode.Znode, bool) bool) {
+		dirs := listableDirs{view: v, top: top}
+		for n := range v.Tree.Within(top, after) {
+			visible := !v.Tree.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
+			if !yield(n, visible) {
+				return
+			}
+		}
+	}
+}
+
+// listableDirs decides whether the caller may list a znode and all of its ancestors up to top. It caches the last
+// decision at each depth, because a scan visits all children of a znode in a row.
+type listableDirs struct {
+	view View
+	top  znode.Path
+	last []listableDir
+}
+
+type listableDir struct {
+	path     string
+	listable bool
+}
+
+func (d *listableDirs) listable(p znode.Path) bool {
+	if p == d.top || p.IsRoot() {
+		return true
+	}
+	if d.last == nil {
+		d.last = make([]listableDir, znode.MaxPathDepth+1)
+	}
+	last := &d.last[p.Depth()]
+	if last.path != p.String() {
+		*last = listableDir{p.String(), d.view.Can(d.view.Tree.Get(p), acl.Read) && d.listable(p.Parent())}
+	}
+	return last.listable
+}
+
+// CanSeeInSession is CanSee for the path of an ephemeral znode or a watch of the given session. A caller that named
+// the session by its secret ID sees all of them.
+func (v View) CanSeeInSession(ref SessionRef, p znode.Path) bool { return ref.Key != nil || v.CanSee(p) }

@@ -1,0 +1,185 @@
+package service
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// Write applies ops as one transaction of the caller, once this member has reached c.Seen. The ops must be valid. If
+// key is not empty, it is an idempotency key: a repeated write returns the stored outcome and is not applied again.
+//
+// A rejected transaction is a result and not an error, unless it was rejected because the caller's session has ended.
+func (s *Service) Write(ctx context.Context, c *Caller, key string, ops ...znode.Op) (*znode.Result, error) {
+	return s.write(ctx, c, key, ops, nil, nil)
+}
+
+// WriteDerived is like Write, for an op that was derived from the state, so that a repeated request may lead to another
+// op. The idempotency key is bound to request instead, which describes the client's request and is never applied.
+func (s *Service) WriteDerived(ctx context.Context, c *Caller, key string, request, op znode.Op) (*znode.Result, error) {
+	return s.write(ctx, c, key, []znode.Op{op}, []znode.Op{request}, nil)
+}
+
+// WriteRetrying is like Write, but retries after transient errors, such as a missing leader, until limit has passed or
+// stop is closed. It retries after an unknown outcome only if there is an idempotency key.
+func (s *Service) WriteRetrying(ctx context.Context, c *Caller, key string, ops []znode.Op, limit time.Duration, stop <-chan struct{}) (*znode.Result, error) {
+	return s.write(ctx, c, key, ops, nil, &retryPolicy{
+		firstPause: 20 * time.Millisecond, maxPause: time.Second, limit: limit, stop: stop, afterUnknown: key != "",
+	})
+}
+
+func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (*znode.Result, error) {
+	if err := s.AwaitSeen(ctx, c); err != nil {
+		return nil, err
+	}
+	txns := newTxn(ops)
+	txn := &txns[0]
+	if err := s.checkSessionBeforeWrite(ctx, c, &txn.Ops[0], key != ""); err != nil {
+		return nil, err
+	}
+	c.bind(txn, key, request)
+	// The caller's identities enter the log only if the tree has an ACL. If the first ACL arrives while the write is in
+	// flight, the write is rejected and proposed again with them.
+	if state, err := s.reader.State(); err == nil && state.Tree.Guarded() {
+		txn.Who = c.Identity.Who()
+	}
+	results, err := s.proposeWithRetries(ctx, txns, retry)
+	if err == nil && results[0].Code == znode.NoAuth && txn.Who == "" {
+		txn.Who = c.Identity.Who()
+		results, err = s.proposeWithRetries(ctx, txns, retry)
+	}
+	if err == nil {
+		err = s.sessionError(txn, results[0])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return results[0], nil
+}
+
+// newTxn returns a batch of one transaction with a copy of ops. A single op takes a single allocation.
+func newTxn(ops []znode.Op) []znode.Txn {
+	if len(ops) != 1 {
+		return []znode.Txn{{Ops: slices.Clone(ops)}}
+	}
+	both := &struct {
+		txns [1]znode.Txn
+		ops  [1]znode.Op
+	}{ops: [1]znode.Op{ops[0]}}
+	both.txns[0].Ops = both.ops[:]
+	return both.txns[:]
+}
+
+// bind ties a transaction to the caller's session and idempotency key, both of which are checked when it is applied.
+// The key stands for the ops in request, or for those of txn if that is nil. A transaction that opens or
+// ends a session belongs to no session.
+func (c *Caller) bind(txn *znode.Txn, key string, request []znode.Op) {
+	if kind := txn.Ops[0].Kind; kind != znode.OpenSession && kind != znode.CloseSession {
+		txn.Session = c.Session
+	}
+	if key != "" {
+		keyed := *txn
+		if request != nil {
+			keyed.Ops = request
+		}
+		txn.Once = znode.NewOnce(c.Identity.ScopeKey(key), &keyed)
+	}
+}
+
+// checkSessionBeforeWrite rejects a write without proposing it if the caller's session is known to have ended. A write
+// with an idempotency key is proposed anyway, because it may have been applied while the session was alive.
+func (s *Service) checkSessionBeforeWrite(ctx context.Context, c *Caller, first *znode.Op, hasKey bool) error {
+	if c.Session == nil {
+		return nil
+	}
+	if first.Kind == znode.OpenSession || first.Kind == znode.CloseSession && first.Session.Key != *c.Session {
+		return s.RequireAlive(ctx, c) // The transaction will not be bound to the session, so this is the only check.
+	}
+	state, err := s.reader.State()
+	if hasKey || err != nil { // A member that has not caught up can still forward the write.
+		return nil
+	}
+	return requireNotEnded(state, *c.Session)
+}
+
+// sessionError returns an error if a transaction was rejected because its session had ended. It also does so for the
+// replay of a write whose effects have since ended with the session: reporting success would make the client believe
+// that it still holds them.
+func (s *Service) sessionError(txn *znode.Txn, res *znode.Result) error {
+	if !res.SessionOver && !res.Gone {
+		return nil
+	}
+	ref := SessionRef{Key: txn.Session}
+	if ref.Key == nil {
+		ref.Key = &res.Ops[0].Session.Key // The transaction opened this session.
+	}
+	e := s.SessionEnded(ref, res.Zxid)
+	e.Replayed = res.Replayed
+	if res.Gone {
+		e.Applied, e.Detail = true, "the write was applied, but its effects ended with the session: "+e.Detail
+	}
+	return e
+}
+
+// retryPolicy says when to propose transactions again after an error.
+type retryPolicy struct {
+	firstPause, maxPause time.Duration
+	limit                time.Duration   // no attempt begins later than this after the first
+	stop                 <-chan struct{} // ends the retries when closed
+	afterUnknown         bool            // whether the transactions are idempotent
+}
+
+// proposeWithRetries proposes transactions, once if retry is nil. If any attempt has an unknown outcome and no later
+// attempt returns results, the outcome is unknown.
+func (s *Service) proposeWithRetries(ctx context.Context, txns []znode.Txn, retry *retryPolicy) ([]*znode.Result, error) {
+	if retry == nil {
+		return s.propose(ctx, txns)
+	}
+	deadline := time.Now().Add(retry.limit)
+	var failure error
+	for pause := retry.firstPause; ; pause = min(2*pause, retry.maxPause) {
+		results, err := s.propose(ctx, txns)
+		if err == nil {
+			return results, nil
+		}
+		if !errors.Is(failure, command.ErrUnknown) {
+			failure = err
+		}
+		if !command.MayRetry(err) && !(retry.afterUnknown && errors.Is(err, command.ErrUnknown)) {
+			return nil, failure
+		}
+		select {
+		case <-time.After(min(pause/2+rand.N(pause/2), time.Until(deadline))):
+		case <-retry.stop:
+		case <-ctx.Done():
+		}
+		if isClosed(retry.stop) || ctx.Err() != nil || !time.Now().Before(deadline) {
+			return nil, failure
+		}
+	}
+}
+
+// propose is the only place where a client's transactions are handed to the log.
+func (s *Service) propose(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
+	defer cancel()
+	results, err := s.proposer.ProposeAll(ctx, txns)
+	if err == nil && (len(results) != len(txns) || slices.Contains(results, nil)) {
+		return nil, command.ErrUnknown // A faulty Proposer must not cause a panic after a write that may be applied.
+	}
+	return results, err
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
