@@ -1,21 +1,21 @@
-# What the linter holds. The depguard rules are the arrows between packages: a package may import what its rule allows
-# and nothing else. Tests may reach further, so they are left out, but for the black box.
+# Linter configuration. The depguard rules define the dependencies between packages: a package may import only the
+# packages that its rule allows. Test files are exempt, except for the black-box tests.
 version: "2"
 run:
-  allow-parallel-runners: true # of another checkout
+  allow-parallel-runners: true # another checkout may be running the linter
 linters:
   default: none
   enable: [depguard, errcheck, govet, ineffassign, misspell, staticcheck, unused]
   settings:
     errcheck:
       exclude-functions:
-        # On what is gone, where nobody is left to tell.
+        # These fail only when the connection or process is already gone, so there is no one to report the error to.
         - (*encoding/json.Encoder).Encode
         - (net/http.ResponseWriter).Write
         - (net.Conn).SetDeadline
         - (*os.Process).Kill
     staticcheck:
-      # Not held: package comments on every file, and names of errors and receivers that read better as they are.
+      # Disabled: style rules for the form of comments, names and error strings, and two optional rewrites.
       checks: [all, -ST1000, -ST1003, -ST1005, -ST1016, -ST1020, -ST1021, -ST1022, -QF1001, -QF1008]
     depguard:
       rules:
@@ -23,18 +23,18 @@ linters:
           list-mode: strict
           files: ["**/raftfsm/znode/*.go", "!$test"]
           allow: [$gostd, holt/raftfsm/acl, github.com/cespare/xxhash/v2, github.com/tidwall/btree]
-        pure: # no clock, randomness, disk, network or log where every member must come to the same
+        pure: # every member must compute the same result, so no clock, randomness, disk, network or logging
           list-mode: lax
           files: ["**/raftfsm/znode/*.go", "**/raftfsm/acl/*.go", "**/raftfsm/command/*.go", "!$test"]
-          allow: [net/netip] # what an address is, without a network
+          allow: [net/netip] # parses addresses and does no I/O
           deny:
-            - {pkg: time, desc: "time comes in the command"}
-            - {pkg: math/rand, desc: "chance comes in the command"}
-            - {pkg: crypto/rand, desc: "chance comes in the command"}
-            - {pkg: os, desc: "the domain is pure"}
-            - {pkg: net, desc: "the domain is pure"}
-            - {pkg: context, desc: "the domain waits for nothing"}
-            - {pkg: log, desc: "the domain is pure"}
+            - {pkg: time, desc: "pass the time in the command"}
+            - {pkg: math/rand, desc: "pass random values in the command"}
+            - {pkg: crypto/rand, desc: "pass random values in the command"}
+            - {pkg: os, desc: "the state machine does no I/O"}
+            - {pkg: net, desc: "the state machine does no I/O"}
+            - {pkg: context, desc: "the state machine never blocks"}
+            - {pkg: log, desc: "the state machine does no I/O"}
         acl:
           list-mode: strict
           files: ["**/raftfsm/acl/*.go", "!$test"]
@@ -163,7 +163,7 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]
           allow: [$gostd, github.com/alecthomas/kong]
-        member: # joins the packages of a server; knows no command line
+        member: # wires the packages of a server together, independently of the command line
           list-mode: strict
           files: ["**/cmd/holt/member/*.go", "!$test"]
           allow:
@@ -199,7 +199,7 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/demo/*.go", "!$test"]
           allow: [$gostd, holt/httpapi/client, holt/httpapi/wire]
-        cmd: # the verbs of a client: they know a cluster by its HTTP interface, and the formats of trees and backups
+        cmd: # client subcommands use only the HTTP API and the formats of exports and backups
           list-mode: strict
           files: ["**/cmd/holt/*.go", "!$test", "!**/cmd/holt/member_*.go"]
           allow:
@@ -221,7 +221,7 @@ linters:
             - holt/raftfsm/znode
             - github.com/alecthomas/kong
             - golang.org/x/term
-        cmd-member: # what runs a member or works on its folder, and what knows of its errors and variables
+        cmd-member: # subcommands that run a member or work on its data directory, and code that needs its errors or variables
           list-mode: strict
           files: ["**/cmd/holt/member_*.go"]
           allow:
@@ -233,7 +233,7 @@ linters:
             - holt/raftfsm$
             - holt/raftfsm/guard
             - github.com/alecthomas/kong
-        black-box: # real processes, known by their HTTP interface alone; what they told is in the domain's words
+        black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
           files: ["**/tests/**/*.go", "**/tests/*.go"]
           allow:
@@ -248,10 +248,10 @@ linters:
             - github.com/go-zookeeper/zk
             - github.com/oasdiff/yaml
   exclusions:
-    presets: [std-error-handling] # Close, Flush, Print and their like
+    presets: [std-error-handling] # Close, Flush, Print and similar
     rules:
       - path: _test\.go
-        linters: [errcheck] # a test that goes on in error fails soon enough
+        linters: [errcheck] # a test that ignores an error fails on a later check
       - text: AppendEntriesRequest\).Leader is deprecated # the library itself still sends it
         linters: [staticcheck]
       - path: (peertest|raftfsmtest|apitest|clienttest|processtest)/
