@@ -23,6 +23,7 @@ type unixCommands struct {
 	Lock     lockCmd     `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command while holding a lock."`
 	Elect    electCmd    `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command while elected leader, or observe an election."`
 	Register registerCmd `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Keep an ephemeral znode while a command runs."`
+	Once     onceCmd     `cmd:"" group:"coordination" exits:"124,125,126,127" help:"Run a command on at most one host per period, as for a cron job."`
 	Queue    queueCmd    `cmd:"" group:"coordination" help:"Add items to a queue and take them."`
 	Barrier  barrierCmd  `cmd:"" group:"coordination" help:"Wait until a barrier is lifted, or until all participants arrive."`
 

@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"time"
 
@@ -13,20 +12,20 @@ import (
 )
 
 type barrierCmd struct {
-	Raise    barrierRaiseCmd    `cmd:"" help:"Put up a barrier that holds up everybody who waits at it."`
-	Lift     barrierLiftCmd     `cmd:"" help:"Take it away and let all through."`
-	Wait     barrierWaitCmd     `cmd:"" help:"Wait until there is no barrier."`
-	Together barrierTogetherCmd `cmd:"" help:"Run a command when enough others do, and wait until theirs have ended."`
+	Raise    barrierRaiseCmd    `cmd:"" help:"Raise a barrier, which blocks every client that waits at it."`
+	Lift     barrierLiftCmd     `cmd:"" help:"Lift a barrier and release its waiters."`
+	Wait     barrierWaitCmd     `cmd:"" help:"Wait until a barrier is lifted."`
+	Together barrierTogetherCmd `cmd:"" help:"Run a command once all participants have arrived, then wait until their commands have exited."`
 }
 
-// barrierFlags are those of the verbs about one barrier.
+// barrierFlags are the flags of the subcommands that act on a simple barrier.
 type barrierFlags struct {
 	clientFlags
-	Path string `arg:"" help:"The barrier, a znode that need not exist." completes:"znode"`
+	Path string `arg:"" help:"The znode of the barrier. It does not have to exist." completes:"znode"`
 }
 
-// with does something with the barrier.
-func (f *barrierFlags) with(do func(*recipes.Barrier) error) error {
+// withBarrier connects to the cluster and calls do with the barrier.
+func (f *barrierFlags) withBarrier(do func(*recipes.Barrier) error) error {
 	if err := checkPath(f.Path); err != nil {
 		return err
 	}
@@ -40,39 +39,37 @@ func (f *barrierFlags) with(do func(*recipes.Barrier) error) error {
 
 type barrierRaiseCmd struct{ barrierFlags }
 
-// Run raises the barrier. It is quiet, also where there is one.
+// Run raises the barrier. It succeeds if the barrier is already raised.
 func (cmd *barrierRaiseCmd) Run(ctx context.Context) error {
-	return cmd.with(func(b *recipes.Barrier) error { return b.Raise(ctx) })
+	return cmd.withBarrier(func(b *recipes.Barrier) error { return b.Raise(ctx) })
 }
 
 type barrierLiftCmd struct{ barrierFlags }
 
-// Run lifts the barrier. It is quiet, also where there is none.
+// Run lifts the barrier. It succeeds if the barrier is not raised.
 func (cmd *barrierLiftCmd) Run(ctx context.Context) error {
-	return cmd.with(func(b *recipes.Barrier) error { return b.Lift(ctx) })
+	return cmd.withBarrier(func(b *recipes.Barrier) error { return b.Lift(ctx) })
 }
 
 type barrierWaitCmd struct {
 	barrierFlags
-	Wait *time.Duration `placeholder:"TIME" help:"How long to wait at most; without, as long as it takes. Exit code 4 if the barrier is there still."`
+	Wait *time.Duration `placeholder:"TIME" help:"How long to wait before exiting with status 4. By default there is no limit."`
 }
 
-// errRaised ends a wait at a barrier.
-var errRaised = errors.New("the barrier was not lifted in time")
-
-// Run waits at the barrier.
+// Run waits until the barrier is lifted.
 func (cmd *barrierWaitCmd) Run(ctx context.Context) error {
+	defer propagateCtrlC(ctx)
 	if cmd.Wait != nil {
 		if *cmd.Wait <= 0 {
-			return usagef("--wait must be more than 0; holt stat tells whether there is a barrier")
+			return usagef("--wait must be more than 0; use holt stat to check whether the barrier is raised")
 		}
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, *cmd.Wait, errRaised)
+		ctx, cancel = context.WithTimeoutCause(ctx, *cmd.Wait, errWaitTimeout)
 		defer cancel()
 	}
-	return cmd.with(func(b *recipes.Barrier) error {
+	return cmd.withBarrier(func(b *recipes.Barrier) error {
 		err := b.Wait(ctx)
-		if err != nil && errors.Is(context.Cause(ctx), errRaised) {
+		if err != nil && waitElapsed(ctx) {
 			return advisedStatus{fmt.Errorf("%s was not lifted within %s", cmd.Path, *cmd.Wait), exitPrecondition}
 		}
 		return err
@@ -82,35 +79,53 @@ func (cmd *barrierWaitCmd) Run(ctx context.Context) error {
 type barrierTogetherCmd struct {
 	clientFlags
 	runFlags
-	Path    string   `arg:"" help:"Where they meet, a znode that need not exist." completes:"znode"`
-	Size    int      `arg:"" help:"How many they are, the same number for all."`
-	Command []string `arg:"" name:"cmd" passthrough:"" help:"What to run, behind --."`
+	Wait    *time.Duration `placeholder:"TIME" help:"How long to wait for the other participants to arrive before exiting with status 125. By default there is no limit."`
+	Path    string         `arg:"" help:"The znode of the barrier. It does not have to exist." completes:"znode"`
+	Size    int            `arg:"" help:"The number of participants. All of them must use the same number."`
+	Command []string       `arg:"" name:"cmd" passthrough:"" help:"The command to run, after --."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed help text.
 func (cmd *barrierTogetherCmd) Help() string {
-	return `The command waits until so many are there, runs CMD, and ends when the CMDs of all who began together have ended. Who dies holds nobody up.
+	return `Waits until SIZE participants have arrived, runs CMD, and exits when the commands of all participants have exited.
+A participant that dies does not block the others. It is an error to arrive with a different SIZE than the participants
+that are already at the barrier.
 ` + runHelp
 }
 
-// Run runs the command between the two barriers.
+// Run enters the barrier, runs the command and leaves the barrier.
 func (cmd *barrierTogetherCmd) Run(ctx context.Context) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
 	if cmd.Size < 1 {
-		return usagef("so many cannot meet: %d", cmd.Size)
+		return usagef("the number of participants must be at least 1, not %d", cmd.Size)
 	}
-	return cmd.during(ctx, &cmd.clientFlags, cmd.Command, func(ctx context.Context, s *client.Session) (*lease, error) {
-		b := recipes.NewDoubleBarrier(s, cmd.Path, cmd.Size)
-		if err := b.Enter(ctx); err != nil {
-			return nil, err
+	if cmd.Wait != nil && *cmd.Wait <= 0 {
+		return usagef("--wait must be more than 0")
+	}
+	// There is no retry with a new session, because the others may have started their round with the old one.
+	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: cmd.enter, wait: cmd.Wait})
+}
+
+func (cmd *barrierTogetherCmd) enter(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
+	b := recipes.NewDoubleBarrier(s, cmd.Path, cmd.Size)
+	switch err := b.Enter(ctx); {
+	case err != nil && waitElapsed(ctx):
+		return nil, fmt.Errorf("%d participants did not arrive at %s within %s", cmd.Size, cmd.Path, *cmd.Wait)
+	case err != nil:
+		return nil, err
+	}
+	return &lease{left: s.Left, finish: func(ctx context.Context, runErr error) error {
+		ctx, cancel := whileAlive(ctx, s)
+		defer cancel()
+		err := b.Leave(ctx)
+		if err == nil || runErr != nil {
+			return runErr
 		}
-		return &lease{left: s.Left, end: func(ctx context.Context, how error) error {
-			if err := b.Leave(ctx); err != nil && how == nil {
-				return notRun(err)
-			}
-			return how
-		}}, nil
-	})
+		if s.Err() != nil {
+			err = s.Err()
+		}
+		return notRun(err)
+	}}, nil
 }

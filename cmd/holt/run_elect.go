@@ -13,29 +13,37 @@ import (
 type electCmd struct {
 	clientFlags
 	runFlags
-	Observe bool     `help:"Print each leader's data, a line each, an empty one while nobody leads; run nothing."`
-	Data    string   `placeholder:"TEXT" help:"What others learn of this candidate, such as its address."`
-	Path    string   `arg:"" help:"The election, a znode that need not exist." completes:"znode"`
-	Command []string `arg:"" optional:"" name:"cmd" passthrough:"" help:"What to run while this candidate leads, behind --."`
+	Observe bool     `help:"Print each leader's data on a line, or an empty line while there is no leader. Do not run a command."`
+	Data    string   `placeholder:"TEXT" help:"Text that describes this candidate to others, such as its address."`
+	Path    string   `arg:"" help:"The znode of the election. It does not have to exist." completes:"znode"`
+	Command []string `arg:"" optional:"" name:"cmd" passthrough:"" help:"The command to run while this candidate is the leader, after --."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed help text.
 func (cmd *electCmd) Help() string {
-	return `The command waits until it leads, and runs CMD. When CMD ends, the next candidate leads. CMD has HOLT_FENCING_TOKEN, which is
-greater than that of every leader before.
+	return `Waits until this candidate is the leader, then runs CMD. When CMD exits, the next candidate becomes the leader.
+HOLT_FENCING_TOKEN holds a number that is greater than that of every earlier leader.
 ` + runHelp
 }
 
-// Run leads, or watches who does.
+// Run takes part in the election, or observes it.
 func (cmd *electCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
-	if !cmd.Observe {
-		return cmd.whileLocked(ctx, &cmd.clientFlags, cmd.Path, client.LockOptions{Data: []byte(cmd.Data)}, nil, cmd.Command)
+	if cmd.Observe {
+		return cmd.observe(ctx, con)
 	}
+	campaign := func(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
+		return lockLease(ctx, s, cmd.Path, client.LockOptions{Data: []byte(cmd.Data)})
+	}
+	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: campaign, retry: true})
+}
+
+// observe prints each leader until it is interrupted.
+func (cmd *electCmd) observe(ctx context.Context, con *console) error {
 	if len(cmd.Command) > 0 || cmd.Data != "" {
-		return usagef("--observe runs nothing, and is no candidate")
+		return usagef("--observe cannot be used with a command or --data")
 	}
 	c, err := cmd.connect()
 	if err != nil {

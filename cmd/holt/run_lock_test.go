@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"testing"
 
+	"holt/cmd/holt/processtest"
 	"holt/httpapi/client/clienttest"
 	"holt/raftfsm/znode"
 )
@@ -27,8 +28,7 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	s.Apply(znode.CreateOp(znode.MustPath("/taken"), "", znode.Persistent))
-	s.Apply(znode.CreateOp(znode.MustPath("/taken/by-hand-0000000000"), "", znode.Persistent))
+	startVerb(t, s, false, "lock", "/taken", "--", "/bin/sh", "-c", "echo held; sleep 600").Await("held")
 	for _, c := range []struct {
 		args string
 		exit int
@@ -42,7 +42,12 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 		{"lock /a --shared -- /bin/true", 0, ""},
 		{"elect /a -- /bin/sh -c exit\t4", 4, ""},
 		{"register /b --data me -- /bin/sh -c exit\t5", 5, ""},
-		{"lock /taken --wait 0s -- /bin/echo ran", 125, "it is not free"},
+		{"lock /taken --wait 0s -- /bin/echo ran", 125, "(locked)"},
+		{"lock /taken --wait 0s --conflict-exit-code 75 -- /bin/echo ran", 75, ""},
+		{"lock /taken --wait 50ms --conflict-exit-code 0 -- /bin/echo ran", 0, ""},
+		{"lock /a --wait 0s --conflict-exit-code 75 -- /bin/true", 0, ""},
+		{"lock /a --conflict-exit-code 75 --timeout 100ms --endpoints " + processtest.RefusingAddr(t) + " -- /bin/echo ran", 125, "(unreachable)"},
+		{"lock /a --conflict-exit-code 256 -- /bin/echo ran", 2, "between 0 and 255"},
 		{"lock /taken --wait 50ms -- /bin/echo ran", 125, "not free within 50ms"},
 		{"lock /a -- " + file, 126, "permission denied"},
 		{"lock /a -- " + file + "x", 127, "no such file"},
@@ -59,7 +64,7 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 		}
 	}
 	if n := places(s, "/a") + places(s, "/taken"); n != 1 {
-		t.Errorf("%d places are left, want that which was there before", n)
+		t.Errorf("%d lock queue entries are left, want only the holder of /taken", n)
 	}
 }
 

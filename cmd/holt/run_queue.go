@@ -3,12 +3,11 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"sync"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -18,15 +17,15 @@ import (
 )
 
 type queueCmd struct {
-	Put  queuePutCmd  `cmd:"" help:"Add an item at the end of a queue and print its path."`
+	Put  queuePutCmd  `cmd:"" help:"Add an item to the end of a queue and print its path."`
 	Take queueTakeCmd `cmd:"" help:"Wait for an item and print it, or run a command for it."`
 }
 
 type queuePutCmd struct {
 	clientFlags
 	keyFlags
-	Path string `arg:"" help:"The queue, a znode that need not exist." completes:"znode"`
-	Data string `arg:"" optional:"" help:"The item: the argument itself, - for standard input, @file for a file, @@x for @x."`
+	Path string `arg:"" help:"The znode of the queue. It does not have to exist." completes:"znode"`
+	Data string `arg:"" optional:"" help:"The item's data. Use - for standard input, @file for a file, and @@x for the text @x."`
 }
 
 // Run adds the item.
@@ -61,48 +60,81 @@ func (cmd *queuePutCmd) Run(ctx context.Context, con *console) error {
 type queueTakeCmd struct {
 	clientFlags
 	runFlags
-	Wait    *time.Duration `placeholder:"TIME" help:"How long to wait for an item, 0s for not at all; without, as long as it takes."`
-	Path    string         `arg:"" help:"The queue, a znode that need not exist." completes:"znode"`
-	Command []string       `arg:"" optional:"" name:"cmd" passthrough:"" help:"What to run for the item, behind --."`
+	Wait        *time.Duration `placeholder:"TIME" help:"How long to wait for an item; 0s does not wait. By default there is no limit."`
+	Backoff     time.Duration  `default:"1s" placeholder:"TIME" help:"How long an item is held back after CMD fails (default 1s). The time doubles with each attempt, up to 5 minutes."`
+	DeadLetter  string         `placeholder:"PATH" completes:"znode" help:"Move an item to this queue after its last attempt. By default an item is retried forever."`
+	MaxAttempts *int           `placeholder:"N" help:"With --dead-letter: the number of attempts for each item (default 5)."`
+	Path        string         `arg:"" help:"The znode of the queue. It does not have to exist." completes:"znode"`
+	Command     []string       `arg:"" optional:"" name:"cmd" passthrough:"" help:"The command to run for the item, after --."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed help text.
 func (cmd *queueTakeCmd) Help() string {
-	return `Without CMD the item is removed from the queue and its data printed as it is: it is worked on at most once, and not at all if whoever reads it
-dies. Exit code 3 if none came in time.
+	return `Without CMD, the item is removed from the queue and its data is printed unchanged. Delivery is at most once: the item
+is lost if the reader dies. The exit status is 3 if no item arrived within --wait.
 
-With CMD the item is removed when CMD ends with 0. Otherwise, and if this command dies, somebody else gets it: it is worked on at least
-once. CMD has the data in HOLT_DATA, unless it has NUL bytes or is longer than 64 KiB, and the item itself at HOLT_PATH.
+With CMD, the item is removed only if CMD exits with status 0, so delivery is at least once. If CMD fails, the item is
+held back for --backoff while later items are processed. If holt is killed, the item becomes available again after the
+session timeout. HOLT_PATH holds the item's path and HOLT_ATTEMPT the number of this attempt, starting at 1. HOLT_DATA
+holds the data, unless it contains NUL bytes or is longer than 64 KiB.
 ` + runHelp
 }
 
 // Run takes an item.
 func (cmd *queueTakeCmd) Run(ctx context.Context, con *console) error {
-	if err := checkPath(cmd.Path); err != nil {
+	if err := cmd.checkFlags(); err != nil {
 		return err
 	}
-	if cmd.Wait != nil && *cmd.Wait < 0 {
+	if len(cmd.Command) == 0 {
+		return cmd.takeAndPrint(ctx, con)
+	}
+	claim := func(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
+		return cmd.claimItem(ctx, s, con)
+	}
+	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: claim, wait: cmd.Wait, retry: true})
+}
+
+func (cmd *queueTakeCmd) checkFlags() error {
+	switch {
+	case cmd.Wait != nil && *cmd.Wait < 0:
 		return usagef("--wait cannot be negative")
+	case cmd.Backoff < 0:
+		return usagef("--backoff cannot be negative")
+	case cmd.MaxAttempts != nil && (*cmd.MaxAttempts < 1 || cmd.DeadLetter == ""):
+		return usagef("--max-attempts must be at least 1 and requires --dead-letter")
+	case cmd.DeadLetter == "":
+		return checkPath(cmd.Path)
+	case len(cmd.Command) == 0:
+		return usagef("--dead-letter requires a command")
+	case strings.TrimSuffix(cmd.DeadLetter, "/") == strings.TrimSuffix(cmd.Path, "/"):
+		return usagef("--dead-letter must name a different queue")
 	}
-	if len(cmd.Command) > 0 {
-		return cmd.during(ctx, &cmd.clientFlags, cmd.Command, cmd.take)
+	if err := checkPath(cmd.DeadLetter); err != nil {
+		return err
 	}
+	return checkPath(cmd.Path)
+}
+
+// takeAndPrint removes an item from the queue and prints it.
+func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *console) error {
 	c, err := cmd.connect()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	s, err := cmd.openSession(ctx, c, cmd.SessionTimeout)
+	var item *recipes.Item
+	take := func(ctx context.Context, _ *client.Client, s *client.Session) (_ *lease, err error) {
+		item, err = cmd.queue(s).TakeOnce(ctx)
+		return nil, cmd.explainEmpty(ctx, err)
+	}
+	s, _, err := cmd.acquireLease(ctx, c, leaseRequest{acquire: take, wait: cmd.Wait, retry: true})
 	if err != nil {
+		if !errors.Is(err, client.OutcomeUnknown) {
+			propagateCtrlC(ctx)
+		}
 		return err
 	}
-	i, err := cmd.wait(ctx, cmd.queue(s).TakeOnce)
-	if err == nil {
-		err = errors.Join(cmd.print(con, i), con.flush())
-	}
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWait)
-	defer cancel()
-	return errors.Join(err, s.Close(closing))
+	return errors.Join(cmd.print(con, item), con.flush(), closeRunSession(ctx, s))
 }
 
 func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
@@ -111,24 +143,15 @@ func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
 	return q
 }
 
-// errNoItem ends a wait for an item.
-var errNoItem = errors.New("no item came in time")
-
-// wait takes an item, if one comes in time.
-func (cmd *queueTakeCmd) wait(ctx context.Context, take func(context.Context) (*recipes.Item, error)) (*recipes.Item, error) {
-	if cmd.Wait != nil && *cmd.Wait > 0 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, *cmd.Wait, errNoItem)
-		defer cancel()
+// explainEmpty replaces the error of a take that found no item within --wait.
+func (cmd *queueTakeCmd) explainEmpty(ctx context.Context, err error) error {
+	if errors.Is(err, recipes.ErrEmpty) || err != nil && waitElapsed(ctx) && !errors.Is(err, client.OutcomeUnknown) {
+		return advisedStatus{fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), exitNotFound}
 	}
-	i, err := take(ctx)
-	if errors.Is(err, recipes.ErrEmpty) || err != nil && errors.Is(context.Cause(ctx), errNoItem) {
-		return nil, advisedStatus{fmt.Errorf("%s had no item within %s", cmd.Path, *cmd.Wait), exitNotFound}
-	}
-	return i, err
+	return err
 }
 
-// print prints the data as it is, or as JSON has it.
+// print prints the item's data unchanged, or the item as JSON.
 func (cmd *queueTakeCmd) print(con *console, i *recipes.Item) error {
 	if !cmd.JSON {
 		_, err := con.out.Write(i.Data)
@@ -139,91 +162,4 @@ func (cmd *queueTakeCmd) print(con *console, i *recipes.Item) error {
 		data, encoding = base64.StdEncoding.EncodeToString(i.Data), wire.Base64
 	}
 	return writeJSON(con.out, map[string]string{"path": i.Path, "data": data, "encoding": encoding})
-}
-
-// take takes an item for a command.
-func (cmd *queueTakeCmd) take(ctx context.Context, s *client.Session) (*lease, error) {
-	i, err := cmd.wait(ctx, func(ctx context.Context) (*recipes.Item, error) { return cmd.queue(s).Take(ctx, s.Timeout) })
-	if err != nil {
-		return nil, err
-	}
-	k := &keptItem{Item: i, session: s, ended: make(chan struct{})}
-	ctx, k.stop = context.WithCancel(context.WithoutCancel(ctx))
-	env := []string{"HOLT_PATH=" + i.Path}
-	if len(i.Data) <= maxEnvData && !bytes.ContainsRune(i.Data, 0) {
-		env = append(env, "HOLT_DATA="+string(i.Data))
-	}
-	if err := k.extend(ctx); err != nil {
-		return nil, err
-	}
-	go k.keep(ctx)
-	return &lease{left: k.left, env: env, end: k.end}, nil
-}
-
-// keptItem is an item that is kept for a command for as long as that runs.
-type keptItem struct {
-	*recipes.Item
-	session *client.Session
-	stop    context.CancelFunc
-	ended   chan struct{} // closed when nothing extends it any more
-
-	mu    sync.Mutex // guards until
-	until time.Time  // it is certainly this command's before then
-}
-
-// keep extends the time for the item until ctx ends, or somebody else has it.
-func (k *keptItem) keep(ctx context.Context) {
-	defer close(k.ended)
-	for every := time.NewTicker(k.session.Timeout / 4); ; {
-		select {
-		case <-every.C:
-			if err := k.extend(ctx); errors.Is(err, recipes.ErrTaken) {
-				return
-			}
-		case <-ctx.Done():
-			every.Stop()
-			return
-		}
-	}
-}
-
-// extend counts from when it was asked for, which is before the servers do.
-func (k *keptItem) extend(ctx context.Context) error {
-	asked := time.Now()
-	err := k.Extend(ctx)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	switch {
-	case err == nil:
-		k.until = asked.Add(k.session.Timeout)
-	case errors.Is(err, recipes.ErrTaken):
-		k.until = asked
-	}
-	return err
-}
-
-// left is how long the command may go on.
-func (k *keptItem) left() time.Duration {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return min(k.session.Left(), max(0, time.Until(k.until)))
-}
-
-// end removes the item if the command has done it, or else lets somebody else have it.
-func (k *keptItem) end(ctx context.Context, how error) error {
-	k.stop()
-	<-k.ended
-	ctx = context.WithoutCancel(ctx)
-	if how != nil {
-		_ = k.Return(ctx) // if that fails, the item is free when its time is over
-		return how
-	}
-	err := k.Done(ctx)
-	switch {
-	case errors.Is(err, recipes.ErrTaken):
-		return advisedStatus{err, exitLost}
-	case err != nil:
-		return notRun(err)
-	}
-	return nil
 }

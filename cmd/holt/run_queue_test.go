@@ -22,9 +22,9 @@ func TestQueueVerbs(t *testing.T) {
 		{args: "barrier wait /none"},
 		{args: "barrier wait /app --wait 20ms", exit: exitPrecondition, err: "/app was not lifted within 20ms"},
 		{args: "barrier wait /app --wait 0s", exit: exitUsage, err: "--wait must be more than 0"},
-		{args: "barrier together /step 0 -- true", exit: exitUsage, err: "so many cannot meet"},
-		{args: "demo master-worker --tasks 0", exit: exitUsage, err: "--tasks is 1 to"},
-		{args: "demo worker a/b", exit: exitUsage, err: `"a/b" is no name`},
+		{args: "barrier together /step 0 -- true", exit: exitUsage, err: "must be at least 1"},
+		{args: "demo master-worker --tasks 0", exit: exitUsage, err: "--tasks must be from 1 to"},
+		{args: "demo worker a/b", exit: exitUsage, err: `"a/b" is empty or contains a slash`},
 	})
 }
 
@@ -57,7 +57,7 @@ func TestAnItemIsDoneWhenItsCommandIs(t *testing.T) {
 		{`echo "$HOLT_DATA at $HOLT_PATH"; exit 3`, 3, "sweep"},
 		{`echo "$HOLT_DATA at $HOLT_PATH"`, 0, "(none)"},
 	} {
-		p := startVerb(t, s, false, "queue", "take", "/jobs", "--", "/bin/sh", "-c", c.line)
+		p := startVerb(t, s, false, "queue", "take", "/jobs", "--backoff", "0s", "--", "/bin/sh", "-c", c.line)
 		if code, _ := p.Exit(); code != c.exit || p.Output() != "sweep at /jobs/item-0000000000\n" {
 			t.Errorf("exit code %d, want %d: %q", code, c.exit, p.Output())
 		}
@@ -121,9 +121,9 @@ func TestWatchSignalsAService(t *testing.T) {
 		t.Errorf("exit code %d, %q", code, p.Output())
 	}
 	tryAll(t, []verbCase{
-		{args: "watch /app --restart", exit: exitUsage, err: "are for --exec"},
-		{args: "watch /app --exec true --restart --once", exit: exitUsage, err: "without --once"},
-		{args: "watch /app --exec true --signal KILL", exit: exitUsage, err: "--signal is one of HUP, INT"},
+		{args: "watch /app --restart", exit: exitUsage, err: "require --exec"},
+		{args: "watch /app --exec true --restart --once", exit: exitUsage, err: "cannot be used with --once"},
+		{args: "watch /app --exec true --signal KILL", exit: exitUsage, err: "--signal must be one of HUP, INT"},
 		{args: "watch /app --exec true --signal HUP --restart", exit: exitUsage, err: "--signal"},
 	})
 }

@@ -6,86 +6,160 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"strings"
 	"sync"
 	"time"
 
+	"holt/cmd/holt/leash"
 	"holt/httpapi/client"
 )
 
 type registerCmd struct {
 	clientFlags
 	runFlags
-	Data       string        `placeholder:"TEXT" help:"The data of the znode, such as an address."`
-	Check      string        `placeholder:"CHECK" help:"The znode is there only while this line of shell succeeds."`
-	CheckEvery time.Duration `default:"5s" placeholder:"TIME" help:"How often to check, and how long a check may take."`
-	Path       string        `arg:"" help:"The znode, made with its parents." completes:"znode"`
-	Command    []string      `arg:"" name:"cmd" passthrough:"" help:"What to run, behind --."`
+	Data          string        `placeholder:"TEXT" help:"The data of the znode, such as an address."`
+	Check         string        `placeholder:"CHECK" help:"A shell command that checks the server's health. The znode exists only while it succeeds."`
+	CheckEvery    time.Duration `default:"5s" placeholder:"TIME" help:"How often to run the check, and how long it may take (default 5s)."`
+	CheckFailures int           `default:"1" placeholder:"N" help:"Delete the znode only after N consecutive failed checks (default 1)."`
+	KeepRunning   bool          `help:"Keep CMD running when the session is lost or holt is unreachable, and register again when holt is back."`
+	Path          string        `arg:"" help:"The znode to create. Missing parents are created too." completes:"znode"`
+	Command       []string      `arg:"" name:"cmd" passthrough:"" help:"The command to run, after --."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed help text.
 func (cmd *registerCmd) Help() string {
-	return `The command makes an ephemeral znode, runs CMD, and ends with it: then the znode is gone.
+	return `Creates an ephemeral znode, runs CMD, and deletes the znode when CMD exits. If the znode is deleted in the meantime, it
+is created again. A new instance replaces the ephemeral znode of an earlier one, which then leaves the znode alone.
+
+Use --keep-running for service discovery, so that an outage of holt does not stop your servers. CMD is then started even
+if holt is unreachable, does not get HOLT_SESSION, and is never stopped because of the session.
 ` + runHelp
 }
 
-// Run runs the command while the znode is there.
+// Run runs the command and keeps it registered.
 func (cmd *registerCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
-	if cmd.CheckEvery <= 0 {
+	switch {
+	case cmd.CheckEvery <= 0:
 		return usagef("--check-every must be more than 0")
+	case cmd.CheckFailures < 1:
+		return usagef("--check-failures must be at least 1")
+	case cmd.KeepRunning:
+		return cmd.runIndependently(ctx, con)
 	}
-	checking, stop := context.WithCancel(context.WithoutCancel(ctx))
-	var checks sync.WaitGroup
-	defer checks.Wait()
-	defer stop()
-	return cmd.during(ctx, &cmd.clientFlags, cmd.Command, func(ctx context.Context, s *client.Session) (*lease, error) {
-		if cmd.Check == "" {
-			return &lease{left: s.Left}, cmd.appear(ctx, s)
+	register := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
+		r := cmd.newRegistration(c, con)
+		r.session = s
+		if err := r.reconcile(ctx); err != nil {
+			return nil, err
 		}
-		checks.Go(func() { cmd.follow(checking, s, con) })
-		return &lease{left: s.Left}, nil
-	})
+		stop := cmd.maintain(ctx, r)
+		return &lease{left: s.Left, finish: func(_ context.Context, runErr error) error {
+			stop()
+			return runErr
+		}}, nil
+	}
+	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: register})
 }
 
-// appear makes the znode.
-func (cmd *registerCmd) appear(ctx context.Context, s *client.Session) error {
-	_, err := s.Client().CreateAs(ctx, cmd.Path, []byte(cmd.Data), client.Making{Mode: client.Ephemeral, Parents: true})
+// runIndependently implements --keep-running: the command has no lease, and sessions come and go while it runs.
+func (cmd *registerCmd) runIndependently(ctx context.Context, con *console) error {
+	args, err := programArgs(cmd.Command)
+	if err != nil {
+		return err
+	}
+	c, err := cmd.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	r := cmd.newRegistration(c, con)
+	r.openSession = func(ctx context.Context) (*client.Session, error) { return cmd.openSession(ctx, c, cmd.SessionTimeout) }
+	interrupted := true
+	// Only a mistake that waiting cannot fix, such as a missing permission, keeps the command from starting.
+	if err = r.reconcile(ctx); err == nil || causedByOutage(err) || errors.Is(err, client.OutcomeUnknown) {
+		stop := cmd.maintain(ctx, r)
+		interrupted, err = runProgram(ctx, args, cmd.childEnv(), nil, 0)
+		stop()
+	} else {
+		err = notRun(err)
+	}
+	if r.session != nil {
+		_ = closeRunSession(ctx, r.session) // if this fails, the session expires
+	}
+	if interrupted {
+		propagateCtrlC(ctx)
+	}
 	return err
 }
 
-// follow has the znode come and go with what the check says, and tells each change.
-func (cmd *registerCmd) follow(ctx context.Context, s *client.Session, con *console) {
-	for there := false; ctx.Err() == nil && s.Err() == nil; {
-		begun := time.Now()
-		var err error
-		switch failed := cmd.check(ctx); {
+func (cmd *registerCmd) newRegistration(c *client.Client, con *console) *registration {
+	var mu sync.Mutex // serializes the messages of the health check and the registration
+	r := &registration{client: c, path: cmd.Path, data: []byte(cmd.Data), changed: make(chan struct{}, 1), log: func(err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		fmt.Fprintln(con.err, sentence("register", err))
+	}}
+	r.healthy.Store(cmd.Check == "")
+	return r
+}
+
+// maintain keeps the registration up to date in the background until stop is called. An interrupt does not end it,
+// because the command decides for itself when to exit.
+func (cmd *registerCmd) maintain(ctx context.Context, r *registration) (stop func()) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	var running sync.WaitGroup
+	running.Go(func() { r.reconcileOnChange(ctx) })
+	running.Go(func() { r.watchZnode(ctx) })
+	if cmd.Check != "" {
+		running.Go(func() { cmd.checkHealth(ctx, r) })
+	}
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// checkHealth runs the health check periodically and passes its verdict to the registration.
+func (cmd *registerCmd) checkHealth(ctx context.Context, r *registration) {
+	for failures := 0; ; {
+		began := time.Now()
+		switch err := cmd.runCheck(ctx); {
 		case ctx.Err() != nil:
 			return
-		case failed == nil && !there:
-			err = cmd.appear(ctx, s)
-			there = err == nil
-		case failed != nil && there:
-			if _, err = s.Client().Delete(ctx, cmd.Path, client.Any()); err == nil || errors.Is(err, client.NoNode) {
-				there, err = false, fmt.Errorf("%s is gone: the check fails: %w", cmd.Path, failed)
+		case err == nil:
+			failures = 0
+			r.setHealthy(true)
+		default:
+			if failures++; failures >= cmd.CheckFailures && r.setHealthy(false) {
+				r.log(fmt.Errorf("deregistering %s because the check failed: %w", cmd.Path, err))
 			}
 		}
-		if err != nil && ctx.Err() == nil {
-			fmt.Fprintln(con.err, sentence("register", err))
-		}
-		select {
-		case <-time.After(cmd.CheckEvery - time.Since(begun)):
-		case <-ctx.Done():
+		if !sleepContext(ctx, cmd.CheckEvery-time.Since(began)) {
+			return
 		}
 	}
 }
 
-// check runs the check once, with all that it starts.
-func (cmd *registerCmd) check(ctx context.Context) error {
+// runCheck runs the health check once. A check that takes too long is killed with everything that it started.
+func (cmd *registerCmd) runCheck(ctx context.Context) error {
+	c, err := supervisedCommand(shellArgs(cmd.Check), cmd.childEnv())
+	if err != nil {
+		return err
+	}
+	c.Stdin, c.Stdout, c.Stderr = strings.NewReader(""), io.Discard, io.Discard
+	c.OwnGroup, c.Grace = true, 0
+	p, err := leash.Start(c)
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, cmd.CheckEvery)
 	defer cancel()
-	sh := shell(ctx, cmd.Check)
-	sh.Cancel = func() error { killGroup(sh); return nil }
-	return sh.Run()
+	if err = awaitSuccess(ctx, p); errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("it did not finish within %s", cmd.CheckEvery)
+	}
+	return err
 }

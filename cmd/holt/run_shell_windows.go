@@ -2,23 +2,18 @@ package main
 
 import (
 	"context"
-	"os/exec"
 	"syscall"
 )
 
-// terminalName is the terminal of whoever runs this, whatever standard input is.
+// terminalName is the user's terminal, regardless of what standard input is.
 const terminalName = "CONIN$"
 
-// shell runs a line as the prompt does: cmd takes apart the rest of its command line by itself. It is ended with ctx.
-func shell(ctx context.Context, line string) *exec.Cmd {
-	sh := exec.CommandContext(ctx, "cmd.exe")
-	sh.SysProcAttr = &syscall.SysProcAttr{CmdLine: `cmd.exe /S /C "` + line + `"`}
-	return sh
-}
+// shellArgs returns the arguments that run a command line in cmd.exe, which parses the line itself.
+func shellArgs(line string) []string { return []string{"cmd.exe", "/S", "/C", `"` + line + `"`} }
 
-func killGroup(sh *exec.Cmd) { _ = sh.Process.Kill() }
+// serviceSignals is empty, because Windows has no signals.
+var serviceSignals map[string]syscall.Signal
 
-// signals are none: Windows has no such thing.
-var signals map[string]syscall.Signal
+func leadsProcessGroup() bool { return true }
 
-func signalGroup(*exec.Cmd, syscall.Signal) {}
+func propagateCtrlC(context.Context) {}

@@ -6,45 +6,51 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"holt/httpapi/client"
 )
 
 type watchCmd struct {
 	clientFlags
-	Paths     []string `arg:"" name:"path" help:"The znodes; they need not exist." completes:"znode"`
-	Recursive bool     `help:"All that is below them, too."`
-	Events    string   `enum:"all,data,children" default:"all" help:"Which to tell: all (default), data (created, deleted, data changed), children (children changed; never with --recursive)."`
-	Data      bool     `help:"With the data, as a quoted string."`
-	Initial   bool     `help:"The present state first: a line with the word State for each znode."`
-	Since     *uint64  `placeholder:"ZXID" help:"All that happened after this zxid, as far as the servers remember."`
-	Once      bool     `help:"End after the first change, or a reset."`
-	Exec      string   `placeholder:"CMD" help:"Run CMD at each change instead of printing it."`
-	Restart   bool     `xor:"service" help:"With --exec: keep CMD running, and start it again at each change."`
-	Signal    string   `xor:"service" placeholder:"NAME" help:"With --exec: keep CMD running, and send it this signal at each change, such as HUP."`
+	Paths     []string      `arg:"" name:"path" help:"The znodes to watch. They do not have to exist." completes:"znode"`
+	Recursive bool          `help:"Also watch all descendants."`
+	Events    string        `enum:"all,data,children" default:"all" help:"Events to report: all (default), data (created, deleted, data changed) or children (children changed; not with --recursive)."`
+	Data      bool          `help:"Include the data, as a quoted string."`
+	Initial   bool          `help:"Print the current state first: one line with the word State for each znode."`
+	Since     *uint64       `placeholder:"ZXID" help:"Report all changes after this zxid that are still in the servers' history."`
+	Once      bool          `help:"Exit after the first change or reset."`
+	Exec      string        `placeholder:"CMD" help:"Run CMD after each change instead of printing the change."`
+	Restart   bool          `xor:"service" help:"With --exec: keep CMD running and restart it after each change."`
+	Signal    string        `xor:"service" placeholder:"NAME" help:"With --exec: keep CMD running and send it this signal, such as HUP, after each change."`
+	Debounce  time.Duration `placeholder:"TIME" help:"With --exec: act once on a burst of changes, after none has arrived for this long. The delay is at most ten times this value."`
 }
 
-// Help is the end of the help text.
+// Help returns the detailed help text.
 func (cmd *watchCmd) Help() string {
-	return `A line for each change: its zxid, what happened, the path, and of a znode that went with its session why. The watch
-resumes by itself, on any member, without gap or repetition; where something may be missing it says so by the word
-reset: read again. --json prints each message as it was sent, and which it is where it is no change ("event": open,
-bookmark, state, reset). To go on later, pass the zxid of the last message to --since.
+	return `Each change is printed on one line: its zxid, the event type, the path and, for a znode that was deleted with its
+session, the reason. The watch resumes automatically on any member, without gaps or duplicates. If changes may have been
+missed, it prints the word reset, and you should read the znodes again. --json prints each message as the server sent it.
+Messages other than changes get an "event" field: open, bookmark, state or reset. To continue later, pass the zxid of
+the last message to --since.
 
-CMD is run by /bin/sh -c, one at a time, with HOLT_EVENT (such as NodeDataChanged), HOLT_PATH and HOLT_ZXID of the change
-in its environment, and with --data HOLT_DATA, unless that is not known any more, has NUL bytes, or is longer than 64 KiB. Changes
-that come while it runs are one further run, for the last of them. With --initial it is run once for the present state
-(HOLT_EVENT is open); for a reset HOLT_EVENT is reset. If it fails that is said, and with --once it is exit code 1;
-otherwise the watch goes on.
+CMD is run by /bin/sh -c, one run at a time. HOLT_EVENT (such as NodeDataChanged), HOLT_PATH and HOLT_ZXID describe the
+change. With --data, HOLT_DATA holds the data, unless it is no longer known, contains NUL bytes or is longer than 64 KiB.
+Changes that arrive during a run cause one more run, for the last of them. With --initial, CMD first runs once for the
+current state (HOLT_EVENT is open). After a reset, HOLT_EVENT is reset. If CMD fails, the failure is reported and the
+watch continues; with --once, the exit status is 1.
 
-With --restart or --signal CMD is a service: it is started at once (HOLT_EVENT is open), and told of a change by a new start or by the signal.
-An interrupt, TERM or HUP of the watch is TERM to CMD, which has 5 s to end. If CMD ends by itself, so does the watch, with its exit code.
+With --restart or --signal, CMD is a service that must stay in the foreground. It is started at once (HOLT_EVENT is
+open), and restarted or signalled after each change. If it exits on its own, holt exits with the same status.
 
-An interrupt ends the watch with exit code 0, or 1 if --once is still unfulfilled. --timeout is for the beginning only:
-a watch that was open goes on trying until it is interrupted.`
+When holt restarts CMD, exits or is killed, CMD and every process that it started are sent SIGTERM, and SIGKILL 5 seconds
+later. Only background processes that a completed run of --once leaves behind keep running.
+
+An interrupt ends the watch with exit status 0, or 1 if --once is still waiting for a change. --timeout applies only to
+the first connection: after that, the watch reconnects until it is interrupted.`
 }
 
-// Run tells changes until it is interrupted.
+// Run reports changes until it is interrupted.
 func (cmd *watchCmd) Run(ctx context.Context, con *console) error {
 	for _, p := range cmd.Paths {
 		if err := checkPath(p); err != nil {
@@ -52,9 +58,9 @@ func (cmd *watchCmd) Run(ctx context.Context, con *console) error {
 		}
 	}
 	if cmd.Recursive && cmd.Events == "children" {
-		return usagef("--recursive tells of children by their own creation and deletion; --events children is for single znodes")
+		return usagef("--events children cannot be used with --recursive, which reports the creation and deletion of each child")
 	}
-	if err := cmd.checkService(); err != nil {
+	if err := cmd.checkExecFlags(); err != nil {
 		return err
 	}
 	c, err := cmd.connect()
@@ -62,13 +68,13 @@ func (cmd *watchCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
-	switch {
-	case cmd.Exec == "":
-		err = cmd.follow(ctx, c, con, func(m client.Message) error { return errors.Join(cmd.print(con, m), con.flush()) })
-	case cmd.service():
-		err = cmd.serve(ctx, c, con)
-	default:
-		err = cmd.followWith(ctx, c, con)
+	if cmd.Exec == "" {
+		err = cmd.follow(ctx, c, func(m client.Message) error { return errors.Join(cmd.print(con, m), con.flush()) })
+	} else {
+		err = cmd.execOnChange(ctx, c, con)
+	}
+	if (cmd.Exec != "" || cmd.Once) && !leadsProcessGroup() {
+		propagateCtrlC(ctx) // abort a calling script; an interactive shell gets the usual exit status
 	}
 	if errors.Is(err, context.Canceled) && !cmd.Once {
 		return nil
@@ -76,8 +82,8 @@ func (cmd *watchCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// follow hands each message on.
-func (cmd *watchCmd) follow(ctx context.Context, c *client.Client, con *console, tell func(client.Message) error) error {
+// follow calls handle for each message of the watch.
+func (cmd *watchCmd) follow(ctx context.Context, c *client.Client, handle func(client.Message) error) error {
 	want := client.WatchOptions{Paths: cmd.Paths, Recursive: cmd.Recursive, Data: cmd.Data, Initial: cmd.Initial,
 		Since: cmd.Since, Once: cmd.Once}
 	if cmd.Events != "all" {
@@ -85,7 +91,7 @@ func (cmd *watchCmd) follow(ctx context.Context, c *client.Client, con *console,
 	}
 	for m, err := range c.Watch(ctx, want) {
 		if err == nil {
-			err = tell(m)
+			err = handle(m)
 		}
 		if err != nil {
 			return err
@@ -94,7 +100,7 @@ func (cmd *watchCmd) follow(ctx context.Context, c *client.Client, con *console,
 	return nil
 }
 
-// print prints a message, for people only what they would call an event.
+// print prints a message. Without --json, open and bookmark messages print nothing.
 func (cmd *watchCmd) print(con *console, m client.Message) error {
 	if cmd.JSON {
 		return printMessage(con, m)
@@ -102,7 +108,7 @@ func (cmd *watchCmd) print(con *console, m client.Message) error {
 	var b bytes.Buffer
 	switch m.Kind {
 	case client.State:
-		fmt.Fprintf(&b, "%d State %s%s\n", m.Znode.Stat.Mzxid, m.Znode.Path, cmd.dataOf(m.Data))
+		fmt.Fprintf(&b, "%d State %s%s\n", m.Znode.Stat.Mzxid, m.Znode.Path, quotedData(m.Data))
 	case client.Reset:
 		fmt.Fprintf(&b, "%d reset %s\n", m.Zxid, oneLine(m.Reason))
 	}
@@ -111,21 +117,22 @@ func (cmd *watchCmd) print(con *console, m client.Message) error {
 		if e.Cause != "" {
 			b.WriteString(" " + e.Cause)
 		}
-		b.WriteString(cmd.dataOf(e.Data) + "\n")
+		b.WriteString(quotedData(e.Data) + "\n")
 	}
 	_, err := con.out.Write(b.Bytes())
 	return err
 }
 
-// dataOf is data at the end of a line, quoted, so that it is one.
-func (cmd *watchCmd) dataOf(data []byte) string {
+// quotedData formats data for the end of a line. Quoting keeps it on that line.
+func quotedData(data []byte) string {
 	if data == nil {
 		return ""
 	}
 	return fmt.Sprintf(" %q", data)
 }
 
-// printMessage prints a message as it was sent, on a line, with its name as the first field where it has one.
+// printMessage prints a message as one line of JSON. The kind of a message other than a change is added as the first
+// field.
 func printMessage(con *console, m client.Message) error {
 	var b bytes.Buffer
 	if err := json.Compact(&b, m.JSON); err != nil {

@@ -1,159 +1,159 @@
 package main
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"os"
-	"os/exec"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
 	"holt/httpapi/client"
 )
 
-const (
-	// maxEnvData bounds HOLT_DATA, in bytes: a system takes no longer variables than 128 KiB.
-	maxEnvData = 64 << 10
-	// execGrace is how long CMD may go on after it was told to end.
-	execGrace = 5 * time.Second
-)
+// maxDebouncePeriods bounds how long --debounce delays a run, so that continuous changes cannot delay it forever.
+const maxDebouncePeriods = 10
 
-// followWith runs CMD at each change.
-func (cmd *watchCmd) followWith(ctx context.Context, c *client.Client, con *console) error {
-	r := newRunner(cmd, con)
-	go r.loop(ctx)
-	err := cmd.follow(ctx, c, con, func(m client.Message) error {
-		r.offer(m)
-		return nil
-	})
-	failed := r.finish()
-	if err == nil && cmd.Once {
-		err = failed
+// execOnChange runs CMD after each change, or keeps it running as a service.
+func (cmd *watchCmd) execOnChange(ctx context.Context, c *client.Client, con *console) error {
+	sh, err := cmd.newShellRunner(con)
+	if err != nil {
+		return err
+	}
+	defer sh.close()
+	watching, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
+	changes := newPendingChange(cmd.Debounce)
+	watchErr := make(chan error, 1)
+	go func() {
+		defer changes.close()
+		watchErr <- cmd.follow(watching, c, func(m client.Message) error {
+			if env := cmd.changeEnv(m); env != nil {
+				changes.set(env, m.Kind == client.Open)
+			}
+			return nil
+		})
+	}()
+
+	if cmd.isService() {
+		exited, err := cmd.runService(ctx, sh, changes)
+		stopWatching()
+		if failure := <-watchErr; !exited || ctx.Err() != nil {
+			return failure
+		}
+		return err
+	}
+	lastErr := cmd.runEach(ctx, sh, changes)
+	if err := <-watchErr; err != nil || !cmd.Once {
+		return err
+	}
+	if ctx.Err() == nil {
+		sh.detach()
+	}
+	return lastErr
+}
+
+// runEach runs CMD for one change at a time until the watch ends, and returns the error of the last run.
+func (cmd *watchCmd) runEach(ctx context.Context, sh *shellRunner, changes *pendingChange) (err error) {
+	for range changes.ready {
+		env, closed := changes.take()
+		if env != nil {
+			if err = ctx.Err(); err == nil {
+				err = sh.run(ctx, cmd.Exec, env...)
+			}
+			if err != nil && ctx.Err() == nil {
+				if err = fmt.Errorf("--exec: %w", err); !cmd.Once {
+					fmt.Fprintln(sh.con.err, sentence("watch", err))
+				}
+			}
+		}
+		if closed {
+			break
+		}
 	}
 	return err
 }
 
-// runner runs CMD, one at a time, for the last change that it has not been run for.
-type runner struct {
-	cmd   *watchCmd
-	con   *console
-	ready chan struct{} // has a value when next may be set or last be true
-	ended chan struct{} // closed behind the last run
-
-	mu   sync.Mutex // guards next and last
-	next []string   // the environment of the next run; nil: none
-	last bool       // no further will come
-
-	failed error // how the last run failed; for whoever waited for ended
-}
-
-func newRunner(cmd *watchCmd, con *console) *runner {
-	return &runner{cmd: cmd, con: con, ready: make(chan struct{}, 1), ended: make(chan struct{})}
-}
-
-// offer asks for a run, if the message is worth one.
-func (r *runner) offer(m client.Message) {
+// changeEnv returns the variables that describe a message to CMD, or nil if the message does not call for a run.
+func (cmd *watchCmd) changeEnv(m client.Message) []string {
 	env := []string{"HOLT_ZXID=" + strconv.FormatUint(m.Zxid, 10)}
 	switch {
 	case len(m.Events) > 0:
 		e := m.Events[len(m.Events)-1]
-		env = append(env, "HOLT_EVENT="+e.Type, "HOLT_PATH="+e.Path)
-		if e.Data != nil && len(e.Data) <= maxEnvData && !bytes.ContainsRune(e.Data, 0) {
-			env = append(env, "HOLT_DATA="+string(e.Data))
+		if e.Data != nil {
+			env = append(env, dataVariable(e.Data)...)
 		}
-	case m.Kind == client.Reset, m.Kind == client.Open && (r.cmd.Initial || r.cmd.service()):
-		env = append(env, "HOLT_EVENT="+string(m.Kind), "HOLT_PATH="+r.cmd.Paths[0])
-	default:
+		return append(env, "HOLT_EVENT="+e.Type, "HOLT_PATH="+e.Path)
+	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
+		return append(env, "HOLT_EVENT="+string(m.Kind), "HOLT_PATH="+cmd.Paths[0])
+	}
+	return nil
+}
+
+// pendingChange holds the latest change that CMD has not been told about. A newer change replaces an older one.
+type pendingChange struct {
+	debounce time.Duration
+	ready    chan struct{} // receives a value when take may have something to return
+
+	mu       sync.Mutex  // guards the fields below
+	env      []string    // the variables that describe the change, or nil if there is none
+	due      bool        // whether the change has been delayed for long enough
+	deadline time.Time   // the latest time at which the change becomes due
+	timer    *time.Timer // makes the change due; nil before the first delayed change
+	closed   bool        // whether the watch has ended
+}
+
+func newPendingChange(debounce time.Duration) *pendingChange {
+	return &pendingChange{debounce: debounce, ready: make(chan struct{}, 1)}
+}
+
+// set records a change. Unless it is urgent, it becomes due when no other change has arrived for the debounce time.
+func (p *pendingChange) set(env []string, urgent bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.env == nil {
+		p.deadline = time.Now().Add(maxDebouncePeriods * p.debounce)
+	}
+	p.env = env
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	delay := min(p.debounce, time.Until(p.deadline))
+	if p.due = urgent || delay <= 0; p.due {
+		p.wake()
 		return
 	}
-	r.mu.Lock()
-	r.next = env
-	r.mu.Unlock()
-	r.wake()
+	p.timer = time.AfterFunc(delay, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.due = true
+		p.wake()
+	})
 }
 
-// finish waits for the run that is on, and the one that was asked for, and gives how the last one failed.
-func (r *runner) finish() error {
-	r.mu.Lock()
-	r.last = true
-	r.mu.Unlock()
-	r.wake()
-	<-r.ended
-	return r.failed
+// close records that no more changes will arrive. A pending change becomes due at once.
+func (p *pendingChange) close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	p.due, p.closed = true, true
+	p.wake()
 }
 
-func (r *runner) wake() {
+// take removes and returns the change if one is due, and reports whether the watch has ended.
+func (p *pendingChange) take() (env []string, closed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.due {
+		env, p.env = p.env, nil
+	}
+	return env, p.closed
+}
+
+func (p *pendingChange) wake() {
 	select {
-	case r.ready <- struct{}{}:
-	default: // it will look anyway
+	case p.ready <- struct{}{}:
+	default: // a wake-up is already pending
 	}
-}
-
-func (r *runner) loop(ctx context.Context) {
-	defer close(r.ended)
-	for range r.ready {
-		env, last := r.asked()
-		if env != nil && ctx.Err() == nil {
-			if r.failed = r.run(ctx, env); r.failed != nil && ctx.Err() == nil && !r.cmd.Once {
-				fmt.Fprintln(r.con.err, sentence("watch", r.failed))
-			}
-		}
-		if last {
-			return
-		}
-	}
-}
-
-// asked is the environment of the run that was asked for, nil if none was, and whether no further will be.
-func (r *runner) asked() (env []string, last bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	env, last = r.next, r.last
-	r.next = nil
-	return env, last
-}
-
-// command is CMD in a process group of its own, so that an end is for all that it started. It is told to end with ctx.
-func (r *runner) command(ctx context.Context, env []string) *exec.Cmd {
-	sh := shell(ctx, r.cmd.Exec)
-	sh.Env = slices.Concat(inherited(), env, r.cmd.files().variables())
-	if len(r.cmd.Endpoints) > 0 {
-		sh.Env = append(sh.Env, "HOLT_ENDPOINTS="+strings.Join(r.cmd.Endpoints, ","))
-	}
-	sh.Stdout, sh.Stderr = r.con.handed(), r.con.err
-	sh.WaitDelay = execGrace
-	return sh
-}
-
-// run runs CMD once.
-func (r *runner) run(ctx context.Context, env []string) error {
-	sh := r.command(ctx, env)
-	err := sh.Run()
-	if ctx.Err() != nil && sh.Process != nil {
-		killGroup(sh) // what the first did not end
-	}
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case err == nil, errors.Is(err, exec.ErrWaitDelay): // it ended, and left something running that holds its output
-		return nil
-	}
-	return fmt.Errorf("--exec: %w", err)
-}
-
-// inherited is this process's environment without what a change is told in: what one has not must not be another's.
-func inherited() (env []string) {
-	for _, v := range os.Environ() {
-		switch name, _, _ := strings.Cut(v, "="); name {
-		case "HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID", "HOLT_DATA", "HOLT_LOCK", "HOLT_FENCING_TOKEN":
-		default:
-			env = append(env, v)
-		}
-	}
-	return env
 }

@@ -2,26 +2,30 @@ package main
 
 import (
 	"context"
-	"errors"
 	"maps"
-	"os/exec"
+	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
-	"holt/httpapi/client"
+	"holt/cmd/holt/leash"
 )
 
-// service says whether CMD is kept running.
-func (cmd *watchCmd) service() bool { return cmd.Restart || cmd.Signal != "" }
+// isService reports whether CMD is kept running.
+func (cmd *watchCmd) isService() bool { return cmd.Restart || cmd.Signal != "" }
 
-func (cmd *watchCmd) checkService() error {
-	switch name := cmd.signalName(); {
-	case !cmd.service():
-		return nil
-	case cmd.Exec == "" || cmd.Once:
-		return usagef("--restart and --signal are for --exec, without --once")
-	case cmd.Signal != "" && signals[name] == 0:
-		return usagef("--signal is one of %s, not %s", strings.Join(slices.Sorted(maps.Keys(signals)), ", "), cmd.Signal)
+func (cmd *watchCmd) checkExecFlags() error {
+	switch {
+	case cmd.Debounce < 0:
+		return usagef("--debounce cannot be negative")
+	case cmd.Debounce > 0 && (cmd.Exec == "" || cmd.Once):
+		return usagef("--debounce requires --exec and cannot be used with --once")
+	case cmd.isService() && (cmd.Exec == "" || cmd.Once):
+		return usagef("--restart and --signal require --exec and cannot be used with --once")
+	case cmd.Signal != "" && serviceSignals[cmd.signalName()] == 0:
+		names := strings.Join(slices.Sorted(maps.Keys(serviceSignals)), ", ")
+		return usagef("--signal must be one of %s, not %s", names, cmd.Signal)
 	}
 	return nil
 }
@@ -30,104 +34,61 @@ func (cmd *watchCmd) signalName() string {
 	return strings.TrimPrefix(strings.ToUpper(cmd.Signal), "SIG")
 }
 
-// errEnded ends a watch whose service has ended by itself.
-var errEnded = errors.New("the service has ended")
-
-// serve keeps CMD running, and tells it of each change.
-func (cmd *watchCmd) serve(ctx context.Context, c *client.Client, con *console) error {
-	watching, end := context.WithCancelCause(ctx)
-	defer end(nil)
-	r := newRunner(cmd, con)
-	go func() {
-		r.keep(ctx)
-		end(errEnded)
-	}()
-	err := cmd.follow(watching, c, con, func(m client.Message) error {
-		r.offer(m)
-		return nil
-	})
-	failed := r.finish()
-	if ctx.Err() == nil && errors.Is(context.Cause(watching), errEnded) {
-		return failed
+// runService keeps CMD running, and restarts or signals it after each change. It returns when the watch ends, or with
+// exited set when CMD exits on its own or cannot be started.
+func (cmd *watchCmd) runService(ctx context.Context, sh *shellRunner, changes *pendingChange) (exited bool, err error) {
+	var service *leash.Process
+	var serviceExited <-chan struct{} // nil until the first start
+	stop := func() {
+		if service != nil {
+			service.Stop()
+		}
 	}
-	return err
-}
-
-// keep keeps CMD running until it ends by itself, which is in r.failed, or no further change will come.
-func (r *runner) keep(ctx context.Context) {
-	defer close(r.ended)
-	var now *kept
+	defer stop()
 	for {
 		select {
-		case <-r.ready:
-			env, last := r.asked()
-			switch {
-			case last:
-				now.stop()
-				return
-			case env == nil:
-			case now != nil && r.cmd.Signal != "":
-				signalGroup(now.sh, signals[r.cmd.signalName()])
-			default:
-				now.stop()
-				if now, r.failed = r.start(ctx, env); r.failed != nil {
-					return
-				}
+		case <-serviceExited:
+			r, err := service.Wait()
+			if err == nil && r.Status != 0 {
+				err = childStatus(r.Status)
 			}
-		case <-now.done():
-			r.failed = now.status()
-			return
+			return true, err
+		case <-changes.ready:
+		}
+		env, closed := changes.take()
+		switch {
+		case closed:
+			return false, nil
+		case env == nil:
+		case service != nil && cmd.Signal != "":
+			service.Notify(serviceSignals[cmd.signalName()])
+		default:
+			stop()
+			// The new instance also covers the changes that arrived while the old one was shutting down.
+			if newer, closed := changes.take(); closed || ctx.Err() != nil {
+				return false, nil
+			} else if newer != nil {
+				env = newer
+			}
+			if service, err = cmd.startService(sh, env); err != nil {
+				return true, err
+			}
+			serviceExited = service.Exited()
 		}
 	}
 }
 
-// kept is a service that runs, or nil.
-type kept struct {
-	sh    *exec.Cmd
-	end   context.CancelFunc
-	ended chan struct{}
-	err   error // how it ended; for whoever waited for ended
-}
-
-func (r *runner) start(ctx context.Context, env []string) (*kept, error) {
-	ctx, end := context.WithCancel(context.WithoutCancel(ctx))
-	k := &kept{sh: r.command(ctx, env), end: end, ended: make(chan struct{})}
-	if err := k.sh.Start(); err != nil {
-		end()
+func (cmd *watchCmd) startService(sh *shellRunner, env []string) (*leash.Process, error) {
+	line := cmd.Exec
+	if cmd.Signal != "" && runtime.GOOS != "linux" {
+		// The whole process group receives the signal here, so the shell has to survive it.
+		line = "trap : " + cmd.signalName() + "; " + line
+	}
+	c, err := sh.command(line, env)
+	if err != nil {
 		return nil, err
 	}
-	go func() {
-		k.err = k.sh.Wait()
-		killGroup(k.sh) // what it left behind
-		close(k.ended)
-	}()
-	return k, nil
-}
-
-// stop has the service end, and waits for that.
-func (k *kept) stop() {
-	if k != nil {
-		k.end()
-		<-k.ended
-	}
-}
-
-// done is closed when the service has ended; never if there is none.
-func (k *kept) done() <-chan struct{} {
-	if k == nil {
-		return nil
-	}
-	return k.ended
-}
-
-// status is how the service ended by itself.
-func (k *kept) status() error {
-	var exit *exec.ExitError
-	switch {
-	case errors.As(k.err, &exit) && exit.ExitCode() > 0:
-		return childStatus(exit.ExitCode())
-	case errors.Is(k.err, exec.ErrWaitDelay):
-		return nil
-	}
-	return k.err
+	// Under nohup, a service in the terminal's process group would inherit an ignored SIGHUP and could not be reloaded.
+	c.OwnGroup = signal.Ignored(syscall.SIGHUP)
+	return leash.Start(c)
 }

@@ -4,11 +4,13 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/cmd/holt/processtest"
@@ -207,11 +209,16 @@ func TestWatchExecGathersChanges(t *testing.T) {
 		t.Fatal(err)
 	}
 	w := &running{t: t, out: screen{more: make(chan struct{}, 1)}}
-	r := &runner{con: &console{out: &w.out, err: &w.out}, ready: make(chan struct{}, 1), ended: make(chan struct{}),
-		cmd: &watchCmd{Exec: `echo begin $HOLT_ZXID; while [ -e ` + hold + ` ]; do sleep 0.02; done; echo end $HOLT_ZXID`}}
-	go r.loop(t.Context())
+	cmd := &watchCmd{Exec: `echo begin $HOLT_ZXID; while [ -e ` + hold + ` ]; do sleep 0.02; done; echo end $HOLT_ZXID`}
+	sh, err := cmd.newShellRunner(&console{out: &w.out, err: &w.out})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer sh.close()
+	changes, finished := newPendingChange(0), make(chan error)
+	go func() { finished <- cmd.runEach(t.Context(), sh, changes) }()
 	change := func(z uint64) {
-		r.offer(client.Message{Zxid: z, Events: []client.Event{{Type: "NodeDataChanged", Path: "/a"}}})
+		changes.set(cmd.changeEnv(client.Message{Zxid: z, Events: []client.Event{{Type: "NodeDataChanged", Path: "/a"}}}), false)
 	}
 	change(1)
 	w.until("begin 1\n")
@@ -221,9 +228,64 @@ func TestWatchExecGathersChanges(t *testing.T) {
 	if err := os.Remove(hold); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.finish(); err != nil || w.out.String() != "begin 1\nend 1\nbegin 4\nend 4\n" {
+	changes.close()
+	if err := <-finished; err != nil || w.out.String() != "begin 1\nend 1\nbegin 4\nend 4\n" {
 		t.Errorf("%v, %q", err, w.out.String())
 	}
+}
+
+// A burst causes one run, for its last change. Changes that never pause still cause runs.
+func TestDebounceDelaysUntilChangesPause(t *testing.T) {
+	for _, c := range []struct {
+		changes int // one every 600 ms, with a debounce time of one second
+		want    string
+	}{
+		{1, "1 at 1s;"},
+		{5, "5 at 3.4s;"},
+		{20, "17 at 10s;20 at 12.4s;"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			changes, began, result := newPendingChange(time.Second), time.Now(), make(chan string)
+			go func() {
+				runs := ""
+				for range changes.ready {
+					env, closed := changes.take()
+					if env != nil {
+						runs += fmt.Sprintf("%s at %v;", env[0], time.Since(began))
+					}
+					if closed {
+						break
+					}
+				}
+				result <- runs
+			}()
+			for n := range c.changes {
+				changes.set([]string{fmt.Sprint(n + 1)}, false)
+				time.Sleep(600 * time.Millisecond)
+			}
+			time.Sleep(time.Minute)
+			changes.close()
+			if got := <-result; got != c.want {
+				t.Errorf("%d changes ran %q, want %q", c.changes, got, c.want)
+			}
+		})
+	}
+}
+
+func TestWatchDebounce(t *testing.T) {
+	s := serve(t)
+	for n := range 20 {
+		put(s, "/app", fmt.Sprint(n))
+	}
+	w := start(t, "watch", "/app", "--since", "3", "--debounce", "500ms", "--exec", `echo $HOLT_ZXID`)
+	w.until("23\n")
+	if exit := w.interrupt(); exit != exitDone || w.out.String() != "23\n" {
+		t.Errorf("exit %d, %q, %q", exit, w.out.String(), w.err.String())
+	}
+	tryAll(t, []verbCase{
+		{args: "watch /app --debounce 1s", exit: exitUsage, err: "--debounce requires --exec"},
+		{args: "watch /app --debounce=-1s --exec true", exit: exitUsage, err: "cannot be negative"},
+	})
 }
 
 func TestWatchExecOnce(t *testing.T) {

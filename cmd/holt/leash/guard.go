@@ -1,3 +1,5 @@
+//go:build !windows
+
 package leash
 
 import (
@@ -15,211 +17,257 @@ import (
 	"time"
 )
 
-// lengthVariable tells the guardian how long the lease is.
-const lengthVariable = "HOLT_LEASH"
+const (
+	// settingsVariable passes the settings to the guardian. In the command's environment it holds only the ID.
+	settingsVariable = "HOLT_LEASH"
 
-// lookEvery is the least time between two looks at what does not end.
-const lookEvery = 10 * time.Millisecond
+	// The command is sent SIGTERM when 1/termDivisor of the lease is left, and SIGKILL when 1/killDivisor is left.
+	termDivisor, killDivisor = 3, 10
+	// minKillMargin is the least time that is left of the lease when the command is sent SIGKILL.
+	minKillMargin = 200 * time.Millisecond
 
-// guardian is the process between.
-type guardian struct {
-	status *os.File
-	group  int
-	length time.Duration
+	// pollInterval is how often the guardian checks for something that raises no event.
+	pollInterval = 20 * time.Millisecond
+	// idleInterval is the longest that the guardian sleeps. Timers do not run while the machine is suspended.
+	idleInterval = time.Second
+	// startupTime is how long after its start a service may still be about to install its signal handlers.
+	startupTime = 5 * time.Second
+)
 
-	until   time.Time // the lease certainly lasts until then
-	alone   bool      // nobody tells any more
-	stopped time.Time // when the command was told to end; zero before
-	ended   bool      // the command itself has
-	code    int
+// settings configure a guardian.
+type settings struct {
+	length      time.Duration // the duration of the lease, or 0 if there is none
+	grace       time.Duration // the time between SIGTERM and SIGKILL if there is no lease
+	id          string        // identifies the command's processes by their environment
+	sharedGroup bool          // whether the command stays in the holder's process group
+	keepOrphans bool
 }
 
-// Guard is all that the guardian does: it runs a command for the process that has the lease. It does not return before all has ended.
+func (s settings) String() string {
+	return fmt.Sprint(s.length, " ", s.grace, " ", s.id, " ", s.sharedGroup, " ", s.keepOrphans)
+}
+
+// parseSettings is the inverse of String. Only the first field is required.
+func parseSettings(text string) (s settings, err error) {
+	var length, grace string
+	_, _ = fmt.Sscan(text, &length, &grace, &s.id, &s.sharedGroup, &s.keepOrphans)
+	s.grace, _ = time.ParseDuration(grace)
+	if s.length, err = time.ParseDuration(length); s.length > 0 {
+		s.grace = s.length / termDivisor
+	}
+	return s, err
+}
+
+// guardian is the state of the process between the holder and the command.
+type guardian struct {
+	settings
+	status    *os.File // the pipe to the holder
+	pid       int      // the command's process ID
+	group     int      // the command's process group
+	startedAt time.Time
+
+	leaseEnd     time.Time      // the lease is certain to last until then
+	holderGone   bool           // whether the holder has exited or asked for the command to be stopped
+	terminatedAt time.Time      // when SIGTERM was sent, or zero
+	notification syscall.Signal // a signal from Process.Notify that has not been delivered yet, or 0
+	exited       bool           // whether the command itself has exited
+	result       Result
+}
+
+// Guard is the main function of the guardian. It returns when the command and all of its descendants have exited.
 func Guard(args []string) error {
-	runtime.LockOSThread()                                                                                   // the command dies with the thread that started it
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT) // they are passed on by the holder
+	s, err := parseSettings(os.Getenv(settingsVariable))
+	if err != nil || len(args) == 0 {
+		return errors.New("this subcommand is only for holt's internal use")
+	}
+	runtime.LockOSThread() // the command is killed when the thread that started it exits
+	// The holder forwards these signals, so the guardian discards them. A command that a closing terminal can reach
+	// must inherit nohup's ignored SIGHUP, which installing a handler would prevent.
+	discarded := []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGQUIT}
+	if !s.sharedGroup || !signal.Ignored(syscall.SIGHUP) {
+		discarded = append(discarded, syscall.SIGHUP)
+	}
+	signal.Notify(make(chan os.Signal, 1), discarded...)
 	control, status := os.NewFile(3, "control"), os.NewFile(4, "status")
 	syscall.CloseOnExec(3)
 	syscall.CloseOnExec(4)
-	length, err := time.ParseDuration(os.Getenv(lengthVariable))
-	if err != nil || len(args) == 0 {
-		return errors.New("this is for holt itself")
-	}
-	g := &guardian{status: status, length: length, until: time.Now().Add(length)}
-	adoptOrphans()
+	g := &guardian{settings: s, status: status, startedAt: time.Now(), leaseEnd: time.Now().Add(s.length)}
+	becomeGuardian()
 	if err := g.start(args); err != nil {
-		g.say("failed %s", err)
+		code := 126
+		if errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist) {
+			code = 127
+		}
+		g.send("failed %d %s", code, err)
 		return nil
 	}
-	g.say("started %d", g.group)
-	g.watch(lines(control), g.reap())
-	g.say("ended %d", g.code)
+	g.send("started %d", g.pid)
+	g.supervise(readLines(control), reapChildren())
+	g.send("ended %d", g.result.Status)
 	return nil
 }
 
-func (g *guardian) say(format string, args ...any) { fmt.Fprintf(g.status, format+"\n", args...) }
+func (g *guardian) send(format string, args ...any) { fmt.Fprintf(g.status, format+"\n", args...) }
 
-// start starts the command in a process group of its own. The error begins with the exit status that it comes to.
 func (g *guardian) start(args []string) error {
 	cmd := exec.Command(args[0], args[1:]...)
-	for _, v := range os.Environ() {
-		if !strings.HasPrefix(v, lengthVariable+"=") {
-			cmd.Env = append(cmd.Env, v)
-		}
-	}
+	cmd.Env = append(os.Environ(), settingsVariable+"="+g.id)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.SysProcAttr = ownGroup()
-	switch err := cmd.Start(); {
-	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("127 %w", err)
-	case err != nil:
-		return fmt.Errorf("126 %w", err)
+	cmd.SysProcAttr = commandAttributes(!g.sharedGroup)
+	if err := cmd.Start(); err != nil {
+		return err
 	}
-	g.group = cmd.Process.Pid
+	g.pid, g.group = cmd.Process.Pid, cmd.Process.Pid
+	if g.sharedGroup {
+		// The guardian must keep running when the job is suspended or killed. It leaves the session as well as the
+		// group, so that the kernel still ignores Ctrl-Z where no shell could resume the job.
+		g.group = syscall.Getpgrp()
+		_, _ = syscall.Setsid() // fails only for a group leader, which the guardian is not
+	}
 	return nil
 }
 
-// lines are what comes from the holder, until it is gone.
-func lines(control *os.File) <-chan string {
-	all := make(chan string)
+// readLines returns the holder's messages. The channel is closed when the holder closes the pipe or exits.
+func readLines(control *os.File) <-chan string {
+	lines := make(chan string)
 	go func() {
-		defer close(all)
+		defer close(lines)
 		for in := bufio.NewScanner(control); in.Scan(); {
-			all <- in.Text()
+			lines <- in.Text()
 		}
 	}()
-	return all
+	return lines
 }
 
-// death is that of one process.
-type death struct {
+// childEvent reports that a child has exited or has been stopped.
+type childEvent struct {
 	pid    int
 	status syscall.WaitStatus
 }
 
-// reap tells the ends of the command and of all orphans, until none is left.
-func (g *guardian) reap() <-chan death {
-	all := make(chan death)
+// reapChildren waits for the command and for adopted orphans. The channel is closed when no child is left.
+func reapChildren() <-chan childEvent {
+	events := make(chan childEvent)
 	go func() {
-		defer close(all)
+		defer close(events)
 		for {
-			var d death
-			pid, err := syscall.Wait4(-1, &d.status, syscall.WUNTRACED, nil)
-			switch {
-			case errors.Is(err, syscall.EINTR):
-			case err != nil:
-				return // nobody is left
-			default:
-				d.pid = pid
-				all <- d
+			var status syscall.WaitStatus
+			pid, err := syscall.Wait4(-1, &status, syscall.WUNTRACED, nil)
+			if err == nil {
+				events <- childEvent{pid, status}
+			} else if !errors.Is(err, syscall.EINTR) {
+				return
 			}
 		}
 	}()
-	return all
+	return events
 }
 
-// watch sees to it that the command has ended before the lease can be over.
-func (g *guardian) watch(told <-chan string, deaths <-chan death) {
-	for {
-		timer := time.NewTimer(max(time.Until(g.next()), lookEvery))
+// supervise is the guardian's event loop. It returns when no supervised process is left.
+func (g *guardian) supervise(messages <-chan string, children <-chan childEvent) {
+	for children != nil || !tracksDescendants && g.hasProcesses() {
 		select {
-		case line, ok := <-told:
-			if !ok {
-				told, g.alone = nil, true
-				break
-			}
-			g.hear(line)
-		case d, ok := <-deaths:
-			if !ok {
-				g.killGroup()
-				timer.Stop()
+		case line, ok := <-messages:
+			switch {
+			case !ok:
+				messages, g.holderGone = nil, true
+			case line == "detach 0":
 				return
+			default:
+				g.handleMessage(line)
 			}
-			g.note(d)
-		case <-timer.C:
+		case e, ok := <-children:
+			if !ok {
+				children = nil
+			} else if e.pid == g.pid {
+				g.handleCommandEvent(e.status)
+			}
+		case <-time.After(g.sleepTime()):
 		}
-		timer.Stop()
-		g.act()
+		if g.notification != 0 && g.notify(g.notification, time.Since(g.startedAt) >= startupTime) {
+			g.notification = 0
+		}
+		if children != nil || !tracksDescendants {
+			g.stopIfDue()
+		}
 	}
 }
 
-func (g *guardian) hear(line string) {
+func (g *guardian) handleMessage(line string) {
 	word, rest, _ := strings.Cut(line, " ")
 	n, err := strconv.Atoi(rest)
 	switch {
 	case err != nil:
 	case word == "left":
-		g.until = time.Now().Add(time.Duration(n) * time.Millisecond)
+		g.leaseEnd = time.Now().Add(time.Duration(n) * time.Millisecond)
 	case word == "signal":
-		_ = syscall.Kill(-g.group, syscall.Signal(n))
+		g.signalGroup(syscall.Signal(n))
+	case word == "notify":
+		g.notification = syscall.Signal(n)
 	}
 }
 
-func (g *guardian) note(d death) {
+func (g *guardian) handleCommandEvent(status syscall.WaitStatus) {
 	switch {
-	case d.status.Stopped() && d.pid == g.group && (d.status.StopSignal() == syscall.SIGTSTP):
-		fmt.Fprintln(os.Stderr, "holt: the command cannot be suspended, or it would lose its lock")
-		_ = syscall.Kill(-g.group, syscall.SIGCONT)
-	case d.status.Stopped() || d.pid != g.group:
-	case d.status.Signaled():
-		g.ended, g.code = true, 128+int(d.status.Signal())
-	default:
-		g.ended, g.code = true, d.status.ExitStatus()
-	}
-}
-
-// left is how long the lease lasts, by the clock that shows less: one of them stands still while the machine sleeps.
-func (g *guardian) left() time.Duration {
-	return min(time.Until(g.until), g.until.Round(0).Sub(time.Now().Round(0)))
-}
-
-// stopAt and killAt are what is left of the lease when the command is told to end, and when it is killed.
-func (g *guardian) stopAt() time.Duration { return g.length / stopPart }
-func (g *guardian) killAt() time.Duration { return max(g.length/killPart, minKill) }
-
-// next is when to look again at the latest.
-func (g *guardian) next() time.Time {
-	if g.stopped.IsZero() {
-		return g.until.Add(-g.stopAt())
-	}
-	kill := g.until.Add(-g.killAt())
-	if grace := g.stopped.Add(g.stopAt()); grace.Before(kill) {
-		kill = grace
-	}
-	return kill
-}
-
-// act ends the command, or what it left behind, as far as it is time for that.
-func (g *guardian) act() {
-	late := g.left() <= g.stopAt()
-	if g.stopped.IsZero() {
-		if !late && !g.alone && !g.ended {
-			return
+	case g.exited: // an orphan has been given the same process ID
+	case !status.Stopped():
+		g.exited, g.result = true, resultOf(status)
+		g.send("exited %d %d", g.result.Status, int(g.result.Signal))
+		if g.keepOrphans && g.hasProcesses() {
+			g.send("orphans")
 		}
-		g.stopped = time.Now()
-		if !g.ended {
-			g.say("lost")
-		}
-		g.signalAll(syscall.SIGTERM)
-		g.signalAll(syscall.SIGCONT)
+	case status.StopSignal() == syscall.SIGTSTP && !g.sharedGroup && g.length > 0:
+		// No shell knows this process group, so nothing else would resume it.
+		fmt.Fprintln(os.Stderr, "holt: the command cannot be suspended while it holds a lease")
+		g.signalGroup(syscall.SIGCONT)
 	}
-	if g.left() <= g.killAt() || time.Since(g.stopped) >= g.stopAt() {
+}
+
+func resultOf(status syscall.WaitStatus) Result {
+	if status.Signaled() {
+		return Result{Status: 128 + int(status.Signal()), Signal: status.Signal()}
+	}
+	return Result{Status: status.ExitStatus()}
+}
+
+// leaseAbove returns the time until only margin is left of the lease. It uses whichever of the monotonic clock and the
+// wall clock shows less, because the monotonic clock stands still while the machine is suspended.
+func (g *guardian) leaseAbove(margin time.Duration) time.Duration {
+	if g.length == 0 {
+		return idleInterval
+	}
+	return min(time.Until(g.leaseEnd), g.leaseEnd.Round(0).Sub(time.Now().Round(0))) - margin
+}
+
+// untilNextSignal returns the time until SIGTERM is due or, if that has been sent, until SIGKILL is due.
+func (g *guardian) untilNextSignal() time.Duration {
+	switch {
+	case !g.terminatedAt.IsZero():
+		return min(g.grace-time.Since(g.terminatedAt), g.leaseAbove(max(g.length/killDivisor, minKillMargin)))
+	case g.holderGone, g.exited && !g.keepOrphans:
+		return 0
+	}
+	return g.leaseAbove(g.grace)
+}
+
+func (g *guardian) sleepTime() time.Duration {
+	if g.notification != 0 || g.exited && !tracksDescendants {
+		return pollInterval
+	}
+	return min(max(g.untilNextSignal(), pollInterval), idleInterval)
+}
+
+// stopIfDue sends SIGTERM and SIGKILL when they are due. SIGKILL is repeated, which catches processes that were forked
+// in the meantime.
+func (g *guardian) stopIfDue() {
+	if g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
+		g.terminatedAt = time.Now()
+		if !g.exited {
+			g.send("lost")
+		}
+		g.signalAll(syscall.SIGTERM, syscall.SIGCONT)
+	}
+	if !g.terminatedAt.IsZero() && g.untilNextSignal() <= 0 {
 		g.signalAll(syscall.SIGKILL)
 	}
-}
-
-func (g *guardian) signalAll(s syscall.Signal) {
-	_ = syscall.Kill(-g.group, s)
-	for _, pid := range strays() {
-		_ = syscall.Kill(pid, s)
-	}
-}
-
-// killGroup is for where orphans are not this process's to wait for.
-func (g *guardian) killGroup() {
-	end := time.Now().Add(min(g.stopAt(), max(0, g.left()-g.killAt())))
-	for syscall.Kill(-g.group, 0) == nil && time.Now().Before(end) {
-		time.Sleep(lookEvery)
-	}
-	_ = syscall.Kill(-g.group, syscall.SIGKILL)
 }

@@ -1,138 +1,126 @@
-// Package leash runs a command for as long as a lease lasts, and ends it, with all that it started, before the lease can be over.
+// Package leash supervises a command: neither the command nor any process that it starts outlives the calling
+// process, or the lease that the caller holds.
 //
-// Between the process that has the lease and the command stands a guardian, another process of the same program. It is told again and again how long
-// the lease lasts. When it hears nothing more, because that process was stopped, killed or lost the lease, it tells the command to end and kills it in
-// time. On Linux the command dies with the guardian, and what left its process group is found as well; elsewhere the group alone is.
+// The caller, called the holder, does not start the command itself. It starts a guardian, a second process of the same
+// program, which starts the command. The holder keeps reporting how much of the lease is left. If the lease is about to
+// expire, or the holder exits or is killed, the guardian sends SIGTERM to the command and its descendants, and SIGKILL
+// after a grace period.
 //
-// From the holder to the guardian go lines like "left 29000" (milliseconds) and "signal 15", and back "started 4711", the group, "lost", "failed why" and
-// "ended 0", with the exit status as a shell tells it.
+// On Linux the guardian adopts orphans, so it finds descendants in any process group or session. That lets a command
+// which is started from a terminal stay in the holder's process group, where job control treats it like any other part
+// of the job. On other Unix systems the command always gets its own process group, and only that group is supervised.
+// On Windows there is no guardian, and only the command itself is stopped.
+//
+// The two processes exchange lines over a pair of pipes. A holder may start the guardian of a newer release, so
+// messages may be added but must keep their meaning. The holder sends:
+//
+//	left MS      the lease lasts for at least MS more milliseconds
+//	signal N     send signal N to the command's process group
+//	notify N     send signal N to the processes that handle it
+//	detach 0     exit, and leave the orphans of a finished command running
+//
+// The guardian sends:
+//
+//	started PID     the command is running
+//	failed N TEXT   the command could not be started; N is 126 or 127
+//	lost            the guardian has begun to stop the command
+//	exited N SIG    the command has exited with status N, from signal SIG if that is not 0
+//	orphans         the command left processes behind, and they may keep running
+//	ended N         the command and all of its descendants have exited
 package leash
 
 import (
-	"bufio"
-	"errors"
-	"fmt"
+	"io"
 	"os"
-	"os/exec"
-	"strconv"
-	"strings"
 	"syscall"
 	"time"
 )
 
-const (
-	// tellEvery is how often the guardian is told how long the lease lasts.
-	tellEvery = 100 * time.Millisecond
-	// killPart and stopPart say what is left of a lease when the command is killed, and when it is told to end.
-	killPart, stopPart = 10, 3
-	// minKill is the least time that is left when it is killed.
-	minKill = 200 * time.Millisecond
-)
-
-// Command is what to run.
+// Command describes a command to supervise.
 type Command struct {
 	Args []string
 	Env  []string
-	// Guardian is how this program is started to call Guard.
+	// Guardian is the command line that makes this program call Guard.
 	Guardian []string
-	// Left is how long the lease certainly lasts, and Length how long when it was just renewed.
+
+	// Stdin, Stdout and Stderr are the command's standard streams. A nil stream is the holder's own.
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+
+	// Left returns how long the lease is certain to last, and Length is its duration just after a renewal. The command
+	// is sent SIGTERM when a third of Length is left, and SIGKILL when a tenth is left. A nil Left means no lease.
 	Left   func() time.Duration
 	Length time.Duration
-	// Signals are passed on to the command.
+	// Grace is the time between SIGTERM and SIGKILL for a command without a lease.
+	Grace time.Duration
+
+	// Signals are forwarded to the command, except those that were sent to a process group that it shares.
 	Signals <-chan os.Signal
+	// OwnGroup gives the command its own process group even if there is a terminal.
+	OwnGroup bool
+	// KeepOrphans lets the processes that the command leaves behind run until Process.Stop is called or the holder
+	// exits, or for good after Process.Detach. By default they are stopped as soon as the command exits.
+	KeepOrphans bool
 }
 
-// Result is how a command ended.
+// Result describes how a command exited.
 type Result struct {
-	Status int  // 128 and more if a signal ended it
-	Lost   bool // whether it was told to end because the lease might have been over
+	Status int            // the exit status, or 128 plus the number of the signal that killed the command
+	Signal syscall.Signal // the signal that killed the command, or 0
+	Lost   bool           // whether the command was stopped because the lease might have expired
 }
 
-// NotRun is the error of a command that could not be started.
+// NotRun is the error for a command that could not be started.
 type NotRun struct {
-	Status int // 126 if it is no program, 127 if it is not there
+	Status int // 126 if the file is not executable, 127 if it was not found
 	Why    string
 }
 
 func (e *NotRun) Error() string { return e.Why }
 
-// errGuardian is what happened to a command whose guardian is gone.
-var errGuardian = errors.New("the guardian of the command was killed, and the command with it")
-
-// Run runs a command until it and all that it started have ended.
+// Run runs a command and waits until it and all of its descendants have exited.
 func Run(c *Command) (Result, error) {
-	in, control, err := os.Pipe()
+	p, err := Start(c)
 	if err != nil {
 		return Result{}, err
 	}
-	defer control.Close()
-	status, out, err := os.Pipe()
-	if err != nil {
-		in.Close()
-		return Result{}, err
-	}
-	defer status.Close()
-	guardian := exec.Command(c.Guardian[0], append(c.Guardian[1:], c.Args...)...)
-	guardian.Env = append(c.Env, lengthVariable+"="+c.Length.String())
-	guardian.Stdin, guardian.Stdout, guardian.Stderr = os.Stdin, os.Stdout, os.Stderr
-	guardian.ExtraFiles = []*os.File{in, out}
-	guardian.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // what a terminal sends comes here alone, and is passed on
-	err = guardian.Start()
-	in.Close()
-	out.Close()
-	if err != nil {
-		return Result{}, err
-	}
-	ended := make(chan struct{})
-	go c.tell(control, ended)
-	r, group, err := read(status)
-	close(ended)
-	if errors.Is(err, errGuardian) && group > 0 {
-		_ = syscall.Kill(-group, syscall.SIGKILL)
-	}
-	_ = guardian.Wait() // how it ended was in what it said
-	return r, err
+	defer p.Stop()
+	return p.Wait()
 }
 
-// tell tells the guardian all there is to know until the command has ended. That nobody reads it is found by read.
-func (c *Command) tell(control *os.File, ended <-chan struct{}) {
-	every := time.NewTicker(tellEvery)
-	defer every.Stop()
-	for {
-		fmt.Fprintf(control, "left %d\n", c.Left().Milliseconds())
-		select {
-		case s := <-c.Signals:
-			if n, ok := s.(syscall.Signal); ok {
-				fmt.Fprintf(control, "signal %d\n", int(n))
-			}
-		case <-every.C:
-		case <-ended:
-			return
-		}
-	}
+// outcome is the part of Process that is the same on every system.
+type outcome struct {
+	exited chan struct{} // closed when result and err are set
+	done   chan struct{} // closed when no supervised process is left
+	result Result
+	err    error
 }
 
-// read reads what the guardian says to its end.
-func read(status *os.File) (r Result, group int, err error) {
-	terminal := &foreground{}
-	defer terminal.back()
-	for lines := bufio.NewScanner(status); lines.Scan(); {
-		word, rest, _ := strings.Cut(lines.Text(), " ")
-		n, _ := strconv.Atoi(rest)
-		switch word {
-		case "started":
-			group = n
-			terminal.give(group)
-		case "lost":
-			r.Lost = true
-		case "failed":
-			code, why, _ := strings.Cut(rest, " ")
-			n, _ := strconv.Atoi(code)
-			return r, group, &NotRun{Status: n, Why: why}
-		case "ended":
-			r.Status = n
-			return r, group, nil
-		}
+func newOutcome() outcome { return outcome{exited: make(chan struct{}), done: make(chan struct{})} }
+
+// Exited returns a channel that is closed when Wait would no longer block.
+func (o *outcome) Exited() <-chan struct{} { return o.exited }
+
+// Done returns a channel that is closed when the command and all of its descendants have exited.
+func (o *outcome) Done() <-chan struct{} { return o.done }
+
+// Wait waits for the command to exit and, unless KeepOrphans is set, for all of its descendants.
+func (o *outcome) Wait() (Result, error) {
+	<-o.exited
+	return o.result, o.err
+}
+
+// streams returns the command's standard streams with the defaults filled in.
+func (c *Command) streams() (stdin io.Reader, stdout, stderr io.Writer) {
+	stdin, stdout, stderr = c.Stdin, c.Stdout, c.Stderr
+	if stdin == nil {
+		stdin = os.Stdin
 	}
-	return r, group, errGuardian
+	if stdout == nil {
+		stdout = os.Stdout
+	}
+	if stderr == nil {
+		stderr = os.Stderr
+	}
+	return stdin, stdout, stderr
 }

@@ -1,34 +1,104 @@
+//go:build !windows
+
 package leash
 
 import (
+	"io"
 	"os"
+	"os/exec"
 	"os/signal"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// foreground lends the terminal to the command, which could not read from it otherwise.
-type foreground struct{ lent bool }
+// witnessTimeout bounds the wait for a witness, which does not reply while it is stopped.
+const witnessTimeout = time.Second
 
-func (f *foreground) give(group int) {
-	own, err := unix.IoctlGetInt(int(os.Stdin.Fd()), unix.TIOCGPGRP)
+// foregroundGroup returns the foreground process group of the controlling terminal, if there is one.
+func foregroundGroup() (group int, ok bool) {
+	fd, err := unix.Open("/dev/tty", unix.O_RDONLY|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return 0, false
+	}
+	defer unix.Close(fd)
+	group, err = unix.IoctlGetInt(fd, unix.TIOCGPGRP)
+	return group, err == nil
+}
+
+func hasTerminal() bool {
+	_, ok := foregroundGroup()
+	return ok
+}
+
+// InForeground reports whether this process belongs to the foreground job of a terminal, which is the job that
+// receives Ctrl-C.
+func InForeground() bool {
+	group, ok := foregroundGroup()
+	return ok && group == syscall.Getpgrp()
+}
+
+// lendTerminal makes a process group the foreground job if standard input is a terminal and this process is in the
+// foreground. It returns a function that takes the terminal back.
+func lendTerminal(group int) (restore func()) {
+	fd := int(os.Stdin.Fd())
+	own, err := unix.IoctlGetInt(fd, unix.TIOCGPGRP)
 	if err != nil || own != syscall.Getpgrp() {
-		return // no terminal, or somebody else's turn
+		return func() {}
 	}
-	signal.Ignore(syscall.SIGTTOU) // or taking it back would stop this process
-	f.lent = true
-	f.set(group)
-	_ = syscall.Kill(-group, syscall.SIGCONT) // it may have asked for the terminal before it had it
+	signal.Ignore(syscall.SIGTTOU) // otherwise taking the terminal back would stop this process
+	_ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, group)
+	_ = syscall.Kill(-group, syscall.SIGCONT) // the command may have tried to read the terminal already
+	return func() { _ = unix.IoctlSetPointerInt(fd, unix.TIOCSPGRP, own) }
 }
 
-// back takes the terminal back.
-func (f *foreground) back() {
-	if f.lent {
-		f.set(syscall.Getpgrp())
+// A witness finds out whether a signal was sent to the holder alone or to its whole process group, as Ctrl-C is. A
+// command in the same group has then received it already, and many programs treat a second signal as an order to quit
+// without cleaning up.
+//
+// Go does not reveal the sender of a signal. The witness is therefore a small process in the group that echoes lines
+// and exits on any forwarded signal. A pending signal is handled before the next line, so a reply proves that the
+// witness was not signalled. If no witness is running, every signal is forwarded.
+type witness struct {
+	cmd     *exec.Cmd
+	request io.WriteCloser
+	reply   io.ReadCloser
+}
+
+func (w *witness) start() {
+	cmd := exec.Command("/bin/sh", "-c", "trap exit HUP INT QUIT TERM; while read -r line; do echo; done")
+	cmd.Env = []string{}
+	var err error
+	if w.request, err = cmd.StdinPipe(); err != nil {
+		return
+	}
+	if w.reply, err = cmd.StdoutPipe(); err == nil && cmd.Start() == nil {
+		w.cmd = cmd
 	}
 }
 
-func (f *foreground) set(group int) {
-	_ = unix.IoctlSetPointerInt(int(os.Stdin.Fd()), unix.TIOCSPGRP, group)
+func (w *witness) stop() {
+	if w.cmd != nil {
+		_ = w.cmd.Process.Kill()
+		_ = w.cmd.Wait()
+		w.cmd = nil
+	}
+}
+
+// groupWasSignalled reports whether the process group has received a signal since the previous call.
+func (w *witness) groupWasSignalled() bool {
+	if w.cmd == nil {
+		return false
+	}
+	if f, ok := w.reply.(*os.File); ok {
+		_ = f.SetReadDeadline(time.Now().Add(witnessTimeout))
+	}
+	_, _ = io.WriteString(w.request, "\n") // if the witness has exited, the read reports it
+	_, err := w.reply.Read(make([]byte, 1))
+	if err != nil {
+		w.stop()
+		w.start()
+	}
+	return err == io.EOF
 }

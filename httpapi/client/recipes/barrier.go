@@ -8,44 +8,44 @@ import (
 	"holt/httpapi/client"
 )
 
-// lookAgain is how long one look at a znode lasts.
-const lookAgain = 5 * time.Minute
+// awaitTimeout bounds one wait for a change to the barrier's znode.
+const awaitTimeout = 5 * time.Minute
 
-// Barrier holds up everybody who comes to it for as long as its znode exists.
+// Barrier blocks every client that waits at it for as long as its znode exists.
 type Barrier struct {
 	client *client.Client
 	path   string
 }
 
-// NewBarrier is the one at a path.
+// NewBarrier returns the barrier at a path.
 func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{c, path} }
 
-// Raise makes the barrier, with its parents. It may be there already.
+// Raise creates the barrier and any missing parents. It succeeds if the barrier is already raised.
 func (b *Barrier) Raise(ctx context.Context) error {
 	_, err := b.client.CreateAs(ctx, b.path, nil, client.Making{Parents: true})
-	return unless(err, client.NodeExists)
+	return ignoreCode(err, client.NodeExists)
 }
 
-// Lift takes it away and lets all through. It may be gone already.
+// Lift removes the barrier and releases its waiters. It succeeds if the barrier is not raised.
 func (b *Barrier) Lift(ctx context.Context) error {
 	_, err := b.client.Delete(ctx, b.path, client.Any())
-	return unless(err, client.NoNode)
+	return ignoreCode(err, client.NoNode)
 }
 
-// Wait waits until there is no barrier.
+// Wait blocks until the barrier is lifted.
 func (b *Barrier) Wait(ctx context.Context) error {
 	z, err := b.client.Get(ctx, b.path, client.Linearizable)
 	for err == nil {
 		tag := z.Tag
-		for z, err = b.client.Await(ctx, b.path, tag, lookAgain); errors.Is(err, client.NotModified); {
-			z, err = b.client.Await(ctx, b.path, tag, lookAgain)
+		for z, err = b.client.Await(ctx, b.path, tag, awaitTimeout); errors.Is(err, client.NotModified); {
+			z, err = b.client.Await(ctx, b.path, tag, awaitTimeout)
 		}
 	}
-	return unless(err, client.NoNode)
+	return ignoreCode(err, client.NoNode)
 }
 
-// unless is err, unless it is what was wanted.
-func unless(err error, wanted client.Code) error {
+// ignoreCode returns err, or nil if err has the given code.
+func ignoreCode(err error, wanted client.Code) error {
 	if errors.Is(err, wanted) {
 		return nil
 	}

@@ -11,39 +11,40 @@ import (
 	"holt/httpapi/client"
 )
 
-// followAgain is how long a Copy waits before it asks again after a refusal.
-const followAgain = time.Second
+// rewatchInterval is the pause before a Copy opens its watch again after an error.
+const rewatchInterval = time.Second
 
-// Copy is a znode and all below it, kept up to date. While no member can be reached it stays as it was.
+// Copy is an up-to-date local copy of a subtree. It keeps its last state while the cluster is unreachable.
 type Copy struct {
-	end     context.CancelFunc
-	stopped chan struct{}
-	tell    func(*Copy) // called behind each change; nil: nobody
+	end      context.CancelFunc
+	stopped  chan struct{}
+	onChange func(*Copy) // called after each change, unless nil
 
 	mu      sync.RWMutex // guards the fields below
-	known   tree         // as of zxid; replaced as a whole when something may have been missed
+	znodes  tree         // the state at zxid; replaced entirely if changes may have been missed
 	zxid    uint64
 	changed chan struct{} // closed at the next change
 	err     error
 }
 
-// tree is what is known of each znode, by path.
-type tree map[string]*known
+// tree maps paths to znodes.
+type tree map[string]*copiedZnode
 
-type known struct {
+type copiedZnode struct {
 	data     []byte
 	children map[string]bool
 }
 
-// Follow reads a znode and all below it, and keeps the copy up to date until Close. It returns once all is read; the znode need not exist.
+// Follow reads a subtree and keeps the copy up to date until Close. It returns once the whole subtree has been read.
+// The znode does not have to exist.
 func Follow(ctx context.Context, c *client.Client, path string) (*Copy, error) {
 	return follow(ctx, c, client.WatchOptions{Paths: []string{path}, Recursive: true}, nil)
 }
 
-func follow(ctx context.Context, c *client.Client, want client.WatchOptions, tell func(*Copy)) (*Copy, error) {
+func follow(ctx context.Context, c *client.Client, want client.WatchOptions, onChange func(*Copy)) (*Copy, error) {
 	want.Initial, want.Data = true, true
 	following, end := context.WithCancel(context.WithoutCancel(ctx))
-	f := &Copy{end: end, stopped: make(chan struct{}), tell: tell, changed: make(chan struct{})}
+	f := &Copy{end: end, stopped: make(chan struct{}), onChange: onChange, changed: make(chan struct{})}
 	first := f.Changed()
 	go f.run(following, c, want)
 	select {
@@ -59,56 +60,56 @@ func follow(ctx context.Context, c *client.Client, want client.WatchOptions, tel
 	return f, nil
 }
 
-// Get is the data of a znode, which must not be changed; ok says whether there is one.
+// Get returns a znode's data, which must not be modified, and reports whether the znode exists.
 func (f *Copy) Get(path string) (data []byte, ok bool) {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	n := f.known[path]
+	n := f.znodes[path]
 	if n == nil {
 		return nil, false
 	}
 	return n.data, true
 }
 
-// Children are the names of a znode's children, sorted.
+// Children returns the sorted names of a znode's children.
 func (f *Copy) Children(path string) []string {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
-	n := f.known[path]
+	n := f.znodes[path]
 	if n == nil {
 		return nil
 	}
 	return slices.Sorted(maps.Keys(n.children))
 }
 
-// Zxid is that of the last change.
+// Zxid returns the zxid of the last change.
 func (f *Copy) Zxid() uint64 {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.zxid
 }
 
-// Changed is closed when something has changed since this call.
+// Changed returns a channel that is closed at the next change.
 func (f *Copy) Changed() <-chan struct{} {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.changed
 }
 
-// Err says why the copy is not kept up to date at present, where a member refuses; nil otherwise.
+// Err returns the error that currently prevents updates, such as a denied permission, or nil.
 func (f *Copy) Err() error {
 	f.mu.RLock()
 	defer f.mu.RUnlock()
 	return f.err
 }
 
-// Close ends it. What it knew stays readable.
+// Close stops following changes. The last state remains readable.
 func (f *Copy) Close() {
 	f.end()
 	<-f.stopped
 }
 
-// run follows, and begins anew where that ends.
+// run watches the subtree, and starts over whenever the watch fails.
 func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptions) {
 	defer close(f.stopped)
 	for ctx.Err() == nil {
@@ -121,29 +122,30 @@ func (f *Copy) run(ctx context.Context, c *client.Client, want client.WatchOptio
 				f.failed(err)
 				break
 			}
-			next = f.take(next, &m)
+			next = f.handle(next, &m)
 		}
 		select {
-		case <-time.After(followAgain):
+		case <-time.After(rewatchInterval):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// take takes a message. next is what comes in the place of all that is known, nil while that is not needed.
-func (f *Copy) take(next tree, m *client.Message) tree {
+// handle applies a message. next collects the state that will replace the copy, and is nil while no state is being
+// read. handle returns the new value of next.
+func (f *Copy) handle(next tree, m *client.Message) tree {
 	switch {
 	case m.Kind == client.Reset:
 		return tree{}
 	case m.Kind == client.State && next != nil:
 		next.set(m.Znode.Path, m.Data)
 	case m.Kind == client.Open && next != nil:
-		f.change(m.Zxid, func() { f.known, f.err = next, nil })
+		f.change(m.Zxid, func() { f.znodes, f.err = next, nil })
 		return nil
 	case m.Kind == client.Changed:
 		f.change(m.Zxid, func() {
 			for i := range m.Events {
-				f.known.apply(&m.Events[i])
+				f.znodes.apply(&m.Events[i])
 			}
 		})
 	}
@@ -152,14 +154,14 @@ func (f *Copy) take(next tree, m *client.Message) tree {
 
 func (f *Copy) failed(err error) { f.change(f.Zxid(), func() { f.err = err }) }
 
-// change changes what is known, and tells whoever waits for that.
+// change calls do to update the copy and then notifies waiters.
 func (f *Copy) change(zxid uint64, do func()) {
 	f.mu.Lock()
 	do()
 	f.zxid = zxid
 	f.mu.Unlock()
-	if f.tell != nil {
-		f.tell(f)
+	if f.onChange != nil {
+		f.onChange(f)
 	}
 	f.mu.Lock()
 	close(f.changed)
@@ -171,7 +173,7 @@ func (t tree) apply(e *client.Event) {
 	switch e.Type {
 	case "NodeCreated", "NodeDataChanged":
 		if e.Superseded && t[e.Path] != nil {
-			return // the change that took its place follows
+			return // the change that superseded this one follows
 		}
 		t.set(e.Path, e.Data)
 	case "NodeDeleted":
@@ -185,7 +187,7 @@ func (t tree) apply(e *client.Event) {
 func (t tree) set(path string, data []byte) {
 	n := t[path]
 	if n == nil {
-		n = &known{children: map[string]bool{}}
+		n = &copiedZnode{children: map[string]bool{}}
 		t[path] = n
 		if parent := t[parentOf(path)]; parent != nil && path != "/" {
 			parent.children[nameOf(path)] = true

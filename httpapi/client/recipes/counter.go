@@ -11,22 +11,23 @@ import (
 	"holt/httpapi/client"
 )
 
-// Counter is a number that many programs add to. It is the data of a znode, in decimal digits.
+// Counter is a number that many programs can add to. It is stored in a znode as decimal text.
 type Counter struct {
 	client *client.Client
 	path   string
 }
 
-// NewCounter is the one at a path. A znode that does not exist counts as 0, and is made with its parents.
+// NewCounter returns the counter at a path. A missing znode counts as 0, and Add creates it with its parents.
 func NewCounter(c *client.Client, path string) *Counter { return &Counter{c, path} }
 
-// Value is the number, with all that was added before this call.
+// Value returns the current value, which includes every addition that completed before the call.
 func (n *Counter) Value(ctx context.Context) (int64, error) {
 	v, _, err := n.read(ctx, client.Linearizable)
 	return v, err
 }
 
-// Add adds to the number and gives the new one. It is added once, whatever breaks. With client.OutcomeUnknown it may or may not have been.
+// Add adds delta and returns the new value. Retries never add it twice. If the error is client.OutcomeUnknown, delta
+// may or may not have been added.
 func (n *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 	for {
 		was, tag, err := n.read(ctx, client.Local)
@@ -34,7 +35,7 @@ func (n *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 		case err != nil:
 			return 0, err
 		case delta > 0 && was > math.MaxInt64-delta, delta < 0 && was < math.MinInt64-delta:
-			return 0, fmt.Errorf("%s: %d and %d are too much for a counter", n.path, was, delta)
+			return 0, fmt.Errorf("%s: adding %d to %d would overflow the counter", n.path, delta, was)
 		}
 		if text := strconv.AppendInt(nil, was+delta, 10); tag == "" {
 			_, err = n.client.CreateAs(ctx, n.path, text, client.Making{Parents: true})
@@ -45,13 +46,13 @@ func (n *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 		case err == nil:
 			return was + delta, nil
 		case errors.Is(err, client.BadVersion), errors.Is(err, client.NodeExists), errors.Is(err, client.NoNode):
-			continue // somebody was quicker
+			continue // another client wrote first
 		}
 		return 0, err
 	}
 }
 
-// read gives the number, and the tag of the znode, "" where there is none.
+// read returns the value and the znode's ETag, which is empty if the znode does not exist.
 func (n *Counter) read(ctx context.Context, how client.Consistency) (v int64, tag string, err error) {
 	z, err := n.client.Get(ctx, n.path, how)
 	if errors.Is(err, client.NoNode) {
@@ -62,7 +63,7 @@ func (n *Counter) read(ctx context.Context, how client.Consistency) (v int64, ta
 	}
 	v, err = strconv.ParseInt(strings.TrimSpace(string(z.Data)), 10, 64)
 	if err != nil {
-		return 0, "", fmt.Errorf("%s holds no number: %w", n.path, err)
+		return 0, "", fmt.Errorf("%s does not contain a number: %w", n.path, err)
 	}
 	return v, z.Tag, nil
 }

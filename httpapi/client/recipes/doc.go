@@ -1,6 +1,7 @@
-// Package recipes has what programs that work together need besides locks and elections, which are methods of client.Session: a copy of a
-// tree, a value and a list of members that stay up to date, a counter, barriers and a queue.
+// Package recipes implements common coordination patterns: an up-to-date copy of a subtree, a configuration value,
+// group membership, a counter, barriers and a queue. Locks and elections are methods of client.Session.
 //
-// Each is a few znodes that every client can read and write; how they lie in the tree is said at each type. What is kept up to date keeps
-// what it knew last while no member can be reached. A call that waits ends with its context.
+// Each recipe consists of ordinary znodes that any client can read and write, and each type documents its layout. Types
+// that follow changes keep their last known state while the cluster is unreachable. A call that blocks returns when its
+// context is done.
 package recipes

@@ -13,7 +13,7 @@ import (
 	"holt/httpapi/client/recipes"
 )
 
-// dial gives each example a cluster of its own and a session. A program has its members' addresses instead.
+// dial gives each example its own cluster and a session. A real program passes the addresses of its members instead.
 func dial(ctx context.Context) (holt *client.Client, session *client.Session, done func()) {
 	cluster := clienttest.New()
 	holt, err := client.New(client.Config{Endpoints: []string{cluster.URL}})
@@ -29,7 +29,7 @@ func dial(ctx context.Context) (holt *client.Client, session *client.Session, do
 	}
 }
 
-// Each job is done at least once: one that is not Done within a minute is given to somebody else.
+// Each job is processed at least once. A job that is not done within a minute is given to another worker.
 func ExampleQueue() {
 	ctx := context.Background()
 	_, session, done := dial(ctx)
@@ -71,7 +71,7 @@ func ExampleCounter() {
 	// Output: 3 <nil>
 }
 
-// A service is in the list for as long as its session lives. An outage of holt takes none out of it.
+// A service is listed for as long as its session is alive. An outage of holt does not remove it from a client's list.
 func ExampleMembers() {
 	ctx := context.Background()
 	holt, session, done := dial(ctx)
@@ -93,7 +93,7 @@ func ExampleMembers() {
 
 type settings struct{ Colour string }
 
-// The configuration is always the newest that can be read.
+// The value is always the latest configuration that could be parsed.
 func ExampleValue() {
 	ctx := context.Background()
 	holt, _, done := dial(ctx)
@@ -119,7 +119,7 @@ func ExampleValue() {
 	// Output: green
 }
 
-// Whoever comes waits until the barrier is lifted.
+// Clients wait until the barrier is lifted.
 func ExampleBarrier() {
 	ctx := context.Background()
 	holt, _, done := dial(ctx)
@@ -144,7 +144,7 @@ func ExampleBarrier() {
 	// through
 }
 
-// Nobody begins before all three are there, and nobody goes on before all have finished.
+// No participant starts before all three have arrived, and none continues before all have finished.
 func ExampleDoubleBarrier() {
 	ctx := context.Background()
 	holt, _, done := dial(ctx)

@@ -8,14 +8,14 @@ import (
 	"holt/httpapi/client"
 )
 
-// Member is one of a group: a service that others find by its data, say.
+// Member is a member of a group, such as a server whose data is its address.
 type Member struct {
 	Name string
-	Data []byte // must not be changed
+	Data []byte // must not be modified
 }
 
-// Join makes a session's owner a member of the group at a path, for as long as the session lives. The path is made if it is missing. A member
-// of that name from another session, such as that of this program before its restart, is replaced.
+// Join adds a member to the group at a path for as long as the session is alive. It creates the path if necessary. It
+// replaces a member of the same name from another session, such as this program's session before a restart.
 func Join(ctx context.Context, s *client.Session, path string, m Member) error {
 	c, at := s.Client(), strings.TrimSuffix(path, "/")+"/"+m.Name
 	for {
@@ -33,13 +33,15 @@ func Join(ctx context.Context, s *client.Session, path string, m Member) error {
 	}
 }
 
-// Members are those of a group. While no member of holt can be reached they stay as they were: an outage of holt takes no service away.
+// Members is an up-to-date list of a group's members. It keeps its last state while the cluster is unreachable, so an
+// outage of holt does not remove any service.
 type Members struct {
 	copy *Copy
 	path string
 }
 
-// FollowMembers reads who is in the group at a path, and keeps that up to date until Close. The path need not exist.
+// FollowMembers reads the members of the group at a path and keeps the list up to date until Close. The path does not
+// have to exist.
 func FollowMembers(ctx context.Context, c *client.Client, path string) (*Members, error) {
 	f, err := Follow(ctx, c, path)
 	if err != nil {
@@ -48,7 +50,7 @@ func FollowMembers(ctx context.Context, c *client.Client, path string) (*Members
 	return &Members{f, path}, nil
 }
 
-// List is who is there, sorted by name.
+// List returns the members, sorted by name.
 func (m *Members) List() []Member {
 	names := m.copy.Children(m.path)
 	list := make([]Member, 0, len(names))
@@ -60,8 +62,8 @@ func (m *Members) List() []Member {
 	return list
 }
 
-// Changed is closed when somebody has come, gone or changed since this call.
+// Changed returns a channel that is closed when a member next joins, leaves or changes its data.
 func (m *Members) Changed() <-chan struct{} { return m.copy.Changed() }
 
-// Close ends it. The list stays as it was.
+// Close stops following changes. The list keeps its last state.
 func (m *Members) Close() { m.copy.Close() }

@@ -1,95 +1,103 @@
 package recipes
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
 	"holt/httpapi/client"
-	"holt/httpapi/wire"
 )
 
 const (
-	item  = "item-"  // begins the name of what is in a queue
-	taken = "/taken" // below an item while somebody works on it
-	line  = "/line"  // the lock that those stand at who wait for an item
-	// itemPage is how many items are looked at at once.
-	itemPage = 100
+	itemPrefix    = "item-"  // begins the name of every item
+	claimSuffix   = "/taken" // the child of an item that is claimed or held back
+	waitersSuffix = "/line"  // the lock at which workers wait for an item
+	// itemPageSize is how many items are listed per request.
+	itemPageSize = 100
 )
 
-// Queue hands out each of its items to one of those who take them, in about the order in which they came.
+// Queue delivers each item to one worker, roughly in the order in which the items were added.
 //
-// An item is a znode item-NNNNNNNNNN below the path. Who works on one has a znode below it that goes by itself when the time for it is over: then the
-// next one gets the item. Those who wait for an item stand in line, so that a new one wakes only the first.
+// An item is a znode named item-NNNNNNNNNN below the queue's path. A worker claims it by creating the child "taken" with
+// a TTL. When that child expires, the item becomes available again. Idle workers wait at the lock "line", so a new item
+// wakes only the first of them. The version of an item's znode counts its earlier attempts.
 type Queue struct {
-	// Try has Take and TakeOnce give ErrEmpty where they would wait.
+	// Try makes Take and TakeOnce return ErrEmpty instead of waiting.
 	Try bool
 
 	session *client.Session
 	path    string
 }
 
-// NewQueue is the one at a path, for this session.
+// NewQueue returns the queue at a path, to be used through the given session.
 func NewQueue(s *client.Session, path string) *Queue {
 	return &Queue{session: s, path: strings.TrimSuffix(path, "/")}
 }
 
-// Item is something that was in a queue.
-type Item struct {
-	Path string
-	Data []byte
-
-	queue *Queue
-	claim string // the tag of the znode that makes it this taker's
-}
-
-// ErrTaken says that the time for an item was over, and that somebody else may work on it, or has.
-var ErrTaken = errors.New("the time for this item was over")
-
-// ErrEmpty says that there is no item that nobody works on.
+// ErrEmpty means that the queue has no item that is available.
 var ErrEmpty = errors.New("the queue is empty")
 
-// Put adds an item at the end and gives its path. It is added once, whatever breaks.
+// Put adds an item to the end of the queue and returns its path. Retries never add it twice.
 func (q *Queue) Put(ctx context.Context, data []byte) (string, error) {
 	return Put(ctx, q.session.Client(), q.path, data)
 }
 
-// Put is Queue.Put for who has no session, and needs none.
+// Put is like Queue.Put but does not need a session.
 func Put(ctx context.Context, c *client.Client, path string, data []byte) (string, error) {
 	how := client.Making{Mode: client.PersistentSequential, Parents: true}
-	w, err := c.CreateAs(ctx, strings.TrimSuffix(path, "/")+"/"+item, data, how)
+	w, err := c.CreateAs(ctx, strings.TrimSuffix(path, "/")+"/"+itemPrefix, data, how)
 	if err != nil {
 		return "", err
 	}
 	return w.Path, nil
 }
 
-// Take waits for an item and takes it for some time. Within that it has to be Done, or somebody else gets it, too: each item is worked on at least
-// once.
+// Take waits for an item and claims it for the given time. Unless Item.Done or Item.Extend is called within that time,
+// another worker can take the item, so each item is processed at least once.
 func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 	return q.take(ctx, func(i *Item) error {
-		ctx := context.WithoutCancel(ctx) // an item that is taken half way would be nobody's for that time
-		w, err := q.session.Client().CreateAs(ctx, i.Path+taken, nil, client.Making{Mode: client.PersistentWithTTL, TTL: within})
+		// If this were cancelled halfway, the item would be blocked until the claim expires.
+		ctx, c := context.WithoutCancel(ctx), q.session.Client()
+		w, err := c.CreateAs(ctx, i.Path+claimSuffix, nil, client.Making{Mode: client.PersistentWithTTL, TTL: within})
 		if err != nil {
 			return err
 		}
-		i.claim = w.Tag
-		z, err := q.session.Client().Get(ctx, i.Path, client.Local)
+		i.claimTag = w.Tag
+		z, err := c.Get(ctx, i.Path, client.Local)
 		if err != nil {
 			return err
 		}
 		i.Data = z.Data
+		i.Attempt = countAttempt(ctx, c, z)
 		return nil
 	})
 }
 
-// TakeOnce waits for an item and removes it: each is worked on at most once, and not at all if its taker dies.
+// countAttempt returns the number of the attempt for an item that has just been claimed. From the second attempt on, it
+// rewrites the item to increase its version. Counting at the start includes attempts whose worker crashed.
+func countAttempt(ctx context.Context, c *client.Client, item *client.Znode) int {
+	if item.Stat.Cversion <= 1 { // this claim is the first child that the item has had
+		return 1
+	}
+	// An attempt changes the item's children at most four times. That gives a lower bound for workers without
+	// permission to write the item.
+	const maxChildChanges = 4
+	earlier := max(1, item.Stat.Cversion/maxChildChanges)
+	if w, err := c.Put(ctx, item.Path, item.Data, client.Tag(item.Tag)); err == nil {
+		earlier = max(earlier, w.Stat.Version)
+	}
+	return int(earlier) + 1
+}
+
+// TakeOnce waits for an item and removes it. Each item is processed at most once, and is lost if its worker dies.
 func (q *Queue) TakeOnce(ctx context.Context) (*Item, error) {
 	return q.take(ctx, func(i *Item) error {
-		ctx := context.WithoutCancel(ctx) // an item that is removed half way would be lost
+		ctx := context.WithoutCancel(ctx) // if this were cancelled halfway, the item would be lost
 		z, err := q.session.Client().Get(ctx, i.Path, client.Local)
 		if err != nil {
 			return err
@@ -100,72 +108,43 @@ func (q *Queue) TakeOnce(ctx context.Context) (*Item, error) {
 	})
 }
 
-// Done removes the item from its queue. ErrTaken if the time for it was over: then it is not removed.
-func (i *Item) Done(ctx context.Context) error {
-	_, err := i.queue.session.Client().Txn(ctx, []wire.Op{
-		client.DeleteOp(i.Path+taken, client.Tag(i.claim)), client.DeleteOp(i.Path, client.Any()),
-	})
-	return i.mine(err)
+// isConflict reports whether a request failed because another worker changed the item first.
+func isConflict(err error) bool {
+	return errors.Is(err, client.NoNode) || errors.Is(err, client.NodeExists) || errors.Is(err, client.BadVersion) ||
+		errors.Is(err, client.NotEmpty)
 }
 
-// Extend begins the time for the item anew.
-func (i *Item) Extend(ctx context.Context) error {
-	w, err := i.queue.session.Client().Put(ctx, i.Path+taken, nil, client.Tag(i.claim))
-	if err == nil {
-		i.claim = w.Tag
-	}
-	return i.mine(err)
-}
-
-// Return lets somebody else have the item at once.
-func (i *Item) Return(ctx context.Context) error {
-	_, err := i.queue.session.Client().Delete(ctx, i.Path+taken, client.Tag(i.claim))
-	return i.mine(err)
-}
-
-func (i *Item) mine(err error) error {
-	if lost(err) {
-		return fmt.Errorf("%s: %w", i.Path, ErrTaken)
-	}
-	return err
-}
-
-// lost says whether somebody else was quicker.
-func lost(err error) bool {
-	return errors.Is(err, client.NoNode) || errors.Is(err, client.NodeExists) || errors.Is(err, client.BadVersion) || errors.Is(err, client.NotEmpty)
-}
-
-// take gives the first item that claim gets, and waits where there is none.
+// take returns the first item for which claim succeeds, and waits if there is none.
 func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error) {
-	i, _, err := q.first(ctx, claim)
+	i, _, err := q.claimFirst(ctx, claim)
 	if i != nil || err != nil {
 		return i, err
 	}
 	if q.Try {
 		return nil, fmt.Errorf("%s: %w", q.path, ErrEmpty)
 	}
-	turn, err := q.session.Lock(ctx, q.path+line, client.LockOptions{})
+	turn, err := q.session.Lock(ctx, q.path+waitersSuffix, client.LockOptions{})
 	if err != nil {
-		return nil, err
+		return nil, cmp.Or(q.session.Err(), err) // once the session is lost, the outcome of the request no longer matters
 	}
 	defer func() { _ = turn.Unlock(context.WithoutCancel(ctx)) }()
 	for {
-		i, zxid, err := q.first(ctx, claim)
+		i, zxid, err := q.claimFirst(ctx, claim)
 		if i != nil || err != nil {
 			return i, err
 		}
-		if err := q.wait(ctx, turn.Context(), zxid); err != nil {
+		if err := q.awaitItem(ctx, turn.Context(), zxid); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// first gives the first item that claim gets; nil, and the zxid at which there was none, if all are taken.
-func (q *Queue) first(ctx context.Context, claim func(*Item) error) (*Item, uint64, error) {
-	want := client.ChildrenQuery{Prefix: item, WithStat: true, Limit: itemPage}
-	zxid, lostTo := uint64(0), 0
+// claimFirst returns the first item for which claim succeeds. If there is none, it returns the zxid at which it looked.
+func (q *Queue) claimFirst(ctx context.Context, claim func(*Item) error) (*Item, uint64, error) {
+	query := client.ChildrenQuery{Prefix: itemPrefix, WithStat: true, Limit: itemPageSize}
+	zxid, conflicts := uint64(0), 0
 	for {
-		page, err := q.session.Client().Children(ctx, q.path, want)
+		page, err := q.session.Client().Children(ctx, q.path, query)
 		switch {
 		case errors.Is(err, client.NoNode):
 			return nil, q.session.Client().Zxid(), nil
@@ -174,15 +153,10 @@ func (q *Queue) first(ctx context.Context, claim func(*Item) error) (*Item, uint
 		case zxid == 0:
 			zxid = page.Zxid
 		}
-		free := page.Children[:0:0]
-		for _, child := range page.Children {
-			if child.Stat.NumChildren == 0 {
-				free = append(free, child)
-			}
-		}
+		free := slices.DeleteFunc(page.Children, func(c client.Child) bool { return c.Stat.NumChildren > 0 })
 		for len(free) > 0 {
-			// Those who were not quick enough spread out, or they would meet again at the next item.
-			n := rand.IntN(min(len(free), 1+2*lostTo))
+			// Workers that lost a race spread out, so that they do not collide again at the next item.
+			n := rand.IntN(min(len(free), 1+2*conflicts))
 			i := &Item{Path: q.path + "/" + free[n].Name, queue: q}
 			if ctx.Err() != nil {
 				return nil, 0, context.Cause(ctx)
@@ -190,24 +164,25 @@ func (q *Queue) first(ctx context.Context, claim func(*Item) error) (*Item, uint
 			switch err := claim(i); {
 			case err == nil:
 				return i, 0, nil
-			case !lost(err):
+			case !isConflict(err):
 				return nil, 0, err
 			}
-			lostTo++
-			free = append(free[:n], free[n+1:]...)
+			conflicts++
+			free = slices.Delete(free, n, n+1)
 		}
-		if want.After = page.Next; page.Next == "" {
+		if query.After = page.Next; page.Next == "" {
 			return nil, zxid, nil
 		}
 	}
 }
 
-// wait waits until an item may be free that was not at a zxid, or the turn is over.
-func (q *Queue) wait(ctx, turn context.Context, since uint64) error {
+// awaitItem waits until an item may have become available after the given zxid, or until the turn is lost.
+func (q *Queue) awaitItem(ctx, turn context.Context, since uint64) error {
 	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	defer context.AfterFunc(turn, func() { cancel(context.Cause(turn)) })()
-	want := client.WatchOptions{Paths: []string{q.path}, Recursive: true, Since: &since}
-	for m, err := range q.session.Client().Watch(ctx, want) {
+	options := client.WatchOptions{Paths: []string{q.path}, Recursive: true, Since: &since}
+	for m, err := range q.session.Client().Watch(ctx, options) {
 		if err != nil {
 			return err
 		}
@@ -215,8 +190,9 @@ func (q *Queue) wait(ctx, turn context.Context, since uint64) error {
 			return nil
 		}
 		for _, e := range m.Events {
-			name, below, _ := strings.Cut(strings.TrimPrefix(e.Path, q.path+"/"), "/")
-			if strings.HasPrefix(name, item) && (e.Type == "NodeCreated" && below == "" || e.Type == "NodeDeleted" && below != "") {
+			name, child, _ := strings.Cut(strings.TrimPrefix(e.Path, q.path+"/"), "/")
+			added, released := e.Type == "NodeCreated" && child == "", e.Type == "NodeDeleted" && child != ""
+			if strings.HasPrefix(name, itemPrefix) && (added || released) {
 				return nil
 			}
 		}

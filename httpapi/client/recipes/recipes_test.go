@@ -19,7 +19,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// cluster is one for a test, with a client.
+// cluster starts a server for a test and returns it with a client.
 func cluster(t *testing.T) (*clienttest.Server, *client.Client) {
 	t.Helper()
 	s := clienttest.New()
@@ -42,8 +42,8 @@ func session(t *testing.T, c *client.Client) *client.Session {
 	return s
 }
 
-// within is a context that a test cannot hang on.
-func within(t *testing.T) context.Context {
+// testContext returns a context with a timeout, so that a test cannot hang.
+func testContext(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -57,8 +57,8 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// until waits for changes until the condition holds.
-func until(ctx context.Context, t *testing.T, changed func() <-chan struct{}, holds func() bool) {
+// awaitCondition waits for changes until the condition holds.
+func awaitCondition(ctx context.Context, t *testing.T, changed func() <-chan struct{}, holds func() bool) {
 	t.Helper()
 	for {
 		next := changed()
@@ -68,15 +68,15 @@ func until(ctx context.Context, t *testing.T, changed func() <-chan struct{}, ho
 		select {
 		case <-next:
 		case <-ctx.Done():
-			t.Fatal("it never came to that")
+			t.Fatal("the condition never held")
 		}
 	}
 }
 
-// Known of counters: one whose answer is lost is added twice; one that is deleted and made again has an old version.
-func TestACounterAddsOnceThoughAnswersAreLost(t *testing.T) {
+// An addition whose response is lost must not be applied twice.
+func TestCounterAddsOnceWhenResponsesAreLost(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	n := NewCounter(c, "/made/with/parents")
 	var adders sync.WaitGroup
 	for range 4 {
@@ -95,9 +95,9 @@ func TestACounterAddsOnceThoughAnswersAreLost(t *testing.T) {
 	}
 }
 
-func TestACounterRefusesWhatIsNoNumber(t *testing.T) {
+func TestCounterRejectsInvalidDataAndOverflow(t *testing.T) {
 	_, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	for data, add := range map[string]int64{"many": 1, strconv.Itoa(math.MaxInt64): 1, strconv.Itoa(math.MinInt64): -1} {
 		_, err := c.Put(ctx, "/n", []byte(data), client.Any())
 		must(t, err)
@@ -110,10 +110,10 @@ func TestACounterRefusesWhatIsNoNumber(t *testing.T) {
 	}
 }
 
-// Known of caches: events are lost while the connection is, and an outage empties the list of services.
-func TestWhatIsFollowedStaysThroughAnOutageAndMissesNothing(t *testing.T) {
+// A cache must not miss events while it is disconnected, and an outage must not empty the list of services.
+func TestMembersSurviveAnOutageAndMissNothing(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	owner := session(t, c)
 	must(t, Join(ctx, owner, "/services", Member{"a", []byte("1")}))
 	members, err := FollowMembers(ctx, c, "/services")
@@ -128,18 +128,18 @@ func TestWhatIsFollowedStaysThroughAnOutageAndMissesNothing(t *testing.T) {
 		t.Errorf("during the outage: %+v", l)
 	}
 	s.Before(nil)
-	until(ctx, t, members.Changed, func() bool {
+	awaitCondition(ctx, t, members.Changed, func() bool {
 		l := members.List()
 		return len(l) == 2 && string(l[0].Data) == "3" && string(l[1].Data) == "2"
 	})
 	must(t, owner.Close(ctx))
-	until(ctx, t, members.Changed, func() bool { return len(members.List()) == 1 })
+	awaitCondition(ctx, t, members.Changed, func() bool { return len(members.List()) == 1 })
 }
 
-// Known of discovery: the znode of a former session blocks the new one, and takes it away when it ends.
-func TestAMemberThatComesBackReplacesItself(t *testing.T) {
+// The znode of an earlier session must neither block a new member nor remove it when that session ends.
+func TestJoinReplacesAnEarlierSession(t *testing.T) {
 	_, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	before, after := session(t, c), session(t, c)
 	must(t, Join(ctx, before, "/services", Member{"a", []byte("old")}))
 	must(t, Join(ctx, after, "/services", Member{"a", []byte("new")}))
@@ -149,36 +149,36 @@ func TestAMemberThatComesBackReplacesItself(t *testing.T) {
 	}
 }
 
-func TestACopyIsTheTree(t *testing.T) {
+func TestCopyFollowsTheTree(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	f, err := Follow(ctx, c, "/app")
 	must(t, err)
 	if _, ok := f.Get("/app"); ok || f.Children("/app") != nil {
-		t.Error("there is something where nothing is")
+		t.Error("the copy contains a znode that does not exist")
 	}
 	for _, p := range []string{"/app", "/app/b", "/app/a", "/app/a/x"} {
 		s.Apply(znode.CreateOp(znode.MustPath(p), "of "+p, znode.Persistent))
 	}
 	s.Apply(znode.DeleteOp(znode.MustPath("/app/b")))
 	last := s.State().Zxid
-	until(ctx, t, f.Changed, func() bool { return f.Zxid() >= uint64(last) })
+	awaitCondition(ctx, t, f.Changed, func() bool { return f.Zxid() >= uint64(last) })
 	data, ok := f.Get("/app/a/x")
 	if string(data) != "of /app/a/x" || !ok || !slices.Equal(f.Children("/app"), []string{"a"}) || !slices.Equal(f.Children("/app/a"), []string{"x"}) {
 		t.Errorf("%q, %v, %v", data, f.Children("/app"), f.Children("/app/a"))
 	}
 	f.Close()
 	if _, ok := f.Get("/app/a"); !ok || f.Err() != nil {
-		t.Error("it is gone with the end")
+		t.Error("the copy is not readable after Close")
 	}
 	if _, err := Follow(ctx, c, "no path"); err == nil {
-		t.Error("no path is followed")
+		t.Error("an invalid path was accepted")
 	}
 }
 
-func TestAValueThatCannotBeReadChangesNothing(t *testing.T) {
+func TestValueIgnoresInvalidData(t *testing.T) {
 	_, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	read := func(data []byte) (int, error) { return strconv.Atoi(string(data)) }
 	if _, err := FollowValue(ctx, c, "/limit", read); !errors.Is(err, client.NoNode) {
 		t.Error(err)
@@ -190,25 +190,25 @@ func TestAValueThatCannotBeReadChangesNothing(t *testing.T) {
 	defer v.Close()
 	_, err = c.Put(ctx, "/limit", []byte("many"), client.Any())
 	must(t, err)
-	until(ctx, t, v.Changed, func() bool { return v.Err() != nil })
+	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() != nil })
 	if v.Get() != 1 {
 		t.Error(v.Get())
 	}
 	_, err = c.Put(ctx, "/limit", []byte("2"), client.Any())
 	must(t, err)
-	until(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 2 })
-	// Known of caches: a znode that is made again begins at version 0, and is taken for an older one.
+	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 2 })
+	// A znode that is created again starts at version 0, and must not be mistaken for older data.
 	_, err = c.Delete(ctx, "/limit", client.Any())
 	must(t, err)
 	_, err = c.Create(ctx, "/limit", []byte("3"), client.Persistent)
 	must(t, err)
-	until(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 3 })
+	awaitCondition(ctx, t, v.Changed, func() bool { return v.Err() == nil && v.Get() == 3 })
 }
 
-// Known of barriers: a change of the data lets waiters through.
+// A change to the barrier's data must not release its waiters.
 func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	b := NewBarrier(c, "/the/barrier")
 	must(t, b.Wait(ctx))
 	must(t, b.Raise(ctx))
@@ -233,7 +233,7 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	}
 	select {
 	case err := <-through:
-		t.Fatal("through, though it is there", err)
+		t.Fatal("Wait returned while the barrier was raised:", err)
 	default:
 	}
 	must(t, b.Lift(ctx))
@@ -241,41 +241,41 @@ func TestABarrierHoldsUntilItIsLifted(t *testing.T) {
 	must(t, b.Lift(ctx))
 }
 
-// Known of double barriers: the last to come dies before it says so; the next round finds what the first left; who is quick enters again while others
-// still leave.
-func TestADoubleBarrierIsUsedAgainAndAgain(t *testing.T) {
+// A round must not be confused by what the previous one left behind, or by a fast participant that enters again while
+// others are still leaving.
+func TestDoubleBarrierIsReusable(t *testing.T) {
 	_, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	const size, rounds = 4, 5
 	var entered, left [rounds]atomic.Int32
-	var crew sync.WaitGroup
+	var workers sync.WaitGroup
 	for range size {
 		s := session(t, c)
-		crew.Go(func() {
+		workers.Go(func() {
 			b := NewDoubleBarrier(s, "/step", size)
 			for i := range rounds {
 				entered[i].Add(1)
 				if err := b.Enter(ctx); err != nil || entered[i].Load() != size {
-					t.Errorf("in with %d: %v", entered[i].Load(), err)
+					t.Errorf("entered with %d participants: %v", entered[i].Load(), err)
 					return
 				}
 				left[i].Add(1)
 				if err := b.Leave(ctx); err != nil || left[i].Load() != size {
-					t.Errorf("out with %d: %v", left[i].Load(), err)
+					t.Errorf("left with %d participants: %v", left[i].Load(), err)
 					return
 				}
 			}
 		})
 	}
-	crew.Wait()
+	workers.Wait()
 	if err := NewDoubleBarrier(session(t, c), "/step", size).Leave(ctx); err == nil {
-		t.Error("one left that was never in")
+		t.Error("Leave succeeded without Enter")
 	}
 }
 
-func TestWhoDiesInADoubleBarrierHoldsNobodyUp(t *testing.T) {
+func TestDeadParticipantDoesNotBlockADoubleBarrier(t *testing.T) {
 	_, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	a, b := session(t, c), session(t, c)
 	inA, inB := NewDoubleBarrier(a, "/step", 2), NewDoubleBarrier(b, "/step", 2)
 	both := make(chan error, 1)
@@ -289,7 +289,7 @@ func TestWhoDiesInADoubleBarrierHoldsNobodyUp(t *testing.T) {
 	short, cancel := context.WithCancel(ctx)
 	go func() { both <- inA.Enter(short) }()
 	for {
-		if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: entrant}); err == nil && len(page.Children) == 1 {
+		if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: participantPrefix}); err == nil && len(page.Children) == 1 {
 			break
 		}
 	}
@@ -297,22 +297,22 @@ func TestWhoDiesInADoubleBarrierHoldsNobodyUp(t *testing.T) {
 	if err := <-both; !errors.Is(err, context.Canceled) {
 		t.Error(err)
 	}
-	if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: entrant}); err != nil || len(page.Children) != 0 {
-		t.Errorf("who gave up is still in: %+v, %v", page, err)
+	if page, err := c.Children(ctx, "/step", client.ChildrenQuery{Prefix: participantPrefix}); err != nil || len(page.Children) != 0 {
+		t.Errorf("a participant that gave up is still registered: %+v, %v", page, err)
 	}
 }
 
-// Known of queues: an item is lost with the answer to its removal, or with its taker; one that is put again is there twice.
+// Lost responses must neither lose an item nor add it twice.
 func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	const items, takers = 60, 6
 	var mu sync.Mutex
 	got := map[string]int{}
-	var crew sync.WaitGroup
+	var workers sync.WaitGroup
 	for n := range takers {
 		q := NewQueue(session(t, c), "/jobs")
-		crew.Go(func() {
+		workers.Go(func() {
 			for {
 				i, err := take(ctx, q, n%2 == 0)
 				if err != nil {
@@ -340,7 +340,7 @@ func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
 		_, err := q.Put(ctx, []byte(data))
 		must(t, err)
 	}
-	crew.Wait()
+	workers.Wait()
 	if len(got) != items {
 		t.Errorf("%d of %d came", len(got), items)
 	}
@@ -351,7 +351,7 @@ func TestAQueueGivesEachItemToOneOfMany(t *testing.T) {
 	}
 }
 
-// take takes an item and is done with it.
+// take takes an item and marks it as done.
 func take(ctx context.Context, q *Queue, once bool) (*Item, error) {
 	if once {
 		return q.TakeOnce(ctx)
@@ -363,9 +363,9 @@ func take(ctx context.Context, q *Queue, once bool) (*Item, error) {
 	return i, i.Done(ctx)
 }
 
-func TestAnItemWhoseTimeIsOverIsSomebodyElses(t *testing.T) {
+func TestExpiredClaimPassesTheItemOn(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	slow, quick := NewQueue(session(t, c), "/jobs/"), NewQueue(session(t, c), "/jobs")
 	_, err := slow.Put(ctx, []byte("sweep"))
 	must(t, err)
@@ -380,7 +380,7 @@ func TestAnItemWhoseTimeIsOverIsSomebodyElses(t *testing.T) {
 		}
 		second <- i
 	}()
-	s.Apply(znode.DeleteOp(znode.MustPath(first.Path + taken))) // as the leader does in time
+	s.Apply(znode.DeleteOp(znode.MustPath(first.Path + claimSuffix))) // as the leader does when the TTL expires
 	i := <-second
 	if i == nil || i.Path != first.Path || string(i.Data) != "sweep" {
 		t.Fatalf("%+v", i)
@@ -396,10 +396,10 @@ func TestAnItemWhoseTimeIsOverIsSomebodyElses(t *testing.T) {
 	must(t, i.Done(ctx))
 }
 
-// Known of queues: each item wakes everybody who waits.
-func TestANewItemWakesOneOfThoseWhoWait(t *testing.T) {
+// A new item must not wake every waiter.
+func TestNewItemWakesOneWaiter(t *testing.T) {
 	s, c := cluster(t)
-	ctx := within(t)
+	ctx := testContext(t)
 	const waiting = 20
 	got := make(chan string, waiting)
 	for range waiting {
@@ -433,15 +433,15 @@ func TestANewItemWakesOneOfThoseWhoWait(t *testing.T) {
 	if data := <-got; data != "one" {
 		t.Error(data)
 	}
-	for watching() == before { // the next in line
+	for watching() == before { // the next waiter
 		time.Sleep(time.Millisecond)
 	}
 	if n := watching() - before; n != 1 {
-		t.Errorf("%d looked again", n)
+		t.Errorf("%d waiters were woken", n)
 	}
 }
 
-// Known of queues: who gives up waiting at the moment an item comes has removed it, and does not know.
+// A worker that gives up just as an item arrives must not remove the item without knowing it.
 func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 	s, c := cluster(t)
 	q := NewQueue(session(t, c), "/jobs")
@@ -449,12 +449,12 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 		"at most once":  q.TakeOnce,
 		"at least once": func(ctx context.Context) (*Item, error) { return q.Take(ctx, time.Hour) },
 	} {
-		if _, err := Put(within(t), c, "/jobs", []byte(what)); err != nil {
+		if _, err := Put(testContext(t), c, "/jobs", []byte(what)); err != nil {
 			t.Fatal(err)
 		}
-		ctx, giveUp := context.WithCancel(within(t))
+		ctx, giveUp := context.WithCancel(testContext(t))
 		s.Before(func(_ http.ResponseWriter, r *http.Request) {
-			if r.Method == http.MethodDelete || strings.HasSuffix(r.URL.Path, taken) {
+			if r.Method == http.MethodDelete || strings.HasSuffix(r.URL.Path, claimSuffix) {
 				giveUp()
 			}
 		})
@@ -465,7 +465,7 @@ func TestAnItemIsNotLostWhenItsTakerGivesUp(t *testing.T) {
 		}
 	}
 	q.Try = true
-	if i, err := q.TakeOnce(within(t)); !errors.Is(err, ErrEmpty) {
+	if i, err := q.TakeOnce(testContext(t)); !errors.Is(err, ErrEmpty) {
 		t.Errorf("%+v, %v from an empty queue", i, err)
 	}
 }

@@ -6,158 +6,194 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strconv"
 	"strings"
 
 	"holt/httpapi/client"
 )
 
 const (
-	entrant = "in-"   // begins the name of a znode that stands for who entered
-	opened  = "ready" // the znode that changes when enough are there
+	participantPrefix = "in-"   // begins the name of a participant's znode
+	sizeSeparator     = "-of-"  // precedes the barrier's size in that name
+	readyName         = "ready" // the znode that changes when enough participants have arrived
 )
 
-// DoubleBarrier has so many begin together, and end together. It can be used again and again, also while the last of one round are still
-// leaving.
+// ErrSizeMismatch means that other participants are using the double barrier with a different size.
+var ErrSizeMismatch = errors.New("all participants of a barrier must use the same size")
+
+// DoubleBarrier makes a number of participants start together and finish together. It is reusable, even while the last
+// participants of the previous round are still leaving.
 //
-// Who enters has an ephemeral znode in-… below the path. As soon as enough are there that came after the last change of the znode
-// ready, it changes again: that lets in all who came before. So nobody is left behind when one of them dies at that moment.
+// Each participant has an ephemeral znode named in-ID-of-SIZE below the path. When enough participants have arrived
+// since the znode "ready" last changed, one of them writes the size to it. That admits every participant that arrived
+// before the write, so the others are not left waiting if one of them dies at that moment.
 type DoubleBarrier struct {
 	session *client.Session
 	path    string
 	size    int
 
-	own   string // this session's znode; "": not in
-	round uint64 // the zxid that let it in
+	ownPath    string // this participant's znode, or "" if it has not entered
+	admittedAt uint64 // the zxid that admitted this participant
 }
 
-// NewDoubleBarrier is the one at a path, for this session, and for size sessions together. It is for one goroutine.
+// NewDoubleBarrier returns the barrier at a path for size participants, of which the session is one. The result is not
+// safe for concurrent use.
 func NewDoubleBarrier(s *client.Session, path string, size int) *DoubleBarrier {
 	return &DoubleBarrier{session: s, path: strings.TrimSuffix(path, "/"), size: size}
 }
 
-// Enter waits until as many are there as the barrier's size. If it fails this session is not in.
+// Enter waits until all participants have arrived. It returns ErrSizeMismatch if those that are already at the barrier
+// use a different size. After an error, the caller is not a participant.
 func (b *DoubleBarrier) Enter(ctx context.Context) error {
-	b.own = b.path + "/" + entrant + rand.Text()
-	// Not cancelled half way: whether this session is in has to be known.
-	in, err := b.session.Client().CreateAs(context.WithoutCancel(ctx), b.own, nil, client.Making{Mode: client.Ephemeral, Parents: true})
-	if err != nil {
-		_ = b.leave(context.WithoutCancel(ctx))
-		return err
+	b.ownPath = b.path + "/" + participantPrefix + rand.Text() + sizeSeparator + strconv.Itoa(b.size)
+	// The request is not cancelled halfway, because its outcome must be known.
+	own, err := b.session.Client().CreateAs(context.WithoutCancel(ctx), b.ownPath, nil, client.Making{Mode: client.Ephemeral, Parents: true})
+	if err == nil {
+		err = b.watchUntil(ctx, func(s *barrierState) (bool, error) { return b.tryAdmit(ctx, s, own.Stat.Czxid) })
 	}
-	err = b.until(ctx, func(r *round) (bool, error) {
-		if r.opened > in.Stat.Czxid {
-			b.round = r.opened
-			return true, nil
-		}
-		if r.count(r.opened, math.MaxUint64) < b.size {
-			return false, nil
-		}
-		return false, b.open(ctx, r.opened)
-	})
 	if err != nil {
-		_ = b.leave(context.WithoutCancel(ctx))
+		_ = b.withdraw(context.WithoutCancel(ctx))
 	}
 	return err
 }
 
-// Leave waits until all who entered together have left, or died.
+// tryAdmit reports whether the participant that arrived at the given zxid has been admitted. If enough participants are
+// waiting, it opens the barrier.
+func (b *DoubleBarrier) tryAdmit(ctx context.Context, s *barrierState, arrived uint64) (bool, error) {
+	admitted, size := s.openedAt > arrived, s.oldestSize()
+	if admitted {
+		size = s.openedSize
+	}
+	switch {
+	case size != 0 && size != b.size:
+		return false, fmt.Errorf("%s is in use with size %d, not %d: %w", b.path, size, b.size, ErrSizeMismatch)
+	case admitted:
+		b.admittedAt = s.openedAt
+		return true, nil
+	case s.count(b.size, s.openedAt, math.MaxUint64) < b.size:
+		return false, nil
+	}
+	return false, b.open(ctx, s.openedAt)
+}
+
+// Leave waits until all participants that entered together have left or died.
 func (b *DoubleBarrier) Leave(ctx context.Context) error {
-	if b.own == "" {
-		return fmt.Errorf("%s: left without having entered", b.path)
+	if b.ownPath == "" {
+		return fmt.Errorf("%s: cannot leave a barrier without entering it", b.path)
 	}
-	if err := b.leave(ctx); err != nil {
+	if err := b.withdraw(ctx); err != nil {
 		return err
 	}
-	return b.until(ctx, func(r *round) (bool, error) { return r.count(0, b.round) == 0, nil })
+	return b.watchUntil(ctx, func(s *barrierState) (bool, error) { return s.count(b.size, 0, b.admittedAt) == 0, nil })
 }
 
-func (b *DoubleBarrier) leave(ctx context.Context) error {
-	_, err := b.session.Client().Delete(ctx, b.own, client.Any())
-	if err = unless(err, client.NoNode); err == nil {
-		b.own = ""
+// withdraw deletes this participant's znode.
+func (b *DoubleBarrier) withdraw(ctx context.Context) error {
+	_, err := b.session.Client().Delete(ctx, b.ownPath, client.Any())
+	if err = ignoreCode(err, client.NoNode); err == nil {
+		b.ownPath = ""
 	}
 	return err
 }
 
-// open lets in all who are there, unless somebody has since the zxid last.
-func (b *DoubleBarrier) open(ctx context.Context, last uint64) error {
-	c, as := b.session.Client(), client.CreateOnly()
-	z, err := c.Get(ctx, b.path+"/"+opened, client.Local)
+// open admits all waiting participants, unless the barrier has been opened again since the zxid lastOpened.
+func (b *DoubleBarrier) open(ctx context.Context, lastOpened uint64) error {
+	c, precondition := b.session.Client(), client.CreateOnly()
+	z, err := c.Get(ctx, b.path+"/"+readyName, client.Local)
 	switch {
 	case errors.Is(err, client.NoNode):
 	case err != nil:
 		return err
-	case z.Stat.Mzxid != last:
+	case z.Stat.Mzxid != lastOpened:
 		return nil
 	default:
-		as = client.Tag(z.Tag)
+		precondition = client.Tag(z.Tag)
 	}
-	_, err = c.Put(ctx, b.path+"/"+opened, nil, as)
-	return unless(unless(err, client.BadVersion), client.NodeExists)
+	_, err = c.Put(ctx, b.path+"/"+readyName, []byte(strconv.Itoa(b.size)), precondition)
+	return ignoreCode(ignoreCode(err, client.BadVersion), client.NodeExists)
 }
 
-// until follows who is there until done says that it is.
-func (b *DoubleBarrier) until(ctx context.Context, done func(*round) (bool, error)) error {
-	r := &round{prefix: b.path + "/"}
-	for m, err := range b.session.Client().Watch(ctx, client.WatchOptions{Paths: []string{b.path}, Recursive: true, Initial: true}) {
+// watchUntil follows the barrier's state until done returns true or an error.
+func (b *DoubleBarrier) watchUntil(ctx context.Context, done func(*barrierState) (bool, error)) error {
+	s := &barrierState{prefix: b.path + "/"}
+	options := client.WatchOptions{Paths: []string{b.path}, Recursive: true, Initial: true, Data: true}
+	for m, err := range b.session.Client().Watch(ctx, options) {
 		if err != nil {
 			return err
 		}
-		if !r.take(&m) {
+		if !s.apply(&m) {
 			continue
 		}
-		if is, err := done(r); is || err != nil {
+		if ok, err := done(s); ok || err != nil {
 			return err
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// round is who is there, and when the barrier opened last.
-type round struct {
-	prefix  string
-	opened  uint64            // 0: never
-	there   map[string]uint64 // the zxid that each came at
-	reading bool
+// barrierState is the state of a double barrier. A size of 0 means that the client which wrote the znode gave none.
+type barrierState struct {
+	prefix       string
+	openedAt     uint64 // the zxid at which the barrier last opened, or 0
+	openedSize   int    // the size with which it last opened
+	participants map[string]participant
+	loading      bool // whether the initial state is still being read
 }
 
-// take takes a message, and says whether all is known behind it.
-func (r *round) take(m *client.Message) bool {
-	if r.there == nil || m.Kind == client.Reset {
-		r.there, r.opened, r.reading = map[string]uint64{}, 0, true
+type participant struct {
+	arrivedAt uint64
+	size      int
+}
+
+// apply updates the state from a message and reports whether the state is complete.
+func (s *barrierState) apply(m *client.Message) bool {
+	if s.participants == nil || m.Kind == client.Reset {
+		*s = barrierState{prefix: s.prefix, participants: map[string]participant{}, loading: true}
 	}
 	switch m.Kind {
 	case client.State:
-		name := strings.TrimPrefix(m.Znode.Path, r.prefix)
-		r.set(name, m.Znode.Stat.Czxid, m.Znode.Stat.Mzxid)
+		s.set(m.Znode.Path, m.Data, m.Znode.Stat.Czxid, m.Znode.Stat.Mzxid)
 	case client.Open:
-		r.reading = false
+		s.loading = false
 	case client.Changed:
 		for _, e := range m.Events {
-			name := strings.TrimPrefix(e.Path, r.prefix)
 			if e.Type == "NodeDeleted" {
-				delete(r.there, name)
-				continue
+				delete(s.participants, e.Path)
+			} else {
+				s.set(e.Path, e.Data, m.Zxid, m.Zxid)
 			}
-			r.set(name, m.Zxid, m.Zxid)
 		}
 	}
-	return !r.reading
+	return !s.loading
 }
 
-func (r *round) set(name string, created, changed uint64) {
-	switch {
-	case name == opened:
-		r.opened = changed
-	case strings.HasPrefix(name, entrant):
-		r.there[name] = created
+func (s *barrierState) set(path string, data []byte, czxid, mzxid uint64) {
+	switch name := strings.TrimPrefix(path, s.prefix); {
+	case name == readyName:
+		s.openedAt = mzxid
+		s.openedSize, _ = strconv.Atoi(string(data))
+	case strings.HasPrefix(name, participantPrefix):
+		_, suffix, _ := strings.Cut(name, sizeSeparator)
+		size, _ := strconv.Atoi(suffix)
+		s.participants[path] = participant{czxid, size}
 	}
 }
 
-// count is how many are there who came behind one zxid and before another.
-func (r *round) count(behind, before uint64) (n int) {
-	for _, zxid := range r.there {
-		if zxid > behind && zxid < before {
+// oldestSize returns the size given by the participant that arrived first. It is the one that all others must match.
+func (s *barrierState) oldestSize() int {
+	oldest := participant{arrivedAt: math.MaxUint64}
+	for _, p := range s.participants {
+		if p.size != 0 && p.arrivedAt < oldest.arrivedAt {
+			oldest = p
+		}
+	}
+	return oldest.size
+}
+
+// count returns the number of participants with the given size that arrived between two zxids.
+func (s *barrierState) count(size int, after, before uint64) (n int) {
+	for _, p := range s.participants {
+		if (p.size == size || p.size == 0) && p.arrivedAt > after && p.arrivedAt < before {
 			n++
 		}
 	}

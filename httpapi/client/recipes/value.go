@@ -8,28 +8,29 @@ import (
 	"holt/httpapi/client"
 )
 
-// Value is what the data of a znode means, such as a configuration, always as it is now. Data that cannot be read as one changes nothing, and
-// neither does the end of the znode.
+// Value is the parsed data of a znode, such as a configuration, kept up to date. It keeps its last value if the data
+// cannot be parsed or the znode is deleted.
 type Value[T any] struct {
 	copy *Copy
-	last atomic.Pointer[reading[T]]
+	last atomic.Pointer[parsedValue[T]]
 }
 
-type reading[T any] struct {
+type parsedValue[T any] struct {
 	value T
-	err   error // why newer data is not used
+	err   error // why the latest data was rejected
 }
 
-// FollowValue reads a value and keeps it up to date until Close. NoNode if there is no such znode.
+// FollowValue parses a znode's data with read and keeps the value up to date until Close. It returns client.NoNode if
+// the znode does not exist.
 func FollowValue[T any](ctx context.Context, c *client.Client, path string, read func([]byte) (T, error)) (*Value[T], error) {
 	v := &Value[T]{}
-	v.last.Store(&reading[T]{err: fmt.Errorf("%s: %w", path, client.NoNode)})
+	v.last.Store(&parsedValue[T]{err: fmt.Errorf("%s: %w", path, client.NoNode)})
 	followed, err := follow(ctx, c, client.WatchOptions{Paths: []string{path}}, func(f *Copy) {
 		data, ok := f.Get(path)
 		if !ok {
 			return
 		}
-		now := &reading[T]{}
+		now := &parsedValue[T]{}
 		if now.value, now.err = read(data); now.err != nil {
 			now.value, now.err = v.Get(), fmt.Errorf("%s: %w", path, now.err)
 		}
@@ -46,14 +47,14 @@ func FollowValue[T any](ctx context.Context, c *client.Client, path string, read
 	return v, nil
 }
 
-// Get is the value. It costs nothing: nobody is asked.
+// Get returns the current value without contacting the cluster.
 func (v *Value[T]) Get() T { return v.last.Load().value }
 
-// Err says why the newest data is not used, if it cannot be read.
+// Err returns the error from parsing the latest data, or nil if Get reflects that data.
 func (v *Value[T]) Err() error { return v.last.Load().err }
 
-// Changed is closed when the data has changed since this call.
+// Changed returns a channel that is closed when the data next changes.
 func (v *Value[T]) Changed() <-chan struct{} { return v.copy.Changed() }
 
-// Close ends it. The value stays as it was.
+// Close stops following changes. Get keeps returning the last value.
 func (v *Value[T]) Close() { v.copy.Close() }

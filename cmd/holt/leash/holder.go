@@ -1,0 +1,222 @@
+//go:build !windows
+
+package leash
+
+import (
+	"bufio"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+const (
+	// reportInterval is how often the holder tells the guardian how much of the lease is left.
+	reportInterval = 100 * time.Millisecond
+	// outputDelay bounds the wait for an output pipe to close after the guardian has exited.
+	outputDelay = 5 * time.Second
+)
+
+var errGuardianKilled = errors.New("the process that supervised the command was killed, so the command was killed too")
+
+// Process is a command that has been started.
+type Process struct {
+	outcome
+	command  Command
+	settings settings
+	guardian *exec.Cmd
+	control  *os.File // the pipe to the guardian; closing it stops the command
+	pid      int      // the command's process ID, or 0 before it has started
+	stopping atomic.Bool
+}
+
+// Start starts a command and returns once it is running. The error is a *NotRun if the command could not be executed.
+func Start(c *Command) (*Process, error) {
+	p := &Process{outcome: newOutcome(), command: *c}
+	p.settings = settings{grace: c.Grace, id: rand.Text(), keepOrphans: c.KeepOrphans,
+		sharedGroup: tracksDescendants && !c.OwnGroup && hasTerminal()}
+	if c.Left != nil {
+		p.settings.length = c.Length
+	}
+	status, err := p.startGuardian()
+	if err != nil {
+		return nil, err
+	}
+	started := make(chan struct{})
+	go p.supervise(status, started)
+	select {
+	case <-started:
+	case <-p.done:
+		if p.pid == 0 && p.err != nil {
+			return nil, p.err
+		}
+	}
+	return p, nil
+}
+
+// Stop sends SIGTERM to the command and its descendants, and SIGKILL after the grace period. It returns when all of
+// them have exited. It may be called more than once.
+func (p *Process) Stop() {
+	p.stopping.Store(true)
+	_ = p.control.Close()
+	<-p.done
+}
+
+// Detach waits for the command to exit and then stops supervising the processes that it left behind.
+func (p *Process) Detach() {
+	<-p.exited
+	p.send("detach", 0)
+	<-p.done
+}
+
+// Notify sends a signal that asks a service to do something, such as to reload its configuration. On Linux the signal
+// is sent to the outermost processes that handle it, so that neither a shell around the service nor the service's
+// workers die from it. On other systems it is sent to the command's process group.
+func (p *Process) Notify(sig syscall.Signal) { p.send("notify", int64(sig)) }
+
+// send writes one message to the guardian. A guardian that has exited is detected by readStatus.
+func (p *Process) send(word string, n int64) { fmt.Fprintf(p.control, "%s %d\n", word, n) }
+
+// startGuardian starts the guardian and returns the pipe from which its messages are read.
+func (p *Process) startGuardian() (*os.File, error) {
+	controlReader, control, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer controlReader.Close()
+	status, statusWriter, err := os.Pipe()
+	if err != nil {
+		control.Close()
+		return nil, err
+	}
+	defer statusWriter.Close()
+
+	c := &p.command
+	g := exec.Command(c.Guardian[0], slices.Concat(c.Guardian[1:], c.Args)...)
+	g.Env = append(slices.Clip(c.Env), settingsVariable+"="+p.settings.String())
+	g.Stdin, g.Stdout, g.Stderr = c.streams()
+	g.ExtraFiles = []*os.File{controlReader, statusWriter}
+	g.WaitDelay = outputDelay
+	// A guardian in a shared group leaves it as soon as the command has inherited it.
+	g.SysProcAttr = &syscall.SysProcAttr{Setpgid: !p.settings.sharedGroup}
+	if err := g.Start(); err != nil {
+		control.Close()
+		status.Close()
+		return nil, err
+	}
+	p.guardian, p.control = g, control
+	return status, nil
+}
+
+// supervise talks to the guardian until it exits. It closes started when the command is running.
+func (p *Process) supervise(status *os.File, started chan struct{}) {
+	defer close(p.done)
+	finished := make(chan struct{})
+	var senders sync.WaitGroup
+	if p.command.Left != nil {
+		senders.Go(func() { p.reportLease(finished) })
+	}
+	if p.command.Signals != nil {
+		senders.Go(func() { p.forwardSignals(started, finished) })
+	}
+	var once sync.Once
+	report := func(r Result, err error) {
+		once.Do(func() { p.result, p.err = r, err; close(p.exited) })
+	}
+	r, err := p.readStatus(status, started, report)
+	if errors.Is(err, errGuardianKilled) {
+		p.killSurvivors()
+	}
+	close(finished)
+	status.Close()
+	_ = p.control.Close()
+	senders.Wait()
+	_ = p.guardian.Wait() // its messages say how the command exited
+	if s, ok := p.guardian.ProcessState.Sys().(syscall.WaitStatus); ok && p.pid == 0 && s.Signal() == syscall.SIGINT {
+		r, err = resultOf(s), nil // Ctrl-C arrived before the guardian had started the command
+	}
+	report(r, err)
+}
+
+func (p *Process) killSurvivors() {
+	if p.pid > 0 && !p.settings.sharedGroup {
+		_ = syscall.Kill(-p.pid, syscall.SIGKILL)
+	}
+	killByEnvironment(settingsVariable + "=" + p.settings.id)
+}
+
+func (p *Process) reportLease(finished <-chan struct{}) {
+	ticker := time.NewTicker(reportInterval)
+	defer ticker.Stop()
+	for {
+		p.send("left", p.command.Left().Milliseconds())
+		select {
+		case <-ticker.C:
+		case <-finished:
+			return
+		}
+	}
+}
+
+func (p *Process) forwardSignals(started, finished <-chan struct{}) {
+	select {
+	case <-started:
+	case <-finished:
+		return
+	}
+	var w witness
+	if p.settings.sharedGroup {
+		w.start()
+		defer w.stop()
+	}
+	for {
+		select {
+		case s := <-p.command.Signals:
+			if sig, ok := s.(syscall.Signal); ok && !w.groupWasSignalled() {
+				p.send("signal", int64(sig))
+			}
+		case <-finished:
+			return
+		}
+	}
+}
+
+// readStatus reads the guardian's messages up to the last one. It calls reportEarly if the command exits and leaves
+// processes behind that may keep running.
+func (p *Process) readStatus(status *os.File, started chan<- struct{}, reportEarly func(Result, error)) (Result, error) {
+	var r Result
+	for lines := bufio.NewScanner(status); lines.Scan(); {
+		word, rest, _ := strings.Cut(lines.Text(), " ")
+		first, second, _ := strings.Cut(rest, " ")
+		n, _ := strconv.Atoi(first)
+		switch word {
+		case "started":
+			p.pid = n
+			if !tracksDescendants && p.command.Stdin == nil {
+				defer lendTerminal(p.pid)()
+			}
+			close(started)
+		case "failed":
+			return r, &NotRun{Status: n, Why: second}
+		case "lost":
+			r.Lost = !p.stopping.Load()
+		case "exited":
+			sig, _ := strconv.Atoi(second)
+			r.Status, r.Signal = n, syscall.Signal(sig)
+		case "orphans":
+			reportEarly(r, nil)
+		case "ended":
+			r.Status = n
+			return r, nil
+		}
+	}
+	return r, errGuardianKilled
+}
