@@ -4,47 +4,54 @@ info:
   version: "1"
   license: {name: Apache 2.0, identifier: Apache-2.0}
   description: |
-    ZooKeeper's data model as an HTTP service: znodes at URLs, versions in If-Match.
+    holt is a distributed coordination service that offers ZooKeeper's data model over HTTP. Each znode has a URL, and
+    conditional writes use `If-Match`.
 
-    Every answer carries `Holt-Zxid`: the transaction it made, or the state it was read from. Sent back as a request
-    header it bounds how old the next answer may be, whichever server gives it.
+    Every response has a `Holt-Zxid` header, which identifies the transaction that the request committed or the state
+    that it read. Send the value back as a request header to ensure that the next response is at least as recent,
+    whichever member serves it.
 
-    Every error is `application/problem+json` with a `code` of a closed set. A write is done (2xx), not done (4xx, 5xx
-    other than 504: safe to send again), or of unknown outcome (504 `outcome_unknown`): sent again under the same
-    `Idempotency-Key` it is done once, and its outcome told.
+    Every error is `application/problem+json` with a `code` from a closed set. A write has one of three outcomes:
+    applied (2xx), not applied (any 4xx, or any 5xx except 504; it is safe to send again), or unknown (504
+    `outcome_unknown`). After an unknown outcome, repeat the request with the same `Idempotency-Key`: the write is
+    applied at most once, and the response reports its outcome.
 
-    A request with `Holt-Session` belongs to a session: it renews it, its znodes can be ephemeral, and it is refused with 410
-    once the session is over.
+    A request with a `Holt-Session` header belongs to that session. The request renews the session and can create
+    ephemeral znodes. Once the session has ended, the response is 410.
 
-    A request with an `X-Request-Id` of 1 to 64 letters, digits, dots, underscores and hyphens has it in its answer, whatever
-    that is, and in the log of the server that answers. Any other is passed over.
+    If a request has an `X-Request-Id` of 1 to 64 letters, digits, dots, underscores and hyphens, the member includes
+    the ID in the response, whatever its status, and in the log. Any other value is ignored.
 
-    `Authorization: Basic` says who asks. Any user with any password is an identity, `digest`, which ACLs can name; where the server has a list of users,
-    only these are. The address is another identity, `ip`. What is not permitted is 403 `no_auth`, and credentials that are wrong are 401 `auth_failed`,
-    never those of nobody. What a list, a tree or a stream has is left out where its ACL does not permit to read it.
+    `Authorization: Basic` identifies the caller. Any user name and password form a `digest` identity that ACLs can
+    refer to. If the member has a users file, only the users in that file are accepted. The client's address is another
+    identity, `ip`. A request that is not permitted gets 403 `no_auth`. Invalid credentials get 401 `auth_failed` and
+    are never treated as anonymous. Listings, trees and streams omit the znodes that the caller has no permission to
+    read.
 
-    Web pages of other origins may not write, nor read what comes, but those of the members: their answers say so as CORS has it.
+    Web pages from other origins cannot write or read responses. The members' own web UIs are the exception, and
+    responses to them carry the corresponding CORS headers.
 
-    What has GET has HEAD too. An unknown or repeated query parameter is refused, never overlooked. Before any of this
-    applies, what is not HTTP is answered with 400, and a header larger than the limit with 431.
+    Every route that supports GET also supports HEAD. An unknown or repeated query parameter is rejected, never ignored.
+    Before any of these rules apply, a request that is not valid HTTP gets 400, and a request whose headers exceed the
+    size limit gets 431.
 servers:
-  - {url: /, description: The member that this document is from.}
+  - {url: /, description: "The member that served this document."}
 security: [{}, {login: []}]
 tags:
-  - {name: znodes, description: The tree of znodes.}
-  - {name: locks, description: "Locks, and elections."}
-  - {name: sessions, description: "Sessions, their watches, and streams of events."}
-  - {name: operating, description: "The cluster, its health and its limits."}
+  - {name: znodes, description: "Read and write the tree of znodes."}
+  - {name: locks, description: "Locks and leader election."}
+  - {name: sessions, description: "Sessions, watches and event streams."}
+  - {name: operating, description: "Cluster membership, health and limits."}
 paths:
   /v1/znodes:
-    description: The root, which always exists. The same with a slash at the end.
+    description: The root znode, which always exists. A trailing slash is allowed.
     get:
       operationId: getZnodeRoot
       tags: [znodes]
-      summary: Data and stat
+      summary: Get the data and stat of the root znode
       description: |
-        The bytes; with `Accept: application/json` or `format=json`, JSON. The tag is of the data alone: a 304 says that
-        the data is the same, and its headers what the stat is now.
+        Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
+        only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/format"}
@@ -55,7 +62,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The data.
+          description: The znode's data.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -96,7 +103,7 @@ paths:
     head:
       operationId: headZnodeRoot
       tags: [znodes]
-      summary: Stat without data, or whether the znode exists
+      summary: Get the stat of the root znode
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/format"}
@@ -107,7 +114,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: It exists.
+          description: The znode exists. Its stat is in the headers.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -141,12 +148,15 @@ paths:
     put:
       operationId: putZnodeRoot
       tags: [znodes]
-      summary: Set the data, or create the znode
+      summary: Set the data of the root znode
       description: |
-        Without a precondition it creates or replaces. `If-Match` asks for one of the tags, or `*` for the znode to exist,
-        `If-None-Match: *` for it not to exist; where that fails, 412 `bad_version`, `no_node` or `node_exists`. A missing
-        parent is 404 `no_node`. `mode`, `ttl` and `parents` say how a znode is made that is not there; one that is there keeps its
-        mode. With `If-Match` there is nothing to make, and they are refused.
+        Without a precondition, creates the znode or replaces its data. `If-Match` makes the write a compare-and-swap:
+        the znode must have one of the listed ETags or, with `*`, must exist. `If-None-Match: *` requires that the znode
+        does not exist. A failed precondition gets 412 with the code `bad_version`, `no_node` or `node_exists`. A
+        missing parent gets 404 `no_node`.
+
+        `mode`, `ttl` and `parents` apply only if the znode is created; an existing znode keeps its mode. They are
+        rejected together with `If-Match`, because such a request never creates a znode.
       parameters:
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/putMode"}
@@ -158,13 +168,13 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatchStar"}
       requestBody:
-        description: The data, as it is; its Content-Type is not looked at.
+        description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
           "*/*":
             schema: {}
       responses:
         "200":
-          description: The znode has the data.
+          description: The znode's data was set.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -206,10 +216,10 @@ paths:
     post:
       operationId: postZnodeRoot
       tags: [znodes]
-      summary: Create a znode
+      summary: Create a sequential child of the root znode
       description: |
-        ZooKeeper's create. In a sequential mode the path is a prefix, may end with a slash, and the server names the znode:
-        ten digits or more, never reused while the parent lives.
+        Equivalent to ZooKeeper's create. In a sequential mode, the path is a prefix and may end with a slash. holt
+        appends a sequence number of at least ten digits, which is never reused while the parent exists.
       parameters:
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/postMode"}
@@ -219,7 +229,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
-        description: The data, as it is; its Content-Type is not looked at.
+        description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
           "*/*":
             schema: {}
@@ -266,7 +276,7 @@ paths:
     delete:
       operationId: deleteZnodeRoot
       tags: [znodes]
-      summary: The root cannot be deleted
+      summary: Delete the root znode (always rejected)
       parameters:
         - {$ref: "#/components/parameters/deleteRecursive"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
@@ -293,17 +303,17 @@ paths:
         "507": {$ref: "#/components/responses/Full"}
   /v1/znodes/{path}:
     description: |
-      One znode. `path` is the path without its first slash; in it, `%2F` and `/` mean the same. It is never cleaned:
-      empty names, `.` and `..` are refused.
+      A single znode. `path` is the znode's path without its leading slash, and `%2F` in it is equivalent to `/`. The
+      path is never normalized: empty names, `.` and `..` are rejected.
     parameters:
       - {$ref: "#/components/parameters/path"}
     get:
       operationId: getZnode
       tags: [znodes]
-      summary: Data and stat
+      summary: Get the data and stat of a znode
       description: |
-        The bytes; with `Accept: application/json` or `format=json`, JSON. The tag is of the data alone: a 304 says that
-        the data is the same, and its headers what the stat is now.
+        Returns the raw data, or JSON if the request has `Accept: application/json` or `format=json`. The ETag covers
+        only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/format"}
@@ -314,7 +324,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The data.
+          description: The znode's data.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -355,7 +365,7 @@ paths:
     head:
       operationId: headZnode
       tags: [znodes]
-      summary: Stat without data, or whether the znode exists
+      summary: Get the stat of a znode, or check whether it exists
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/format"}
@@ -366,7 +376,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: It exists.
+          description: The znode exists. Its stat is in the headers.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -400,12 +410,15 @@ paths:
     put:
       operationId: putZnode
       tags: [znodes]
-      summary: Set the data, or create the znode
+      summary: Set the data of a znode, or create the znode
       description: |
-        Without a precondition it creates or replaces. `If-Match` asks for one of the tags, or `*` for the znode to exist,
-        `If-None-Match: *` for it not to exist; where that fails, 412 `bad_version`, `no_node` or `node_exists`. A missing
-        parent is 404 `no_node`. `mode`, `ttl` and `parents` say how a znode is made that is not there; one that is there keeps its
-        mode. With `If-Match` there is nothing to make, and they are refused.
+        Without a precondition, creates the znode or replaces its data. `If-Match` makes the write a compare-and-swap:
+        the znode must have one of the listed ETags or, with `*`, must exist. `If-None-Match: *` requires that the znode
+        does not exist. A failed precondition gets 412 with the code `bad_version`, `no_node` or `node_exists`. A
+        missing parent gets 404 `no_node`.
+
+        `mode`, `ttl` and `parents` apply only if the znode is created; an existing znode keeps its mode. They are
+        rejected together with `If-Match`, because such a request never creates a znode.
       parameters:
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/putMode"}
@@ -417,13 +430,13 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatchStar"}
       requestBody:
-        description: The data, as it is; its Content-Type is not looked at.
+        description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
           "*/*":
             schema: {}
       responses:
         "200":
-          description: The znode has the data.
+          description: The znode's data was set.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -491,8 +504,8 @@ paths:
       tags: [znodes]
       summary: Create a znode
       description: |
-        ZooKeeper's create. In a sequential mode the path is a prefix, may end with a slash, and the server names the znode:
-        ten digits or more, never reused while the parent lives.
+        Equivalent to ZooKeeper's create. In a sequential mode, the path is a prefix and may end with a slash. holt
+        appends a sequence number of at least ten digits, which is never reused while the parent exists.
       parameters:
         - {$ref: "#/components/parameters/acl"}
         - {$ref: "#/components/parameters/postMode"}
@@ -502,7 +515,7 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
-        description: The data, as it is; its Content-Type is not looked at.
+        description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
           "*/*":
             schema: {}
@@ -551,8 +564,9 @@ paths:
       tags: [znodes]
       summary: Delete a znode
       description: |
-        One with children is 409 `not_empty`; with `recursive` all that is below goes too, in one transaction, of at most `tree_delete`
-        znodes (see /v1/limits): more is 413 `too_large`, with the `size` as this server sees it. `If-Match` is about the znode itself.
+        Deleting a znode that has children gets 409 `not_empty`. With `recursive`, the whole subtree is deleted in one
+        transaction. A subtree of more than `tree_delete` znodes (see /v1/limits) gets 413 `too_large`, with its `size`
+        as this member sees it. `If-Match` applies only to the znode itself.
       parameters:
         - {$ref: "#/components/parameters/deleteRecursive"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
@@ -561,7 +575,7 @@ paths:
         - {$ref: "#/components/parameters/IfMatch"}
       responses:
         "204":
-          description: It is gone.
+          description: The znode was deleted.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -586,10 +600,10 @@ paths:
     get:
       operationId: getChildrenRoot
       tags: [znodes]
-      summary: The children of the root
+      summary: List the children of the root znode
       description: |
-        Sorted by name, all of one state, however many. With `include` each child is an object; there is no tag then, since
-        the tag is of the names alone.
+        Returns the children sorted by name. They are read from a single state, however many there are. With `include`,
+        each child is an object, and the response has no ETag, because the ETag covers only the names.
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/offset"}
@@ -604,7 +618,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The children.
+          description: The znode's children.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -639,10 +653,10 @@ paths:
     get:
       operationId: getChildren
       tags: [znodes]
-      summary: The children of a znode
+      summary: List the children of a znode
       description: |
-        Sorted by name, all of one state, however many. With `include` each child is an object; there is no tag then, since
-        the tag is of the names alone.
+        Returns the children sorted by name. They are read from a single state, however many there are. With `include`,
+        each child is an object, and the response has no ETag, because the ETag covers only the names.
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/offset"}
@@ -657,7 +671,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The children.
+          description: The znode's children.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -690,11 +704,15 @@ paths:
     get:
       operationId: getTreeRoot
       tags: [znodes]
-      summary: The whole tree
+      summary: Export the whole tree
       description: |
-        A line of JSON for each znode, all of one state: parents first, a znode's descendants right behind it, siblings by name. It is
-        whole if it ends as HTTP has it end and has as many lines as the trailer `Holt-Znodes` says; a member that cannot go on
-        breaks the connection. A client that takes less than `tree_rate` bytes a second is cut off after `answer_timeout_ms`. With `count=true` only how much there is.
+        Returns one line of JSON per znode, read from a single state. The order is depth-first: each znode is followed
+        by its descendants, and siblings are sorted by name. With `count=true`, the response contains only the size of
+        the subtree.
+
+        The export is complete if the HTTP response ends normally and the number of lines matches the `Holt-Znodes`
+        trailer. A member that cannot continue aborts the connection. A client that reads fewer than `tree_rate` bytes
+        per second is disconnected after `answer_timeout_ms` (see /v1/limits).
       parameters:
         - {$ref: "#/components/parameters/depth"}
         - {$ref: "#/components/parameters/treeInclude"}
@@ -704,7 +722,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: The znodes, or how many there are.
+          description: The znodes of the subtree, or their count and size.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -714,7 +732,7 @@ paths:
             Holt-Masked: {$ref: "#/components/headers/HoltMasked"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: Lines of TreeLine.}
+              schema: {type: string, description: "One TreeLine object per line."}
               example: |
                 {"path":"/app","mode":"persistent","ttl_ms":0,"created":1,"stat":{"version":3,"cversion":1,"aversion":0,"czxid":17,"mzxid":42,"pzxid":40,"ctime":1795301423000,"mtime":1795301499000,"ephemeral_owner":"","data_length":5,"num_children":1},"data":"hello","encoding":"utf8"}
             application/json:
@@ -733,16 +751,21 @@ paths:
     put:
       operationId: putTreeRoot
       tags: [znodes]
-      summary: Load a tree at the root
+      summary: Import a tree at the root
       description: |
-        The lines that GET gave with `include=data`, of any number. The first line's znode comes to the path of the request, all others
-        below it as they were below the first. With `include=acl` they have their ACLs again; to make znodes below one, its ACL must let you. `stat` may be left out and is not restored: versions, times and zxids are new. `created`
-        is, so that sequential names go on from where they were. Ephemerals and what has no parent are skipped.
+        The body contains any number of lines in the format that GET returns with `include=data`. The znode on the first
+        line is imported at the request's path, and the others keep their positions relative to it. Lines exported with
+        `include=acl` restore their ACLs; to create children under such a znode, its ACL must give the caller
+        permission. `stat` is optional and is not restored, so versions, times and zxids are new. `created` is restored,
+        so sequence numbers continue where they left off. Ephemeral znodes and znodes without a parent are skipped.
 
-        They are loaded in batches, each a transaction. What is as it should be is left alone, so a load that broke off is sent again
-        as a whole; its problem says at which `line` it broke off and what was done before (`loaded`). The lines before a bad one are loaded. With an
-        Idempotency-Key each batch is carried out once: sent again under it, the counts are those of the first time, and an outcome that is unknown to
-        the member at first is found out. A body may take as long as it gets on: `tree_load_min_bytes` in each `body_timeout_ms`.
+        The lines are imported in batches, each of which is one transaction. Znodes that already match are left
+        unchanged, so an interrupted import can be sent again in full. An error response reports the `line` at which the
+        import stopped and the work completed before it (`loaded`). The lines before an invalid line are imported.
+
+        With an `Idempotency-Key`, each batch is applied at most once. A repeated request reports the counts of the
+        first attempt, and the member resolves an outcome that is unknown at first. The upload can take any length of
+        time, provided that at least `tree_load_min_bytes` arrive in every `body_timeout_ms` (see /v1/limits).
       parameters:
         - {$ref: "#/components/parameters/replace"}
         - {$ref: "#/components/parameters/parents"}
@@ -753,10 +776,10 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: Lines of TreeLine.}
+            schema: {type: string, description: "One TreeLine object per line."}
       responses:
         "200":
-          description: All lines were dealt with.
+          description: All lines were processed.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -787,11 +810,15 @@ paths:
     get:
       operationId: getTree
       tags: [znodes]
-      summary: A znode and all below it
+      summary: Export a subtree
       description: |
-        A line of JSON for each znode, all of one state: parents first, a znode's descendants right behind it, siblings by name. It is
-        whole if it ends as HTTP has it end and has as many lines as the trailer `Holt-Znodes` says; a member that cannot go on
-        breaks the connection. A client that takes less than `tree_rate` bytes a second is cut off after `answer_timeout_ms`. With `count=true` only how much there is.
+        Returns one line of JSON per znode, read from a single state. The order is depth-first: each znode is followed
+        by its descendants, and siblings are sorted by name. With `count=true`, the response contains only the size of
+        the subtree.
+
+        The export is complete if the HTTP response ends normally and the number of lines matches the `Holt-Znodes`
+        trailer. A member that cannot continue aborts the connection. A client that reads fewer than `tree_rate` bytes
+        per second is disconnected after `answer_timeout_ms` (see /v1/limits).
       parameters:
         - {$ref: "#/components/parameters/depth"}
         - {$ref: "#/components/parameters/treeInclude"}
@@ -801,7 +828,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: The znodes, or how many there are.
+          description: The znodes of the subtree, or their count and size.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -811,7 +838,7 @@ paths:
             Holt-Masked: {$ref: "#/components/headers/HoltMasked"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: Lines of TreeLine.}
+              schema: {type: string, description: "One TreeLine object per line."}
               example: |
                 {"path":"/app","mode":"persistent","ttl_ms":0,"created":1,"stat":{"version":3,"cversion":1,"aversion":0,"czxid":17,"mzxid":42,"pzxid":40,"ctime":1795301423000,"mtime":1795301499000,"ephemeral_owner":"","data_length":5,"num_children":1},"data":"hello","encoding":"utf8"}
             application/json:
@@ -830,16 +857,21 @@ paths:
     put:
       operationId: putTree
       tags: [znodes]
-      summary: Load a tree at a znode
+      summary: Import a subtree at a znode
       description: |
-        The lines that GET gave with `include=data`, of any number. The first line's znode comes to the path of the request, all others
-        below it as they were below the first. With `include=acl` they have their ACLs again; to make znodes below one, its ACL must let you. `stat` may be left out and is not restored: versions, times and zxids are new. `created`
-        is, so that sequential names go on from where they were. Ephemerals and what has no parent are skipped.
+        The body contains any number of lines in the format that GET returns with `include=data`. The znode on the first
+        line is imported at the request's path, and the others keep their positions relative to it. Lines exported with
+        `include=acl` restore their ACLs; to create children under such a znode, its ACL must give the caller
+        permission. `stat` is optional and is not restored, so versions, times and zxids are new. `created` is restored,
+        so sequence numbers continue where they left off. Ephemeral znodes and znodes without a parent are skipped.
 
-        They are loaded in batches, each a transaction. What is as it should be is left alone, so a load that broke off is sent again
-        as a whole; its problem says at which `line` it broke off and what was done before (`loaded`). The lines before a bad one are loaded. With an
-        Idempotency-Key each batch is carried out once: sent again under it, the counts are those of the first time, and an outcome that is unknown to
-        the member at first is found out. A body may take as long as it gets on: `tree_load_min_bytes` in each `body_timeout_ms`.
+        The lines are imported in batches, each of which is one transaction. Znodes that already match are left
+        unchanged, so an interrupted import can be sent again in full. An error response reports the `line` at which the
+        import stopped and the work completed before it (`loaded`). The lines before an invalid line are imported.
+
+        With an `Idempotency-Key`, each batch is applied at most once. A repeated request reports the counts of the
+        first attempt, and the member resolves an outcome that is unknown at first. The upload can take any length of
+        time, provided that at least `tree_load_min_bytes` arrive in every `body_timeout_ms` (see /v1/limits).
       parameters:
         - {$ref: "#/components/parameters/replace"}
         - {$ref: "#/components/parameters/parents"}
@@ -850,10 +882,10 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: Lines of TreeLine.}
+            schema: {type: string, description: "One TreeLine object per line."}
       responses:
         "200":
-          description: All lines were dealt with.
+          description: All lines were processed.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -884,9 +916,12 @@ paths:
       tags: [znodes]
       summary: Search the whole tree
       description: |
-        The znodes whose name or data has a text, whatever the case of its ASCII letters, as they are found. A line of JSON for each, all of one
-        state, and one more at the end, which says how many were looked at and where to go on if there may be more; what has no such line broke
-        off. A text with a slash is looked for in whole paths. What the caller may not read is not looked at, nor what is below it.
+        Finds znodes whose name or data contains the text, ignoring the case of ASCII letters. A text that contains a
+        slash is matched against whole paths. Znodes that the caller cannot read are not searched, and neither are their
+        descendants.
+
+        The response streams one line of JSON per match, all from a single state. A final line reports how many znodes
+        were searched and, if there may be more matches, where to continue. A response without that line was cut off.
       parameters:
         - {$ref: "#/components/parameters/findText"}
         - {$ref: "#/components/parameters/findIn"}
@@ -897,14 +932,14 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: What was found.
+          description: The matching znodes.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: Lines of Found; the last is FindEnd.}
+              schema: {type: string, description: "One Found object per line, followed by a FindEnd object on the last line."}
               example: |
                 {"path":"/app/db","in":"name"}
                 {"path":"/app/web","in":"data","offset":10,"excerpt":"upstream: db.example:5432"}
@@ -924,11 +959,14 @@ paths:
     get:
       operationId: getFind
       tags: [znodes]
-      summary: Search a znode and what is below
+      summary: Search a subtree
       description: |
-        The znodes whose name or data has a text, whatever the case of its ASCII letters, as they are found. A line of JSON for each, all of one
-        state, and one more at the end, which says how many were looked at and where to go on if there may be more; what has no such line broke
-        off. A text with a slash is looked for in whole paths. What the caller may not read is not looked at, nor what is below it.
+        Finds znodes whose name or data contains the text, ignoring the case of ASCII letters. A text that contains a
+        slash is matched against whole paths. Znodes that the caller cannot read are not searched, and neither are their
+        descendants.
+
+        The response streams one line of JSON per match, all from a single state. A final line reports how many znodes
+        were searched and, if there may be more matches, where to continue. A response without that line was cut off.
       parameters:
         - {$ref: "#/components/parameters/findText"}
         - {$ref: "#/components/parameters/findIn"}
@@ -939,14 +977,14 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: What was found.
+          description: The matching znodes.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: Lines of Found; the last is FindEnd.}
+              schema: {type: string, description: "One Found object per line, followed by a FindEnd object on the last line."}
               example: |
                 {"path":"/app/db","in":"name"}
                 {"path":"/app/web","in":"data","offset":10,"excerpt":"upstream: db.example:5432"}
@@ -961,14 +999,14 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
   /v1/acl:
-    description: That of the root. The same with a slash at the end.
+    description: The ACL of the root znode. A trailing slash is allowed.
     get:
       operationId: getACLRoot
       tags: [znodes]
-      summary: Who may do what
+      summary: Get the ACL of the root znode
       description: |
-        It takes the permission to read the znode, or to change the ACL; without the latter the hashes of `digest` are `x`. The tag is of the
-        ACL alone.
+        Requires the read or admin permission on the znode. Without the admin permission, the password hashes of
+        `digest` entries are replaced by `x`. The ETag covers only the ACL.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/wait"}
@@ -978,7 +1016,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The ACL.
+          description: The znode's ACL.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1003,10 +1041,11 @@ paths:
     put:
       operationId: putACLRoot
       tags: [znodes]
-      summary: Set who may do what
+      summary: Set the ACL of the root znode
       description: |
-        It takes the permission `a`. The ACL is of this znode alone: what is below has ACLs of its own. `auth` stands for who asks: for each identity that the
-        request has shown, not for its address. `If-Match` takes tags of ACLs.
+        Requires the admin permission (`a`). The ACL applies only to this znode; descendants have their own ACLs. The
+        `auth` scheme expands to each identity that the caller has authenticated as, which excludes the caller's
+        address. `If-Match` takes ETags of the ACL.
       parameters:
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1020,7 +1059,7 @@ paths:
             example: {acl: [{scheme: auth, id: "", perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
       responses:
         "200":
-          description: The ACL.
+          description: The ACL was set. The body contains the new ACL.
           headers:
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1051,10 +1090,10 @@ paths:
     get:
       operationId: getACL
       tags: [znodes]
-      summary: Who may do what
+      summary: Get the ACL of a znode
       description: |
-        It takes the permission to read the znode, or to change the ACL; without the latter the hashes of `digest` are `x`. The tag is of the
-        ACL alone.
+        Requires the read or admin permission on the znode. Without the admin permission, the password hashes of
+        `digest` entries are replaced by `x`. The ETag covers only the ACL.
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/consistency"}
@@ -1065,7 +1104,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The ACL.
+          description: The znode's ACL.
           headers:
             Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1090,10 +1129,11 @@ paths:
     put:
       operationId: putACL
       tags: [znodes]
-      summary: Set who may do what
+      summary: Set the ACL of a znode
       description: |
-        It takes the permission `a`. The ACL is of this znode alone: what is below has ACLs of its own. `auth` stands for who asks: for each identity that the
-        request has shown, not for its address. `If-Match` takes tags of ACLs.
+        Requires the admin permission (`a`). The ACL applies only to this znode; descendants have their own ACLs. The
+        `auth` scheme expands to each identity that the caller has authenticated as, which excludes the caller's
+        address. `If-Match` takes ETags of the ACL.
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
@@ -1108,7 +1148,7 @@ paths:
             example: {acl: [{scheme: auth, id: "", perms: cdrwa}, {scheme: ip, id: 10.0.0.0/8, perms: r}]}
       responses:
         "200":
-          description: The ACL.
+          description: The ACL was set. The body contains the new ACL.
           headers:
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -1139,11 +1179,11 @@ paths:
     get:
       operationId: getWhoAmI
       tags: [znodes]
-      summary: The identities of the request
-      description: Each as ACLs name it. `super` may everything.
+      summary: List the caller's identities
+      description: Returns each identity in the form that ACLs use. The superuser, `super`, has every permission.
       responses:
         "200":
-          description: At least `world`, which everybody is.
+          description: The caller's identities. The list always includes `world`, which matches every caller.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1163,14 +1203,16 @@ paths:
     post:
       operationId: postTxn
       tags: [znodes]
-      summary: Several ops, all or nothing
+      summary: Apply several operations atomically
       description: |
-        All at one zxid, each op seeing those before it. Refused, the answer has the status of the op that was refused,
-        `failed` says which, and `results` how each of them ended: `ok`, its own code, `rolled_back`. A field that is unknown,
-        null or there twice is refused, and so is text that is no Unicode.
+        Applies all ops at one zxid, or none of them. Each op sees the effects of the ops before it. If an op fails, the
+        response has that op's status, `failed` identifies the op, and `results` gives the outcome of every op: `ok`,
+        the failed op's code, or `rolled_back`. Unknown, null or duplicate fields are rejected, and so is text that is
+        not valid Unicode.
 
-        What `get`, `children` and `exists` read is as the ops before them left it; together they give `txn_read_bytes` at most, under an
-        Idempotency-Key `kept_read_bytes` (see /v1/limits), else 413 `too_large`. `check_session` asks for a session to be alive.
+        `get`, `children` and `exists` read the state that the earlier ops produced. Together they can return at most
+        `txn_read_bytes`, or `kept_read_bytes` if the request has an `Idempotency-Key` (see /v1/limits); more gets 413
+        `too_large`. `check_session` requires a session to be alive.
       parameters:
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1183,7 +1225,7 @@ paths:
             example: {ops: [{op: check, path: /app/config, version: 3}, {op: create, path: /app/new, data: aGk=, encoding: base64}]}
       responses:
         "200":
-          description: All of them were carried out.
+          description: All ops were applied.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -1214,23 +1256,32 @@ paths:
     post:
       operationId: postPipeline
       tags: [znodes]
-      summary: Many ops, in order, both ways at once
+      summary: Stream many operations in order over one request
       description: |
-        A line is an op, or with `txn` a list of them: each line is a transaction of its own. They are carried out strictly in the order
-        sent, and answered in it while the request goes on, many at a time (HTTP/1.1 and HTTP/2). A line that cannot be read, or
-        is refused, answers for itself, and the rest goes on; empty lines are passed over. Behind a line that ends in the middle of a
-        JSON value the pipeline ends, with `"reason":"cut"`: the lines behind it may be parts of that value. `id` comes back as it was
-        written, `line` is the number of the line. Each line may have its `idempotency_key`: after a broken connection send again from
-        the first line without an answer, under the same keys, and nothing happens twice or out of order.
+        Each line of the request is a separate transaction: either one op, or a list of ops in `txn`. The lines are
+        applied strictly in order, many at a time, and their results are streamed in the same order while the request is
+        still being sent. This works with HTTP/1.1 and HTTP/2. Each result repeats the line's `id` exactly as it was
+        written, and gives the line's number in `line`.
 
-        Where the pipeline ends before the request, the last line says so (`ended`): every line up to `answered` has its answer, and
-        none behind it was carried out. Where nobody knows whether a batch of lines was carried out, each is answered
-        `outcome_unknown` and the pipeline ends behind them. A client that takes no answers is sent no more, and what it sends is not
-        read; one that takes none for `answer_timeout_ms`, or sends none for `pipeline_idle_ms`, is cut off (see /v1/limits).
+        A malformed or rejected line gets its own error result, and the pipeline continues. Empty lines are ignored. A
+        line that ends in the middle of a JSON value ends the pipeline with `"reason":"cut"`, because the following
+        lines could be parts of that value.
 
-        Some proxies drop a part of a request once its answer has begun. A request that gives its length, up to `pipeline_whole_bytes`, is
-        therefore read whole before its first line is carried out. What is longer, or has no length, is safe as
-        `application/vnd.holt.checked-lines`: the pipeline ends, with `"reason":"gap"`, at the first line that is not the one it says.
+        Each line can have an `idempotency_key`. After a broken connection, resend from the first line that has no
+        result, with the same keys. No line is then applied twice or out of order.
+
+        If the pipeline ends before the request does, the last line of the response has the field `ended`. Every line up
+        to `answered` has a result, and no later line was applied. If the outcome of a batch of lines is unknown, each
+        of them gets `outcome_unknown`, and the pipeline ends after them.
+
+        While a client does not read results, the member stops sending results and stops reading the request. A client
+        is disconnected if it reads nothing for `answer_timeout_ms` or sends nothing for `pipeline_idle_ms` (see
+        /v1/limits).
+
+        Some proxies drop part of a request once its response has begun. A request with a Content-Length of up to
+        `pipeline_whole_bytes` is therefore read in full before its first line is applied. To protect a request that is
+        longer or has no Content-Length, send it as `application/vnd.holt.checked-lines`. The pipeline then ends with
+        `"reason":"gap"` at the first line whose number or checksum is wrong.
       parameters:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -1238,32 +1289,33 @@ paths:
         required: true
         content:
           application/x-ndjson:
-            schema: {type: string, description: Lines of PipelineLine.}
+            schema: {type: string, description: "One PipelineLine object per line."}
             example: |
               {"id":1,"idempotency_key":"8f1c-1","op":"create","path":"/app/jobs/j-","mode":"persistent_sequential","data":"hello"}
               {"id":2,"txn":[{"op":"check","path":"/app","version":3},{"op":"delete","path":"/app/old"}]}
           application/jsonl:
-            schema: {type: string, description: The same.}
+            schema: {type: string, description: "One PipelineLine object per line."}
           application/ndjson:
-            schema: {type: string, description: The same.}
+            schema: {type: string, description: "One PipelineLine object per line."}
           application/vnd.holt.checked-lines:
             schema:
               type: string
               description: |
-                Lines of `NUMBER SUM JSON`, with one space between: the number of the line, from 1, the CRC-32C of the JSON in eight
-                hexadecimal digits, and a PipelineLine.
+                Each line has the form `NUMBER SUM JSON`, separated by single spaces: the line number, starting at 1;
+                the CRC-32C of the JSON, as eight hexadecimal digits; and a PipelineLine object.
             example: |
               1 6d6cf206 {"op":"create","path":"/app"}
       responses:
         "200":
-          description: The answers, as they come. Holt-Zxid is where the server was when they began.
+          description: |
+            The results, streamed as they become available. `Holt-Zxid` is the member's zxid when the response began.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
           content:
             application/x-ndjson:
-              schema: {type: string, description: "Lines of PipelineResult; the last may be a PipelineEnd."}
+              schema: {type: string, description: "One PipelineResult object per line. The last line may be a PipelineEnd object."}
               example: |
                 {"line":1,"id":1,"zxid":43,"code":"ok","result":{"op":"create","path":"/app/jobs/j-0000000000","stat":{"version":0,"cversion":0,"aversion":0,"czxid":43,"mzxid":43,"pzxid":43,"ctime":1795301500000,"mtime":1795301500000,"ephemeral_owner":"","data_length":5,"num_children":0}}}
                 {"line":2,"id":2,"zxid":43,"code":"bad_version","status":412,"detail":"/app is at version 4, czxid 17","path":"/app","current_version":4,"failed":0,"results":[{"code":"bad_version"},{"code":"rolled_back"}]}
@@ -1281,14 +1333,21 @@ paths:
     post:
       operationId: postLock
       tags: [locks]
-      summary: Take a lock, or wait for it
+      summary: Acquire a lock, or wait for it
       description: |
-        Puts the session into the lock's queue, once however often it asks, and waits for its turn, for `wait` at most. The place in the queue
-        stays until it is given back or the session ends, whatever becomes of the connection: ask again to go on waiting. Asked again with other data, the
-        place has that. Who leads an election is who holds a lock.
+        Adds the session to the lock's queue and waits up to `wait` for the lock. Repeating the request does not add a
+        second entry, but replaces the entry's data if the body differs. The entry remains until it is released or the
+        session ends, even if the connection is lost, so repeat the request to keep waiting. For leader election, the
+        holder of the lock is the leader.
 
-        The queue is the ephemeral sequential children of the znode, which is made, a container, where it is missing. Those that others create, such as
-        Curator and go-zookeeper, stand in it as well. A lesser number comes first.
+        The queue consists of the ephemeral sequential children of the lock's znode, in the order of their sequence
+        numbers. It includes entries created by other recipes, such as those of Curator and go-zookeeper. Children that
+        are not ephemeral are ignored. If the lock's znode does not exist, it is created as a container. `acl` applies
+        to the queue entry, and to the lock's znode and its parents if this request creates them.
+
+        To guard against delayed duplicates, use one `Idempotency-Key` for all requests of one acquisition; `wait` may
+        differ between them. Each request reports the current status of the same entry, and gets 404 `no_node` once that
+        entry has been released. After the session has ended, the response is 410, with or without a key.
       parameters:
         - {$ref: "#/components/parameters/lockWait"}
         - {$ref: "#/components/parameters/lockMode"}
@@ -1301,7 +1360,8 @@ paths:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
-        description: What everybody sees who looks at the lock; its Content-Type is not looked at.
+        description: |
+          The data of the queue entry, which is shown to clients that inspect the lock. The Content-Type is ignored.
         content:
           "*/*":
             schema: {}
@@ -1319,7 +1379,7 @@ paths:
               schema: {$ref: "#/components/schemas/LockHeld"}
               example: {path: /locks/printer/s17-lock-0000000042, held: true, fencing_token: 4711, expires_in_ms: 30000, position: 0}
         "202":
-          description: The session waits. `position` is how many stand before it.
+          description: The session is waiting for the lock. `position` is the number of entries ahead of it.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -1348,10 +1408,10 @@ paths:
     get:
       operationId: getLock
       tags: [locks]
-      summary: Who holds a lock, and who waits for it
+      summary: List the holders and waiters of a lock
       description: |
-        All of one state. The tag is that of the znode's children, so a change of a holder's data does not change it. To learn each holder in order,
-        watch the znode recursively.
+        The queue is read from a single state. The ETag is that of the znode's list of children, so it does not change
+        when a holder's data changes. To observe every holder in order, watch the znode recursively.
       parameters:
         - {$ref: "#/components/parameters/limit"}
         - {$ref: "#/components/parameters/consistency"}
@@ -1362,7 +1422,7 @@ paths:
         - {$ref: "#/components/parameters/IfNoneMatch"}
       responses:
         "200":
-          description: The queue.
+          description: The lock's queue.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1388,8 +1448,14 @@ paths:
     delete:
       operationId: deleteLock
       tags: [locks]
-      summary: Give a lock back, or stop waiting for it
-      description: "404 `no_node` if the session neither holds the lock nor waits for it: then it has been given back, or lost."
+      summary: Release a lock, or stop waiting for it
+      description: |
+        Deletes the session's queue entry. The response is 404 `no_node` if the session neither holds the lock nor waits
+        for it, which means that the lock was already released or lost.
+
+        Warning: a delayed duplicate of a plain request releases the session's next hold of the lock. To prevent that,
+        send `fencing_token` or an `Idempotency-Key`. After the session has ended, the response is 410, with or without
+        a key.
       parameters:
         - {$ref: "#/components/parameters/holder"}
         - {$ref: "#/components/parameters/fencingToken"}
@@ -1398,7 +1464,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "204":
-          description: Done.
+          description: The session's queue entry was deleted.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -1422,18 +1488,21 @@ paths:
       tags: [sessions]
       summary: Open a session
       description: |
-        The `id` is all it takes to be the session: it is in this answer and nowhere else; asked for
-        again under the same Idempotency-Key, it is told again, which makes that key as good as the id. The `owner` is what others see. The
-        timeout is raised or lowered to what the server allows (see /v1/limits). The session lives until its timeout has gone by
-        without a renewal: by a keepalive, or by any request with `Holt-Session` (local reads do not wait for the leader to
-        have it, so do not rely on them). It takes its ephemeral znodes and its watches with it, in one transaction.
+        Keep the session's `id` secret: anyone who has it can act as the session. The `id` appears only in this
+        response. Repeating the request with the same `Idempotency-Key` returns it again, so the key must be kept secret
+        too. Other clients see only the session's public name, `owner`.
+
+        The timeout is clamped to the range that the member allows (see /v1/limits). The session expires if it is not
+        renewed within the timeout. A keepalive renews it, and so does any request with `Holt-Session`, but do not rely
+        on local reads, which do not wait for the leader to record the renewal. When the session ends, its ephemeral
+        znodes and watches are deleted in one transaction.
       parameters:
         - {$ref: "#/components/parameters/timeout"}
         - name: name
           in: query
           description: |
-            What people see it as: up to 128 bytes of UTF-8 without control characters. It need not be unique. 503 `behind` until all
-            members are of a version that knows names.
+            A display name for the session: up to 128 bytes of UTF-8 without control characters. It does not have to be
+            unique. The response is 503 `behind` until every member runs a version that supports session names.
           schema: {type: string, maxLength: 128}
           example: billing-7
         - {$ref: "#/components/parameters/IdempotencyKey"}
@@ -1441,7 +1510,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "201":
-          description: The session is open.
+          description: The session was opened.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -1467,25 +1536,30 @@ paths:
     get:
       operationId: getSessions
       tags: [sessions]
-      summary: The sessions that are alive
+      summary: List live sessions
       description: |
-        Oldest first, or as `sort` says. `expires_in_ms` is what the leader says; null where it does not within a second. With `text` or
-        another order it counts as a search (`finds` in /v1/limits). Znodes that the caller may not read are neither found nor counted.
+        Sessions are listed oldest first, unless `sort` specifies another order. `expires_in_ms` comes from the leader,
+        and is null if the leader does not respond within a second. A request with `text` or another order counts as a
+        search (`finds` in /v1/limits). Znodes that the caller cannot read are neither matched nor counted.
       parameters:
         - {$ref: "#/components/parameters/rows"}
         - {$ref: "#/components/parameters/afterSession"}
         - name: text
           in: query
-          description: Only sessions with this in their owner, name or address, or in the path of an ephemeral, whatever the case of ASCII letters.
+          description: |
+            Lists only sessions that have this text in their public name, display name or address, or in the path of one
+            of their ephemeral znodes. The case of ASCII letters is ignored.
           schema: {type: string, minLength: 1, maxLength: 256}
         - name: sort
           in: query
-          description: "`opened`, `name`, `from`, `timeout` or `ephemerals` (how many); with `-` before it the greatest first."
+          description: |
+            The sort key: `opened`, `name`, `from`, `timeout` or `ephemerals` (the number of ephemeral znodes). A
+            leading `-` sorts in descending order.
           schema: {type: string, pattern: "^-?(opened|name|from|timeout|ephemerals)$"}
           example: name
         - name: include
           in: query
-          description: With `holds` each row says which ephemeral znodes its session has.
+          description: With `holds`, each row describes the session's ephemeral znodes.
           schema: {type: string, pattern: "^holds$"}
           example: holds
         - {$ref: "#/components/parameters/consistency"}
@@ -1493,7 +1567,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: A page of them.
+          description: A page of sessions.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1518,17 +1592,17 @@ paths:
     get:
       operationId: getSession
       tags: [sessions]
-      summary: What a session has
+      summary: Get a session with its ephemeral znodes and watches
       description: |
-        By id or by public name. It renews nothing. `expires_in_ms` is what the leader says; null where it does not within a
-        second.
+        The session is identified by its ID or its public name. The request does not renew that session. `expires_in_ms`
+        comes from the leader, and is null if the leader does not respond within a second.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: It is alive.
+          description: The session is alive.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1551,15 +1625,15 @@ paths:
       tags: [sessions]
       summary: End a session
       description: |
-        By id its holder closes it, by public name an operator kills it. Its ephemeral znodes and its watches go in the same
-        transaction.
+        A client closes its own session by ID, and an operator kills a session by its public name. The session's
+        ephemeral znodes and watches are deleted in the same transaction.
       parameters:
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "204":
-          description: It is over.
+          description: The session has ended.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -1583,14 +1657,14 @@ paths:
       tags: [sessions]
       summary: Renew a session
       description: |
-        The answer means that the leader has the renewal, and a quorum that it still leads. An error other than 410 says nothing
-        of the session: it may be tried again, on any server. Unlike others the answer may overtake events of the session: it
-        shows nothing of the tree.
+        A successful response means that the leader has recorded the renewal and a quorum has confirmed its leadership.
+        An error other than 410 says nothing about the session, and the request can be retried on any member. Unlike
+        other responses, this one can overtake the session's events, because it reveals nothing about the tree.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: It is renewed.
+          description: The session was renewed.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1612,9 +1686,9 @@ paths:
     get:
       operationId: getSessionWatches
       tags: [sessions]
-      summary: The watches of a session
+      summary: List the watches of a session
       description: |
-        By id or by public name; sorted by path, then mode.
+        The session is identified by its ID or its public name. The watches are sorted by path, then by mode.
       parameters:
         - {$ref: "#/components/parameters/sessionName"}
         - {$ref: "#/components/parameters/consistency"}
@@ -1622,7 +1696,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: They are these.
+          description: The session's watches.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1645,9 +1719,10 @@ paths:
       tags: [sessions]
       summary: Set a watch
       description: |
-        The answer has what is read in the very state in which the watch is set, so nothing can come between. Modes `data`,
-        `exists` and `children` fire once; `persistent` and `persistent_recursive` stay until they are removed. `data` and
-        `children` need a znode that exists. To set a watch again changes nothing. It fires on `GET /v1/sessions/{id}/events`.
+        The response is read from the same state in which the watch is set, so no change can be missed in between.
+        Watches in the modes `data`, `exists` and `children` fire once; `persistent` and `persistent_recursive` remain
+        until they are removed. `data` and `children` require the znode to exist. Setting the same watch again has no
+        effect. Events are delivered on `GET /v1/sessions/{id}/events`.
       parameters:
         - {$ref: "#/components/parameters/idInPath"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1660,7 +1735,7 @@ paths:
             example: {path: /app, mode: children}
       responses:
         "201":
-          description: It is set.
+          description: The watch was set.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1689,8 +1764,7 @@ paths:
       operationId: deleteWatch
       tags: [sessions]
       summary: Remove a watch
-      description: |
-        Without `mode`, all that the session has at the path.
+      description: Without `mode`, removes all of the session's watches on the path.
       parameters:
         - {$ref: "#/components/parameters/idInPath"}
         - {$ref: "#/components/parameters/watchPath"}
@@ -1699,7 +1773,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "204":
-          description: It is gone.
+          description: The watch was removed.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -1720,12 +1794,13 @@ paths:
     get:
       operationId: getSessionEvents
       tags: [sessions]
-      summary: The events of a session
+      summary: Stream the events of a session
       description: |
-        What its watches fire, and its own end, as server-sent events, on any server. Without `since` or `Last-Event-ID` the
-        stream begins where the session did: what was told while there was no stream has waited. The answer to a request of the
-        session never overtakes the events before it, if the same server carries the stream. Its opening renews the session as
-        well as it can; that it is open does not.
+        Streams the events of the session's watches, and the end of the session, as server-sent events. Any member can
+        serve the stream. Without `since` or `Last-Event-ID`, the stream starts at the opening of the session, so it
+        includes events that fired while no stream was open. A response to one of the session's requests never overtakes
+        earlier events, provided that the same member serves the stream. Opening the stream renews the session on a
+        best-effort basis; keeping it open does not.
       parameters:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/LastEventID"}
@@ -1736,10 +1811,11 @@ paths:
       responses:
         "200":
           description: |
-            The stream, UTF-8. It has no end of its own before an hour or so. Each block is a message; the data of one without
-            `event` is a StreamMessage, of `open` and `bookmark` a StreamMark, of `state` a StreamState, of `reset` a StreamReset,
-            of `session` a StreamSession. Lines that begin with a colon are for people. An `id` is what to
-            come back with; a `state` has none, nor has a `reset` that states follow.
+            The event stream, in UTF-8. The member keeps it open for about an hour. Each block is one message, and its
+            `event` field determines the schema of its data: StreamMessage if there is no `event`, StreamMark for `open`
+            and `bookmark`, StreamState for `state`, StreamReset for `reset`, and StreamSession for `session`. Lines
+            that begin with a colon are comments. A message's `id` is the position from which to resume. A `state` has
+            no `id`, and neither does a `reset` that is followed by `state` messages.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1771,7 +1847,8 @@ paths:
       tags: [sessions]
       summary: Renew many sessions
       description: |
-        A JSON list of ids, or one a line; answered alike, one result for each id in the same order.
+        The body is a JSON array of session IDs, or one ID per line as a JSON string. The response uses the same format
+        and has one result per ID, in the same order.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -1786,7 +1863,7 @@ paths:
               "0123456789abcdef0123456789abcdef"
       responses:
         "200":
-          description: Each was renewed, or is over.
+          description: One result per session, which was either renewed or has ended.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1813,9 +1890,10 @@ paths:
     get:
       operationId: getWatches
       tags: [sessions]
-      summary: Who watches what
+      summary: List the watches of all sessions
       description: |
-        The watches of all sessions, by session, path and mode; with `path` those at that very path, by mode and session.
+        Watches are sorted by session, path and mode. With `path`, only the watches on exactly that path are listed,
+        sorted by mode and session.
       parameters:
         - {$ref: "#/components/parameters/watchesPath"}
         - {$ref: "#/components/parameters/rows"}
@@ -1825,7 +1903,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: A page of them.
+          description: A page of watches.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1848,11 +1926,12 @@ paths:
     get:
       operationId: getWatchRoot
       tags: [sessions]
-      summary: Watch znodes
+      summary: Watch the root znode, or several znodes
       description: |
-        Server-sent events: one message a transaction, with all of its events for this subscriber; zxids that only grow, no gap and
-        no repeat, across reconnects to any server. Trouble is told in the stream: `reset` says that something may be missing, and
-        to read again. The root, or each `path` of the query.
+        Streams changes to the root znode, or to each `path` in the query, as server-sent events. Each transaction
+        produces one message with all of its events that match the request. Zxids only increase, without gaps or
+        duplicates, even when the client reconnects to another member. Problems are reported in the stream: `reset`
+        means that events may be missing and the client should read the znodes again.
       parameters:
         - {$ref: "#/components/parameters/watchPaths"}
         - {$ref: "#/components/parameters/recursive"}
@@ -1867,10 +1946,11 @@ paths:
       responses:
         "200":
           description: |
-            The stream, UTF-8. It has no end of its own before an hour or so. Each block is a message; the data of one without
-            `event` is a StreamMessage, of `open` and `bookmark` a StreamMark, of `state` a StreamState, of `reset` a StreamReset,
-            of `session` a StreamSession. Lines that begin with a colon are for people. An `id` is what to
-            come back with; a `state` has none, nor has a `reset` that states follow.
+            The event stream, in UTF-8. The member keeps it open for about an hour. Each block is one message, and its
+            `event` field determines the schema of its data: StreamMessage if there is no `event`, StreamMark for `open`
+            and `bookmark`, StreamState for `state`, StreamReset for `reset`, and StreamSession for `session`. Lines
+            that begin with a colon are comments. A message's `id` is the position from which to resume. A `state` has
+            no `id`, and neither does a `reset` that is followed by `state` messages.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1903,11 +1983,12 @@ paths:
     get:
       operationId: getWatch
       tags: [sessions]
-      summary: Watch znodes
+      summary: Watch a znode
       description: |
-        Server-sent events: one message a transaction, with all of its events for this subscriber; zxids that only grow, no gap and
-        no repeat, across reconnects to any server. Trouble is told in the stream: `reset` says that something may be missing, and
-        to read again.
+        Streams changes as server-sent events. Each transaction produces one message with all of its events that match
+        the request. Zxids only increase, without gaps or duplicates, even when the client reconnects to another member.
+        Problems are reported in the stream: `reset` means that events may be missing and the client should read the
+        znodes again.
       parameters:
         - {$ref: "#/components/parameters/recursive"}
         - {$ref: "#/components/parameters/events"}
@@ -1921,10 +2002,11 @@ paths:
       responses:
         "200":
           description: |
-            The stream, UTF-8. It has no end of its own before an hour or so. Each block is a message; the data of one without
-            `event` is a StreamMessage, of `open` and `bookmark` a StreamMark, of `state` a StreamState, of `reset` a StreamReset,
-            of `session` a StreamSession. Lines that begin with a colon are for people. An `id` is what to
-            come back with; a `state` has none, nor has a `reset` that states follow.
+            The event stream, in UTF-8. The member keeps it open for about an hour. Each block is one message, and its
+            `event` field determines the schema of its data: StreamMessage if there is no `event`, StreamMark for `open`
+            and `bookmark`, StreamState for `state`, StreamReset for `reset`, and StreamSession for `session`. Lines
+            that begin with a colon are comments. A message's `id` is the position from which to resume. A `state` has
+            no `id`, and neither does a `reset` that is followed by `state` messages.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1955,13 +2037,13 @@ paths:
     post:
       operationId: postSync
       tags: [znodes]
-      summary: Wait until this server has applied all that is committed
+      summary: Wait until this member has applied all committed writes
       parameters:
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: It has.
+          description: The member has applied every write that was committed before the request.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -1983,16 +2065,15 @@ paths:
     get:
       operationId: getSnapshot
       tags: [operating]
-      summary: The whole state, a consistent backup
-      description: |
-        It ends with a checksum; what breaks off is not a snapshot.
+      summary: Download a consistent backup of the whole state
+      description: The snapshot ends with a checksum. A truncated download is not a valid snapshot.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: The state.
+          description: A snapshot of the whole state.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2016,19 +2097,21 @@ paths:
       tags: [operating]
       summary: Restore a backup on the whole cluster
       description: |
-        The body is what `GET` gave, here or on another cluster. It is read to its end and checked before anything is done. Then it
-        goes through the log, and takes the place of the whole tree at one zxid, which is greater than every one before it: on all
-        members or, if it is interrupted, on none. Ephemerals of the backup are left out; all sessions end, as if they had been
-        killed; outcomes of idempotency keys are forgotten; streams are told `reset` with the reason `restored`. Where the cluster
-        has gone on from what the backup holds, znodes that are not as they were just before have the restore's zxid as czxid, so
-        that no ETag of theirs fits what is there now.
+        The body is a snapshot that `GET` returned, from this cluster or another. It is read in full and verified before
+        anything changes. It is then replicated through the log, and replaces the whole tree at a single zxid that is
+        greater than all earlier ones. The restore takes effect on all members or, if it is interrupted, on none.
 
-        What was written since the backup was taken is gone. Unless `replace` is true, a tree that has any znode besides the root
-        is refused (409 `not_empty`).
+        Ephemeral znodes in the backup are omitted. All sessions end as if they had been killed, the stored outcomes of
+        idempotency keys are discarded, and streams receive a `reset` with the reason `restored`. If the cluster has
+        changed since the backup was taken, znodes that differ from their state just before the restore get the
+        restore's zxid as their czxid, so that none of their earlier ETags matches.
+
+        Warning: everything written since the backup was taken is lost. Unless `replace` is true, the request is
+        rejected with 409 `not_empty` if the tree contains any znode other than the root.
       parameters:
         - name: replace
           in: query
-          description: Whether the backup may take the place of znodes.
+          description: Allows the backup to replace existing znodes.
           schema: {type: boolean}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -2038,7 +2121,7 @@ paths:
             schema: {type: string, contentMediaType: application/octet-stream}
       responses:
         "200":
-          description: It is restored.
+          description: The backup was restored.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2065,16 +2148,17 @@ paths:
     get:
       operationId: getCluster
       tags: [operating]
-      summary: The members
+      summary: List the cluster's members
       description: |
-        From what this server knows; it needs no leader. With `verbose` it asks the others how they are, which takes up to a
-        second if one of them cannot be reached. What they tell is not all of one moment.
+        Returns this member's view of the cluster, and does not need a leader. With `verbose`, the member also asks the
+        other members for their status, which takes up to a second if one is unreachable. Their reports are not taken at
+        the same instant.
       parameters:
         - {$ref: "#/components/parameters/verbose"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: The cluster.
+          description: The cluster and its members.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2100,11 +2184,12 @@ paths:
     post:
       operationId: postMember
       tags: [operating]
-      summary: Make a server a member, or change what is known of one
+      summary: Add or update a member
       description: |
-        A new member has no vote until it has caught up; then it is given one, unless `voter` is false. Such an observer serves
-        reads and streams and passes on writes, and counts in no majority. For a member that is there already its address, its URL
-        or its kind is changed. Answered once the change is committed. To ask for the same again changes nothing.
+        A new member does not vote until it has caught up. It then becomes a voter, unless `voter` is false, which makes
+        it an observer. An observer serves reads and streams and forwards writes, but does not count toward a quorum.
+        For an existing member, the request updates its address, URL or role. The response is sent once the change is
+        committed. Repeating the request has no effect.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -2115,7 +2200,9 @@ paths:
             example: {id: n2, raft_addr: "n2:7071", url: "http://n2:7070"}
       responses:
         "200":
-          description: It was a member before. The cluster as this server knows it.
+          description: |
+            The member already existed and now has the requested settings. The body is the responding member's view of
+            the cluster.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2125,7 +2212,7 @@ paths:
               schema: {$ref: "#/components/schemas/Cluster"}
               example: {name: n1, cluster_id: 5f0c62ea81b7449d93d1c0a7e2b84f61, leader: n1, term: 3, zxid: 42, members: [{id: n1, raft_addr: "n1:7071", url: "http://n1:7070", voter: true, observer: false, leader: true}, {id: n2, raft_addr: "n2:7071", url: "http://n2:7070", voter: false, observer: false, leader: false}]}
         "201":
-          description: It is a member now. The cluster as this server knows it.
+          description: The member was added. The body is the responding member's view of the cluster.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2153,14 +2240,15 @@ paths:
     delete:
       operationId: deleteMember
       tags: [operating]
-      summary: Take a member out
+      summary: Remove a member
       description: |
-        Running or dead. One that leads hands over first. Refused where the voters that are left could not go on.
+        The member can be running or down. If it is the leader, it transfers leadership first. The request is rejected
+        if the remaining voters could not form a quorum.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "204":
-          description: It is no longer a member.
+          description: The member was removed.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -2179,7 +2267,7 @@ paths:
     post:
       operationId: postLeader
       tags: [operating]
-      summary: Hand over the leadership
+      summary: Transfer leadership
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -2189,7 +2277,7 @@ paths:
             example: {id: n2}
       responses:
         "200":
-          description: Another member leads, or the one that was named does already.
+          description: Leadership was transferred, or the requested member was already the leader.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2215,12 +2303,12 @@ paths:
     get:
       operationId: getLimits
       tags: [operating]
-      summary: Every limit, by name
+      summary: List all limits
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
-          description: The limits of this server.
+          description: This member's limits, by name.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2241,14 +2329,13 @@ paths:
     get:
       operationId: getLivez
       tags: [operating]
-      summary: Whether this process is worth keeping
-      description: |
-        It needs no quorum.
+      summary: Check liveness
+      description: Reports whether the process is healthy enough to keep running. The check does not need a quorum.
       parameters:
         - {$ref: "#/components/parameters/verbose"}
       responses:
         "200":
-          description: It is.
+          description: The process is healthy.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2264,12 +2351,12 @@ paths:
     get:
       operationId: getReadyz
       tags: [operating]
-      summary: Whether requests should be sent here
+      summary: Check readiness
       parameters:
         - {$ref: "#/components/parameters/verbose"}
       responses:
         "200":
-          description: They should.
+          description: The member is ready to serve requests.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2286,10 +2373,10 @@ paths:
     get:
       operationId: getMetrics
       tags: [operating]
-      summary: Metrics for Prometheus
+      summary: Get Prometheus metrics
       responses:
         "200":
-          description: The metrics.
+          description: The member's metrics in the Prometheus exposition format.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2305,10 +2392,10 @@ paths:
     get:
       operationId: getOpenAPI
       tags: [operating]
-      summary: This document
+      summary: Get the OpenAPI specification
       responses:
         "200":
-          description: This document.
+          description: The OpenAPI specification of this API.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2325,13 +2412,13 @@ paths:
     get:
       operationId: getUIRoot
       tags: [operating]
-      summary: The web page
+      summary: Get the web UI
       description: |
-        `/ui/` is the page; `/ui` leads there, since its files are named relative to it. The query is not looked at. These requests
-        are not counted among those in work.
+        The web UI is at `/ui/`. `/ui` redirects there, because the UI refers to its files by relative URLs. The query
+        string is ignored. These requests do not count toward the limit on requests in flight.
       responses:
         "200":
-          description: The page.
+          description: The web UI's HTML page.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/AskAgain"}
@@ -2344,7 +2431,7 @@ paths:
           content:
             text/html: {schema: {type: string}}
         "304":
-          description: The page is still as the tag says.
+          description: The page still matches the ETag.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/AskAgain"}
@@ -2363,9 +2450,10 @@ paths:
     get:
       operationId: getUI
       tags: [operating]
-      summary: A file of the web page
+      summary: Get a file of the web UI
       description: |
-        The style sheet and the scripts the page is made of, and `config.json`, what it is told of its server.
+        Serves the web UI's style sheet and scripts, and `config.json`, which contains the UI's settings for this
+        member.
       parameters:
         - name: path
           in: path
@@ -2375,7 +2463,7 @@ paths:
           example: config.json
       responses:
         "200":
-          description: The file.
+          description: The requested file.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/AskAgain"}
@@ -2396,7 +2484,7 @@ paths:
               schema: {$ref: "#/components/schemas/PageConfig"}
               example: {member: n1, version: "1", banner: production, banner_colour: red, read_only: false}
         "304":
-          description: The file is still as the tag says.
+          description: The file still matches the ETag.
           headers:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/AskAgain"}
@@ -2415,9 +2503,8 @@ paths:
     get:
       operationId: getRoot
       tags: [operating]
-      summary: The way to the web page, for browsers
-      description: |
-        Who accepts `text/html` is sent to `/ui/`; to all others nothing is here.
+      summary: Redirect browsers to the web UI
+      description: A client that accepts `text/html` is redirected to `/ui/`. Any other client gets 404.
       responses:
         "303": {$ref: "#/components/responses/ToUI"}
         "400": {$ref: "#/components/responses/BadRequest"}
@@ -2426,7 +2513,7 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
 components:
   securitySchemes:
-    login: {type: http, scheme: basic, description: "A user and a password, as `digest` in ACLs."}
+    login: {type: http, scheme: basic, description: "A user name and password, which ACLs refer to with the `digest` scheme."}
   parameters:
     memberID:
       name: id
@@ -2438,89 +2525,104 @@ components:
       name: path
       in: path
       required: true
-      description: The path of a znode without its first slash.
+      description: The path of a znode, without its leading slash.
       schema: {type: string, minLength: 1}
       example: app/config
     consistency:
       name: consistency
       in: query
-      description: "`local` reads this server's own state and waits for nobody; `linearizable` holds every write acknowledged before."
+      description: |
+        `local` reads this member's own state without contacting other members, and may be stale. `linearizable`
+        includes every write that was acknowledged before the request.
       schema: {type: string, enum: [local, linearizable]}
     format:
       name: format
       in: query
-      description: The representation; it goes before Accept.
+      description: The format of the response. It takes precedence over the Accept header.
       schema: {type: string, enum: [raw, json]}
     postMode:
       name: mode
       in: query
-      description: What kind of znode to create; an ephemeral one needs Holt-Session, one with a TTL needs `ttl`.
+      description: |
+        The kind of znode to create. An ephemeral mode requires `Holt-Session`, and a TTL mode requires `ttl`.
       schema: {$ref: "#/components/schemas/CreateMode"}
     putMode:
       name: mode
       in: query
-      description: What kind of znode to create if there is none, none of the sequential ones; an ephemeral one needs Holt-Session, one with a TTL needs `ttl`.
+      description: |
+        The kind of znode to create if it does not exist. Sequential modes are not allowed. An ephemeral mode requires
+        `Holt-Session`, and a TTL mode requires `ttl`.
       schema: {type: string, enum: [persistent, ephemeral, container, persistent_with_ttl]}
     timeToLive:
       name: ttl
       in: query
-      description: "Of a mode with a TTL: how long after its data was last set the znode goes, as long as it has no children. In whole ms."
+      description: |
+        For a TTL mode, the time after the last write of its data at which the znode is deleted, provided that it has no
+        children. It must be a whole number of milliseconds.
       schema: {type: string, pattern: "^[0-9.hmsuµn]+$"}
       example: 10m
     parents:
       name: parents
       in: query
-      description: Make the parents that are missing, persistent, in the same transaction.
+      description: Creates any missing parents as persistent znodes, in the same transaction.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     deleteRecursive:
       name: recursive
       in: query
-      description: Delete all that is below, too.
+      description: Also deletes all descendants of the znode.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     acl:
       name: acl
       in: query
       description: |
-        Who may do what with the znode, if it is made, and with the parents that are made: `scheme:id:perms` as ZooKeeper's command line has it, separated by
-        commas or in a parameter each. Without it everybody may everything.
+        The ACL of the znode, if it is created, and of any parents that are created. Entries have the form
+        `scheme:id:perms`, as in ZooKeeper's command line. Separate them with commas, or repeat the parameter. Without
+        an ACL, anyone can read and write the znode.
       schema: {type: array, items: {type: string, minLength: 1}}
       example: ["auth::cdrwa", "world:anyone:r"]
     IdempotencyKey:
       name: Idempotency-Key
       in: header
       description: |
-        Carries the request out once, however often it comes: 1 to 128 visible ASCII characters, quotes around them or not. How it ended, done or
-        refused, is kept for 10 min (or until its session ends, if that is later) and told again by any server, with `Idempotent-Replayed: true`;
-        sent again while the first is in flight it waits for that. Another request under the key is 422. A 503 or 504 is not kept: the same
-        request under the same key finds out. On what writes nothing, or does no harm when it is done again, the header is refused.
+        Ensures that the request is applied at most once, however often it is sent. The key has 1 to 128 visible ASCII
+        characters and may be enclosed in quotes.
+
+        The outcome, whether applied or rejected, is stored for 10 minutes or until the request's session ends,
+        whichever is later. Any member replays it with `Idempotent-Replayed: true`. A duplicate that arrives while the
+        first request is in flight waits for that request. A different request with the same key gets 422. A 503 or 504
+        response is not stored: repeat the request with the same key to learn the outcome.
+
+        Routes that write nothing, or are always safe to repeat, reject the header.
       schema: {type: string, minLength: 1, maxLength: 130}
       example: 5a0dd5c3-9fd6-4d4e-a5f0-21e3a2b1c001
     limit:
       name: limit
       in: query
-      description: How many children at most; all without it.
+      description: The maximum number of children to return. By default, all are returned.
       schema: {type: integer, minimum: 1}
     offset:
       name: offset
       in: query
-      description: How many children to leave out from the front; not with `after` or `prefix`. The next page is by `after`.
+      description: |
+        The number of children to skip. It cannot be combined with `after` or `prefix`. Request the following pages with
+        `after`.
       schema: {type: integer, minimum: 0}
     after:
       name: after
       in: query
-      description: Only names greater than this.
+      description: Returns only children whose names sort after this value.
       schema: {type: string, maxLength: 4096, pattern: "^[^/]*$"}
     prefix:
       name: prefix
       in: query
-      description: Only names that begin so.
+      description: Returns only children whose names begin with this value.
       schema: {type: string, maxLength: 4096, pattern: "^[^/]*$"}
     include:
       name: include
       in: query
-      description: What to tell of each child besides its name.
+      description: The fields to return for each child, in addition to its name.
       style: form
       explode: false
       schema: {type: array, uniqueItems: true, items: {type: string, enum: [stat, data, acl]}}
@@ -2528,68 +2630,81 @@ components:
       name: wait
       in: query
       description: |
-        Hold the answer for so long, at most 5m: with If-None-Match until the tag is another (200) or the znode is gone (404),
-        else 304; without until the znode exists, else 404. Nothing is missed. It goes before Prefer.
+        Makes the request a long poll of up to this duration (at most 5m). With `If-None-Match`, the request waits until
+        the ETag changes (200) or the znode is deleted (404), and gets 304 on timeout. Without `If-None-Match`, it waits
+        until the znode exists, and gets 404 on timeout. No change is missed between polls. The parameter takes
+        precedence over the Prefer header.
       schema: {type: string, pattern: "^[0-9.hmsuµn]+$"}
       example: 30s
     depth:
       name: depth
       in: query
-      description: How many levels below the znode; all without it, 0 the znode alone.
+      description: |
+        The number of levels to include below the znode; 0 selects only the znode itself. By default, all levels are
+        included.
       schema: {type: integer, minimum: 0, maximum: 128}
     treeInclude:
       name: include
       in: query
-      description: What to tell of each znode besides its stat.
+      description: The fields to return for each znode, in addition to its stat.
       style: form
       explode: false
       schema: {type: array, uniqueItems: true, items: {type: string, enum: [data, acl]}}
     count:
       name: count
       in: query
-      description: Only how many znodes are below, and the bytes of data of all and of the znode itself.
+      description: |
+        Returns only the number of descendants and the total size of the data, including that of the znode itself.
       schema: {type: boolean}
     findText:
       name: text
       in: query
       required: true
-      description: What to look for.
+      description: The text to search for.
       schema: {type: string, minLength: 1, maxLength: 256}
     findIn:
       name: in
       in: query
-      description: Where; in both without it. A znode whose name has it is told once.
+      description: |
+        Whether to search names or data. By default, both are searched. A znode whose name matches is reported only
+        once.
       schema: {type: string, enum: [name, data, "name,data"]}
     afterPath:
       name: after
       in: query
-      description: What `next` was at the end before.
+      description: Continues a search. Pass the value of `next` from the last line of the previous response.
       schema: {type: string, maxLength: 4096, pattern: "^(/|$)"}
     replace:
       name: replace
       in: query
-      description: Give znodes that are there with other data or another ACL those of their lines; else they are kept. A znode of another mode is kept in any case.
+      description: |
+        Overwrites the data and ACL of existing znodes that differ from their lines. By default, such znodes are kept. A
+        znode that has a different mode is always kept.
       schema: {type: boolean}
     lockWait:
       name: wait
       in: query
-      description: How long to wait for the lock, at most 5m; without, the answer comes at once. It goes before Prefer.
+      description: |
+        How long to wait for the lock (at most 5m). By default, the response is sent immediately. The parameter takes
+        precedence over the Prefer header.
       schema: {type: string, pattern: "^[0-9.hmsuµn]+$"}
       example: 60s
     lockMode:
       name: mode
       in: query
-      description: Whether the session holds the lock alone, or with others who share it.
+      description: Whether the session holds the lock exclusively or shares it with other shared holders.
       schema: {type: string, enum: [exclusive, shared], default: exclusive}
     lockLimit:
       name: limit
       in: query
-      description: How many may share the lock, the same for all of them (409). It means `mode=shared`, and any number without.
+      description: |
+        The maximum number of holders that can share the lock. It implies `mode=shared`. All shared requests must
+        specify the same limit, or the response is 409. By default, a shared lock has no limit.
       schema: {type: integer, minimum: 1, maximum: 1000000}
     holder:
       name: holder
       in: query
-      description: Tells several holders of one session apart. Without `@` and `/`.
+      description: A name that distinguishes several queue entries of one session. It must not contain `@` or `/`.
       schema: {type: string, minLength: 1, maxLength: 64}
       example: web-1
     fencingToken:
@@ -2601,47 +2716,52 @@ components:
     lockPrefix:
       name: prefix
       in: query
-      description: "What stands before the number in the name of the place. Clients that overlook other names see it then: kazoo takes `__lock__`."
+      description: |
+        The text before the sequence number in the name of the queue entry. Set it for recipes that ignore entries with
+        other names; kazoo, for example, expects `__lock__`.
       schema: {type: string, minLength: 1, maxLength: 64, default: "-lock-"}
     Prefer:
       name: Prefer
       in: header
-      description: "`wait=<seconds>` is the same as the parameter wait, at most 300. Other preferences are not heeded."
+      description: |
+        `wait=<seconds>` is equivalent to the `wait` parameter, with a maximum of 300. Other preferences are ignored.
       schema: {type: string}
       example: wait=30
     rows:
       name: limit
       in: query
-      description: How many at most, 1000 without it.
+      description: The maximum number of rows to return. The default is 1000.
       schema: {type: integer, minimum: 1, maximum: 10000}
     afterSession:
       name: after
       in: query
-      description: What `next` was on the page before. Without `sort` it is a public name, and those opened after that one are listed.
+      description: |
+        The value of `next` from the previous page. Without `sort`, the value is a session's public name, and the
+        sessions opened after that one are listed.
       schema: {type: string, pattern: "^s[1-9][0-9]*([.][^\\n]+)?$"}
       example: s17
     afterWatch:
       name: after
       in: query
-      description: What `next` was on the page before.
+      description: The value of `next` from the previous page.
       schema: {type: string, pattern: "^s[0-9]+,[a-z_]+,/"}
     timeout:
       name: timeout
       in: query
-      description: Raised or lowered to what the server allows; 30s without it.
+      description: The session timeout, which is clamped to the range that the member allows. The default is 30s.
       schema: {type: string, pattern: "^[0-9.hmsuµn]+$"}
       example: 10s
     idInPath:
       name: id
       in: path
       required: true
-      description: The id of the session, which is as good as a password. Its public name will not do.
+      description: The session's ID, which must be kept as secret as a password. The public name is not accepted here.
       schema: {$ref: "#/components/schemas/SessionID"}
     sessionName:
       name: id
       in: path
       required: true
-      description: The id of the session, or its public name.
+      description: The session's ID or its public name.
       schema:
         anyOf:
           - {$ref: "#/components/schemas/SessionID"}
@@ -2655,12 +2775,12 @@ components:
     watchesPath:
       name: path
       in: query
-      description: Only watches at that path.
+      description: Lists only the watches on this path.
       schema: {type: string, pattern: "^/"}
     watchPaths:
       name: path
       in: query
-      description: A path to watch; there may be up to 1024 of them.
+      description: A path to watch. The parameter can be repeated for up to 1024 paths.
       style: form
       explode: true
       schema: {type: array, maxItems: 1024, items: {type: string, pattern: "^/"}}
@@ -2671,98 +2791,112 @@ components:
     recursive:
       name: recursive
       in: query
-      description: All that is below, too. There is no NodeChildrenChanged then.
+      description: Also watches all descendants. A recursive watch does not report NodeChildrenChanged.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     events:
       name: events
       in: query
-      description: "`data` is NodeCreated, NodeDeleted and NodeDataChanged, `children` is NodeChildrenChanged and the NodeDeleted of the path itself; both without it."
+      description: |
+        Selects the event types. `data` selects NodeCreated, NodeDeleted and NodeDataChanged. `children` selects
+        NodeChildrenChanged, and NodeDeleted for the watched path itself. By default, both are selected.
       style: form
       explode: false
       schema: {type: array, uniqueItems: true, items: {type: string, enum: [data, children]}}
     includeData:
       name: include
       in: query
-      description: The data with the event, as it is when it is sent.
+      description: Includes the znode's data in each event, as of the time the event is sent.
       schema: {type: string, enum: [data]}
     initial:
       name: initial
       in: query
-      description: "Send the present state first; of a stream that resumes, only where there is a `reset`."
+      description: Sends the current state before any changes. A resumed stream sends it only after a `reset`.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     once:
       name: once
       in: query
-      description: "End after the first message that tells of a change, or after a `reset`: what was waited for may be what is missing."
+      description: |
+        Ends the stream after the first message that reports a change. A `reset` also ends it, because the awaited
+        change may be among the missing events.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     since:
       name: since
       in: query
-      description: Begin after this zxid. Where the history does not reach back so far there is a `reset`.
+      description: |
+        Starts the stream after this zxid. If the history does not reach back that far, the stream sends a `reset`.
       schema: {type: integer, minimum: 0}
     LastEventID:
       name: Last-Event-ID
       in: header
-      description: The same as `since`, which it overrides; what is no zxid leads to a `reset`.
+      description: Equivalent to `since`, and takes precedence over it. A value that is not a zxid causes a `reset`.
       schema: {type: string}
     HoltSession:
       name: Holt-Session
       in: header
-      description: The id of the session the request belongs to. It renews the session, and is 410 when that is over.
+      description: |
+        The ID of the session that the request belongs to. The request renews the session, and gets 410 if the session
+        has ended.
       schema: {$ref: "#/components/schemas/SessionID"}
     verbose:
       name: verbose
       in: query
-      description: Whether to list the checks when all is well too; without a value it means true.
+      description: "Adds detail: for a health check, the individual checks even if all pass; for the cluster, the status of each member. An empty value means true."
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
     HoltZxid:
       name: Holt-Zxid
       in: header
-      description: "\"I have seen this\": the answer is from a state at least as new, else 503 `behind`. A write waits before it is proposed."
+      description: |
+        The latest zxid that the client has seen. The member responds from a state that is at least as recent, or with
+        503 `behind` if it does not catch up in time. A write waits for that state before it is proposed.
       schema: {type: integer, minimum: 0}
     IfMatch:
       name: If-Match
       in: header
-      description: "A list of tags, or `*`. `\"<version>\"` alone compares the version only; quotes may be left out; a weak tag never matches."
+      description: |
+        A list of ETags, or `*`. An ETag of the form `"<version>"` compares only the version. The quotes are optional. A
+        weak ETag never matches.
       schema: {type: string}
       example: '"3.17"'
     IfNoneMatch:
       name: If-None-Match
       in: header
-      description: A list of tags, or `*`; 304 if one is the tag now, by weak comparison.
+      description: |
+        A list of ETags, or `*`. The response is 304 if one of them matches the current ETag by weak comparison.
       schema: {type: string}
       example: '"3.17"'
     IfNoneMatchStar:
       name: If-None-Match
       in: header
-      description: "`*`: create only."
+      description: With `*`, the request succeeds only if it creates the znode.
       schema: {type: string, pattern: '^\s*\*\s*$'}
   headers:
     HoltZxid:
-      description: The transaction the request made, or the state it was answered from or refused in.
+      description: |
+        The zxid of the transaction that the request committed, or of the state in which the request was served or
+        rejected.
       required: true
       schema: {type: integer, minimum: 0}
     CacheControl:
-      description: Nothing may be stored or changed on the way.
+      description: Forbids caches and proxies to store or transform the response.
       required: true
       schema: {type: string, const: "no-store, no-transform"}
     NoSniff:
       required: true
       schema: {type: string, const: nosniff}
     AskAgain:
-      description: It may be kept, but used only after asking whether it is still good.
+      description: The response can be cached, but must be revalidated before each use.
       required: true
       schema: {type: string, const: no-cache}
     FileETag:
-      description: Of the content.
+      description: The ETag of the file's content.
       required: true
       schema: {type: string, pattern: '^"[0-9a-f]{16}"$'}
     PagePolicy:
-      description: Only the page's own scripts and styles, and never HTML made of a string.
+      description: Allows only the web UI's own scripts and styles, and forbids building HTML from strings.
       required: true
       schema: {type: string, minLength: 1}
     SameOrigin:
@@ -2773,9 +2907,9 @@ components:
       schema: {type: string, const: no-referrer}
     UILocation:
       required: true
-      schema: {type: string, const: ui/, description: "Relative, so that a proxy may have it below a path of its own."}
+      schema: {type: string, const: ui/, description: "The location of the web UI. It is relative, so that a proxy can serve holt under a path prefix."}
     Sandbox:
-      description: Of raw data; no browser runs it.
+      description: Prevents browsers from executing a znode's raw data.
       schema: {type: string, const: sandbox}
     ContentLength:
       schema: {type: integer, minimum: 0}
@@ -2783,56 +2917,67 @@ components:
       required: true
       schema: {type: string, pattern: '^attachment; filename="holt-[0-9]+\.snapshot"$'}
     ETag:
-      description: "`\"<version>.<czxid>\"`: strong, and never repeated, not even by a znode deleted and made again."
+      description: |
+        A strong ETag of the form `"<version>.<czxid>"`. It is never reused, even if the znode is deleted and created
+        again.
       required: true
       schema: {type: string, pattern: '^"[0-9]+\.[0-9]+"$'}
     AnyETag:
       required: true
       schema: {type: string, pattern: '^"[ac]?[0-9]+\.[0-9]+"$'}
     ZnodeOptional:
-      description: Of data, not of children.
+      description: |
+        A field of the znode's stat. It is sent when the request was for the znode's data, but not for its children.
       schema: {type: string}
     ChildrenETag:
-      description: "`\"c<cversion>.<czxid>\"`; not with `include`."
+      description: |
+        The ETag of the list of children, of the form `"c<cversion>.<czxid>"`. It is not sent with `include`.
       schema: {type: string, pattern: '^"c[0-9]+\.[0-9]+"$'}
     Link:
-      description: The next page, where there is one.
+      description: The URL of the next page, if there is one.
       schema: {type: string, pattern: '^</v1/(children|sessions|watches)[^>]*>; rel="next"$'}
     Location:
-      description: The znode that was created.
+      description: The URL of the znode that was created.
       required: true
       schema: {type: string, pattern: "^/v1/znodes/[A-Za-z0-9/._~%-]+$"}
     SessionLocation:
-      description: The session by its public name.
+      description: The URL of the session, which uses its public name.
       required: true
       schema: {type: string, pattern: "^/v1/sessions/s[0-9]+$"}
     PreferenceApplied:
-      description: How long the answer was held at most, where Prefer asked for it.
+      description: The maximum wait that was applied, if the request asked for one in the Prefer header.
       schema: {type: string, pattern: "^wait=[0-9]+$"}
     HoltLeftOut:
       description: |
-        A trailer, where the tree has ACLs: how many znodes are not among the lines, nor what is below them, since the caller may not read them.
+        The number of znodes that were omitted, along with their descendants, because the caller cannot read them. This
+        trailer is sent if the tree has ACLs.
       schema: {type: integer, minimum: 0}
     HoltMasked:
       description: |
-        A trailer, where the tree has ACLs: of how many lines the ACL lacks the hashes of `digest`, since the caller may not change it. Such lines cannot be loaded.
+        The number of lines whose ACL lacks its `digest` hashes because the caller has no admin permission. Such lines
+        cannot be imported. This trailer is sent if the tree has ACLs.
       schema: {type: integer, minimum: 0}
     HoltZnodes:
-      description: A trailer, behind the last line of a tree, how many lines there are. Not with `count`.
+      description: |
+        The number of lines in an exported tree, sent as a trailer after the last line. It is not sent with `count`.
       schema: {type: integer, minimum: 1}
     IdempotentReplayed:
-      description: The request was carried out before, under the same Idempotency-Key; this was its outcome.
+      description: |
+        Indicates that the request was already processed with the same `Idempotency-Key`, and that the response is based
+        on the stored outcome.
       schema: {type: string, const: "true"}
     Unbuffered:
-      description: Asks a proxy to pass on what comes at once.
+      description: Asks proxies to forward the response without buffering it.
       required: true
       schema: {type: string, const: "no"}
     RetryAfter:
-      description: Seconds; not the same for all who are turned away together.
+      description: |
+        The number of seconds to wait before retrying. The value varies, so that clients that were rejected together do
+        not retry together.
       required: true
       schema: {type: integer, minimum: 1, maximum: 3}
     Allow:
-      description: The methods there are.
+      description: The methods that the resource supports.
       required: true
       schema: {type: string}
     ZnodeVersion:
@@ -2860,7 +3005,9 @@ components:
       required: true
       schema: {type: integer, minimum: 0}
     ZnodeEphemeralOwner:
-      description: "Empty where there is none, which is why it is not required here: generated clients refuse that."
+      description: |
+        The public name of the session that owns the znode, or empty if the znode is not ephemeral. The header is not
+        marked as required, because generated clients reject an empty required header.
       schema: {type: string}
     ZnodeDataLength:
       required: true
@@ -2870,7 +3017,8 @@ components:
       schema: {type: integer, minimum: 0}
   responses:
     NotModified:
-      description: It is as the request has it. Of data, the stat is in the headers.
+      description: |
+        The resource still matches the request's ETag. For a znode's data, the headers contain the current stat.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
@@ -2899,18 +3047,18 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:bad_arguments", title: The request is malformed, status: 400, detail: "limit is a number from 1, not \"x\"", code: bad_arguments, path: "", zxid: 42, retryable: false}
     Unauthorized:
-      description: "The credentials are wrong, or none that this server takes."
+      description: The credentials are invalid, or are not of a kind that this member accepts.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
         X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
-        WWW-Authenticate: {schema: {type: string}, description: "`Basic`; `Page` to a request with `X-Requested-With`, as scripts in browsers send it."}
+        WWW-Authenticate: {schema: {type: string}, description: "The authentication scheme: `Basic`, or `Page` if the request has the `X-Requested-With` header that browser scripts send."}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:auth_failed", title: The credentials are wrong, status: 401, detail: "that is not the password of \"super\"", code: auth_failed, path: "", zxid: 42, retryable: false}
     Forbidden:
-      description: "The ACL does not permit it to whoever asks, or a web page of another origin asked."
+      description: The ACL does not give the caller permission, or the request came from a web page of another origin.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2920,7 +3068,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:cross_origin", title: Web pages of other origins may not do that, status: 403, detail: "a page of another origin may not change anything here", code: cross_origin, path: "", zxid: 42, retryable: false}
     NotFound:
-      description: "The znode, the parent of the one to create, or the watch does not exist."
+      description: The znode, the parent of the znode to be created, the watch or the lock queue entry does not exist.
       headers:
         Preference-Applied: {$ref: "#/components/headers/PreferenceApplied"}
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
@@ -2932,7 +3080,9 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:no_node", title: There is no such znode, status: 404, detail: "there is no znode at /app", code: no_node, path: "/app", zxid: 42, retryable: false}
     Conflict:
-      description: "The znode exists, has children, or is ephemeral and cannot have any."
+      description: |
+        The znode already exists, has children, or is ephemeral and cannot have children. For a lock, the request
+        conflicts with an earlier queue entry.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -2943,7 +3093,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:not_empty", title: The znode has children, status: 409, detail: "/app has children", code: not_empty, path: "/app", zxid: 42, retryable: false}
     NoMember:
-      description: "`no_member`: there is no member of that name."
+      description: The cluster has no member with that name (`no_member`).
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2953,18 +3103,22 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:no_member", title: There is no such member, status: 404, detail: "there is no member \"n4\"", code: no_member, path: "", zxid: 42, retryable: false}
     ReconfigConflict:
-      description: "`reconfig_in_progress`: another change is being made; ask again. `reconfig_unsafe`: too few voters could be reached, before or after the change, for the cluster to go on; nothing was changed."
+      description: |
+        The membership was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
+        be retried. With `reconfig_unsafe`, too few voters are reachable to form a quorum before or after the change.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
         X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
-        Retry-After: {description: "Of `reconfig_in_progress`: seconds.", schema: {type: integer, minimum: 1, maximum: 3}}
+        Retry-After: {description: "For `reconfig_in_progress`, the number of seconds to wait before retrying.", schema: {type: integer, minimum: 1, maximum: 3}}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:reconfig_unsafe", title: The cluster might not go on working after that change, status: 409, detail: "2 of the 3 voters left must answer: n3 does not", code: reconfig_unsafe, path: "", zxid: 42, retryable: false}
     ChangeUnknown:
-      description: "Whether the change was or will be made is not known: `GET /v1/cluster` tells."
+      description: |
+        The outcome of the change is unknown; it may have been applied or may still be applied. Check with `GET
+        /v1/cluster`.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -2975,8 +3129,9 @@ components:
           example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the change may or may not have been made, or be made yet: GET /v1/cluster tells; to ask for the same again does no harm", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     Gone:
       description: |
-        The session is over for good: `reason` says why, for an hour at least. Nothing was done, unless there is `done`: then the write, sent
-        again under its key, was done before, and went with the session.
+        The session has ended permanently. For at least an hour afterwards, `reason` says why. The request was not
+        applied, unless the response has `done`. In that case, an earlier request with the same idempotency key was
+        applied, and its effects were removed when the session ended.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -2987,7 +3142,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:session_expired", title: The session is over, status: 410, detail: "the session was closed", code: session_expired, path: "", zxid: 42, retryable: false, reason: closed}
     PreconditionFailed:
-      description: "A precondition failed."
+      description: A precondition of the request is not met.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -2998,7 +3153,10 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:bad_version", title: The znode has another version, status: 412, detail: "/app is at version 4, czxid 17", code: bad_version, path: "/app", zxid: 42, retryable: false, current_version: 4}
     TooLarge:
-      description: "The body, or the transaction, is too large. The connection stays usable if the rest of the body is small enough to be read and thrown away. A client that waits for 100 Continue is spared sending it: it is answered at once and its connection closed."
+      description: |
+        The request body or the transaction is too large. The connection remains usable if the rest of the body is small
+        enough to be read and discarded. A client that waits for 100 Continue does not have to send the body: it gets
+        this response immediately, and its connection is closed.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -3009,7 +3167,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:too_large", title: The request is too large, status: 413, detail: "the body has more than 1048576 bytes", code: too_large, path: "", zxid: 42, retryable: false, limit: 1048576, size: 2000000}
     WrongHost:
-      description: "The Host is not one of this server."
+      description: The Host header is not one of this member's allowed host names.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3019,7 +3177,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:wrong_host", title: The request is for another server, status: 421, detail: "this server is not known as \"evil.example\"; see HOLT_ALLOWED_HOSTS", code: wrong_host, path: "", zxid: 42, retryable: false}
     IdempotencyMismatch:
-      description: "The Idempotency-Key belongs to another request; nothing was done."
+      description: The idempotency key was already used for a different request. Nothing was applied.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3029,7 +3187,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:idempotency_mismatch", title: The idempotency key belongs to another request, status: 422, detail: "the key was used for another request: what that ended with is not the answer to this one", code: idempotency_mismatch, path: /app/config, zxid: 42, retryable: false}
     PreconditionRequired:
-      description: "This server asks for a precondition."
+      description: This member is configured to require a precondition for this write.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3039,7 +3197,9 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:precondition_required", title: A precondition is required, status: 428, detail: "PUT needs If-Match, or If-None-Match: * to create", code: precondition_required, path: "/app", zxid: 42, retryable: false}
     Throttled:
-      description: "More requests are in work, or streams open, than the server takes; or too many logins failed from this address or of this user."
+      description: |
+        The member has reached its limit on requests in flight or open streams, or too many logins have failed for this
+        address or user.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3050,7 +3210,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:throttled", title: The server has enough to do, status: 429, detail: "4096 requests are in work already", code: throttled, path: "", zxid: 42, retryable: true}
     Internal:
-      description: "The server made a mistake; its log says which. Of /livez, a check that fails."
+      description: An internal error occurred, and the member's log has the details. For /livez, a check has failed.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3060,13 +3220,13 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:internal", title: The server made a mistake, status: 500, detail: "", code: internal, path: "", zxid: 42, retryable: false}
     ToUI:
-      description: The page is at `/ui/`.
+      description: A redirect to the web UI at `/ui/`.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
         Location: {$ref: "#/components/headers/UILocation"}
     NoRoute:
-      description: There is no such file.
+      description: The requested file does not exist.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3076,7 +3236,7 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:no_route", title: There is no such resource, status: 404, detail: "the web page has no file \"x.js\"; it is at /ui/", code: no_route, path: "", zxid: 42, retryable: false}
     NotImplemented:
-      description: "The contract has it, this version does not."
+      description: This member does not support the requested feature.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3086,7 +3246,8 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:not_implemented", title: That is not implemented yet, status: 501, detail: "parameter acl is not implemented yet", code: not_implemented, path: "", zxid: 42, retryable: false}
     Unavailable:
-      description: "Not done, and worth another try."
+      description: |
+        The member is temporarily unable to serve the request. Nothing was applied, and the request can be retried.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3097,7 +3258,8 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:no_leader", title: There is no leader, status: 503, detail: "there is no leader at the moment", code: no_leader, path: "", zxid: 42, retryable: true}
     OutcomeUnknown:
-      description: "The write was proposed, and whether it was or will be carried out is not known."
+      description: |
+        The write was proposed, but its outcome is unknown. It may have been applied or may still be applied.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -3107,7 +3269,10 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome is unknown: sent again under the same idempotency key it is done once, and what became of it is told; without a key, read before you repeat it", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     Full:
-      description: "`disk_full`: the disk is nearly full, and only what does not grow the state is taken. `quota_exceeded`: there are as many sessions, watches, or ephemeral znodes of the session as there can be."
+      description: |
+        A capacity limit was reached. With `disk_full`, the disk is nearly full, and only writes that do not grow the
+        state are accepted. With `quota_exceeded`, the limit on sessions, on watches or on the session's ephemeral
+        znodes has been reached.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -3119,28 +3284,28 @@ components:
           example: {type: "urn:holt:problem:disk_full", title: The disk is nearly full, status: 507, detail: "the disk is nearly full", code: disk_full, path: "", zxid: 42, retryable: false}
   schemas:
     Zxid:
-      description: A transaction's place in the total order.
+      description: A transaction ID, which gives the transaction's position in the total order of writes.
       type: integer
       minimum: 0
     Stat:
-      description: What is known about a znode besides its data. Times are ms since the Unix epoch.
+      description: The metadata of a znode. Times are in milliseconds since the Unix epoch.
       type: object
       additionalProperties: false
       required: [version, cversion, aversion, czxid, mzxid, pzxid, ctime, mtime, ephemeral_owner, data_length, num_children]
       properties:
-        version: {type: integer, minimum: 0, description: Changes of the data.}
-        cversion: {type: integer, minimum: 0, description: Children created and deleted.}
-        aversion: {type: integer, minimum: 0, description: Changes of the ACL.}
+        version: {type: integer, minimum: 0, description: "The number of changes to the znode's data."}
+        cversion: {type: integer, minimum: 0, description: "The number of times that a child was created or deleted."}
+        aversion: {type: integer, minimum: 0, description: "The number of changes to the znode's ACL."}
         czxid: {$ref: "#/components/schemas/Zxid"}
         mzxid: {$ref: "#/components/schemas/Zxid"}
         pzxid: {$ref: "#/components/schemas/Zxid"}
         ctime: {type: integer, minimum: 0}
         mtime: {type: integer, minimum: 0}
-        ephemeral_owner: {type: string, description: Public name of the session; empty if there is none.}
+        ephemeral_owner: {type: string, description: "The public name of the session that owns the znode, or empty if the znode is not ephemeral."}
         data_length: {type: integer, minimum: 0}
         num_children: {type: integer, minimum: 0}
     Encoding:
-      description: "`utf8` where the bytes are valid UTF-8, else `base64`."
+      description: "The encoding of `data`: `utf8` if the bytes are valid UTF-8, and `base64` otherwise."
       type: string
       enum: [utf8, base64]
     Znode:
@@ -3155,14 +3320,14 @@ components:
         mode: {$ref: "#/components/schemas/Mode"}
         ttl_ms: {$ref: "#/components/schemas/TTL"}
     Mode:
-      description: What kind of znode it is. That its name was sequential is not remembered.
+      description: The kind of znode. holt does not record whether a znode was created with a sequential name.
       type: string
       enum: [persistent, ephemeral, container, persistent_with_ttl]
     CreateMode:
       type: string
       enum: [persistent, ephemeral, persistent_sequential, ephemeral_sequential, container, persistent_with_ttl, persistent_sequential_with_ttl]
     TTL:
-      description: In ms; 0 where there is none.
+      description: The znode's time to live in milliseconds, or 0 if it has none.
       type: integer
       minimum: 0
     TreeCount:
@@ -3171,55 +3336,56 @@ components:
       required: [path, descendants, bytes]
       properties:
         path: {type: string}
-        descendants: {type: integer, minimum: 0, description: The znodes below.}
-        bytes: {type: integer, minimum: 0, description: "Data of all, and of the znode itself."}
+        descendants: {type: integer, minimum: 0, description: "The number of descendants of the znode."}
+        bytes: {type: integer, minimum: 0, description: "The total size in bytes of the data of the znode and its descendants."}
     TreeLine:
       description: |
-        A znode of a tree. `data` and `encoding` are there with `include=data`, and always in what is to be loaded; `stat` may be left out there. `acl` is
-        there with `include=acl`. Where a line that is loaded has none, a znode that is made is open to all, and one that is there keeps its own.
+        One znode of an exported tree. An export includes `data` and `encoding` with `include=data`, and `acl` with
+        `include=acl`. An import requires `data` and `encoding`, but not `stat`. If an imported line has no `acl`, a new
+        znode is open to everyone, and an existing znode keeps its ACL.
       type: object
       additionalProperties: false
       required: [path, mode]
       properties:
         path: {type: string}
         mode: {type: string, enum: [persistent, ephemeral, container, persistent_with_ttl]}
-        ttl_ms: {type: integer, minimum: 0, description: 0 where there is none.}
-        created: {type: integer, minimum: 0, description: "How many children were ever created, which is what sequential names are made from."}
+        ttl_ms: {type: integer, minimum: 0, description: "The znode's time to live in milliseconds, or 0 if it has none."}
+        created: {type: integer, minimum: 0, description: "The number of children ever created under the znode, which determines the next sequence number."}
         stat: {$ref: "#/components/schemas/Stat"}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
     Found:
-      description: A znode that has the text. `offset` and `excerpt` are there where it is in the data.
+      description: A znode that matches the search. `offset` and `excerpt` are present if the match is in the data.
       type: object
       additionalProperties: false
       required: [path, in]
       properties:
         path: {type: string}
         in: {type: string, enum: [name, data]}
-        offset: {type: integer, minimum: 0, description: The byte at which it begins.}
-        excerpt: {type: string, description: "What stands around it, as text."}
+        offset: {type: integer, minimum: 0, description: "The byte offset of the match in the data."}
+        excerpt: {type: string, description: "The data around the match, as text."}
     FindEnd:
       type: object
       additionalProperties: false
       required: [looked, found, next]
       properties:
-        looked: {type: integer, minimum: 0, description: How many znodes were looked at.}
+        looked: {type: integer, minimum: 0, description: "The number of znodes that were searched."}
         found: {type: integer, minimum: 0}
-        next: {type: string, description: "Where to go on with `after`, if there may be more; else empty."}
+        next: {type: string, description: "The value to pass as `after` to continue the search, or empty if the search is complete."}
     TreeLoaded:
-      description: What became of the znodes of the first so many lines.
+      description: A summary of the imported lines that have been processed.
       type: object
       additionalProperties: false
       required: [zxid, made, changed, same, kept, skipped, skipped_paths, lines]
       properties:
-        zxid: {type: integer, minimum: 0, description: Of the last transaction; 0 if there was none.}
+        zxid: {type: integer, minimum: 0, description: "The zxid of the import's last transaction, or 0 if there was none."}
         made: {type: integer, minimum: 0}
-        changed: {type: integer, minimum: 0, description: Other data or another ACL was replaced.}
-        same: {type: integer, minimum: 0, description: Were there already.}
-        kept: {type: integer, minimum: 0, description: "Are different there, and were left so."}
-        skipped: {type: integer, minimum: 0, description: "Ephemerals, and what could have no parent."}
-        skipped_paths: {type: array, maxItems: 100, items: {type: string}, description: The first of them.}
+        changed: {type: integer, minimum: 0, description: "The number of existing znodes whose data or ACL was replaced."}
+        same: {type: integer, minimum: 0, description: "The number of znodes that already existed and matched their lines."}
+        kept: {type: integer, minimum: 0, description: "The number of existing znodes that differed from their lines and were left unchanged."}
+        skipped: {type: integer, minimum: 0, description: "The number of lines skipped because the znode is ephemeral or could not have a parent."}
+        skipped_paths: {type: array, maxItems: 100, items: {type: string}, description: "The paths of the first skipped znodes."}
         lines: {type: integer, minimum: 0}
     Written:
       type: object
@@ -3236,9 +3402,9 @@ components:
         path: {type: string}
         children: {type: array, items: {type: string, minLength: 1}}
         stat: {$ref: "#/components/schemas/Stat"}
-        next: {type: string, description: "What to pass as `after` for the next page; empty on the last."}
-        offset: {type: integer, minimum: 0, description: How many children of the znode sort before the first that was asked for.}
-        left_out: {type: integer, minimum: 1, description: "With `include`: how many up to the next page are left out, since whoever asks may not read them."}
+        next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
+        offset: {type: integer, minimum: 0, description: "The number of children that sort before the first requested child."}
+        left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     ChildrenWith:
       type: object
       additionalProperties: false
@@ -3249,7 +3415,7 @@ components:
         stat: {$ref: "#/components/schemas/Stat"}
         next: {type: string}
         offset: {type: integer, minimum: 0}
-        left_out: {type: integer, minimum: 1, description: "With `include`: how many up to the next page are left out, since whoever asks may not read them."}
+        left_out: {type: integer, minimum: 1, description: "With `include`, the number of children omitted from this page because the caller cannot read them."}
     Child:
       type: object
       additionalProperties: false
@@ -3270,11 +3436,15 @@ components:
         ops: {type: array, minItems: 1, maxItems: 1024, items: {$ref: "#/components/schemas/Op"}}
     Op:
       description: |
-        `create` takes data, encoding, mode, parents, acl and, of a mode with a TTL, ttl_ms; `set_acl` needs acl, and takes version, which is the
-        aversion, and czxid; `set` needs data and takes encoding, version
-        and czxid; `delete` version, czxid and recursive; `check` version and czxid, or absent; `get`, `children` and `exists` the path
-        alone; `check_session` no path but owner, or nothing for the session of the request. Version -1, or none, is any; `czxid`
-        without `version` compares the czxid alone.
+        One operation of a transaction. The accepted fields depend on `op`.
+
+        `create` accepts `data`, `encoding`, `mode`, `parents`, `acl` and, for a TTL mode, `ttl_ms`. `set` requires
+        `data` and accepts `encoding`, `version` and `czxid`. `set_acl` requires `acl` and accepts `czxid` and
+        `version`, which is compared with the aversion. `delete` accepts `version`, `czxid` and `recursive`. `check`
+        accepts either `version` and `czxid`, or `absent`. `get`, `children` and `exists` accept only `path`.
+        `check_session` has no `path`; it accepts `owner`, which defaults to the request's session.
+
+        A `version` that is -1 or absent matches any version. A `czxid` without a `version` compares only the czxid.
       type: object
       additionalProperties: false
       required: [op]
@@ -3297,9 +3467,9 @@ components:
       additionalProperties: false
       required: [scheme, id, perms]
       properties:
-        scheme: {type: string, enum: [world, auth, digest, ip, x509], description: "`auth` only where an ACL is set."}
-        id: {type: string, description: "`anyone`; user:base64(sha256(user:password)), or sha1 as ZooKeeper has it; an address or a range; the subject of a certificate."}
-        perms: {type: string, pattern: "^[cdrwa]*$", description: "Create and delete children, read, write, administer the ACL."}
+        scheme: {type: string, enum: [world, auth, digest, ip, x509], description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
+        id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
+        perms: {type: string, pattern: "^[cdrwa]*$", description: "The permissions: `c` (create children), `d` (delete children), `r` (read), `w` (write) and `a` (administer the ACL)."}
     ACL:
       type: object
       additionalProperties: false
@@ -3308,7 +3478,7 @@ components:
         path: {type: string}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
         stat: {$ref: "#/components/schemas/Stat"}
-        may: {type: string, pattern: "^c?d?r?w?a?$", description: What it permits whoever asks.}
+        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the ACL gives the caller."}
     NewACL:
       type: object
       additionalProperties: false
@@ -3338,14 +3508,14 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         results: {type: array, items: {$ref: "#/components/schemas/TxnResult"}}
     TxnResult:
-      description: The result of one op; which fields it has depends on the op alone.
+      description: The result of one op. Its fields depend only on the type of the op.
       oneOf:
         - type: object
           additionalProperties: false
           required: [op, path, stat]
           properties:
             op: {type: string, enum: [create, set, check, set_acl]}
-            path: {type: string, description: "Of a sequential create, the one it got."}
+            path: {type: string, description: "The znode's path. For a sequential create, it includes the assigned sequence number."}
             stat: {$ref: "#/components/schemas/StatOrNull"}
         - type: object
           additionalProperties: false
@@ -3354,7 +3524,7 @@ components:
             op: {type: string, const: delete}
             path: {type: string}
             stat: {type: "null"}
-            deleted: {type: integer, minimum: 1, description: How many znodes went.}
+            deleted: {type: integer, minimum: 1, description: "The number of znodes that were deleted."}
         - type: object
           additionalProperties: false
           required: [op, path, data, encoding, stat, mode, ttl_ms]
@@ -3387,28 +3557,28 @@ components:
           required: [op, owner]
           properties:
             op: {type: string, const: check_session}
-            owner: {type: string, description: "As the request has it: empty for its own session."}
+            owner: {type: string, description: "The owner that the op specified, or empty for the request's own session."}
     PipelineLine:
-      description: |
-        An op, with its fields as in Op, or `txn`, a list of them.
+      description: "One line of a pipeline: either a single op with the fields of Op, or a list of ops in `txn`."
       type: object
       properties:
-        id: {description: "Any string, number or truth value, up to `pipeline_id_bytes` as it is written.", oneOf: [{type: string}, {type: number}, {type: boolean}]}
+        id: {description: "An identifier that is repeated in the result: any string, number or boolean whose JSON text is at most `pipeline_id_bytes` long.", oneOf: [{type: string}, {type: number}, {type: boolean}]}
         idempotency_key: {type: string, minLength: 1, maxLength: 128}
         txn: {type: array, minItems: 1, maxItems: 1024, items: {$ref: "#/components/schemas/Op"}}
     PipelineResult:
       description: |
-        The answer to a line. `code` is `ok`, with `result` of an op or `results` of a transaction, or why it was refused, with the
-        fields of a Problem that belong to it.
+        The result of one pipeline line. On success, `code` is `ok`, and the line has `result` for a single op or
+        `results` for a transaction. On failure, `code` is the error code, and the line has the relevant fields of
+        Problem.
       type: object
       additionalProperties: false
       required: [line, zxid, code]
       properties:
-        line: {type: integer, minimum: 1, description: "The line's number; empty ones count."}
-        id: {description: "The line's, as it was written; absent where it had none that could be read."}
+        line: {type: integer, minimum: 1, description: "The number of the request line. Empty lines are counted."}
+        id: {description: "The `id` of the request line, exactly as it was written. It is absent if the line had no readable `id`."}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        code: {type: string, description: "`ok` or a Code."}
-        replayed: {type: boolean, const: true, description: "There where the line was carried out before, under the same key, and this is what it came to."}
+        code: {type: string, description: "Either `ok` or an error code (see Code)."}
+        replayed: {type: boolean, const: true, description: "Present if the line was already processed with the same idempotency key. The result is then the stored outcome."}
         result: {$ref: "#/components/schemas/TxnResult"}
         results:
           type: array
@@ -3420,8 +3590,8 @@ components:
                 required: [code]
                 properties:
                   code: {type: string}
-        status: {type: integer, description: What the same request alone would have been answered.}
-        detail: {type: string, description: For people.}
+        status: {type: integer, description: "The HTTP status that the line would have received as a separate request."}
+        detail: {type: string, description: "A human-readable explanation."}
         path: {type: string}
         retryable: {type: boolean}
         current_version: {type: integer, minimum: 0}
@@ -3429,26 +3599,26 @@ components:
         done: {type: boolean, enum: [true]}
         limit: {type: integer, minimum: 0}
         size: {type: integer, minimum: 0}
-        failed: {type: integer, minimum: 0, description: "Of a transaction, the op that was refused."}
+        failed: {type: integer, minimum: 0, description: "For a transaction, the index of the op that failed."}
     PipelineEnd:
-      description: The last line, where the pipeline ended before its request.
+      description: The last line of the response if the pipeline ended before the request did.
       type: object
       additionalProperties: false
       required: [ended, answered, code, status, detail]
       properties:
         ended: {type: boolean, const: true}
-        answered: {type: integer, minimum: 0, description: "Every line up to this one has its answer, and none behind it was, or will be, carried out."}
+        answered: {type: integer, minimum: 0, description: "The number of the last line that has a result. All earlier lines have results too, and no later line was or will be applied."}
         code: {$ref: "#/components/schemas/Code"}
         status: {type: integer}
-        detail: {type: string, description: For people.}
-        reason: {type: string, enum: [gap, cut], description: "There where a line did not arrive as it was sent, or ended in the middle of a JSON value."}
+        detail: {type: string, description: "A human-readable explanation."}
+        reason: {type: string, enum: [gap, cut], description: "Present if a line was lost or corrupted in transit (`gap`), or ended in the middle of a JSON value (`cut`)."}
     StatOrNull:
-      description: Null where there is no znode.
+      description: The znode's stat, or null if the znode does not exist.
       oneOf:
         - {$ref: "#/components/schemas/Stat"}
         - {type: "null"}
     SessionID:
-      description: 128 random bits. Whoever has it is the session.
+      description: A secret session ID of 128 random bits. Anyone who has it can act as the session.
       type: string
       pattern: "^[0-9a-f]{32}$"
       example: 0123456789abcdef0123456789abcdef
@@ -3458,16 +3628,20 @@ components:
       pattern: "^s[1-9][0-9]*$"
       example: s17
     SessionLabel:
-      description: The name that the client gave its session; not there if it gave none.
+      description: The display name that the client gave its session. It is absent if the client gave none.
       type: string
     SessionFrom:
-      description: The IP address that the session was opened from; not there if a member was of a version then that does not keep it.
+      description: |
+        The IP address from which the session was opened. It is absent if, at that time, a member ran a version that
+        does not record addresses.
       type: string
     WatchMode:
       type: string
       enum: [data, exists, children, persistent, persistent_recursive]
     ExpiresIn:
-      description: What the session has without renewal, in ms; null while no leader can say.
+      description: |
+        The time in milliseconds for which the session is certain to stay alive without a renewal, or null if no leader
+        responded.
       oneOf:
         - {type: integer, minimum: 0}
         - {type: "null"}
@@ -3486,7 +3660,7 @@ components:
       properties:
         timeout_ms: {type: integer, minimum: 100}
         expires_in_ms: {type: integer, minimum: 0}
-        next_keepalive_ms: {type: integer, minimum: 0, description: "When to come again: after a third of the timeout or a little less, by chance."}
+        next_keepalive_ms: {type: integer, minimum: 0, description: "The recommended delay in milliseconds before the next keepalive. It is at most a third of the timeout, and is reduced by random jitter."}
     KeepaliveResult:
       oneOf:
         - type: object
@@ -3512,10 +3686,10 @@ components:
         owner: {$ref: "#/components/schemas/Owner"}
         timeout_ms: {type: integer, minimum: 100}
         expires_in_ms: {$ref: "#/components/schemas/ExpiresIn"}
-        opened: {type: integer, minimum: 0, description: In ms since the Unix epoch.}
+        opened: {type: integer, minimum: 0, description: "When the session was opened, in milliseconds since the Unix epoch."}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
-        ephemerals: {type: array, items: {type: string}, description: "The paths of its ephemeral znodes, sorted."}
+        ephemerals: {type: array, items: {type: string}, description: "The paths of the session's ephemeral znodes, sorted."}
         watches: {type: array, items: {$ref: "#/components/schemas/Watch"}}
     Sessions:
       type: object
@@ -3540,27 +3714,27 @@ components:
                 additionalProperties: false
                 required: [ephemerals, first]
                 properties:
-                  ephemerals: {type: integer, minimum: 0, description: How many it has.}
-                  first: {type: array, maxItems: 3, items: {type: string}, description: The paths of the first of them.}
-        next: {type: string, description: "What to pass as `after` for the next page; empty on the last."}
+                  ephemerals: {type: integer, minimum: 0, description: "The number of ephemeral znodes that the session owns."}
+                  first: {type: array, maxItems: 3, items: {type: string}, description: "The paths of the session's first few ephemeral znodes."}
+        next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
     LockHeld:
       type: object
       additionalProperties: false
       required: [path, held, fencing_token, expires_in_ms, position]
       properties:
-        path: {type: string, description: "The znode that stands for the session in the queue."}
+        path: {type: string, description: "The path of the session's queue entry."}
         held: {type: boolean, const: true}
-        fencing_token: {type: integer, minimum: 1, description: "Greater than that of every holder before, if the lock is not shared. A resource that refuses lesser ones than it has seen is safe from holders that were stopped and come back."}
-        expires_in_ms: {type: integer, minimum: 0, description: "How long the session, and with it the lock, lives if it is not renewed."}
-        position: {type: integer, minimum: 0, description: "How many hold it together and came before."}
+        fencing_token: {type: integer, minimum: 1, description: "The fencing token. For an exclusive lock, it is greater than the token of every earlier holder. A resource that rejects tokens lower than the highest it has seen is safe from a holder that was paused and resumes after losing the lock."}
+        expires_in_ms: {type: integer, minimum: 0, description: "The time in milliseconds for which the session, and therefore the lock, is certain to last without a renewal, counted from when the member sent the response. A client cannot know that moment, so it should count from when it sent the request. After a long poll, send a keepalive and count from that instead."}
+        position: {type: integer, minimum: 0, description: "The number of other holders that are ahead of this entry in the queue."}
     LockWaiting:
       type: object
       additionalProperties: false
       required: [path, held, position]
       properties:
-        path: {type: string, description: "The znode that stands for the session in the queue."}
+        path: {type: string, description: "The path of the session's queue entry."}
         held: {type: boolean, const: false}
-        position: {type: integer, minimum: 0, description: "How many stand before it, holders too."}
+        position: {type: integer, minimum: 0, description: "The number of entries ahead of this one, including the holders."}
     Lock:
       type: object
       additionalProperties: false
@@ -3568,8 +3742,8 @@ components:
       properties:
         path: {type: string}
         holders: {type: array, items: {$ref: "#/components/schemas/LockPlace"}}
-        waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "In their order: the first is next."}
-        places: {type: integer, minimum: 0, description: "How many there are, also where `limit` left some out."}
+        waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The waiting entries in queue order. The first is the next to acquire the lock."}
+        places: {type: integer, minimum: 0, description: "The total number of queue entries, including any that `limit` omitted."}
         stat: {$ref: "#/components/schemas/Stat"}
     LockPlace:
       type: object
@@ -3577,15 +3751,15 @@ components:
       required: [path, owner, mode, fencing_token, since]
       properties:
         path: {type: string}
-        owner: {type: string, description: "The public name of the session; empty for a znode that is not ephemeral."}
+        owner: {type: string, description: "The public name of the session that owns the entry."}
         holder: {type: string}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
         mode: {type: string, enum: [exclusive, shared]}
         limit: {type: integer, minimum: 1}
         fencing_token: {$ref: "#/components/schemas/Zxid"}
-        since: {type: integer, description: "When it took its place, in ms since 1970."}
-        data: {type: string, description: "Not there, nor encoding, where the ACL of the place does not permit to read it."}
+        since: {type: integer, description: "When the entry was created, in milliseconds since the Unix epoch."}
+        data: {type: string, description: "The entry's data. Both `data` and `encoding` are absent if the caller cannot read the entry."}
         encoding: {$ref: "#/components/schemas/Encoding"}
     Watch:
       type: object
@@ -3615,7 +3789,7 @@ components:
               owner: {$ref: "#/components/schemas/Owner"}
               path: {type: string}
               mode: {$ref: "#/components/schemas/WatchMode"}
-        next: {type: string, description: "What to pass as `after` for the next page; empty on the last."}
+        next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
     DataWatchSet:
       type: object
       additionalProperties: false
@@ -3647,28 +3821,28 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         exists: {type: boolean}
         stat:
-          description: Null where there is no znode.
+          description: The znode's stat, or null if the znode does not exist.
           oneOf:
             - {$ref: "#/components/schemas/Stat"}
             - {type: "null"}
     Event:
       description: |
-        What happened to a znode. `data`, `encoding` and `version` are of `include=data`: as they are when the event is sent, or
-        `superseded` where that is not what the event was about any more.
+        A change to one znode. With `include=data`, the event has the `data`, `encoding` and `version` that the znode
+        has when the event is sent. If the znode has changed again by then, the event has `superseded` instead.
       type: object
       additionalProperties: false
       required: [type, path]
       properties:
         type: {type: string, enum: [NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged]}
         path: {type: string}
-        cause: {type: string, enum: [session_expired, session_closed, session_killed], description: Of a NodeDeleted by the end of a session.}
-        watch: {type: string, enum: [data, exists, children], description: "In a `reset` to a session, the watch that this fired; it fires once, and is gone."}
+        cause: {type: string, enum: [session_expired, session_closed, session_killed], description: "For a NodeDeleted event that was caused by the end of a session, how the session ended."}
+        watch: {type: string, enum: [data, exists, children], description: "In a `reset` on a session's stream, the one-time watch that this event fired and thereby removed."}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         version: {type: integer, minimum: 0}
         superseded: {type: boolean, const: true}
     StreamMessage:
-      description: "The data of a message without a name: what one transaction did."
+      description: "The data of an unnamed message: the events of one transaction."
       type: object
       additionalProperties: false
       required: [zxid, events]
@@ -3676,15 +3850,17 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         events: {type: array, minItems: 1, items: {$ref: "#/components/schemas/Event"}}
     StreamMark:
-      description: "The data of `open`, which comes first or behind the states: live from this zxid; and of `bookmark`: all up to this zxid has been said."
+      description: |
+        The data of an `open` or `bookmark` message. `open` is sent first, or after the `state` messages, and means that
+        the stream is live from this zxid. `bookmark` means that all events up to this zxid have been sent.
       type: object
       additionalProperties: false
       required: [zxid, leader]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
-        leader: {type: string, description: Empty while there is none.}
+        leader: {type: string, description: "The name of the leader, or empty if there is none."}
     StreamState:
-      description: "The data of `state`: a znode as it is at the zxid of the `open` that follows."
+      description: "The data of a `state` message: a znode as of the zxid of the following `open` message."
       type: object
       additionalProperties: false
       required: [path, stat]
@@ -3694,7 +3870,9 @@ components:
         encoding: {$ref: "#/components/schemas/Encoding"}
         stat: {$ref: "#/components/schemas/Stat"}
     StreamReset:
-      description: "The data of `reset`: something may be missing. What stats prove of the watched paths is in `events`."
+      description: |
+        The data of a `reset` message, which means that events may be missing. `events` lists the changes that can be
+        inferred from the stats of the watched paths.
       type: object
       additionalProperties: false
       required: [zxid, reason, events]
@@ -3702,9 +3880,10 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         reason: {type: string, enum: [history, lagged, restored]}
         events: {type: array, items: {$ref: "#/components/schemas/Event"}}
-        more: {type: boolean, const: true, description: More watches of the session fired than are in `events`.}
+        more: {type: boolean, const: true, description: "Present if more of the session's watches fired than `events` lists."}
     StreamSession:
-      description: "The data of `session`: the session is over, and the stream with it."
+      description: |
+        The data of a `session` message, which reports that the session has ended. The stream ends after it.
       type: object
       additionalProperties: false
       required: [zxid, owner, state]
@@ -3723,19 +3902,19 @@ components:
       additionalProperties: false
       required: [member, version, banner, banner_colour, read_only]
       properties:
-        member: {type: string, description: The name of the server the page is from.}
-        version: {type: string, description: Of the program.}
-        banner: {type: string, maxLength: 200, description: 'A line above every view; "" for none.'}
+        member: {type: string, description: "The name of the member that served the web UI."}
+        version: {type: string, description: "The version of holt that the member runs."}
+        banner: {type: string, maxLength: 200, description: "A line of text shown above every view, or empty for none."}
         banner_colour: {type: string, enum: ["", red, orange, green, blue, purple, grey]}
-        read_only: {type: boolean, description: Whether the page offers no changes.}
+        read_only: {type: boolean, description: "Whether the web UI hides its controls for making changes."}
     Cluster:
       type: object
       additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
-        name: {type: string, description: The server that answers.}
-        cluster_id: {type: string, description: "Of all members of this cluster and of no other, in hex."}
-        leader: {type: string, description: Empty while there is none.}
+        name: {type: string, description: "The name of the member that sent the response."}
+        cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}
+        leader: {type: string, description: "The name of the leader, or empty if there is none."}
         term: {type: integer, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
         members:
@@ -3747,76 +3926,78 @@ components:
             properties:
               id: {type: string}
               raft_addr: {type: string}
-              url: {type: string, description: For clients; empty while it is not known.}
+              url: {type: string, description: "The member's client URL, or empty if it is not yet known."}
               voter: {type: boolean}
-              observer: {type: boolean, description: Whether it never votes. One that is neither is to vote once it has caught up.}
+              observer: {type: boolean, description: "Whether the member is an observer, which never votes. A member that is neither a voter nor an observer becomes a voter once it has caught up."}
               leader: {type: boolean}
     NewMember:
       type: object
       additionalProperties: false
       required: [id, raft_addr, url]
       properties:
-        id: {type: string, minLength: 1, maxLength: 255, description: "Its name, for ever."}
-        raft_addr: {type: string, maxLength: 261, description: "Where the other members reach it, host:port; a host name is resolved at each dial."}
-        url: {type: string, maxLength: 1024, description: Where clients reach it.}
-        voter: {type: boolean, default: true, description: "False for an observer, which never votes."}
+        id: {type: string, minLength: 1, maxLength: 255, description: "The member's name, which can never be changed."}
+        raft_addr: {type: string, maxLength: 261, description: "The host:port at which the other members reach this member. A host name is resolved on every connection attempt."}
+        url: {type: string, maxLength: 1024, description: "The URL at which clients reach the member."}
+        voter: {type: boolean, default: true, description: "Whether the member should vote. False adds it as an observer."}
     NewLeader:
       type: object
       additionalProperties: false
       properties:
-        id: {type: string, maxLength: 255, description: "The voter that is to lead; empty for whichever is most up to date."}
+        id: {type: string, maxLength: 255, description: "The name of the voter that should become the leader, or empty to choose the most up-to-date voter."}
     ClusterReport:
       type: object
       additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
-        name: {type: string, description: The server that answers.}
-        cluster_id: {type: string, description: "Of all members of this cluster and of no other, in hex."}
-        leader: {type: string, description: Empty while there is none.}
+        name: {type: string, description: "The name of the member that sent the response."}
+        cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}
+        leader: {type: string, description: "The name of the leader, or empty if there is none."}
         term: {type: integer, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
     MemberReport:
-      description: A member and how it says it is; all of that is zero, false or empty while it cannot be reached. Sizes in bytes, times in ms.
+      description: |
+        A member and its self-reported status. The status fields are zero, false or empty while the member is
+        unreachable. Sizes are in bytes, and times are in milliseconds.
       type: object
       additionalProperties: false
       required: [id, raft_addr, url, voter, observer, leader, reachable, ready, zxid, lag, applied_index, snapshot_zxid, snapshot_time, znodes, data_bytes, disk_free_bytes, disk_full, sessions, streams, version, uptime_ms]
       properties:
         id: {type: string}
         raft_addr: {type: string}
-        url: {type: string, description: For clients; empty while it is not known.}
+        url: {type: string, description: "The member's client URL, or empty if it is not yet known."}
         voter: {type: boolean}
-        observer: {type: boolean, description: Whether it never votes. One that is neither is to vote once it has caught up.}
+        observer: {type: boolean, description: "Whether the member is an observer, which never votes. A member that is neither a voter nor an observer becomes a voter once it has caught up."}
         leader: {type: boolean}
-        reachable: {type: boolean, description: Whether it told how it is within a second.}
-        ready: {type: boolean, description: Whether it has caught up since it started.}
+        reachable: {type: boolean, description: "Whether the member reported its status within a second."}
+        ready: {type: boolean, description: "Whether the member has caught up since it started."}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        lag: {type: integer, minimum: 0, description: How many transactions it is behind the newest that one of them told of.}
-        applied_index: {type: integer, minimum: 0, description: Of the log.}
-        snapshot_zxid: {type: integer, minimum: 0, description: Of the newest snapshot on its disk; 0 before the first.}
-        snapshot_time: {type: integer, minimum: 0, description: "When that was written, since the Unix epoch; of one from before its start, when its last transaction was."}
+        lag: {type: integer, minimum: 0, description: "The number of transactions by which the member trails the most up-to-date member that reported."}
+        applied_index: {type: integer, minimum: 0, description: "The index of the last Raft log entry that the member has applied."}
+        snapshot_zxid: {type: integer, minimum: 0, description: "The zxid of the newest snapshot on the member's disk, or 0 if it has none."}
+        snapshot_time: {type: integer, minimum: 0, description: "When the newest snapshot was written, in milliseconds since the Unix epoch. For a snapshot from before the member started, this is the time of the snapshot's last transaction."}
         znodes: {type: integer, minimum: 0}
         data_bytes: {type: integer, minimum: 0}
-        disk_free_bytes: {type: integer, minimum: 0, description: Room on the disk of its data folder; 0 if it does not look.}
-        disk_full: {type: boolean, description: Whether it takes only deletes for lack of room.}
-        sessions: {type: integer, minimum: 0, description: That are alive in its state.}
-        streams: {type: integer, minimum: 0, description: "Of events, and long polls."}
-        version: {type: string, description: Of its program.}
+        disk_free_bytes: {type: integer, minimum: 0, description: "The free space on the file system of the member's data directory, or 0 if the member does not monitor it."}
+        disk_full: {type: boolean, description: "Whether the member accepts only deletions because it is low on disk space."}
+        sessions: {type: integer, minimum: 0, description: "The number of live sessions in the member's state."}
+        streams: {type: integer, minimum: 0, description: "The number of event streams and long polls that are open on the member."}
+        version: {type: string, description: "The version of holt that the member runs."}
         uptime_ms: {type: integer, minimum: 0}
     Limits:
-      description: Sizes in bytes, times in ms.
+      description: The member's limits. Sizes are in bytes, and times are in milliseconds.
       type: object
       additionalProperties: {type: integer, minimum: 0}
       required: [path_bytes, path_depth, data_bytes, txn_ops, txn_bytes, txn_body_bytes, precondition_tags, header_bytes, requests, concurrent_streams, drain_bytes, waiting_writes, waiting_write_bytes, disk_reserve_bytes, header_timeout_ms, idle_timeout_ms, body_timeout_ms, answer_timeout_ms, write_wait_ms, zxid_wait_ms, linearizable_wait_ms, sessions, session_ephemerals, session_name_bytes, session_watches, watches, keepalives, page_rows, streams, stream_paths, all_stream_paths, initial_streams, stream_bytes, history_records, history_bytes, session_timeout_min_ms, session_timeout_max_ms, session_timeout_default_ms, ended_session_ms, poll_wait_ms, stream_bookmark_ms, stream_life_ms, stream_write_timeout_ms, idempotency_key_bytes, outcomes, outcome_bytes, outcome_ms, tree_delete, missing_parents, txn_read_bytes, kept_read_bytes, ttl_ms, container_grace_ms, container_linger_ms, tree_reads, tree_rate, tree_line_bytes, tree_load_ops, tree_load_bytes, tree_load_min_bytes, tree_load_wait_ms, finds, find_text_bytes, find_ms, batch_txns, batch_ops, restore_bytes, restore_wait_ms, members, voters, failed_logins, failed_login_ms, failed_user_logins, failed_user_login_ms, password_checks]
     Restored:
       type: object
       additionalProperties: false
-      description: What a restore came to.
+      description: The result of a restore.
       required: [zxid, from, znodes]
       properties:
-        zxid: {type: integer, minimum: 0, description: Of the restored state; greater than any before it.}
-        from: {type: integer, minimum: 0, description: Zxid of the backup.}
-        znodes: {type: integer, minimum: 1, description: "That there are now, the root included."}
+        zxid: {type: integer, minimum: 0, description: "The zxid of the restored state, which is greater than all earlier zxids."}
+        from: {type: integer, minimum: 0, description: "The zxid at which the backup was taken."}
+        znodes: {type: integer, minimum: 1, description: "The number of znodes after the restore, including the root."}
     Health:
       type: object
       additionalProperties: false
@@ -3834,7 +4015,8 @@ components:
         detail: {type: string}
     Problem:
       description: |
-        An error (RFC 9457). What is behind `retryable` is there only where the case has it.
+        An error in the format of RFC 9457. The fields after `retryable` are present only for the errors that they apply
+        to.
       type: object
       additionalProperties: false
       required: [type, title, status, detail, code, path, zxid, retryable]
@@ -3842,34 +4024,34 @@ components:
         type: {type: string, pattern: "^urn:holt:problem:[a-z_]+$"}
         title: {type: string}
         status: {type: integer}
-        detail: {type: string, description: For people.}
+        detail: {type: string, description: "A human-readable explanation."}
         code: {$ref: "#/components/schemas/Code"}
-        path: {type: string, description: The znode it is about; empty if it is about none.}
+        path: {type: string, description: "The path of the znode that the error concerns, or empty if it concerns none."}
         zxid: {$ref: "#/components/schemas/Zxid"}
-        retryable: {type: boolean, description: Nothing was done and the same request may well succeed a little later.}
-        current_version: {type: integer, minimum: 0, description: Of bad_version.}
-        reason: {type: string, enum: [expired, closed, killed, unknown], description: "Of session_expired; unknown where it ended long ago, or never was."}
-        done: {type: boolean, enum: [true], description: "Of session_expired, to a write that is sent again under its key: it was done, at `zxid`, and nothing of it is left."}
-        ephemeral_owner: {type: string, description: "Of node_exists, to a PUT of an ephemeral znode: the session that the znode goes with; empty if it is not ephemeral."}
-        limit: {type: integer, minimum: 0, description: Of too_large.}
-        size: {type: integer, minimum: 0, description: "Of too_large, where it is known."}
-        failed: {type: integer, minimum: 0, description: "Of a transaction, the op that was refused."}
+        retryable: {type: boolean, description: "Whether nothing was applied and the same request is likely to succeed a little later."}
+        current_version: {type: integer, minimum: 0, description: "For `bad_version`, the znode's current version."}
+        reason: {type: string, enum: [expired, closed, killed, unknown], description: "For `session_expired`, why the session ended. The value is `unknown` if the session ended long ago or never existed."}
+        done: {type: boolean, enum: [true], description: "For `session_expired` in response to a write that was repeated with its idempotency key: the write was applied at `zxid`, and its effects were removed when the session ended."}
+        ephemeral_owner: {type: string, description: "For `node_exists` in response to a PUT of an ephemeral znode: the session that owns the existing znode, or empty if that znode is not ephemeral."}
+        limit: {type: integer, minimum: 0, description: "For `too_large`, the limit that was exceeded."}
+        size: {type: integer, minimum: 0, description: "For `too_large`, the actual size, if it is known."}
+        failed: {type: integer, minimum: 0, description: "For a transaction, the index of the op that failed."}
         results:
-          description: Of a transaction, how each op ended.
+          description: For a transaction, the outcome of each op.
           type: array
           items:
             type: object
             additionalProperties: false
             required: [code]
             properties:
-              code: {type: string, description: "`ok`, `rolled_back`, or the code of the one that was refused."}
-        line: {type: integer, minimum: 1, description: "Of a tree to load, where it broke off, from 1."}
+              code: {type: string, description: "The op's outcome: `ok`, `rolled_back`, or the error code of the op that failed."}
+        line: {type: integer, minimum: 1, description: "For a tree import, the number of the line at which it stopped, starting at 1."}
         loaded:
           $ref: "#/components/schemas/TreeLoaded"
-          description: Of a tree to load, what was done before.
-        checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: Of /livez and /readyz.}
+          description: For a tree import, a summary of the work completed before the error.
+        checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: "For /livez and /readyz, the results of the individual checks."}
     Code:
-      description: The closed set of errors. Some belong to what this version does not have yet.
+      description: The closed set of error codes.
       type: string
       enum:
         - bad_arguments
