@@ -2,7 +2,8 @@ package codec
 
 import "holt/raftfsm/acl"
 
-// AppendACL is the field acl, a list of wire.ACLEntry; masked, the ids of digest are without their hashes.
+// AppendACL appends the acl field, a list of wire.ACLEntry. If masked is set, digest IDs are written without their
+// hashes.
 func AppendACL(b []byte, l acl.List, masked bool) []byte {
 	if l.IsOpen() {
 		return append(b, `"acl":[{"scheme":"world","id":"anyone","perms":"cdrwa"}]`...)

@@ -1,7 +1,10 @@
-// Package codec reads and writes the JSON that nearly every request has, and the text of event streams, without reflection.
+// Package codec encodes and decodes the most frequent JSON of the HTTP API, and the text of event streams, without
+// reflection.
 //
-// The Append functions write znodes, results and events as package wire has them, at the end of b: a test holds each to what encoding/json
-// makes of wire's type. The Scan functions read the lines of pipelines and trees that nearly all are. They say no to every other, which
-// wire.Decode must look at, and where they say yes they give what that would give: fuzzers hold them to it. All else goes through
-// encoding/json and wire.Decode.
+// The Append functions append znodes, results and events to a buffer, in the formats that package wire defines. Tests
+// compare their output with that of encoding/json.
+//
+// The Scan functions are fast paths for typical lines of pipelines and tree imports. If one returns false, the caller
+// must fall back to wire.Decode. If it returns true, the result is the one that wire.Decode would give, which fuzz
+// tests verify. All other JSON goes through encoding/json and wire.Decode.
 package codec

@@ -8,45 +8,46 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// What streams are made of: blocks of server-sent events, as the WHATWG's HTML standard, section 9.2, has them. Data is one
-// line of JSON, whose strings hold no line break unescaped, so that no znode can forge a field; every block ends with an
-// empty line. An id is only where the client may go on from behind it: a message of a transaction holds all of it.
+// A stream consists of server-sent events, as defined in section 9.2 of the WHATWG HTML standard. The data of each
+// block is one line of JSON in which line breaks are escaped, so a znode's contents cannot forge a field. Every block
+// ends with an empty line. A block has an id only if the client can resume after it, which is why one message contains
+// a whole transaction.
 
-// AppendRetry says after how long to come back if the stream ends.
+// AppendRetry appends the delay after which the client should reconnect if the stream ends.
 func AppendRetry(b []byte, after time.Duration) []byte {
 	b = append(b, "retry: "...)
 	b = strconv.AppendInt(b, after.Milliseconds(), 10)
 	return append(b, "\n\n"...)
 }
 
-// AppendComment is a line for people, which clients pass over. It has no line break.
+// AppendComment appends a comment, which clients ignore. The text must not contain a line break.
 func AppendComment(b []byte, text string) []byte {
 	b = append(b, ": "...)
 	b = append(b, text...)
 	return append(b, "\n\n"...)
 }
 
-// appendName begins a block of a name.
+// appendName starts a block with the given event name.
 func appendName(b []byte, name string) []byte {
 	b = append(b, "event: "...)
 	b = append(b, name...)
 	return append(b, '\n')
 }
 
-// appendID is the position that the client has with this block.
+// appendID appends the position from which the client can resume after this block.
 func appendID(b []byte, z znode.Zxid) []byte {
 	b = append(b, "id: "...)
 	b = strconv.AppendUint(b, uint64(z), 10)
 	return append(b, '\n')
 }
 
-// appendData begins the data, with the zxid it is of.
+// appendData starts the data field and writes its zxid.
 func appendData(b []byte, z znode.Zxid) []byte {
 	b = append(b, `data: {"zxid":`...)
 	return strconv.AppendUint(b, uint64(z), 10)
 }
 
-// AppendMark is an open or a bookmark: all up to z has been said.
+// AppendMark appends an open or bookmark message, which means that all events up to z have been sent.
 func AppendMark(b []byte, name string, z znode.Zxid, leader string) []byte {
 	b = appendData(appendID(appendName(b, name), z), z)
 	b = append(b, `,"leader":`...)
@@ -54,7 +55,8 @@ func AppendMark(b []byte, name string, z znode.Zxid, leader string) []byte {
 	return append(b, "}\n\n"...)
 }
 
-// AppendState is a znode as it is when the stream begins. It has no id: only the open behind the last of them has.
+// AppendState appends a znode of the stream's initial state. The message has no id, because the client can resume only
+// after the open message that follows the last znode.
 func AppendState(b []byte, n *znode.Znode, data bool) []byte {
 	b = append(appendName(b, "state"), `data: {"path":`...)
 	b = AppendString(b, n.Path().String())
@@ -68,15 +70,16 @@ func AppendState(b []byte, n *znode.Znode, data bool) []byte {
 	return append(b, "}\n\n"...)
 }
 
-// stateBytes is about what a state has besides path and data.
+// stateBytes is the approximate size of a state message without its path and data.
 const stateBytes = 400
 
-// StateBytes is about how long AppendState is with data.
+// StateBytes returns the approximate number of bytes that AppendState appends when it includes the data.
 func StateBytes(n *znode.Znode) int {
 	return valueBytes(n.Data()) + len(n.Path().String()) + stateBytes
 }
 
-// AppendReset says that something may be missing, and what of it is known; more says that there was more of that than is kept.
+// AppendReset appends a reset message, which means that events may be missing. It lists the missed events that are
+// known; more reports that the list is incomplete.
 func AppendReset(b []byte, z znode.Zxid, reason string, events []znode.Event, withID, more bool) []byte {
 	b = appendName(b, "reset")
 	if withID {
@@ -98,7 +101,7 @@ func AppendReset(b []byte, z znode.Zxid, reason string, events []znode.Event, wi
 	return append(b, "}\n\n"...)
 }
 
-// AppendSessionEnd is the end of a session.
+// AppendSessionEnd appends the message that reports the end of a session.
 func AppendSessionEnd(b []byte, z znode.Zxid, owner znode.Owner, reason znode.Reason) []byte {
 	b = appendData(appendID(appendName(b, "session"), z), z)
 	b = append(b, `,"owner":"`...)
@@ -108,7 +111,8 @@ func AppendSessionEnd(b []byte, z znode.Zxid, owner znode.Owner, reason znode.Re
 	return append(b, "\"}\n\n"...)
 }
 
-// AppendMessage is what one transaction did. Where now is not nil, it has the data too: that of now, which is not older.
+// AppendMessage appends the events of one transaction. If now is not nil, the events include their znodes' data from
+// that state, which must not be older than the transaction.
 func AppendMessage(b []byte, m *watch.Message, now *znode.State) []byte {
 	b = append(appendData(appendID(b, m.Zxid), m.Zxid), `,"events":[`...)
 	for i := range m.Events {
@@ -125,7 +129,7 @@ func AppendMessage(b []byte, m *watch.Message, now *znode.State) []byte {
 	return append(b, "]}\n\n"...)
 }
 
-// appendEvent is an event, all but the closing brace.
+// appendEvent appends an event without its closing brace.
 func appendEvent(b []byte, e *znode.Event) []byte {
 	b = append(b, `{"type":"`...)
 	b = append(b, e.Type.String()...)
@@ -142,10 +146,11 @@ func appendEvent(b []byte, e *znode.Event) []byte {
 	return b
 }
 
-// hasData says whether such an event left data behind.
+// hasData reports whether an event of this type sets the znode's data.
 func hasData(t znode.EventType) bool { return t == znode.NodeCreated || t == znode.NodeDataChanged }
 
-// appendEventData is the data that the transaction z left in n, or that there has been other data since.
+// appendEventData appends the data that transaction z wrote to n, or marks the event as superseded if the znode has
+// changed since.
 func appendEventData(b []byte, n *znode.Znode, z znode.Zxid) []byte {
 	if n == nil || n.Stat().Mzxid != z {
 		return append(b, `,"superseded":true`...)
@@ -155,7 +160,7 @@ func appendEventData(b []byte, n *znode.Znode, z znode.Zxid) []byte {
 	return strconv.AppendInt(b, n.Version(), 10)
 }
 
-// MessageBytes is how long AppendMessage is with data, or a little more; now is nil without.
+// MessageBytes returns a slight overestimate of the number of bytes that AppendMessage appends for the same arguments.
 func MessageBytes(m *watch.Message, now *znode.State) int {
 	size := 0
 	for i := range m.Events {
@@ -171,5 +176,5 @@ func MessageBytes(m *watch.Message, now *znode.State) int {
 	return size
 }
 
-// eventBytes is more than an event has besides path and data.
+// eventBytes is an upper bound on the size of an event without its path and data.
 const eventBytes = 160

@@ -7,13 +7,13 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// AppendFoundName is wire.Found of a znode whose name has the text, and the end of the line.
+// AppendFoundName appends a wire.Found for a match in the znode's name, and a newline.
 func AppendFoundName(b []byte, n *znode.Znode) []byte {
 	b = AppendString(append(b, `{"path":`...), n.Path().String())
 	return append(b, `,"in":"name"}`+"\n"...)
 }
 
-// AppendFoundData is wire.Found of one whose data has it, and the end of the line.
+// AppendFoundData appends a wire.Found for a match in the znode's data, and a newline.
 func AppendFoundData(b []byte, n *znode.Znode, offset int, excerpt string) []byte {
 	b = AppendString(append(b, `{"path":`...), n.Path().String())
 	b = strconv.AppendInt(append(b, `,"in":"data","offset":`...), int64(offset), 10)
@@ -21,7 +21,7 @@ func AppendFoundData(b []byte, n *znode.Znode, offset int, excerpt string) []byt
 	return append(b, '}', '\n')
 }
 
-// AppendFindEnd is wire.FindEnd, and the end of the line.
+// AppendFindEnd appends a wire.FindEnd and a newline.
 func AppendFindEnd(b []byte, end *wire.FindEnd) []byte {
 	b = strconv.AppendInt(append(b, `{"looked":`...), end.Looked, 10)
 	b = strconv.AppendInt(append(b, `,"found":`...), end.Found, 10)

@@ -7,7 +7,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// AppendValue is the fields data and encoding.
+// AppendValue appends the data and encoding fields.
 func AppendValue(b []byte, data string) []byte {
 	b = append(b, `"data":`...)
 	if utf8.ValidString(data) {
@@ -19,11 +19,11 @@ func AppendValue(b []byte, data string) []byte {
 	return append(b, `","encoding":"`+wire.Base64+`"`...)
 }
 
-// AppendString is a JSON string; s is valid UTF-8.
+// AppendString appends s as a JSON string. It must be valid UTF-8.
 func AppendString(b []byte, s string) []byte {
 	const hex = "0123456789abcdef"
 	b = append(b, '"')
-	plain := 0 // where what needs no escaping began
+	plain := 0 // the start of the current run of bytes that need no escaping
 	for i := 0; i < len(s); i++ {
 		c := s[i]
 		if c >= 0x20 && c != '"' && c != '\\' {
@@ -47,7 +47,7 @@ func AppendString(b []byte, s string) []byte {
 	return append(b, '"')
 }
 
-// valueBytes is how long AppendValue makes data.
+// valueBytes returns the number of bytes that AppendValue appends for data.
 func valueBytes(data string) int {
 	if !utf8.ValidString(data) {
 		return base64.StdEncoding.EncodedLen(len(data)) + len(`"data":"","encoding":""`) + len(wire.Base64)

@@ -6,7 +6,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// AppendPipelineEnd is wire.PipelineEnd, and the end of the line.
+// AppendPipelineEnd appends a wire.PipelineEnd and a newline.
 func AppendPipelineEnd(b []byte, end *wire.PipelineEnd) []byte {
 	b = strconv.AppendUint(append(b, `{"ended":true,"answered":`...), end.Answered, 10)
 	b = append(append(b, `,"code":"`...), end.Code...)
@@ -18,7 +18,7 @@ func AppendPipelineEnd(b []byte, end *wire.PipelineEnd) []byte {
 	return append(b, '}', '\n')
 }
 
-// AppendRefusal is the fields of wire.PipelineResult, of a line that was refused, that follow its id.
+// AppendRefusal appends the fields that follow the id in the wire.PipelineResult of a failed line.
 func AppendRefusal(b []byte, p *wire.Problem, replayed bool) []byte {
 	b = strconv.AppendUint(append(b, `,"zxid":`...), p.Zxid, 10)
 	b = append(append(append(b, `,"code":"`...), p.Code...), '"')
@@ -48,7 +48,7 @@ func AppendRefusal(b []byte, p *wire.Problem, replayed bool) []byte {
 	return appendCodes(b, p.Results)
 }
 
-// appendOptional is a field that is there if it has a value.
+// appendOptional appends a field unless its value is nil.
 func appendOptional(b []byte, name string, value *int64) []byte {
 	if value == nil {
 		return b
@@ -56,7 +56,7 @@ func appendOptional(b []byte, name string, value *int64) []byte {
 	return strconv.AppendInt(append(b, name...), *value, 10)
 }
 
-// appendCodes is the results of a transaction of which an op was refused; nothing where there are none.
+// appendCodes appends the results field of a failed transaction, unless there are no results.
 func appendCodes(b []byte, results []wire.TxnError) []byte {
 	if len(results) == 0 {
 		return b

@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// AppendOpResult is wire.TxnResult, of an op that was carried out, now or before. A test holds it against encoding/json.
+// AppendOpResult appends the wire.TxnResult of an op that was applied or replayed.
 func AppendOpResult(b []byte, op *znode.Op, r *znode.OpResult) []byte {
 	b = append(append(append(b, `{"op":"`...), op.Kind.String()...), '"')
 	if op.Kind == znode.CheckSession {
@@ -15,7 +15,7 @@ func AppendOpResult(b []byte, op *znode.Op, r *znode.OpResult) []byte {
 	}
 	path := op.Path
 	if r.Found() {
-		path = r.Where() // a sequential create has another than it asked for
+		path = r.Where() // for a sequential create, this includes the sequence number
 	}
 	b = AppendString(append(b, `,"path":`...), path.String())
 	switch op.Kind {

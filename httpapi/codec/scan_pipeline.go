@@ -7,34 +7,34 @@ import (
 	"holt/httpapi/wire"
 )
 
-// ScanPipelineLine reads the lines that nearly all are: an object of known fields, each at most once, without escapes by number. It says no
-// to every other, which wire.Decode must look at, and gives what wire.Decode would give where it says yes: a fuzzer holds that. It is
-// twenty times as fast, and what it gives are parts of the line.
+// ScanPipelineLine parses a typical pipeline line: an object with known fields, no duplicates and no \u escapes. It
+// returns false for any other line, which the caller must pass to wire.Decode. It is about twenty times as fast as
+// wire.Decode. The strings in the result may share memory with text.
 func ScanPipelineLine(text string, line *wire.PipelineLine) bool {
 	s := scanner{s: text}
 	if !utf8.ValidString(text) || !s.line(line) {
 		return false
 	}
-	s.space()
+	s.skipSpace()
 	return s.i == len(s.s)
 }
 
 func (s *scanner) line(line *wire.PipelineLine) bool {
-	var seen, opSeen fields
+	var seen, opSeen fieldSet
 	return s.object(func(name string) bool {
 		switch name {
 		case "id":
-			s.space()
+			s.skipSpace()
 			start := s.i
-			ok := seen.first(0) && s.scalar()
+			ok := seen.add(0) && s.scalar()
 			line.ID = json.RawMessage(s.s[start:s.i])
 			return ok
 		case "idempotency_key":
 			key, ok := s.str()
 			line.Key = &key
-			return ok && seen.first(1)
+			return ok && seen.add(1)
 		case "txn":
-			return seen.first(2) && s.txn(line)
+			return seen.add(2) && s.txn(line)
 		}
 		return s.opField(name, &line.Op, &opSeen)
 	})
@@ -50,7 +50,7 @@ func (s *scanner) txn(line *wire.PipelineLine) bool {
 	}
 	for {
 		var op wire.Op
-		var seen fields
+		var seen fieldSet
 		if !s.object(func(name string) bool { return s.opField(name, &op, &seen) }) {
 			return false
 		}
@@ -64,7 +64,7 @@ func (s *scanner) txn(line *wire.PipelineLine) bool {
 	}
 }
 
-func (s *scanner) opField(name string, op *wire.Op, seen *fields) (ok bool) {
+func (s *scanner) opField(name string, op *wire.Op, seen *fieldSet) (ok bool) {
 	number := 0
 	switch name {
 	case "op":
@@ -89,26 +89,26 @@ func (s *scanner) opField(name string, op *wire.Op, seen *fields) (ok bool) {
 		op.TTLMs, ok = s.integer()
 	case "parents":
 		number = 6
-		op.Parents, ok = s.truth()
+		op.Parents, ok = s.boolean()
 	case "version":
 		number = 7
 		op.Version, ok = s.integer()
 	case "czxid":
 		number = 8
 		var n uint64
-		n, ok = s.natural()
+		n, ok = s.unsigned()
 		op.Czxid = &n
 	case "absent":
 		number = 9
-		op.Absent, ok = s.truth()
+		op.Absent, ok = s.boolean()
 	case "recursive":
 		number = 10
-		op.Recursive, ok = s.truth()
+		op.Recursive, ok = s.boolean()
 	case "owner":
 		number = 11
 		op.Owner, ok = s.str()
 	default:
 		return false
 	}
-	return seen.first(number) && ok
+	return seen.add(number) && ok
 }

@@ -6,22 +6,22 @@ import (
 	"holt/httpapi/wire"
 )
 
-// ScanTreeLine reads the lines that nearly all are, as ScanPipelineLine does those of a pipeline. The stat is looked at and not kept: nothing of
-// it is loaded.
+// ScanTreeLine is like ScanPipelineLine, for a line of a tree import. It validates the stat but does not store it,
+// because an import ignores it.
 func ScanTreeLine(text string, line *wire.TreeLine) bool {
 	s := scanner{s: text}
 	if !utf8.ValidString(text) {
 		return false
 	}
-	var seen fields
+	var seen fieldSet
 	if !s.object(func(name string) bool { return s.treeField(name, line, &seen) }) {
 		return false
 	}
-	s.space()
+	s.skipSpace()
 	return s.i == len(s.s)
 }
 
-func (s *scanner) treeField(name string, line *wire.TreeLine, seen *fields) (ok bool) {
+func (s *scanner) treeField(name string, line *wire.TreeLine, seen *fieldSet) (ok bool) {
 	number := 0
 	switch name {
 	case "path":
@@ -38,11 +38,11 @@ func (s *scanner) treeField(name string, line *wire.TreeLine, seen *fields) (ok 
 	case "created":
 		number = 3
 		var n uint64
-		n, ok = s.natural()
+		n, ok = s.unsigned()
 		line.Created = n
 	case "stat":
 		number = 4
-		var statSeen fields
+		var statSeen fieldSet
 		ok = s.object(func(name string) bool { return s.statField(name, &statSeen) })
 	case "data":
 		number = 5
@@ -56,10 +56,10 @@ func (s *scanner) treeField(name string, line *wire.TreeLine, seen *fields) (ok 
 		number = 7
 		line.ACL, ok = s.acl()
 	}
-	return ok && seen.first(number)
+	return ok && seen.add(number)
 }
 
-// acl is a list of wire.ACLEntry.
+// acl scans a list of wire.ACLEntry.
 func (s *scanner) acl() (*[]wire.ACLEntry, bool) {
 	all := []wire.ACLEntry{}
 	if !s.char('[') {
@@ -70,7 +70,7 @@ func (s *scanner) acl() (*[]wire.ACLEntry, bool) {
 	}
 	for {
 		var e wire.ACLEntry
-		var seen fields
+		var seen fieldSet
 		if !s.object(func(name string) bool { return s.aclField(name, &e, &seen) }) {
 			return nil, false
 		}
@@ -83,7 +83,7 @@ func (s *scanner) acl() (*[]wire.ACLEntry, bool) {
 	}
 }
 
-func (s *scanner) aclField(name string, e *wire.ACLEntry, seen *fields) (ok bool) {
+func (s *scanner) aclField(name string, e *wire.ACLEntry, seen *fieldSet) (ok bool) {
 	number := 0
 	switch name {
 	case "scheme":
@@ -95,31 +95,31 @@ func (s *scanner) aclField(name string, e *wire.ACLEntry, seen *fields) (ok bool
 		number = 2
 		e.Perms, ok = s.str()
 	}
-	return ok && seen.first(number)
+	return ok && seen.add(number)
 }
 
-// statFields are wire.Stat's; those that are true cannot be negative.
+// statFields describes the numeric fields of wire.Stat.
 var statFields = map[string]struct {
-	number  int
-	natural bool
+	number   int
+	unsigned bool
 }{
 	"version": {0, false}, "cversion": {1, false}, "aversion": {2, false}, "czxid": {3, true}, "mzxid": {4, true}, "pzxid": {5, true},
 	"ctime": {6, false}, "mtime": {7, false}, "data_length": {8, false}, "num_children": {9, false},
 }
 
-func (s *scanner) statField(name string, seen *fields) (ok bool) {
+func (s *scanner) statField(name string, seen *fieldSet) (ok bool) {
 	if name == "ephemeral_owner" {
 		_, ok = s.str()
-		return ok && seen.first(len(statFields))
+		return ok && seen.add(len(statFields))
 	}
 	field, ok := statFields[name]
 	if !ok {
 		return false
 	}
-	if field.natural {
-		_, ok = s.natural()
+	if field.unsigned {
+		_, ok = s.unsigned()
 	} else {
 		_, ok = s.integer()
 	}
-	return ok && seen.first(field.number)
+	return ok && seen.add(field.number)
 }

@@ -2,13 +2,14 @@ package codec
 
 import "strconv"
 
-// scanner is how far a line has been read. Its methods say whether what they look for is there, and are behind it then.
+// scanner is a position in a line of JSON. Its methods report whether the expected token is next and, if so, consume
+// it.
 type scanner struct {
 	s string
 	i int
 }
 
-func (s *scanner) space() {
+func (s *scanner) skipSpace() {
 	for s.i < len(s.s) {
 		switch s.s[s.i] {
 		case ' ', '\t', '\r', '\n':
@@ -19,9 +20,9 @@ func (s *scanner) space() {
 	}
 }
 
-// char takes c, with the white space before it.
+// char consumes c and any white space before it.
 func (s *scanner) char(c byte) bool {
-	s.space()
+	s.skipSpace()
 	if s.i < len(s.s) && s.s[s.i] == c {
 		s.i++
 		return true
@@ -29,7 +30,7 @@ func (s *scanner) char(c byte) bool {
 	return false
 }
 
-// object calls field for each field of an object, behind its colon.
+// object scans an object. It calls field for each field, with the scanner positioned after the colon.
 func (s *scanner) object(field func(name string) bool) bool {
 	if !s.char('{') {
 		return false
@@ -51,19 +52,19 @@ func (s *scanner) object(field func(name string) bool) bool {
 	}
 }
 
-// fields are those that an object has had.
-type fields uint32
+// fieldSet records the fields that have occurred in an object.
+type fieldSet uint32
 
-// first says whether a field is there for the first time.
-func (f *fields) first(number int) bool {
+// add records a field, and reports whether this is its first occurrence.
+func (f *fieldSet) add(number int) bool {
 	was := *f&(1<<number) != 0
 	*f |= 1 << number
 	return !was
 }
 
-// str is a string.
+// str scans a string.
 func (s *scanner) str() (string, bool) {
-	s.space()
+	s.skipSpace()
 	if s.i >= len(s.s) || s.s[s.i] != '"' {
 		return "", false
 	}
@@ -82,10 +83,10 @@ func (s *scanner) str() (string, bool) {
 	return "", false
 }
 
-// escapes are what follows a backslash, and what both stand for.
+// escapes maps the byte after a backslash to the byte that the escape represents.
 var escapes = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'}
 
-// escaped is a string that began at start and has its first backslash at i.
+// escaped scans the rest of a string that begins at start and has its first backslash at i.
 func (s *scanner) escaped(start, i int) (string, bool) {
 	out := append(make([]byte, 0, len(s.s)-start), s.s[start:i]...)
 	for ; i < len(s.s); i++ {
@@ -107,12 +108,12 @@ func (s *scanner) escaped(start, i int) (string, bool) {
 	return "", false
 }
 
-// enoughDigits is how many digits every number of 64 bits has room for.
-const enoughDigits = 18
+// maxSafeDigits is the largest number of decimal digits that always fits in an int64.
+const maxSafeDigits = 18
 
-// integer is a number without fraction or exponent.
+// integer scans a number that has no fraction or exponent.
 func (s *scanner) integer() (*int64, bool) {
-	s.space()
+	s.skipSpace()
 	start := s.i
 	if s.i < len(s.s) && s.s[s.i] == '-' {
 		s.i++
@@ -122,15 +123,15 @@ func (s *scanner) integer() (*int64, bool) {
 		s.i++
 	}
 	digits := s.i - first
-	if digits == 0 || digits > enoughDigits || digits > 1 && s.s[first] == '0' || first > start && s.s[first] == '0' {
+	if digits == 0 || digits > maxSafeDigits || digits > 1 && s.s[first] == '0' || first > start && s.s[first] == '0' {
 		return nil, false
 	}
 	n, err := strconv.ParseInt(s.s[start:s.i], 10, 64)
-	return &n, err == nil && !s.goesOn()
+	return &n, err == nil && !s.atFractionOrExponent()
 }
 
-// natural is an integer from 0.
-func (s *scanner) natural() (uint64, bool) {
+// unsigned scans a non-negative integer.
+func (s *scanner) unsigned() (uint64, bool) {
 	n, ok := s.integer()
 	if !ok || *n < 0 {
 		return 0, false
@@ -138,13 +139,13 @@ func (s *scanner) natural() (uint64, bool) {
 	return uint64(*n), true
 }
 
-// goesOn says whether what looked like the end of a number is none.
-func (s *scanner) goesOn() bool {
+// atFractionOrExponent reports whether the number continues after its integer part.
+func (s *scanner) atFractionOrExponent() bool {
 	return s.i < len(s.s) && (s.s[s.i] == '.' || s.s[s.i]|0x20 == 'e')
 }
 
-func (s *scanner) truth() (is, ok bool) {
-	s.space()
+func (s *scanner) boolean() (is, ok bool) {
+	s.skipSpace()
 	for _, word := range []string{"true", "false"} {
 		if len(s.s)-s.i >= len(word) && s.s[s.i:s.i+len(word)] == word {
 			s.i += len(word)
@@ -154,7 +155,7 @@ func (s *scanner) truth() (is, ok bool) {
 	return false, false
 }
 
-// scalar is a string, an integer or a truth value.
+// scalar scans a string, an integer or a boolean.
 func (s *scanner) scalar() bool {
 	if s.i == len(s.s) {
 		return false
@@ -164,7 +165,7 @@ func (s *scanner) scalar() bool {
 		_, ok := s.str()
 		return ok
 	case 't', 'f':
-		_, ok := s.truth()
+		_, ok := s.boolean()
 		return ok
 	}
 	_, ok := s.integer()

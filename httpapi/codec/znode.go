@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// AppendStat is wire.Stat.
+// AppendStat appends a wire.Stat.
 func AppendStat(b []byte, s *znode.Stat) []byte {
 	b = append(b, `{"version":`...)
 	b = strconv.AppendInt(b, s.Version, 10)
@@ -33,7 +33,7 @@ func AppendStat(b []byte, s *znode.Stat) []byte {
 	return append(b, '}')
 }
 
-// AppendWritten is wire.Written.
+// AppendWritten appends a wire.Written and a newline.
 func AppendWritten(b []byte, path string, s *znode.Stat) []byte {
 	b = append(b, `{"path":`...)
 	b = AppendString(b, path)
@@ -42,7 +42,7 @@ func AppendWritten(b []byte, path string, s *znode.Stat) []byte {
 	return append(b, '}', '\n')
 }
 
-// AppendZnode is wire.Znode.
+// AppendZnode appends a wire.Znode and a newline.
 func AppendZnode(b []byte, n *znode.Znode, s *znode.Stat) []byte {
 	b = append(b, `{"path":`...)
 	b = AppendString(b, n.Path().String())
@@ -54,19 +54,19 @@ func AppendZnode(b []byte, n *znode.Znode, s *znode.Stat) []byte {
 	return append(b, '}', '\n')
 }
 
-// AppendMode is the fields mode and ttl_ms.
+// AppendMode appends the mode and ttl_ms fields.
 func AppendMode(b []byte, mode znode.Mode, ttl int64) []byte {
 	b = append(append(append(b, `,"mode":"`...), mode.String()...), '"')
 	return strconv.AppendInt(append(b, `,"ttl_ms":`...), ttl, 10)
 }
 
-// Include says what is told of a znode beside its name and mode.
+// Include selects the fields of a znode that are written in addition to its name and mode.
 type Include struct {
 	Stat, Data, ACL bool
-	Masked          bool // whether the ACL is without the hashes of digest
+	Masked          bool // omit the hashes of digest entries from the ACL
 }
 
-// AppendChild is wire.Child with what is to be included of it; the name alone if nothing is.
+// AppendChild appends a wire.Child with the selected fields, or only the child's name as a string if none are selected.
 func AppendChild(b []byte, n *znode.Znode, with Include) []byte {
 	if !with.Stat && !with.Data && !with.ACL {
 		return AppendString(b, n.Name())
@@ -86,7 +86,7 @@ func AppendChild(b []byte, n *znode.Znode, with Include) []byte {
 	return append(b, '}')
 }
 
-// AppendTreeLine is wire.TreeLine, and the end of the line. The stat is always in it.
+// AppendTreeLine appends a wire.TreeLine and a newline. The stat is always included.
 func AppendTreeLine(b []byte, n *znode.Znode, with Include) []byte {
 	stat := n.Stat()
 	b = AppendString(append(b, `{"path":`...), n.Path().String())

@@ -2,23 +2,24 @@ package wire
 
 import "fmt"
 
-// ACLEntry grants permissions to an identity. Scheme is world, digest, ip or x509; where an ACL is set, also auth, which stands for who sets it.
-// Perms are letters of cdrwa: create and delete children, read, write, admin.
+// ACLEntry grants permissions to an identity. Scheme is world, digest, ip or x509. When an ACL is set, Scheme can also
+// be auth, which expands to the caller's identities. Perms consists of the letters c (create children), d (delete
+// children), r (read), w (write) and a (admin).
 type ACLEntry struct {
 	Scheme string `json:"scheme"`
 	ID     string `json:"id"`
 	Perms  string `json:"perms"`
 }
 
-// ACL answers GET and PUT /v1/acl{path}: who may do what with a znode, and what whoever asks may.
+// ACL is the response to GET and PUT /v1/acl{path}.
 type ACL struct {
 	Path string     `json:"path"`
 	ACL  []ACLEntry `json:"acl"`
 	Stat Stat       `json:"stat"`
-	May  string     `json:"may,omitempty"` // letters of cdrwa
+	May  string     `json:"may,omitempty"` // the caller's own permissions, as letters from cdrwa
 }
 
-// ACLTag is the entity tag of the ACL, in quotes.
+// ACLTag returns the ETag of the znode's ACL, including the quotes.
 func (s *Stat) ACLTag() string { return fmt.Sprintf("\"a%d.%d\"", s.Aversion, s.Czxid) }
 
 // NewACL is the body of PUT /v1/acl{path}.
@@ -26,13 +27,13 @@ type NewACL struct {
 	ACL []ACLEntry `json:"acl"`
 }
 
-// Identity is who somebody is, by one scheme: world, digest, ip, x509, or super, who may everything.
+// Identity identifies a caller within one scheme: world, digest, ip, x509 or super. The superuser has every permission.
 type Identity struct {
 	Scheme string `json:"scheme"`
 	ID     string `json:"id"`
 }
 
-// WhoAmI answers GET /v1/whoami.
+// WhoAmI is the response to GET /v1/whoami.
 type WhoAmI struct {
 	Identities []Identity `json:"identities"`
 }

@@ -1,9 +1,9 @@
 package wire
 
-// Code names an error; the set is closed and the same in Go, on the wire and in openapi.yaml.
+// Code identifies an error. The set of codes is closed, and is the same in Go, on the wire and in openapi.yaml.
 type Code string
 
-// The codes, grouped by what a caller can do about them.
+// The error codes, in the order of their HTTP statuses.
 const (
 	BadArguments         Code = "bad_arguments"
 	InvalidACL           Code = "invalid_acl"

@@ -10,19 +10,22 @@ import (
 	"unicode/utf8"
 )
 
-// Decode reads one JSON value, all of body, into v. Unlike encoding/json it lets nothing pass in silence: not a field
-// that v does not have, one that is there twice or in other letters, nor null, which would turn a version that a client
-// failed to fill in into none, nor text that is no Unicode, of which encoding/json would store something else than was
-// sent. Errors are for whoever wrote the JSON.
+// Decode parses body, which must contain exactly one JSON value, into v. It is stricter than encoding/json, and
+// rejects:
+//   - fields that are unknown, duplicated or not in lower case
+//   - null, which would turn a version that a client failed to fill in into an unconditional write
+//   - invalid Unicode, which encoding/json would silently replace
+//
+// The errors are addressed to the author of the JSON, and are meant to follow a prefix that names the input.
 func Decode(body string, v any) error {
 	if strings.HasPrefix(body, "\xff\xfe") || strings.HasPrefix(body, "\xfe\xff") {
-		return errors.New("it is UTF-16: save it as UTF-8")
+		return errors.New("it is encoded as UTF-16; save it as UTF-8")
 	}
 	if !utf8.ValidString(body) {
 		return errors.New("it is not valid UTF-8")
 	}
-	if strings.Contains(body, "\x00") { // which no JSON has
-		return errors.New("it has zero bytes, as UTF-16 does: save it as UTF-8")
+	if strings.Contains(body, "\x00") { // valid JSON never contains a zero byte
+		return errors.New("it contains zero bytes and may be UTF-16; save it as UTF-8")
 	}
 	body = WithoutMark(body)
 	d := json.NewDecoder(strings.NewReader(body))
@@ -37,13 +40,13 @@ func Decode(body string, v any) error {
 		if wrong := new(json.UnmarshalTypeError); errors.As(err, &wrong) {
 			return errors.New(strings.TrimSpace(fieldOf(wrong) + " cannot be " + wrong.Value))
 		}
-		return errors.New(short(strings.TrimPrefix(err.Error(), "json: ")))
+		return errors.New(truncate(strings.TrimPrefix(err.Error(), "json: ")))
 	}
 	if rest := body[d.InputOffset():]; strings.TrimLeft(rest, " \t\r\n") != "" {
 		if rest = strings.TrimLeft(rest, " \t"); rest[0] == '\r' && rest[1] != '\n' {
-			return errors.New("something follows it behind a carriage return: end lines with a newline")
+			return errors.New("something follows the JSON value after a carriage return; end each line with a newline")
 		}
-		return errors.New("something follows it")
+		return errors.New("something follows the JSON value")
 	}
 	if err := CheckSurrogates(body); err != nil {
 		return err
@@ -51,28 +54,30 @@ func Decode(body string, v any) error {
 	return checkNames(json.NewDecoder(strings.NewReader(body)))
 }
 
-// ErrCut is JSON that ends before it is whole.
+// ErrCut is the error that Decode returns for truncated JSON.
 var ErrCut = errors.New("it ends in the middle")
 
-// WithoutMark is text without the byte-order mark that some editors put before it.
+// WithoutMark removes the byte order mark that some editors put at the start of a file.
 func WithoutMark(text string) string { return strings.TrimPrefix(text, "\uFEFF") }
 
-// fieldOf is where in the JSON something is of a wrong type. encoding/json names structs that are embedded, too.
+// fieldOf returns the JSON path of a field that has the wrong type. It drops the names of embedded structs, which
+// encoding/json includes.
 func fieldOf(wrong *json.UnmarshalTypeError) string {
 	names := strings.Split(wrong.Field, ".")
 	return strings.Join(slices.DeleteFunc(names, func(name string) bool { return name != strings.ToLower(name) }), ".")
 }
 
-// short is text fit for a message, whatever is quoted in it.
-func short(s string) string {
-	const enough = 200
-	if len(s) > enough {
-		s = strings.ToValidUTF8(s[:enough], "") + "…"
+// truncate shortens text that may quote the input to a length that suits an error message.
+func truncate(s string) string {
+	const maxBytes = 200
+	if len(s) > maxBytes {
+		s = strings.ToValidUTF8(s[:maxBytes], "") + "…"
 	}
 	return s
 }
 
-// CheckSurrogates refuses halves of surrogate pairs. In valid JSON a backslash always begins an escape.
+// CheckSurrogates returns an error if s contains the escape of an unpaired UTF-16 surrogate. The text must be valid
+// JSON, so that every backslash begins an escape.
 func CheckSurrogates(s string) error {
 	for i := strings.IndexByte(s, '\\'); i >= 0 && i < len(s); {
 		high, ok := escapedUnit(s[i:])
@@ -84,7 +89,7 @@ func CheckSurrogates(s string) error {
 		default:
 			low, ok := escapedUnit(s[i+6:])
 			if high >= 0xdc00 || !ok || low < 0xdc00 || low > 0xdfff {
-				return errors.New(s[i:i+6] + " is half a character")
+				return errors.New(s[i:i+6] + " is half a character (an unpaired UTF-16 surrogate)")
 			}
 			i += 12
 		}
@@ -97,7 +102,7 @@ func CheckSurrogates(s string) error {
 	return nil
 }
 
-// escapedUnit is the UTF-16 unit that s begins with as an escape.
+// escapedUnit returns the UTF-16 code unit of the \u escape at the start of s.
 func escapedUnit(s string) (unit uint64, ok bool) {
 	if len(s) < 6 || s[0] != '\\' || s[1] != 'u' {
 		return 0, false
@@ -106,10 +111,10 @@ func escapedUnit(s string) (unit uint64, ok bool) {
 	return unit, err == nil
 }
 
-// checkNames refuses null and names of fields that are there twice, or not in lower case, which encoding/json does not
-// mind. The JSON is valid.
+// checkNames rejects null, duplicate field names and names that are not in lower case, all of which encoding/json
+// accepts. The JSON must be valid.
 func checkNames(d *json.Decoder) error {
-	var objects []map[string]bool // the names seen in each object or, nil, array around the token
+	var objects []map[string]bool // for each enclosing object, the names seen so far; nil for an array
 	isName := false
 	for {
 		token, err := d.Token()
@@ -121,7 +126,7 @@ func checkNames(d *json.Decoder) error {
 		}
 		switch t := token.(type) {
 		case nil:
-			return errors.New("null means nothing here: leave the field out")
+			return errors.New("null means nothing here; omit the field instead")
 		case json.Delim:
 			switch t {
 			case '{':
@@ -135,10 +140,10 @@ func checkNames(d *json.Decoder) error {
 			if isName {
 				seen := objects[len(objects)-1]
 				if t != strings.ToLower(t) {
-					return errors.New(short("unknown field " + strconv.Quote(t)))
+					return errors.New(truncate("unknown field " + strconv.Quote(t)))
 				}
 				if seen[t] {
-					return errors.New(short("field "+strconv.Quote(t)) + " is there twice")
+					return errors.New(truncate("field "+strconv.Quote(t)) + " appears twice")
 				}
 				seen[t] = true
 				isName = false

@@ -21,7 +21,7 @@ func TestDecodeIsStrict(t *testing.T) {
 		}
 	}
 	for bad, want := range map[string]string{
-		``: "empty", ` `: "empty", `{`: "in the middle", `{} x`: "follows it", "{}\r{}\r": "carriage return", "{}\r\n{}": "follows it",
+		``: "empty", ` `: "empty", `{`: "in the middle", `{} x`: "follows the JSON value", "{}\r{}\r": "carriage return", "{}\r\n{}": "follows the JSON value",
 		"{\x00}\x00": "UTF-16", "\xff\xfe{\x00}\x00": "UTF-16", "\x00{\x00}": "UTF-16", `{}{}`: "follows", `{"d":1}`: "unknown", `{"A":"x"}`: "unknown",
 		`{"a":"","a":""}`: "twice", `{"b":[{"a":"x","b":[],"a":"x"}]}`: "twice", `{"c":{"x":1,"x":2}}`: "twice",
 		"{\"a\":\"\xff\"}": "UTF-8", `{"a":"\ud83d"}`: "half", `{"a":"\ud83dx\udc26"}`: "half", `{"a":"\udc26"}`: "half",

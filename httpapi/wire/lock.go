@@ -1,38 +1,41 @@
 package wire
 
-// LockTurn answers POST /v1/locks{path}: whether the session holds the lock, or where it stands in the queue.
+// LockTurn is the response to POST /v1/locks{path}. It reports whether the session holds the lock, and its position in
+// the queue.
 type LockTurn struct {
-	Path string `json:"path"` // of the session's place in the queue, a znode
+	Path string `json:"path"` // the znode of the session's queue entry
 	Held bool   `json:"held"`
-	// FencingToken is greater than that of every holder before, if the lock is not shared. 0 if it is not held.
+	// FencingToken is 0 if the lock is not held. For an exclusive lock, it is greater than the token of every earlier
+	// holder.
 	FencingToken uint64 `json:"fencing_token,omitempty"`
-	// ExpiresInMs is how long the session lives at least, counted from when the request was answered. 0 if the lock is not held.
+	// ExpiresInMs is the time for which the session is certain to stay alive without a renewal, counted from when the
+	// member sent the response. It is 0 if the lock is not held.
 	ExpiresInMs int64 `json:"expires_in_ms,omitempty"`
-	// Position is how many stand before it, holders too.
+	// Position is the number of entries ahead of this one, including the holders.
 	Position int `json:"position"`
 }
 
-// Lock answers GET /v1/locks{path}.
+// Lock is the response to GET /v1/locks{path}.
 type Lock struct {
 	Path    string      `json:"path"`
 	Holders []LockPlace `json:"holders"`
-	Waiting []LockPlace `json:"waiting"` // the first is next
-	// Places is how many there are, also where a limit left some out.
+	Waiting []LockPlace `json:"waiting"` // in queue order
+	// Places is the total number of queue entries, including any that the limit parameter omitted.
 	Places int  `json:"places"`
 	Stat   Stat `json:"stat"`
 }
 
-// LockPlace is one place in a queue.
+// LockPlace is one entry in a lock's queue.
 type LockPlace struct {
 	Path         string `json:"path"`
 	Owner        string `json:"owner"` // the public name of the session
 	Holder       string `json:"holder,omitempty"`
-	Mode         string `json:"mode"` // exclusive or shared
+	Mode         string `json:"mode"` // "exclusive" or "shared"
 	Limit        int    `json:"limit,omitempty"`
 	FencingToken uint64 `json:"fencing_token"`
-	Since        int64  `json:"since"` // when it took its place, in ms since 1970
+	Since        int64  `json:"since"` // when the entry was created, in ms since the Unix epoch
 	Data         string `json:"data"`
 	Encoding     string `json:"encoding"`
-	Name         string `json:"name,omitempty"` // of its session
-	From         string `json:"from,omitempty"` // the IP address that its session was opened from
+	Name         string `json:"name,omitempty"` // the session's display name
+	From         string `json:"from,omitempty"` // the IP address from which the session was opened
 }

@@ -1,20 +1,23 @@
 package wire
 
-// SessionOpened answers POST /v1/sessions. Whoever has the ID is the session; the Owner is what others may call it.
+// SessionOpened is the response to POST /v1/sessions. ID is secret: anyone who has it can act as the session. Owner is
+// the session's public name.
 type SessionOpened struct {
 	ID        string `json:"id"`
 	Owner     string `json:"owner"`
 	TimeoutMs int64  `json:"timeout_ms"`
 }
 
-// Kept answers POST /v1/sessions/{id}/keepalive: the session was renewed, and when that should be done again.
+// Kept is the response to POST /v1/sessions/{id}/keepalive. ExpiresInMs is the time for which the session is certain to
+// stay alive without another renewal, and NextKeepaliveMs is the recommended delay before that renewal.
 type Kept struct {
 	TimeoutMs       int64 `json:"timeout_ms"`
 	ExpiresInMs     int64 `json:"expires_in_ms"`
 	NextKeepaliveMs int64 `json:"next_keepalive_ms"`
 }
 
-// KeepaliveResult is what became of one of many renewals: Kept, or else Code and Reason.
+// KeepaliveResult is the result for one session of POST /v1/keepalive. Kept is set if the session was renewed;
+// otherwise, Code and Reason are set.
 type KeepaliveResult struct {
 	ID string `json:"id"`
 	*Kept
@@ -22,36 +25,37 @@ type KeepaliveResult struct {
 	Reason string `json:"reason,omitempty"`
 }
 
-// Session answers GET /v1/sessions/{id}. ExpiresInMs is nil while no leader can say; Opened is in ms since the Unix epoch.
+// Session is the response to GET /v1/sessions/{id}. ExpiresInMs is nil if no leader responded. Opened is in
+// milliseconds since the Unix epoch.
 type Session struct {
 	Owner       string   `json:"owner"`
 	TimeoutMs   int64    `json:"timeout_ms"`
 	ExpiresInMs *int64   `json:"expires_in_ms"`
 	Opened      int64    `json:"opened"`
-	Name        string   `json:"name,omitempty"` // what its client calls it
-	From        string   `json:"from,omitempty"` // the IP address that it was opened from
+	Name        string   `json:"name,omitempty"` // the display name that the client chose
+	From        string   `json:"from,omitempty"` // the IP address from which the session was opened
 	Ephemerals  []string `json:"ephemerals"`
 	Watches     []Watch  `json:"watches"`
 }
 
-// SessionRow is one of Sessions.
+// SessionRow is one element of Sessions. Its fields have the same meaning as in Session.
 type SessionRow struct {
 	Owner       string `json:"owner"`
 	TimeoutMs   int64  `json:"timeout_ms"`
 	ExpiresInMs *int64 `json:"expires_in_ms"`
 	Opened      int64  `json:"opened"`
-	Name        string `json:"name,omitempty"`  // what its client calls it
-	From        string `json:"from,omitempty"`  // the IP address that it was opened from
-	Holds       *Holds `json:"holds,omitempty"` // with include=holds
+	Name        string `json:"name,omitempty"`
+	From        string `json:"from,omitempty"`
+	Holds       *Holds `json:"holds,omitempty"` // set only with include=holds
 }
 
-// Holds is how many ephemeral znodes a session has that the caller may read, and the paths of the first three.
+// Holds describes the ephemeral znodes of a session that the caller can read: their number, and the first three paths.
 type Holds struct {
 	Ephemerals int      `json:"ephemerals"`
 	First      []string `json:"first"`
 }
 
-// Sessions answers GET /v1/sessions. Next is "" on the last page, else what to pass as after.
+// Sessions is the response to GET /v1/sessions. Next is the after parameter for the next page, or "" on the last page.
 type Sessions struct {
 	Sessions []SessionRow `json:"sessions"`
 	Next     string       `json:"next"`
@@ -63,13 +67,14 @@ type Watch struct {
 	Mode string `json:"mode"`
 }
 
-// Watches answers GET /v1/sessions/{id}/watches.
+// Watches is the response to GET /v1/sessions/{id}/watches.
 type Watches struct {
 	Watches []Watch `json:"watches"`
 }
 
-// WatchSet answers POST /v1/sessions/{id}/watches with what was read in the very state in which the watch was set. Data and
-// Encoding are there for mode data, Children for mode children, Exists for all others. Stat is nil where there is no znode.
+// WatchSet is the response to POST /v1/sessions/{id}/watches. It is read from the same state in which the watch was
+// set. Data and Encoding are set for the mode data, Children for the mode children, and Exists for all other modes.
+// Stat is nil if the znode does not exist.
 type WatchSet struct {
 	Path     string   `json:"path"`
 	Mode     string   `json:"mode"`
@@ -81,14 +86,14 @@ type WatchSet struct {
 	Stat     *Stat    `json:"stat"`
 }
 
-// OwnedWatch is one of AllWatches.
+// OwnedWatch is one element of AllWatches: a watch and the public name of its session.
 type OwnedWatch struct {
 	Owner string `json:"owner"`
 	Path  string `json:"path"`
 	Mode  string `json:"mode"`
 }
 
-// AllWatches answers GET /v1/watches. Next is "" on the last page, else what to pass as after.
+// AllWatches is the response to GET /v1/watches. Next is the after parameter for the next page, or "" on the last page.
 type AllWatches struct {
 	Watches []OwnedWatch `json:"watches"`
 	Next    string       `json:"next"`

@@ -1,8 +1,8 @@
 package wire
 
-// Restored answers PUT /v1/snapshot.
+// Restored is the response to PUT /v1/snapshot.
 type Restored struct {
-	Zxid   uint64 `json:"zxid"`   // of the restored state: greater than any before it
-	From   uint64 `json:"from"`   // zxid of the backup
-	Znodes int64  `json:"znodes"` // that there are now, the root included
+	Zxid   uint64 `json:"zxid"`   // the zxid of the restored state, greater than all earlier zxids
+	From   uint64 `json:"from"`   // the zxid at which the backup was taken
+	Znodes int64  `json:"znodes"` // the number of znodes after the restore, including the root
 }

@@ -1,9 +1,12 @@
 package wire
 
-// TreeLine is one znode of a tree: a line of GET and PUT /v1/tree{path}. Mode is persistent, ephemeral, container or
-// persistent_with_ttl, TTLMs 0 where there is none, Created how many children were ever created below it, which is what
-// sequential names are made from. Stat is left out by who has none to tell; Data and Encoding are there with include=data, and
-// always in what is to be loaded; ACL with include=acl, and where what is loaded is to have it.
+// TreeLine is one znode of an exported tree: a line of GET and PUT /v1/tree{path}.
+//
+// Mode is persistent, ephemeral, container or persistent_with_ttl. TTLMs is 0 if the znode has no TTL. Created is the
+// number of children ever created under the znode, which determines the next sequence number.
+//
+// An export includes Data and Encoding with include=data, and ACL with include=acl. An import requires Data and
+// Encoding; Stat and ACL are optional.
 type TreeLine struct {
 	Path     string  `json:"path"`
 	Mode     string  `json:"mode"`
@@ -16,23 +19,29 @@ type TreeLine struct {
 	ACL *[]ACLEntry `json:"acl,omitempty"`
 }
 
-// TreeCount answers GET /v1/tree{path}?count=true: how many znodes there are below, and the bytes of data of all and of the
-// znode itself.
+// TreeCount is the response to GET /v1/tree{path}?count=true. Bytes is the total size of the data of the znode and its
+// descendants.
 type TreeCount struct {
 	Path        string `json:"path"`
 	Descendants int64  `json:"descendants"`
 	Bytes       int64  `json:"bytes"`
 }
 
-// TreeLoaded answers PUT /v1/tree{path}, and is in the problem where that broke off: what became of the znodes of the first so
-// many lines. Those kept are different there and were left so; those skipped are ephemerals, and what could have no parent.
+// TreeLoaded summarizes an import. It is the response to PUT /v1/tree{path}, and part of the Problem if the import
+// stopped early.
 type TreeLoaded struct {
-	Zxid         uint64   `json:"zxid"` // of the last transaction; 0 if there was none
-	Made         int64    `json:"made"`
-	Changed      int64    `json:"changed"`
-	Same         int64    `json:"same"`
-	Kept         int64    `json:"kept"`
+	Zxid uint64 `json:"zxid"` // the zxid of the last transaction, or 0 if there was none
+	// Made is the number of znodes that were created.
+	Made int64 `json:"made"`
+	// Changed is the number of existing znodes whose data or ACL was replaced.
+	Changed int64 `json:"changed"`
+	// Same is the number of znodes that already matched their lines.
+	Same int64 `json:"same"`
+	// Kept is the number of existing znodes that differed from their lines and were left unchanged.
+	Kept int64 `json:"kept"`
+	// Skipped is the number of znodes that were ephemeral or could not have a parent.
 	Skipped      int64    `json:"skipped"`
-	SkippedPaths []string `json:"skipped_paths"` // the first hundred
-	Lines        int64    `json:"lines"`
+	SkippedPaths []string `json:"skipped_paths"` // the paths of the first 100 skipped znodes
+	// Lines is the number of lines that were processed.
+	Lines int64 `json:"lines"`
 }

@@ -1,6 +1,6 @@
-// Package wire is the JSON of holt's HTTP interface: what requests and answers look like, and the closed set of error
-// codes. It is the only place with JSON tags, shared by the server and the Go client. Every field is always present.
-// Decode reads it strictly: what it does not know it refuses.
+// Package wire defines the JSON of holt's HTTP API: the bodies of requests and responses, and the closed set of error
+// codes. The server and the Go client share these types. A field is always present unless it is tagged omitempty.
+// Decode parses JSON strictly and rejects unknown fields.
 package wire
 
 import (
@@ -8,7 +8,7 @@ import (
 	"fmt"
 )
 
-// Stat is what is known about a znode besides its data. Times are ms since the Unix epoch.
+// Stat is the metadata of a znode. Times are in milliseconds since the Unix epoch.
 type Stat struct {
 	Version        int64  `json:"version"`
 	Cversion       int64  `json:"cversion"`
@@ -23,17 +23,17 @@ type Stat struct {
 	NumChildren    int64  `json:"num_children"`
 }
 
-// Tag is the entity tag of the data, in quotes: no czxid and version ever come together again.
+// Tag returns the ETag of the znode's data, including the quotes. A combination of version and czxid is never reused.
 func (s *Stat) Tag() string { return fmt.Sprintf("\"%d.%d\"", s.Version, s.Czxid) }
 
-// Encodings of data in JSON.
+// The encodings of znode data in JSON.
 const (
 	UTF8   = "utf8"
 	Base64 = "base64"
 )
 
-// Znode answers GET /v1/znodes{path} in JSON. Mode is persistent, ephemeral, container or persistent_with_ttl: that a name was
-// sequential is not remembered. TTLMs is 0 where there is none.
+// Znode is the JSON response to GET /v1/znodes{path}. Mode is persistent, ephemeral, container or persistent_with_ttl;
+// holt does not record whether the name was sequential. TTLMs is 0 if the znode has no TTL.
 type Znode struct {
 	Path     string `json:"path"`
 	Data     string `json:"data"`
@@ -43,7 +43,7 @@ type Znode struct {
 	TTLMs    int64  `json:"ttl_ms"`
 }
 
-// About is all that is known of a znode besides its data: what holt stat --json prints.
+// About describes a znode without its data. It is the output of holt stat --json.
 type About struct {
 	Path  string `json:"path"`
 	Stat  Stat   `json:"stat"`
@@ -51,14 +51,14 @@ type About struct {
 	TTLMs int64  `json:"ttl_ms"`
 }
 
-// Written answers PUT and POST of a znode.
+// Written is the response to PUT and POST /v1/znodes{path}.
 type Written struct {
 	Path string `json:"path"`
 	Stat Stat   `json:"stat"`
 }
 
-// Children answers GET /v1/children{path}. Next is "" on the last page, else what to pass as after. Offset is how many children of
-// the znode sort before the first that was asked for.
+// Children is the response to GET /v1/children{path}. Next is the after parameter for the next page, or "" on the last
+// page. Offset is the number of children that sort before the first requested child.
 type Children struct {
 	Path     string   `json:"path"`
 	Children []string `json:"children"`
@@ -67,17 +67,17 @@ type Children struct {
 	Offset   int64    `json:"offset"`
 }
 
-// ChildrenWith answers GET /v1/children{path}?include=….
+// ChildrenWith is the response to GET /v1/children{path} with the include parameter.
 type ChildrenWith struct {
 	Path     string  `json:"path"`
 	Children []Child `json:"children"`
 	Stat     Stat    `json:"stat"`
 	Next     string  `json:"next"`
 	Offset   int64   `json:"offset"`
-	LeftOut  int64   `json:"left_out,omitempty"` // children up to the next page that may not be read
+	LeftOut  int64   `json:"left_out,omitempty"` // the number of children omitted from this page because the caller cannot read them
 }
 
-// Child is one child with what was asked to be included; the rest is absent.
+// Child is one element of ChildrenWith. Stat, Data and ACL are set only if the include parameter selects them.
 type Child struct {
 	Name     string  `json:"name"`
 	Stat     *Stat   `json:"stat,omitempty"`
@@ -89,12 +89,13 @@ type Child struct {
 	ACL *[]ACLEntry `json:"acl,omitempty"`
 }
 
-// Sync answers POST /v1/sync.
+// Sync is the response to POST /v1/sync.
 type Sync struct {
 	Zxid uint64 `json:"zxid"`
 }
 
-// Member is one server of the cluster. One that does not vote is an Observer, or is to vote once it has caught up.
+// Member is one server of the cluster. A member that is neither a Voter nor an Observer becomes a voter once it has
+// caught up.
 type Member struct {
 	ID       string `json:"id"`
 	RaftAddr string `json:"raft_addr"`
@@ -104,8 +105,8 @@ type Member struct {
 	Leader   bool   `json:"leader"`
 }
 
-// Cluster answers GET /v1/cluster. ClusterID, in hex, is that of all its members and of no other cluster; Leader is "" while there is
-// none.
+// Cluster is the response to GET /v1/cluster. ClusterID is the cluster's unique ID in hexadecimal. Leader is "" if
+// there is no leader.
 type Cluster struct {
 	Name      string   `json:"name"`
 	ClusterID string   `json:"cluster_id"`
@@ -115,7 +116,7 @@ type Cluster struct {
 	Members   []Member `json:"members"`
 }
 
-// NewMember is the body of POST /v1/cluster/members. Voter is true unless it says otherwise.
+// NewMember is the body of POST /v1/cluster/members. A nil Voter means true.
 type NewMember struct {
 	ID       string `json:"id"`
 	RaftAddr string `json:"raft_addr"`
@@ -123,12 +124,12 @@ type NewMember struct {
 	Voter    *bool  `json:"voter,omitempty"`
 }
 
-// NewLeader is the body of POST /v1/cluster/leader. "" is whichever voter is most up to date.
+// NewLeader is the body of POST /v1/cluster/leader. An empty ID selects the most up-to-date voter.
 type NewLeader struct {
 	ID string `json:"id"`
 }
 
-// ClusterReport answers GET /v1/cluster?verbose=true. Its other fields are Cluster's.
+// ClusterReport is the response to GET /v1/cluster?verbose=true. Apart from Members, its fields are those of Cluster.
 type ClusterReport struct {
 	Name      string         `json:"name"`
 	ClusterID string         `json:"cluster_id"`
@@ -138,8 +139,9 @@ type ClusterReport struct {
 	Members   []MemberReport `json:"members"`
 }
 
-// MemberReport is one server of the cluster, and how it says it is. All of that is zero while it cannot be reached. Sizes are in
-// bytes, times in ms, and Lag is how many transactions it is behind the newest that any of them knows.
+// MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.
+// Sizes are in bytes, and times are in milliseconds. Lag is the number of transactions by which the member trails the
+// most up-to-date member that reported.
 type MemberReport struct {
 	Member
 	Reachable     bool   `json:"reachable"`
@@ -159,7 +161,8 @@ type MemberReport struct {
 	UptimeMs      uint64 `json:"uptime_ms"`
 }
 
-// Problem is the body of every error (application/problem+json, RFC 9457), and what the case adds.
+// Problem is the body of every error response (application/problem+json, RFC 9457). The fields after Retryable are set
+// only for the errors that they apply to.
 type Problem struct {
 	Type      string `json:"type"`
 	Title     string `json:"title"`
@@ -170,20 +173,20 @@ type Problem struct {
 	Zxid      uint64 `json:"zxid"`
 	Retryable bool   `json:"retryable"`
 
-	CurrentVersion *int64      `json:"current_version,omitempty"` // of bad_version
-	Reason         string      `json:"reason,omitempty"`          // of session_expired: expired, closed, killed or unknown
-	Done           bool        `json:"done,omitempty"`            // of session_expired: it was done, and nothing of it is left
-	EphemeralOwner *string     `json:"ephemeral_owner,omitempty"` // of node_exists, to a PUT of an ephemeral znode: whose the znode is, "" if it is not ephemeral
-	Limit          *int64      `json:"limit,omitempty"`           // of too_large
-	Size           *int64      `json:"size,omitempty"`            // of too_large, where it is known
-	Failed         *int        `json:"failed,omitempty"`          // of a transaction: the op that was refused
-	Results        []TxnError  `json:"results,omitempty"`         // of a transaction: one for each op
-	Line           *int64      `json:"line,omitempty"`            // of a tree to load: where it broke off, from 1
-	Loaded         *TreeLoaded `json:"loaded,omitempty"`          // of a tree to load: what was done before
-	Checks         []Check     `json:"checks,omitempty"`          // of /livez and /readyz: all of them
+	CurrentVersion *int64      `json:"current_version,omitempty"` // for bad_version: the znode's current version
+	Reason         string      `json:"reason,omitempty"`          // for session_expired: expired, closed, killed or unknown
+	Done           bool        `json:"done,omitempty"`            // for session_expired: the write was applied, and its effects ended with the session
+	EphemeralOwner *string     `json:"ephemeral_owner,omitempty"` // for node_exists after a PUT of an ephemeral znode: the existing znode's owner, or ""
+	Limit          *int64      `json:"limit,omitempty"`           // for too_large: the limit that was exceeded
+	Size           *int64      `json:"size,omitempty"`            // for too_large: the actual size, if known
+	Failed         *int        `json:"failed,omitempty"`          // for a transaction: the index of the op that failed
+	Results        []TxnError  `json:"results,omitempty"`         // for a transaction: the outcome of each op
+	Line           *int64      `json:"line,omitempty"`            // for an import: the line at which it stopped, starting at 1
+	Loaded         *TreeLoaded `json:"loaded,omitempty"`          // for an import: the work completed before the error
+	Checks         []Check     `json:"checks,omitempty"`          // for /livez and /readyz: the results of all checks
 }
 
-// TxnError says how one op of a refused transaction ended.
+// TxnError is the outcome of one op of a failed transaction: ok, rolled_back or an error code.
 type TxnError struct {
 	Code string `json:"code"`
 }
@@ -193,8 +196,8 @@ type Txn struct {
 	Ops []Op `json:"ops"`
 }
 
-// Op is one step of a transaction: create, set, delete, check, check_session, get, children, exists or set_acl. Each takes some of the
-// fields, and refuses the others where they are not empty. ACL is a list of ACLEntry.
+// Op is one operation of a transaction: create, set, delete, check, check_session, get, children, exists or set_acl.
+// Each operation accepts a subset of the fields, and is rejected if any other field is set. ACL is a list of ACLEntry.
 type Op struct {
 	Op        string  `json:"op"`
 	Path      string  `json:"path,omitempty"`
@@ -207,27 +210,28 @@ type Op struct {
 	Czxid     *uint64 `json:"czxid,omitempty"`
 	Absent    bool    `json:"absent,omitempty"`
 	Recursive bool    `json:"recursive,omitempty"`
-	Owner     string  `json:"owner,omitempty"` // of check_session: a public name; "" is the request's own session
+	Owner     string  `json:"owner,omitempty"` // for check_session: a session's public name, or "" for the request's own session
 
 	ACL json.RawMessage `json:"acl,omitempty"`
 }
 
-// TxnDone answers POST /v1/txn.
+// TxnDone is the response to a successful POST /v1/txn.
 type TxnDone struct {
 	Zxid    uint64      `json:"zxid"`
 	Results []TxnResult `json:"results"`
 }
 
-// TxnResult is the result of one op. Which fields it has depends on the op alone:
+// TxnResult is the result of one op. Its fields depend only on the type of the op:
 //
-//	create set check  op path stat
-//	delete            op path stat deleted
-//	get               op path data encoding stat mode ttl_ms
-//	children          op path children stat
-//	exists            op path exists stat
-//	check_session     op owner
+//	create, set, check  op path stat
+//	delete              op path stat deleted
+//	get                 op path data encoding stat mode ttl_ms
+//	children            op path children stat
+//	exists              op path exists stat
+//	check_session       op owner
 //
-// Stat is null where there is no znode: of a delete, a check for absence, and exists where nothing does.
+// Stat is nil if the znode does not exist: after a delete, for a check of absence, and for an exists that found
+// nothing.
 type TxnResult struct {
 	Op       string    `json:"op"`
 	Path     string    `json:"path,omitempty"`
@@ -238,11 +242,11 @@ type TxnResult struct {
 	Stat     *Stat     `json:"stat,omitempty"`
 	Mode     string    `json:"mode,omitempty"`
 	TTLMs    *int64    `json:"ttl_ms,omitempty"`
-	Deleted  *int64    `json:"deleted,omitempty"` // how many znodes went
+	Deleted  *int64    `json:"deleted,omitempty"` // the number of znodes deleted
 	Owner    *string   `json:"owner,omitempty"`
 }
 
-// Limits answers GET /v1/limits: every limit of the server that answers, by name. Times are ms.
+// Limits is the response to GET /v1/limits. It lists every limit of the responding member. Times are in milliseconds.
 type Limits struct {
 	PathBytes          int64 `json:"path_bytes"`
 	PathDepth          int64 `json:"path_depth"`
@@ -306,7 +310,7 @@ type Limits struct {
 	PipelineWholeBytes  int64 `json:"pipeline_whole_bytes"`
 	PipelineIdleMs      int64 `json:"pipeline_idle_ms"`
 	TreeReads           int64 `json:"tree_reads"`
-	TreeRate            int64 `json:"tree_rate"` // bytes a second
+	TreeRate            int64 `json:"tree_rate"` // bytes per second
 	TreeLineBytes       int64 `json:"tree_line_bytes"`
 	TreeLoadOps         int64 `json:"tree_load_ops"`
 	TreeLoadBytes       int64 `json:"tree_load_bytes"`
@@ -329,13 +333,14 @@ type Limits struct {
 	PasswordChecks    int64 `json:"password_checks"`
 }
 
-// Health answers /livez and /readyz when all is well; else they answer a Problem. Checks is empty unless asked for.
+// Health is the response to /livez and /readyz if all checks pass; otherwise, the response is a Problem. Checks is
+// empty unless the request has the verbose parameter.
 type Health struct {
 	OK     bool    `json:"ok"`
 	Checks []Check `json:"checks"`
 }
 
-// Check is one reason to be ready or not.
+// Check is the result of one health check.
 type Check struct {
 	Name   string `json:"name"`
 	OK     bool   `json:"ok"`
