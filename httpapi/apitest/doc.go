@@ -1,3 +1,3 @@
-// Package apitest is for tests of the HTTP interface and of what speaks to it: a member of a cluster that is nothing
-// but a state in memory. It replicates nothing, and it fails in the ways a real one does when it is told to.
+// Package apitest provides a fake cluster member for tests of the HTTP API and its clients. The member keeps its state
+// in memory and replicates nothing. Tests can inject the failures of a real member.
 package apitest

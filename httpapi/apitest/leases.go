@@ -11,9 +11,9 @@ import (
 
 var _ service.Sessions = (*Node)(nil)
 
-// Keepalive is a Sessions'.
+// Keepalive counts a renewal for each live session, and returns the leases. A live session always has its full timeout.
 func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
-	return n.answer(ctx, len(keys), func(i int) command.Lease {
+	return n.collectLeases(ctx, len(keys), func(i int) command.Lease {
 		l := n.lease(n.state.Sessions.ByKey(keys[i]), n.state.Sessions.EndedByKey(keys[i]))
 		if l.Alive {
 			n.renewed[keys[i]]++
@@ -22,15 +22,15 @@ func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]comman
 	})
 }
 
-// Lookup is a Sessions'.
+// Lookup is like Keepalive, but does not count renewals.
 func (n *Node) Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error) {
-	return n.answer(ctx, len(owners), func(i int) command.Lease {
+	return n.collectLeases(ctx, len(owners), func(i int) command.Lease {
 		return n.lease(n.state.Sessions.Get(owners[i]), n.state.Sessions.Ended(owners[i]))
 	})
 }
 
-// answer answers as the leader does, or fails as it is told to.
-func (n *Node) answer(ctx context.Context, many int, one func(i int) command.Lease) ([]command.Lease, error) {
+// collectLeases returns count leases, or the injected failure. It calls leaseAt with n.mu held.
+func (n *Node) collectLeases(ctx context.Context, count int, leaseAt func(i int) command.Lease) ([]command.Lease, error) {
 	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
 		return nil, command.ErrNoLeader
 	}
@@ -39,9 +39,9 @@ func (n *Node) answer(ctx context.Context, many int, one func(i int) command.Lea
 	if n.faults.Sessions != nil {
 		return nil, n.faults.Sessions
 	}
-	leases := make([]command.Lease, many)
+	leases := make([]command.Lease, count)
 	for i := range leases {
-		leases[i] = one(i)
+		leases[i] = leaseAt(i)
 	}
 	return leases, nil
 }
@@ -57,14 +57,14 @@ func (n *Node) lease(live *znode.Session, ended *znode.Tombstone) command.Lease 
 	}
 }
 
-// Touch is a Sessions'.
+// Touch counts a renewal of the session.
 func (n *Node) Touch(key znode.SessionKey) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.renewed[key]++
 }
 
-// Renewed is how often the sessions were renewed, all together.
+// Renewed returns the total number of renewals of all sessions.
 func (n *Node) Renewed() (times int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,7 +74,7 @@ func (n *Node) Renewed() (times int) {
 	return times
 }
 
-// Expire ends a session, and panics if it is not alive.
+// Expire expires a session. It panics if the session is not alive.
 func (n *Node) Expire(o znode.Owner) {
 	res, err := n.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{znode.ExpireSessionOp(o, math.MaxInt64, 1)}})
 	if err != nil || res.Code != znode.OK {

@@ -13,44 +13,46 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Node is a cluster of one in memory: a Proposer, a Reader, Sessions and a Cluster. Its time is its number of proposals, or what SetTime says.
-// Sessions of it end only when they are told to.
+// Node is an in-memory cluster with a single member. Its clock is the number of proposals, unless SetTime has been
+// called. Its sessions never expire by themselves; see Expire.
 type Node struct {
-	// Hub is told of every state.
+	// Hub receives every new state.
 	Hub *watch.Hub
 
-	mu       sync.Mutex // guards all below
+	mu       sync.Mutex // guards the fields below
 	machine  *znode.Machine
 	state    *znode.State
 	proposed int
 	asked    int
-	time     int64                    // what SetTime said; 0 before it is called
-	renewed  map[znode.SessionKey]int // how often
+	time     int64                    // the time given to SetTime, or 0
+	renewed  map[znode.SessionKey]int // the number of renewals of each session
 	faults   Faults
-	changed  chan struct{} // closed when state or faults change
-	leader   string        // whom leadership was given to; "" is this member
+	changed  chan struct{} // closed when the state or the faults change
+	leader   string        // the target of the last leadership transfer; "" means this member
 }
 
-// Faults is how a Node fails. The zero value is a Node that works.
+// Faults describes the failures that a Node simulates. The zero value is a healthy Node.
 type Faults struct {
-	Propose  error // what Propose gives instead of carrying out
-	Swallow  error // what Propose gives after it has carried out: ErrUnknown, most likely
-	State    error // what State gives
-	Sessions error // what Keepalive and Lookup give
-	// Old is what State gives instead of the newest: of a member that is behind. StateAt and Linearizable catch up.
+	Propose  error // returned by Propose instead of applying the transaction
+	Swallow  error // returned by Propose after applying the transaction; typically ErrUnknown
+	State    error // returned by State
+	Sessions error // returned by Keepalive and Lookup
+	// Old is returned by State instead of the current state, to simulate a lagging member. StateAt and Linearizable
+	// still return the current state.
 	Old          *znode.State
-	Linearizable error // what Linearizable gives
-	Hold         bool  // Propose and Linearizable wait for as long as this is set
-	NoLeader     bool  // Status knows no leader
-	// Others are members beside this one, and Reports what they say of themselves; who is not in Reports cannot be reached.
+	Linearizable error // returned by Linearizable
+	Hold         bool  // blocks Propose, Linearizable, Keepalive and Lookup while it is set
+	NoLeader     bool  // makes Status report no leader
+	// Others lists the other members, and Reports holds their statuses. A member that is missing from Reports is
+	// unreachable.
 	Others []httpapi.Member
-	// Change is what the changes of the members give instead of being made.
+	// Change is returned by membership changes instead of applying them.
 	Change  error
 	Reports map[string]httpapi.Report
 	Checks  []httpapi.Check
 }
 
-// NewNode is a Node with nothing but the root.
+// NewNode returns a Node whose tree contains only the root.
 func NewNode() *Node {
 	m := znode.NewMachine()
 	m.SetRules(znode.NewestRules)
@@ -65,7 +67,7 @@ func NewNode() *Node {
 // Close closes the Hub.
 func (n *Node) Close() { n.Hub.Close() }
 
-// Fail makes the Node fail in that way from now on.
+// Fail replaces the failures that the Node simulates.
 func (n *Node) Fail(f Faults) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,37 +75,37 @@ func (n *Node) Fail(f Faults) {
 	n.wake()
 }
 
-// SetTime stops the Node's time there until the next call.
+// SetTime fixes the Node's clock at the given time in milliseconds, until the next call.
 func (n *Node) SetTime(ms int64) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.time = ms
 }
 
-// now is the time of the proposal that is counted last; n.mu is held.
+// now returns the time of the latest proposal. The caller holds n.mu.
 func (n *Node) now() int64 { return cmp.Or(n.time, int64(n.proposed)) }
 
-// wake tells all who wait; n.mu is held.
+// wake wakes all calls that are blocked in wait. The caller holds n.mu.
 func (n *Node) wake() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// Proposed is how many proposals were carried out or refused, each of one transaction or, of ProposeAll, of several.
+// Proposed returns the number of proposals that reached the state machine. A call of ProposeAll counts as one.
 func (n *Node) Proposed() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.proposed
 }
 
-// Asked is how often Propose or ProposeAll was called.
+// Asked returns the number of calls of Propose and ProposeAll, including those that failed.
 func (n *Node) Asked() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.asked
 }
 
-// wait waits until f is true; f is called with n.mu held. It gives false when ctx ends first.
+// wait blocks until f returns true, and returns false if ctx is done first. It calls f with n.mu held.
 func (n *Node) wait(ctx context.Context, f func() bool) bool {
 	for {
 		n.mu.Lock()
@@ -120,7 +122,7 @@ func (n *Node) wait(ctx context.Context, f func() bool) bool {
 	}
 }
 
-// Propose is a Proposer's.
+// Propose applies a transaction.
 func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 	results, err := n.ProposeAll(ctx, []znode.Txn{*txn})
 	if err != nil {
@@ -129,7 +131,7 @@ func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, erro
 	return results[0], nil
 }
 
-// ProposeAll is a Proposer's. Nothing comes between the transactions, and no state between them is ever seen.
+// ProposeAll applies several transactions consecutively. The intermediate states are never visible.
 func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
 	n.mu.Lock()
 	n.asked++
@@ -147,7 +149,7 @@ func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 	results := make([]*znode.Result, len(txns))
 	for i := range txns {
 		if err := txns[i].Validate(); err != nil {
-			panic("apitest: the API proposed what is not valid: " + err.Error())
+			panic("apitest: the API proposed an invalid transaction: " + err.Error())
 		}
 		results[i] = n.machine.Apply(&txns[i])
 	}
@@ -160,7 +162,7 @@ func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 	return results, nil
 }
 
-// State is a Reader's.
+// State returns the local state, which is Faults.Old if that is set.
 func (n *Node) State() (*znode.State, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -170,7 +172,7 @@ func (n *Node) State() (*znode.State, error) {
 	return n.state, n.faults.State
 }
 
-// StateAt is a Reader's.
+// StateAt waits for a state that includes zxid.
 func (n *Node) StateAt(ctx context.Context, zxid znode.Zxid) (*znode.State, error) {
 	if !n.wait(ctx, func() bool { return n.state.Zxid >= zxid }) {
 		return nil, command.ErrBehind
@@ -180,7 +182,7 @@ func (n *Node) StateAt(ctx context.Context, zxid znode.Zxid) (*znode.State, erro
 	return n.state, n.faults.State
 }
 
-// Linearizable is a Reader's.
+// Linearizable returns the current state.
 func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
 		return nil, command.ErrNoLeader
@@ -190,7 +192,7 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 	return n.state, n.faults.Linearizable
 }
 
-// Status is a Cluster's.
+// Status returns the cluster, which consists of this member and Faults.Others.
 func (n *Node) Status() httpapi.Status {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -204,7 +206,7 @@ func (n *Node) Status() httpapi.Status {
 	return s
 }
 
-// Reports is a Cluster's.
+// Reports returns the statuses of the reachable members.
 func (n *Node) Reports(context.Context) map[string]httpapi.Report {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -216,7 +218,7 @@ func (n *Node) Reports(context.Context) map[string]httpapi.Report {
 	return of
 }
 
-// Checks is a Cluster's.
+// Checks returns the results of the health checks.
 func (n *Node) Checks() []httpapi.Check {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -229,26 +231,26 @@ func (n *Node) Checks() []httpapi.Check {
 	}
 }
 
-// AddMember is a Cluster's. A new member votes at once.
+// AddMember adds or updates a member. A new voter can vote immediately.
 func (n *Node) AddMember(_ context.Context, m command.MemberSpec) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.faults.Change != nil {
 		return n.faults.Change
 	}
-	n.drop(m.Name)
+	n.removeOther(m.Name)
 	n.faults.Others = append(n.faults.Others, httpapi.Member{ID: m.Name, RaftAddr: m.RaftAddr, URL: m.URL, Voter: m.Voter, Observer: !m.Voter})
 	return nil
 }
 
-// drop takes a member out, if it is there; n.mu is held.
-func (n *Node) drop(name string) bool {
+// removeOther removes another member, and reports whether it existed. The caller holds n.mu.
+func (n *Node) removeOther(name string) bool {
 	before := len(n.faults.Others)
 	n.faults.Others = slices.DeleteFunc(slices.Clone(n.faults.Others), func(m httpapi.Member) bool { return m.ID == name })
 	return len(n.faults.Others) < before
 }
 
-// RemoveMember is a Cluster's. This member cannot be removed.
+// RemoveMember removes another member. The Node itself cannot be removed.
 func (n *Node) RemoveMember(_ context.Context, name string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -257,13 +259,13 @@ func (n *Node) RemoveMember(_ context.Context, name string) error {
 		return n.faults.Change
 	case name == "n1":
 		return command.Refuse(command.ChangeUnsafe, "n1 is needed")
-	case !n.drop(name):
+	case !n.removeOther(name):
 		return command.Refuse(command.ChangeNoMember, "there is no member %q", name)
 	}
 	return nil
 }
 
-// Transfer is a Cluster's.
+// Transfer changes the leader that Status reports.
 func (n *Node) Transfer(_ context.Context, to string) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

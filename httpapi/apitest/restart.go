@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Bytes is the state as a snapshot has it: equal states have equal bytes.
+// Bytes returns the state in snapshot format. Equal states have equal bytes.
 func (n *Node) Bytes() ([]byte, error) {
 	s, err := n.State()
 	if err != nil {
@@ -17,7 +17,7 @@ func (n *Node) Bytes() ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// Restart has the Node go on from a snapshot of its state, as a member does that was away.
+// Restart reloads the Node from a snapshot of its own state, as a restarted member does.
 func (n *Node) Restart() error {
 	b, err := n.Bytes()
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Restore is a Restorer. It fails as Propose does.
+// Restore replaces the state with a backup. The injected failures of Propose apply to it too.
 func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
 	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
 		return 0, command.ErrNoLeader
