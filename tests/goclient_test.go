@@ -12,7 +12,7 @@ import (
 	"holt/tests/properties"
 )
 
-// goWatch is a watch of the Go client, which comes back by itself and says nothing of it.
+// goWatch records a watch of the Go client, which reconnects transparently.
 type goWatch struct {
 	t      *testing.T
 	filter properties.Filter
@@ -23,7 +23,7 @@ type goWatch struct {
 	recording *properties.Recording
 }
 
-// watchWithClient begins to watch a subtree from the first transaction on.
+// watchWithClient starts watching a subtree from the first transaction.
 func watchWithClient(t *testing.T, c *client.Client, path string) *goWatch {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -52,7 +52,7 @@ func (w *goWatch) stop() {
 	w.wg.Wait()
 }
 
-// judge is judgeStream.
+// judge checks the recording with judgeStream.
 func (w *goWatch) judge(truth *properties.Truth) {
 	w.t.Helper()
 	last := lastFor(truth, w.filter)

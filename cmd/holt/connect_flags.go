@@ -17,15 +17,16 @@ import (
 const (
 	defaultEndpoint = "http://127.0.0.1:7070"
 
-	// unreachableFor is how long a verb goes on while nothing at all listens: a member's restart, but no coffee break.
+	// unreachableFor is how long a subcommand retries while no member accepts connections. It covers a quick restart
+	// and still reports a wrong address promptly.
 	unreachableFor = 2 * time.Second
 
-	// maxInput bounds data read from a file or standard input, in bytes. Servers take less and say so; this is for
-	// input that never ends.
+	// maxInput is the maximum size in bytes of data read from a file or standard input. Servers enforce a lower limit;
+	// this one guards against endless input.
 	maxInput = 16 << 20
 )
 
-// clientFlags are the flags of every verb that talks to a cluster.
+// clientFlags are the flags of every subcommand that connects to a cluster.
 type clientFlags struct {
 	Endpoints    []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Members to ask, separated by commas; any of them will do (default ${endpoint})."`
 	Timeout      time.Duration `default:"15s" help:"How long to go on trying, repetitions included."`
@@ -37,17 +38,17 @@ type clientFlags struct {
 	Discover     bool          `env:"HOLT_DISCOVER" help:"Learn the URLs of the cluster's current members and use them in addition to --endpoints."`
 	JSON         bool          `name:"json" help:"Print JSON, errors too (as problems, on standard error)."`
 
-	ask    func(what string) (string, error) // asks for a password
+	ask    func(what string) (string, error) // prompts for a password
 	log    *slog.Logger                      // prints the client's warnings; nil discards them
-	secret string                            // the one that was typed, once it was
+	secret string                            // a password that cannot be read a second time
 }
 
-// readFlags are the flags of the verbs that read.
+// readFlags are the flags of the subcommands that read znodes.
 type readFlags struct {
 	Consistency client.Consistency `enum:"local,linearizable" default:"local" help:"local: what the member that answers has (default); linearizable: all that was acknowledged before."`
 }
 
-// connect makes the client the flags ask for.
+// connect returns a client configured by the flags.
 func (f *clientFlags) connect() (*client.Client, error) {
 	if f.Timeout <= 0 {
 		return nil, usagef("--timeout must be more than 0")
@@ -69,7 +70,7 @@ func (f *clientFlags) connect() (*client.Client, error) {
 	return c, nil
 }
 
-// endpoints are those given; where there is none, as with an empty variable, the default.
+// endpoints returns the non-empty endpoints, or the default endpoint if there are none.
 func (f *clientFlags) endpoints() []string {
 	var given []string
 	for _, e := range f.Endpoints {
@@ -114,7 +115,7 @@ func absolutePath(path string) string {
 	return path
 }
 
-// checkPath finds the mistake that is common on a command line before anything is sent.
+// checkPath rejects a relative path, a common mistake on the command line, before any request is sent.
 func checkPath(path string) error {
 	if !strings.HasPrefix(path, "/") {
 		return usagef("path %q must begin with /", path)
@@ -122,7 +123,8 @@ func checkPath(path string) error {
 	return nil
 }
 
-// dataOf is the data an argument stands for: itself, "-" standard input, "@file" a file. "@@x" is "@x" itself.
+// dataOf returns the data that an argument denotes: standard input for "-", the contents of a file for "@file", the
+// text "@x" for "@@x", and otherwise the argument itself.
 func dataOf(arg string, con *console) ([]byte, error) {
 	rest, at := strings.CutPrefix(arg, "@")
 	switch {
@@ -155,8 +157,8 @@ func readInput(r io.Reader, name string) ([]byte, error) {
 	return b, nil
 }
 
-// writeJSON prints v on a line.
+// writeJSON prints v as one line of JSON.
 func writeJSON(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
 
-// stamp is a znode's time for people: UTC, to the millisecond.
+// stamp formats a znode timestamp in UTC with millisecond precision.
 func stamp(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z") }

@@ -16,7 +16,7 @@ import (
 // passwordVariable passes a password that has no file to a child process. It applies only to the user in HOLT_USER.
 const passwordVariable = "HOLT_INHERITED_PASSWORD"
 
-// AfterApply is kong's: it has the password asked for where there is a terminal and no file.
+// AfterApply is a kong hook. It connects the password prompt and the client's warnings to the console.
 func (f *clientFlags) AfterApply(ctx context.Context, con *console) error {
 	f.ask = func(what string) (string, error) { return con.askPassword(ctx, what) }
 	if !f.JSON { // With --json, standard error carries only problem documents.
@@ -58,10 +58,11 @@ func passwordIn(name string) (string, error) {
 	return readPassword(file, name)
 }
 
-// errNoTerminal is a question that nobody is there to answer.
+// errNoTerminal means that there is no terminal on which to prompt.
 var errNoTerminal = errors.New("there is no terminal")
 
-// askPassword asks who sits at the terminal, and does not show what they type. Standard input is left alone: it may be the verb's.
+// askPassword prompts for a password on the controlling terminal without echo. It does not read standard input, which
+// the subcommand may need.
 func (con *console) askPassword(ctx context.Context, what string) (string, error) {
 	if !con.terminal {
 		return "", errNoTerminal
@@ -92,12 +93,13 @@ func (con *console) askPassword(ctx context.Context, what string) (string, error
 			t.err = usagef("no password was typed")
 		}
 		return string(t.password), t.err
-	case <-ctx.Done(): // the terminal shows again what is typed; the process ends
+	case <-ctx.Done(): // Restore the echo. The process is about to exit, which ends the pending read.
 		return "", errors.Join(ctx.Err(), term.Restore(int(in.Fd()), before))
 	}
 }
 
-// newPassword is one to be: from a file, typed twice, or in the first line of standard input.
+// newPassword reads a password that is about to be set: from a file, typed twice, or from the first line of standard
+// input.
 func (con *console) newPassword(ctx context.Context, user, file string) (string, error) {
 	if file != "" {
 		return passwordIn(file)
@@ -116,7 +118,7 @@ func (con *console) newPassword(ctx context.Context, user, file string) (string,
 	return password, err
 }
 
-// readPassword takes the first line, and nothing behind it: that may be the verb's.
+// readPassword reads the first line of r and leaves the rest for the subcommand.
 func readPassword(r io.Reader, name string) (string, error) {
 	password, err := certs.ReadPassword(r, name)
 	if err != nil {

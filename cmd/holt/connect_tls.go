@@ -10,7 +10,8 @@ import (
 	"holt/raftfsm/certs"
 )
 
-// secureFiles are the files by which verbs trust members with https, and are known to them. "" is none.
+// secureFiles holds the paths of the CA, client certificate and key files. An empty path means that there is no such
+// file.
 type secureFiles struct{ ca, cert, key string }
 
 func (f *clientFlags) files() secureFiles { return secureFiles{f.CA, f.Cert, f.Key} }
@@ -22,7 +23,7 @@ func (f secureFiles) validate() error {
 	return nil
 }
 
-// config is what the files come to; nil without any.
+// config returns the TLS configuration for the files, or nil if there are none.
 func (f secureFiles) config() (*tls.Config, error) {
 	if f == (secureFiles{}) {
 		return nil, nil
@@ -37,7 +38,7 @@ func (f secureFiles) config() (*tls.Config, error) {
 	}
 	c := &tls.Config{RootCAs: first.Roots}
 	if first.Cert != nil {
-		// Asked at each connection, so that a command that runs for long has the certificate that is in the file then.
+		// Reread the files for each connection, so that a long-running subcommand uses a renewed certificate.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			if now, err := files.Reread(first); err == nil {
 				return now.Cert, nil
@@ -48,7 +49,7 @@ func (f secureFiles) config() (*tls.Config, error) {
 	return c, nil
 }
 
-// variables are those by which a command that is run speaks to the same members as the same client.
+// variables returns the environment variables that pass the files on to a child process.
 func (f secureFiles) variables() (env []string) {
 	for name, path := range map[string]string{"HOLT_CA": f.ca, "HOLT_CERT": f.cert, "HOLT_KEY": f.key} {
 		if path != "" {
@@ -58,7 +59,7 @@ func (f secureFiles) variables() (env []string) {
 	return env
 }
 
-// certificateAdvice is what to do about a certificate that one side refused; "" if none did.
+// certificateAdvice suggests how to fix a TLS error. It returns "" for other errors.
 func certificateAdvice(e *client.Error) string {
 	var host x509.HostnameError
 	switch {

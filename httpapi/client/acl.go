@@ -12,13 +12,14 @@ import (
 
 const aclPrefix = "/v1/acl"
 
-// ACL reads who may do what with a znode. NoAuth for who may neither read it nor change that.
+// ACL reads the access control list of a znode. It returns NoAuth if the caller has neither read nor admin permission.
 func (c *Client) ACL(ctx context.Context, path string, how Consistency) (*wire.ACL, error) {
 	return ask[wire.ACL](ctx, c, &call{method: http.MethodGet, prefix: aclPrefix, path: path, query: how.query(), limit: MaxJSONAnswer})
 }
 
-// SetACL says who may do what with a znode; what is below it has ACLs of its own. The precondition is Any, Exists, or Tag with the ACLTag of the stat
-// that ACL gave. An entry of the scheme auth stands for who this Client is.
+// SetACL replaces the access control list of a znode. Its descendants keep their own ACLs. The precondition is Any,
+// Exists, or Tag with the ACLTag of the stat that ACL returned. An entry with the scheme "auth" stands for the
+// identities of this Client.
 func (c *Client) SetACL(ctx context.Context, path string, entries []wire.ACLEntry, when Precondition) (*wire.ACL, error) {
 	body, err := json.Marshal(&wire.NewACL{ACL: entries})
 	if err != nil {
@@ -28,7 +29,8 @@ func (c *Client) SetACL(ctx context.Context, path string, entries []wire.ACLEntr
 		header: when.onto(map[string]string{"Content-Type": "application/json"})})
 }
 
-// ParseACL reads entries as ZooKeeper's command line has them, each scheme:id:perms: world:anyone:r, auth::cdrwa. What is in them the server judges.
+// ParseACL parses entries in the scheme:id:perms format of ZooKeeper's command line, such as world:anyone:r or
+// auth::cdrwa. It only splits the entries; the server validates their contents.
 func ParseACL(entries ...string) ([]wire.ACLEntry, error) {
 	all := make([]wire.ACLEntry, 0, len(entries))
 	for _, text := range entries {
@@ -42,7 +44,7 @@ func ParseACL(entries ...string) ([]wire.ACLEntry, error) {
 	return all, nil
 }
 
-// WhoAmI is who the requests of this Client are from, as ACLs name it.
+// WhoAmI returns the identities of this Client, as they appear in ACLs.
 func (c *Client) WhoAmI(ctx context.Context) ([]wire.Identity, error) {
 	me, err := ask[wire.WhoAmI](ctx, c, &call{method: http.MethodGet, prefix: "/v1/whoami", limit: MaxJSONAnswer})
 	if err != nil {

@@ -8,9 +8,13 @@ import (
 	"time"
 )
 
-// Await reads a znode when it differs from the one whose tag this is (of an earlier answer), or, where tag is "", when
-// it exists. NotModified if it does not differ after wait, NoNode if it was deleted, or never was. It misses no change, but
-// tells only the last of several.
+// Await waits until the znode's ETag differs from tag, which comes from an earlier response, and then reads the znode.
+// If tag is empty, it waits until the znode exists. It returns NotModified if nothing has changed after wait, and
+// NoNode if the znode was deleted or has not been created. Await misses no change, but reports only the latest of
+// several.
+//
+// Once the client has reached a member, Await survives outages for the whole wait, or until its Session is lost. It can
+// then overrun wait by the client's timeout plus the session timeout.
 func (c *Client) Await(ctx context.Context, path, tag string, wait time.Duration) (*Znode, error) {
 	q := &call{method: http.MethodGet, prefix: znodesPrefix, path: path, limit: MaxDataAnswer,
 		header: map[string]string{"Accept": rawData}}
@@ -21,8 +25,8 @@ func (c *Client) Await(ctx context.Context, path, tag string, wait time.Duration
 	return znodeOf(q, a)
 }
 
-// AwaitChildren reads a page of children when their list differs from the one whose tag this is (of an earlier Page), or,
-// where tag is "", when the znode exists; else as Await. A change of a child's data is none of the list.
+// AwaitChildren is like Await for a znode's list of children. The tag comes from an earlier Page. A change to a child's
+// data does not change the list.
 func (c *Client) AwaitChildren(ctx context.Context, path string, want ChildrenQuery, tag string, wait time.Duration) (*Page, error) {
 	q := &call{method: http.MethodGet, prefix: "/v1/children", path: path, query: want.values(), limit: MaxJSONAnswer}
 	a, err := c.await(ctx, q, tag, wait)
@@ -32,7 +36,7 @@ func (c *Client) AwaitChildren(ctx context.Context, path string, want ChildrenQu
 	return want.pageOf(q, a)
 }
 
-// await holds one request after the other until one is answered, or time is up.
+// await sends one long poll after another until one has a result or the wait is over.
 func (c *Client) await(ctx context.Context, q *call, tag string, wait time.Duration) (*answer, error) {
 	q.poll = &poll{until: time.Now().Add(wait)}
 	if q.query == nil {

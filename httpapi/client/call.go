@@ -13,44 +13,44 @@ import (
 	"time"
 )
 
-// Pauses between rounds over the endpoints: the first, doubled each time, and the longest. Half of each is random.
+// The pause between rounds over the endpoints starts at minBackoff and doubles up to maxBackoff. Half of it is jitter.
 const (
 	firstPause = 50 * time.Millisecond
 	longPause  = time.Second
 )
 
-// zxidHeader says which state was, or must have been, seen.
+// zxidHeader holds the zxid of a response, or the minimum zxid that a request accepts.
 const zxidHeader = "Holt-Zxid"
 
-// sessionHeader says which session a request belongs to.
+// sessionHeader holds the ID of the session to which a request belongs.
 const sessionHeader = "Holt-Session"
 
-// call is one request, wherever it will be sent.
+// call describes a request independently of the member that receives it. Its URL path is prefix, id, suffix and path.
 type call struct {
 	method string
 	prefix string // such as /v1/znodes
-	id     string // of a session, or its owner, behind the prefix; a secret, so it is in no error
-	under  string // such as /keepalive, behind the id
-	path   string // of a znode, behind all that; "" where there is none
+	id     string // a session ID, owner or member name; it may be secret and never appears in errors
+	under  string // such as /keepalive
+	path   string // a znode path, or empty
 	query  url.Values
 	header map[string]string
 	body   []byte
-	write  bool  // it may change something: it gets a key, unless again, or the Client is Keyless
-	again  bool  // a write that is the same when it is done twice: it needs no key
-	secret bool  // its key is no less a secret than what it is for, so it is in no error
-	stream bool  // the caller reads the body of a success
-	anyAge bool  // the answer is wanted from a member that is behind, too
-	limit  int64 // bytes of the answer's body, where it is not a stream
+	write  bool  // whether it may change something; it then gets a key unless idempotent or Keyless
+	again  bool  // whether the write can be repeated safely without a key
+	secret bool  // whether the key must be kept out of errors
+	stream bool  // whether the caller reads the body of a successful response
+	anyAge bool  // whether to omit the zxid and session headers, so that a lagging member responds too
+	limit  int64 // maximum size of the response body in bytes, unless stream is set
 
-	within time.Duration // bounds the call with all its repetitions; 0: the Client's timeout
-	each   time.Duration // bounds one attempt; 0: half of that for a read, three quarters for a write that may be sent again, else all
+	within time.Duration // bounds the call including retries; 0 means the client's timeout
+	each   time.Duration // bounds one attempt; 0 means the share described at Config.Timeout
 
-	key      string    // the Idempotency-Key; set by do
+	key      string    // the idempotency key; set by do
 	identity *identity // the credentials of the current attempt
 	poll     *poll     // nil unless the call is a long poll
 }
 
-// repeatable says whether q may be sent again whatever became of it.
+// repeatable reports whether q may be sent again after an attempt with an unknown outcome.
 func (q *call) repeatable() bool { return !q.write || q.again || q.key != "" }
 
 func (q *call) op() string {
@@ -60,8 +60,8 @@ func (q *call) op() string {
 	return q.method + " " + q.prefix + q.under
 }
 
-// target is what follows scheme://host. Each name of the path is escaped by itself, so that what the caller wrote is
-// what the server judges.
+// target returns the URL's path and query. Each path segment is escaped separately, so that the server validates
+// exactly the path that the caller passed.
 func (q *call) target() string {
 	var b strings.Builder
 	b.WriteString(q.prefix)
@@ -81,20 +81,20 @@ func (q *call) target() string {
 	return b.String()
 }
 
-// answer is a success.
+// response is a successful response.
 type answer struct {
 	endpoint string
 	status   int
 	header   http.Header
-	body     []byte        // all of it, where the call is not a stream
-	stream   io.ReadCloser // else
-	replayed bool          // it was given before
-	trailer  http.Header   // of a stream, once it was read to its end
-	zxid     uint64        // 0 where the answer carried none
-	sent     time.Time     // when the request that it answers was sent
+	body     []byte        // the whole body, unless the call is a stream
+	stream   io.ReadCloser // the unread body, if the call is a stream
+	replayed bool          // whether this is the stored response to an earlier request
+	trailer  http.Header   // valid once the stream has been read to its end
+	zxid     uint64        // 0 if the response had no zxid
+	sent     time.Time     // when the request was sent
 }
 
-// do sends q to the endpoints in turn until one answers, a refusal is final, or time is up.
+// do sends q to one endpoint after another until it succeeds, an error is final, or time runs out.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	if q.path != "" && q.path[0] != '/' {
 		return nil, mistake(q, "a path must begin with /")
@@ -106,7 +106,7 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	a, err := c.repeat(ctx, q)
 	switch {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
-		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // which says nothing of the members
+		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // The members are not at fault.
 	case err != nil:
 		err.Key = q.shownKey()
 		return nil, err
@@ -114,7 +114,7 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	return a, nil
 }
 
-// repeat is do of a call that is ready to be sent.
+// retry runs the rounds of a call that do has prepared.
 func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 	began := time.Now()
 	loop, cancel := context.WithTimeout(ctx, c.within(q))
@@ -140,7 +140,8 @@ func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 	}
 }
 
-// within bounds a call. The servers forget outcomes: a write with a key is not sent again when they may have.
+// callTimeout returns the time limit of a call. A keyed write is not retried after the servers may have forgotten its
+// outcome.
 func (c *Client) within(q *call) time.Duration {
 	switch {
 	case q.poll != nil:
@@ -153,24 +154,24 @@ func (c *Client) within(q *call) time.Duration {
 	return c.timeout
 }
 
-// roundResult is what asking every endpoint once came to.
+// roundResult is the result of trying every endpoint once.
 type roundResult struct {
 	answer  *answer
 	err     *Error
-	again   bool          // another round may help
-	refused bool          // no endpoint took a connection
-	wait    time.Duration // the shortest pause an endpoint asked for; 0: none
+	again   bool          // whether another round may help
+	refused bool          // whether no endpoint accepted a connection
+	wait    time.Duration // the shortest pause that an endpoint requested, if any
 }
 
-// past is what happened to a call so far.
+// attemptHistory summarizes the failed attempts of a call.
 type past struct {
 	q       *call
 	last    *Error        // nil before the first attempt
-	slowest time.Duration // the longest that a member took to refuse it
-	doubt   *Error        // the last attempt that may have been carried out; nil if there was none
+	slowest time.Duration // the duration of the slowest attempt
+	doubt   *Error        // the latest attempt that may have been applied, if any
 }
 
-// note adds an attempt that failed.
+// record adds a failed attempt.
 func (p *past) note(err *Error, took time.Duration) {
 	p.last, p.slowest = err, max(p.slowest, took)
 	if err.Code() == OutcomeUnknown {
@@ -178,8 +179,9 @@ func (p *past) note(err *Error, took time.Duration) {
 	}
 }
 
-// final says whether err is the last word: nobody else is to be asked, and it says what became of all attempts. In
-// doubt a refusal of the write, by what the members have in common, does; one of this request alone, such as 403, does not.
+// isFinal reports whether err ends the call and describes the outcome of all its attempts. After an attempt with an
+// unknown outcome, only a rejection by the replicated state does that for a keyed write. An error that concerns just
+// the latest request, such as 401 or 403, does not.
 func (p *past) final(err *Error) bool {
 	if err.elsewhere || p.doubt == nil || p.doubt == err {
 		return !err.elsewhere
@@ -187,7 +189,7 @@ func (p *past) final(err *Error) bool {
 	return err.judged() || p.q.key == "" && (err.Code() != AuthFailed || p.q.poll != nil)
 }
 
-// outcome is err, unless that leaves open what became of an attempt before it.
+// outcome returns err, or the unknown outcome of an earlier attempt if err does not settle it.
 func (p *past) outcome(err *Error) *Error {
 	if p.doubt != nil && !p.final(err) {
 		return p.doubt
@@ -196,15 +198,15 @@ func (p *past) outcome(err *Error) *Error {
 	return err
 }
 
-// over says whether there is no time for another attempt. A write is not begun again with less time left than a refusal
-// took: that could only turn a clear "not done" into an unknown outcome.
+// outOfTime reports whether there is no time for another attempt. A write is not retried with less time left than an
+// earlier attempt took, because that could only turn a definite failure into an unknown outcome.
 func (p *past) over(loop context.Context) bool {
 	end, bounded := loop.Deadline()
 	return loop.Err() != nil ||
 		p.q.write && p.q.poll == nil && p.last != nil && p.doubt == nil && bounded && time.Until(end) <= p.slowest
 }
 
-// round asks every endpoint once, beginning with the one that answered last.
+// round tries every endpoint once, starting with the preferred one.
 func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult {
 	r := roundResult{refused: true}
 	for _, endpoint := range c.endpoints.list() {
@@ -229,7 +231,7 @@ func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult 
 		r.err = err
 		p.note(err, time.Since(sent))
 		if err.Problem.Status == 0 && ctx.Err() == nil {
-			// It gave no answer, and may take connections for ever without giving one: the next request begins elsewhere.
+			// The member may keep accepting connections without responding, so start the next request elsewhere.
 			c.endpoints.demote(endpoint)
 		}
 		if p.final(err) {
@@ -246,12 +248,12 @@ func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult 
 	return r
 }
 
-// pause waits before the next round; false when the context ends before that.
+// pause waits before the next round. It returns false if the context ends first.
 func pause(ctx context.Context, round int, asked time.Duration) bool {
 	d := min(firstPause<<min(round, 10), longPause)
 	d = max(d/2+rand.N(d/2), asked)
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
-		return false // it would only be waited for in vain
+		return false // The deadline would pass during the pause.
 	}
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -263,7 +265,7 @@ func pause(ctx context.Context, round int, asked time.Duration) bool {
 	}
 }
 
-// retryAfter is the pause a server asks for, in whole seconds; a date is passed over, clocks differ.
+// retryAfter returns the pause that a Retry-After header requests in seconds. A date is ignored, because clocks differ.
 func retryAfter(h http.Header) time.Duration {
 	n, err := strconv.Atoi(h.Get("Retry-After"))
 	if err != nil || n < 0 {

@@ -7,37 +7,39 @@ import (
 )
 
 const (
-	// keyHeader names a write, so that it is done once however often it is sent.
+	// keyHeader identifies a write, so that it is applied once however often it is sent.
 	keyHeader = "Idempotency-Key"
-	// replayedHeader is of an answer that was given before.
+	// replayedHeader marks the stored response to an earlier request with the same key.
 	replayedHeader = "Idempotent-Replayed"
 
-	// MaxKey bounds an Idempotency-Key, in bytes.
+	// MaxKey is the maximum length of an idempotency key, in bytes.
 	MaxKey = 128
-	// maxRepeat is how long a write with a key is sent again: half of what the servers remember its outcome for.
+	// maxRetryAge is how long a keyed write may be retried. It is half of the time for which servers store its outcome.
 	maxRepeat = 5 * time.Minute
 )
 
-// Keyed gives a Client whose writes carry this Idempotency-Key (1 to MaxKey visible characters) instead of a random one.
-// It is for one write, which is then done once however often it is asked for, also by another program: as long as the
-// servers remember it (10 minutes, unless there are too many), asking again gives the first outcome, with Replayed set.
-// Where a session is over by then, and with it all that was done, it is SessionExpired and Problem.Done says so.
-// Another write with the same key is an IdempotencyMismatch. Both share connections and what they have seen.
+// Keyed returns a Client whose writes use the given idempotency key (1 to MaxKey visible ASCII characters) instead of a
+// random one. It shares its connections and its latest zxid with c.
+//
+// Use a key for one write only. That write is applied at most once, even if another program repeats it with the same
+// credentials. Servers store the outcome for 10 minutes, or less if there are too many, and return it with Replayed
+// set. If the write's session has expired in the meantime, the error is SessionExpired, and Problem.Done reports that
+// the write had been applied. A different write with the same key fails with IdempotencyMismatch.
 func (c *Client) Keyed(key string) *Client {
 	d := *c
 	d.key, d.keyless = key, false
 	return &d
 }
 
-// Keyless gives a Client whose writes carry no key. Such a write costs the servers less, and is sent again only where it
-// was certainly not carried out: one whose answer never came is OutcomeUnknown.
+// Keyless returns a Client whose writes have no idempotency key. Such writes are cheaper for the servers, but are
+// retried only if they were certainly not applied. A write whose response is lost fails with OutcomeUnknown.
 func (c *Client) Keyless() *Client {
 	d := *c
 	d.key, d.keyless = "", true
 	return &d
 }
 
-// keyFor gives a write its key.
+// assignKey sets the idempotency key of a write that needs one.
 func (c *Client) keyFor(q *call) error {
 	switch {
 	case !q.write, q.again, c.keyless:
@@ -52,7 +54,7 @@ func (c *Client) keyFor(q *call) error {
 	return nil
 }
 
-// validKey says whether key can be sent as it is.
+// validKey reports whether key can be sent in a header without escaping.
 func validKey(key string) bool {
 	for i := range len(key) {
 		if key[i] <= ' ' || key[i] > '~' {
@@ -62,7 +64,7 @@ func validKey(key string) bool {
 	return key != "" && len(key) <= MaxKey
 }
 
-// shownKey is the key where an error may show it.
+// publicKey returns the idempotency key for use in an error, or "" if the key is secret.
 func (q *call) shownKey() string {
 	if q.secret {
 		return ""

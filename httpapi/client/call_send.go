@@ -30,12 +30,13 @@ func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*
 	case !q.write:
 		each = c.within(q) / 2
 	case q.repeatable():
-		// Longer than a member waits for a leader (10 s, of our 15): cut off before that, "not done" would be unknown.
+		// This exceeds the 10 s for which a member waits for a leader, given the default timeout of 15 s. Giving up
+		// sooner would turn the member's definite rejection into an unknown outcome.
 		each = c.within(q) * 3 / 4
 	}
 	switch {
 	case q.stream:
-		// A stream lasts as long as it takes; only its head is bounded by the timeout.
+		// The timeout applies only to the response headers of a stream, not to its body.
 		var end context.CancelCauseFunc
 		bound, end = context.WithCancelCause(ctx)
 		cancel = func() { end(nil) }
@@ -52,7 +53,7 @@ func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*
 	return a, e
 }
 
-// send does one request.
+// send performs one HTTP request.
 func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *Error) {
 	var gone departure
 	if q.write {
@@ -79,7 +80,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 	if err != nil {
 		left := gone.left(err)
 		if cause := context.Cause(ctx); cause != nil {
-			err = cause // time that was up is no cancel of the caller's
+			err = cause // Distinguish a timeout from a cancellation by the caller.
 		}
 		return nil, broken(q, endpoint, left, withoutURL(err))
 	}
@@ -101,7 +102,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 	a.body, err = readAll(res, limit)
 	switch {
 	case !ok:
-		return nil, refused(q, endpoint, res, a.body) // with what there is of a body that broke
+		return nil, refused(q, endpoint, res, a.body) // Use a truncated body as far as it goes.
 	case errors.Is(err, errTooLong):
 		return nil, unexpected(q, endpoint, res.Header, err)
 	case err != nil:
@@ -110,7 +111,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 	return a, nil
 }
 
-// errTooLong is an answer above its limit.
+// errTooLong means that a response exceeds its size limit.
 var errTooLong = errors.New("it is longer than this client takes")
 
 // readAll reads a body of at most limit bytes.
@@ -132,8 +133,7 @@ func readAll(res *http.Response, limit int64) ([]byte, error) {
 	return b.Bytes(), err
 }
 
-// decode reads the answer's JSON into v. Fields that this client does not know are passed over: a newer server may
-// send them.
+// decode unmarshals the response into v. Unknown fields are ignored, because a newer server may send them.
 func (a *answer) decode(q *call, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
 		return unexpected(q, a.endpoint, a.header, err)
@@ -141,7 +141,7 @@ func (a *answer) decode(q *call, v any) error {
 	return nil
 }
 
-// cancelled is a body that ends its request's context when it is closed.
+// cancelOnClose is a response body that cancels its request's context when it is closed.
 type cancelled struct {
 	io.ReadCloser
 	cancel context.CancelFunc
@@ -152,7 +152,7 @@ func (b *cancelled) Close() error {
 	return b.ReadCloser.Close()
 }
 
-// withoutURL is what broke, without the URL that net/http puts before it: a session's id may be in it.
+// withoutURL strips the URL that net/http adds to an error, because the URL may contain a session ID.
 func withoutURL(err error) error {
 	var u *url.Error
 	if errors.As(err, &u) {
@@ -161,17 +161,17 @@ func withoutURL(err error) error {
 	return certs.Explain(err)
 }
 
-// isDial says whether err is a connection that could not be made, so that nothing was sent, or nothing was read of it: with a wrong certificate
-// there is none either.
+// isDial reports whether err is a failure to establish a connection, including a rejected certificate. No member has
+// read the request in that case.
 func isDial(err error) bool {
 	var op *net.OpError
 	return errors.As(err, &op) && op.Op == "dial" || certs.Explained(certs.Explain(err)) || errors.Is(err, http.ErrSchemeMismatch)
 }
 
-// departure notes how far a request got. It is for writes: what never left was certainly not carried out.
+// sendTracker records how far a write got. A request that was never sent was certainly not applied.
 type departure struct{ dialling, wrote atomic.Bool }
 
-// trace has the transport tell.
+// trace returns a context through which the transport reports its progress.
 func (d *departure) trace(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn:      func(string) { d.dialling.Store(true) },
@@ -179,11 +179,11 @@ func (d *departure) trace(ctx context.Context) context.Context {
 	})
 }
 
-// left says whether a request that failed with err may have reached anybody. A transport that told of nothing is one
-// that does not tell. One that wrote, and then could not connect, has tried again by itself.
+// mayHaveArrived reports whether a request that failed with err may have reached a member. A transport that reported no
+// progress does not support tracing. A dial error after the headers were written comes from the transport's own retry.
 func (d *departure) left(err error) bool {
 	if certs.Refused(err) {
-		return false // a member that refuses a certificate reads nothing that follows
+		return false // A member that rejects the certificate reads no request.
 	}
 	if d.dialling.Load() {
 		return d.wrote.Load()

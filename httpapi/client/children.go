@@ -14,22 +14,22 @@ import (
 	"holt/httpapi/wire"
 )
 
-// DefaultPage is how many children a page has where ChildrenQuery.Limit is 0.
+// DefaultPage is the number of children per page when ChildrenQuery.Limit is 0.
 const DefaultPage = 1000
 
-// ChildrenQuery says which children are wanted and what of them.
+// ChildrenQuery selects children of a znode and the details to return for each.
 type ChildrenQuery struct {
-	Limit       int    // of a page; 0 means DefaultPage
-	Offset      int    // how many to leave out from the front; not with After or Prefix
-	After       string // only names behind this one
-	Prefix      string // only names that begin with this
+	Limit       int    // maximum number of children per page; 0 means DefaultPage
+	Offset      int    // number of children to skip; cannot be combined with After or Prefix
+	After       string // return only names that sort after this one
+	Prefix      string // return only names with this prefix
 	WithStat    bool
 	WithData    bool
 	WithACL     bool
-	Consistency Consistency // of the first page; later pages are at least as new
+	Consistency Consistency // applies to the first page; later pages are at least as recent
 }
 
-// Child is one child, with what was asked for.
+// Child is a child of a znode, with the details that the query requested.
 type Child struct {
 	Name string
 	Stat *wire.Stat // nil unless WithStat
@@ -38,18 +38,18 @@ type Child struct {
 	ACL []wire.ACLEntry // nil unless WithACL
 }
 
-// Page is some of the children of a znode, sorted by name.
+// Page is a range of a znode's children, sorted by name.
 type Page struct {
 	Path     string
-	Stat     wire.Stat // of the parent
+	Stat     wire.Stat // the stat of the parent
 	Children []Child
-	Next     string // ChildrenQuery.After of the next page; "" on the last
-	Offset   int64  // how many children of the znode sort before the first that was asked for
+	Next     string // the ChildrenQuery.After value for the next page; empty on the last page
+	Offset   int64  // number of children that sort before the requested range
 	Tag      string
 	Zxid     uint64
 }
 
-// Children reads one page of the children of a znode. NoNode if there is no such znode.
+// Children reads one page of a znode's children. It returns NoNode if the znode does not exist.
 func (c *Client) Children(ctx context.Context, path string, want ChildrenQuery) (*Page, error) {
 	q := &call{method: http.MethodGet, prefix: "/v1/children", path: path, query: want.values(), limit: MaxJSONAnswer}
 	a, err := c.do(ctx, q)
@@ -59,7 +59,7 @@ func (c *Client) Children(ctx context.Context, path string, want ChildrenQuery) 
 	return want.pageOf(q, a)
 }
 
-// pageOf reads the answer to want.
+// pageOf decodes the response to the query.
 func (want ChildrenQuery) pageOf(q *call, a *answer) (p *Page, err error) {
 	p = &Page{Tag: tagOf(a.header), Zxid: a.zxid}
 	if want.WithStat || want.WithData || want.WithACL {
@@ -73,8 +73,9 @@ func (want ChildrenQuery) pageOf(q *call, a *answer) (p *Page, err error) {
 	return p, nil
 }
 
-// AllChildren reads page after page; it ends after the last child or the first error. The pages are of different
-// states: a child made or deleted meanwhile may or may not be seen, all others are seen once.
+// AllChildren iterates over a znode's children, reading them page by page. It stops after the last child or the first
+// error. The pages are not a consistent snapshot: a child that is created or deleted during the iteration may or may
+// not appear. Every other child appears exactly once.
 func (c *Client) AllChildren(ctx context.Context, path string, want ChildrenQuery) iter.Seq2[Child, error] {
 	return func(yield func(Child, error) bool) {
 		for {
@@ -165,7 +166,7 @@ func (p *Page) decodeFull(body []byte) error {
 	return nil
 }
 
-// Decode gives the bytes that JSON carries as data in an encoding of the wire's.
+// Decode returns the bytes represented by the data and encoding fields of a JSON response.
 func Decode(data, encoding string) ([]byte, error) {
 	switch encoding {
 	case wire.UTF8:

@@ -1,18 +1,29 @@
-// Package client is the Go client of holt's HTTP interface.
+// Package client is the Go client for holt's HTTP API.
 //
-// It promises that a call is sent again, to the next member, until there is a definite answer or time is up, and that a
-// write is done once nevertheless: it carries an Idempotency-Key. If time is up before that, it is OutcomeUnknown if an
-// attempt may have been carried out, with the key in the Error to ask again under, else it is not done. A Keyless write is
-// sent again only when it was certainly not carried out. What one call has seen, the next call of the same Client sees too,
-// whichever member answers it: the client sends the highest Holt-Zxid it was given. Every wait ends with the context or the
-// timeout, and every answer has a greatest size.
+// # Retries
 //
-// A Session renews itself until it is closed, or until it may be over by this process's own clock: from then on it does
-// nothing more. A Watch resumes by itself, on whichever member answers, and tells every change once and in order, or
-// says that something may be missing.
+// A call is retried on one member after another until it has a definite result or its time is up. Every write carries
+// an idempotency key, so it is applied at most once. If time runs out after an attempt that may have been applied, the
+// error is [OutcomeUnknown], and [Error].Key holds the key with which to retry. Servers store the outcome of a write
+// for 10 minutes, or less if there are too many, so the client retries a write for at most 5 minutes. A write of a
+// [Client.Keyless] client is retried only if it was certainly not applied.
 //
-// It does not judge paths (the server does), and caches nothing. The servers keep the outcome of a write for 10 minutes,
-// unless there are too many: it does not go on longer than half of that.
+// # Consistency
+//
+// A call sees everything that earlier calls of the same [Client] have seen, whichever member serves it, because the
+// client sends the highest zxid that it has received. The client caches no data and leaves the validation of paths to
+// the server. Every wait ends with its context or a timeout, and every response has a size limit.
+//
+// # Sessions and watches
+//
+// A [Session] renews itself until it is closed or until, by this process's clock, it may have expired. After that it
+// sends no new requests. [Client.Watch] resumes automatically on any member. It reports every change once and in order,
+// or announces that changes may have been missed.
+//
+// # Waiting
+//
+// Locks, long polls and watches move to another member when theirs freezes or loses the quorum (see
+// [Config].SilenceTimeout). They also survive restarts of members and the rotation of credential files.
 package client
 
 import (
@@ -31,44 +42,48 @@ import (
 
 // Limits of a client.
 const (
-	// MaxEndpoints bounds Config.Endpoints.
+	// MaxEndpoints is the maximum number of Config.Endpoints.
 	MaxEndpoints = 64
-	// MaxDataAnswer bounds the data of a znode that is read, in bytes.
+	// MaxDataAnswer is the maximum size, in bytes, of znode data that the client reads.
 	MaxDataAnswer = 16 << 20
-	// MaxJSONAnswer bounds an answer in JSON, in bytes. A page of children with their data can come near it.
+	// MaxJSONAnswer is the maximum size of a JSON response, in bytes. A page of children with their data can approach
+	// it.
 	MaxJSONAnswer = 64 << 20
-	// maxProblem bounds the body of a refusal, in bytes.
+	// maxProblem is the maximum size of an error response, in bytes.
 	maxProblem = 1 << 20
 
 	defaultTimeout = 15 * time.Second
 	dialTimeout    = 2 * time.Second
-	// A member may have many to greet, each of which costs it a signature.
+	// A member may be busy with many handshakes, each of which requires a signature.
 	handshakeTimeout = 5 * time.Second
-	maxIdleConns     = 64 // for each endpoint
+	maxIdleConns     = 64 // per endpoint
 	maxHeaderBytes   = 64 << 10
 	idleTimeout      = 90 * time.Second
 )
 
-// Config is what a Client is made from.
+// Config configures a Client.
 type Config struct {
-	// Endpoints are the members' base URLs, such as http://10.0.0.1:7070 (http:// may be left out). At least one.
+	// Endpoints lists the base URLs of the members, such as http://10.0.0.1:7070. The scheme defaults to http. At least
+	// one endpoint is required.
 	Endpoints []string
-	// User and Password say who the requests are from, for ACLs; an empty User nobody in particular. Without https whoever can read what is sent reads
-	// the password.
+	// User and Password identify the caller for ACLs. An empty User sends no login. Warning: without HTTPS, anyone who
+	// can observe the traffic can read the password.
 	User, Password string
-	// TLS is for endpoints with https: whom to trust, and this client's own certificate, which says who it is. GetClientCertificate is better for that
-	// than Certificates: of these none is sent if the member does not know its CA, and then the client is nobody. nil trusts the system's CAs. It is
-	// not used with HTTP.
+	// TLS configures HTTPS endpoints: the CAs to trust and an optional client certificate. Nil trusts the system's CAs.
+	// Prefer GetClientCertificate to Certificates: crypto/tls sends none of the Certificates if the member does not
+	// know their CA, and the client then is silently anonymous. TLS is ignored if the HTTP field is set.
 	TLS *tls.Config
-	// HTTP sends the requests; nil means a client of our own, without proxies. Redirects are never followed.
+	// HTTP sends the requests. Nil selects a built-in client that uses no proxy. Redirects are never followed.
 	HTTP *http.Client
-	// Timeout bounds a call with all its repetitions; 0 means 15 s. A read may spend half of it on one member, a write
-	// three quarters, a Keyless write all.
+	// Timeout bounds a call, including its retries. Zero means 15 s. A single attempt may take half of it for a read,
+	// three quarters for a write, and all of it for a Keyless write.
 	Timeout time.Duration
-	// Unreachable bounds how long a call goes on while no endpoint at all takes a connection; 0 means Timeout. It is not
-	// for a write that may have been carried out.
+	// Unreachable bounds how long a call is retried while no endpoint accepts a connection. Zero means Timeout. It does
+	// not apply to a write that may have been applied, to the calls of a Session, or to a long poll once the client has
+	// reached a member.
 	Unreachable time.Duration
-	// Logger is told, at debug level, when a call goes on to another member; nil means nobody is.
+	// Logger receives failovers at debug level, credential reloads at info level, and a warning when a watch has
+	// reached no member for Timeout. Nil discards the messages.
 	Logger *slog.Logger
 
 	// PasswordFile names a file whose first line is the password of User, as an alternative to Password. The client
@@ -92,7 +107,7 @@ func (cfg Config) tlsFiles() certs.Files {
 	return certs.Files{CA: cfg.CAFile, Cert: cfg.CertFile, Key: cfg.KeyFile}
 }
 
-// Validate says what is wrong with the configuration.
+// Validate returns an error if the configuration is invalid. It does not read any files.
 func (cfg Config) Validate() error {
 	switch {
 	case len(cfg.Endpoints) == 0:
@@ -118,34 +133,35 @@ func (cfg Config) Validate() error {
 	return nil
 }
 
-// Client talks to one cluster. Its methods may be called from many goroutines.
+// Client is a client of one cluster. It is safe for concurrent use.
 type Client struct {
 	*shared
-	as      *holder // whom the requests belong to; nil: to nobody
-	key     string  // of its writes; "" means one for each
-	keyless bool    // no key at all
+	as      *holder // the session to which requests belong; nil if there is none
+	key     string  // the idempotency key of every write; empty selects a random key for each
+	keyless bool    // whether writes are sent without a key
 }
 
-// holder is a session as the requests that belong to it know it.
+// sessionRef is the part of a session that its requests need.
 type holder struct {
 	id      SessionID
-	over    func() error  // not nil once it may be over by this process's clock; nil where nobody looks
-	timeout time.Duration // the session timeout; zero if over is nil
+	over    func() error  // returns an error once the session may have expired; nil if it is not renewed here
+	timeout time.Duration // the session timeout; zero if it is not renewed here
 }
 
 // isRenewedHere reports whether a Session in this process renews the session, so that its timeout and state are known.
 // The receiver may be nil.
 func (h *holder) isRenewedHere() bool { return h != nil && h.over != nil }
 
-// As gives a Client whose requests belong to a session that was opened elsewhere: what they write is done only while it
-// is alive, and each renews it. Nothing renews it otherwise. Both share connections and what they have seen.
+// As returns a Client whose requests belong to a session that was opened elsewhere. Its writes are applied only while
+// that session is alive. Each request renews the session, but the Client does not renew it in the background. It shares
+// its connections and its latest zxid with c.
 func (c *Client) As(id SessionID) *Client {
 	d := *c
 	d.as = &holder{id: id}
 	return &d
 }
 
-// shared is what all Clients of a cluster have in common.
+// shared is the state that a Client shares with all Clients derived from it.
 type shared struct {
 	endpoints   endpointRing
 	credentials *credentials
@@ -156,10 +172,10 @@ type shared struct {
 	silence     time.Duration
 	log         *slog.Logger
 
-	seen atomic.Uint64 // the highest zxid any answer carried
+	seen atomic.Uint64 // the highest zxid in any response
 }
 
-// New makes a Client; nothing is sent yet.
+// New returns a Client. It reads the configured credential files but does not contact the cluster.
 func New(cfg Config) (*Client, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, fmt.Errorf("client configuration: %w", err)
@@ -187,7 +203,7 @@ func New(cfg Config) (*Client, error) {
 	return &Client{shared: c}, nil
 }
 
-// Close gives back idle connections. Calls under way are not disturbed.
+// Close closes idle connections and stops the discovery of members. Calls in flight are not affected.
 func (c *shared) Close() {
 	if c.discovery != nil {
 		c.discovery.close()
@@ -195,10 +211,10 @@ func (c *shared) Close() {
 	c.credentials.current().closeIdleConnections()
 }
 
-// Zxid is the highest zxid any answer carried; 0 before the first.
+// Zxid returns the highest zxid that the client has seen in a response, or 0 if there has been none.
 func (c *shared) Zxid() uint64 { return c.seen.Load() }
 
-// Seen makes the following calls read a state of at least zxid, as if an answer had carried it.
+// Seen makes subsequent calls read a state at least as recent as zxid, as if a response had contained it.
 func (c *shared) Seen(zxid uint64) {
 	for {
 		old := c.seen.Load()
@@ -208,7 +224,7 @@ func (c *shared) Seen(zxid uint64) {
 	}
 }
 
-// forget is for a cluster that is not the one it was: what was seen of the other will never be there.
+// rewindZxid lowers the highest seen zxid after a restore, because the cluster may never reach the old value.
 func (c *shared) forget(zxid uint64) {
 	for {
 		old := c.seen.Load()

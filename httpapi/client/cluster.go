@@ -9,13 +9,13 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Cluster says who the members are, as the member that answers knows it. It needs no leader.
+// Cluster returns the cluster's members as the responding member knows them. It does not need a leader.
 func (c *Client) Cluster(ctx context.Context) (*wire.Cluster, error) {
 	return ask[wire.Cluster](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", anyAge: true, limit: MaxJSONAnswer})
 }
 
-// Sync waits until the member that answers has applied all that was committed when it was asked, and gives the zxid of
-// that. Later reads of this Client are at least as new, whoever answers them. It changes nothing.
+// Sync waits until the responding member has applied everything that was committed before the call, and returns that
+// zxid. Later reads by this Client are at least as recent, whichever member serves them. Sync changes nothing.
 func (c *Client) Sync(ctx context.Context) (zxid uint64, err error) {
 	s, err := ask[wire.Sync](ctx, c, &call{method: http.MethodPost, prefix: "/v1/sync", limit: MaxJSONAnswer})
 	if err != nil {
@@ -25,23 +25,28 @@ func (c *Client) Sync(ctx context.Context) (zxid uint64, err error) {
 	return s.Zxid, nil
 }
 
-// Limits gives every limit of the member that answers.
+// Limits returns the limits of the responding member.
 func (c *Client) Limits(ctx context.Context) (*wire.Limits, error) {
 	return ask[wire.Limits](ctx, c, &call{method: http.MethodGet, prefix: "/v1/limits", anyAge: true, limit: MaxJSONAnswer})
 }
 
-// TxnDone is the answer to a transaction.
+// TxnDone is the result of a transaction.
 type TxnDone struct {
 	wire.TxnDone
-	// Replayed says that this transaction was done before, under the same key, and that this is what was answered then.
+	// Replayed reports that the transaction had already been applied under the same idempotency key. The other fields
+	// then describe the original result.
 	Replayed bool
-	JSON     []byte // as it was sent
+	JSON     []byte // the raw response body
 }
 
-// Txn carries out ops, all or nothing. The error of a refused transaction says in its Problem which op it was
-// (Failed) and how each ended (Results). What ops read beside others that write is kept with the outcome, so that there is
-// less room for it: TooLarge says so, and a Keyless Client has more. Data that is no UTF-8 is sent as base64; CreateOp, SetOp,
-// DeleteOp and CheckOp make ops of bytes and preconditions.
+// Txn applies ops atomically. If the transaction is rejected, the error's Problem.Failed identifies the op that failed
+// and Problem.Results holds the result of each op.
+//
+// If a transaction both reads and writes, the server stores the read results with its idempotency key, which limits
+// their size. Txn returns TooLarge above that limit; a Keyless client has a higher one.
+//
+// Data that is not valid UTF-8 is sent as base64. CreateOp, SetOp, DeleteOp and CheckOp build ops from bytes and
+// preconditions.
 func (c *Client) Txn(ctx context.Context, ops []wire.Op) (*TxnDone, error) {
 	body, err := json.Marshal(wire.Txn{Ops: append([]wire.Op{}, sent(ops)...)})
 	if err != nil {
@@ -60,14 +65,14 @@ func (c *Client) Txn(ctx context.Context, ops []wire.Op) (*TxnDone, error) {
 	return done, nil
 }
 
-// onlyReads says whether ops change nothing.
+// onlyReads reports whether none of the ops modifies anything.
 func onlyReads(ops []wire.Op) bool {
 	return !slices.ContainsFunc(ops, func(op wire.Op) bool {
 		return !slices.Contains([]string{"get", "children", "exists", "check", "check_session"}, op.Op)
 	})
 }
 
-// ask does a call whose answer is JSON.
+// ask performs a call and decodes its JSON response.
 func ask[T any](ctx context.Context, c *Client, q *call) (*T, error) {
 	a, err := c.do(ctx, q)
 	if err != nil {

@@ -8,29 +8,32 @@ import (
 	"holt/httpapi/queue"
 )
 
-// Election is a lock whose holder leads.
+// Election is a leader election. It is a lock whose holder is the leader.
 type Election struct {
 	session *Session
 	path    string
 }
 
-// Election is the one at a path, for this session. Who only wants to know who leads needs none: see Client.Leaders.
+// Election returns the election at path for this session. To observe an election without taking part, use
+// Client.Leaders, which needs no session.
 func (s *Session) Election(path string) *Election { return &Election{s, path} }
 
-// Campaign waits until the session leads. The data tells the others who that is. It leads as long as the context of the Held lasts; Unlock steps down.
+// Campaign waits until the session is the leader. Observers see data, which typically holds the leader's address. The
+// session leads until the context of the returned Held is done. Call Unlock to step down.
 func (e *Election) Campaign(ctx context.Context, data []byte) (*Held, error) {
 	return e.session.Lock(ctx, e.path, LockOptions{Data: data})
 }
 
-// Leader is who leads an election, or nobody: then Path is "".
+// Leader identifies the leader of an election. Path is empty if there is no leader.
 type Leader struct {
-	Path  string // the znode that stands for it
-	Data  []byte // what it says of itself
-	Token uint64 // as in Held
+	Path  string // the leader's znode in the lock queue
+	Data  []byte // the data that the leader passed to Campaign
+	Token uint64 // the fencing token, as in Held
 }
 
-// Leaders tells who leads the election at a path, and then each that follows, in order and none left out; also that nobody does for a while. It ends as
-// Watch does. Where something may have been missed it goes on with who leads by then.
+// Leaders yields the current leader of the election at path and then every subsequent leader, in order. It yields the
+// zero Leader when the election has no leader. If the underlying watch is reset, it continues with the current leader.
+// The iteration ends under the same conditions as Watch.
 func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		o := observer{lock: path}
@@ -48,12 +51,12 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 	}
 }
 
-// observer follows the queue of an election.
+// electionObserver tracks the lock queue of an election.
 type observer struct {
 	lock    string
 	queue   *queue.Queue
-	places  map[string]Leader // by name
-	known   bool              // whether last was told, and no state is being read
+	places  map[string]Leader // by znode name
+	known   bool              // whether last has been yielded
 	reading bool
 	last    Leader
 }
@@ -62,7 +65,7 @@ func (o *observer) clear() {
 	o.queue, o.places, o.reading = queue.New(), map[string]Leader{}, true
 }
 
-// take gives who leads after a message, if that is somebody else than before.
+// update applies a message and returns the current leader and whether the leader has changed.
 func (o *observer) take(m *Message) (Leader, bool) {
 	switch m.Kind {
 	case Reset:
@@ -114,7 +117,7 @@ func (o *observer) add(path string, data []byte, zxid uint64) {
 	}
 }
 
-// name is that of a place in the queue.
+// entryName returns the name of the queue entry at path, and whether path is a direct child of the lock.
 func (o *observer) name(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, o.lock+"/")
 	return name, ok && !strings.Contains(name, "/")

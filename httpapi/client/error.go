@@ -11,10 +11,10 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Code is why a call failed. Every code is an error, so errors.Is(err, client.NoNode) asks for it.
+// Code identifies why a call failed. Every Code is an error, so errors.Is(err, client.NoNode) tests for one.
 type Code wire.Code
 
-// The codes of the wire, and those that arise here.
+// The error codes of the HTTP API, followed by those that only the client produces.
 const (
 	BadArguments         = Code(wire.BadArguments)
 	InvalidACL           = Code(wire.InvalidACL)
@@ -47,42 +47,44 @@ const (
 	QuotaExceeded        = Code(wire.QuotaExceeded)
 	DiskFull             = Code(wire.DiskFull)
 
-	// Unreachable: no endpoint answered in time. Nothing was changed.
+	// Unreachable means that no endpoint responded in time. Nothing was changed.
 	Unreachable = Code("unreachable")
-	// NotModified: nothing had changed when the time to wait for it was up.
+	// NotModified means that nothing changed before the wait ended.
 	NotModified = Code("not_modified")
-	// Unexpected: the answer is not one of holt's. Of a write this is never said, but OutcomeUnknown.
+	// Unexpected means that the response is not a valid holt response. A write that may have been applied reports
+	// OutcomeUnknown instead.
 	Unexpected = Code("unexpected_answer")
 )
 
-// ErrUnknown is the outcome of a write that may or may not have been, or still be, carried out.
+// ErrUnknown is an alias of OutcomeUnknown: the write may have been applied, may still be applied, or may never be.
 const ErrUnknown = OutcomeUnknown
 
-// Error is the code as the wire spells it.
+// Error returns the code as it is spelled in the HTTP API.
 func (c Code) Error() string { return string(c) }
 
-// Error is a failed call: what the server said, or what happened on the way to it (Status is 0 then).
+// Error describes a failed call. Problem is the server's error response. If there was no response, the client fills it
+// in and Problem.Status is 0.
 type Error struct {
 	Problem  wire.Problem
 	Op       string // such as "GET /v1/znodes"
-	Endpoint string // the member that answered, or was asked last
-	Cause    error  // what broke, where it was not the server that refused
-	Key      string // the Idempotency-Key of a write; "" if it had none, or it is a secret. See Client.Keyed
-	Replayed bool   // this refusal was given before
-	// Intermediary is what answered in place of a member, or changed its answer, as its header Server has it; else "". It will do the same
-	// again, unless the status is 500 or more.
+	Endpoint string // the member that responded, or the last one that was tried
+	Cause    error  // the underlying error; nil if the server rejected the request
+	Key      string // the idempotency key of a write; empty if it has none or the key is secret. See Client.Keyed.
+	Replayed bool   // whether this is the stored result of an earlier request with the same key
+	// Intermediary names the proxy that responded in place of a member or altered the response, according to its Server
+	// or Via header. It is empty otherwise. A retry will fail in the same way unless the status is 500 or higher.
 	Intermediary string
 
-	elsewhere  bool          // another member may be asked
-	later      bool          // and, after a pause, this one again
-	retryAfter time.Duration // the pause the server asks for; 0: none
-	doubted    bool          // an attempt before this answer may have been carried out
+	elsewhere  bool          // whether the request may be sent to another member
+	later      bool          // whether it may also be sent to this member again after a pause
+	retryAfter time.Duration // the pause that the server requested, if any
+	doubted    bool          // whether an earlier attempt may have been applied
 }
 
-// Code is the problem's code.
+// Code returns the error code.
 func (e *Error) Code() Code { return Code(e.Problem.Code) }
 
-// Error names the request, the path, the code and the detail.
+// Error returns the request, path, code, detail and cause as one line.
 func (e *Error) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Op)
@@ -99,16 +101,16 @@ func (e *Error) Error() string {
 	return b.String()
 }
 
-// Is compares with a Code.
+// Is reports whether target is the error's Code.
 func (e *Error) Is(target error) bool {
 	code, ok := target.(Code)
 	return ok && code == e.Code()
 }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Cause }
 
-// CodeOf is the code of err; "" where it has none.
+// CodeOf returns the code of the *Error in err's chain, or "" if there is none.
 func CodeOf(err error) Code {
 	var e *Error
 	if errors.As(err, &e) {
@@ -117,7 +119,7 @@ func CodeOf(err error) Code {
 	return ""
 }
 
-// headCodes are the codes of refusals without a body (HEAD), as far as the status tells.
+// headCodes maps the status of a response to HEAD, which has no body, to the most likely error code.
 var headCodes = map[int]wire.Code{
 	http.StatusBadRequest: wire.BadArguments, http.StatusUnauthorized: wire.AuthFailed, http.StatusForbidden: wire.NoAuth,
 	http.StatusNotFound: wire.NoNode, http.StatusMethodNotAllowed: wire.MethodNotAllowed, http.StatusGone: wire.SessionExpired,
@@ -125,7 +127,7 @@ var headCodes = map[int]wire.Code{
 	http.StatusNotImplemented: wire.NotImplemented, http.StatusServiceUnavailable: wire.NoLeader,
 }
 
-// refused makes the error of an answer that is not a success, and decides whether the call may go on.
+// responseError converts an unsuccessful response to an error and decides whether the call may be retried.
 func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Replayed: res.Header.Get(replayedHeader) == "true"}
 	if res.StatusCode == http.StatusNotModified {
@@ -141,7 +143,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 		if code, ok := headCodes[res.StatusCode]; ok && q.method == http.MethodHead {
 			e.Problem.Code, e.Problem.Detail = code, ""
 			if code == wire.NoNode {
-				e.Problem.Detail = "there is no znode at " + q.path // as the server would say
+				e.Problem.Detail = "there is no znode at " + q.path
 			}
 		}
 	}
@@ -158,7 +160,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	return e
 }
 
-// passedOff is for an answer that no member gave.
+// blameIntermediary marks the error as coming from a response that no member sent.
 func (e *Error) passedOff(endpoint string, res *http.Response) {
 	e.Intermediary = intermediary(res.Header)
 	e.Problem.Detail = fmt.Sprintf("%s answered for %s, not holt: status %d (%s)", e.Intermediary, endpoint, res.StatusCode, http.StatusText(res.StatusCode))
@@ -168,7 +170,7 @@ func (e *Error) passedOff(endpoint string, res *http.Response) {
 	}
 }
 
-// intermediary names what answered in place of a member.
+// intermediary returns the name of the proxy that sent a response in place of a member.
 func intermediary(h http.Header) string {
 	const longest = 100
 	switch server, via := h.Get("Server"), h.Get("Via"); {
@@ -180,8 +182,9 @@ func intermediary(h http.Header) string {
 	return "something that does not say what it is"
 }
 
-// judge sets where the call may go on. A refusal by holt was certainly not carried out; a gateway between us may have
-// passed a write on before it gave up, so its 503 is believed only where the call may be sent again in any case.
+// setRetryPolicy decides where the call may be retried. A request that holt rejects was certainly not applied. A
+// gateway, however, may have forwarded a write before it failed, so its 503 allows a retry only if the call is
+// repeatable anyway.
 func (e *Error) judge(q *call, status int) {
 	holts, again := e.Code() != Unexpected, q.repeatable()
 	switch status {
@@ -196,13 +199,13 @@ func (e *Error) judge(q *call, status int) {
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		e.elsewhere, e.later = again, again
 	case http.StatusInternalServerError:
-		e.elsewhere = q.write && again // another may say what became of it; a read would only fail there, too
+		e.elsewhere = q.write && again // Another member may know a write's outcome; a read would fail there too.
 	}
 }
 
-// judged says whether a refusal of a write with a key is about the write, wherever it is asked for: it is replayed, or
-// it is what the replicated state says, which would have replayed another outcome. TooLarge is said by a member alone,
-// too, but alike by all.
+// isAuthoritative reports whether the rejection of a keyed write also settles its earlier attempts. That is the case if
+// the rejection is replayed, or if it comes from the replicated state, which would have replayed any earlier outcome. A
+// member may return TooLarge without consulting that state, but all members return it alike.
 func (e *Error) judged() bool {
 	if e.Intermediary != "" {
 		return false
@@ -214,8 +217,8 @@ func (e *Error) judged() bool {
 	return e.Replayed
 }
 
-// maybeDone says whether a write with this answer may have been carried out: after a 500, or a gateway's 502, nobody
-// says that it was not.
+// mayBeApplied reports whether a write with this response may have been applied. Neither a 500 nor a gateway's 502
+// rules that out.
 func (e *Error) maybeDone() bool {
 	if e.Problem.Status < http.StatusInternalServerError {
 		return false
@@ -227,7 +230,8 @@ func (e *Error) maybeDone() bool {
 	return true
 }
 
-// broken makes the error of a request that got no answer. left says that somebody may have got the request.
+// noResponseError returns the error for a request that got no response. sent reports whether a member may have received
+// the request.
 func broken(q *call, endpoint string, left bool, cause error) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause}
 	e.Problem = wire.Problem{Code: wire.Code(Unreachable), Title: "No answer", Path: q.path, Retryable: true,
@@ -242,12 +246,12 @@ func broken(q *call, endpoint string, left bool, cause error) *Error {
 	return e
 }
 
-// unexpected makes the error of an answer of success that cannot be understood.
+// unexpected returns the error for a successful response that cannot be decoded.
 func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause, Key: q.shownKey()}
 	e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: "Unexpected answer", Path: q.path,
 		Detail: "the answer of " + endpoint + " is not one of holt's"}
-	if h != nil && h.Get(zxidHeader) == "" { // which every member's answer has
+	if h != nil && h.Get(zxidHeader) == "" { // Every response from a member has this header.
 		e.Intermediary = intermediary(h)
 		e.Problem.Detail = e.Intermediary + " answered for " + endpoint + ", not holt"
 	}
@@ -257,7 +261,7 @@ func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
 	return e
 }
 
-// notSent makes the error of a request of a session that may be over: it was not sent.
+// sessionLostError returns the error for a request that was not sent because its session may have expired.
 func notSent(q *call, cause error) *Error {
 	e := &Error{Op: q.op(), Cause: cause}
 	e.Problem = wire.Problem{Code: wire.SessionExpired, Title: "Session expired", Path: q.path,
@@ -265,7 +269,7 @@ func notSent(q *call, cause error) *Error {
 	return e
 }
 
-// mistake makes the error of a request that is wrong: it was not sent.
+// argumentError returns the error for an invalid request, which was not sent.
 func mistake(q *call, detail string) *Error {
 	e := &Error{Op: q.op()}
 	e.Problem = wire.Problem{Code: wire.BadArguments, Title: "Bad arguments", Path: q.path, Detail: detail}

@@ -14,7 +14,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// dial gives each example a cluster of its own. A program has its members' addresses instead.
+// dial starts a separate in-memory cluster for each example. A real program passes its members' addresses to
+// client.New.
 func dial() (holt *client.Client, done func()) {
 	cluster := clienttest.New()
 	holt, err := client.New(client.Config{Endpoints: []string{cluster.URL}})
@@ -24,7 +25,7 @@ func dial() (holt *client.Client, done func()) {
 	return holt, cluster.Close
 }
 
-// A counter that many programs add to: whoever was overtaken reads again.
+// A shared counter that uses compare-and-swap: a writer that loses the race reads the counter again.
 func Example() {
 	holt, done := dial()
 	defer done()
@@ -42,7 +43,7 @@ func Example() {
 			}
 			_, err = holt.Put(ctx, "/counter", strconv.AppendInt(nil, int64(was+n), 10), client.Tag(counter.Tag))
 			if !errors.Is(err, client.BadVersion) {
-				return err // nil: added
+				return err // nil on success
 			}
 		}
 	}
@@ -61,7 +62,7 @@ func Example() {
 	// Output: 42 at version 1
 }
 
-// One client is enough for a program. New sends nothing yet.
+// One client is enough for a program. New does not contact the cluster.
 func ExampleNew() {
 	holt, err := client.New(client.Config{Endpoints: []string{"10.0.0.1:7070", "10.0.0.2:7070", "10.0.0.3:7070"}})
 	if err != nil {
@@ -72,7 +73,7 @@ func ExampleNew() {
 	// Output: 0
 }
 
-// Two znodes change together, or neither does.
+// A transaction changes both znodes or neither.
 func ExampleClient_Txn() {
 	holt, done := dial()
 	defer done()
@@ -94,7 +95,7 @@ func ExampleClient_Txn() {
 	// true
 }
 
-// Every change below a znode, in order, over any number of reconnects.
+// A watch reports every change in a subtree in order, across any number of reconnections.
 func ExampleClient_Watch() {
 	holt, done := dial()
 	defer done()
@@ -106,12 +107,12 @@ func ExampleClient_Watch() {
 	options := client.WatchOptions{Paths: []string{"/config"}, Recursive: true, Initial: true, Data: true}
 	for message, err := range holt.Watch(ctx, options) {
 		if err != nil {
-			log.Fatal(err) // ctx is over, or the request is wrong
+			log.Fatal(err) // ctx is done, or the request was rejected
 		}
 		switch message.Kind {
-		case client.State: // what is there when the stream begins
+		case client.State: // the initial state of one znode
 			fmt.Printf("%s is %s\n", message.Znode.Path, message.Data)
-		case client.Open: // from here on changes are told
+		case client.Open: // changes are reported from here on
 			if _, err := holt.Put(ctx, "/config", []byte("debug=true"), client.Exists()); err != nil {
 				log.Fatal(err)
 			}
@@ -120,7 +121,7 @@ func ExampleClient_Watch() {
 				fmt.Printf("%s: %s is %s\n", event.Type, event.Path, event.Data)
 			}
 			return
-		case client.Reset: // something may be missing: forget what was told, the states come again
+		case client.Reset: // changes may have been missed: discard the state, which is sent again
 		}
 	}
 	// Output:
@@ -128,7 +129,7 @@ func ExampleClient_Watch() {
 	// NodeDataChanged: /config is debug=true
 }
 
-// A worker is listed for as long as it lives.
+// A worker stays listed for as long as its session is alive.
 func ExampleClient_OpenSession() {
 	holt, done := dial()
 	defer done()
@@ -143,9 +144,9 @@ func ExampleClient_OpenSession() {
 		log.Fatal(err)
 	}
 	select {
-	case <-session.Lost(): // stop acting as /workers/a: it may have gone
+	case <-session.Lost(): // stop acting as /workers/a, which may have been deleted
 		log.Fatal(session.Err())
-	default: // work
+	default: // do the work
 	}
 	workers, err := holt.Children(ctx, "/workers", client.ChildrenQuery{WithData: true})
 	if err != nil {
@@ -153,7 +154,7 @@ func ExampleClient_OpenSession() {
 	}
 	fmt.Printf("%s at %s\n", workers.Children[0].Name, workers.Children[0].Data)
 
-	if err := session.Close(ctx); err != nil { // its ephemerals go at once
+	if err := session.Close(ctx); err != nil { // deletes the session's ephemeral znodes immediately
 		log.Fatal(err)
 	}
 	_, err = holt.Get(ctx, "/workers/a", client.Linearizable)
@@ -163,7 +164,7 @@ func ExampleClient_OpenSession() {
 	// true
 }
 
-// Many writes in order over one connection, without a wait for each.
+// A pipeline sends many writes in order over one connection without waiting for each result.
 func ExampleClient_Pipeline() {
 	holt, done := dial()
 	defer done()
@@ -176,7 +177,7 @@ func ExampleClient_Pipeline() {
 		for i := range 1000 {
 			op := client.CreateOp(fmt.Sprintf("/job-%04d", i), nil, client.Making{})
 			if pipeline.Send(wire.PipelineLine{Op: op}) != nil {
-				return // Receive says why
+				return // Receive reports the error
 			}
 		}
 	}()
@@ -197,7 +198,8 @@ func ExampleClient_Pipeline() {
 	// Output: 1000 created
 }
 
-// A write that another program, or this one after a restart, may ask for again without its being done twice.
+// With a fixed idempotency key, another program, or this one after a restart, can repeat a write without applying it
+// twice.
 func ExampleClient_Keyed() {
 	holt, done := dial()
 	defer done()
@@ -215,7 +217,7 @@ func ExampleClient_Keyed() {
 	// /order-0000000000 true
 }
 
-// The holder of a lock acts only while it certainly holds it, and what it acts upon refuses whoever comes too late.
+// A lock holder works only while it certainly holds the lock, and the protected resource rejects stale fencing tokens.
 func ExampleSession_Mutex() {
 	holt, done := dial()
 	defer done()
@@ -238,10 +240,11 @@ func ExampleSession_Mutex() {
 	// Output: printed: true
 }
 
-// printPage stands for work that ends with its context. The printer remembers the greatest token, and refuses lesser ones.
+// printPage stands for work that stops when its context is done. The printer remembers the highest fencing token and
+// rejects lower ones.
 func printPage(ctx context.Context, token uint64) bool { return ctx.Err() == nil && token > 0 }
 
-// Many may read together what one alone writes.
+// Many readers can hold the lock together, but a writer holds it alone.
 func ExampleSession_RWMutex() {
 	holt, done := dial()
 	defer done()
@@ -253,7 +256,7 @@ func ExampleSession_RWMutex() {
 	}
 	defer session.Close(ctx)
 	book := session.RWMutex("/locks/book")
-	for range 2 { // both at a time
+	for range 2 { // both readers hold the lock at once
 		if _, err := book.RLock(ctx); err != nil {
 			log.Fatal(err)
 		}
@@ -263,7 +266,7 @@ func ExampleSession_RWMutex() {
 	// Output: read: true
 }
 
-// A semaphore lets in so many and no more.
+// A semaphore admits a limited number of holders.
 func ExampleSession_Semaphore() {
 	holt, done := dial()
 	defer done()
@@ -286,7 +289,7 @@ func ExampleSession_Semaphore() {
 	// Output: in use: true
 }
 
-// Whoever campaigns waits until it leads; whoever observes learns each leader in order.
+// A candidate waits until it is the leader, and an observer sees every leader in order.
 func ExampleSession_Election() {
 	holt, done := dial()
 	defer done()

@@ -15,18 +15,19 @@ import (
 
 const findPrefix = "/v1/find"
 
-// findPage is how many finds are asked for at once, as many as a member gives.
+// findPage is the number of matches requested at a time. It is the maximum that a member returns.
 const findPage = 10_000
 
-// FindQuery says what to look for.
+// FindQuery describes a search.
 type FindQuery struct {
-	Text        string // the case of ASCII letters does not matter; with a slash, it is looked for in whole paths
+	Text        string // ASCII case is ignored; text that contains a slash is matched against full paths
 	In          string // "name", "data", or "" for both
 	Consistency Consistency
 }
 
-// Find looks for a text at and below a znode and gives what has it, as it is found; it ends after the last or the first error. Whoever stops
-// reading ends the search. ctx bounds all of it. A search that takes longer than a member allows goes on in a later state.
+// Find searches a subtree for text and yields the matching znodes as they are found. It stops after the last match or
+// the first error. Breaking out of the loop ends the search, and ctx bounds all of it. A search that exceeds the
+// member's time limit continues on a later state of the tree.
 func (c *Client) Find(ctx context.Context, path string, want FindQuery) iter.Seq2[wire.Found, error] {
 	return func(yield func(wire.Found, error) bool) {
 		for after, more := "", true; more; more = after != "" {
@@ -57,7 +58,7 @@ func (want FindQuery) values(after string) url.Values {
 	return v
 }
 
-// findFrom reads one answer; end is nil if found said that it is enough.
+// findFrom reads one page of matches. end is nil if the found callback stopped the search.
 func (c *Client) findFrom(ctx context.Context, path string, query url.Values, found func(wire.Found) bool) (end *wire.FindEnd, err error) {
 	q := &call{method: http.MethodGet, prefix: findPrefix, path: path, query: query, stream: true}
 	a, err := c.do(ctx, q)
@@ -70,7 +71,7 @@ func (c *Client) findFrom(ctx context.Context, path string, query url.Values, fo
 		line, err := lines.Next()
 		if err != nil {
 			if err == io.EOF {
-				err = io.ErrUnexpectedEOF // the last line says that it is
+				err = io.ErrUnexpectedEOF // A complete response ends with a line that has a "next" field.
 			}
 			return nil, broken(q, a.endpoint, false, fmt.Errorf("broken off behind line %d: %w", lines.Lines(), err))
 		}

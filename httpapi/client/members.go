@@ -12,16 +12,16 @@ import (
 
 const membersPrefix = "/v1/cluster/members"
 
-// ClusterReport says who the members are and how each says it is. It needs no leader, and takes a second if one of them cannot be
-// reached.
+// ClusterReport returns the cluster's members together with the status that each one reports. It does not need a
+// leader. It takes about a second if a member is unreachable.
 func (c *Client) ClusterReport(ctx context.Context) (*wire.ClusterReport, error) {
 	return ask[wire.ClusterReport](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}},
 		anyAge: true, limit: MaxJSONAnswer})
 }
 
-// AddMember makes a server a member, or changes the address, the URL or the kind of one, and gives the cluster after that. A new voter
-// votes once it has caught up. To ask for the same twice changes nothing. ReconfigInProgress is waited out; ReconfigUnsafe says which
-// members are missing.
+// AddMember adds a member, or changes the Raft address, URL or voting role of an existing one, and returns the
+// resulting cluster. A new voter starts to vote once it has caught up. The call is idempotent. It retries on
+// ReconfigInProgress. A ReconfigUnsafe error names the members that are unreachable.
 func (c *Client) AddMember(ctx context.Context, m wire.NewMember) (*wire.Cluster, error) {
 	q, err := changeCall(membersPrefix, m)
 	if err != nil {
@@ -30,17 +30,18 @@ func (c *Client) AddMember(ctx context.Context, m wire.NewMember) (*wire.Cluster
 	return ask[wire.Cluster](ctx, c, q)
 }
 
-// RemoveMember takes a member out of the cluster. NoMember if there is none of that name.
+// RemoveMember removes a member from the cluster. It returns NoMember if no member has that name.
 func (c *Client) RemoveMember(ctx context.Context, name string) error {
 	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: membersPrefix, id: name, write: true, again: true, anyAge: true, limit: MaxJSONAnswer})
 	var e *Error
 	if errors.As(err, &e) && e.doubted && e.Code() == NoMember {
-		return nil // it was this very call, whose first answer was lost
+		return nil // An earlier attempt, whose response was lost, removed the member.
 	}
 	return err
 }
 
-// Transfer gives leadership to a voter, "" to whichever is most up to date, and gives the cluster after that.
+// Transfer transfers leadership to the named voter and returns the resulting cluster. An empty name selects the most
+// up-to-date voter.
 func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error) {
 	q, err := changeCall("/v1/cluster/leader", wire.NewLeader{ID: to})
 	if err != nil {
@@ -49,7 +50,7 @@ func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error)
 	return ask[wire.Cluster](ctx, c, q)
 }
 
-// changeCall is a POST that changes the cluster in a way that may be asked for again.
+// changeCall returns an idempotent POST request that changes the cluster's configuration.
 func changeCall(prefix string, v any) (*call, error) {
 	body, err := json.Marshal(v)
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// CreateOp makes a znode, in a transaction or a pipeline. It is refused if there is one.
+// CreateOp returns an op that creates a znode, for use in a transaction or a pipeline. The op fails if the znode
+// exists.
 func CreateOp(path string, data []byte, how Making) wire.Op {
 	op := wire.Op{Op: "create", Path: path, Mode: string(how.Mode), Parents: how.Parents}
 	if how.TTL != 0 {
@@ -19,26 +20,26 @@ func CreateOp(path string, data []byte, how Making) wire.Op {
 	return withData(op, data)
 }
 
-// SetOp gives a znode that exists other data. CreateOnly means nothing to it, and is refused.
+// SetOp returns an op that replaces the data of an existing znode. The server rejects the CreateOnly precondition.
 func SetOp(path string, data []byte, when Precondition) wire.Op {
 	return withData(when.of(wire.Op{Op: "set", Path: path}), data)
 }
 
-// DeleteOp deletes a znode without children. CreateOnly means nothing to it, and is refused.
+// DeleteOp returns an op that deletes a znode without children. The server rejects the CreateOnly precondition.
 func DeleteOp(path string, when Precondition) wire.Op {
 	return when.of(wire.Op{Op: "delete", Path: path})
 }
 
-// CheckOp lets the whole transaction be refused unless the precondition holds: of Any and Exists that there is the znode, of CreateOnly
-// that there is none.
+// CheckOp returns an op that fails the whole transaction unless the precondition holds. Any and Exists require the
+// znode to exist, and CreateOnly requires it not to exist.
 func CheckOp(path string, when Precondition) wire.Op {
 	return when.of(wire.Op{Op: "check", Path: path})
 }
 
-// noVersion is one that every server refuses; -1 would be any.
+// invalidVersion is a version that every server rejects. It cannot be -1, which matches any version.
 const noVersion = -2
 
-// of is the op under this precondition. What is no tag becomes a version that no znode has, for the server to refuse.
+// applyTo returns op with the precondition added. A malformed ETag becomes invalidVersion, which the server rejects.
 func (p Precondition) of(op wire.Op) wire.Op {
 	switch {
 	case p == CreateOnly():
@@ -60,14 +61,14 @@ func (p Precondition) of(op wire.Op) wire.Op {
 	return op
 }
 
-// withData gives an op its data, as text if it is that.
+// withData returns op with the given data, encoded as base64 unless it is valid UTF-8.
 func withData(op wire.Op, data []byte) wire.Op {
 	text := string(data)
 	op.Data = &text
 	return sentOp(op)
 }
 
-// sent are the ops as JSON can carry them, never nil for a list that was given.
+// encodeOps applies encodeOp to each op. It returns nil only if ops is nil.
 func sent(ops []wire.Op) []wire.Op {
 	if ops == nil {
 		return nil
@@ -79,7 +80,7 @@ func sent(ops []wire.Op) []wire.Op {
 	return out
 }
 
-// sentOp has data that is no UTF-8 in base64: JSON would carry something else.
+// encodeOp converts data that is not valid UTF-8 to base64, because JSON encoding would corrupt it.
 func sentOp(op wire.Op) wire.Op {
 	if op.Data != nil && (op.Encoding == "" || op.Encoding == wire.UTF8) && !utf8.ValidString(*op.Data) {
 		coded := base64.StdEncoding.EncodeToString([]byte(*op.Data))

@@ -20,86 +20,92 @@ import (
 
 // Limits of a Pipeline.
 const (
-	// MaxUnanswered bounds the lines that are sent, or wait to be, and are not answered; Send waits for room.
+	// MaxUnanswered is the maximum number of lines that are queued or awaiting a result. Send blocks at this limit.
 	MaxUnanswered = 8192
-	// MaxUnansweredBytes bounds them together; one line alone may be longer.
+	// MaxUnansweredBytes is the maximum total size of those lines. A single line may exceed it.
 	MaxUnansweredBytes = 16 << 20
 
-	// MaxPipelineKey bounds the key of a Keyed Client's Pipeline, in bytes.
+	// MaxPipelineKey is the maximum length, in bytes, of the key of a Keyed client that opens a Pipeline.
 	MaxPipelineKey = MaxKey - len("-18446744073709551615")
 
-	pipelineResults = 1024      // answers that wait for Receive
-	pipelineBlock   = 32 << 10  // bytes that are sent together, about
-	maxAnswerLine   = 64 << 20  // bytes of one answer
-	answerBuffer    = 128 << 10 // bytes of answers that are read at once
+	pipelineResults = 1024      // results buffered for Receive
+	pipelineBlock   = 32 << 10  // approximate size of one write, in bytes
+	maxAnswerLine   = 64 << 20  // maximum size of one result, in bytes
+	answerBuffer    = 128 << 10 // size of the read buffer, in bytes
 )
 
-// Pipeline sends ops, each a transaction of its own, in order over one connection, without waiting for their answers, and gives
-// the answers in the same order: each line is answered exactly once. It is ZooKeeper's asynchronous API.
+// Pipeline sends ops in order over one connection without waiting for their results. Each line is its own transaction
+// and gets exactly one result, in the same order. It corresponds to ZooKeeper's asynchronous API.
 //
-// Where the connection breaks, or the member cannot go on, the Pipeline goes on with another member, from the first line without an
-// answer. Every line carries an idempotency key of its own (its own, if it has one), so nothing is done twice or out of order. It gives
-// up when no line was answered for the Client's timeout, when nobody could know whether a line was done (of a Keyless Client), or when
-// the members may have forgotten that it was: one is not sent again 5 min after it was sent first, however long its answer was not taken.
+// If the connection breaks or the member cannot continue, the pipeline resumes on another member at the first line
+// without a result. Each line gets an idempotency key unless it already has one, so nothing is applied twice or out of
+// order. The pipeline fails in three cases:
+//   - No line has had a result for the client's timeout.
+//   - The client is Keyless and the outcome of a line is unknown.
+//   - A line would have to be resent more than 5 minutes after it was first sent, when the members may have forgotten
+//     its outcome. Time that the caller spends not calling Receive counts toward this limit.
 //
-// Lines say which they are and what is in them, so that what a proxy between here and the members drops or holds back is noticed. The
-// Pipeline then goes on by requests that are sent whole, one after the other.
+// Lines carry a number and a checksum, so the pipeline notices when a proxy drops or holds back part of the stream. It
+// then falls back to a sequence of ordinary, buffered requests.
 //
-// Send and CloseSend are for one goroutine, Receive for another: whoever only sends will wait for ever. A Pipeline must be closed.
+// Call Send and CloseSend from one goroutine and Receive from another. Send eventually blocks if Receive is never
+// called. The caller must close the Pipeline.
 type Pipeline struct {
 	c      *Client
-	q      *call // what errors say it was
+	q      *call // describes the request in errors, and holds its credentials
 	ctx    context.Context
 	cancel context.CancelFunc
-	keys   string          // what the keys of this pipeline begin with, as it stands in JSON
-	number uint64          // of the line sent last; Send's alone
-	none   bool            // the member has carried out no line without an answer; run's alone
-	whole  bool            // something in between does not pass on an open request as it is; run's alone
-	old    map[string]bool // which endpoints do not know wire.CheckedLines; run's alone
+	keys   string          // JSON-escaped prefix of the generated idempotency keys
+	number uint64          // number of the latest line; used only by Send
+	none   bool            // whether the member certainly applied no pending line; used only by run
+	whole  bool            // whether to send complete requests because a proxy breaks streaming; used only by run
+	old    map[string]bool // endpoints that do not support wire.CheckedLines; used only by run
 
-	mu       sync.Mutex   // guards what follows
-	queue    []unanswered // oldest first
-	bytes    int          // of them
-	plain    bool         // lines go without number and sum
-	lines    uint64       // the lines that this connection has taken
-	first    uint64       // the number of the oldest, from 1
-	sent     int          // how many of them the connection has taken
-	doubtful int          // how many of them were sent to anybody, ever
-	older    int          // how many of these over a connection before this one
-	closed   bool         // no more come
-	last     time.Time    // of the last progress: a line was answered, or the first was sent
-	err      error        // why it is over, before all is answered
+	mu       sync.Mutex   // guards the fields below
+	queue    []unanswered // lines without a result, oldest first
+	bytes    int          // total size of queue
+	plain    bool         // whether lines are sent without a number and checksum
+	lines    uint64       // number of lines written to the current connection
+	first    uint64       // number of the oldest queued line, starting at 1
+	sent     int          // queued lines that were written to the current connection
+	doubtful int          // queued lines that were written to any connection
+	older    int          // queued lines that were written to an earlier connection
+	closed   bool         // whether CloseSend has been called
+	last     time.Time    // when a result last arrived, or a line was added to the empty queue
+	err      error        // why the pipeline ended early
 
-	more    chan struct{} // there is something to send, or no more comes
-	room    chan struct{} // there is room in the queue
+	more    chan struct{} // signals a new line or CloseSend
+	room    chan struct{} // signals free capacity in the queue
 	results chan PipelineResult
-	over    chan struct{} // closed with the end of the goroutine behind it
+	over    chan struct{} // closed when run has exited
 }
 
-// unanswered is a line without an answer.
+// pendingLine is a line that has no result yet.
 type unanswered struct {
 	text []byte
-	sum  uint32    // of the text without its line break
-	sent time.Time // first, to anybody; zero before that
-	id   []byte    // what its answer must have for an id, where it was sent plain; nil if nothing is known of that
-	own  bool      // whether the id is the caller's
+	sum  uint32    // checksum of text without its newline
+	sent time.Time // when the line was first sent; zero if it has not been
+	id   []byte    // the id that the result of a plain line must echo; nil if unknown
+	own  bool      // whether the caller supplied the id
 }
 
-// PipelineResult is the answer to one line.
+// PipelineResult is the result of one line.
 type PipelineResult struct {
-	// Text is the answer in JSON, without its line break. Its line is the number of the line among those given to Send, from 1.
+	// Text is the result as JSON, without a newline. Its "line" field is the position of the line among those passed to
+	// Send, starting at 1.
 	Text []byte
-	// Code is "ok", or why the line was refused.
+	// Code is "ok" or the reason why the line was rejected.
 	Code Code
 }
 
-// Decode reads the answer.
+// Decode parses Text.
 func (r *PipelineResult) Decode() (res wire.PipelineResult, err error) {
 	return res, json.Unmarshal(r.Text, &res)
 }
 
-// Pipeline begins one; nothing is sent before the first line. The end of ctx ends it. The lines of a Keyed Client have that key with the
-// number of the line behind it: whoever sends the same lines again under the same key, be it another program, does nothing twice.
+// Pipeline starts a pipeline that lasts until ctx is done. It connects when the first line is sent. On a Keyed client,
+// the idempotency key of each line is the client's key followed by the line number. Sending the same lines again with
+// the same key, even from another program, therefore applies none of them twice.
 func (c *Client) Pipeline(ctx context.Context) *Pipeline {
 	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keys: rand.Text(), first: 1, old: map[string]bool{},
 		more: make(chan struct{}, 1), room: make(chan struct{}, 1), results: make(chan PipelineResult, pipelineResults), over: make(chan struct{})}
@@ -118,8 +124,8 @@ func (c *Client) Pipeline(ctx context.Context) *Pipeline {
 	return p
 }
 
-// Send sends an op, or a transaction. It waits while too many lines are unanswered. An error means that the pipeline is over; Receive says
-// how far it came.
+// Send queues an op or a transaction. It blocks while too many lines await a result. An error means that the pipeline
+// has ended; Receive reports how far it got.
 func (p *Pipeline) Send(line wire.PipelineLine) error {
 	line.Op, line.Txn = sentOp(line.Op), sent(line.Txn)
 	text, err := json.Marshal(&line)
@@ -129,10 +135,10 @@ func (p *Pipeline) Send(line wire.PipelineLine) error {
 	return p.SendText(text)
 }
 
-// SendText is Send of a line in JSON, without a line break, of which the Pipeline keeps nothing. What is no such JSON is for the server
-// to refuse.
+// SendText is like Send for a line that is already encoded as JSON. The text must not contain a newline, and the
+// pipeline does not retain it. The server rejects invalid JSON in the line's result.
 func (p *Pipeline) SendText(text []byte) error {
-	text = bytes.TrimPrefix(text, []byte("\uFEFF")) // of an editor: no key would be put into such a line
+	text = bytes.TrimPrefix(text, []byte("\uFEFF")) // A byte-order mark would prevent inserting the key.
 	if len(bytes.TrimSpace(text)) == 0 || bytes.IndexByte(text, '\n') >= 0 {
 		return mistake(p.q, "a line is not empty, and has no line break in it")
 	}
@@ -167,7 +173,7 @@ func (p *Pipeline) SendText(text []byte) error {
 	}
 }
 
-// CloseSend says that no more lines come.
+// CloseSend declares that no more lines will be sent.
 func (p *Pipeline) CloseSend() {
 	p.mu.Lock()
 	p.closed = true
@@ -175,8 +181,9 @@ func (p *Pipeline) CloseSend() {
 	signal(p.more)
 }
 
-// Receive is the next answer, io.EOF when all lines are answered and no more come. Any other error is the end: no line behind the last
-// answer is known to be carried out; with OutcomeUnknown some may be, else none was.
+// Receive returns the next result. It returns io.EOF after CloseSend once every line has had its result. Any other
+// error ends the pipeline. If that error is OutcomeUnknown, some of the remaining lines may have been applied;
+// otherwise none of them was.
 func (p *Pipeline) Receive() (PipelineResult, error) {
 	if r, ok := <-p.results; ok {
 		return r, nil
@@ -190,10 +197,10 @@ func (p *Pipeline) Receive() (PipelineResult, error) {
 	return PipelineResult{}, io.EOF
 }
 
-// Ready is how many answers Receive gives without waiting.
+// Ready returns the number of results that Receive can return without blocking.
 func (p *Pipeline) Ready() int { return len(p.results) }
 
-// Close ends the pipeline, finished or not, and waits until nothing of it is left.
+// Close stops the pipeline, even if lines are pending, and waits for its goroutines to exit.
 func (p *Pipeline) Close() {
 	p.cancel()
 	<-p.over
@@ -206,7 +213,7 @@ func signal(c chan struct{}) {
 	}
 }
 
-// keyed is a line with a key and a line break: its own key, or one that no other line has.
+// keyed returns a copy of text with a trailing newline and, unless the line has its own, a unique idempotency key.
 func (p *Pipeline) keyed(text []byte) []byte {
 	line := make([]byte, 0, len(text)+len(p.keys)+48)
 	open := bytes.IndexByte(text, '{') + 1
@@ -219,11 +226,11 @@ func (p *Pipeline) keyed(text []byte) []byte {
 	return append(append(line, rest...), '\n')
 }
 
-// hasKey says whether a line names a key.
+// hasKey reports whether a line has its own idempotency key.
 func hasKey(text []byte) bool {
 	name := []byte(`"idempotency_key"`)
 	if !bytes.Contains(text, name) {
-		return false // and not as a value either, as it nearly always is
+		return false // This is the common case, so avoid parsing the line.
 	}
 	var own struct {
 		Key json.RawMessage `json:"idempotency_key"`
@@ -231,7 +238,7 @@ func hasKey(text []byte) bool {
 	return json.Unmarshal(text, &own) != nil || own.Key != nil
 }
 
-// run goes from member to member until all is answered.
+// run connects to one member after another until every line has a result or the pipeline fails.
 func (p *Pipeline) run() {
 	defer close(p.over)
 	defer close(p.results)
@@ -247,7 +254,7 @@ func (p *Pipeline) run() {
 			round, wait = 0, 0
 		}
 		if err == nil {
-			continue // the queue may be empty, or the member ended for a reason that passes
+			continue // Either the queue is empty or the lines can be resent at once.
 		}
 		var failed *Error
 		if errors.As(err, &failed) {
@@ -264,7 +271,7 @@ func (p *Pipeline) run() {
 	}
 }
 
-// awaitLine waits until there is something to send; false when it is over.
+// awaitLine waits until there is a line to send. It returns false if the pipeline has ended.
 func (p *Pipeline) awaitLine() bool {
 	for {
 		p.mu.Lock()
@@ -286,14 +293,14 @@ func (p *Pipeline) awaitLine() bool {
 	}
 }
 
-// progress is the number of the oldest line without an answer.
+// progress returns the number of the oldest line without a result.
 func (p *Pipeline) progress() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.first
 }
 
-// gaveUp says whether the pipeline ends with err, and makes it so.
+// failIfFatal ends the pipeline and returns true, unless err can be retried.
 func (p *Pipeline) gaveUp(err error) bool {
 	var failed *Error
 	p.mu.Lock()
@@ -307,7 +314,7 @@ func (p *Pipeline) gaveUp(err error) bool {
 	return true
 }
 
-// fail ends the pipeline. Where lines were sent whose outcome did not come, it is unknown.
+// fail ends the pipeline. The error is OutcomeUnknown if any pending line may have been applied.
 func (p *Pipeline) fail(cause error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

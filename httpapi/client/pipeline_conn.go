@@ -17,17 +17,17 @@ import (
 	"holt/httpapi/wire"
 )
 
-// errFrozen is a member that takes lines and does not answer.
+// errFrozen means that a member accepts lines but returns no results.
 var errFrozen = errors.New("it does not answer")
 
-// errHeldBack is a request whose answer does not begin: a proxy may be waiting for the end of the request.
+// errHeldBack means that the response has not started, perhaps because a proxy is waiting for the end of the request.
 var errHeldBack = errors.New("something in between holds the lines back")
 
-// errForgotten is a line that was sent so long ago that the members may have forgotten what became of it.
+// errForgotten means that a line was first sent so long ago that the members may have forgotten its outcome.
 var errForgotten = errors.New("the line was sent too long ago to be sent again")
 
-// connect is one connection, from the first line without an answer on. nil means that the member has answered all it was sent, or
-// ended for a reason that passes.
+// connect runs one connection, starting at the first line without a result. It returns nil if every line that it sent
+// has a result, or if the remaining lines can be resent at once.
 func (p *Pipeline) connect() error {
 	c := p.c
 	if c.as != nil && c.as.over != nil {
@@ -43,21 +43,21 @@ func (p *Pipeline) connect() error {
 	p.sent, p.older, p.lines, p.plain = 0, p.doubtful, 0, p.old[endpoint]
 	p.q.identity = c.credentials.next(p.q.identity, p.older > 0)
 	p.mu.Unlock()
-	defer p.clearDoubt() // behind the last line sent
+	defer p.clearDoubt() // runs after the sender has stopped
 	var hands sync.WaitGroup
 	defer hands.Wait()
 	defer cut(nil)
 	body, end := p.body(ctx, &hands, cut)
 	defer end()
-	heard := make(chan struct{}) // closed when the answer begins
-	streamed := !p.whole         // the answer may change it, for the next request
+	heard := make(chan struct{}) // closed when the response starts
+	streamed := !p.whole         // The response may change the mode for the next request.
 	hands.Go(func() { p.watch(ctx, heard, cut, streamed) })
 
 	err := p.ask(ctx, endpoint, body, heard)
 	cause := context.Cause(ctx)
 	if errors.Is(cause, errHeldBack) && p.ctx.Err() == nil {
 		p.whole = true
-		c.endpoints.demote(endpoint) // it may be the member that hangs
+		c.endpoints.demote(endpoint) // The member itself may be frozen.
 		return nil
 	}
 	if err != nil && errors.Is(cause, errFrozen) {
@@ -75,7 +75,8 @@ func (p *Pipeline) connect() error {
 	return err
 }
 
-// body is what is sent: lines as they come or, where that does not work, those that there are. end ends it.
+// body returns the request body and a function that ends it. The body streams lines as they are queued or, in buffered
+// mode, holds the lines that are queued now.
 func (p *Pipeline) body(ctx context.Context, hands *sync.WaitGroup, cut context.CancelCauseFunc) (body io.Reader, end func()) {
 	if p.whole {
 		block, forgotten := p.block(nil, pipelineWhole)
@@ -85,7 +86,7 @@ func (p *Pipeline) body(ctx context.Context, hands *sync.WaitGroup, cut context.
 		return bytes.NewReader(block), func() {}
 	}
 	in, out := io.Pipe()
-	// A Transport waits for a body that it is reading, also when its request is cancelled.
+	// A Transport waits for a pending Read of the body even after the request is canceled.
 	stop := context.AfterFunc(ctx, func() { in.CloseWithError(io.ErrClosedPipe) })
 	hands.Go(func() { p.send(ctx, out, cut) })
 	return in, func() {
@@ -95,7 +96,7 @@ func (p *Pipeline) body(ctx context.Context, hands *sync.WaitGroup, cut context.
 	}
 }
 
-// ask sends the request to an endpoint and takes the answers.
+// roundTrip sends the request to an endpoint and processes the results.
 func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, heard chan<- struct{}) error {
 	c := p.c
 	req, err := http.NewRequestWithContext(ctx, p.q.method, endpoint+p.q.target(), body)
@@ -123,7 +124,7 @@ func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, hea
 	if res.StatusCode != http.StatusOK {
 		said, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
 		failed := refused(p.q, endpoint, res, said)
-		p.none = failed.Intermediary == "" && !failed.maybeDone() // it may have passed on some lines
+		p.none = failed.Intermediary == "" && !failed.maybeDone() // A proxy may have forwarded some lines.
 		p.mu.Lock()
 		pinned := p.older > 0 || !p.none
 		p.mu.Unlock()
@@ -131,10 +132,10 @@ func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, hea
 		case c.credentials.replaced(failed, p.q.identity, pinned):
 			return nil
 		case failed.Code() == BadArguments && !p.old[endpoint]:
-			p.old[endpoint] = true // or it says again what is wrong
+			p.old[endpoint] = true // If the format was not the problem, the member will repeat the error.
 			return nil
 		case failed.Code() == TooLarge && !p.whole && !p.c.keyless:
-			p.whole = true // of something in between, which may take less at once
+			p.whole = true // A proxy rejected the stream, but may accept smaller requests.
 			return nil
 		}
 		if !p.c.keyless {
@@ -148,8 +149,8 @@ func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, hea
 	return p.receive(endpoint, res.Body)
 }
 
-// clearDoubt is behind a connection: of the lines that were sent over it and have no answer, all are in doubt, or none is. Those that were
-// sent over one before it are in any case.
+// clearDoubt runs after a connection has ended. If the member certainly applied none of the pending lines, it marks
+// those that were first sent on this connection as unsent. Lines sent on earlier connections stay in doubt.
 func (p *Pipeline) clearDoubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -162,14 +163,14 @@ func (p *Pipeline) clearDoubt() {
 	p.doubtful = p.older
 }
 
-// elsewhere is a connection that broke: with keys, the lines can be sent again wherever they were.
+// retryableError returns the error for a broken connection. Lines with keys can be resent to any member.
 func (p *Pipeline) elsewhere(endpoint string, cause error) *Error {
 	e := broken(p.q, endpoint, !isDial(cause), cause)
 	e.elsewhere = true
 	return e
 }
 
-// send writes the lines of the queue that are not sent yet, as they come, and closes out behind the last.
+// send writes queued lines to out as they arrive, and closes out after the last one.
 func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.CancelCauseFunc) {
 	var block []byte
 	for {
@@ -184,7 +185,7 @@ func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.Can
 			return
 		case len(block) > 0:
 			if _, err := out.Write(block); err != nil {
-				return // whoever reads the answers knows why
+				return // The goroutine that reads the results reports the error.
 			}
 			if cap(block) > 4*pipelineBlock {
 				block = nil
@@ -202,7 +203,7 @@ func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.Can
 	}
 }
 
-// block adds lines to b that are to be sent next, of about size bytes; forgotten is one that must not be any more.
+// block appends about size bytes of unsent lines to b. forgotten reports that the next line is too old to be resent.
 func (p *Pipeline) block(b []byte, size int) (lines []byte, forgotten bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -222,9 +223,10 @@ func (p *Pipeline) block(b []byte, size int) (lines []byte, forgotten bool) {
 	return b, false
 }
 
-// watch cuts the connection off when there are lines to answer and no answer comes.
+// abortIfStalled aborts the connection if lines are pending and no result arrives.
 func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context.CancelCauseFunc, streamed bool) {
-	// Longer than a member waits for a leader (10 s, of our 15): cut off before that, "not done" would be unknown.
+	// This exceeds the 10 s for which a member waits for a leader, given the default timeout of 15 s. Giving up sooner
+	// would turn the member's definite rejection into an unknown outcome.
 	patience, began := p.c.timeout*3/4, time.Now()
 	tick := time.NewTicker(max(patience/8, time.Millisecond))
 	defer tick.Stop()
@@ -244,7 +246,7 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 		select {
 		case <-heard:
 		default:
-			// A member begins its answer at once, also without a leader.
+			// A member starts its response immediately, even without a leader.
 			if streamed && !p.c.keyless && time.Since(began) > p.c.timeout/4 {
 				cut(errHeldBack)
 				return
@@ -253,7 +255,7 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 	}
 }
 
-// receive takes the answers until they end.
+// receive processes results until the response ends.
 func (p *Pipeline) receive(endpoint string, body io.Reader) error {
 	in := bufio.NewReaderSize(body, answerBuffer)
 	base := p.progress() - 1
@@ -291,7 +293,7 @@ func (p *Pipeline) receive(endpoint string, body io.Reader) error {
 	}
 }
 
-// readAnswer is the next line, of which half is none.
+// readResult returns the next line. A truncated line is an error.
 func readAnswer(in *bufio.Reader) ([]byte, error) {
 	text, err := in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
@@ -310,7 +312,8 @@ func readAnswer(in *bufio.Reader) ([]byte, error) {
 	return bytes.TrimSuffix(text, []byte("\n")), err
 }
 
-// field is what follows name, up to the end of a word. Names cannot be found within strings, whose quotes are escaped.
+// field returns the value that follows name, up to the next quote, comma or brace. The name cannot match inside a JSON
+// string, because quotes are escaped there.
 func field(text []byte, name string) string {
 	_, rest, _ := bytes.Cut(text, []byte(name))
 	end := bytes.IndexAny(rest, `",}`)
@@ -320,14 +323,14 @@ func field(text []byte, name string) string {
 	return string(rest[:end])
 }
 
-// undecided says whether a line with this answer has none yet: asked again, there or elsewhere, it will.
+// undecided reports whether a line with this result code must be resent to get its final result.
 func (p *Pipeline) undecided(code Code) bool {
 	switch code {
 	case OutcomeUnknown, Internal:
 		return !p.c.keyless
 	case NoLeader, Behind, Throttled, ShuttingDown:
 		return true
-	case DiskFull: // which is said of what would be done now: it may have been done before
+	case DiskFull: // This applies to the current attempt only; an earlier one may have been applied.
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return p.older > 0
@@ -335,7 +338,7 @@ func (p *Pipeline) undecided(code Code) bool {
 	return false
 }
 
-// deliver hands on the answer to the oldest line, and forgets the line.
+// deliver removes the oldest line from the queue and passes its result to Receive.
 func (p *Pipeline) deliver(r PipelineResult) bool {
 	p.mu.Lock()
 	if len(p.queue) == 0 || p.sent == 0 {
@@ -359,7 +362,7 @@ func (p *Pipeline) deliver(r PipelineResult) bool {
 	select {
 	case p.results <- r:
 		p.mu.Lock()
-		p.last = time.Now() // the wait was not the member's
+		p.last = time.Now() // Waiting for the caller is not the member's fault.
 		p.mu.Unlock()
 		return true
 	case <-p.ctx.Done():
@@ -367,29 +370,30 @@ func (p *Pipeline) deliver(r PipelineResult) bool {
 	}
 }
 
-// ended is the end of the answers, which is right if all lines have theirs.
+// handleEOF handles the end of the response, which is an error if a line has no result.
 func (p *Pipeline) ended(endpoint string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.sent == 0 && (p.whole || p.closed && len(p.queue) == 0) {
 		return nil
 	}
-	p.whole = true // a member says why it goes no further: something else cut the request off
+	p.whole = true // A member always says why it stops, so a proxy must have cut the request off.
 	e := broken(p.q, endpoint, true, io.ErrUnexpectedEOF)
 	e.elsewhere = true
 	return e
 }
 
-// stopped is a member that went no further: text is its last line, or the answer to a line it could not carry out.
+// handleStop handles a member that stopped processing lines. text is its closing line, or the result of a line that it
+// could not apply.
 func (p *Pipeline) stopped(endpoint string, text []byte) error {
 	var why wire.PipelineEnd
 	if err := json.Unmarshal(text, &why); err != nil {
 		return unexpected(p.q, endpoint, nil, err)
 	}
 	e := &Error{Op: p.q.op(), Endpoint: endpoint, Problem: wire.Problem{Code: why.Code, Status: why.Status, Detail: why.Detail}}
-	e.elsewhere = p.undecided(Code(why.Code)) || why.Code == wire.BadArguments // it waited too long for a line
+	e.elsewhere = p.undecided(Code(why.Code)) || why.Code == wire.BadArguments // BadArguments: the member timed out waiting for a line.
 	p.none = why.Ended
-	if why.Reason == wire.Cut { // what follows is no better elsewhere, and the member counts from the first line of the connection
+	if why.Reason == wire.Cut { // Any member would stop here. Its message counts lines per connection, so replace it.
 		e.elsewhere, e.Problem.Reason = false, why.Reason
 		e.Problem.Detail = fmt.Sprintf("line %d ends in the middle of a JSON value, so nothing behind it was carried out: write each op or transaction on one line, as jq -c . does",
 			p.progress()-1)

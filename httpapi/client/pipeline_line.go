@@ -8,14 +8,14 @@ import (
 	"unicode/utf8"
 )
 
-// pipelineWhole is how many bytes are sent together in a request that is sent whole: members read as much before they answer, and proxies
-// take it.
+// bufferedRequestSize is the size in bytes of a request in buffered mode. Members read that much before they respond,
+// and common proxies accept it.
 const pipelineWhole = 512 << 10
 
-// castagnoli is the polynomial of CRC-32C.
+// castagnoli is the CRC-32C table.
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// append adds the line to b, as the one of that number on its connection.
+// append appends the line to b, with its number on the current connection and its checksum unless plain is set.
 func (l *unanswered) append(b []byte, number uint64, plain bool) []byte {
 	l.id, l.own = nil, false
 	if plain {
@@ -29,15 +29,16 @@ func (l *unanswered) append(b []byte, number uint64, plain bool) []byte {
 	return append(append(b, ' '), l.text...)
 }
 
-// appendPlain is for members that do not know numbers and sums. What they have is that an id comes back: a line without one is given its
-// number, as the last of its fields, so that a line made of two halves has the id of the second.
+// appendPlain appends the line for members that do not support line numbers and checksums. Those members echo a line's
+// id, so a line without an id gets its number as one. The id is the last field, so that a line spliced together from
+// two halves has the id of the second.
 func (l *unanswered) appendPlain(b []byte, number uint64) []byte {
 	if bytes.Contains(l.text, []byte(`"id"`)) {
 		var line struct {
 			ID json.RawMessage `json:"id"`
 		}
 		if json.Unmarshal(l.text, &line) != nil {
-			return append(b, l.text...) // it is for the member to refuse
+			return append(b, l.text...) // The member will reject it.
 		}
 		if line.ID != nil {
 			l.id, l.own = line.ID, true
@@ -52,15 +53,15 @@ func (l *unanswered) appendPlain(b []byte, number uint64) []byte {
 	return append(append(append(append(b, open...), `,"id":`...), l.id...), '}', '\n')
 }
 
-// comesBack says whether a member answers with that id; of some it says only that they are none.
+// isEchoedID reports whether a member echoes the id. It rejects other values as invalid ids.
 func comesBack(id []byte) bool {
 	const longest = 128
 	return len(id) <= longest && !bytes.ContainsAny(id[:1], "{[n") && !bytes.Contains(id, []byte(`\u`)) && utf8.Valid(id)
 }
 
-// belongs says whether an answer, of which rest is what follows the number, is that of the oldest line, and gives it without an id that
-// the line did not have from its caller. The answer is without id where the member could not read the line's: then it must have been as
-// unreadable when it was sent.
+// matchResult reports whether a result belongs to the oldest pending line. rest is the text of the result after its
+// line number. It is returned without the id if the client added that id. A result has no id if the member could not
+// parse the line's id, which is plausible only if the line was already malformed when it was sent.
 func (p *Pipeline) belongs(rest []byte, code Code) ([]byte, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

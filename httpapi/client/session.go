@@ -15,57 +15,60 @@ import (
 const (
 	sessionsPrefix = "/v1/sessions"
 
-	// A renewal that is not acknowledged within this part of the session's timeout is sent to another member.
+	// A renewal moves to another member if it is not acknowledged within the session timeout divided by renewalDivisor.
 	renewalPart = 4
-	// shortPause is the least time between two renewals of a session, whatever the server says.
+	// minRenewalInterval is the minimum time between two renewals, regardless of what the server suggests.
 	shortPause = 20 * time.Millisecond
 )
 
-// SessionID is what it takes to be a session: whoever has it is it. It prints as a word that says nothing, so that it
-// gets into no log; string(id) is the id itself.
+// SessionID is the secret token of a session: anyone who has it can act as the session. It prints as a placeholder, so
+// that it does not leak into logs. Use string(id) to get the token itself.
 type SessionID string
 
-// String does not give the id away.
+// String returns a placeholder instead of the secret ID.
 func (SessionID) String() string { return "(a session's id)" }
 
-// GoString does not give the id away.
+// GoString returns a placeholder instead of the secret ID.
 func (id SessionID) GoString() string { return id.String() }
 
-// LogValue does not give the id away.
+// LogValue returns a placeholder instead of the secret ID.
 func (id SessionID) LogValue() slog.Value { return slog.StringValue(id.String()) }
 
-// Session is a lease: the server keeps what belongs to it, ephemeral znodes and watches, for as long as it is renewed.
-// It renews itself until Close or Leave. A renewal counts from the moment it was sent, and only when it was
-// acknowledged; when none was for Timeout, by this process's monotonic clock, the session is lost here, for good, even
-// if the servers have not ended it yet: whoever acts for the session must stop before the servers give its znodes away.
+// Session is a lease. The servers keep its ephemeral znodes, locks and watches for as long as it is renewed, and it
+// renews itself until Close or Leave is called.
+//
+// A renewal counts only once it is acknowledged, and then from the moment it was sent. If no renewal is acknowledged
+// for Timeout, measured by this process's clock, the session is permanently lost, even if the servers have not expired
+// it yet. This lets a program stop acting for the session before the servers release its znodes.
 type Session struct {
 	ID      SessionID
-	Owner   string        // its public name, as in the stat of its ephemerals
-	Timeout time.Duration // as the server granted it
+	Owner   string        // the session's public name, which appears in the stat of its ephemeral znodes
+	Timeout time.Duration // the timeout that the server granted
 
-	base  *Client // without the session
-	own   *Client // with it
+	base  *Client // sends requests that do not belong to the session
+	own   *Client // sends requests that belong to the session
 	stop  context.CancelFunc
-	ended chan struct{} // closed when nothing renews it any more
-	lost  chan struct{} // closed when it is lost
-	alarm *time.Timer   // looks when until is over, also while a request hangs
+	ended chan struct{} // closed when the renewal goroutine has exited
+	lost  chan struct{} // closed when the session is lost
+	alarm *time.Timer   // checks for expiry at the deadline, even while a renewal hangs
 
 	mu    sync.Mutex // guards the fields below
-	until time.Time  // it is certainly alive before this
-	err   error      // why it is over; nil while it is not
-	last  error      // how the last renewal failed; nil when it did not
+	until time.Time  // the session is certainly alive before this time
+	err   error      // why the session has ended; nil while it is alive
+	last  error      // the error of the latest renewal; nil if it succeeded
 }
 
-// OpenSession opens a session and begins to renew it. timeout is what is asked for, which the server fits into its limits; 0 leaves
-// it to the server. ctx bounds the opening alone. A session that was opened without this call hearing of it ends by
-// itself. Of a Keyed Client, whose key is then no less a secret than the session's id, it gives the session that was opened
-// with that key before; SessionExpired if it is over.
+// OpenSession opens a session and starts renewing it. The server clamps timeout to its limits, and 0 selects the
+// server's default. ctx bounds only the opening. If the response is lost, the session expires by itself.
+//
+// On a Keyed client, OpenSession returns the session that was previously opened with that key, or SessionExpired if
+// that session has ended. The key must therefore be kept as secret as the session's ID.
 func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Session, error) {
 	return c.OpenNamedSession(ctx, "", timeout)
 }
 
-// OpenNamedSession is OpenSession with a name, such as "billing-7", by which people know it in lists of sessions and
-// in the queues of locks. It need not be unique; "" is none.
+// OpenNamedSession is like OpenSession, but gives the session a name such as "billing-7", which appears in session
+// listings and lock queues. The name need not be unique and may be empty.
 func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time.Duration) (*Session, error) {
 	q := &call{method: http.MethodPost, prefix: sessionsPrefix, query: url.Values{}, write: true, secret: true, limit: MaxJSONAnswer}
 	if timeout != 0 {
@@ -88,7 +91,7 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 	if s.ID == "" || s.Timeout <= 0 {
 		return nil, unexpected(q, a.endpoint, a.header, errors.New("a session without an id or a timeout"))
 	}
-	if a.replayed { // it was opened some time ago, so only a renewal says until when it is alive
+	if a.replayed { // The session was opened earlier, so only a renewal can establish its deadline.
 		if a, err = base.do(ctx, keepaliveCall(s.ID)); err != nil {
 			return nil, err
 		}
@@ -101,16 +104,17 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 	return s, nil
 }
 
-// Client gives a Client whose requests belong to the session: what they write is done only while it is alive. Once the
-// session is over they fail with SessionExpired and are not sent.
+// Client returns a Client whose requests belong to the session. Its writes are applied only while the session is alive.
+// After the session has ended, its calls fail with SessionExpired without being sent.
 func (s *Session) Client() *Client { return s.own }
 
-// Lost is closed when the session is over without having been closed: the servers said so, or nobody could say that it
-// is not.
+// Lost returns a channel that is closed when the session ends without having been closed: either the servers reported
+// its expiry, or no renewal was acknowledged in time.
 func (s *Session) Lost() <-chan struct{} { return s.lost }
 
-// Err is nil while the session is certainly alive. Afterwards it is a SessionExpired that says why, for ever. It looks at
-// the clock itself, so it is right also before Lost could be closed, as in a process that was stopped for a while.
+// Err returns nil while the session is certainly alive. After that it always returns a SessionExpired error with the
+// reason. Err checks the clock itself, so it is accurate even before the Lost channel is closed, for example right
+// after the process was suspended.
 func (s *Session) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -120,7 +124,7 @@ func (s *Session) Err() error {
 	return s.err
 }
 
-// Left is for how long the session is certainly alive if no further renewal is acknowledged; 0 when it is over.
+// Left returns how long the session is certain to stay alive without another renewal, or 0 if it has ended.
 func (s *Session) Left() time.Duration {
 	if s.Err() != nil {
 		return 0
@@ -130,23 +134,23 @@ func (s *Session) Left() time.Duration {
 	return max(0, s.leftLocked())
 }
 
-// leftLocked is how long it is to until by the monotonic clock, or by the wall clock if that is less: the first stands
-// still while the machine sleeps, and the servers' clocks do not. A wall clock that is put forward loses sessions; the
-// other mistake would be two holders of one lock. s.mu is held.
+// leftLocked returns the time until the deadline by the monotonic clock or the wall clock, whichever is shorter. The
+// monotonic clock stops while the machine sleeps, but the servers' clocks do not. Setting the wall clock forward can
+// therefore lose a session, which is safer than allowing two holders of one lock. The caller must hold s.mu.
 func (s *Session) leftLocked() time.Duration {
 	return min(time.Until(s.until), s.until.Round(0).Sub(time.Now().Round(0)))
 }
 
-// Close ends the session: its ephemerals and watches go in one transaction. SessionExpired says that they had gone
-// before, other than by a Close. After any other error the session ends by itself when its timeout is over; Close may be
-// called again.
+// Close ends the session and deletes its ephemeral znodes and watches in one transaction. It returns SessionExpired if
+// the session had already ended for a reason other than being closed. After any other error, call Close again or let
+// the session expire.
 func (s *Session) Close(ctx context.Context) error {
 	s.Leave()
 	return s.base.CloseSession(ctx, s.ID)
 }
 
-// Leave stops renewing the session without closing it: it is left to whoever else has its id, or to end by itself. The
-// Session is of no use any more.
+// Leave stops renewing the session without closing it. The session expires unless another holder of its ID renews it.
+// The Session cannot be used afterwards.
 func (s *Session) Leave() {
 	s.stop()
 	<-s.ended
@@ -158,7 +162,7 @@ func (s *Session) Leave() {
 	}
 }
 
-// keep renews the session, the first time after wait, until it is over or ctx ends.
+// renewLoop renews the session, for the first time after wait, until the session ends or ctx is done.
 func (s *Session) keep(ctx context.Context, wait time.Duration) {
 	defer close(s.ended)
 	for {
@@ -176,7 +180,7 @@ func (s *Session) keep(ctx context.Context, wait time.Duration) {
 	}
 }
 
-// renew sends a renewal and gives the time to wait before the next.
+// renew sends one renewal and returns the time to wait before the next.
 func (s *Session) renew(ctx context.Context) time.Duration {
 	left := s.Left()
 	ctx, cancel := context.WithTimeout(ctx, left)
@@ -208,7 +212,7 @@ func (s *Session) renew(ctx context.Context) time.Duration {
 	return max(shortPause, s.Timeout/20)
 }
 
-// lose ends the session; s.mu is held. The first reason stays.
+// lose marks the session as lost, keeping the first reason. The caller must hold s.mu.
 func (s *Session) lose(err error) {
 	if s.err == nil {
 		s.err = err
@@ -216,7 +220,7 @@ func (s *Session) lose(err error) {
 	}
 }
 
-// over is the error of a session that is over here.
+// over returns the error for a session that the client considers ended.
 func over(detail string, cause error) *Error {
 	e := &Error{Op: "session", Cause: cause}
 	e.Problem = wire.Problem{Code: wire.SessionExpired, Title: "Session expired", Detail: detail}

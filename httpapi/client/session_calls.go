@@ -13,13 +13,13 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Renewal is what became of a session that was to be renewed.
+// Renewal is the result of renewing one session.
 type Renewal struct {
 	ID        SessionID
 	Timeout   time.Duration
-	ExpiresIn time.Duration // from when it was asked for
-	Next      time.Duration // when to renew it again
-	Err       error         // SessionExpired where it is over; nil where it is renewed
+	ExpiresIn time.Duration // measured from the time of the request
+	Next      time.Duration // when the next renewal is due
+	Err       error         // nil if the session was renewed, SessionExpired if it has ended
 }
 
 func keepaliveCall(id SessionID) *call {
@@ -27,8 +27,8 @@ func keepaliveCall(id SessionID) *call {
 		write: true, again: true, anyAge: true, limit: MaxJSONAnswer}
 }
 
-// Keepalive renews sessions, whoever opened them. What became of each is in the same order as the ids; an error of the
-// whole call says that nothing is known to be renewed.
+// Keepalive renews the given sessions, which any client may have opened. The results are in the same order as ids. If
+// the call itself fails, no session is known to have been renewed.
 func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, error) {
 	body, err := json.Marshal(ids)
 	if err != nil {
@@ -57,13 +57,14 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 	return out, nil
 }
 
-// Session looks at a session, by its owner (its public name) or its id, without renewing it. SessionExpired if it is
-// over.
+// Session returns information about a session without renewing it. The session is identified by its owner (its public
+// name) or its ID. It returns SessionExpired if the session has ended.
 func (c *Client) Session(ctx context.Context, ownerOrID string) (*wire.Session, error) {
 	return ask[wire.Session](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, id: ownerOrID, limit: MaxJSONAnswer})
 }
 
-// Sessions yields all sessions, by owner, page after page; it ends after the last or the first error.
+// Sessions iterates over all sessions in order of owner, reading them page by page. It stops after the last session or
+// the first error.
 func (c *Client) Sessions(ctx context.Context) iter.Seq2[wire.SessionRow, error] {
 	return func(yield func(wire.SessionRow, error) bool) {
 		v := url.Values{"limit": {strconv.Itoa(DefaultPage)}}
@@ -86,26 +87,26 @@ func (c *Client) Sessions(ctx context.Context) iter.Seq2[wire.SessionRow, error]
 	}
 }
 
-// CloseSession ends a session by its id, as Session.Close does.
+// CloseSession closes the session with the given ID, like Session.Close.
 func (c *Client) CloseSession(ctx context.Context, id SessionID) error {
 	err := c.endSession(ctx, string(id))
 	if endedBy(err, "closed") {
-		return nil // it may have been this very call, whose first answer was lost
+		return nil // An earlier attempt, whose response was lost, may have closed it.
 	}
 	return err
 }
 
-// KillSession ends somebody else's session by its owner, its public name. SessionExpired if it was over already, other
-// than by a kill.
+// KillSession ends another client's session, identified by its owner (its public name). It returns SessionExpired if
+// the session had already ended for a reason other than being killed.
 func (c *Client) KillSession(ctx context.Context, owner string) error {
 	err := c.endSession(ctx, owner)
 	if endedBy(err, "killed") {
-		return nil // it may have been this very call, whose first answer was lost
+		return nil // An earlier attempt, whose response was lost, may have killed it.
 	}
 	return err
 }
 
-// endedBy says whether err is that the session is over for a reason.
+// endedBy reports whether err says that the session ended for the given reason.
 func endedBy(err error, reason string) bool {
 	var e *Error
 	return errors.As(err, &e) && e.Code() == SessionExpired && e.Problem.Reason == reason

@@ -13,34 +13,38 @@ import (
 	"holt/httpapi/wire"
 )
 
-// WatchMode is which changes a watch of a session is about, and whether it stays. The first three fire once.
+// WatchMode specifies which changes trigger a session watch and whether the watch persists. WatchData, WatchExists and
+// WatchChildren fire once.
 type WatchMode string
 
 const (
-	// WatchData is about the data of a znode that exists, and its end.
+	// WatchData fires when an existing znode's data changes or the znode is deleted.
 	WatchData WatchMode = "data"
-	// WatchExists is about that and its beginning.
+	// WatchExists fires when a znode is created, its data changes, or it is deleted.
 	WatchExists WatchMode = "exists"
-	// WatchChildren is about the list of children of a znode that exists, and its own end.
+	// WatchChildren fires when an existing znode's list of children changes or the znode is deleted.
 	WatchChildren WatchMode = "children"
-	// WatchPersistent is about all of these, until it is removed.
+	// WatchPersistent fires on all of the above changes until it is removed.
 	WatchPersistent WatchMode = "persistent"
-	// WatchPersistentRecursive is about the znode and all below, but no list of children, until it is removed.
+	// WatchPersistentRecursive fires when a znode in the subtree is created, changed or deleted, until the watch is
+	// removed. It reports no NodeChildrenChanged events.
 	WatchPersistentRecursive WatchMode = "persistent_recursive"
 )
 
-// Watched is what was read in the moment a watch was set: between the two nothing happened.
+// Watched is the state of a znode, read atomically with setting a watch on it.
 type Watched struct {
 	Zxid     uint64
 	Exists   bool
-	Stat     wire.Stat // of a znode that exists
-	Data     []byte    // of WatchData
-	Children []string  // of WatchChildren
+	Stat     wire.Stat // set if the znode exists
+	Data     []byte    // set for WatchData
+	Children []string  // set for WatchChildren
 }
 
-// SetWatch sets a watch of the session and reads what it is about. It fires on Events. WatchData and WatchChildren of a
-// znode that does not exist are NoNode, and set nothing. Sent again, as a lost answer has it, the request may find that the
-// watch fired in between: Events then tells a change of before the Watched.Zxid, and the watch is set anew.
+// SetWatch sets a session watch and returns the watched state. Events delivers the notifications. For a znode that does
+// not exist, WatchData and WatchChildren return NoNode and set no watch.
+//
+// If a response is lost and the request is retried, the watch may fire between the attempts. Events then reports a
+// change that precedes Watched.Zxid, and the watch is set again.
 func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*Watched, error) {
 	body, err := json.Marshal(wire.Watch{Path: path, Mode: string(mode)})
 	if err != nil {
@@ -67,8 +71,8 @@ func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*W
 	return w, nil
 }
 
-// RemoveWatch takes a watch away; mode "" stands for all of the path. NoWatch if there is none, and this call cannot have
-// been what removed it.
+// RemoveWatch removes a watch. An empty mode removes all watches on the path. It returns NoWatch if there is no such
+// watch, unless an earlier attempt of this call may have removed it.
 func (s *Session) RemoveWatch(ctx context.Context, path string, mode WatchMode) error {
 	q := s.watches(http.MethodDelete)
 	q.write, q.again, q.query = true, true, url.Values{"path": {path}}
@@ -78,12 +82,12 @@ func (s *Session) RemoveWatch(ctx context.Context, path string, mode WatchMode) 
 	_, err := s.own.do(ctx, q)
 	var e *Error
 	if errors.As(err, &e) && e.Code() == NoWatch && e.doubted {
-		return nil // it may have been this very call, whose first answer was lost
+		return nil // An earlier attempt, whose response was lost, may have removed it.
 	}
 	return err
 }
 
-// Watches lists the watches that the session has.
+// Watches lists the session's watches.
 func (s *Session) Watches(ctx context.Context) ([]wire.Watch, error) {
 	in, err := ask[wire.Watches](ctx, s.own, s.watches(http.MethodGet))
 	if err != nil {
@@ -96,12 +100,14 @@ func (s *Session) watches(method string) *call {
 	return &call{method: method, prefix: sessionsPrefix, id: string(s.ID), under: "/watches", limit: MaxJSONAnswer}
 }
 
-// Events tells what the watches of the session fired, as Watch tells changes, and at last that the session Ended: then
-// the loop is over without an error. What a Reset tells is which watches fired that fire once: they are not set any more. since is the zxid after which all is told; 0 is the session's beginning. If it is
-// over already, the error is SessionExpired.
+// Events yields the notifications of the session's watches after the zxid since, in the same way as Watch. A since of 0
+// means the start of the session. A Reset message lists the one-time watches that have fired and are no longer set.
+//
+// When the session ends, Events yields an Ended message and stops without an error. If the session has already ended,
+// it yields SessionExpired.
 func (s *Session) Events(ctx context.Context, since uint64) iter.Seq2[Message, error] {
 	if since == 0 {
-		since, _ = strconv.ParseUint(strings.TrimPrefix(s.Owner, "s"), 10, 64) // the owner is named after it
+		since, _ = strconv.ParseUint(strings.TrimPrefix(s.Owner, "s"), 10, 64) // The owner is named after the zxid that opened the session.
 	}
 	return func(yield func(Message, error) bool) {
 		q := &call{method: http.MethodGet, prefix: sessionsPrefix, id: string(s.ID), under: "/events", stream: true,

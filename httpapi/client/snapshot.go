@@ -15,18 +15,19 @@ import (
 
 const (
 	snapshotPath = "/v1/snapshot"
-	// continueTimeout is how long a member is given to refuse a backup before it is sent.
+	// continueTimeout is how long the client waits for a member to reject a restore before it sends the backup.
 	continueTimeout = 2 * time.Second
 )
 
-// Snapshot writes a backup of the whole state to w and gives its length in bytes. The timeout bounds only the wait for
-// its beginning. After an error what was written is not a backup; it is not tried again, as w cannot be wound back.
+// Snapshot writes a backup of the whole state to w and returns its size in bytes. The client's timeout bounds only the
+// wait for the start of the transfer. After an error, the data written to w is not a valid backup. An interrupted
+// transfer is not retried, because w cannot be rewound.
 func (c *Client) Snapshot(ctx context.Context, w io.Writer) (int64, error) {
 	_, n, err := c.Backup(ctx, w)
 	return n, err
 }
 
-// Backup is Snapshot, and gives the zxid of the state.
+// Backup is like Snapshot, but also returns the zxid of the state.
 func (c *Client) Backup(ctx context.Context, w io.Writer) (zxid uint64, n int64, err error) {
 	q := &call{method: http.MethodGet, prefix: snapshotPath, stream: true}
 	a, err := c.do(ctx, q)
@@ -45,7 +46,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) (zxid uint64, n int64,
 	return a.zxid, n, nil
 }
 
-// sink remembers whether it was the writer that failed.
+// errorRecorder records write errors, to distinguish them from read errors in io.Copy.
 type sink struct {
 	w   io.Writer
 	err error
@@ -56,9 +57,9 @@ func (s *sink) Write(p []byte) (n int, err error) {
 	return n, s.err
 }
 
-// Restore puts a backup in the place of the whole cluster's state; unless replace is true only where there are no znodes. It is
-// sent to the first member that takes it, once, and bounded by ctx alone. An OutcomeUnknown may be done yet; after every other
-// error nothing was done.
+// Restore replaces the state of the whole cluster with a backup. Unless replace is true, the cluster must have no
+// znodes. The backup is sent once, to the first member that accepts it, and only ctx limits the time. After
+// OutcomeUnknown the restore may have been applied or may still be; after any other error nothing was changed.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*wire.Restored, error) {
 	q := &call{method: http.MethodPut, prefix: snapshotPath, write: true, limit: MaxJSONAnswer, query: url.Values{}}
 	if replace {
@@ -93,13 +94,13 @@ func (c *Client) restoreAt(ctx context.Context, q *call, endpoint string, body *
 		return nil, broken(q, endpoint, false, err)
 	}
 	req.Header.Set("Content-Type", "application/octet-stream")
-	req.Header.Set("Expect", "100-continue") // a refusal may come before the body
+	req.Header.Set("Expect", "100-continue") // lets the member reject the request before the upload
 	if z := c.seen.Load(); z > 0 {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
 	}
 	res, err := q.identity.http.Do(req)
 	if err != nil {
-		return nil, broken(q, endpoint, body.sent(), withoutURL(err)) // a member does nothing before it has all
+		return nil, broken(q, endpoint, body.sent(), withoutURL(err)) // A member applies only a complete backup.
 	}
 	defer res.Body.Close()
 	a := &answer{endpoint: endpoint, status: res.StatusCode, header: res.Header}
@@ -119,20 +120,20 @@ func (c *Client) restoreAt(ctx context.Context, q *call, endpoint string, body *
 	return done, nil
 }
 
-// backupBody is a backup on its way through the transport, which reads on a goroutine of its own.
+// backupBody tracks how much of a backup the transport has read on its own goroutine.
 type backupBody struct {
 	r io.Reader
 
-	mu    sync.Mutex // guards what follows; not held while reading
+	mu    sync.Mutex // guards the fields below; not held while reading
 	began bool
-	end   error // of r
+	end   error // the error that ended r
 }
 
 func (b *backupBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	b.began = true
 	b.mu.Unlock()
-	n, err := b.r.Read(p) // one attempt reads at a time: the next is made only if none has
+	n, err := b.r.Read(p) // Reads never overlap: another attempt is made only if nothing has been read.
 	if err != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
@@ -141,21 +142,21 @@ func (b *backupBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// touched says whether anything was read of it: it cannot be sent again then.
+// touched reports whether reading has begun, after which the backup cannot be sent again.
 func (b *backupBody) touched() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.began
 }
 
-// sent says whether all was read: it may be with the member then.
+// sent reports whether the whole backup has been read, so that the member may have it.
 func (b *backupBody) sent() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.end == io.EOF
 }
 
-// failed is what went wrong with the reading, nil if nothing did.
+// failed returns the error from reading the backup, if any.
 func (b *backupBody) failed() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

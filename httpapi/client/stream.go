@@ -9,28 +9,29 @@ import (
 )
 
 const (
-	// heartbeat is how often a server sends something on every stream; one that was silent for so many of them is gone.
+	// heartbeat is the interval at which a server writes to an idle stream. A connection that is idle for
+	// streamIdleTimeout is dead, even if its member passes the health checks.
 	heartbeat = 15 * time.Second
 	silence   = 3 * heartbeat
-	// maxRetry bounds the pause that a server can ask for between two connections.
+	// maxReconnectPause caps the pause that a server may request between two connections.
 	maxRetry = time.Minute
-	// A connection that lasted this long was a good one: what comes after it begins with short pauses.
+	// stableConnection is how long a connection must last to reset the backoff.
 	goodConnection = time.Second
-	// leaderless is how many bookmarks in a row may say that there is no leader before another member is asked: this one
-	// may be cut off from the others, and nothing happens there.
+	// maxLeaderlessBookmarks is the number of consecutive bookmarks without a leader after which the stream moves. The
+	// member may be cut off from the quorum, in which case it sees no changes.
 	leaderless = 2
-	// maxMessage bounds one message, in bytes: one transaction with all its data, escaped.
+	// maxMessage is the maximum size of a message in bytes. It fits one transaction with all its data escaped.
 	maxMessage = 64 << 20
 )
 
-// Why a connection was given up by this side.
+// Reasons for which the client abandons a connection.
 var (
 	errSilent     = errors.New("nothing came for " + silence.String())
 	errLeaderless = errors.New("the member knows no leader")
 	errCut        = errors.New("the connection ended")
 )
 
-// stream is one Watch: connections one after the other, to whichever member answers, that look like one.
+// stream presents a series of connections to different members as one watch.
 type stream struct {
 	*Client
 	session *holder // the session whose timeout applies; nil if there is none
@@ -38,19 +39,19 @@ type stream struct {
 	once    bool
 	yield   func(Message, error) bool
 
-	last     uint64        // all up to it has been told, if placed
-	placed   bool          // whether last says anything
-	opened   bool          // whether there was an Open
-	partial  bool          // whether States were told, or a Reset before them, and no Open yet
-	anew     bool          // whether that Open says where the stream is, whatever last was
-	without  int           // bookmarks in a row without a leader
-	retry    time.Duration // the pause the server asked for
-	heard    bool          // whether this connection told anything
+	last     uint64        // everything up to this zxid has been delivered
+	placed   bool          // whether last is valid
+	opened   bool          // whether an Open has arrived
+	partial  bool          // whether State messages are in progress and their Open has not arrived
+	anew     bool          // whether that Open replaces last
+	without  int           // consecutive bookmarks without a leader
+	retry    time.Duration // the pause that the server requested
+	heard    bool          // whether the current connection has delivered a message
 	rejected time.Time     // when the login first failed since the last message; zero if it has not
-	done     bool          // nothing more is to be told
+	done     bool          // whether the stream has ended
 }
 
-// run connects until all is told.
+// run reconnects until the stream has ended.
 func (s *stream) run(ctx context.Context) {
 	began, endpoint, failed := time.Now(), s.endpoints.list()[0], 0
 	lastHeard, warned := began, false
@@ -112,7 +113,7 @@ func (s *stream) connectWithLogin(ctx context.Context, endpoint string) *Error {
 	return err
 }
 
-// late says whether to give up what never began.
+// openTimedOut reports whether to give up on a stream that has never opened.
 func (s *stream) late(err *Error, tried time.Duration) bool {
 	if s.session.isRenewedHere() && s.session.over() == nil {
 		return tried >= s.outageGrace(s.session)
@@ -120,8 +121,9 @@ func (s *stream) late(err *Error, tried time.Duration) bool {
 	return tried >= s.timeout || isDial(err.Cause) && tried >= s.unreachable
 }
 
-// pause waits before the next connection: not at all while there are members left to ask, and never less than a server
-// asked for. All clients of a member that went come at once, so a part of it is random. It is false when ctx ends.
+// pause waits before the next connection, unless members remain to be tried in this round. It waits at least as long as
+// a server requested, and adds jitter because all clients of a failed member reconnect at once. It returns false if ctx
+// is done.
 func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) bool {
 	members := len(s.endpoints.list())
 	if failed%members != 0 {
@@ -142,8 +144,8 @@ func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) boo
 	}
 }
 
-// request is the header of the next connection: to go on after the last message. Where there was none, it asks for a
-// member that is as new as what this Client has seen.
+// resumeHeaders returns the headers that resume the stream after its last message. For a new stream, they require a
+// member that has caught up with the zxid that the client has seen.
 func (s *stream) request() map[string]string {
 	h := map[string]string{}
 	switch {
@@ -158,7 +160,7 @@ func (s *stream) request() map[string]string {
 	return h
 }
 
-// take takes one message that came; id is its own, if it has one. An error ends the connection.
+// handleMessage processes one message, whose event ID may be empty. An error ends the connection.
 func (s *stream) take(kind Kind, id string, text []byte) *Error {
 	m, err := decodeMessage(kind, text)
 	if err != nil {
@@ -176,7 +178,7 @@ func (s *stream) take(kind Kind, id string, text []byte) *Error {
 	return s.followed(m)
 }
 
-// place notes where the stream is with a message, and says whether it is to be told.
+// advance updates the stream's position and reports whether the message should be delivered.
 func (s *stream) place(m *Message, id string) bool {
 	switch m.Kind {
 	case State:
@@ -187,34 +189,34 @@ func (s *stream) place(m *Message, id string) bool {
 		}
 		again := s.opened && !s.partial
 		s.opened, s.partial, s.anew = true, false, false
-		return !again // it is told once, and behind States
+		return !again // Open is delivered the first time and after State messages.
 	case Reset:
 		if m.Reason == ReasonRestored {
 			s.forget(m.Zxid)
 		}
 		if id != strconv.FormatUint(m.Zxid, 10) {
-			s.partial, s.anew = true, true // States follow; until they have all come the stream is where it was
+			s.partial, s.anew = true, true // State messages follow; keep the position until all have arrived.
 			return true
 		}
 		s.last, s.placed = m.Zxid, true
-	case Ended: // is told in any case
+	case Ended: // always delivered
 	default:
 		if s.placed && (m.Zxid < s.last || m.Zxid == s.last && m.Kind == Changed) {
-			return false // it has been told
+			return false // already delivered
 		}
 		s.last, s.placed = m.Zxid, true
 	}
 	return true
 }
 
-// give hands a message to the caller.
+// deliver passes a message to the caller.
 func (s *stream) give(m Message) {
 	if !s.yield(m, nil) || m.Kind == Ended || s.once && (m.Kind == Changed || m.Kind == Reset) {
 		s.done = true
 	}
 }
 
-// followed gives the member up when it has been without a leader for too long and there are others.
+// checkLeader returns an error if the member has had no leader for too long and there are other members to try.
 func (s *stream) followed(m Message) *Error {
 	switch {
 	case m.Kind == Bookmark && m.Leader == "":

@@ -14,12 +14,12 @@ import (
 	"github.com/r3labs/sse/v2"
 )
 
-// connect asks one endpoint for the stream and takes what comes until the connection ends, which always has an error
-// unless all was told.
+// connect opens the stream at one endpoint and processes its messages until the connection ends. It returns nil only if
+// the stream itself has ended.
 //
-// r3labs/sse reads the connection. It is given one connection each time, and what it does not do is done around it: a
-// connection ends with an error even if it ends well, a silent one is given up, and what came of a message when the
-// connection broke is told from a whole one. Its goroutine is waited for.
+// The r3labs/sse library parses a single connection. The code around it adds what the library lacks: every end of a
+// connection is an error, an idle connection times out, a truncated message is recognized, and the library's goroutine
+// is waited for.
 func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -36,7 +36,7 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 			}
 		})
 	}()
-	defer func() { // also when the caller's code panics
+	defer func() { // This also runs if the caller's loop body panics.
 		cancel(nil)
 		for range came {
 		}
@@ -54,7 +54,7 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	return s.ended(ctx, endpoint, <-over)
 }
 
-// ended is why a connection is over.
+// connectionError returns the reason why a connection ended.
 func (s *stream) ended(ctx context.Context, endpoint string, err error) *Error {
 	var known *Error
 	cause := context.Cause(ctx)
@@ -71,10 +71,10 @@ func (s *stream) ended(ctx context.Context, endpoint string, err error) *Error {
 	return broken(s.q, endpoint, !isDial(err), withoutURL(err))
 }
 
-// cutMark is the name of what came of a message when the connection ended.
+// truncationMarker is the event name given to the incomplete message at the end of a connection.
 const cutMark = "holt-cut-short"
 
-// came takes what the library made of a block of the stream.
+// handleEvent processes one event from the library.
 func (s *stream) came(e *sse.Event) *Error {
 	if string(e.Event) == cutMark {
 		return nil
@@ -83,18 +83,18 @@ func (s *stream) came(e *sse.Event) *Error {
 		s.retry = min(time.Duration(ms)*time.Millisecond, maxRetry)
 	}
 	if len(e.Data) == 0 {
-		return nil // as the standard has it
+		return nil // The SSE standard ignores events without data.
 	}
 	return s.take(Kind(e.Event), string(e.ID), e.Data)
 }
 
-// reader sets the library up for one connection. giveUp ends it.
+// newSSEClient configures the library for one connection, which giveUp aborts.
 func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Client {
 	lib := sse.NewClient(endpoint+s.q.target(), sse.ClientMaxBufferSize(maxMessage))
 	lib.ReconnectStrategy = never{}
 	lib.Headers = s.request()
 	own := *s.q.identity.http
-	own.Timeout = 0 // a stream lasts
+	own.Timeout = 0 // A stream has no overall time limit.
 	own.Transport = &watched{next: own.Transport, head: s.timeout / 2, giveUp: giveUp}
 	lib.Connection = &own
 	lib.ResponseValidator = func(_ *sse.Client, res *http.Response) error {
@@ -116,16 +116,16 @@ func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Cl
 	return lib
 }
 
-// never is the library's own repetition, switched off.
+// noReconnect disables the library's own reconnection.
 type never struct{}
 
 func (never) NextBackOff() time.Duration { return -1 }
 func (never) Reset()                     {}
 
-// watched gives up on a connection that is silent: before the head of its answer, or later.
+// idleTimeoutTransport aborts a stream whose response headers or body stall.
 type watched struct {
 	next   http.RoundTripper
-	head   time.Duration // how long the head may take
+	head   time.Duration // time limit for the response headers
 	giveUp context.CancelCauseFunc
 }
 
@@ -139,13 +139,13 @@ func (t *watched) RoundTrip(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// watchedBody watches over the reading of a stream. At its end it adds a mark: the library takes what it has then for a
-// whole message, and this makes it one that can be told.
+// streamBody enforces the idle timeout on a stream and appends truncationMarker at its end. Without the marker, the
+// library would deliver an incomplete last message as if it were complete.
 type watchedBody struct {
 	io.ReadCloser
 	giveUp context.CancelCauseFunc
-	mark   *bytes.Reader // what is left of the mark; nil before the end
-	err    error         // how it ended
+	mark   *bytes.Reader // the unread part of the marker; nil until the body has ended
+	err    error         // the error that ended the body
 }
 
 func (b *watchedBody) Read(p []byte) (int, error) {

@@ -19,43 +19,44 @@ import (
 
 const (
 	treePrefix = "/v1/tree"
-	// treeEnd is the trailer that says how many znodes were told.
+	// znodesTrailer holds the number of znodes in the response.
 	treeEnd = "Holt-Znodes"
-	// treeLeftOut is the trailer that says how many were not.
+	// leftOutTrailer holds the number of znodes that were omitted.
 	treeLeftOut = "Holt-Left-Out"
-	// treeMasked is the trailer that says of how many the ACL lacks hashes.
+	// maskedTrailer holds the number of znodes whose ACL is shown without its password hashes.
 	treeMasked = "Holt-Masked"
 	ndjson     = "application/x-ndjson"
-	// MaxTreeLine bounds a line of a tree, in bytes.
+	// MaxTreeLine is the maximum length of one line of a tree, in bytes.
 	MaxTreeLine = 8 << 20
-	// treeSilence is how long a member may neither take nor give a part of a tree: longer than it waits itself, for a leader or for us.
+	// transferIdleTimeout is how long a bulk transfer may make no progress. It is longer than the member's own timeouts
+	// for a leader and for the client.
 	treeSilence = 90 * time.Second
 )
 
-// errNotWhole is a tree that ended too early, in a way that looks like an end.
+// errTreeTruncated means that a response ended normally but had fewer lines than its trailer announced.
 var errNotWhole = errors.New("the tree is not whole")
 
-// TreeQuery says what of a tree is wanted.
+// TreeQuery selects the parts of a subtree to read.
 type TreeQuery struct {
-	Depth       *int // levels below the znode; nil: all
+	Depth       *int // number of levels below the root of the subtree; nil means all
 	WithData    bool
 	WithACL     bool
 	Consistency Consistency
 }
 
-// TreeNode is a znode of a tree.
+// TreeNode is one znode of a subtree.
 type TreeNode struct {
 	Path    string
 	Mode    Mode
-	TTL     time.Duration // 0 where there is none
-	Created uint64        // children ever created below it, which is what sequential names are made from
-	Stat    *wire.Stat    // nil where the line has none
-	Data    []byte        // nil where the line has none; never nil for data that is empty
+	TTL     time.Duration // 0 if the znode has no TTL
+	Created uint64        // number of children ever created, from which sequential names are derived
+	Stat    *wire.Stat    // nil if the line has no stat
+	Data    []byte        // nil if the line has no data field; empty data is not nil
 
-	ACL []wire.ACLEntry // nil where the line has none
+	ACL []wire.ACLEntry // nil if the line has no ACL
 }
 
-// ParseTreeLine reads a line of a tree.
+// ParseTreeLine parses one line of a tree, as returned by Tree.Next or written by holt export.
 func ParseTreeLine(line []byte) (*TreeNode, error) {
 	var in wire.TreeLine
 	if err := json.Unmarshal(line, &in); err != nil {
@@ -84,17 +85,18 @@ func ParseTreeLine(line []byte) (*TreeNode, error) {
 	return n, nil
 }
 
-// TreeLines takes what a tree is written in apart into lines. It is for one goroutine.
+// TreeLines splits a tree in NDJSON format into lines. It is not safe for concurrent use.
 type TreeLines struct {
 	r    *bufio.Reader
 	long []byte
 	n    int64
 }
 
-// NewTreeLines reads lines from r.
+// NewTreeLines returns a TreeLines that reads from r.
 func NewTreeLines(r io.Reader) *TreeLines { return &TreeLines{r: bufio.NewReaderSize(r, 64<<10)} }
 
-// Next is the next line that is not blank, without its end, valid until the next call; io.EOF behind the last.
+// Next returns the next non-blank line without its line ending. The slice is valid until the next call. After the last
+// line, Next returns io.EOF.
 func (t *TreeLines) Next() ([]byte, error) {
 	for {
 		line, err := t.r.ReadSlice('\n')
@@ -110,7 +112,7 @@ func (t *TreeLines) Next() ([]byte, error) {
 			return nil, fmt.Errorf("a line has more than %d bytes", MaxTreeLine)
 		}
 		if err != nil && err != io.EOF {
-			return nil, err // what came of a line is none
+			return nil, err // Discard the partial line.
 		}
 		if line = bytes.TrimSpace(line); len(line) > 0 {
 			t.n++
@@ -122,21 +124,22 @@ func (t *TreeLines) Next() ([]byte, error) {
 	}
 }
 
-// Lines is how many there were so far.
+// Lines returns the number of lines that Next has returned so far.
 func (t *TreeLines) Lines() int64 { return t.n }
 
-// Tree is a znode and all below it, all of one state, on its way from a member. Close it.
+// Tree is a consistent snapshot of a subtree that is being streamed from a member. The caller must close it.
 type Tree struct {
 	*TreeLines
-	Zxid uint64 // of the state
+	Zxid uint64 // the zxid of the snapshot
 
 	q      *call
 	a      *answer
 	closed bool
 }
 
-// Tree reads the tree at path: parents first, a znode's descendants right behind it, siblings by name. NoNode if there is no
-// such znode. ctx bounds all of it, the Client's timeout only its beginning.
+// Tree reads the subtree at path in depth-first order: each znode is followed by its descendants, and siblings are
+// sorted by name. It returns NoNode if the znode does not exist. ctx bounds the whole transfer, while the client's
+// timeout bounds only the wait for its start.
 func (c *Client) Tree(ctx context.Context, path string, want TreeQuery) (*Tree, error) {
 	q := &call{method: http.MethodGet, prefix: treePrefix, path: path, query: want.values(), stream: true}
 	a, err := c.do(ctx, q)
@@ -167,8 +170,8 @@ func (want TreeQuery) values() url.Values {
 	return v
 }
 
-// Next is the next line, valid until the next call. io.EOF comes behind the last one of a tree that is whole, any other error
-// where it is not.
+// Next returns the next line, which is valid until the next call. It returns io.EOF only after the last line of a
+// complete tree. Any other error means that the tree is incomplete.
 func (t *Tree) Next() ([]byte, error) {
 	line, err := t.TreeLines.Next()
 	if err == nil {
@@ -186,19 +189,20 @@ func (t *Tree) Next() ([]byte, error) {
 	return nil, broken(t.q, t.a.endpoint, false, fmt.Errorf("broken off behind line %d: %w", t.Lines(), err))
 }
 
-// LeftOut is how many znodes are not among the lines, nor what is below them, since this client may not read them. It is known behind the last line.
+// LeftOut returns the number of znodes that were omitted, together with their descendants, because the caller may not
+// read them. It is valid after Next has returned io.EOF.
 func (t *Tree) LeftOut() int64 { return t.count(treeLeftOut) }
 
-// Masked is how many lines have an ACL without the hashes in it, since this client may not change it: they cannot be loaded. It is known behind the
-// last line.
+// Masked returns the number of lines whose ACL lacks its password hashes because the caller may not change that ACL.
+// Such lines cannot be loaded again. It is valid after Next has returned io.EOF.
 func (t *Tree) Masked() int64 { return t.count(treeMasked) }
 
 func (t *Tree) count(trailer string) int64 {
-	n, _ := strconv.ParseInt(t.a.trailer.Get(trailer), 10, 64) // "" is none
+	n, _ := strconv.ParseInt(t.a.trailer.Get(trailer), 10, 64) // A missing trailer counts as 0.
 	return n
 }
 
-// unsure is the error of a tree that came to an end and does not say whether it is whole.
+// missingTrailerError returns the error for a response that ended without the trailer that proves it complete.
 func (t *Tree) unsure() *Error {
 	e := unexpected(t.q, t.a.endpoint, nil, nil)
 	e.Intermediary = intermediary(t.a.header)
@@ -207,7 +211,7 @@ func (t *Tree) unsure() *Error {
 	return e
 }
 
-// Close ends it.
+// Close ends the transfer and releases its connection.
 func (t *Tree) Close() error {
 	if t.closed {
 		return nil
@@ -216,14 +220,14 @@ func (t *Tree) Close() error {
 	return t.a.stream.Close()
 }
 
-// TreeCount is how much there is at and below a znode.
+// TreeCount is the size of a subtree.
 type TreeCount struct {
-	Descendants int64 // the znode itself is none
-	Bytes       int64 // of data, the znode's own too
+	Descendants int64 // not counting the root of the subtree
+	Bytes       int64 // total size of the data, including that of the root
 	Zxid        uint64
 }
 
-// CountTree counts. NoNode if there is no such znode.
+// CountTree returns the size of the subtree at path. It returns NoNode if the znode does not exist.
 func (c *Client) CountTree(ctx context.Context, path string, how Consistency) (*TreeCount, error) {
 	v := url.Values{"count": {"true"}}
 	if how.query() != nil {
@@ -241,7 +245,7 @@ func (c *Client) CountTree(ctx context.Context, path string, how Consistency) (*
 	return &TreeCount{Descendants: in.Descendants, Bytes: in.Bytes, Zxid: a.zxid}, nil
 }
 
-// impatient is a body that must not be silent for long. It is closed if it is.
+// idleTimeoutReader closes a response body when a read blocks for longer than the timeout.
 type impatient struct {
 	r       io.ReadCloser
 	silence time.Duration

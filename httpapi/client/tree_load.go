@@ -14,27 +14,31 @@ import (
 	"holt/httpapi/wire"
 )
 
-// LoadOptions says how a tree is loaded.
+// LoadOptions holds the options for LoadTree.
 type LoadOptions struct {
-	// Replace gives znodes that are there with other data the data of their lines; else they are kept as they are.
+	// Replace overwrites the data of existing znodes. By default they are left unchanged.
 	Replace bool
-	// Parents makes the parents of the znode that the first line comes to.
+	// Parents creates the missing parents of the target path.
 	Parents bool
 }
 
-// Loaded is what became of the lines of a tree.
+// Loaded is the result of LoadTree.
 type Loaded struct {
 	wire.TreeLoaded
-	// Replayed says that all this happened before, under the same key.
+	// Replayed reports that the whole load had already been applied under the same idempotency key.
 	Replayed bool
 }
 
-// LoadTree loads a tree, the lines that Tree gives with data, at path: the first line's znode comes to path, all others below it.
+// LoadTree loads a subtree in the format that Tree produces with data. The znode in the first line is placed at path
+// and the others below it.
 //
-// It is loaded in batches. A load that broke off is sent again, from the beginning and to the next member, under the same key: what
-// was loaded is not loaded twice. For that open is called again; one that cannot open twice says so by an error, and the load
-// ends with what broke it. It goes on for as long as it gets on; the Client's timeout bounds how long it does not. The error says,
-// in Problem.Line and Problem.Loaded, how far it came. What open gave is closed, but may be in the middle of a Read.
+// The tree is applied in batches. An interrupted load is resent from the start to the next member with the same
+// idempotency key, so no batch is applied twice. LoadTree calls open again for that. If open fails, LoadTree returns
+// the error that interrupted the load.
+//
+// The client's timeout bounds the time without progress, not the whole load. After an error, Problem.Line and
+// Problem.Loaded say how far the load got. LoadTree closes every reader that open returns, possibly while a Read is in
+// progress.
 func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.ReadCloser, error), how LoadOptions) (*Loaded, error) {
 	q := &call{method: http.MethodPut, prefix: treePrefix, path: path, query: url.Values{}, write: true, limit: maxProblem,
 		header: map[string]string{"Content-Type": ndjson}}
@@ -62,17 +66,17 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 	return done, nil
 }
 
-// treeLoading is a tree that is being loaded.
+// treeLoader is the state of one LoadTree call.
 type treeLoading struct {
 	*Client
 	q     *call
 	open  func() (io.ReadCloser, error)
-	ready io.ReadCloser // opened, and nothing read of it; nil if it must be opened
-	moved time.Time     // when it last got on
-	lines int64         // how far it was then
+	ready io.ReadCloser // an open reader that has not been read; nil if open must be called
+	moved time.Time     // when the load last made progress
+	lines int64         // number of lines known to be loaded
 }
 
-// run sends the tree until it is loaded, or refused, or does not get on.
+// run sends the tree until it is loaded, is rejected, or stops making progress.
 func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 	defer func() {
 		if l.ready != nil {
@@ -88,7 +92,7 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 			body, err := l.open()
 			switch {
 			case err != nil && last != nil:
-				return nil, past.outcome(last) // which cannot be tried again
+				return nil, past.outcome(last) // The input cannot be reopened for a retry.
 			case err != nil:
 				return nil, err
 			}
@@ -102,7 +106,7 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 			return a, nil
 		}
 		if !errors.As(err, &last) {
-			return nil, err // of what is to be loaded
+			return nil, err // Reading the input failed.
 		}
 		last.Key = l.q.shownKey()
 		past.note(last, 0)
@@ -120,14 +124,14 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 	}
 }
 
-// send does one request.
+// send performs one HTTP request.
 func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var gone departure
 	body := newLoadBody(l.ready, func() { cancel(fmt.Errorf("the member took nothing for %s", treeSilence)) })
 	defer func() {
-		if body.giveUp() { // else nobody has read of it, and the next attempt can
+		if body.giveUp() { // Otherwise the input is unread, and the next attempt can use it.
 			l.ready = nil
 		}
 	}()
@@ -174,16 +178,16 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 	return a, nil
 }
 
-// loadBody is what is to be loaded on its way through the transport. It notes whether anything was read of it, and what
-// broke it; and tells when a member takes nothing of it for treeSilence, or does not answer when it has all.
+// loadBody is the request body of a load. It records whether the input has been read and whether reading failed. It
+// also reports a member that accepts no data, or does not respond after the last byte, for transferIdleTimeout.
 type loadBody struct {
 	silent *time.Timer
 
-	mu    sync.Mutex // guards what follows; not held while reading
+	mu    sync.Mutex // guards the fields below; not held while reading
 	r     io.ReadCloser
-	over  bool // the request is
+	over  bool // whether the request has ended
 	began bool
-	err   error // of r, but io.EOF
+	err   error // the error from r, other than io.EOF
 }
 
 func newLoadBody(r io.ReadCloser, stalled func()) *loadBody {
@@ -198,7 +202,7 @@ func (b *loadBody) Read(p []byte) (int, error) {
 	if over {
 		return 0, io.ErrClosedPipe
 	}
-	b.silent.Stop() // what is waited for now is not the member
+	b.silent.Stop() // Waiting for the input is not the member's fault.
 	n, err := b.r.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -212,7 +216,8 @@ func (b *loadBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close is the transport's, which may wait for a Read to end. What nobody has read of stays open, for the next attempt.
+// Close is called by the transport, which may be waiting for a Read to return. An unread input stays open for the next
+// attempt.
 func (b *loadBody) Close() error {
 	b.mu.Lock()
 	began := b.began
@@ -223,14 +228,14 @@ func (b *loadBody) Close() error {
 	return nil
 }
 
-// failed is what went wrong with the reading, nil if nothing did.
+// failed returns the error from reading the input, if any.
 func (b *loadBody) failed() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.err
 }
 
-// giveUp ends the request, and says whether anything was read for it. What was is closed.
+// finish ends the request and reports whether the input has been read. If so, it closes the input.
 func (b *loadBody) giveUp() bool {
 	b.mu.Lock()
 	b.over = true

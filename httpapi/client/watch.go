@@ -12,92 +12,98 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Kind is what a message of a stream is about: the name the wire gives it.
+// Kind is the type of a stream message. Its value is the name of the server-sent event.
 type Kind string
 
 const (
-	// Changed is a transaction: its Events, in ZooKeeper's order.
+	// Changed reports one transaction. Its Events are in the same order as in ZooKeeper.
 	Changed Kind = ""
-	// Open comes once, and again behind States that follow a Reset: what happens after its Zxid will be told.
+	// Open announces that all changes after its Zxid will be reported. It is sent once at the start, and again after
+	// the State messages that follow a Reset.
 	Open Kind = "open"
-	// Bookmark says that all up to its Zxid has been told.
+	// Bookmark confirms that all changes up to its Zxid have been reported.
 	Bookmark Kind = "bookmark"
-	// State is a znode as it is at the Zxid of the Open that follows.
+	// State describes one znode as of the Zxid of the following Open.
 	State Kind = "state"
-	// Reset says that something may be missing before its Zxid, and why: read again. Its Events are what is known of it.
-	// With WatchOptions.Initial all States come again behind it, and then Open. Reason Interrupted says only that: forget
-	// the States that came.
+	// Reset reports that changes before its Zxid may have been missed, so the caller must read the state again. Reason
+	// says why, and Events holds any changes that are still known. With WatchOptions.Initial, it is followed by all
+	// State messages and an Open. The reason Interrupted means only that the State messages received so far must be
+	// discarded.
 	Reset Kind = "reset"
-	// Ended is the last message of a session's stream: the session is over, for the Reason given.
+	// Ended is the last message of a session's stream. Reason says why the session ended.
 	Ended Kind = "session"
 )
 
-// Reasons of a Reset.
+// Reasons for a Reset.
 const (
-	ReasonHistory  = "history"  // the servers no longer know all that happened since
-	ReasonLagged   = "lagged"   // this client took the messages too slowly
-	ReasonRestored = "restored" // the cluster is not the one that was: zxids begin anew at this message's
-	// Interrupted is said by this client, not by a server.
+	ReasonHistory  = "history"  // The servers no longer have all changes since the last message.
+	ReasonLagged   = "lagged"   // The client consumed messages too slowly.
+	ReasonRestored = "restored" // The cluster was restored from a backup; zxids restart at this message's Zxid.
+	// Interrupted means that the connection broke during the State messages. The client produces it, not the server.
 	Interrupted = "interrupted"
 )
 
 // Message is one message of a stream.
 type Message struct {
 	Kind   Kind
-	Zxid   uint64        // of what it tells; 0 of State
-	Events []Event       // of Changed and Reset
-	Reason string        // of Reset and Ended
-	Leader string        // of Open and Bookmark: who leads, as the member knows it; "" nobody
-	Owner  string        // of Ended: the session
-	Znode  *wire.Written // of State: path and stat
-	Data   []byte        // of State, where WatchOptions.Data asks for it; else nil
-	JSON   []byte        // as it was sent, on one line
+	Zxid   uint64        // the position in the stream; 0 for State
+	Events []Event       // for Changed and Reset
+	Reason string        // for Reset and Ended
+	Leader string        // for Open and Bookmark: the leader that the member knows; empty if there is none
+	Owner  string        // for Ended: the session's public name
+	Znode  *wire.Written // for State: the path and stat
+	Data   []byte        // for State, if WatchOptions.Data is set
+	JSON   []byte        // the raw message, on one line
 }
 
-// Event is what happened to one znode.
+// Event describes a change to one znode.
 type Event struct {
 	Type  string // NodeCreated, NodeDeleted, NodeDataChanged or NodeChildrenChanged
 	Path  string
-	Cause string // of a NodeDeleted by the end of a session: session_expired, session_closed or session_killed
-	// Watch is there in a Reset of Session.Events: the watch, which fires once, that this was the end of.
+	Cause string // for a deletion caused by the end of a session: session_expired, session_closed or session_killed
+	// Watch is set in a Reset from Session.Events. It is the mode of the one-time watch that this event consumed.
 	Watch WatchMode
 
-	// What follows is there where WatchOptions.Data asks for it, of NodeCreated and NodeDataChanged.
-	Data       []byte // as the transaction left it; nil where it is not known
-	Version    int64  // of Data
-	Superseded bool   // Data is not known, since the znode has changed again
+	// The remaining fields are set for NodeCreated and NodeDataChanged if WatchOptions.Data is set.
+	Data       []byte // the data after the transaction; nil if it is unknown
+	Version    int64  // the version of Data
+	Superseded bool   // whether Data is unknown because the znode has changed again
 }
 
-// WatchOptions says what a Watch tells.
+// WatchOptions selects the changes that Watch reports.
 type WatchOptions struct {
-	// Paths are the znodes, at least one. They need not exist.
+	// Paths lists the znodes to watch. At least one is required. The znodes need not exist.
 	Paths []string
-	// Recursive adds all that is below; there are no NodeChildrenChanged then.
+	// Recursive also watches all descendants. No NodeChildrenChanged events are reported in this mode.
 	Recursive bool
-	// Only "data" (NodeCreated, NodeDeleted, NodeDataChanged) or only "children" (NodeChildrenChanged, and NodeDeleted of
-	// the paths); empty means both.
+	// Only restricts the events to "data" (NodeCreated, NodeDeleted and NodeDataChanged) or "children"
+	// (NodeChildrenChanged, and NodeDeleted for the watched paths). Empty means both.
 	Only string
-	// Data brings the data with the events.
+	// Data includes the znode's data in each event.
 	Data bool
-	// Initial sends the present state first.
+	// Initial sends the current state before any change.
 	Initial bool
-	// Since is the zxid after which everything is told; nil means from now on. With it Initial waits for a Reset.
+	// Since is the zxid after which changes are reported; nil means from now on. If Since is set, Initial takes effect
+	// only after a Reset.
 	Since *uint64
-	// Once ends after the first message that is Changed or Reset.
+	// Once ends the watch after the first Changed or Reset message.
 	Once bool
 }
 
-// Watch tells what changes, until ctx ends (the error is then its own), the caller leaves the loop, or Once is
-// fulfilled; it needs no session. It resumes by itself, on whichever member answers: the Zxid of one message with Events
-// is greater than that of those before, no change is told twice, and one that may be missing is told as a Reset. Only
-// where no member could be reached at first, within the Client's timeout, or one refused, does it end with that error.
+// Watch yields changes to znodes until the caller breaks out of the loop, WatchOptions.Once is satisfied, or ctx is
+// done, in which case the last error wraps that of ctx. It needs no session.
 //
-// What a message has told, the next calls of the Client see too.
+// The watch resumes automatically on any member. Messages with Events arrive in increasing Zxid order, no change is
+// reported twice, and a Reset announces any change that may have been missed. Apart from ctx, the watch fails only if a
+// member rejects it or if it cannot be opened within the client's timeout (plus the session timeout, for the Client of
+// a Session).
+//
+// Later calls on the Client see a state that is at least as recent as the last message.
 func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message, error] {
 	return func(yield func(Message, error) bool) {
 		q := &call{method: http.MethodGet, prefix: "/v1/watch", query: want.values(), stream: true}
 		if len(want.Paths) == 0 {
-			yield(Message{}, mistake(q, "a watch needs a path")) // the server would take it for the root
+			yield(Message{}, mistake(q, "a watch needs a path")) // The server would watch the root.
 			return
 		}
 		s := &stream{Client: c, session: c.as, q: q, once: want.Once, yield: yield}
@@ -131,14 +137,14 @@ func (want WatchOptions) values() url.Values {
 	return v
 }
 
-// message is the JSON of every kind of message.
+// messageJSON is the JSON representation of all kinds of message.
 type message struct {
 	Zxid   uint64  `json:"zxid"`
 	Events []event `json:"events"`
 	Reason string  `json:"reason"`
 	Leader string  `json:"leader"`
 	Owner  string  `json:"owner"`
-	State  string  `json:"state"` // of Ended
+	State  string  `json:"state"` // for Ended
 
 	Path     string     `json:"path"`
 	Stat     *wire.Stat `json:"stat"`
@@ -157,7 +163,7 @@ type event struct {
 	Superseded bool    `json:"superseded"`
 }
 
-// decodeMessage reads one message. Of a kind that this client does not know only the Zxid counts.
+// decodeMessage decodes one message. For an unknown kind, only the Zxid is meaningful.
 func decodeMessage(kind Kind, text []byte) (m Message, err error) {
 	var in message
 	if err := json.Unmarshal(text, &in); err != nil {
@@ -185,7 +191,7 @@ func decodeMessage(kind Kind, text []byte) (m Message, err error) {
 	return m, err
 }
 
-// decodeData is nil where there is no data, and not where it is empty.
+// decodeData returns nil if the data is absent, and a non-nil slice if it is present but empty.
 func decodeData(data *string, encoding string) ([]byte, error) {
 	if data == nil {
 		return nil, nil

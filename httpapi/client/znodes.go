@@ -18,55 +18,57 @@ const (
 	rawData      = "application/octet-stream"
 )
 
-// Consistency is how new the state must be that a read is answered from.
+// Consistency specifies how recent the state that serves a read must be.
 type Consistency string
 
 const (
-	// Local is the answering member's own state, but never older than what this Client has seen. It needs no leader.
+	// Local reads the state of the responding member. It may be stale, but is never older than a state that this Client
+	// has already seen. It does not need a leader.
 	Local Consistency = "local"
-	// Linearizable holds every write acknowledged by any member before the call. It needs a quorum.
+	// Linearizable reflects every write that any member acknowledged before the call. It needs a quorum.
 	Linearizable Consistency = "linearizable"
 )
 
-// Mode is how Create makes a znode.
+// Mode is the kind of znode to create.
 type Mode string
 
 const (
-	// Persistent is a znode that stays until it is deleted.
+	// Persistent znodes exist until they are deleted.
 	Persistent Mode = "persistent"
-	// PersistentSequential is named by the server: the path with a number behind it.
+	// PersistentSequential znodes are persistent, and the server appends a sequence number to their path.
 	PersistentSequential Mode = "persistent_sequential"
-	// Ephemeral is a znode that goes with the session whose Client makes it.
+	// Ephemeral znodes are deleted when the session that created them ends.
 	Ephemeral Mode = "ephemeral"
-	// EphemeralSequential is both.
+	// EphemeralSequential znodes are ephemeral, and the server appends a sequence number to their path.
 	EphemeralSequential Mode = "ephemeral_sequential"
-	// Container is a znode that goes by itself some time after its last child has gone.
+	// Container znodes are deleted automatically some time after their last child is deleted.
 	Container Mode = "container"
-	// PersistentWithTTL is a znode that goes by itself once its data was not set for its time to live, if it has no children
-	// then.
+	// PersistentWithTTL znodes are deleted automatically when they have no children and their data has not been set for
+	// their time to live (TTL).
 	PersistentWithTTL Mode = "persistent_with_ttl"
-	// PersistentSequentialWithTTL is that, named by the server.
+	// PersistentSequentialWithTTL znodes have a TTL, and the server appends a sequence number to their path.
 	PersistentSequentialWithTTL Mode = "persistent_sequential_with_ttl"
 )
 
-// Making says how a znode is made. The zero Making makes a persistent one whose parent exists.
+// Making holds the options for creating a znode. The zero value creates a persistent znode under an existing parent.
 type Making struct {
-	Mode    Mode          // "" means Persistent
-	TTL     time.Duration // of the modes with one, in whole milliseconds
-	Parents bool          // makes missing parents, persistent, in the same transaction
-	ACL     string        // who may do what with it and with those parents, scheme:id:perms separated by commas; "": everybody everything
+	Mode    Mode          // empty means Persistent
+	TTL     time.Duration // for the modes with a TTL; must be a whole number of milliseconds
+	Parents bool          // create missing parents as persistent znodes, in the same transaction
+	ACL     string        // comma-separated scheme:id:perms for the znode and new parents; empty allows everything
 }
 
-// Precondition is what must hold for a write to be done. The zero Precondition asks for nothing.
+// Precondition is a condition that must hold for a write to be applied. The zero value always holds.
 type Precondition struct{ header, value string }
 
-// Any asks for nothing: Put creates or replaces, Delete deletes whatever version.
+// Any returns the precondition that always holds: Put creates or replaces the znode, and Delete deletes any version.
 func Any() Precondition { return Precondition{} }
 
-// Version asks that the znode exists with this data version, as ZooKeeper does.
+// Version requires the znode to exist with the given data version, as in ZooKeeper.
 func Version(n int64) Precondition { return Tag(strconv.FormatInt(n, 10)) }
 
-// Tag asks that the znode is the one and has the version that the tag of an earlier answer names, quotes optional.
+// Tag requires the znode to match the ETag of an earlier response, which makes the write a compare-and-swap. Unlike
+// Version, it also fails if the znode was deleted and created again. The quotes around the ETag are optional.
 func Tag(tag string) Precondition {
 	if tag == "" || tag[0] != '"' {
 		tag = `"` + tag + `"`
@@ -74,51 +76,53 @@ func Tag(tag string) Precondition {
 	return Precondition{"If-Match", tag}
 }
 
-// Exists asks that the znode exists.
+// Exists requires the znode to exist.
 func Exists() Precondition { return Precondition{"If-Match", "*"} }
 
-// CreateOnly asks that the znode does not exist. It is for Put.
+// CreateOnly requires the znode not to exist. It applies to Put and CheckOp.
 func CreateOnly() Precondition { return Precondition{"If-None-Match", "*"} }
 
-// Znode is a znode that was read.
+// Znode is the result of reading a znode.
 type Znode struct {
 	Path string
-	Data []byte // nil from Stat
+	Data []byte // nil in the result of Stat
 	Stat wire.Stat
-	Tag  string // for the precondition Tag, in quotes
-	Zxid uint64 // the state it was read from
+	Tag  string // the quoted ETag, for use with the Tag precondition
+	Zxid uint64 // the zxid of the state that served the read
 }
 
-// Written is the answer to a write.
+// Written is the result of a write.
 type Written struct {
-	Path    string // as it was made: of a sequential znode with its number
+	Path    string // the actual path, including the number of a sequential znode
 	Stat    wire.Stat
-	Tag     string // for the precondition Tag, in quotes
-	Zxid    uint64 // of the transaction
-	Created bool   // it was not there before
-	// Replayed says that this write was done before, under the same key, and that this is what was answered then.
+	Tag     string // the quoted ETag, for use with the Tag precondition
+	Zxid    uint64 // the zxid of the transaction
+	Created bool   // whether the write created the znode
+	// Replayed reports that the write had already been applied under the same idempotency key. The other fields then
+	// describe the original result.
 	Replayed bool
 }
 
-// Get reads a znode. NoNode if there is none.
+// Get reads a znode. It returns NoNode if the znode does not exist.
 func (c *Client) Get(ctx context.Context, path string, how Consistency) (*Znode, error) {
 	return c.read(ctx, http.MethodGet, path, how)
 }
 
-// GetJSON reads a znode as the wire has it, which includes its mode. NoNode if there is none.
+// GetJSON reads a znode in its JSON representation, which includes its mode. It returns NoNode if the znode does not
+// exist.
 func (c *Client) GetJSON(ctx context.Context, path string, how Consistency) (*wire.Znode, error) {
 	return ask[wire.Znode](ctx, c, &call{method: http.MethodGet, prefix: znodesPrefix, path: path, query: how.query(),
 		limit: MaxJSONAnswer, header: map[string]string{"Accept": "application/json"}})
 }
 
-// Stat reads a znode without its data. NoNode if there is none.
+// Stat reads a znode without its data. It returns NoNode if the znode does not exist.
 func (c *Client) Stat(ctx context.Context, path string, how Consistency) (*Znode, error) {
 	z, err := c.read(ctx, http.MethodHead, path, how)
 	var e *Error
 	if !errors.As(err, &e) || e.Problem.Status == 0 || errors.Is(err, NoNode) {
 		return z, err
 	}
-	// The refusal of a HEAD has no body; asked for with its data the server says what is wrong.
+	// An error response to HEAD has no body. Repeat the request with GET to learn the details.
 	if z, err = c.read(ctx, http.MethodGet, path, how); z != nil {
 		z.Data = nil
 	}
@@ -135,7 +139,7 @@ func (c *Client) read(ctx context.Context, method, path string, how Consistency)
 	return znodeOf(q, a)
 }
 
-// znodeOf reads a raw answer.
+// znodeOf decodes a response that has the data in its body and the stat in its headers.
 func znodeOf(q *call, a *answer) (z *Znode, err error) {
 	z = &Znode{Path: q.path, Data: a.body, Tag: tagOf(a.header), Zxid: a.zxid}
 	if z.Stat, err = statOf(a.header); err != nil {
@@ -144,33 +148,33 @@ func znodeOf(q *call, a *answer) (z *Znode, err error) {
 	return z, nil
 }
 
-// Put replaces the data of a znode, or makes it, as the precondition says. BadVersion, NodeExists or NoNode where the
-// precondition does not hold; NoNode also where the parent is missing.
+// Put replaces the data of a znode, or creates the znode if the precondition allows that. It returns BadVersion,
+// NodeExists or NoNode if the precondition does not hold, and also NoNode if the parent does not exist.
 func (c *Client) Put(ctx context.Context, path string, data []byte, when Precondition) (*Written, error) {
 	return c.PutAs(ctx, path, data, when, Making{})
 }
 
-// PutAs is Put that says how the znode is made where there is none; one that exists stays what it is.
+// PutAs is like Put, with options for creating the znode. The options do not affect a znode that already exists.
 func (c *Client) PutAs(ctx context.Context, path string, data []byte, when Precondition, how Making) (*Written, error) {
 	q := &call{method: http.MethodPut, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
 		query: how.query(), header: when.onto(map[string]string{"Content-Type": rawData})}
 	return c.written(ctx, q)
 }
 
-// Create makes a znode. NodeExists if it is there, NoNode if its parent is not. An ephemeral mode is for a Client that
-// belongs to a session: Session.Client or As.
+// Create creates a znode. It returns NodeExists if the znode exists and NoNode if its parent does not. The ephemeral
+// modes need a Client that belongs to a session; see Session.Client and Client.As.
 func (c *Client) Create(ctx context.Context, path string, data []byte, mode Mode) (*Written, error) {
 	return c.CreateAs(ctx, path, data, Making{Mode: mode})
 }
 
-// CreateAs is Create with all there is to say about it.
+// CreateAs is like Create, with all creation options.
 func (c *Client) CreateAs(ctx context.Context, path string, data []byte, how Making) (*Written, error) {
 	q := &call{method: http.MethodPost, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
 		query: how.query(), header: map[string]string{"Content-Type": rawData}}
 	return c.written(ctx, q)
 }
 
-// query is nil where nothing is out of the ordinary.
+// query returns the query parameters for the options that differ from the defaults.
 func (how Making) query() url.Values {
 	v := url.Values{}
 	if how.Mode != "" && how.Mode != Persistent {
@@ -201,14 +205,15 @@ func (c *Client) written(ctx context.Context, q *call) (*Written, error) {
 		Created: a.status == http.StatusCreated, Replayed: a.replayed}, nil
 }
 
-// Delete deletes a znode without children and gives the zxid of that. NoNode, NotEmpty, or BadVersion where the
-// precondition does not hold.
+// Delete deletes a znode that has no children and returns the zxid of the transaction. It returns NoNode if the znode
+// does not exist, NotEmpty if it has children, and BadVersion if the precondition does not hold.
 func (c *Client) Delete(ctx context.Context, path string, when Precondition) (zxid uint64, err error) {
 	return c.delete(ctx, path, when, nil)
 }
 
-// DeleteTree deletes a znode and all that is below it in one transaction, and gives the zxid of that. NoNode, BadVersion,
-// or TooLarge where there are more znodes than one transaction may delete: Problem.Limit says how many that are.
+// DeleteTree atomically deletes a znode with all its descendants and returns the zxid of the transaction. It returns
+// NoNode or BadVersion like Delete. If the subtree has more znodes than one transaction may delete, it returns
+// TooLarge, with that maximum in Problem.Limit.
 func (c *Client) DeleteTree(ctx context.Context, path string, when Precondition) (zxid uint64, err error) {
 	return c.delete(ctx, path, when, url.Values{"recursive": {"true"}})
 }
@@ -230,7 +235,7 @@ func (p Precondition) onto(h map[string]string) map[string]string {
 	return h
 }
 
-// query is nil for local reads: it is the default, and a short request is a cheap one.
+// query returns nil for local reads, which are the default, to keep the most common request short.
 func (how Consistency) query() url.Values {
 	if how == "" || how == Local {
 		return nil
@@ -238,11 +243,11 @@ func (how Consistency) query() url.Values {
 	return url.Values{"consistency": {string(how)}}
 }
 
-// tagOf is the answer's tag, as the member gave it: a proxy that compresses makes it weak, and no write can be bound to it then.
+// tagOf returns the ETag as the member sent it. A compressing proxy marks ETags as weak, which If-Match rejects.
 func tagOf(h http.Header) string { return strings.TrimPrefix(h.Get("Etag"), "W/") }
 
-// statOf reads the stat of a raw answer, which is in its headers. A header that is missing is an error: a stat of
-// zeros would look like a znode never written.
+// statOf parses the stat in the headers of a response. A missing header is an error, because a stat with zero values
+// would look like that of a znode that was never modified.
 func statOf(h http.Header) (wire.Stat, error) {
 	var s wire.Stat
 	for _, f := range []struct {

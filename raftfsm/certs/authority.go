@@ -16,16 +16,16 @@ import (
 	"time"
 )
 
-// Authority is a CA for development: it signs certificates of members and clients.
+// Authority is a CA for development. It signs the certificates of members and clients.
 type Authority struct {
 	cert *x509.Certificate
 	key  crypto.Signer
 }
 
-// backdate is how long before it is made a certificate is valid: clocks differ.
+// backdate is how long before its creation a certificate becomes valid, to tolerate clock skew.
 const backdate = 5 * time.Minute
 
-// NewAuthority makes a CA.
+// NewAuthority creates a CA with the given common name and lifetime.
 func NewAuthority(name string, life time.Duration) (*Authority, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, MaxPathLenZero: true,
@@ -41,7 +41,7 @@ func NewAuthority(name string, life time.Duration) (*Authority, error) {
 	return a, err
 }
 
-// ParseAuthority reads a CA that PEM gave.
+// ParseAuthority parses a CA in the format that the PEM method returns.
 func ParseAuthority(cert, key []byte) (*Authority, error) {
 	pair, err := parseKeyPair(cert, key)
 	if err != nil {
@@ -54,27 +54,27 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	return &Authority{pair.Leaf, signer}, nil
 }
 
-// PEM is the CA's certificate, which all may have, and its key, which nobody else may.
+// PEM returns the CA's certificate, which is public, and its private key, which must be kept secret.
 func (a *Authority) PEM() (cert, key []byte, err error) {
 	key, err = encodeKey(a.key)
 	return encodeCert(a.cert.Raw), key, err
 }
 
-// Expires is when the CA does.
+// Expires returns the CA's expiry time.
 func (a *Authority) Expires() time.Time { return a.cert.NotAfter }
 
-// Signed says whether the CA signed a certificate.
+// Signed reports whether the CA signed c.
 func (a *Authority) Signed(c *x509.Certificate) bool { return c.CheckSignatureFrom(a.cert) == nil }
 
-// For says whom a certificate is for.
+// For describes the subject and validity period of a certificate.
 type For struct {
-	Name  string        // of the member or client: the common name
-	Hosts []string      // names and addresses that a member is called by
-	From  time.Time     // the zero time is a little before now
-	Life  time.Duration // but no longer than the CA's
+	Name  string        // the common name of the member or client
+	Hosts []string      // the DNS names and IP addresses of a member
+	From  time.Time     // the start of the validity period; zero means shortly before now
+	Life  time.Duration // the lifetime, which ends no later than the CA's
 }
 
-// IssueMember makes a certificate with which a member serves clients and speaks to other members, and its key, both in PEM.
+// IssueMember returns a PEM certificate and key with which a member serves clients and connects to other members.
 func (a *Authority) IssueMember(f For) (cert, key []byte, err error) {
 	t := &x509.Certificate{
 		Subject: pkix.Name{CommonName: f.Name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
@@ -92,7 +92,7 @@ func (a *Authority) IssueMember(f For) (cert, key []byte, err error) {
 	return a.issue(t, f)
 }
 
-// IssueClient makes a certificate by which a client is known as CN=name.
+// IssueClient returns a PEM certificate and key that identify a client as CN=name.
 func (a *Authority) IssueClient(f For) (cert, key []byte, err error) {
 	return a.issue(&x509.Certificate{Subject: pkix.Name{CommonName: f.Name}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, f)
 }
@@ -107,7 +107,7 @@ func (a *Authority) issue(t *x509.Certificate, f For) (cert, key []byte, err err
 	return encodeCert(der), key, err
 }
 
-// sign makes a key and a certificate of it, signed by the CA, or by itself where there is none yet.
+// sign generates a key and its certificate. The certificate is self-signed if the CA has none yet.
 func (a *Authority) sign(t *x509.Certificate, f For) (der []byte, key crypto.Signer, err error) {
 	own, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

@@ -1,5 +1,6 @@
-// Package certs is the certificates of a member and of its clients: it reads them from files, again when those change ([Keep]), says in words
-// what is wrong with one ([Explain]), and makes them for development ([Authority]).
+// Package certs handles the credential files of members and clients. It reads certificates and reloads them when they
+// change ([Keep]), reads password files ([ReadPassword]), explains certificate errors in plain language ([Explain]),
+// and issues certificates for development ([Authority]).
 //
-// It judges no connection: crypto/tls does, with what is here.
+// Verifying connections is left to crypto/tls.
 package certs

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// NameOf is what people call a certificate by.
+// NameOf returns a name that identifies a certificate in messages.
 func NameOf(c *x509.Certificate) string {
 	switch {
 	case c.Subject.CommonName != "":
@@ -23,10 +23,10 @@ func NameOf(c *x509.Certificate) string {
 	return "number " + c.SerialNumber.String()
 }
 
-// maxNames is how many names of a certificate an error tells.
+// maxNames is the maximum number of host names that an error lists.
 const maxNames = 10
 
-// names are those that a certificate is for.
+// names lists the hosts for which a certificate is valid.
 func names(c *x509.Certificate) string {
 	all := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
@@ -38,7 +38,7 @@ func names(c *x509.Certificate) string {
 	return strings.Join(all[:min(len(all), maxNames)], ", ")
 }
 
-// explained is an error in other words.
+// explainedError replaces the message of a certificate error.
 type explained struct {
 	text string
 	err  error
@@ -47,10 +47,11 @@ type explained struct {
 func (e *explained) Error() string { return e.text }
 func (e *explained) Unwrap() error { return e.err }
 
-// Explained says whether an error is one that Explain put into words: of a certificate.
+// Explained reports whether err is a certificate error that Explain has rewritten.
 func Explained(err error) bool { return errors.As(err, new(*explained)) }
 
-// Explain says of an error of crypto/tls which certificate is wrong, and by which name or date. Other errors it gives back.
+// Explain rewrites a crypto/tls error to say which certificate is invalid, and because of which name or date. It
+// returns other errors unchanged.
 func Explain(err error) error {
 	var wrong *tls.CertificateVerificationError
 	if !errors.As(err, &wrong) || len(wrong.UnverifiedCertificates) == 0 {
@@ -87,7 +88,7 @@ func Explain(err error) error {
 
 func date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
-// Alerts of TLS that a certificate is refused by (RFC 8446, 6.2). They come before anything else was read.
+// TLS alerts that reject a certificate (RFC 8446, section 6.2). A peer sends them before it reads any application data.
 const (
 	firstCertificateAlert = 42 // bad_certificate
 	lastCertificateAlert  = 46 // certificate_unknown
@@ -96,8 +97,8 @@ const (
 	certificateRequired   = 116
 )
 
-// Refused says whether the other side ended a TLS handshake because of this side's certificate, or for want of one. Nothing that was sent behind
-// it has been read then. crypto/tls has no type for that which could be asked for.
+// Refused reports whether the peer ended a TLS handshake because the local certificate was invalid or missing. In that
+// case the peer has read no application data. It uses reflection because crypto/tls does not export the alert type.
 func Refused(err error) bool {
 	var op *net.OpError
 	if !errors.As(err, &op) || op.Op != "remote error" || op.Err == nil {
@@ -111,7 +112,7 @@ func Refused(err error) bool {
 	return n >= firstCertificateAlert && n <= lastCertificateAlert || n == unknownCA || n == accessDenied || n == certificateRequired
 }
 
-// Untimely says whether a certificate is refused for its dates alone.
+// Untimely reports whether a certificate was rejected because it has expired or is not valid yet.
 func Untimely(err error) bool {
 	var invalid x509.CertificateInvalidError
 	return errors.As(err, &invalid) && invalid.Reason == x509.Expired

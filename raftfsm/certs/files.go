@@ -12,25 +12,25 @@ import (
 	"time"
 )
 
-// maxFile bounds a file of certificates or a key, in bytes.
+// maxFile is the maximum size of a certificate or key file, in bytes.
 const maxFile = 1 << 20
 
-// Files are where certificates are, in PEM.
+// Files holds the paths of PEM files. An empty path means that there is no such file.
 type Files struct {
-	Cert string // the certificate, and those between it and its CA; "" for none
-	Key  string // of that certificate
-	CA   string // the certificates of those who vouch for the other side; "" where nobody does
+	Cert string // the certificate, followed by its intermediates
+	Key  string // the certificate's private key
+	CA   string // the CAs that are trusted to sign the peer's certificate
 }
 
-// Set is what was in Files at one moment. It never changes.
+// Set is the parsed contents of Files at one moment. It is immutable.
 type Set struct {
-	Cert  *tls.Certificate    // nil where there is none; Leaf is parsed
-	Roots *x509.CertPool      // nil where nobody vouches for the other side
-	CAs   []*x509.Certificate // those in Roots
+	Cert  *tls.Certificate    // nil without a certificate; Leaf is always set
+	Roots *x509.CertPool      // nil without a CA file
+	CAs   []*x509.Certificate // the certificates in Roots
 	texts [3][]byte           // the contents of the certificate, key and CA files
 }
 
-// Read reads the files. An error names the one that is wrong.
+// Read reads and parses the files. An error names the file that is invalid.
 func (f Files) Read() (*Set, error) { return f.Reread(nil) }
 
 // Reread is like Read, but returns last if the files have not changed since last was read from them. A file that can be
@@ -65,10 +65,11 @@ func (f Files) Reread(last *Set) (*Set, error) {
 	return nil, fmt.Errorf("%s and %s are no certificate with its key: %w", f.Cert, f.Key, err)
 }
 
-// errNoCA is a text that ought to have certificates of CAs in it.
+// errInvalidCA marks an error in the CA bundle.
 var errNoCA = errors.New("invalid CA bundle")
 
-// Parse is what Files with these texts hold. The key is that of the certificate; what is empty is not there.
+// Parse parses a PEM certificate, its key and a CA bundle. Empty arguments are treated as absent. It accepts byte-order
+// marks, any line endings, indentation and UTF-16.
 func Parse(cert, key, ca []byte) (*Set, error) {
 	s := &Set{texts: [3][]byte{cert, key, ca}}
 	if len(cert)+len(key) > 0 {
@@ -101,7 +102,7 @@ func parseKeyPair(cert, key []byte) (tls.Certificate, error) {
 	return pair, err
 }
 
-// readFile reads a file; "" has nothing in it.
+// readFile reads a file of at most maxFile bytes. An empty path yields no data.
 func readFile(path string) ([]byte, error) {
 	if path == "" {
 		return nil, nil
@@ -118,7 +119,7 @@ func readFile(path string) ([]byte, error) {
 	return b, err
 }
 
-// Expires is when the certificate does; the zero time where there is none.
+// Expires returns the certificate's expiry time, or the zero time if there is no certificate.
 func (s *Set) Expires() time.Time {
 	if s.Cert == nil {
 		return time.Time{}
@@ -126,7 +127,7 @@ func (s *Set) Expires() time.Time {
 	return s.Cert.Leaf.NotAfter
 }
 
-// CAExpires is when the last of those who vouch for the other side expires; the zero time where nobody does.
+// CAExpires returns the latest expiry time among the CAs, or the zero time if there are none.
 func (s *Set) CAExpires() (last time.Time) {
 	for _, ca := range s.CAs {
 		if ca.NotAfter.After(last) {

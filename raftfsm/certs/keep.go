@@ -8,26 +8,26 @@ import (
 )
 
 const (
-	// RereadEvery is how soon a change of the files counts.
+	// RereadEvery is the interval at which the files are checked for changes.
 	RereadEvery = 2 * time.Second
-	// warnBefore is how long before the end of a certificate the log says so, every warnEvery.
+	// Starting warnBefore ahead of a certificate's expiry, a warning is logged every warnEvery.
 	warnBefore = 14 * 24 * time.Hour
 	warnEvery  = 24 * time.Hour
 )
 
-// Kept is the Set that is in files now. Its methods may be called at the same time.
+// Kept holds the current contents of a set of certificate files. It is safe for concurrent use.
 type Kept struct {
 	files Files
 	fits  func(*Set) error
 	log   *slog.Logger
 	now   atomic.Pointer[Set]
 
-	failed string    // why the files could not be used at the last look; "" if they could
-	said   bool      // whether that was logged
-	warned time.Time // when the log was last told of the end of the certificate
+	failed string    // the error of the latest reload; empty if it succeeded
+	said   bool      // whether that error has been logged
+	warned time.Time // when the validity period was last checked
 }
 
-// Keep reads files for the first time. fits judges a Set before it counts; nil takes any.
+// Keep reads the files for the first time. If validate is not nil, it must accept each Set before that Set is used.
 func Keep(files Files, fits func(*Set) error, log *slog.Logger) (*Kept, error) {
 	k := &Kept{files: files, fits: fits, log: log.With("certificate", files.Cert)}
 	s, err := k.read()
@@ -46,10 +46,10 @@ func (k *Kept) read() (*Set, error) {
 	return s, err
 }
 
-// Now is what counts now.
+// Now returns the current Set.
 func (k *Kept) Now() *Set { return k.now.Load() }
 
-// Run reads the files again and again, until ctx ends. What cannot be used leaves in force what there was.
+// Run reloads the files periodically until ctx is done. If they become unusable, the previous Set stays in effect.
 func (k *Kept) Run(ctx context.Context) {
 	tick := time.NewTicker(RereadEvery)
 	defer tick.Stop()
@@ -64,8 +64,8 @@ func (k *Kept) Run(ctx context.Context) {
 	}
 }
 
-// look reads the files once. A certificate and its key are two files, of which one may be replaced already: so what does not fit together is
-// worth a line only when it is so twice in a row.
+// reload reads the files once. A certificate and its key cannot be replaced atomically, so an error is logged only if
+// it occurs twice in a row.
 func (k *Kept) look() {
 	s, err := k.read()
 	if err != nil {
@@ -85,7 +85,7 @@ func (k *Kept) look() {
 	k.log.Info("read certificates again", "expires", s.Expires())
 }
 
-// warn tells the log when the certificate is near its end, or not valid.
+// warnAboutValidity logs a message if the certificate expires soon, has expired, or is not valid yet.
 func (k *Kept) warn(now time.Time) {
 	s := k.Now()
 	if s.Cert == nil || now.Sub(k.warned) < warnEvery {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// IsMembers says what keeps a certificate from being one of a member: a client's may be signed by the same CA and must not pass for one.
+// IsMembers returns an error unless c may be used as a member's certificate. Client certificates may come from the same
+// CA and must not be accepted as those of members.
 func IsMembers(c *x509.Certificate) error {
 	any := len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
 	if !any && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
@@ -18,15 +19,16 @@ func IsMembers(c *x509.Certificate) error {
 	return nil
 }
 
-// NamesMember says whether a certificate is that of the member of this name: its common name or one of its DNS names is the name, or begins with it
-// and a dot.
+// NamesMember reports whether a certificate belongs to the named member. Its common name or one of its DNS names must
+// equal the name or start with the name followed by a dot.
 func NamesMember(c *x509.Certificate, name string) bool {
 	return slices.ContainsFunc(append([]string{c.Subject.CommonName}, c.DNSNames...), func(n string) bool {
 		return strings.EqualFold(n, name) || len(n) > len(name) && n[len(name)] == '.' && strings.EqualFold(n[:len(name)], name)
 	})
 }
 
-// FitsMember says why the other members would refuse the one of this name with a Set, if all have the same CA. Dates are left out: they pass.
+// FitsMember returns the reason why other members that trust the same CA would reject the named member's certificate,
+// or nil. It ignores the validity period, because that problem may be temporary.
 func (s *Set) FitsMember(name string) error {
 	leaf := s.Cert.Leaf
 	if !NamesMember(leaf, name) {
@@ -43,7 +45,7 @@ func (s *Set) FitsMember(name string) error {
 	return Explain(err)
 }
 
-// chain is the certificate, then those between it and its CA.
+// chain returns the certificate followed by its intermediates.
 func (s *Set) chain() []*x509.Certificate {
 	chain := []*x509.Certificate{s.Cert.Leaf}
 	for _, der := range s.Cert.Certificate[1:] {
@@ -54,7 +56,7 @@ func (s *Set) chain() []*x509.Certificate {
 	return chain
 }
 
-// Verify judges the first certificate of a chain by its signatures, dates and use, whatever host it is for.
+// Verify checks the signatures, validity period and key usage of the first certificate in chain. It ignores host names.
 func Verify(roots *x509.CertPool, now time.Time, chain []*x509.Certificate, use x509.ExtKeyUsage) error {
 	opts := x509.VerifyOptions{Roots: roots, CurrentTime: now, Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{use}}
 	for _, c := range chain[1:] {

@@ -1,5 +1,5 @@
-// Package clienttest is a server for the tests of programs that use the client: the HTTP interface itself on a member
-// in memory, a record of the requests, and a hook to make it fail in ways a member does not. It replicates nothing.
+// Package clienttest provides an in-memory holt server for testing programs that use the client. It serves the real
+// HTTP API, records the requests, and has hooks for injecting failures. It does not replicate or persist anything.
 package clienttest
 
 import (
@@ -14,12 +14,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Server is a cluster of one.
+// Server is a single-member cluster.
 type Server struct {
 	*httptest.Server
-	Node *apitest.Node // can be told to fail in the ways a member does
+	Node *apitest.Node // the member's state; Node.Fail injects the failures of a real member
 	api  http.Handler
-	end  func() // ends the streams
+	end  func() // ends the open streams
 
 	mu       sync.Mutex // guards the fields below
 	before   http.Handler
@@ -27,27 +27,27 @@ type Server struct {
 	requests []*http.Request
 }
 
-// New starts a server with nothing but the root. Close stops it.
+// New starts a server whose tree contains only the root. The caller must close it.
 func New() *Server {
 	n := apitest.NewNode()
 	api, err := n.Config().NewAPI()
 	if err != nil {
-		panic(err) // the configuration above is wrong
+		panic(err) // The configuration above is constant, so this is a bug.
 	}
 	s := &Server{Node: n, api: api.Handler(), end: api.EndStreams}
 	s.Server = httptest.NewServer(s)
 	return s
 }
 
-// Close stops it. Streams are told to end, or it would wait for them.
+// Close ends the open streams and stops the server.
 func (s *Server) Close() {
 	s.end()
 	s.Server.Close()
 	s.Node.Close()
 }
 
-// Before puts a handler in front of the server: where it writes nothing, the server answers. It may panic with
-// http.ErrAbortHandler to break the connection. nil takes it away.
+// Before installs a handler that sees each request first. If it writes nothing, the server responds as usual. It may
+// panic with http.ErrAbortHandler to break the connection. A nil f removes the handler.
 func (s *Server) Before(f http.HandlerFunc) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,21 +57,22 @@ func (s *Server) Before(f http.HandlerFunc) {
 	}
 }
 
-// Lose has the next n writes carried out and their answers lost, with the connection. What Before set is not asked.
+// Lose makes the server apply the next n writes and then break the connection instead of responding. These requests
+// bypass the handler installed with Before.
 func (s *Server) Lose(n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.losing = n
 }
 
-// Requests are those that came so far; their bodies are gone.
+// Requests returns the requests received so far, including the client's health checks. Their bodies have been consumed.
 func (s *Server) Requests() []*http.Request {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]*http.Request(nil), s.requests...)
 }
 
-// Apply carries out ops behind the back of every client, and panics if they are refused.
+// Apply applies ops as one transaction, bypassing HTTP. It panics if they are rejected.
 func (s *Server) Apply(ops ...znode.Op) {
 	r, err := s.Node.Propose(context.Background(), &znode.Txn{Ops: ops})
 	if err != nil || r.Code != znode.OK {
@@ -79,7 +80,7 @@ func (s *Server) Apply(ops ...znode.Op) {
 	}
 }
 
-// State is the state as it is now.
+// State returns the current state.
 func (s *Server) State() *znode.State {
 	st, err := s.Node.State()
 	if err != nil {
@@ -88,7 +89,7 @@ func (s *Server) State() *znode.State {
 	return st
 }
 
-// ServeHTTP answers as a member does, after what Before set.
+// ServeHTTP runs the handler installed with Before and then responds like a member.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	s.requests = append(s.requests, r)
@@ -111,7 +112,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.api.ServeHTTP(w, r)
 }
 
-// unheard takes an answer that goes nowhere.
+// discardWriter discards a response.
 type unheard struct {
 	http.ResponseWriter
 	header http.Header
@@ -121,10 +122,10 @@ func (w *unheard) Header() http.Header         { return w.header }
 func (w *unheard) WriteHeader(int)             {}
 func (w *unheard) Write(p []byte) (int, error) { return len(p), nil }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports http.ResponseController.
 func (w *unheard) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// answered notes whether anything was written.
+// trackingWriter records whether a handler has written anything.
 type answered struct {
 	http.ResponseWriter
 	any bool
@@ -140,5 +141,5 @@ func (w *answered) Write(p []byte) (int, error) {
 	return w.ResponseWriter.Write(p)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports http.ResponseController.
 func (w *answered) Unwrap() http.ResponseWriter { return w.ResponseWriter }
