@@ -28,24 +28,24 @@ const (
 
 // clientFlags are the flags of every subcommand that connects to a cluster.
 type clientFlags struct {
-	Endpoints    []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Members to ask, separated by commas; any of them will do (default ${endpoint})."`
-	Timeout      time.Duration `default:"15s" help:"How long to go on trying, repetitions included."`
-	User         string        `env:"HOLT_USER" placeholder:"NAME" help:"Who asks, for ACLs. The password is asked for, or in --password-file."`
-	PasswordFile string        `env:"HOLT_PASSWORD_FILE" placeholder:"FILE" completes:"file" help:"File with the password of --user, in its first line."`
-	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA of the members, where they have https and the system does not know it."`
-	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Certificate that says who asks, for ACLs. Needs --key."`
-	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Key of that certificate."`
+	Endpoints    []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Comma-separated URLs of members; any member can serve a request (default ${endpoint})."`
+	Timeout      time.Duration `default:"15s" help:"Time limit for each request, including retries."`
+	User         string        `env:"HOLT_USER" placeholder:"NAME" help:"User to log in as. The password is read from --password-file or prompted for."`
+	PasswordFile string        `env:"HOLT_PASSWORD_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is the password of --user."`
+	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA bundle for verifying HTTPS members, instead of the system's CAs."`
+	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Client certificate that identifies the caller. Requires --key."`
+	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Private key of --cert."`
 	Discover     bool          `env:"HOLT_DISCOVER" help:"Learn the URLs of the cluster's current members and use them in addition to --endpoints."`
-	JSON         bool          `name:"json" help:"Print JSON, errors too (as problems, on standard error)."`
+	JSON         bool          `name:"json" help:"Print JSON. Errors are printed to standard error as problem documents."`
 
-	ask    func(what string) (string, error) // prompts for a password
+	ask    func(prompt string) (string, error) // prompts for a password
 	log    *slog.Logger                      // prints the client's warnings; nil discards them
 	secret string                            // a password that cannot be read a second time
 }
 
 // readFlags are the flags of the subcommands that read znodes.
 type readFlags struct {
-	Consistency client.Consistency `enum:"local,linearizable" default:"local" help:"local: what the member that answers has (default); linearizable: all that was acknowledged before."`
+	Consistency client.Consistency `enum:"local,linearizable" default:"local" help:"local (default) reads the member's own state, which may be stale; linearizable sees every acknowledged write."`
 }
 
 // connect returns a client configured by the flags.
@@ -151,7 +151,7 @@ func readInput(r io.Reader, name string) ([]byte, error) {
 	case len(b) > maxInput:
 		e := &client.Error{Op: "reading " + name}
 		e.Problem.Code, e.Problem.Title = "too_large", "Too large"
-		e.Problem.Detail = fmt.Sprintf("%s has more than %d bytes", name, maxInput)
+		e.Problem.Detail = fmt.Sprintf("%s is larger than %d bytes", name, maxInput)
 		return nil, e
 	}
 	return b, nil

@@ -18,7 +18,7 @@ const passwordVariable = "HOLT_INHERITED_PASSWORD"
 
 // AfterApply is a kong hook. It connects the password prompt and the client's warnings to the console.
 func (f *clientFlags) AfterApply(ctx context.Context, con *console) error {
-	f.ask = func(what string) (string, error) { return con.askPassword(ctx, what) }
+	f.ask = func(prompt string) (string, error) { return con.askPassword(ctx, prompt) }
 	if !f.JSON { // With --json, standard error carries only problem documents.
 		f.log = slog.New(slog.NewTextHandler(con.err, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	}
@@ -32,7 +32,7 @@ func (f *clientFlags) login() (password, file string, err error) {
 	case f.User == "" && f.PasswordFile == "":
 		return "", "", nil
 	case f.User == "":
-		return "", "", usagef("--password-file (HOLT_PASSWORD_FILE) is for --user (HOLT_USER)")
+		return "", "", usagef("--password-file (HOLT_PASSWORD_FILE) requires --user (HOLT_USER)")
 	case f.secret != "": // A subcommand may connect twice.
 	case f.PasswordFile != "":
 		if info, err := os.Stat(f.PasswordFile); err == nil && info.Mode().IsRegular() {
@@ -42,8 +42,8 @@ func (f *clientFlags) login() (password, file string, err error) {
 	case f.User == os.Getenv("HOLT_USER") && os.Getenv(passwordVariable) != "":
 		f.secret = os.Getenv(passwordVariable)
 	default:
-		if f.secret, err = f.ask("Password of " + f.User + ": "); errors.Is(err, errNoTerminal) {
-			err = usagef("--user (HOLT_USER) needs --password-file (HOLT_PASSWORD_FILE) where no terminal is there to ask")
+		if f.secret, err = f.ask("Password for " + f.User + ": "); errors.Is(err, errNoTerminal) {
+			err = usagef("--user (HOLT_USER) needs --password-file (HOLT_PASSWORD_FILE) when there is no terminal to prompt on")
 		}
 	}
 	return f.secret, "", err
@@ -63,7 +63,7 @@ var errNoTerminal = errors.New("there is no terminal")
 
 // askPassword prompts for a password on the controlling terminal without echo. It does not read standard input, which
 // the subcommand may need.
-func (con *console) askPassword(ctx context.Context, what string) (string, error) {
+func (con *console) askPassword(ctx context.Context, prompt string) (string, error) {
 	if !con.terminal {
 		return "", errNoTerminal
 	}
@@ -76,7 +76,7 @@ func (con *console) askPassword(ctx context.Context, what string) (string, error
 	if err != nil {
 		return "", errNoTerminal
 	}
-	fmt.Fprint(con.err, oneLine(what))
+	fmt.Fprint(con.err, oneLine(prompt))
 	defer fmt.Fprintln(con.err)
 	type typed struct {
 		password []byte
@@ -107,13 +107,13 @@ func (con *console) newPassword(ctx context.Context, user, file string) (string,
 	if !isTerminal(con.in) {
 		return readPassword(con.in, "standard input")
 	}
-	password, err := con.askPassword(ctx, "New password of "+user+": ")
+	password, err := con.askPassword(ctx, "New password for "+user+": ")
 	if err != nil {
 		return "", err
 	}
-	again, err := con.askPassword(ctx, "The same again: ")
+	again, err := con.askPassword(ctx, "Repeat the password: ")
 	if err == nil && again != password {
-		err = usagef("they differ")
+		err = usagef("the passwords do not match")
 	}
 	return password, err
 }

@@ -61,7 +61,7 @@ func TestAnExportWithoutItsTrailer(t *testing.T) {
 	})
 	file := filepath.Join(t.TempDir(), "out")
 	exit, _, said := holt(t.Context(), "", "export", "/app", "-o", file)
-	if _, err := os.Stat(file); err == nil || exit != exitFailed || !strings.Contains(said, "drops trailers (nginx/1.22.1)") || strings.Contains(said, "no answer") {
+	if _, err := os.Stat(file); err == nil || exit != exitFailed || !strings.Contains(said, "drops trailers (nginx/1.22.1)") || strings.Contains(said, "no response") {
 		t.Errorf("exit %d: %s, %v", exit, said, err)
 	}
 }

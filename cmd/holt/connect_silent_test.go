@@ -20,7 +20,7 @@ func TestAMemberThatNeverAnswers(t *testing.T) {
 		"snapshot save " + filepath.Join(t.TempDir(), "snapshot"): exitUnreachable,
 	} {
 		exit, out, said := holt(t.Context(), "", append(strings.Fields(args), "--timeout", "200ms")...)
-		if exit != want || out != "" || !strings.Contains(said, "no answer") || strings.Contains(said, "interrupt") {
+		if exit != want || out != "" || !strings.Contains(said, "no response") || strings.Contains(said, "interrupt") {
 			t.Errorf("%s: exit %d, want %d; printed %q, said %q", args, exit, want, out, said)
 		}
 	}

@@ -18,7 +18,7 @@ func (f *clientFlags) files() secureFiles { return secureFiles{f.CA, f.Cert, f.K
 
 func (f secureFiles) validate() error {
 	if (f.cert == "") != (f.key == "") {
-		return usagef("--cert and --key (HOLT_CERT and HOLT_KEY) belong together")
+		return usagef("--cert and --key (HOLT_CERT and HOLT_KEY) must be given together")
 	}
 	return nil
 }
@@ -64,13 +64,13 @@ func certificateAdvice(e *client.Error) string {
 	var host x509.HostnameError
 	switch {
 	case errors.Is(e.Cause, http.ErrSchemeMismatch):
-		return "ask for http:// in place of https://"
+		return "use http:// instead of https://"
 	case certs.Refused(e.Cause):
-		return "give one that the members know: --cert and --key (HOLT_CERT, HOLT_KEY)"
+		return "pass a certificate that the members trust with --cert and --key (HOLT_CERT, HOLT_KEY)"
 	case certs.Untimely(e.Cause):
-		return "renew it, or see the clock of this machine"
+		return "renew the certificate or check this machine's clock"
 	case errors.As(e.Cause, &host):
-		return "call the member by a name that its certificate has, or give it one with this name"
+		return "use a host name that is in the member's certificate, or issue a certificate for this name"
 	case errors.As(e.Cause, new(x509.UnknownAuthorityError)):
 		return "name the CA of the members with --ca (HOLT_CA)"
 	}

@@ -37,7 +37,7 @@ func ParseACL(entries ...string) ([]wire.ACLEntry, error) {
 		scheme, rest, _ := strings.Cut(text, ":")
 		last := strings.LastIndexByte(rest, ':')
 		if last < 0 {
-			return nil, fmt.Errorf("an entry of an ACL is scheme:id:perms, like world:anyone:r or auth::cdrwa, not %q", text)
+			return nil, fmt.Errorf("invalid ACL entry %q: the format is scheme:id:perms, such as world:anyone:r or auth::cdrwa", text)
 		}
 		all = append(all, wire.ACLEntry{Scheme: scheme, ID: rest[:last], Perms: rest[last+1:]})
 	}

@@ -53,6 +53,9 @@ type call struct {
 // repeatable reports whether q may be sent again after an attempt with an unknown outcome.
 func (q *call) repeatable() bool { return !q.write || q.again || q.key != "" }
 
+// reliesOnKey reports whether only the idempotency key prevents q from being applied twice.
+func (q *call) reliesOnKey() bool { return q.key != "" && !q.again }
+
 func (q *call) op() string {
 	if q.id != "" {
 		return q.method + " " + q.prefix + "/{id}" + q.under
@@ -97,7 +100,7 @@ type answer struct {
 // do sends q to one endpoint after another until it succeeds, an error is final, or time runs out.
 func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	if q.path != "" && q.path[0] != '/' {
-		return nil, mistake(q, "a path must begin with /")
+		return nil, mistake(q, "the path must begin with /")
 	}
 	if err := c.keyFor(q); err != nil {
 		return nil, err
@@ -186,7 +189,7 @@ func (p *past) final(err *Error) bool {
 	if err.elsewhere || p.doubt == nil || p.doubt == err {
 		return !err.elsewhere
 	}
-	return err.judged() || p.q.key == "" && (err.Code() != AuthFailed || p.q.poll != nil)
+	return err.judged() || !p.q.reliesOnKey() && (err.Code() != AuthFailed || p.q.poll != nil)
 }
 
 // outcome returns err, or the unknown outcome of an earlier attempt if err does not settle it.
@@ -217,7 +220,7 @@ func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult 
 			return roundResult{err: p.last}
 		}
 		sent := time.Now()
-		pinned := q.key != "" && p.doubt != nil
+		pinned := q.reliesOnKey() && p.doubt != nil
 		q.identity = c.credentials.next(q.identity, pinned)
 		a, err := c.attempt(ctx, loop, q, endpoint)
 		if err != nil && c.credentials.replaced(err, q.identity, pinned) {
@@ -238,7 +241,7 @@ func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult 
 			r.again = false
 			return r
 		}
-		c.log.Debug("going on to another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
+		c.log.Debug("trying another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
 		r.again = r.again || err.later
 		r.refused = r.refused && isDial(err.Cause)
 		if err.retryAfter > 0 && (r.wait == 0 || err.retryAfter < r.wait) {

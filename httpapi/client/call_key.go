@@ -48,7 +48,7 @@ func (c *Client) keyFor(q *call) error {
 		q.key = rand.Text() // 130 bits
 		return nil
 	case !validKey(c.key):
-		return mistake(q, fmt.Sprintf("an Idempotency-Key is 1 to %d visible characters", MaxKey))
+		return mistake(q, fmt.Sprintf("an idempotency key must consist of 1 to %d visible ASCII characters", MaxKey))
 	}
 	q.key = c.key
 	return nil

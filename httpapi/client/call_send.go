@@ -112,7 +112,7 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 }
 
 // errTooLong means that a response exceeds its size limit.
-var errTooLong = errors.New("it is longer than this client takes")
+var errTooLong = errors.New("the response exceeds the client's size limit")
 
 // readAll reads a body of at most limit bytes.
 func readAll(res *http.Response, limit int64) ([]byte, error) {
@@ -120,7 +120,7 @@ func readAll(res *http.Response, limit int64) ([]byte, error) {
 		return nil, nil
 	}
 	if res.ContentLength > limit {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", errTooLong, res.ContentLength, limit)
+		return nil, fmt.Errorf("%w: %d bytes, maximum %d", errTooLong, res.ContentLength, limit)
 	}
 	var b bytes.Buffer
 	if n := res.ContentLength; n > 0 && n <= limit {

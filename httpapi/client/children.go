@@ -174,5 +174,5 @@ func Decode(data, encoding string) ([]byte, error) {
 	case wire.Base64:
 		return base64.StdEncoding.DecodeString(data)
 	}
-	return nil, fmt.Errorf("encoding %q is not known", encoding)
+	return nil, fmt.Errorf("unknown encoding %q", encoding)
 }

@@ -111,13 +111,13 @@ func (cfg Config) tlsFiles() certs.Files {
 func (cfg Config) Validate() error {
 	switch {
 	case len(cfg.Endpoints) == 0:
-		return errors.New("no endpoints")
+		return errors.New("at least one endpoint is required")
 	case len(cfg.Endpoints) > MaxEndpoints:
-		return fmt.Errorf("%d endpoints, at most %d are allowed", len(cfg.Endpoints), MaxEndpoints)
+		return fmt.Errorf("%d endpoints were given, but at most %d are allowed", len(cfg.Endpoints), MaxEndpoints)
 	case cfg.Timeout < 0 || cfg.Unreachable < 0 || cfg.SilenceTimeout < 0:
 		return errors.New("a timeout must not be negative")
 	case cfg.User == "" && cfg.Password+cfg.PasswordFile != "" || strings.Contains(cfg.User, ":"):
-		return errors.New("a password needs a user, whose name has no colon")
+		return errors.New("a password requires a user name, which must not contain a colon")
 	case cfg.Password != "" && cfg.PasswordFile != "":
 		return errors.New("Password and PasswordFile cannot both be set")
 	case (cfg.CertFile == "") != (cfg.KeyFile == ""):

@@ -72,7 +72,7 @@ func parseEndpoint(s string) (string, error) {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return "", fmt.Errorf("endpoint %q: the scheme must be http or https", s)
 	case u.Hostname() == "":
-		return "", fmt.Errorf("endpoint %q: it has no host", s)
+		return "", fmt.Errorf("endpoint %q: the host is missing", s)
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "" || strings.Trim(u.Path, "/") != "":
 		return "", fmt.Errorf("endpoint %q: only scheme, host and port are allowed", s)
 	}

@@ -136,7 +136,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	}
 	if json.Unmarshal(body, &e.Problem) != nil || e.Problem.Code == "" {
 		e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: http.StatusText(res.StatusCode),
-			Detail: fmt.Sprintf("status %d without a problem of holt's", res.StatusCode)}
+			Detail: fmt.Sprintf("status %d without a holt error in the body", res.StatusCode)}
 		if res.Header.Get(zxidHeader) == "" {
 			e.passedOff(endpoint, res)
 		}
@@ -154,7 +154,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	e.retryAfter = retryAfter(res.Header)
 	e.judge(q, res.StatusCode)
 	if q.write && e.maybeDone() && e.Code() != OutcomeUnknown {
-		e.Problem.Detail = fmt.Sprintf("the answer was status %d, %s: %s", res.StatusCode, e.Problem.Code, e.Problem.Detail)
+		e.Problem.Detail = fmt.Sprintf("the response had status %d, %s: %s", res.StatusCode, e.Problem.Code, e.Problem.Detail)
 		e.Problem.Code, e.Problem.Retryable = wire.OutcomeUnknown, false
 	}
 	return e
@@ -163,10 +163,10 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 // blameIntermediary marks the error as coming from a response that no member sent.
 func (e *Error) passedOff(endpoint string, res *http.Response) {
 	e.Intermediary = intermediary(res.Header)
-	e.Problem.Detail = fmt.Sprintf("%s answered for %s, not holt: status %d (%s)", e.Intermediary, endpoint, res.StatusCode, http.StatusText(res.StatusCode))
+	e.Problem.Detail = fmt.Sprintf("%s responded instead of holt at %s: status %d (%s)", e.Intermediary, endpoint, res.StatusCode, http.StatusText(res.StatusCode))
 	if res.StatusCode == http.StatusRequestEntityTooLarge {
 		e.Problem.Code = wire.TooLarge
-		e.Problem.Detail += "; it must be told to take larger requests (nginx: client_max_body_size)"
+		e.Problem.Detail += "; configure it to accept larger requests (nginx: client_max_body_size)"
 	}
 }
 
@@ -179,7 +179,7 @@ func intermediary(h http.Header) string {
 	case via != "":
 		return via[:min(len(via), longest)]
 	}
-	return "something that does not say what it is"
+	return "an unidentified server"
 }
 
 // setRetryPolicy decides where the call may be retried. A request that holt rejects was certainly not applied. A
@@ -234,11 +234,11 @@ func (e *Error) maybeDone() bool {
 // the request.
 func broken(q *call, endpoint string, left bool, cause error) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause}
-	e.Problem = wire.Problem{Code: wire.Code(Unreachable), Title: "No answer", Path: q.path, Retryable: true,
-		Detail: strings.TrimSuffix("no answer from "+endpoint, " from ")}
+	e.Problem = wire.Problem{Code: wire.Code(Unreachable), Title: "No response", Path: q.path, Retryable: true,
+		Detail: strings.TrimSuffix("no response from "+endpoint, " from ")}
 	if q.write && left {
 		e.Problem = wire.Problem{Code: wire.OutcomeUnknown, Title: "Outcome unknown", Path: q.path,
-			Detail: "the request was sent to " + endpoint + ", the answer never came"}
+			Detail: "the request was sent to " + endpoint + ", but no response arrived"}
 		e.elsewhere, e.later = q.repeatable(), q.repeatable()
 		return e
 	}
@@ -249,11 +249,11 @@ func broken(q *call, endpoint string, left bool, cause error) *Error {
 // unexpected returns the error for a successful response that cannot be decoded.
 func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause, Key: q.shownKey()}
-	e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: "Unexpected answer", Path: q.path,
-		Detail: "the answer of " + endpoint + " is not one of holt's"}
+	e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: "Unexpected response", Path: q.path,
+		Detail: strings.TrimSuffix("invalid response from "+endpoint, " from ")}
 	if h != nil && h.Get(zxidHeader) == "" { // Every response from a member has this header.
 		e.Intermediary = intermediary(h)
-		e.Problem.Detail = e.Intermediary + " answered for " + endpoint + ", not holt"
+		e.Problem.Detail = e.Intermediary + " responded instead of holt at " + endpoint
 	}
 	if q.write {
 		e.Problem.Code, e.Problem.Title = wire.OutcomeUnknown, "Outcome unknown"
@@ -265,7 +265,7 @@ func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
 func notSent(q *call, cause error) *Error {
 	e := &Error{Op: q.op(), Cause: cause}
 	e.Problem = wire.Problem{Code: wire.SessionExpired, Title: "Session expired", Path: q.path,
-		Detail: "the session may be over, so this was not sent"}
+		Detail: "the request was not sent because the session may have expired"}
 	return e
 }
 

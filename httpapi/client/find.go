@@ -73,7 +73,7 @@ func (c *Client) findFrom(ctx context.Context, path string, query url.Values, fo
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF // A complete response ends with a line that has a "next" field.
 			}
-			return nil, broken(q, a.endpoint, false, fmt.Errorf("broken off behind line %d: %w", lines.Lines(), err))
+			return nil, broken(q, a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", lines.Lines(), err))
 		}
 		var in struct {
 			wire.Found

@@ -114,7 +114,7 @@ func (c *Client) Pipeline(ctx context.Context) *Pipeline {
 		p.keys = strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(c.key)
 	}
 	if c.key != "" && (!validKey(c.key) || len(c.key) > MaxPipelineKey) {
-		p.err = mistake(p.q, fmt.Sprintf("the key of a pipeline is 1 to %d visible characters, since numbers come behind it", MaxPipelineKey))
+		p.err = mistake(p.q, fmt.Sprintf("a pipeline's key must consist of 1 to %d visible ASCII characters, to leave room for line numbers", MaxPipelineKey))
 		p.cancel()
 		close(p.results)
 		close(p.over)
@@ -140,7 +140,7 @@ func (p *Pipeline) Send(line wire.PipelineLine) error {
 func (p *Pipeline) SendText(text []byte) error {
 	text = bytes.TrimPrefix(text, []byte("\uFEFF")) // A byte-order mark would prevent inserting the key.
 	if len(bytes.TrimSpace(text)) == 0 || bytes.IndexByte(text, '\n') >= 0 {
-		return mistake(p.q, "a line is not empty, and has no line break in it")
+		return mistake(p.q, "a line must not be empty or contain a newline")
 	}
 	p.number++
 	line := p.keyed(text)
@@ -152,7 +152,7 @@ func (p *Pipeline) SendText(text []byte) error {
 			err := p.err
 			p.mu.Unlock()
 			if err == nil {
-				err = mistake(p.q, "a line behind CloseSend")
+				err = mistake(p.q, "Send was called after CloseSend")
 			}
 			return err
 		case len(p.queue) == 0 || len(p.queue) < MaxUnanswered && p.bytes+len(line) <= MaxUnansweredBytes:
@@ -263,7 +263,7 @@ func (p *Pipeline) run() {
 		if p.gaveUp(err) {
 			return
 		}
-		p.c.log.Debug("the pipeline goes on elsewhere", "error", err)
+		p.c.log.Debug("reconnecting the pipeline", "error", err)
 		if !pause(p.ctx, round, wait) {
 			p.fail(p.ctx.Err())
 			return
@@ -324,7 +324,7 @@ func (p *Pipeline) fail(cause error) {
 	}
 	if p.doubtful > 0 && failed.Code() != OutcomeUnknown {
 		failed = &Error{Op: p.q.op(), Endpoint: failed.Endpoint, Cause: failed, Problem: wire.Problem{Code: wire.OutcomeUnknown,
-			Title: "Outcome unknown", Detail: fmt.Sprintf("lines %d to %d were sent and not answered", p.first, p.first+uint64(p.doubtful)-1)}}
+			Title: "Outcome unknown", Detail: fmt.Sprintf("lines %d to %d were sent but have no result", p.first, p.first+uint64(p.doubtful)-1)}}
 	}
 	var between *Error
 	if errors.As(cause, &between) && between.Problem.Status < http.StatusInternalServerError {

@@ -18,13 +18,13 @@ import (
 )
 
 // errFrozen means that a member accepts lines but returns no results.
-var errFrozen = errors.New("it does not answer")
+var errFrozen = errors.New("the member stopped returning results")
 
 // errHeldBack means that the response has not started, perhaps because a proxy is waiting for the end of the request.
-var errHeldBack = errors.New("something in between holds the lines back")
+var errHeldBack = errors.New("a proxy is buffering the request")
 
 // errForgotten means that a line was first sent so long ago that the members may have forgotten its outcome.
-var errForgotten = errors.New("the line was sent too long ago to be sent again")
+var errForgotten = errors.New("the line was first sent too long ago to be resent safely")
 
 // connect runs one connection, starting at the first line without a result. It returns nil if every line that it sent
 // has a result, or if the remaining lines can be resent at once.
@@ -272,11 +272,11 @@ func (p *Pipeline) receive(endpoint string, body io.Reader) error {
 		rest, ok := bytes.CutPrefix(text, strconv.AppendUint([]byte(`{"line":`), number, 10))
 		code := Code(field(rest, `"code":"`))
 		if !ok || code == "" {
-			return unexpected(p.q, endpoint, nil, fmt.Errorf("answer %d is %.100q", number, text))
+			return unexpected(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q", number, text))
 		}
 		if rest, ok = p.belongs(rest, code); !ok {
-			e := unexpected(p.q, endpoint, nil, fmt.Errorf("answer %d is %.100q, which is that of another line: something between here and the member drops a part of what is sent", number, text))
-			e.Problem.Detail = "the answers are not those of the lines"
+			e := unexpected(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q, which belongs to another line: a proxy is dropping part of the request", number, text))
+			e.Problem.Detail = "the results do not match the lines"
 			return e
 		}
 		if zxid, err := strconv.ParseUint(field(rest, `"zxid":`), 10, 64); err == nil {
@@ -395,7 +395,7 @@ func (p *Pipeline) stopped(endpoint string, text []byte) error {
 	p.none = why.Ended
 	if why.Reason == wire.Cut { // Any member would stop here. Its message counts lines per connection, so replace it.
 		e.elsewhere, e.Problem.Reason = false, why.Reason
-		e.Problem.Detail = fmt.Sprintf("line %d ends in the middle of a JSON value, so nothing behind it was carried out: write each op or transaction on one line, as jq -c . does",
+		e.Problem.Detail = fmt.Sprintf("line %d ends in the middle of a JSON value, so no later line was applied: write each op or transaction on one line, as jq -c . does",
 			p.progress()-1)
 	}
 	if why.Reason == wire.Gap && !p.whole {

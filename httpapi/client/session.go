@@ -89,7 +89,7 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 	s := &Session{ID: SessionID(in.ID), Owner: in.Owner, Timeout: millis(in.TimeoutMs), base: base,
 		ended: make(chan struct{}), lost: make(chan struct{})}
 	if s.ID == "" || s.Timeout <= 0 {
-		return nil, unexpected(q, a.endpoint, a.header, errors.New("a session without an id or a timeout"))
+		return nil, unexpected(q, a.endpoint, a.header, errors.New("the session has no ID or no timeout"))
 	}
 	if a.replayed { // The session was opened earlier, so only a renewal can establish its deadline.
 		if a, err = base.do(ctx, keepaliveCall(s.ID)); err != nil {
@@ -158,7 +158,7 @@ func (s *Session) Leave() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
-		s.err = over("it was closed", nil)
+		s.err = over("the session was closed", nil)
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 		return nil, err
 	}
 	if len(*in) != len(ids) {
-		return nil, unexpected(q, "", nil, errors.New("it is about "+strconv.Itoa(len(*in))+" sessions, asked were "+strconv.Itoa(len(ids))))
+		return nil, unexpected(q, "", nil, errors.New("got "+strconv.Itoa(len(*in))+" results for "+strconv.Itoa(len(ids))+" sessions"))
 	}
 	out := make([]Renewal, len(ids))
 	for i, r := range *in {
@@ -50,7 +50,7 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 			out[i].Timeout, out[i].ExpiresIn, out[i].Next = millis(r.TimeoutMs), millis(r.ExpiresInMs), millis(r.NextKeepaliveMs)
 			continue
 		}
-		e := over("the session is over: "+r.Reason, nil)
+		e := over("the session has ended: "+r.Reason, nil)
 		e.Problem.Code, e.Problem.Reason = r.Code, r.Reason
 		out[i].Err = e
 	}

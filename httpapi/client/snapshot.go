@@ -79,7 +79,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*
 			return done, nil
 		}
 		if failed := body.failed(); failed != nil {
-			return nil, fmt.Errorf("reading the backup: %w (nothing was done)", failed)
+			return nil, fmt.Errorf("reading the backup: %w (nothing was changed)", failed)
 		}
 		if !err.elsewhere || body.touched() || try+1 == len(endpoints) || ctx.Err() != nil {
 			return nil, err

@@ -26,8 +26,8 @@ const (
 
 // Reasons for which the client abandons a connection.
 var (
-	errSilent     = errors.New("nothing came for " + silence.String())
-	errLeaderless = errors.New("the member knows no leader")
+	errSilent     = errors.New("no data arrived for " + silence.String())
+	errLeaderless = errors.New("the member has no leader")
 	errCut        = errors.New("the connection ended")
 )
 
@@ -72,7 +72,7 @@ func (s *stream) run(ctx context.Context) {
 			s.yield(Message{}, err)
 			return
 		}
-		s.log.Debug("going on to another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
+		s.log.Debug("trying another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
 		if !warned && time.Since(lastHeard) >= s.timeout {
 			warned = true
 			s.log.Warn("the watch cannot reach any member and keeps trying", "error", err)

@@ -34,7 +34,7 @@ const (
 )
 
 // errTreeTruncated means that a response ended normally but had fewer lines than its trailer announced.
-var errNotWhole = errors.New("the tree is not whole")
+var errNotWhole = errors.New("the tree is incomplete")
 
 // TreeQuery selects the parts of a subtree to read.
 type TreeQuery struct {
@@ -109,7 +109,7 @@ func (t *TreeLines) Next() ([]byte, error) {
 			line = t.long
 		}
 		if err == bufio.ErrBufferFull {
-			return nil, fmt.Errorf("a line has more than %d bytes", MaxTreeLine)
+			return nil, fmt.Errorf("a line is longer than %d bytes", MaxTreeLine)
 		}
 		if err != nil && err != io.EOF {
 			return nil, err // Discard the partial line.
@@ -186,7 +186,7 @@ func (t *Tree) Next() ([]byte, error) {
 		}
 		err = errNotWhole
 	}
-	return nil, broken(t.q, t.a.endpoint, false, fmt.Errorf("broken off behind line %d: %w", t.Lines(), err))
+	return nil, broken(t.q, t.a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", t.Lines(), err))
 }
 
 // LeftOut returns the number of znodes that were omitted, together with their descendants, because the caller may not
@@ -206,7 +206,7 @@ func (t *Tree) count(trailer string) int64 {
 func (t *Tree) unsure() *Error {
 	e := unexpected(t.q, t.a.endpoint, nil, nil)
 	e.Intermediary = intermediary(t.a.header)
-	e.Problem.Detail = fmt.Sprintf("the tree ended behind line %d without the trailer %s, which says whether it is whole: something between here and %s drops trailers (%s)",
+	e.Problem.Detail = fmt.Sprintf("the tree ended after line %d without the %s trailer, so it may be incomplete: a proxy in front of %s drops trailers (%s)",
 		t.Lines(), treeEnd, t.a.endpoint, e.Intermediary)
 	return e
 }
@@ -255,7 +255,7 @@ func (b *impatient) Read(p []byte) (int, error) {
 	timer := time.AfterFunc(b.silence, func() { b.r.Close() })
 	n, err := b.r.Read(p)
 	if !timer.Stop() && err != nil && err != io.EOF {
-		err = fmt.Errorf("nothing came for %s: %w", b.silence, err)
+		err = fmt.Errorf("no data arrived for %s: %w", b.silence, err)
 	}
 	return n, err
 }

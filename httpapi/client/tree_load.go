@@ -49,7 +49,7 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 		q.query.Set("parents", "true")
 	}
 	if path == "" || path[0] != '/' {
-		return nil, mistake(q, "a path must begin with /")
+		return nil, mistake(q, "the path must begin with /")
 	}
 	if err := c.keyFor(q); err != nil {
 		return nil, err
@@ -117,7 +117,7 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 		if !retry || ctx.Err() != nil || time.Since(l.moved) > l.timeout {
 			return nil, past.outcome(last)
 		}
-		l.log.Debug("going on to another member", "endpoint", last.Endpoint, "code", string(last.Code()), "error", last.Cause)
+		l.log.Debug("trying another member", "endpoint", last.Endpoint, "code", string(last.Code()), "error", last.Cause)
 		if (try+1)%len(endpoints) == 0 && !pause(ctx, try/len(endpoints), last.retryAfter) {
 			return nil, past.outcome(last)
 		}
@@ -129,7 +129,7 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	var gone departure
-	body := newLoadBody(l.ready, func() { cancel(fmt.Errorf("the member took nothing for %s", treeSilence)) })
+	body := newLoadBody(l.ready, func() { cancel(fmt.Errorf("the member accepted no data for %s", treeSilence)) })
 	defer func() {
 		if body.giveUp() { // Otherwise the input is unread, and the next attempt can use it.
 			l.ready = nil
@@ -156,7 +156,7 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 		if err == nil {
 			res.Body.Close()
 		}
-		return nil, fmt.Errorf("reading what is to be loaded: %w (the lines before it may be loaded)", failed)
+		return nil, fmt.Errorf("reading the tree: %w (earlier lines may have been loaded)", failed)
 	}
 	if err != nil {
 		if cause := context.Cause(ctx); cause != nil {

@@ -103,7 +103,7 @@ func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message
 	return func(yield func(Message, error) bool) {
 		q := &call{method: http.MethodGet, prefix: "/v1/watch", query: want.values(), stream: true}
 		if len(want.Paths) == 0 {
-			yield(Message{}, mistake(q, "a watch needs a path")) // The server would watch the root.
+			yield(Message{}, mistake(q, "a watch requires at least one path")) // The server would watch the root.
 			return
 		}
 		s := &stream{Client: c, session: c.as, q: q, once: want.Once, yield: yield}
@@ -173,7 +173,7 @@ func decodeMessage(kind Kind, text []byte) (m Message, err error) {
 	switch kind {
 	case State:
 		if in.Path == "" || in.Stat == nil {
-			return m, fmt.Errorf("a state without path and stat")
+			return m, fmt.Errorf("a state message has no path or no stat")
 		}
 		m.Znode, m.Zxid = &wire.Written{Path: in.Path, Stat: *in.Stat}, 0
 		m.Data, err = decodeData(in.Data, in.Encoding)

@@ -49,7 +49,7 @@ func ParseAuthority(cert, key []byte) (*Authority, error) {
 	}
 	signer, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok || !pair.Leaf.IsCA {
-		return nil, errors.New("that is no CA: its certificate may not sign others")
+		return nil, errors.New("the certificate is not a CA certificate and cannot sign others")
 	}
 	return &Authority{pair.Leaf, signer}, nil
 }
@@ -85,7 +85,7 @@ func (a *Authority) IssueMember(f For) (cert, key []byte, err error) {
 			continue
 		}
 		if strings.ContainsFunc(host, func(r rune) bool { return r <= ' ' || r > '~' || strings.ContainsRune("/:,=@", r) }) {
-			return nil, nil, fmt.Errorf("%q is neither the name of a host nor an address", host)
+			return nil, nil, fmt.Errorf("%q is not a valid host name or IP address", host)
 		}
 		t.DNSNames = append(t.DNSNames, host)
 	}

@@ -20,7 +20,7 @@ func NameOf(c *x509.Certificate) string {
 	case len(c.DNSNames) > 0:
 		return fmt.Sprintf("%q", c.DNSNames[0])
 	}
-	return "number " + c.SerialNumber.String()
+	return "with serial number " + c.SerialNumber.String()
 }
 
 // maxNames is the maximum number of host names that an error lists.
@@ -56,7 +56,7 @@ func Explain(err error) error {
 	var wrong *tls.CertificateVerificationError
 	if !errors.As(err, &wrong) || len(wrong.UnverifiedCertificates) == 0 {
 		if Refused(err) {
-			return &explained{"the other side refused this certificate: " + err.Error(), err}
+			return &explained{"the peer refused this certificate: " + err.Error(), err}
 		}
 		return err
 	}
@@ -70,16 +70,16 @@ func Explain(err error) error {
 			text = "the CA " + NameOf(invalid.Cert) + " of " + text
 		}
 		if now := time.Now(); now.Before(invalid.Cert.NotBefore) {
-			text += " is not valid before " + date(invalid.Cert.NotBefore) + ", and here it is " + date(now)
+			text += " is not valid before " + date(invalid.Cert.NotBefore) + ", but the local time is " + date(now)
 		} else {
 			text += " expired on " + date(invalid.Cert.NotAfter)
 		}
 	case errors.As(wrong.Err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
-		text += " is for another use: it needs the extended key usage of a client, and a member's that of a server, too"
+		text += " is for another use: client certificates need the extended key usage clientAuth, and member certificates also need serverAuth"
 	case errors.As(wrong.Err, &host):
-		text += " is for " + names(leaf) + ", not for " + host.Host
+		text += " is valid for " + names(leaf) + ", not for " + host.Host
 	case errors.As(wrong.Err, new(x509.UnknownAuthorityError)):
-		text += fmt.Sprintf(" was signed by %q, whom nobody here vouches for", leaf.Issuer.CommonName)
+		text += fmt.Sprintf(" was signed by %q, which is not a trusted CA", leaf.Issuer.CommonName)
 	default:
 		text += ": " + wrong.Err.Error()
 	}

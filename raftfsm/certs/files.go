@@ -47,7 +47,7 @@ func (f Files) Reread(last *Set) (*Set, error) {
 			return nil, err
 		}
 		if path != "" && len(texts[i]) == 0 {
-			return nil, fmt.Errorf("there is nothing in %s", path)
+			return nil, fmt.Errorf("%s is empty", path)
 		}
 	}
 	if last != nil && slices.EqualFunc(texts[:], last.texts[:], bytes.Equal) {
@@ -62,7 +62,7 @@ func (f Files) Reread(last *Set) (*Set, error) {
 	case errors.Is(err, errNoCA):
 		return nil, fmt.Errorf("%s: %w", f.CA, err)
 	}
-	return nil, fmt.Errorf("%s and %s are no certificate with its key: %w", f.Cert, f.Key, err)
+	return nil, fmt.Errorf("%s and %s are not a valid certificate and key: %w", f.Cert, f.Key, err)
 }
 
 // errInvalidCA marks an error in the CA bundle.
@@ -114,7 +114,7 @@ func readFile(path string) ([]byte, error) {
 	defer f.Close()
 	b, err := io.ReadAll(io.LimitReader(f, maxFile+1))
 	if err == nil && len(b) > maxFile {
-		err = fmt.Errorf("%s has more than %d bytes", path, maxFile)
+		err = fmt.Errorf("%s is larger than %d bytes", path, maxFile)
 	}
 	return b, err
 }

@@ -18,7 +18,7 @@ const (
 // Kept holds the current contents of a set of certificate files. It is safe for concurrent use.
 type Kept struct {
 	files Files
-	fits  func(*Set) error
+	validate  func(*Set) error
 	log   *slog.Logger
 	now   atomic.Pointer[Set]
 
@@ -28,8 +28,8 @@ type Kept struct {
 }
 
 // Keep reads the files for the first time. If validate is not nil, it must accept each Set before that Set is used.
-func Keep(files Files, fits func(*Set) error, log *slog.Logger) (*Kept, error) {
-	k := &Kept{files: files, fits: fits, log: log.With("certificate", files.Cert)}
+func Keep(files Files, validate func(*Set) error, log *slog.Logger) (*Kept, error) {
+	k := &Kept{files: files, validate: validate, log: log.With("certificate", files.Cert)}
 	s, err := k.read()
 	if err != nil {
 		return nil, err
@@ -40,8 +40,8 @@ func Keep(files Files, fits func(*Set) error, log *slog.Logger) (*Kept, error) {
 
 func (k *Kept) read() (*Set, error) {
 	s, err := k.files.Reread(k.Now())
-	if err == nil && k.fits != nil {
-		err = k.fits(s)
+	if err == nil && k.validate != nil {
+		err = k.validate(s)
 	}
 	return s, err
 }
@@ -71,7 +71,7 @@ func (k *Kept) look() {
 	if err != nil {
 		again := err.Error() == k.failed
 		if again && !k.said {
-			k.log.Error("the certificate's files have changed and cannot be used: what was in them before goes on", "error", err)
+			k.log.Error("the changed certificate files cannot be used; keeping their previous contents", "error", err)
 		}
 		k.failed, k.said = err.Error(), again
 		return
@@ -82,7 +82,7 @@ func (k *Kept) look() {
 	}
 	k.now.Store(s)
 	k.warned = time.Time{}
-	k.log.Info("read certificates again", "expires", s.Expires())
+	k.log.Info("reloaded the certificates", "expires", s.Expires())
 }
 
 // warnAboutValidity logs a message if the certificate expires soon, has expired, or is not valid yet.
@@ -94,10 +94,10 @@ func (k *Kept) warn(now time.Time) {
 	k.warned = now
 	switch leaf := s.Cert.Leaf; {
 	case now.After(leaf.NotAfter):
-		k.log.Error("the certificate has expired: others refuse it. Replace the files, they are read again", "expired", leaf.NotAfter)
+		k.log.Error("the certificate has expired and will be rejected; replace the files, which are reloaded automatically", "expired", leaf.NotAfter)
 	case now.Before(leaf.NotBefore):
-		k.log.Error("the certificate is not valid yet: others refuse it. See the clock", "valid_from", leaf.NotBefore)
+		k.log.Error("the certificate is not valid yet and will be rejected; check the system clock", "valid_from", leaf.NotBefore)
 	case leaf.NotAfter.Sub(now) < warnBefore:
-		k.log.Warn("the certificate expires soon: replace the files, they are read again", "expires", leaf.NotAfter)
+		k.log.Warn("the certificate expires soon; replace the files, which are reloaded automatically", "expires", leaf.NotAfter)
 	}
 }

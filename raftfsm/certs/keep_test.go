@@ -85,7 +85,7 @@ func TestFilesThatChangeAreReadAgain(t *testing.T) {
 	}
 	f.write(f.Key, key)
 	k.look()
-	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(said.String(), "read certificates again") {
+	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(said.String(), "reloaded the certificates") {
 		t.Errorf("the new one does not count: %s", said.String())
 	}
 	second := k.Now()

@@ -12,9 +12,9 @@ import (
 // IsMembers returns an error unless c may be used as a member's certificate. Client certificates may come from the same
 // CA and must not be accepted as those of members.
 func IsMembers(c *x509.Certificate) error {
-	any := len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
-	if !any && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
-		return fmt.Errorf("the certificate %s is a client's, not a member's: it lacks the extended key usage of a server", NameOf(c))
+	unrestricted := len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) == 0 || slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny)
+	if !unrestricted && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageServerAuth) {
+		return fmt.Errorf("the certificate %s is a client's, not a member's: it lacks the extended key usage serverAuth", NameOf(c))
 	}
 	return nil
 }
@@ -32,7 +32,7 @@ func NamesMember(c *x509.Certificate, name string) bool {
 func (s *Set) FitsMember(name string) error {
 	leaf := s.Cert.Leaf
 	if !NamesMember(leaf, name) {
-		return fmt.Errorf("the certificate %s is for %s, and not for the member %q: its common name or a DNS name has to be that, or begin with it and a dot",
+		return fmt.Errorf("the certificate %s is for %s, not for the member %q: its common name or a DNS name must be the member's name, optionally followed by a dot and a domain",
 			NameOf(leaf), names(leaf), name)
 	}
 	if err := IsMembers(leaf); err != nil {
