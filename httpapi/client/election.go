@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"iter"
+	"slices"
 	"strings"
 
 	"holt/httpapi/queue"
@@ -44,6 +45,7 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 				yield(Leader{}, err)
 				return
 			}
+			o.dropPersistent(ctx, c, &m)
 			if now, changed := o.take(&m); changed && !yield(now, nil) {
 				return
 			}
@@ -71,7 +73,9 @@ func (o *observer) take(m *Message) (Leader, bool) {
 	case Reset:
 		o.clear()
 	case State:
-		o.add(m.Znode.Path, m.Data, m.Znode.Stat.Czxid)
+		if m.Znode.Stat.EphemeralOwner != "" {
+			o.add(m.Znode.Path, m.Data, m.Znode.Stat.Czxid)
+		}
 	case Open:
 		o.reading = false
 	case Changed:
@@ -121,4 +125,18 @@ func (o *observer) add(path string, data []byte, zxid uint64) {
 func (o *observer) name(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, o.lock+"/")
 	return name, ok && !strings.Contains(name, "/")
+}
+
+// dropPersistent removes from m the creation of children that are not ephemeral, because they are not candidates. An
+// event does not include the znode's mode, so each new child is read. A child that cannot be read, usually because it
+// has been deleted already, is kept: its deletion removes it from the queue.
+func (o *observer) dropPersistent(ctx context.Context, c *Client, m *Message) {
+	m.Events = slices.DeleteFunc(m.Events, func(e Event) bool {
+		name, isChild := o.name(e.Path)
+		if _, numbered := queue.Parse(name); e.Type != "NodeCreated" || !isChild || !numbered {
+			return false
+		}
+		z, err := c.Stat(ctx, e.Path, Local)
+		return err == nil && z.Stat.Czxid == m.Zxid && z.Stat.EphemeralOwner == ""
+	})
 }
