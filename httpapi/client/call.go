@@ -1,7 +1,6 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -105,7 +104,6 @@ func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
 	if err := c.keyFor(q); err != nil {
 		return nil, err
 	}
-	q.startPoll()
 	a, err := c.repeat(ctx, q)
 	switch {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
@@ -126,8 +124,11 @@ func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 	for round := 0; ; round++ {
 		// A write with an unknown outcome is retried even after its session is lost, to learn that outcome.
 		if c.as.isRenewedHere() && (p.doubt == nil || q.poll != nil) {
-			if err := c.as.over(); err != nil {
-				return nil, cmp.Or(p.doubt, notSent(q, err))
+			if err := c.as.over(); err != nil && p.doubt != nil {
+				p.doubt.Cause = err // The queue entry may exist until the session expires, but the wait has ended.
+				return nil, p.doubt
+			} else if err != nil {
+				return nil, notSent(q, err)
 			}
 		}
 		r := c.round(ctx, loop, q, &p)

@@ -20,16 +20,6 @@ type poll struct {
 	rejected time.Time // when the login first failed; zero if it has not
 }
 
-// startPoll turns q into a long poll if it has a wait parameter.
-func (q *call) startPoll() {
-	if q.poll != nil || !q.query.Has("wait") {
-		return
-	}
-	if wait, err := time.ParseDuration(q.query.Get("wait")); err == nil && wait > 0 {
-		q.poll = &poll{until: time.Now().Add(wait)}
-	}
-}
-
 // outageGrace is how long a waiting request of the session, which may be nil, outlasts a transient error. It exceeds the
 // session timeout, so that a waiter survives every outage that a holder survives.
 func (c *shared) outageGrace(session *holder) time.Duration {

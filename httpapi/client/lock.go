@@ -15,45 +15,47 @@ import (
 
 const (
 	locksPrefix = "/v1/locks"
-	// leaveTime is longer than a member has a write under way.
+	// maxRequestDelay exceeds the time for which a member keeps a write in flight.
 	leaveTime = 15 * time.Second
-	// watchTime is how long one look at a lock's znode lasts.
+	// entryWatchTime is the duration of one wait for a change to the holder's queue entry.
 	watchTime = 4 * time.Minute
-	// shortHold is how long a lock is held before it is watched: most are given back sooner.
+	// entryWatchDelay is how long a lock is held before its queue entry is watched. Most locks are released sooner.
 	shortHold = time.Second
 )
 
-// LockOptions say how a session holds a lock. The zero LockOptions hold it alone.
+// LockOptions specifies how a session acquires a lock. The zero value waits for an exclusive lock.
 type LockOptions struct {
-	// Data is shown to everybody who looks at the lock.
+	// Data is stored in the queue entry, where it is visible to clients that inspect the lock.
 	Data []byte
-	// Shared lets others hold it as well who share it.
+	// Shared allows other shared holders at the same time.
 	Shared bool
-	// Limit is how many may share it, the same for all of them; 0 for any number. With a Limit the lock is Shared.
+	// Limit is the maximum number of shared holders, or 0 for no limit. All holders must use the same value. A positive
+	// Limit implies Shared.
 	Limit int
-	// Try gives up at once where the lock is not free: the error is Locked.
+	// Try fails with Locked instead of waiting if the lock is not available.
 	Try bool
 }
 
 // Held is a lock that a session holds.
 type Held struct {
-	// Path is the znode that stands for it.
+	// Path is the holder's entry in the lock queue.
 	Path string
-	// Token is greater than that of every holder before, if the lock is not shared. Give it to what the lock guards, and have that refuse a token less
-	// than the greatest it has seen: then nothing is lost even when a holder was stopped and comes back too late.
+	// Token is the fencing token. For an exclusive lock it is greater than that of every earlier holder. Pass it to the
+	// protected resource, which should reject any token lower than the highest it has seen. That keeps the resource
+	// safe even from a holder that was paused and resumes after losing the lock.
 	Token uint64
 
 	session *Session
 	lock    string
-	holder  string // unique to this acquisition, so a delayed release cannot affect a later one
-	key     string // the idempotency key of the acquisition, so a delayed request cannot take the lock again after Unlock
+	holder  string // unique to this acquisition, so that a delayed release cannot affect a later one
+	key     string // the idempotency key, so that a delayed request cannot take the lock again after Unlock
 	ctx     context.Context
 	end     context.CancelCauseFunc
 }
 
-// Lock waits until the session holds a lock, a znode that need not exist, or ctx ends. Those who wait get it in the order in which they came. Each call
-// stands in the queue for itself, so it also keeps the goroutines of one session apart. The place in the queue outlives members and
-// connections.
+// Lock waits until the session holds the lock at path, ctx is done, or the session is lost. The znode at path need not
+// exist. Waiters are granted the lock in order of arrival. Each call has its own queue entry, so the lock also excludes
+// other goroutines that use the same session. The entry survives the failure of members and connections.
 func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held, error) {
 	h := &Held{session: s, lock: path, holder: rand.Text()}
 	if !s.own.keyless {
@@ -62,17 +64,17 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 	for {
 		turn, err := h.ask(ctx, how)
 		if h.key != "" && errors.Is(err, BadArguments) {
-			h.key = "" // members of earlier versions reject an idempotency key on this route
+			h.key = "" // Members of earlier versions reject an idempotency key on this route.
 			turn, err = h.ask(ctx, how)
 		}
 		if err == nil {
-			err = s.Err() // the answer may have come too late
+			err = s.Err() // The response may have arrived after the session was lost.
 		}
 		switch {
 		case err == nil && turn.Held:
 			return h.begin(ctx, turn), nil
 		case err == nil && !how.Try && ctx.Err() == nil:
-			continue // a request waits for some time only
+			continue // The long poll timed out.
 		}
 		go h.leave(context.WithoutCancel(ctx), err == nil)
 		switch {
@@ -85,7 +87,7 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 	}
 }
 
-// ask asks for the lock once.
+// acquire sends one request for the lock, which is a long poll unless how.Try is set.
 func (h *Held) ask(ctx context.Context, how LockOptions) (*wire.LockTurn, error) {
 	q := h.call(http.MethodPost)
 	q.key = h.key
@@ -97,13 +99,12 @@ func (h *Held) ask(ctx context.Context, how LockOptions) (*wire.LockTurn, error)
 		q.query.Set("limit", strconv.Itoa(how.Limit))
 	}
 	if !how.Try {
-		q.query.Set("wait", longPoll.String())
-		q.within, q.each = longPoll+h.session.own.timeout, longPoll+h.session.own.timeout/2
+		q.poll = &poll{until: time.Now().Add(longPoll)}
 	}
 	return ask[wire.LockTurn](ctx, h.session.own, q)
 }
 
-// call is one that may be sent again, whatever became of it: the holder has one place in the queue, or none.
+// newCall returns a lock request. It is idempotent, because a holder has at most one queue entry.
 func (h *Held) call(method string) *call {
 	return &call{method: method, prefix: locksPrefix, path: h.lock, query: url.Values{"holder": {h.holder}}, write: true, again: true, limit: MaxJSONAnswer}
 }
@@ -115,7 +116,7 @@ func (h *Held) begin(ctx context.Context, turn *wire.LockTurn) *Held {
 	return h
 }
 
-// guard ends the context when the lock is lost.
+// guard cancels the context when the lock is lost.
 func (h *Held) guard() {
 	timer := time.NewTimer(shortHold)
 	defer timer.Stop()
@@ -124,7 +125,7 @@ func (h *Held) guard() {
 		case <-h.session.lost:
 			h.end(h.session.Err())
 		case <-h.session.ended:
-			h.end(over("it was closed", nil))
+			h.end(over("the session was closed", nil))
 		case <-timer.C:
 			go h.watch()
 			continue
@@ -134,7 +135,8 @@ func (h *Held) guard() {
 	}
 }
 
-// watch ends the context when somebody deletes the znode that stands for the lock. Others may hold it by then.
+// watchEntry cancels the context when another client deletes the holder's queue entry. The lock may already have a new
+// holder by then.
 func (h *Held) watch() {
 	tag := "0." + strconv.FormatUint(h.Token, 10)
 	for round := 0; h.ctx.Err() == nil; round++ {
@@ -152,24 +154,26 @@ func (h *Held) watch() {
 	}
 }
 
-// Context ends when the lock is lost or given back. It ends before the servers could give the lock to another because the session was not renewed; if
-// somebody deletes the lock's znode by hand, a moment after. Its cause says why.
+// Context returns a context that is canceled when the lock is released or lost, with the reason as its cause. If the
+// session cannot be renewed, the context is canceled before the servers can grant the lock to another session. If the
+// queue entry is deleted by hand, it is canceled shortly afterwards.
 func (h *Held) Context() context.Context { return h.ctx }
 
-// Unlock gives the lock back. NoNode says that it had been lost before. After any other error the session may hold it still: Unlock again, or close the
-// session.
+// Unlock releases the lock. It returns NoNode if the lock had already been lost. After any other error the session may
+// still hold the lock: call Unlock again or close the session.
 func (h *Held) Unlock(ctx context.Context) error {
 	h.end(context.Canceled)
 	_, err := h.session.own.do(ctx, h.call(http.MethodDelete))
 	var e *Error
 	if errors.As(err, &e) && e.Code() == NoNode && e.doubted {
-		return nil // that was this very call, whose first answer was lost
+		return nil // An earlier attempt, whose response was lost, released the lock.
 	}
 	return err
 }
 
-// leave gives back a place that nobody waits in any more. Where the last request for it had no answer, that may be on its way still, so it is looked
-// for again until no member can have it. What cannot be given back goes with the session.
+// abandonEntry removes the queue entry of a caller that has stopped waiting. If the last request got no response, it
+// may still be in flight and create the entry later, so the removal is repeated for maxRequestDelay. An entry that
+// cannot be removed is deleted with the session.
 func (h *Held) leave(ctx context.Context, answered bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -180,11 +184,11 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 		case <-ctx.Done():
 		}
 	}()
-	looks := []time.Duration{0, time.Second, 4 * time.Second, leaveTime}
+	delays := []time.Duration{0, time.Second, 4 * time.Second, leaveTime}
 	if answered {
-		looks = looks[:1]
+		delays = delays[:1]
 	}
-	for _, wait := range looks {
+	for _, wait := range delays {
 		select {
 		case <-time.After(wait):
 		case <-ctx.Done():
@@ -199,12 +203,12 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 	}
 }
 
-// Locked is the error of a lock that is not free, where nobody was to wait for it.
+// Locked is the error code for a lock that is not available when LockOptions.Try is set.
 const Locked = Code("locked")
 
 func (h *Held) locked(turn *wire.LockTurn) error {
 	e := &Error{Op: http.MethodPost + " " + locksPrefix}
 	e.Problem = wire.Problem{Code: wire.Code(Locked), Title: "The lock is not free", Path: h.lock,
-		Detail: "it is not free: " + strconv.Itoa(turn.Position) + " hold it or wait for it"}
+		Detail: "the lock is not free (holders and waiters ahead: " + strconv.Itoa(turn.Position) + ")"}
 	return e
 }

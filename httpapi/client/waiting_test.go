@@ -223,7 +223,7 @@ func TestWaitersGiveUpAfterARevocation(t *testing.T) {
 		r.members["a"].breakConnections()
 		select {
 		case err := <-done:
-			if !errors.Is(err, client.AuthFailed) && !errors.Is(err, client.SessionExpired) && !errors.Is(err, client.OutcomeUnknown) {
+			if !errors.Is(err, client.AuthFailed) && !errors.Is(err, client.SessionExpired) {
 				r.t.Errorf("the call returned %v", err)
 			}
 		case <-time.After(time.Minute):
