@@ -14,7 +14,7 @@ const aclPrefix = "/v1/acl"
 
 // ACL reads the access control list of a znode. It returns NoAuth if the caller has neither read nor admin permission.
 func (c *Client) ACL(ctx context.Context, path string, how Consistency) (*wire.ACL, error) {
-	return ask[wire.ACL](ctx, c, &call{method: http.MethodGet, prefix: aclPrefix, path: path, query: how.query(), limit: MaxJSONAnswer})
+	return doJSON[wire.ACL](ctx, c, &call{method: http.MethodGet, prefix: aclPrefix, path: path, query: how.query(), limit: MaxJSONAnswer})
 }
 
 // SetACL replaces the access control list of a znode. Its descendants keep their own ACLs. The precondition is Any,
@@ -25,8 +25,8 @@ func (c *Client) SetACL(ctx context.Context, path string, entries []wire.ACLEntr
 	if err != nil {
 		return nil, err
 	}
-	return ask[wire.ACL](ctx, c, &call{method: http.MethodPut, prefix: aclPrefix, path: path, body: body, write: true, limit: MaxJSONAnswer,
-		header: when.onto(map[string]string{"Content-Type": "application/json"})})
+	return doJSON[wire.ACL](ctx, c, &call{method: http.MethodPut, prefix: aclPrefix, path: path, body: body, write: true, limit: MaxJSONAnswer,
+		header: when.addHeader(map[string]string{"Content-Type": "application/json"})})
 }
 
 // ParseACL parses entries in the scheme:id:perms format of ZooKeeper's command line, such as world:anyone:r or
@@ -46,7 +46,7 @@ func ParseACL(entries ...string) ([]wire.ACLEntry, error) {
 
 // WhoAmI returns the identities of this Client, as they appear in ACLs.
 func (c *Client) WhoAmI(ctx context.Context) ([]wire.Identity, error) {
-	me, err := ask[wire.WhoAmI](ctx, c, &call{method: http.MethodGet, prefix: "/v1/whoami", limit: MaxJSONAnswer})
+	me, err := doJSON[wire.WhoAmI](ctx, c, &call{method: http.MethodGet, prefix: "/v1/whoami", limit: MaxJSONAnswer})
 	if err != nil {
 		return nil, err
 	}

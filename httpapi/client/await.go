@@ -37,7 +37,7 @@ func (c *Client) AwaitChildren(ctx context.Context, path string, want ChildrenQu
 }
 
 // await sends one long poll after another until one has a result or the wait is over.
-func (c *Client) await(ctx context.Context, q *call, tag string, wait time.Duration) (*answer, error) {
+func (c *Client) await(ctx context.Context, q *call, tag string, wait time.Duration) (*response, error) {
 	q.poll = &poll{until: time.Now().Add(wait)}
 	if q.query == nil {
 		q.query = url.Values{}

@@ -14,8 +14,8 @@ import (
 
 // The pause between rounds over the endpoints starts at minBackoff and doubles up to maxBackoff. Half of it is jitter.
 const (
-	firstPause = 50 * time.Millisecond
-	longPause  = time.Second
+	minBackoff = 50 * time.Millisecond
+	maxBackoff = time.Second
 )
 
 // zxidHeader holds the zxid of a response, or the minimum zxid that a request accepts.
@@ -26,23 +26,23 @@ const sessionHeader = "Holt-Session"
 
 // call describes a request independently of the member that receives it. Its URL path is prefix, id, suffix and path.
 type call struct {
-	method string
-	prefix string // such as /v1/znodes
-	id     string // a session ID, owner or member name; it may be secret and never appears in errors
-	under  string // such as /keepalive
-	path   string // a znode path, or empty
-	query  url.Values
-	header map[string]string
-	body   []byte
-	write  bool  // whether it may change something; it then gets a key unless idempotent or Keyless
-	again  bool  // whether the write can be repeated safely without a key
-	secret bool  // whether the key must be kept out of errors
-	stream bool  // whether the caller reads the body of a successful response
-	anyAge bool  // whether to omit the zxid and session headers, so that a lagging member responds too
-	limit  int64 // maximum size of the response body in bytes, unless stream is set
+	method     string
+	prefix     string // such as /v1/znodes
+	id         string // a session ID, owner or member name; it may be secret and never appears in errors
+	suffix     string // such as /keepalive
+	path       string // a znode path, or empty
+	query      url.Values
+	header     map[string]string
+	body       []byte
+	write      bool  // whether it may change something; it then gets a key unless idempotent or Keyless
+	idempotent bool  // whether the write can be repeated safely without a key
+	secretKey  bool  // whether the key must be kept out of errors
+	stream     bool  // whether the caller reads the body of a successful response
+	allowStale bool  // whether to omit the zxid and session headers, so that a lagging member responds too
+	limit      int64 // maximum size of the response body in bytes, unless stream is set
 
-	within time.Duration // bounds the call including retries; 0 means the client's timeout
-	each   time.Duration // bounds one attempt; 0 means the share described at Config.Timeout
+	timeout        time.Duration // bounds the call including retries; 0 means the client's timeout
+	attemptTimeout time.Duration // bounds one attempt; 0 means the share described at Config.Timeout
 
 	key      string    // the idempotency key; set by do
 	identity *identity // the credentials of the current attempt
@@ -50,16 +50,16 @@ type call struct {
 }
 
 // repeatable reports whether q may be sent again after an attempt with an unknown outcome.
-func (q *call) repeatable() bool { return !q.write || q.again || q.key != "" }
+func (q *call) repeatable() bool { return !q.write || q.idempotent || q.key != "" }
 
 // reliesOnKey reports whether only the idempotency key prevents q from being applied twice.
-func (q *call) reliesOnKey() bool { return q.key != "" && !q.again }
+func (q *call) reliesOnKey() bool { return q.key != "" && !q.idempotent }
 
 func (q *call) op() string {
 	if q.id != "" {
-		return q.method + " " + q.prefix + "/{id}" + q.under
+		return q.method + " " + q.prefix + "/{id}" + q.suffix
 	}
-	return q.method + " " + q.prefix + q.under
+	return q.method + " " + q.prefix + q.suffix
 }
 
 // target returns the URL's path and query. Each path segment is escaped separately, so that the server validates
@@ -70,7 +70,7 @@ func (q *call) target() string {
 	if q.id != "" {
 		b.WriteString("/" + url.PathEscape(q.id))
 	}
-	b.WriteString(q.under)
+	b.WriteString(q.suffix)
 	for i, name := range strings.Split(q.path, "/") {
 		if i > 0 {
 			b.WriteByte('/')
@@ -84,7 +84,7 @@ func (q *call) target() string {
 }
 
 // response is a successful response.
-type answer struct {
+type response struct {
 	endpoint string
 	status   int
 	header   http.Header
@@ -97,48 +97,48 @@ type answer struct {
 }
 
 // do sends q to one endpoint after another until it succeeds, an error is final, or time runs out.
-func (c *Client) do(ctx context.Context, q *call) (*answer, error) {
+func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	if q.path != "" && q.path[0] != '/' {
-		return nil, mistake(q, "the path must begin with /")
+		return nil, argumentError(q, "the path must begin with /")
 	}
-	if err := c.keyFor(q); err != nil {
+	if err := c.assignKey(q); err != nil {
 		return nil, err
 	}
-	a, err := c.repeat(ctx, q)
+	a, err := c.retry(ctx, q)
 	switch {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
 		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // The members are not at fault.
 	case err != nil:
-		err.Key = q.shownKey()
+		err.Key = q.publicKey()
 		return nil, err
 	}
 	return a, nil
 }
 
 // retry runs the rounds of a call that do has prepared.
-func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
+func (c *Client) retry(ctx context.Context, q *call) (*response, *Error) {
 	began := time.Now()
-	loop, cancel := context.WithTimeout(ctx, c.within(q))
+	callCtx, cancel := context.WithTimeout(ctx, c.callTimeout(q))
 	defer cancel()
-	p := past{q: q}
+	p := attemptHistory{q: q}
 	for round := 0; ; round++ {
 		// A write with an unknown outcome is retried even after its session is lost, to learn that outcome.
-		if c.as.isRenewedHere() && (p.doubt == nil || q.poll != nil) {
-			if err := c.as.over(); err != nil && p.doubt != nil {
-				p.doubt.Cause = err // The queue entry may exist until the session expires, but the wait has ended.
-				return nil, p.doubt
+		if c.session.isRenewedHere() && (p.unknown == nil || q.poll != nil) {
+			if err := c.session.expired(); err != nil && p.unknown != nil {
+				p.unknown.Cause = err // The queue entry may exist until the session expires, but the wait has ended.
+				return nil, p.unknown
 			} else if err != nil {
-				return nil, notSent(q, err)
+				return nil, sessionLostError(q, err)
 			}
 		}
-		r := c.round(ctx, loop, q, &p)
+		r := c.round(ctx, callCtx, q, &p)
 		switch {
 		case r.err == nil:
-			return r.answer, nil
-		case !r.again, r.refused && p.doubt == nil && time.Since(began) >= c.unreachable && !c.as.isRenewedHere() && !c.pollEstablished(q):
+			return r.response, nil
+		case !r.retryable, r.allDialsFailed && p.unknown == nil && time.Since(began) >= c.unreachable && !c.session.isRenewedHere() && !c.pollEstablished(q):
 			return nil, p.outcome(r.err)
 		}
-		if !pause(loop, round, r.wait) {
+		if !pause(callCtx, round, r.wait) {
 			return nil, p.outcome(r.err)
 		}
 	}
@@ -146,105 +146,105 @@ func (c *Client) repeat(ctx context.Context, q *call) (*answer, *Error) {
 
 // callTimeout returns the time limit of a call. A keyed write is not retried after the servers may have forgotten its
 // outcome.
-func (c *Client) within(q *call) time.Duration {
+func (c *Client) callTimeout(q *call) time.Duration {
 	switch {
 	case q.poll != nil:
-		return min(max(0, time.Until(q.poll.until)), maxPollRetries) + c.outageGrace(c.as)
-	case q.within > 0:
-		return q.within
+		return min(max(0, time.Until(q.poll.until)), maxPollRetries) + c.outageGrace(c.session)
+	case q.timeout > 0:
+		return q.timeout
 	case q.key != "":
-		return min(c.timeout, maxRepeat)
+		return min(c.timeout, maxRetryAge)
 	}
 	return c.timeout
 }
 
 // roundResult is the result of trying every endpoint once.
 type roundResult struct {
-	answer  *answer
-	err     *Error
-	again   bool          // whether another round may help
-	refused bool          // whether no endpoint accepted a connection
-	wait    time.Duration // the shortest pause that an endpoint requested, if any
+	response       *response
+	err            *Error
+	retryable      bool          // whether another round may help
+	allDialsFailed bool          // whether no endpoint accepted a connection
+	wait           time.Duration // the shortest pause that an endpoint requested, if any
 }
 
 // attemptHistory summarizes the failed attempts of a call.
-type past struct {
+type attemptHistory struct {
 	q       *call
 	last    *Error        // nil before the first attempt
 	slowest time.Duration // the duration of the slowest attempt
-	doubt   *Error        // the latest attempt that may have been applied, if any
+	unknown *Error        // the latest attempt that may have been applied, if any
 }
 
 // record adds a failed attempt.
-func (p *past) note(err *Error, took time.Duration) {
+func (p *attemptHistory) record(err *Error, took time.Duration) {
 	p.last, p.slowest = err, max(p.slowest, took)
 	if err.Code() == OutcomeUnknown {
-		p.doubt = err
+		p.unknown = err
 	}
 }
 
 // isFinal reports whether err ends the call and describes the outcome of all its attempts. After an attempt with an
 // unknown outcome, only a rejection by the replicated state does that for a keyed write. An error that concerns just
 // the latest request, such as 401 or 403, does not.
-func (p *past) final(err *Error) bool {
-	if err.elsewhere || p.doubt == nil || p.doubt == err {
-		return !err.elsewhere
+func (p *attemptHistory) isFinal(err *Error) bool {
+	if err.retryElsewhere || p.unknown == nil || p.unknown == err {
+		return !err.retryElsewhere
 	}
-	return err.judged() || !p.q.reliesOnKey() && (err.Code() != AuthFailed || p.q.poll != nil)
+	return err.isAuthoritative() || !p.q.reliesOnKey() && (err.Code() != AuthFailed || p.q.poll != nil)
 }
 
 // outcome returns err, or the unknown outcome of an earlier attempt if err does not settle it.
-func (p *past) outcome(err *Error) *Error {
-	if p.doubt != nil && !p.final(err) {
-		return p.doubt
+func (p *attemptHistory) outcome(err *Error) *Error {
+	if p.unknown != nil && !p.isFinal(err) {
+		return p.unknown
 	}
-	err.doubted = p.doubt != nil
+	err.afterUnknown = p.unknown != nil
 	return err
 }
 
 // outOfTime reports whether there is no time for another attempt. A write is not retried with less time left than an
 // earlier attempt took, because that could only turn a definite failure into an unknown outcome.
-func (p *past) over(loop context.Context) bool {
-	end, bounded := loop.Deadline()
-	return loop.Err() != nil ||
-		p.q.write && p.q.poll == nil && p.last != nil && p.doubt == nil && bounded && time.Until(end) <= p.slowest
+func (p *attemptHistory) outOfTime(callCtx context.Context) bool {
+	end, bounded := callCtx.Deadline()
+	return callCtx.Err() != nil ||
+		p.q.write && p.q.poll == nil && p.last != nil && p.unknown == nil && bounded && time.Until(end) <= p.slowest
 }
 
 // round tries every endpoint once, starting with the preferred one.
-func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult {
-	r := roundResult{refused: true}
+func (c *Client) round(ctx, callCtx context.Context, q *call, p *attemptHistory) roundResult {
+	r := roundResult{allDialsFailed: true}
 	for _, endpoint := range c.endpoints.list() {
-		if p.over(loop) {
+		if p.outOfTime(callCtx) {
 			if p.last == nil {
-				p.last = broken(q, endpoint, false, loop.Err())
+				p.last = noResponseError(q, endpoint, false, callCtx.Err())
 			}
 			return roundResult{err: p.last}
 		}
 		sent := time.Now()
-		pinned := q.reliesOnKey() && p.doubt != nil
+		pinned := q.reliesOnKey() && p.unknown != nil
 		q.identity = c.credentials.next(q.identity, pinned)
-		a, err := c.attempt(ctx, loop, q, endpoint)
+		a, err := c.attempt(ctx, callCtx, q, endpoint)
 		if err != nil && c.credentials.replaced(err, q.identity, pinned) {
 			q.identity = c.credentials.next(q.identity, pinned)
-			a, err = c.attempt(ctx, loop, q, endpoint)
+			a, err = c.attempt(ctx, callCtx, q, endpoint)
 		}
 		if err == nil {
 			c.endpoints.prefer(endpoint)
-			return roundResult{answer: a}
+			return roundResult{response: a}
 		}
 		r.err = err
-		p.note(err, time.Since(sent))
+		p.record(err, time.Since(sent))
 		if err.Problem.Status == 0 && ctx.Err() == nil {
 			// The member may keep accepting connections without responding, so start the next request elsewhere.
 			c.endpoints.demote(endpoint)
 		}
-		if p.final(err) {
-			r.again = false
+		if p.isFinal(err) {
+			r.retryable = false
 			return r
 		}
 		c.log.Debug("trying another member", "endpoint", err.Endpoint, "code", string(err.Code()), "error", err.Cause)
-		r.again = r.again || err.later
-		r.refused = r.refused && isDial(err.Cause)
+		r.retryable = r.retryable || err.retryLater
+		r.allDialsFailed = r.allDialsFailed && isDial(err.Cause)
 		if err.retryAfter > 0 && (r.wait == 0 || err.retryAfter < r.wait) {
 			r.wait = err.retryAfter
 		}
@@ -254,7 +254,7 @@ func (c *Client) round(ctx, loop context.Context, q *call, p *past) roundResult 
 
 // pause waits before the next round. It returns false if the context ends first.
 func pause(ctx context.Context, round int, asked time.Duration) bool {
-	d := min(firstPause<<min(round, 10), longPause)
+	d := min(minBackoff<<min(round, 10), maxBackoff)
 	d = max(d/2+rand.N(d/2), asked)
 	if end, ok := ctx.Deadline(); ok && time.Until(end) <= d {
 		return false // The deadline would pass during the pause.

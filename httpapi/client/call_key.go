@@ -15,7 +15,7 @@ const (
 	// MaxKey is the maximum length of an idempotency key, in bytes.
 	MaxKey = 128
 	// maxRetryAge is how long a keyed write may be retried. It is half of the time for which servers store its outcome.
-	maxRepeat = 5 * time.Minute
+	maxRetryAge = 5 * time.Minute
 )
 
 // Keyed returns a Client whose writes use the given idempotency key (1 to MaxKey visible ASCII characters) instead of a
@@ -40,15 +40,15 @@ func (c *Client) Keyless() *Client {
 }
 
 // assignKey sets the idempotency key of a write that needs one.
-func (c *Client) keyFor(q *call) error {
+func (c *Client) assignKey(q *call) error {
 	switch {
-	case !q.write, q.again, c.keyless:
+	case !q.write, q.idempotent, c.keyless:
 		return nil
 	case c.key == "":
 		q.key = rand.Text() // 130 bits
 		return nil
 	case !validKey(c.key):
-		return mistake(q, fmt.Sprintf("an idempotency key must consist of 1 to %d visible ASCII characters", MaxKey))
+		return argumentError(q, fmt.Sprintf("an idempotency key must consist of 1 to %d visible ASCII characters", MaxKey))
 	}
 	q.key = c.key
 	return nil
@@ -65,8 +65,8 @@ func validKey(key string) bool {
 }
 
 // publicKey returns the idempotency key for use in an error, or "" if the key is secret.
-func (q *call) shownKey() string {
-	if q.secret {
+func (q *call) publicKey() string {
+	if q.secretKey {
 		return ""
 	}
 	return q.key

@@ -8,7 +8,7 @@ import (
 const (
 	// longPoll is the longest that a member is asked to hold one request. A longer wait takes several requests.
 	longPoll = 30 * time.Second
-	// maxPollRetries bounds how long one long poll is retried while no member answers it.
+	// maxPollRetries bounds how long one long poll is retried while no member responds.
 	maxPollRetries = 24 * time.Hour
 )
 
@@ -22,7 +22,7 @@ type poll struct {
 
 // outageGrace is how long a waiting request of the session, which may be nil, outlasts a transient error. It exceeds the
 // session timeout, so that a waiter survives every outage that a holder survives.
-func (c *shared) outageGrace(session *holder) time.Duration {
+func (c *shared) outageGrace(session *sessionRef) time.Duration {
 	if session.isRenewedHere() {
 		return c.timeout + session.timeout
 	}
@@ -30,7 +30,7 @@ func (c *shared) outageGrace(session *holder) time.Duration {
 }
 
 // attemptPoll sends a long poll to one endpoint for the rest of its wait, and aborts it if the member goes silent.
-func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*answer, *Error) {
+func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*response, *Error) {
 	left := max(0, time.Until(q.poll.until))
 	hold := min(left, longPoll)
 	q.poll.final = hold == left
@@ -40,14 +40,14 @@ func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*an
 	defer cancel()
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	defer c.monitorEndpoint(endpoint, c.silenceTimeout(c.as), abort)()
+	defer c.monitorEndpoint(endpoint, c.silenceTimeout(c.session), abort)()
 	a, err := c.send(ctx, q, endpoint)
 	switch {
 	case err == nil, isDial(err.Cause):
 	case !c.credentials.mayRotate(err):
 		q.poll.started = q.poll.started || err.Code() != Throttled
 	case c.pollEstablished(q):
-		c.awaitRotation(err, &q.poll.rejected, c.as)
+		c.awaitRotation(err, &q.poll.rejected, c.session)
 	}
 	return a, err
 }
@@ -60,11 +60,11 @@ func (c *Client) pollEstablished(q *call) bool {
 
 // awaitRotation makes a failed login retryable for a limited time, because a member may learn of a new password before
 // the client's file is replaced. since holds the time of the first failure.
-func (c *shared) awaitRotation(err *Error, since *time.Time, session *holder) {
+func (c *shared) awaitRotation(err *Error, since *time.Time, session *sessionRef) {
 	if since.IsZero() {
 		*since = time.Now()
 	}
 	if time.Since(*since) < c.outageGrace(session) {
-		err.elsewhere, err.later = true, true
+		err.retryElsewhere, err.retryLater = true, true
 	}
 }

@@ -19,20 +19,20 @@ import (
 )
 
 // attempt sends q to one endpoint.
-func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*answer, *Error) {
+func (c *Client) attempt(ctx, callCtx context.Context, q *call, endpoint string) (*response, *Error) {
 	if q.poll != nil {
-		return c.attemptPoll(loop, q, endpoint)
+		return c.attemptPoll(callCtx, q, endpoint)
 	}
-	bound, cancel := loop, context.CancelFunc(func() {})
-	each := q.each
+	bound, cancel := callCtx, context.CancelFunc(func() {})
+	each := q.attemptTimeout
 	switch {
 	case each > 0:
 	case !q.write:
-		each = c.within(q) / 2
+		each = c.callTimeout(q) / 2
 	case q.repeatable():
 		// This exceeds the 10 s for which a member waits for a leader, given the default timeout of 15 s. Giving up
 		// sooner would turn the member's definite rejection into an unknown outcome.
-		each = c.within(q) * 3 / 4
+		each = c.callTimeout(q) * 3 / 4
 	}
 	switch {
 	case q.stream:
@@ -40,13 +40,13 @@ func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*
 		var end context.CancelCauseFunc
 		bound, end = context.WithCancelCause(ctx)
 		cancel = func() { end(nil) }
-		defer context.AfterFunc(loop, func() { end(context.Cause(loop)) })()
+		defer context.AfterFunc(callCtx, func() { end(context.Cause(callCtx)) })()
 	case each > 0:
-		bound, cancel = context.WithTimeout(loop, each)
+		bound, cancel = context.WithTimeout(callCtx, each)
 	}
 	a, e := c.send(bound, q, endpoint)
 	if a != nil && q.stream {
-		a.stream = &cancelled{a.stream, cancel}
+		a.stream = &cancelOnClose{a.stream, cancel}
 		return a, nil
 	}
 	cancel()
@@ -54,22 +54,22 @@ func (c *Client) attempt(ctx, loop context.Context, q *call, endpoint string) (*
 }
 
 // send performs one HTTP request.
-func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *Error) {
-	var gone departure
+func (c *Client) send(ctx context.Context, q *call, endpoint string) (*response, *Error) {
+	var tracker sendTracker
 	if q.write {
-		ctx = gone.trace(ctx)
+		ctx = tracker.trace(ctx)
 	}
 	req, err := http.NewRequestWithContext(ctx, q.method, endpoint+q.target(), bytes.NewReader(q.body))
 	if err != nil {
-		return nil, broken(q, endpoint, false, err)
+		return nil, noResponseError(q, endpoint, false, err)
 	}
 	for k, v := range q.header {
 		req.Header.Set(k, v)
 	}
-	if c.as != nil && !q.anyAge {
-		req.Header.Set(sessionHeader, string(c.as.id))
+	if c.session != nil && !q.allowStale {
+		req.Header.Set(sessionHeader, string(c.session.id))
 	}
-	if z := c.seen.Load(); z > 0 && !q.anyAge {
+	if z := c.seen.Load(); z > 0 && !q.allowStale {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
 	}
 	if q.key != "" {
@@ -78,14 +78,14 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 	sent := time.Now()
 	res, err := q.identity.http.Do(req)
 	if err != nil {
-		left := gone.left(err)
+		left := tracker.mayHaveArrived(err)
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause // Distinguish a timeout from a cancellation by the caller.
 		}
-		return nil, broken(q, endpoint, left, withoutURL(err))
+		return nil, noResponseError(q, endpoint, left, withoutURL(err))
 	}
 	c.heardFrom(endpoint)
-	a := &answer{endpoint: endpoint, status: res.StatusCode, header: res.Header, trailer: res.Trailer, sent: sent,
+	a := &response{endpoint: endpoint, status: res.StatusCode, header: res.Header, trailer: res.Trailer, sent: sent,
 		replayed: res.Header.Get(replayedHeader) == "true"}
 	a.zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)
 	c.Seen(a.zxid)
@@ -102,11 +102,11 @@ func (c *Client) send(ctx context.Context, q *call, endpoint string) (*answer, *
 	a.body, err = readAll(res, limit)
 	switch {
 	case !ok:
-		return nil, refused(q, endpoint, res, a.body) // Use a truncated body as far as it goes.
+		return nil, responseError(q, endpoint, res, a.body) // Use a truncated body as far as it goes.
 	case errors.Is(err, errTooLong):
-		return nil, unexpected(q, endpoint, res.Header, err)
+		return nil, invalidResponseError(q, endpoint, res.Header, err)
 	case err != nil:
-		return nil, broken(q, endpoint, true, err)
+		return nil, noResponseError(q, endpoint, true, err)
 	}
 	return a, nil
 }
@@ -134,20 +134,20 @@ func readAll(res *http.Response, limit int64) ([]byte, error) {
 }
 
 // decode unmarshals the response into v. Unknown fields are ignored, because a newer server may send them.
-func (a *answer) decode(q *call, v any) error {
+func (a *response) decode(q *call, v any) error {
 	if err := json.Unmarshal(a.body, v); err != nil {
-		return unexpected(q, a.endpoint, a.header, err)
+		return invalidResponseError(q, a.endpoint, a.header, err)
 	}
 	return nil
 }
 
 // cancelOnClose is a response body that cancels its request's context when it is closed.
-type cancelled struct {
+type cancelOnClose struct {
 	io.ReadCloser
 	cancel context.CancelFunc
 }
 
-func (b *cancelled) Close() error {
+func (b *cancelOnClose) Close() error {
 	defer b.cancel()
 	return b.ReadCloser.Close()
 }
@@ -169,10 +169,10 @@ func isDial(err error) bool {
 }
 
 // sendTracker records how far a write got. A request that was never sent was certainly not applied.
-type departure struct{ dialling, wrote atomic.Bool }
+type sendTracker struct{ dialling, wrote atomic.Bool }
 
 // trace returns a context through which the transport reports its progress.
-func (d *departure) trace(ctx context.Context) context.Context {
+func (d *sendTracker) trace(ctx context.Context) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		GetConn:      func(string) { d.dialling.Store(true) },
 		WroteHeaders: func() { d.wrote.Store(true) },
@@ -181,7 +181,7 @@ func (d *departure) trace(ctx context.Context) context.Context {
 
 // mayHaveArrived reports whether a request that failed with err may have reached a member. A transport that reported no
 // progress does not support tracing. A dial error after the headers were written comes from the transport's own retry.
-func (d *departure) left(err error) bool {
+func (d *sendTracker) mayHaveArrived(err error) bool {
 	if certs.Refused(err) {
 		return false // A member that rejects the certificate reads no request.
 	}

@@ -60,7 +60,7 @@ func (c *Client) Children(ctx context.Context, path string, want ChildrenQuery) 
 }
 
 // pageOf decodes the response to the query.
-func (want ChildrenQuery) pageOf(q *call, a *answer) (p *Page, err error) {
+func (want ChildrenQuery) pageOf(q *call, a *response) (p *Page, err error) {
 	p = &Page{Tag: tagOf(a.header), Zxid: a.zxid}
 	if want.WithStat || want.WithData || want.WithACL {
 		err = p.decodeFull(a.body)
@@ -68,7 +68,7 @@ func (want ChildrenQuery) pageOf(q *call, a *answer) (p *Page, err error) {
 		err = p.decodeNames(a.body)
 	}
 	if err != nil {
-		return nil, unexpected(q, a.endpoint, a.header, err)
+		return nil, invalidResponseError(q, a.endpoint, a.header, err)
 	}
 	return p, nil
 }

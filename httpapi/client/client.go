@@ -136,28 +136,28 @@ func (cfg Config) Validate() error {
 // Client is a client of one cluster. It is safe for concurrent use.
 type Client struct {
 	*shared
-	as      *holder // the session to which requests belong; nil if there is none
-	key     string  // the idempotency key of every write; empty selects a random key for each
-	keyless bool    // whether writes are sent without a key
+	session *sessionRef // the session to which requests belong; nil if there is none
+	key     string      // the idempotency key of every write; empty selects a random key for each
+	keyless bool        // whether writes are sent without a key
 }
 
 // sessionRef is the part of a session that its requests need.
-type holder struct {
+type sessionRef struct {
 	id      SessionID
-	over    func() error  // returns an error once the session may have expired; nil if it is not renewed here
+	expired func() error  // returns an error once the session may have expired; nil if it is not renewed here
 	timeout time.Duration // the session timeout; zero if it is not renewed here
 }
 
 // isRenewedHere reports whether a Session in this process renews the session, so that its timeout and state are known.
 // The receiver may be nil.
-func (h *holder) isRenewedHere() bool { return h != nil && h.over != nil }
+func (h *sessionRef) isRenewedHere() bool { return h != nil && h.expired != nil }
 
 // As returns a Client whose requests belong to a session that was opened elsewhere. Its writes are applied only while
 // that session is alive. Each request renews the session, but the Client does not renew it in the background. It shares
 // its connections and its latest zxid with c.
 func (c *Client) As(id SessionID) *Client {
 	d := *c
-	d.as = &holder{id: id}
+	d.session = &sessionRef{id: id}
 	return &d
 }
 
@@ -225,7 +225,7 @@ func (c *shared) Seen(zxid uint64) {
 }
 
 // rewindZxid lowers the highest seen zxid after a restore, because the cluster may never reach the old value.
-func (c *shared) forget(zxid uint64) {
+func (c *shared) rewindZxid(zxid uint64) {
 	for {
 		old := c.seen.Load()
 		if zxid >= old || c.seen.CompareAndSwap(old, zxid) {

@@ -11,13 +11,13 @@ import (
 
 // Cluster returns the cluster's members as the responding member knows them. It does not need a leader.
 func (c *Client) Cluster(ctx context.Context) (*wire.Cluster, error) {
-	return ask[wire.Cluster](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", anyAge: true, limit: MaxJSONAnswer})
+	return doJSON[wire.Cluster](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", allowStale: true, limit: MaxJSONAnswer})
 }
 
 // Sync waits until the responding member has applied everything that was committed before the call, and returns that
 // zxid. Later reads by this Client are at least as recent, whichever member serves them. Sync changes nothing.
 func (c *Client) Sync(ctx context.Context) (zxid uint64, err error) {
-	s, err := ask[wire.Sync](ctx, c, &call{method: http.MethodPost, prefix: "/v1/sync", limit: MaxJSONAnswer})
+	s, err := doJSON[wire.Sync](ctx, c, &call{method: http.MethodPost, prefix: "/v1/sync", limit: MaxJSONAnswer})
 	if err != nil {
 		return 0, err
 	}
@@ -27,7 +27,7 @@ func (c *Client) Sync(ctx context.Context) (zxid uint64, err error) {
 
 // Limits returns the limits of the responding member.
 func (c *Client) Limits(ctx context.Context) (*wire.Limits, error) {
-	return ask[wire.Limits](ctx, c, &call{method: http.MethodGet, prefix: "/v1/limits", anyAge: true, limit: MaxJSONAnswer})
+	return doJSON[wire.Limits](ctx, c, &call{method: http.MethodGet, prefix: "/v1/limits", allowStale: true, limit: MaxJSONAnswer})
 }
 
 // TxnDone is the result of a transaction.
@@ -48,11 +48,11 @@ type TxnDone struct {
 // Data that is not valid UTF-8 is sent as base64. CreateOp, SetOp, DeleteOp and CheckOp build ops from bytes and
 // preconditions.
 func (c *Client) Txn(ctx context.Context, ops []wire.Op) (*TxnDone, error) {
-	body, err := json.Marshal(wire.Txn{Ops: append([]wire.Op{}, sent(ops)...)})
+	body, err := json.Marshal(wire.Txn{Ops: append([]wire.Op{}, encodeOps(ops)...)})
 	if err != nil {
 		return nil, err
 	}
-	q := &call{method: http.MethodPost, prefix: "/v1/txn", body: body, write: true, again: c.key == "" && onlyReads(ops),
+	q := &call{method: http.MethodPost, prefix: "/v1/txn", body: body, write: true, idempotent: c.key == "" && onlyReads(ops),
 		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer}
 	a, err := c.do(ctx, q)
 	if err != nil {
@@ -72,8 +72,8 @@ func onlyReads(ops []wire.Op) bool {
 	})
 }
 
-// ask performs a call and decodes its JSON response.
-func ask[T any](ctx context.Context, c *Client, q *call) (*T, error) {
+// doJSON performs a call and decodes its JSON response.
+func doJSON[T any](ctx context.Context, c *Client, q *call) (*T, error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return nil, err

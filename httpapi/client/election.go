@@ -37,7 +37,7 @@ type Leader struct {
 // The iteration ends under the same conditions as Watch.
 func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
-		o := observer{lock: path}
+		o := electionObserver{lock: path}
 		o.clear()
 		want := WatchOptions{Paths: []string{path}, Recursive: true, Initial: true, Data: true}
 		for m, err := range c.Watch(ctx, want) {
@@ -46,7 +46,7 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 				return
 			}
 			o.dropPersistent(ctx, c, &m)
-			if now, changed := o.take(&m); changed && !yield(now, nil) {
+			if now, changed := o.update(&m); changed && !yield(now, nil) {
 				return
 			}
 		}
@@ -54,21 +54,21 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 }
 
 // electionObserver tracks the lock queue of an election.
-type observer struct {
-	lock    string
-	queue   *queue.Queue
-	places  map[string]Leader // by znode name
-	known   bool              // whether last has been yielded
-	reading bool
-	last    Leader
+type electionObserver struct {
+	lock         string
+	queue        *queue.Queue
+	entries      map[string]Leader // by znode name
+	known        bool              // whether last has been yielded
+	loadingState bool
+	last         Leader
 }
 
-func (o *observer) clear() {
-	o.queue, o.places, o.reading = queue.New(), map[string]Leader{}, true
+func (o *electionObserver) clear() {
+	o.queue, o.entries, o.loadingState = queue.New(), map[string]Leader{}, true
 }
 
 // update applies a message and returns the current leader and whether the leader has changed.
-func (o *observer) take(m *Message) (Leader, bool) {
+func (o *electionObserver) update(m *Message) (Leader, bool) {
 	switch m.Kind {
 	case Reset:
 		o.clear()
@@ -77,18 +77,18 @@ func (o *observer) take(m *Message) (Leader, bool) {
 			o.add(m.Znode.Path, m.Data, m.Znode.Stat.Czxid)
 		}
 	case Open:
-		o.reading = false
+		o.loadingState = false
 	case Changed:
 		for i := range m.Events {
 			o.apply(&m.Events[i], m.Zxid)
 		}
 	}
-	if o.reading {
+	if o.loadingState {
 		return Leader{}, false
 	}
 	var now Leader
 	for p := range o.queue.Holders {
-		now = o.places[p.Name]
+		now = o.entries[p.Name]
 		break
 	}
 	if o.known && now.Path == o.last.Path {
@@ -98,31 +98,31 @@ func (o *observer) take(m *Message) (Leader, bool) {
 	return now, true
 }
 
-func (o *observer) apply(e *Event, zxid uint64) {
+func (o *electionObserver) apply(e *Event, zxid uint64) {
 	switch e.Type {
 	case "NodeCreated":
 		o.add(e.Path, e.Data, zxid)
 	case "NodeDeleted":
-		if name, ok := o.name(e.Path); ok {
+		if name, ok := o.entryName(e.Path); ok {
 			o.queue.Remove(name)
-			delete(o.places, name)
+			delete(o.entries, name)
 		}
 	case "NodeDataChanged":
-		if name, ok := o.name(e.Path); ok && o.places[name].Path != "" {
-			o.places[name] = Leader{e.Path, e.Data, o.places[name].Token}
+		if name, ok := o.entryName(e.Path); ok && o.entries[name].Path != "" {
+			o.entries[name] = Leader{e.Path, e.Data, o.entries[name].Token}
 		}
 	}
 }
 
-func (o *observer) add(path string, data []byte, zxid uint64) {
-	if name, ok := o.name(path); ok {
+func (o *electionObserver) add(path string, data []byte, zxid uint64) {
+	if name, ok := o.entryName(path); ok {
 		o.queue.Add(name)
-		o.places[name] = Leader{path, data, zxid}
+		o.entries[name] = Leader{path, data, zxid}
 	}
 }
 
 // entryName returns the name of the queue entry at path, and whether path is a direct child of the lock.
-func (o *observer) name(path string) (string, bool) {
+func (o *electionObserver) entryName(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, o.lock+"/")
 	return name, ok && !strings.Contains(name, "/")
 }
@@ -130,9 +130,9 @@ func (o *observer) name(path string) (string, bool) {
 // dropPersistent removes from m the creation of children that are not ephemeral, because they are not candidates. An
 // event does not include the znode's mode, so each new child is read. A child that cannot be read, usually because it
 // has been deleted already, is kept: its deletion removes it from the queue.
-func (o *observer) dropPersistent(ctx context.Context, c *Client, m *Message) {
+func (o *electionObserver) dropPersistent(ctx context.Context, c *Client, m *Message) {
 	m.Events = slices.DeleteFunc(m.Events, func(e Event) bool {
-		name, isChild := o.name(e.Path)
+		name, isChild := o.entryName(e.Path)
 		if _, numbered := queue.Parse(name); e.Type != "NodeCreated" || !isChild || !numbered {
 			return false
 		}

@@ -69,7 +69,7 @@ func (d *discovery) close() {
 
 // learnMembers replaces the discovered endpoints with the members that source reports.
 func (c *shared) learnMembers(ctx context.Context, source string) {
-	q := &call{method: http.MethodGet, prefix: "/v1/cluster", anyAge: true, limit: maxProblem, identity: c.credentials.current()}
+	q := &call{method: http.MethodGet, prefix: "/v1/cluster", allowStale: true, limit: maxProblem, identity: c.credentials.current()}
 	a, err := (&Client{shared: c}).send(ctx, q, source)
 	if err != nil {
 		c.log.Debug("failed to discover the members", "endpoint", source, "error", err)

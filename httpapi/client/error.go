@@ -75,10 +75,10 @@ type Error struct {
 	// or Via header. It is empty otherwise. A retry will fail in the same way unless the status is 500 or higher.
 	Intermediary string
 
-	elsewhere  bool          // whether the request may be sent to another member
-	later      bool          // whether it may also be sent to this member again after a pause
-	retryAfter time.Duration // the pause that the server requested, if any
-	doubted    bool          // whether an earlier attempt may have been applied
+	retryElsewhere bool          // whether the request may be sent to another member
+	retryLater     bool          // whether it may also be sent to this member again after a pause
+	retryAfter     time.Duration // the pause that the server requested, if any
+	afterUnknown   bool          // whether an earlier attempt may have been applied
 }
 
 // Code returns the error code.
@@ -128,7 +128,7 @@ var headCodes = map[int]wire.Code{
 }
 
 // responseError converts an unsuccessful response to an error and decides whether the call may be retried.
-func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
+func responseError(q *call, endpoint string, res *http.Response, body []byte) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Replayed: res.Header.Get(replayedHeader) == "true"}
 	if res.StatusCode == http.StatusNotModified {
 		e.Problem = wire.Problem{Code: wire.Code(NotModified), Title: "Not modified", Status: res.StatusCode, Path: q.path}
@@ -138,7 +138,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 		e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: http.StatusText(res.StatusCode),
 			Detail: fmt.Sprintf("status %d without a holt error in the body", res.StatusCode)}
 		if res.Header.Get(zxidHeader) == "" {
-			e.passedOff(endpoint, res)
+			e.blameIntermediary(endpoint, res)
 		}
 		if code, ok := headCodes[res.StatusCode]; ok && q.method == http.MethodHead {
 			e.Problem.Code, e.Problem.Detail = code, ""
@@ -152,8 +152,8 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 		e.Problem.Path = q.path
 	}
 	e.retryAfter = retryAfter(res.Header)
-	e.judge(q, res.StatusCode)
-	if q.write && e.maybeDone() && e.Code() != OutcomeUnknown {
+	e.setRetryPolicy(q, res.StatusCode)
+	if q.write && e.mayBeApplied() && e.Code() != OutcomeUnknown {
 		e.Problem.Detail = fmt.Sprintf("the response had status %d, %s: %s", res.StatusCode, e.Problem.Code, e.Problem.Detail)
 		e.Problem.Code, e.Problem.Retryable = wire.OutcomeUnknown, false
 	}
@@ -161,7 +161,7 @@ func refused(q *call, endpoint string, res *http.Response, body []byte) *Error {
 }
 
 // blameIntermediary marks the error as coming from a response that no member sent.
-func (e *Error) passedOff(endpoint string, res *http.Response) {
+func (e *Error) blameIntermediary(endpoint string, res *http.Response) {
 	e.Intermediary = intermediary(res.Header)
 	e.Problem.Detail = fmt.Sprintf("%s responded instead of holt at %s: status %d (%s)", e.Intermediary, endpoint, res.StatusCode, http.StatusText(res.StatusCode))
 	if res.StatusCode == http.StatusRequestEntityTooLarge {
@@ -185,28 +185,28 @@ func intermediary(h http.Header) string {
 // setRetryPolicy decides where the call may be retried. A request that holt rejects was certainly not applied. A
 // gateway, however, may have forwarded a write before it failed, so its 503 allows a retry only if the call is
 // repeatable anyway.
-func (e *Error) judge(q *call, status int) {
-	holts, again := e.Code() != Unexpected, q.repeatable()
+func (e *Error) setRetryPolicy(q *call, status int) {
+	fromHolt, again := e.Code() != Unexpected, q.repeatable()
 	switch status {
 	case http.StatusMisdirectedRequest:
-		e.elsewhere = true
+		e.retryElsewhere = true
 	case http.StatusConflict:
-		e.elsewhere, e.later = e.Code() == ReconfigInProgress, e.Code() == ReconfigInProgress
+		e.retryElsewhere, e.retryLater = e.Code() == ReconfigInProgress, e.Code() == ReconfigInProgress
 	case http.StatusTooManyRequests:
-		e.elsewhere, e.later = true, true
+		e.retryElsewhere, e.retryLater = true, true
 	case http.StatusServiceUnavailable:
-		e.elsewhere, e.later = holts || again, holts || again
+		e.retryElsewhere, e.retryLater = fromHolt || again, fromHolt || again
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
-		e.elsewhere, e.later = again, again
+		e.retryElsewhere, e.retryLater = again, again
 	case http.StatusInternalServerError:
-		e.elsewhere = q.write && again // Another member may know a write's outcome; a read would fail there too.
+		e.retryElsewhere = q.write && again // Another member may know a write's outcome; a read would fail there too.
 	}
 }
 
 // isAuthoritative reports whether the rejection of a keyed write also settles its earlier attempts. That is the case if
 // the rejection is replayed, or if it comes from the replicated state, which would have replayed any earlier outcome. A
 // member may return TooLarge without consulting that state, but all members return it alike.
-func (e *Error) judged() bool {
+func (e *Error) isAuthoritative() bool {
 	if e.Intermediary != "" {
 		return false
 	}
@@ -219,7 +219,7 @@ func (e *Error) judged() bool {
 
 // mayBeApplied reports whether a write with this response may have been applied. Neither a 500 nor a gateway's 502
 // rules that out.
-func (e *Error) maybeDone() bool {
+func (e *Error) mayBeApplied() bool {
 	if e.Problem.Status < http.StatusInternalServerError {
 		return false
 	}
@@ -232,23 +232,23 @@ func (e *Error) maybeDone() bool {
 
 // noResponseError returns the error for a request that got no response. sent reports whether a member may have received
 // the request.
-func broken(q *call, endpoint string, left bool, cause error) *Error {
+func noResponseError(q *call, endpoint string, sent bool, cause error) *Error {
 	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause}
 	e.Problem = wire.Problem{Code: wire.Code(Unreachable), Title: "No response", Path: q.path, Retryable: true,
 		Detail: strings.TrimSuffix("no response from "+endpoint, " from ")}
-	if q.write && left {
+	if q.write && sent {
 		e.Problem = wire.Problem{Code: wire.OutcomeUnknown, Title: "Outcome unknown", Path: q.path,
 			Detail: "the request was sent to " + endpoint + ", but no response arrived"}
-		e.elsewhere, e.later = q.repeatable(), q.repeatable()
+		e.retryElsewhere, e.retryLater = q.repeatable(), q.repeatable()
 		return e
 	}
-	e.elsewhere, e.later = true, true
+	e.retryElsewhere, e.retryLater = true, true
 	return e
 }
 
-// unexpected returns the error for a successful response that cannot be decoded.
-func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
-	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause, Key: q.shownKey()}
+// invalidResponseError returns the error for a successful response that cannot be decoded.
+func invalidResponseError(q *call, endpoint string, h http.Header, cause error) *Error {
+	e := &Error{Op: q.op(), Endpoint: endpoint, Cause: cause, Key: q.publicKey()}
 	e.Problem = wire.Problem{Code: wire.Code(Unexpected), Title: "Unexpected response", Path: q.path,
 		Detail: strings.TrimSuffix("invalid response from "+endpoint, " from ")}
 	if h != nil && h.Get(zxidHeader) == "" { // Every response from a member has this header.
@@ -262,7 +262,7 @@ func unexpected(q *call, endpoint string, h http.Header, cause error) *Error {
 }
 
 // sessionLostError returns the error for a request that was not sent because its session may have expired.
-func notSent(q *call, cause error) *Error {
+func sessionLostError(q *call, cause error) *Error {
 	e := &Error{Op: q.op(), Cause: cause}
 	e.Problem = wire.Problem{Code: wire.SessionExpired, Title: "Session expired", Path: q.path,
 		Detail: "the request was not sent because the session may have expired"}
@@ -270,7 +270,7 @@ func notSent(q *call, cause error) *Error {
 }
 
 // argumentError returns the error for an invalid request, which was not sent.
-func mistake(q *call, detail string) *Error {
+func argumentError(q *call, detail string) *Error {
 	e := &Error{Op: q.op()}
 	e.Problem = wire.Problem{Code: wire.BadArguments, Title: "Bad arguments", Path: q.path, Detail: detail}
 	return e

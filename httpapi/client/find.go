@@ -66,21 +66,21 @@ func (c *Client) findFrom(ctx context.Context, path string, query url.Values, fo
 		return nil, err
 	}
 	defer a.stream.Close()
-	lines := NewTreeLines(&impatient{r: a.stream, silence: treeSilence})
+	lines := NewTreeLines(&idleTimeoutReader{r: a.stream, timeout: transferIdleTimeout})
 	for {
 		line, err := lines.Next()
 		if err != nil {
 			if err == io.EOF {
 				err = io.ErrUnexpectedEOF // A complete response ends with a line that has a "next" field.
 			}
-			return nil, broken(q, a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", lines.Lines(), err))
+			return nil, noResponseError(q, a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", lines.Lines(), err))
 		}
 		var in struct {
 			wire.Found
 			Next *string `json:"next"`
 		}
 		if err := json.Unmarshal(line, &in); err != nil {
-			return nil, unexpected(q, a.endpoint, nil, err)
+			return nil, invalidResponseError(q, a.endpoint, nil, err)
 		}
 		if in.Next != nil {
 			return &wire.FindEnd{Next: *in.Next}, nil

@@ -52,7 +52,7 @@ type monitor struct {
 }
 
 // silenceTimeout returns how quickly a waiting request of the session must detect a silent member. The session may be nil.
-func (c *shared) silenceTimeout(session *holder) time.Duration {
+func (c *shared) silenceTimeout(session *sessionRef) time.Duration {
 	timeout := c.silence
 	if session.isRenewedHere() {
 		timeout = min(timeout, session.timeout/3)

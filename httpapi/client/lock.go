@@ -16,11 +16,11 @@ import (
 const (
 	locksPrefix = "/v1/locks"
 	// maxRequestDelay exceeds the time for which a member keeps a write in flight.
-	leaveTime = 15 * time.Second
+	maxRequestDelay = 15 * time.Second
 	// entryWatchTime is the duration of one wait for a change to the holder's queue entry.
-	watchTime = 4 * time.Minute
+	entryWatchTime = 4 * time.Minute
 	// entryWatchDelay is how long a lock is held before its queue entry is watched. Most locks are released sooner.
-	shortHold = time.Second
+	entryWatchDelay = time.Second
 )
 
 // LockOptions specifies how a session acquires a lock. The zero value waits for an exclusive lock.
@@ -50,7 +50,7 @@ type Held struct {
 	holder  string // unique to this acquisition, so that a delayed release cannot affect a later one
 	key     string // the idempotency key, so that a delayed request cannot take the lock again after Unlock
 	ctx     context.Context
-	end     context.CancelCauseFunc
+	cancel  context.CancelCauseFunc
 }
 
 // Lock waits until the session holds the lock at path, ctx is done, or the session is lost. The znode at path need not
@@ -58,14 +58,14 @@ type Held struct {
 // other goroutines that use the same session. The entry survives the failure of members and connections.
 func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held, error) {
 	h := &Held{session: s, lock: path, holder: rand.Text()}
-	if !s.own.keyless {
+	if !s.client.keyless {
 		h.key = rand.Text()
 	}
 	for {
-		turn, err := h.ask(ctx, how)
+		turn, err := h.acquire(ctx, how)
 		if h.key != "" && errors.Is(err, BadArguments) {
 			h.key = "" // Members of earlier versions reject an idempotency key on this route.
-			turn, err = h.ask(ctx, how)
+			turn, err = h.acquire(ctx, how)
 		}
 		if err == nil {
 			err = s.Err() // The response may have arrived after the session was lost.
@@ -76,20 +76,20 @@ func (s *Session) Lock(ctx context.Context, path string, how LockOptions) (*Held
 		case err == nil && !how.Try && ctx.Err() == nil:
 			continue // The long poll timed out.
 		}
-		go h.leave(context.WithoutCancel(ctx), err == nil)
+		go h.abandonEntry(context.WithoutCancel(ctx), err == nil)
 		switch {
 		case ctx.Err() != nil:
 			return nil, fmt.Errorf("waiting for %s: %w", path, context.Cause(ctx))
 		case err != nil:
 			return nil, err
 		}
-		return nil, h.locked(turn)
+		return nil, h.lockedError(turn)
 	}
 }
 
 // acquire sends one request for the lock, which is a long poll unless how.Try is set.
-func (h *Held) ask(ctx context.Context, how LockOptions) (*wire.LockTurn, error) {
-	q := h.call(http.MethodPost)
+func (h *Held) acquire(ctx context.Context, how LockOptions) (*wire.LockTurn, error) {
+	q := h.newCall(http.MethodPost)
 	q.key = h.key
 	q.body, q.header = how.Data, map[string]string{"Content-Type": rawData}
 	if how.Shared {
@@ -101,33 +101,33 @@ func (h *Held) ask(ctx context.Context, how LockOptions) (*wire.LockTurn, error)
 	if !how.Try {
 		q.poll = &poll{until: time.Now().Add(longPoll)}
 	}
-	return ask[wire.LockTurn](ctx, h.session.own, q)
+	return doJSON[wire.LockTurn](ctx, h.session.client, q)
 }
 
 // newCall returns a lock request. It is idempotent, because a holder has at most one queue entry.
-func (h *Held) call(method string) *call {
-	return &call{method: method, prefix: locksPrefix, path: h.lock, query: url.Values{"holder": {h.holder}}, write: true, again: true, limit: MaxJSONAnswer}
+func (h *Held) newCall(method string) *call {
+	return &call{method: method, prefix: locksPrefix, path: h.lock, query: url.Values{"holder": {h.holder}}, write: true, idempotent: true, limit: MaxJSONAnswer}
 }
 
 func (h *Held) begin(ctx context.Context, turn *wire.LockTurn) *Held {
 	h.Path, h.Token = turn.Path, turn.FencingToken
-	h.ctx, h.end = context.WithCancelCause(context.WithoutCancel(ctx))
+	h.ctx, h.cancel = context.WithCancelCause(context.WithoutCancel(ctx))
 	go h.guard()
 	return h
 }
 
 // guard cancels the context when the lock is lost.
 func (h *Held) guard() {
-	timer := time.NewTimer(shortHold)
+	timer := time.NewTimer(entryWatchDelay)
 	defer timer.Stop()
 	for {
 		select {
 		case <-h.session.lost:
-			h.end(h.session.Err())
+			h.cancel(h.session.Err())
 		case <-h.session.ended:
-			h.end(over("the session was closed", nil))
+			h.cancel(sessionEndedError("the session was closed", nil))
 		case <-timer.C:
-			go h.watch()
+			go h.watchEntry()
 			continue
 		case <-h.ctx.Done():
 		}
@@ -137,15 +137,15 @@ func (h *Held) guard() {
 
 // watchEntry cancels the context when another client deletes the holder's queue entry. The lock may already have a new
 // holder by then.
-func (h *Held) watch() {
+func (h *Held) watchEntry() {
 	tag := "0." + strconv.FormatUint(h.Token, 10)
 	for round := 0; h.ctx.Err() == nil; round++ {
-		z, err := h.session.own.Await(h.ctx, h.Path, tag, watchTime)
+		z, err := h.session.client.Await(h.ctx, h.Path, tag, entryWatchTime)
 		switch {
 		case err == nil:
 			tag, round = z.Tag, 0
 		case errors.Is(err, NoNode):
-			h.end(err)
+			h.cancel(err)
 		case errors.Is(err, NotModified):
 			round = 0
 		default:
@@ -162,10 +162,10 @@ func (h *Held) Context() context.Context { return h.ctx }
 // Unlock releases the lock. It returns NoNode if the lock had already been lost. After any other error the session may
 // still hold the lock: call Unlock again or close the session.
 func (h *Held) Unlock(ctx context.Context) error {
-	h.end(context.Canceled)
-	_, err := h.session.own.do(ctx, h.call(http.MethodDelete))
+	h.cancel(context.Canceled)
+	_, err := h.session.client.do(ctx, h.newCall(http.MethodDelete))
 	var e *Error
-	if errors.As(err, &e) && e.Code() == NoNode && e.doubted {
+	if errors.As(err, &e) && e.Code() == NoNode && e.afterUnknown {
 		return nil // An earlier attempt, whose response was lost, released the lock.
 	}
 	return err
@@ -174,7 +174,7 @@ func (h *Held) Unlock(ctx context.Context) error {
 // abandonEntry removes the queue entry of a caller that has stopped waiting. If the last request got no response, it
 // may still be in flight and create the entry later, so the removal is repeated for maxRequestDelay. An entry that
 // cannot be removed is deleted with the session.
-func (h *Held) leave(ctx context.Context, answered bool) {
+func (h *Held) abandonEntry(ctx context.Context, answered bool) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() {
@@ -184,7 +184,7 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 		case <-ctx.Done():
 		}
 	}()
-	delays := []time.Duration{0, time.Second, 4 * time.Second, leaveTime}
+	delays := []time.Duration{0, time.Second, 4 * time.Second, maxRequestDelay}
 	if answered {
 		delays = delays[:1]
 	}
@@ -195,7 +195,7 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 			return
 		}
 		for round := 0; h.session.Err() == nil; round++ {
-			_, err := h.session.own.do(ctx, h.call(http.MethodDelete))
+			_, err := h.session.client.do(ctx, h.newCall(http.MethodDelete))
 			if err == nil || errors.Is(err, NoNode) || !pause(ctx, round, 0) {
 				break
 			}
@@ -206,7 +206,7 @@ func (h *Held) leave(ctx context.Context, answered bool) {
 // Locked is the error code for a lock that is not available when LockOptions.Try is set.
 const Locked = Code("locked")
 
-func (h *Held) locked(turn *wire.LockTurn) error {
+func (h *Held) lockedError(turn *wire.LockTurn) error {
 	e := &Error{Op: http.MethodPost + " " + locksPrefix}
 	e.Problem = wire.Problem{Code: wire.Code(Locked), Title: "The lock is not free", Path: h.lock,
 		Detail: "the lock is not free (holders and waiters ahead: " + strconv.Itoa(turn.Position) + ")"}

@@ -15,8 +15,8 @@ const membersPrefix = "/v1/cluster/members"
 // ClusterReport returns the cluster's members together with the status that each one reports. It does not need a
 // leader. It takes about a second if a member is unreachable.
 func (c *Client) ClusterReport(ctx context.Context) (*wire.ClusterReport, error) {
-	return ask[wire.ClusterReport](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}},
-		anyAge: true, limit: MaxJSONAnswer})
+	return doJSON[wire.ClusterReport](ctx, c, &call{method: http.MethodGet, prefix: "/v1/cluster", query: url.Values{"verbose": {"true"}},
+		allowStale: true, limit: MaxJSONAnswer})
 }
 
 // AddMember adds a member, or changes the Raft address, URL or voting role of an existing one, and returns the
@@ -27,14 +27,14 @@ func (c *Client) AddMember(ctx context.Context, m wire.NewMember) (*wire.Cluster
 	if err != nil {
 		return nil, err
 	}
-	return ask[wire.Cluster](ctx, c, q)
+	return doJSON[wire.Cluster](ctx, c, q)
 }
 
 // RemoveMember removes a member from the cluster. It returns NoMember if no member has that name.
 func (c *Client) RemoveMember(ctx context.Context, name string) error {
-	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: membersPrefix, id: name, write: true, again: true, anyAge: true, limit: MaxJSONAnswer})
+	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: membersPrefix, id: name, write: true, idempotent: true, allowStale: true, limit: MaxJSONAnswer})
 	var e *Error
-	if errors.As(err, &e) && e.doubted && e.Code() == NoMember {
+	if errors.As(err, &e) && e.afterUnknown && e.Code() == NoMember {
 		return nil // An earlier attempt, whose response was lost, removed the member.
 	}
 	return err
@@ -47,7 +47,7 @@ func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error)
 	if err != nil {
 		return nil, err
 	}
-	return ask[wire.Cluster](ctx, c, q)
+	return doJSON[wire.Cluster](ctx, c, q)
 }
 
 // changeCall returns an idempotent POST request that changes the cluster's configuration.
@@ -56,6 +56,6 @@ func changeCall(prefix string, v any) (*call, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &call{method: http.MethodPost, prefix: prefix, body: body, write: true, again: true, anyAge: true, limit: MaxJSONAnswer,
+	return &call{method: http.MethodPost, prefix: prefix, body: body, write: true, idempotent: true, allowStale: true, limit: MaxJSONAnswer,
 		header: map[string]string{"Content-Type": "application/json"}}, nil
 }

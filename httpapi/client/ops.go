@@ -22,25 +22,25 @@ func CreateOp(path string, data []byte, how Making) wire.Op {
 
 // SetOp returns an op that replaces the data of an existing znode. The server rejects the CreateOnly precondition.
 func SetOp(path string, data []byte, when Precondition) wire.Op {
-	return withData(when.of(wire.Op{Op: "set", Path: path}), data)
+	return withData(when.applyTo(wire.Op{Op: "set", Path: path}), data)
 }
 
 // DeleteOp returns an op that deletes a znode without children. The server rejects the CreateOnly precondition.
 func DeleteOp(path string, when Precondition) wire.Op {
-	return when.of(wire.Op{Op: "delete", Path: path})
+	return when.applyTo(wire.Op{Op: "delete", Path: path})
 }
 
 // CheckOp returns an op that fails the whole transaction unless the precondition holds. Any and Exists require the
 // znode to exist, and CreateOnly requires it not to exist.
 func CheckOp(path string, when Precondition) wire.Op {
-	return when.of(wire.Op{Op: "check", Path: path})
+	return when.applyTo(wire.Op{Op: "check", Path: path})
 }
 
 // invalidVersion is a version that every server rejects. It cannot be -1, which matches any version.
-const noVersion = -2
+const invalidVersion = -2
 
 // applyTo returns op with the precondition added. A malformed ETag becomes invalidVersion, which the server rejects.
-func (p Precondition) of(op wire.Op) wire.Op {
+func (p Precondition) applyTo(op wire.Op) wire.Op {
 	switch {
 	case p == CreateOnly():
 		op.Absent = true
@@ -54,7 +54,7 @@ func (p Precondition) of(op wire.Op) wire.Op {
 			}
 		}
 		if err != nil || n < 0 {
-			n = noVersion
+			n = invalidVersion
 		}
 		op.Version = &n
 	}
@@ -65,23 +65,23 @@ func (p Precondition) of(op wire.Op) wire.Op {
 func withData(op wire.Op, data []byte) wire.Op {
 	text := string(data)
 	op.Data = &text
-	return sentOp(op)
+	return encodeOp(op)
 }
 
 // encodeOps applies encodeOp to each op. It returns nil only if ops is nil.
-func sent(ops []wire.Op) []wire.Op {
+func encodeOps(ops []wire.Op) []wire.Op {
 	if ops == nil {
 		return nil
 	}
 	out := make([]wire.Op, len(ops))
 	for i, op := range ops {
-		out[i] = sentOp(op)
+		out[i] = encodeOp(op)
 	}
 	return out
 }
 
 // encodeOp converts data that is not valid UTF-8 to base64, because JSON encoding would corrupt it.
-func sentOp(op wire.Op) wire.Op {
+func encodeOp(op wire.Op) wire.Op {
 	if op.Data != nil && (op.Encoding == "" || op.Encoding == wire.UTF8) && !utf8.ValidString(*op.Data) {
 		coded := base64.StdEncoding.EncodeToString([]byte(*op.Data))
 		op.Data, op.Encoding = &coded, wire.Base64

@@ -30,8 +30,8 @@ const (
 
 	pipelineResults = 1024      // results buffered for Receive
 	pipelineBlock   = 32 << 10  // approximate size of one write, in bytes
-	maxAnswerLine   = 64 << 20  // maximum size of one result, in bytes
-	answerBuffer    = 128 << 10 // size of the read buffer, in bytes
+	maxResultLine   = 64 << 20  // maximum size of one result, in bytes
+	resultBuffer    = 128 << 10 // size of the read buffer, in bytes
 )
 
 // Pipeline sends ops in order over one connection without waiting for their results. Each line is its own transaction
@@ -51,42 +51,42 @@ const (
 // Call Send and CloseSend from one goroutine and Receive from another. Send eventually blocks if Receive is never
 // called. The caller must close the Pipeline.
 type Pipeline struct {
-	c      *Client
-	q      *call // describes the request in errors, and holds its credentials
-	ctx    context.Context
-	cancel context.CancelFunc
-	keys   string          // JSON-escaped prefix of the generated idempotency keys
-	number uint64          // number of the latest line; used only by Send
-	none   bool            // whether the member certainly applied no pending line; used only by run
-	whole  bool            // whether to send complete requests because a proxy breaks streaming; used only by run
-	old    map[string]bool // endpoints that do not support wire.CheckedLines; used only by run
+	c           *Client
+	q           *call // describes the request in errors, and holds its credentials
+	ctx         context.Context
+	cancel      context.CancelFunc
+	keyPrefix   string          // JSON-escaped prefix of the generated idempotency keys
+	number      uint64          // number of the latest line; used only by Send
+	noneApplied bool            // whether the member certainly applied no pending line; used only by run
+	buffered    bool            // whether to send complete requests because a proxy breaks streaming; used only by run
+	plainOnly   map[string]bool // endpoints that do not support wire.CheckedLines; used only by run
 
-	mu       sync.Mutex   // guards the fields below
-	queue    []unanswered // lines without a result, oldest first
-	bytes    int          // total size of queue
-	plain    bool         // whether lines are sent without a number and checksum
-	lines    uint64       // number of lines written to the current connection
-	first    uint64       // number of the oldest queued line, starting at 1
-	sent     int          // queued lines that were written to the current connection
-	doubtful int          // queued lines that were written to any connection
-	older    int          // queued lines that were written to an earlier connection
-	closed   bool         // whether CloseSend has been called
-	last     time.Time    // when a result last arrived, or a line was added to the empty queue
-	err      error        // why the pipeline ended early
+	mu          sync.Mutex    // guards the fields below
+	queue       []pendingLine // lines without a result, oldest first
+	bytes       int           // total size of queue
+	plain       bool          // whether lines are sent without a number and checksum
+	lines       uint64        // number of lines written to the current connection
+	first       uint64        // number of the oldest queued line, starting at 1
+	sent        int           // queued lines that were written to the current connection
+	inDoubt     int           // queued lines that were written to any connection
+	sentEarlier int           // queued lines that were written to an earlier connection
+	closed      bool          // whether CloseSend has been called
+	progressAt  time.Time     // when a result last arrived, or a line was added to the empty queue
+	err         error         // why the pipeline ended early
 
-	more    chan struct{} // signals a new line or CloseSend
-	room    chan struct{} // signals free capacity in the queue
-	results chan PipelineResult
-	over    chan struct{} // closed when run has exited
+	hasWork  chan struct{} // signals a new line or CloseSend
+	hasSpace chan struct{} // signals free capacity in the queue
+	results  chan PipelineResult
+	done     chan struct{} // closed when run has exited
 }
 
 // pendingLine is a line that has no result yet.
-type unanswered struct {
-	text []byte
-	sum  uint32    // checksum of text without its newline
-	sent time.Time // when the line was first sent; zero if it has not been
-	id   []byte    // the id that the result of a plain line must echo; nil if unknown
-	own  bool      // whether the caller supplied the id
+type pendingLine struct {
+	text     []byte
+	sum      uint32    // checksum of text without its newline
+	sent     time.Time // when the line was first sent; zero if it has not been
+	id       []byte    // the id that the result of a plain line must echo; nil if unknown
+	callerID bool      // whether the caller supplied the id
 }
 
 // PipelineResult is the result of one line.
@@ -107,17 +107,17 @@ func (r *PipelineResult) Decode() (res wire.PipelineResult, err error) {
 // the idempotency key of each line is the client's key followed by the line number. Sending the same lines again with
 // the same key, even from another program, therefore applies none of them twice.
 func (c *Client) Pipeline(ctx context.Context) *Pipeline {
-	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keys: rand.Text(), first: 1, old: map[string]bool{},
-		more: make(chan struct{}, 1), room: make(chan struct{}, 1), results: make(chan PipelineResult, pipelineResults), over: make(chan struct{})}
+	p := &Pipeline{c: c, q: &call{method: "POST", prefix: "/v1/pipeline", write: true}, keyPrefix: rand.Text(), first: 1, plainOnly: map[string]bool{},
+		hasWork: make(chan struct{}, 1), hasSpace: make(chan struct{}, 1), results: make(chan PipelineResult, pipelineResults), done: make(chan struct{})}
 	p.ctx, p.cancel = context.WithCancel(ctx)
 	if c.key != "" {
-		p.keys = strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(c.key)
+		p.keyPrefix = strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(c.key)
 	}
 	if c.key != "" && (!validKey(c.key) || len(c.key) > MaxPipelineKey) {
-		p.err = mistake(p.q, fmt.Sprintf("a pipeline's key must consist of 1 to %d visible ASCII characters, to leave room for line numbers", MaxPipelineKey))
+		p.err = argumentError(p.q, fmt.Sprintf("a pipeline's key must consist of 1 to %d visible ASCII characters, to leave room for line numbers", MaxPipelineKey))
 		p.cancel()
 		close(p.results)
-		close(p.over)
+		close(p.done)
 		return p
 	}
 	go p.run()
@@ -127,10 +127,10 @@ func (c *Client) Pipeline(ctx context.Context) *Pipeline {
 // Send queues an op or a transaction. It blocks while too many lines await a result. An error means that the pipeline
 // has ended; Receive reports how far it got.
 func (p *Pipeline) Send(line wire.PipelineLine) error {
-	line.Op, line.Txn = sentOp(line.Op), sent(line.Txn)
+	line.Op, line.Txn = encodeOp(line.Op), encodeOps(line.Txn)
 	text, err := json.Marshal(&line)
 	if err != nil {
-		return mistake(p.q, err.Error())
+		return argumentError(p.q, err.Error())
 	}
 	return p.SendText(text)
 }
@@ -140,7 +140,7 @@ func (p *Pipeline) Send(line wire.PipelineLine) error {
 func (p *Pipeline) SendText(text []byte) error {
 	text = bytes.TrimPrefix(text, []byte("\uFEFF")) // A byte-order mark would prevent inserting the key.
 	if len(bytes.TrimSpace(text)) == 0 || bytes.IndexByte(text, '\n') >= 0 {
-		return mistake(p.q, "a line must not be empty or contain a newline")
+		return argumentError(p.q, "a line must not be empty or contain a newline")
 	}
 	p.number++
 	line := p.keyed(text)
@@ -152,23 +152,23 @@ func (p *Pipeline) SendText(text []byte) error {
 			err := p.err
 			p.mu.Unlock()
 			if err == nil {
-				err = mistake(p.q, "Send was called after CloseSend")
+				err = argumentError(p.q, "Send was called after CloseSend")
 			}
 			return err
 		case len(p.queue) == 0 || len(p.queue) < MaxUnanswered && p.bytes+len(line) <= MaxUnansweredBytes:
 			if len(p.queue) == 0 {
-				p.last = time.Now()
+				p.progressAt = time.Now()
 			}
-			p.queue = append(p.queue, unanswered{text: line, sum: sum})
+			p.queue = append(p.queue, pendingLine{text: line, sum: sum})
 			p.bytes += len(line)
 			p.mu.Unlock()
-			signal(p.more)
+			signal(p.hasWork)
 			return nil
 		}
 		p.mu.Unlock()
 		select {
-		case <-p.room:
-		case <-p.over:
+		case <-p.hasSpace:
+		case <-p.done:
 		}
 	}
 }
@@ -178,7 +178,7 @@ func (p *Pipeline) CloseSend() {
 	p.mu.Lock()
 	p.closed = true
 	p.mu.Unlock()
-	signal(p.more)
+	signal(p.hasWork)
 }
 
 // Receive returns the next result. It returns io.EOF after CloseSend once every line has had its result. Any other
@@ -188,7 +188,7 @@ func (p *Pipeline) Receive() (PipelineResult, error) {
 	if r, ok := <-p.results; ok {
 		return r, nil
 	}
-	<-p.over
+	<-p.done
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.err != nil {
@@ -203,7 +203,7 @@ func (p *Pipeline) Ready() int { return len(p.results) }
 // Close stops the pipeline, even if lines are pending, and waits for its goroutines to exit.
 func (p *Pipeline) Close() {
 	p.cancel()
-	<-p.over
+	<-p.done
 }
 
 func signal(c chan struct{}) {
@@ -215,13 +215,13 @@ func signal(c chan struct{}) {
 
 // keyed returns a copy of text with a trailing newline and, unless the line has its own, a unique idempotency key.
 func (p *Pipeline) keyed(text []byte) []byte {
-	line := make([]byte, 0, len(text)+len(p.keys)+48)
+	line := make([]byte, 0, len(text)+len(p.keyPrefix)+48)
 	open := bytes.IndexByte(text, '{') + 1
 	rest := bytes.TrimLeft(text[open:], " \t\r")
 	if p.c.keyless || open == 0 || len(bytes.TrimSpace(text[:open-1])) > 0 || len(rest) == 0 || rest[0] != '"' || hasKey(text) {
 		return append(append(line, text...), '\n')
 	}
-	line = append(append(line, `{"idempotency_key":"`...), p.keys...)
+	line = append(append(line, `{"idempotency_key":"`...), p.keyPrefix...)
 	line = append(strconv.AppendUint(append(line, '-'), p.number, 10), `",`...)
 	return append(append(line, rest...), '\n')
 }
@@ -240,7 +240,7 @@ func hasKey(text []byte) bool {
 
 // run connects to one member after another until every line has a result or the pipeline fails.
 func (p *Pipeline) run() {
-	defer close(p.over)
+	defer close(p.done)
 	defer close(p.results)
 	defer p.cancel()
 	var wait time.Duration
@@ -260,7 +260,7 @@ func (p *Pipeline) run() {
 		if errors.As(err, &failed) {
 			wait = failed.retryAfter
 		}
-		if p.gaveUp(err) {
+		if p.failIfFatal(err) {
 			return
 		}
 		p.c.log.Debug("reconnecting the pipeline", "error", err)
@@ -287,7 +287,7 @@ func (p *Pipeline) awaitLine() bool {
 			return false
 		}
 		select {
-		case <-p.more:
+		case <-p.hasWork:
 		case <-p.ctx.Done():
 		}
 	}
@@ -301,13 +301,13 @@ func (p *Pipeline) progress() uint64 {
 }
 
 // failIfFatal ends the pipeline and returns true, unless err can be retried.
-func (p *Pipeline) gaveUp(err error) bool {
+func (p *Pipeline) failIfFatal(err error) bool {
 	var failed *Error
 	p.mu.Lock()
-	stale := len(p.queue) > 0 && time.Since(p.last) > p.c.timeout
-	lost := p.c.keyless && p.doubtful > 0
+	stale := len(p.queue) > 0 && time.Since(p.progressAt) > p.c.timeout
+	lost := p.c.keyless && p.inDoubt > 0
 	p.mu.Unlock()
-	if p.ctx.Err() == nil && !stale && !lost && errors.As(err, &failed) && failed.elsewhere {
+	if p.ctx.Err() == nil && !stale && !lost && errors.As(err, &failed) && failed.retryElsewhere {
 		return false
 	}
 	p.fail(err)
@@ -320,15 +320,15 @@ func (p *Pipeline) fail(cause error) {
 	defer p.mu.Unlock()
 	var failed *Error
 	if !errors.As(cause, &failed) {
-		failed = broken(p.q, "", p.doubtful > 0, cause)
+		failed = noResponseError(p.q, "", p.inDoubt > 0, cause)
 	}
-	if p.doubtful > 0 && failed.Code() != OutcomeUnknown {
+	if p.inDoubt > 0 && failed.Code() != OutcomeUnknown {
 		failed = &Error{Op: p.q.op(), Endpoint: failed.Endpoint, Cause: failed, Problem: wire.Problem{Code: wire.OutcomeUnknown,
-			Title: "Outcome unknown", Detail: fmt.Sprintf("lines %d to %d were sent but have no result", p.first, p.first+uint64(p.doubtful)-1)}}
+			Title: "Outcome unknown", Detail: fmt.Sprintf("lines %d to %d were sent but have no result", p.first, p.first+uint64(p.inDoubt)-1)}}
 	}
-	var between *Error
-	if errors.As(cause, &between) && between.Problem.Status < http.StatusInternalServerError {
-		failed.Intermediary = between.Intermediary
+	var viaProxy *Error
+	if errors.As(cause, &viaProxy) && viaProxy.Problem.Status < http.StatusInternalServerError {
+		failed.Intermediary = viaProxy.Intermediary
 	}
 	p.err = failed
 }

@@ -30,46 +30,46 @@ var errForgotten = errors.New("the line was first sent too long ago to be resent
 // has a result, or if the remaining lines can be resent at once.
 func (p *Pipeline) connect() error {
 	c := p.c
-	if c.as != nil && c.as.over != nil {
-		if err := c.as.over(); err != nil {
-			return notSent(p.q, err)
+	if c.session != nil && c.session.expired != nil {
+		if err := c.session.expired(); err != nil {
+			return sessionLostError(p.q, err)
 		}
 	}
 	endpoint := c.endpoints.list()[0]
-	ctx, cut := context.WithCancelCause(p.ctx)
-	defer cut(nil)
-	p.none = false
+	ctx, abort := context.WithCancelCause(p.ctx)
+	defer abort(nil)
+	p.noneApplied = false
 	p.mu.Lock()
-	p.sent, p.older, p.lines, p.plain = 0, p.doubtful, 0, p.old[endpoint]
-	p.q.identity = c.credentials.next(p.q.identity, p.older > 0)
+	p.sent, p.sentEarlier, p.lines, p.plain = 0, p.inDoubt, 0, p.plainOnly[endpoint]
+	p.q.identity = c.credentials.next(p.q.identity, p.sentEarlier > 0)
 	p.mu.Unlock()
 	defer p.clearDoubt() // runs after the sender has stopped
-	var hands sync.WaitGroup
-	defer hands.Wait()
-	defer cut(nil)
-	body, end := p.body(ctx, &hands, cut)
+	var workers sync.WaitGroup
+	defer workers.Wait()
+	defer abort(nil)
+	body, end := p.body(ctx, &workers, abort)
 	defer end()
 	heard := make(chan struct{}) // closed when the response starts
-	streamed := !p.whole         // The response may change the mode for the next request.
-	hands.Go(func() { p.watch(ctx, heard, cut, streamed) })
+	streamed := !p.buffered      // The response may change the mode for the next request.
+	workers.Go(func() { p.abortIfStalled(ctx, heard, abort, streamed) })
 
-	err := p.ask(ctx, endpoint, body, heard)
+	err := p.roundTrip(ctx, endpoint, body, heard)
 	cause := context.Cause(ctx)
 	if errors.Is(cause, errHeldBack) && p.ctx.Err() == nil {
-		p.whole = true
+		p.buffered = true
 		c.endpoints.demote(endpoint) // The member itself may be frozen.
 		return nil
 	}
 	if err != nil && errors.Is(cause, errFrozen) {
-		err = broken(p.q, endpoint, true, cause)
+		err = noResponseError(p.q, endpoint, true, cause)
 	}
 	var failed *Error
 	if err != nil && errors.Is(cause, errForgotten) {
-		failed = broken(p.q, endpoint, true, cause)
-		failed.elsewhere = false
+		failed = noResponseError(p.q, endpoint, true, cause)
+		failed.retryElsewhere = false
 		return failed
 	}
-	if errors.As(err, &failed) && failed.elsewhere && p.ctx.Err() == nil {
+	if errors.As(err, &failed) && failed.retryElsewhere && p.ctx.Err() == nil {
 		c.endpoints.demote(endpoint)
 	}
 	return err
@@ -77,74 +77,74 @@ func (p *Pipeline) connect() error {
 
 // body returns the request body and a function that ends it. The body streams lines as they are queued or, in buffered
 // mode, holds the lines that are queued now.
-func (p *Pipeline) body(ctx context.Context, hands *sync.WaitGroup, cut context.CancelCauseFunc) (body io.Reader, end func()) {
-	if p.whole {
-		block, forgotten := p.block(nil, pipelineWhole)
+func (p *Pipeline) body(ctx context.Context, workers *sync.WaitGroup, abort context.CancelCauseFunc) (body io.Reader, end func()) {
+	if p.buffered {
+		block, forgotten := p.block(nil, bufferedRequestSize)
 		if forgotten {
-			cut(errForgotten)
+			abort(errForgotten)
 		}
 		return bytes.NewReader(block), func() {}
 	}
 	in, out := io.Pipe()
 	// A Transport waits for a pending Read of the body even after the request is canceled.
 	stop := context.AfterFunc(ctx, func() { in.CloseWithError(io.ErrClosedPipe) })
-	hands.Go(func() { p.send(ctx, out, cut) })
+	workers.Go(func() { p.send(ctx, out, abort) })
 	return in, func() {
 		stop()
-		cut(nil)
+		abort(nil)
 		out.CloseWithError(io.ErrClosedPipe)
 	}
 }
 
 // roundTrip sends the request to an endpoint and processes the results.
-func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, heard chan<- struct{}) error {
+func (p *Pipeline) roundTrip(ctx context.Context, endpoint string, body io.Reader, heard chan<- struct{}) error {
 	c := p.c
 	req, err := http.NewRequestWithContext(ctx, p.q.method, endpoint+p.q.target(), body)
 	if err != nil {
-		return broken(p.q, endpoint, false, err)
+		return noResponseError(p.q, endpoint, false, err)
 	}
 	req.Header.Set("Content-Type", wire.CheckedLines)
-	if p.old[endpoint] {
+	if p.plainOnly[endpoint] {
 		req.Header.Set("Content-Type", "application/x-ndjson")
 	}
-	if c.as != nil {
-		req.Header.Set(sessionHeader, string(c.as.id))
+	if c.session != nil {
+		req.Header.Set(sessionHeader, string(c.session.id))
 	}
 	if z := c.seen.Load(); z > 0 {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
 	}
 	res, err := p.q.identity.http.Do(req)
 	if err != nil {
-		p.none = isDial(err)
-		return p.elsewhere(endpoint, withoutURL(err))
+		p.noneApplied = isDial(err)
+		return p.retryableError(endpoint, withoutURL(err))
 	}
 	defer res.Body.Close()
 	close(heard)
 	c.heardFrom(endpoint)
 	if res.StatusCode != http.StatusOK {
-		said, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
-		failed := refused(p.q, endpoint, res, said)
-		p.none = failed.Intermediary == "" && !failed.maybeDone() // A proxy may have forwarded some lines.
+		problem, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
+		failed := responseError(p.q, endpoint, res, problem)
+		p.noneApplied = failed.Intermediary == "" && !failed.mayBeApplied() // A proxy may have forwarded some lines.
 		p.mu.Lock()
-		pinned := p.older > 0 || !p.none
+		pinned := p.sentEarlier > 0 || !p.noneApplied
 		p.mu.Unlock()
 		switch {
 		case c.credentials.replaced(failed, p.q.identity, pinned):
 			return nil
-		case failed.Code() == BadArguments && !p.old[endpoint]:
-			p.old[endpoint] = true // If the format was not the problem, the member will repeat the error.
+		case failed.Code() == BadArguments && !p.plainOnly[endpoint]:
+			p.plainOnly[endpoint] = true // If the format was not the problem, the member will repeat the error.
 			return nil
-		case failed.Code() == TooLarge && !p.whole && !p.c.keyless:
-			p.whole = true // A proxy rejected the stream, but may accept smaller requests.
+		case failed.Code() == TooLarge && !p.buffered && !p.c.keyless:
+			p.buffered = true // A proxy rejected the stream, but may accept smaller requests.
 			return nil
 		}
 		if !p.c.keyless {
-			failed.elsewhere = failed.elsewhere || res.StatusCode >= http.StatusInternalServerError
+			failed.retryElsewhere = failed.retryElsewhere || res.StatusCode >= http.StatusInternalServerError
 		}
 		return failed
 	}
 	if res.Header.Get(zxidHeader) == "" && strings.HasPrefix(res.Header.Get("Content-Type"), "text/html") {
-		return unexpected(p.q, endpoint, res.Header, nil)
+		return invalidResponseError(p.q, endpoint, res.Header, nil)
 	}
 	return p.receive(endpoint, res.Body)
 }
@@ -154,24 +154,24 @@ func (p *Pipeline) ask(ctx context.Context, endpoint string, body io.Reader, hea
 func (p *Pipeline) clearDoubt() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.none {
+	if !p.noneApplied {
 		return
 	}
-	for i := p.older; i < p.doubtful; i++ {
+	for i := p.sentEarlier; i < p.inDoubt; i++ {
 		p.queue[i].sent = time.Time{}
 	}
-	p.doubtful = p.older
+	p.inDoubt = p.sentEarlier
 }
 
 // retryableError returns the error for a broken connection. Lines with keys can be resent to any member.
-func (p *Pipeline) elsewhere(endpoint string, cause error) *Error {
-	e := broken(p.q, endpoint, !isDial(cause), cause)
-	e.elsewhere = true
+func (p *Pipeline) retryableError(endpoint string, cause error) *Error {
+	e := noResponseError(p.q, endpoint, !isDial(cause), cause)
+	e.retryElsewhere = true
 	return e
 }
 
 // send writes queued lines to out as they arrive, and closes out after the last one.
-func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.CancelCauseFunc) {
+func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, abort context.CancelCauseFunc) {
 	var block []byte
 	for {
 		var forgotten bool
@@ -181,7 +181,7 @@ func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.Can
 		p.mu.Unlock()
 		switch {
 		case forgotten:
-			cut(errForgotten)
+			abort(errForgotten)
 			return
 		case len(block) > 0:
 			if _, err := out.Write(block); err != nil {
@@ -196,7 +196,7 @@ func (p *Pipeline) send(ctx context.Context, out *io.PipeWriter, cut context.Can
 			return
 		}
 		select {
-		case <-p.more:
+		case <-p.hasWork:
 		case <-ctx.Done():
 			return
 		}
@@ -212,23 +212,23 @@ func (p *Pipeline) block(b []byte, size int) (lines []byte, forgotten bool) {
 		line := &p.queue[p.sent]
 		if line.sent.IsZero() {
 			line.sent = now
-		} else if now.Sub(line.sent) > maxRepeat {
+		} else if now.Sub(line.sent) > maxRetryAge {
 			return nil, true
 		}
 		p.lines++
 		b = line.append(b, p.lines, p.plain)
 		p.sent++
 	}
-	p.doubtful = max(p.doubtful, p.sent)
+	p.inDoubt = max(p.inDoubt, p.sent)
 	return b, false
 }
 
 // abortIfStalled aborts the connection if lines are pending and no result arrives.
-func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context.CancelCauseFunc, streamed bool) {
+func (p *Pipeline) abortIfStalled(ctx context.Context, heard <-chan struct{}, abort context.CancelCauseFunc, streamed bool) {
 	// This exceeds the 10 s for which a member waits for a leader, given the default timeout of 15 s. Giving up sooner
 	// would turn the member's definite rejection into an unknown outcome.
-	patience, began := p.c.timeout*3/4, time.Now()
-	tick := time.NewTicker(max(patience/8, time.Millisecond))
+	stallTimeout, began := p.c.timeout*3/4, time.Now()
+	tick := time.NewTicker(max(stallTimeout/8, time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -237,10 +237,10 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 		case <-tick.C:
 		}
 		p.mu.Lock()
-		frozen := len(p.queue) > 0 && min(time.Since(p.last), time.Since(began)) > patience && len(p.results) < cap(p.results)
+		frozen := len(p.queue) > 0 && min(time.Since(p.progressAt), time.Since(began)) > stallTimeout && len(p.results) < cap(p.results)
 		p.mu.Unlock()
 		if frozen {
-			cut(errFrozen)
+			abort(errFrozen)
 			return
 		}
 		select {
@@ -248,7 +248,7 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 		default:
 			// A member starts its response immediately, even without a leader.
 			if streamed && !p.c.keyless && time.Since(began) > p.c.timeout/4 {
-				cut(errHeldBack)
+				abort(errHeldBack)
 				return
 			}
 		}
@@ -257,25 +257,25 @@ func (p *Pipeline) watch(ctx context.Context, heard <-chan struct{}, cut context
 
 // receive processes results until the response ends.
 func (p *Pipeline) receive(endpoint string, body io.Reader) error {
-	in := bufio.NewReaderSize(body, answerBuffer)
+	in := bufio.NewReaderSize(body, resultBuffer)
 	base := p.progress() - 1
 	for number := uint64(1); ; number++ {
-		text, err := readAnswer(in)
+		text, err := readResult(in)
 		switch {
 		case err == io.EOF:
-			return p.ended(endpoint)
+			return p.handleEOF(endpoint)
 		case err != nil:
-			return p.elsewhere(endpoint, err)
+			return p.retryableError(endpoint, err)
 		case bytes.HasPrefix(text, []byte(`{"ended"`)):
-			return p.stopped(endpoint, text)
+			return p.handleStop(endpoint, text)
 		}
 		rest, ok := bytes.CutPrefix(text, strconv.AppendUint([]byte(`{"line":`), number, 10))
 		code := Code(field(rest, `"code":"`))
 		if !ok || code == "" {
-			return unexpected(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q", number, text))
+			return invalidResponseError(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q", number, text))
 		}
-		if rest, ok = p.belongs(rest, code); !ok {
-			e := unexpected(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q, which belongs to another line: a proxy is dropping part of the request", number, text))
+		if rest, ok = p.matchResult(rest, code); !ok {
+			e := invalidResponseError(p.q, endpoint, nil, fmt.Errorf("result %d is %.100q, which belongs to another line: a proxy is dropping part of the request", number, text))
 			e.Problem.Detail = "the results do not match the lines"
 			return e
 		}
@@ -283,26 +283,26 @@ func (p *Pipeline) receive(endpoint string, body io.Reader) error {
 			p.c.Seen(zxid)
 		}
 		if p.undecided(code) {
-			return p.stopped(endpoint, text)
+			return p.handleStop(endpoint, text)
 		}
 		answer := append(strconv.AppendUint(make([]byte, 0, len(text)+8), base+number, 10), rest...)
 		answer = append([]byte(`{"line":`), answer...)
 		if !p.deliver(PipelineResult{Text: answer, Code: code}) {
-			return p.elsewhere(endpoint, context.Cause(p.ctx))
+			return p.retryableError(endpoint, context.Cause(p.ctx))
 		}
 	}
 }
 
 // readResult returns the next line. A truncated line is an error.
-func readAnswer(in *bufio.Reader) ([]byte, error) {
+func readResult(in *bufio.Reader) ([]byte, error) {
 	text, err := in.ReadSlice('\n')
 	if errors.Is(err, bufio.ErrBufferFull) {
 		long := bytes.Clone(text)
-		for errors.Is(err, bufio.ErrBufferFull) && len(long) <= maxAnswerLine {
+		for errors.Is(err, bufio.ErrBufferFull) && len(long) <= maxResultLine {
 			text, err = in.ReadSlice('\n')
 			long = append(long, text...)
 		}
-		if text = long; len(long) > maxAnswerLine {
+		if text = long; len(long) > maxResultLine {
 			return nil, errTooLong
 		}
 	}
@@ -333,7 +333,7 @@ func (p *Pipeline) undecided(code Code) bool {
 	case DiskFull: // This applies to the current attempt only; an earlier one may have been applied.
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return p.older > 0
+		return p.sentEarlier > 0
 	}
 	return false
 }
@@ -346,14 +346,14 @@ func (p *Pipeline) deliver(r PipelineResult) bool {
 		return false
 	}
 	p.bytes -= len(p.queue[0].text)
-	p.queue[0] = unanswered{}
+	p.queue[0] = pendingLine{}
 	p.queue = p.queue[1:]
 	p.sent--
-	p.doubtful, p.older = max(p.doubtful-1, 0), max(p.older-1, 0)
+	p.inDoubt, p.sentEarlier = max(p.inDoubt-1, 0), max(p.sentEarlier-1, 0)
 	p.first++
-	p.last = time.Now()
+	p.progressAt = time.Now()
 	p.mu.Unlock()
-	signal(p.room)
+	signal(p.hasSpace)
 	select {
 	case p.results <- r:
 		return true
@@ -362,7 +362,7 @@ func (p *Pipeline) deliver(r PipelineResult) bool {
 	select {
 	case p.results <- r:
 		p.mu.Lock()
-		p.last = time.Now() // Waiting for the caller is not the member's fault.
+		p.progressAt = time.Now() // Waiting for the caller is not the member's fault.
 		p.mu.Unlock()
 		return true
 	case <-p.ctx.Done():
@@ -371,35 +371,35 @@ func (p *Pipeline) deliver(r PipelineResult) bool {
 }
 
 // handleEOF handles the end of the response, which is an error if a line has no result.
-func (p *Pipeline) ended(endpoint string) error {
+func (p *Pipeline) handleEOF(endpoint string) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.sent == 0 && (p.whole || p.closed && len(p.queue) == 0) {
+	if p.sent == 0 && (p.buffered || p.closed && len(p.queue) == 0) {
 		return nil
 	}
-	p.whole = true // A member always says why it stops, so a proxy must have cut the request off.
-	e := broken(p.q, endpoint, true, io.ErrUnexpectedEOF)
-	e.elsewhere = true
+	p.buffered = true // A member always says why it stops, so a proxy must have cut the request off.
+	e := noResponseError(p.q, endpoint, true, io.ErrUnexpectedEOF)
+	e.retryElsewhere = true
 	return e
 }
 
 // handleStop handles a member that stopped processing lines. text is its closing line, or the result of a line that it
 // could not apply.
-func (p *Pipeline) stopped(endpoint string, text []byte) error {
+func (p *Pipeline) handleStop(endpoint string, text []byte) error {
 	var why wire.PipelineEnd
 	if err := json.Unmarshal(text, &why); err != nil {
-		return unexpected(p.q, endpoint, nil, err)
+		return invalidResponseError(p.q, endpoint, nil, err)
 	}
 	e := &Error{Op: p.q.op(), Endpoint: endpoint, Problem: wire.Problem{Code: why.Code, Status: why.Status, Detail: why.Detail}}
-	e.elsewhere = p.undecided(Code(why.Code)) || why.Code == wire.BadArguments // BadArguments: the member timed out waiting for a line.
-	p.none = why.Ended
+	e.retryElsewhere = p.undecided(Code(why.Code)) || why.Code == wire.BadArguments // BadArguments: the member timed out waiting for a line.
+	p.noneApplied = why.Ended
 	if why.Reason == wire.Cut { // Any member would stop here. Its message counts lines per connection, so replace it.
-		e.elsewhere, e.Problem.Reason = false, why.Reason
+		e.retryElsewhere, e.Problem.Reason = false, why.Reason
 		e.Problem.Detail = fmt.Sprintf("line %d ends in the middle of a JSON value, so no later line was applied: write each op or transaction on one line, as jq -c . does",
 			p.progress()-1)
 	}
-	if why.Reason == wire.Gap && !p.whole {
-		p.whole = true
+	if why.Reason == wire.Gap && !p.buffered {
+		p.buffered = true
 		return nil
 	}
 	return e

@@ -135,7 +135,7 @@ func TestALineIsNotSentAgainTooLate(t *testing.T) {
 			lines.Scan()
 			<-sent
 			p.mu.Lock()
-			p.queue[0].sent = p.queue[0].sent.Add(-maxRepeat - time.Second)
+			p.queue[0].sent = p.queue[0].sent.Add(-maxRetryAge - time.Second)
 			p.mu.Unlock()
 			breakOff(w)
 		},

@@ -16,9 +16,9 @@ const (
 	sessionsPrefix = "/v1/sessions"
 
 	// A renewal moves to another member if it is not acknowledged within the session timeout divided by renewalDivisor.
-	renewalPart = 4
+	renewalDivisor = 4
 	// minRenewalInterval is the minimum time between two renewals, regardless of what the server suggests.
-	shortPause = 20 * time.Millisecond
+	minRenewalInterval = 20 * time.Millisecond
 )
 
 // SessionID is the secret token of a session: anyone who has it can act as the session. It prints as a placeholder, so
@@ -45,17 +45,17 @@ type Session struct {
 	Owner   string        // the session's public name, which appears in the stat of its ephemeral znodes
 	Timeout time.Duration // the timeout that the server granted
 
-	base  *Client // sends requests that do not belong to the session
-	own   *Client // sends requests that belong to the session
-	stop  context.CancelFunc
-	ended chan struct{} // closed when the renewal goroutine has exited
-	lost  chan struct{} // closed when the session is lost
-	alarm *time.Timer   // checks for expiry at the deadline, even while a renewal hangs
+	base        *Client // sends requests that do not belong to the session
+	client      *Client // sends requests that belong to the session
+	stop        context.CancelFunc
+	ended       chan struct{} // closed when the renewal goroutine has exited
+	lost        chan struct{} // closed when the session is lost
+	expiryTimer *time.Timer   // checks for expiry at the deadline, even while a renewal hangs
 
-	mu    sync.Mutex // guards the fields below
-	until time.Time  // the session is certainly alive before this time
-	err   error      // why the session has ended; nil while it is alive
-	last  error      // the error of the latest renewal; nil if it succeeded
+	mu         sync.Mutex // guards the fields below
+	deadline   time.Time  // the session is certainly alive before this time
+	err        error      // why the session has ended; nil while it is alive
+	renewalErr error      // the error of the latest renewal; nil if it succeeded
 }
 
 // OpenSession opens a session and starts renewing it. The server clamps timeout to its limits, and 0 selects the
@@ -70,7 +70,7 @@ func (c *Client) OpenSession(ctx context.Context, timeout time.Duration) (*Sessi
 // OpenNamedSession is like OpenSession, but gives the session a name such as "billing-7", which appears in session
 // listings and lock queues. The name need not be unique and may be empty.
 func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time.Duration) (*Session, error) {
-	q := &call{method: http.MethodPost, prefix: sessionsPrefix, query: url.Values{}, write: true, secret: true, limit: MaxJSONAnswer}
+	q := &call{method: http.MethodPost, prefix: sessionsPrefix, query: url.Values{}, write: true, secretKey: true, limit: MaxJSONAnswer}
 	if timeout != 0 {
 		q.query.Set("timeout", timeout.String())
 	}
@@ -89,24 +89,24 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 	s := &Session{ID: SessionID(in.ID), Owner: in.Owner, Timeout: millis(in.TimeoutMs), base: base,
 		ended: make(chan struct{}), lost: make(chan struct{})}
 	if s.ID == "" || s.Timeout <= 0 {
-		return nil, unexpected(q, a.endpoint, a.header, errors.New("the session has no ID or no timeout"))
+		return nil, invalidResponseError(q, a.endpoint, a.header, errors.New("the session has no ID or no timeout"))
 	}
 	if a.replayed { // The session was opened earlier, so only a renewal can establish its deadline.
 		if a, err = base.do(ctx, keepaliveCall(s.ID)); err != nil {
 			return nil, err
 		}
 	}
-	s.own = &Client{shared: c.shared, keyless: c.keyless, as: &holder{id: s.ID, over: s.Err, timeout: s.Timeout}}
-	s.until = a.sent.Add(s.Timeout)
-	s.alarm = time.AfterFunc(time.Until(s.until), func() { _ = s.Err() })
+	s.client = &Client{shared: c.shared, keyless: c.keyless, session: &sessionRef{id: s.ID, expired: s.Err, timeout: s.Timeout}}
+	s.deadline = a.sent.Add(s.Timeout)
+	s.expiryTimer = time.AfterFunc(time.Until(s.deadline), func() { _ = s.Err() })
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	go s.keep(ctx, s.Timeout/3)
+	go s.renewLoop(ctx, s.Timeout/3)
 	return s, nil
 }
 
 // Client returns a Client whose requests belong to the session. Its writes are applied only while the session is alive.
 // After the session has ended, its calls fail with SessionExpired without being sent.
-func (s *Session) Client() *Client { return s.own }
+func (s *Session) Client() *Client { return s.client }
 
 // Lost returns a channel that is closed when the session ends without having been closed: either the servers reported
 // its expiry, or no renewal was acknowledged in time.
@@ -119,7 +119,7 @@ func (s *Session) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil && s.leftLocked() <= 0 {
-		s.lose(over("no renewal was acknowledged for "+s.Timeout.String(), s.last))
+		s.lose(sessionEndedError("no renewal was acknowledged for "+s.Timeout.String(), s.renewalErr))
 	}
 	return s.err
 }
@@ -138,7 +138,7 @@ func (s *Session) Left() time.Duration {
 // monotonic clock stops while the machine sleeps, but the servers' clocks do not. Setting the wall clock forward can
 // therefore lose a session, which is safer than allowing two holders of one lock. The caller must hold s.mu.
 func (s *Session) leftLocked() time.Duration {
-	return min(time.Until(s.until), s.until.Round(0).Sub(time.Now().Round(0)))
+	return min(time.Until(s.deadline), s.deadline.Round(0).Sub(time.Now().Round(0)))
 }
 
 // Close ends the session and deletes its ephemeral znodes and watches in one transaction. It returns SessionExpired if
@@ -154,16 +154,16 @@ func (s *Session) Close(ctx context.Context) error {
 func (s *Session) Leave() {
 	s.stop()
 	<-s.ended
-	s.alarm.Stop()
+	s.expiryTimer.Stop()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
-		s.err = over("the session was closed", nil)
+		s.err = sessionEndedError("the session was closed", nil)
 	}
 }
 
 // renewLoop renews the session, for the first time after wait, until the session ends or ctx is done.
-func (s *Session) keep(ctx context.Context, wait time.Duration) {
+func (s *Session) renewLoop(ctx context.Context, wait time.Duration) {
 	defer close(s.ended)
 	for {
 		t := time.NewTimer(min(wait, s.Left()))
@@ -186,7 +186,7 @@ func (s *Session) renew(ctx context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	q := keepaliveCall(s.ID)
-	q.within, q.each = left, s.Timeout/renewalPart
+	q.timeout, q.attemptTimeout = left, s.Timeout/renewalDivisor
 	a, err := s.base.do(ctx, q)
 	var in wire.Kept
 	if err == nil {
@@ -196,20 +196,20 @@ func (s *Session) renew(ctx context.Context) time.Duration {
 	defer s.mu.Unlock()
 	switch {
 	case err == nil && s.err == nil:
-		s.until = a.sent.Add(s.Timeout)
-		s.last = nil
-		s.alarm.Reset(time.Until(s.until))
+		s.deadline = a.sent.Add(s.Timeout)
+		s.renewalErr = nil
+		s.expiryTimer.Reset(time.Until(s.deadline))
 		next := millis(in.NextKeepaliveMs)
 		if next <= 0 || next > s.Timeout/2 {
 			next = s.Timeout / 3
 		}
-		return max(shortPause, next-time.Since(a.sent))
+		return max(minRenewalInterval, next-time.Since(a.sent))
 	case errors.Is(err, SessionExpired):
 		s.lose(err)
 	default:
-		s.last = err
+		s.renewalErr = err
 	}
-	return max(shortPause, s.Timeout/20)
+	return max(minRenewalInterval, s.Timeout/20)
 }
 
 // lose marks the session as lost, keeping the first reason. The caller must hold s.mu.
@@ -220,8 +220,8 @@ func (s *Session) lose(err error) {
 	}
 }
 
-// over returns the error for a session that the client considers ended.
-func over(detail string, cause error) *Error {
+// sessionEndedError returns the error for a session that the client considers ended.
+func sessionEndedError(detail string, cause error) *Error {
 	e := &Error{Op: "session", Cause: cause}
 	e.Problem = wire.Problem{Code: wire.SessionExpired, Title: "Session expired", Detail: detail}
 	return e

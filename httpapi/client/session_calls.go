@@ -23,8 +23,8 @@ type Renewal struct {
 }
 
 func keepaliveCall(id SessionID) *call {
-	return &call{method: http.MethodPost, prefix: sessionsPrefix, id: string(id), under: "/keepalive",
-		write: true, again: true, anyAge: true, limit: MaxJSONAnswer}
+	return &call{method: http.MethodPost, prefix: sessionsPrefix, id: string(id), suffix: "/keepalive",
+		write: true, idempotent: true, allowStale: true, limit: MaxJSONAnswer}
 }
 
 // Keepalive renews the given sessions, which any client may have opened. The results are in the same order as ids. If
@@ -34,14 +34,14 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 	if err != nil {
 		return nil, err
 	}
-	q := &call{method: http.MethodPost, prefix: "/v1/keepalive", body: body, write: true, again: true, anyAge: true,
+	q := &call{method: http.MethodPost, prefix: "/v1/keepalive", body: body, write: true, idempotent: true, allowStale: true,
 		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer}
-	in, err := ask[[]wire.KeepaliveResult](ctx, c, q)
+	in, err := doJSON[[]wire.KeepaliveResult](ctx, c, q)
 	if err != nil {
 		return nil, err
 	}
 	if len(*in) != len(ids) {
-		return nil, unexpected(q, "", nil, errors.New("got "+strconv.Itoa(len(*in))+" results for "+strconv.Itoa(len(ids))+" sessions"))
+		return nil, invalidResponseError(q, "", nil, errors.New("got "+strconv.Itoa(len(*in))+" results for "+strconv.Itoa(len(ids))+" sessions"))
 	}
 	out := make([]Renewal, len(ids))
 	for i, r := range *in {
@@ -50,7 +50,7 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 			out[i].Timeout, out[i].ExpiresIn, out[i].Next = millis(r.TimeoutMs), millis(r.ExpiresInMs), millis(r.NextKeepaliveMs)
 			continue
 		}
-		e := over("the session has ended: "+r.Reason, nil)
+		e := sessionEndedError("the session has ended: "+r.Reason, nil)
 		e.Problem.Code, e.Problem.Reason = r.Code, r.Reason
 		out[i].Err = e
 	}
@@ -60,7 +60,7 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 // Session returns information about a session without renewing it. The session is identified by its owner (its public
 // name) or its ID. It returns SessionExpired if the session has ended.
 func (c *Client) Session(ctx context.Context, ownerOrID string) (*wire.Session, error) {
-	return ask[wire.Session](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, id: ownerOrID, limit: MaxJSONAnswer})
+	return doJSON[wire.Session](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, id: ownerOrID, limit: MaxJSONAnswer})
 }
 
 // Sessions iterates over all sessions in order of owner, reading them page by page. It stops after the last session or
@@ -69,7 +69,7 @@ func (c *Client) Sessions(ctx context.Context) iter.Seq2[wire.SessionRow, error]
 	return func(yield func(wire.SessionRow, error) bool) {
 		v := url.Values{"limit": {strconv.Itoa(DefaultPage)}}
 		for {
-			in, err := ask[wire.Sessions](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, query: v, limit: MaxJSONAnswer})
+			in, err := doJSON[wire.Sessions](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, query: v, limit: MaxJSONAnswer})
 			if err != nil {
 				yield(wire.SessionRow{}, err)
 				return
@@ -113,7 +113,7 @@ func endedBy(err error, reason string) bool {
 }
 
 func (c *Client) endSession(ctx context.Context, ownerOrID string) error {
-	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: sessionsPrefix, id: ownerOrID, write: true, again: true,
+	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: sessionsPrefix, id: ownerOrID, write: true, idempotent: true,
 		limit: MaxJSONAnswer})
 	return err
 }

@@ -50,9 +50,9 @@ func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*W
 	if err != nil {
 		return nil, err
 	}
-	q := s.watches(http.MethodPost)
-	q.body, q.write, q.again, q.header = body, true, true, map[string]string{"Content-Type": "application/json"}
-	a, err := s.own.do(ctx, q)
+	q := s.watchesCall(http.MethodPost)
+	q.body, q.write, q.idempotent, q.header = body, true, true, map[string]string{"Content-Type": "application/json"}
+	a, err := s.client.do(ctx, q)
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*W
 		w.Stat = *in.Stat
 	}
 	if w.Data, err = decodeData(in.Data, in.Encoding); err != nil {
-		return nil, unexpected(q, a.endpoint, a.header, err)
+		return nil, invalidResponseError(q, a.endpoint, a.header, err)
 	}
 	s.base.Seen(in.Zxid)
 	return w, nil
@@ -74,14 +74,14 @@ func (s *Session) SetWatch(ctx context.Context, path string, mode WatchMode) (*W
 // RemoveWatch removes a watch. An empty mode removes all watches on the path. It returns NoWatch if there is no such
 // watch, unless an earlier attempt of this call may have removed it.
 func (s *Session) RemoveWatch(ctx context.Context, path string, mode WatchMode) error {
-	q := s.watches(http.MethodDelete)
-	q.write, q.again, q.query = true, true, url.Values{"path": {path}}
+	q := s.watchesCall(http.MethodDelete)
+	q.write, q.idempotent, q.query = true, true, url.Values{"path": {path}}
 	if mode != "" {
 		q.query.Set("mode", string(mode))
 	}
-	_, err := s.own.do(ctx, q)
+	_, err := s.client.do(ctx, q)
 	var e *Error
-	if errors.As(err, &e) && e.Code() == NoWatch && e.doubted {
+	if errors.As(err, &e) && e.Code() == NoWatch && e.afterUnknown {
 		return nil // An earlier attempt, whose response was lost, may have removed it.
 	}
 	return err
@@ -89,15 +89,15 @@ func (s *Session) RemoveWatch(ctx context.Context, path string, mode WatchMode) 
 
 // Watches lists the session's watches.
 func (s *Session) Watches(ctx context.Context) ([]wire.Watch, error) {
-	in, err := ask[wire.Watches](ctx, s.own, s.watches(http.MethodGet))
+	in, err := doJSON[wire.Watches](ctx, s.client, s.watchesCall(http.MethodGet))
 	if err != nil {
 		return nil, err
 	}
 	return in.Watches, nil
 }
 
-func (s *Session) watches(method string) *call {
-	return &call{method: method, prefix: sessionsPrefix, id: string(s.ID), under: "/watches", limit: MaxJSONAnswer}
+func (s *Session) watchesCall(method string) *call {
+	return &call{method: method, prefix: sessionsPrefix, id: string(s.ID), suffix: "/watches", limit: MaxJSONAnswer}
 }
 
 // Events yields the notifications of the session's watches after the zxid since, in the same way as Watch. A since of 0
@@ -110,9 +110,9 @@ func (s *Session) Events(ctx context.Context, since uint64) iter.Seq2[Message, e
 		since, _ = strconv.ParseUint(strings.TrimPrefix(s.Owner, "s"), 10, 64) // The owner is named after the zxid that opened the session.
 	}
 	return func(yield func(Message, error) bool) {
-		q := &call{method: http.MethodGet, prefix: sessionsPrefix, id: string(s.ID), under: "/events", stream: true,
+		q := &call{method: http.MethodGet, prefix: sessionsPrefix, id: string(s.ID), suffix: "/events", stream: true,
 			query: url.Values{"since": {strconv.FormatUint(since, 10)}}}
-		st := &stream{Client: s.base, session: s.own.as, q: q, yield: yield, last: since, placed: true}
+		st := &stream{Client: s.base, lease: s.client.session, q: q, yield: yield, last: since, hasPosition: true}
 		st.run(ctx)
 	}
 }

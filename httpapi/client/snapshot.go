@@ -35,24 +35,24 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) (zxid uint64, n int64,
 		return 0, 0, err
 	}
 	defer a.stream.Close()
-	out := &sink{w: w}
-	n, err = io.Copy(out, &impatient{r: a.stream, silence: treeSilence})
+	out := &errorRecorder{w: w}
+	n, err = io.Copy(out, &idleTimeoutReader{r: a.stream, timeout: transferIdleTimeout})
 	switch {
 	case out.err != nil:
 		return a.zxid, n, fmt.Errorf("writing the snapshot: %w", out.err)
 	case err != nil:
-		return a.zxid, n, broken(q, a.endpoint, true, err)
+		return a.zxid, n, noResponseError(q, a.endpoint, true, err)
 	}
 	return a.zxid, n, nil
 }
 
 // errorRecorder records write errors, to distinguish them from read errors in io.Copy.
-type sink struct {
+type errorRecorder struct {
 	w   io.Writer
 	err error
 }
 
-func (s *sink) Write(p []byte) (n int, err error) {
+func (s *errorRecorder) Write(p []byte) (n int, err error) {
 	n, s.err = s.w.Write(p)
 	return n, s.err
 }
@@ -81,7 +81,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*
 		if failed := body.failed(); failed != nil {
 			return nil, fmt.Errorf("reading the backup: %w (nothing was changed)", failed)
 		}
-		if !err.elsewhere || body.touched() || try+1 == len(endpoints) || ctx.Err() != nil {
+		if !err.retryElsewhere || body.touched() || try+1 == len(endpoints) || ctx.Err() != nil {
 			return nil, err
 		}
 	}
@@ -91,7 +91,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*
 func (c *Client) restoreAt(ctx context.Context, q *call, endpoint string, body *backupBody) (*wire.Restored, *Error) {
 	req, err := http.NewRequestWithContext(ctx, q.method, endpoint+q.target(), body)
 	if err != nil {
-		return nil, broken(q, endpoint, false, err)
+		return nil, noResponseError(q, endpoint, false, err)
 	}
 	req.Header.Set("Content-Type", "application/octet-stream")
 	req.Header.Set("Expect", "100-continue") // lets the member reject the request before the upload
@@ -100,22 +100,22 @@ func (c *Client) restoreAt(ctx context.Context, q *call, endpoint string, body *
 	}
 	res, err := q.identity.http.Do(req)
 	if err != nil {
-		return nil, broken(q, endpoint, body.sent(), withoutURL(err)) // A member applies only a complete backup.
+		return nil, noResponseError(q, endpoint, body.sent(), withoutURL(err)) // A member applies only a complete backup.
 	}
 	defer res.Body.Close()
-	a := &answer{endpoint: endpoint, status: res.StatusCode, header: res.Header}
+	a := &response{endpoint: endpoint, status: res.StatusCode, header: res.Header}
 	a.zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)
 	c.Seen(a.zxid)
 	a.body, err = readAll(res, q.limit)
 	switch {
 	case res.StatusCode != http.StatusOK:
-		return nil, refused(q, endpoint, res, a.body)
+		return nil, responseError(q, endpoint, res, a.body)
 	case err != nil:
-		return nil, broken(q, endpoint, true, err)
+		return nil, noResponseError(q, endpoint, true, err)
 	}
 	done := new(wire.Restored)
 	if err := a.decode(q, done); err != nil {
-		return nil, broken(q, endpoint, true, err)
+		return nil, noResponseError(q, endpoint, true, err)
 	}
 	return done, nil
 }

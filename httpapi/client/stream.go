@@ -11,44 +11,44 @@ import (
 const (
 	// heartbeat is the interval at which a server writes to an idle stream. A connection that is idle for
 	// streamIdleTimeout is dead, even if its member passes the health checks.
-	heartbeat = 15 * time.Second
-	silence   = 3 * heartbeat
+	heartbeat         = 15 * time.Second
+	streamIdleTimeout = 3 * heartbeat
 	// maxReconnectPause caps the pause that a server may request between two connections.
-	maxRetry = time.Minute
+	maxReconnectPause = time.Minute
 	// stableConnection is how long a connection must last to reset the backoff.
-	goodConnection = time.Second
+	stableConnection = time.Second
 	// maxLeaderlessBookmarks is the number of consecutive bookmarks without a leader after which the stream moves. The
 	// member may be cut off from the quorum, in which case it sees no changes.
-	leaderless = 2
+	maxLeaderlessBookmarks = 2
 	// maxMessage is the maximum size of a message in bytes. It fits one transaction with all its data escaped.
 	maxMessage = 64 << 20
 )
 
 // Reasons for which the client abandons a connection.
 var (
-	errSilent     = errors.New("no data arrived for " + silence.String())
-	errLeaderless = errors.New("the member has no leader")
-	errCut        = errors.New("the connection ended")
+	errStreamIdle   = errors.New("no data arrived for " + streamIdleTimeout.String())
+	errLeaderless   = errors.New("the member has no leader")
+	errStreamClosed = errors.New("the connection ended")
 )
 
 // stream presents a series of connections to different members as one watch.
 type stream struct {
 	*Client
-	session *holder // the session whose timeout applies; nil if there is none
-	q       *call
-	once    bool
-	yield   func(Message, error) bool
+	lease *sessionRef // the session whose timeout applies; nil if there is none
+	q     *call
+	once  bool
+	yield func(Message, error) bool
 
-	last     uint64        // everything up to this zxid has been delivered
-	placed   bool          // whether last is valid
-	opened   bool          // whether an Open has arrived
-	partial  bool          // whether State messages are in progress and their Open has not arrived
-	anew     bool          // whether that Open replaces last
-	without  int           // consecutive bookmarks without a leader
-	retry    time.Duration // the pause that the server requested
-	heard    bool          // whether the current connection has delivered a message
-	rejected time.Time     // when the login first failed since the last message; zero if it has not
-	done     bool          // whether the stream has ended
+	last          uint64        // everything up to this zxid has been delivered
+	hasPosition   bool          // whether last is valid
+	opened        bool          // whether an Open has arrived
+	partial       bool          // whether State messages are in progress and their Open has not arrived
+	repositioning bool          // whether that Open replaces last
+	leaderless    int           // consecutive bookmarks without a leader
+	retry         time.Duration // the pause that the server requested
+	heard         bool          // whether the current connection has delivered a message
+	rejected      time.Time     // when the login first failed since the last message; zero if it has not
+	done          bool          // whether the stream has ended
 }
 
 // run reconnects until the stream has ended.
@@ -66,9 +66,9 @@ func (s *stream) run(ctx context.Context) {
 		case s.done:
 			return
 		case ctx.Err() != nil:
-			s.yield(Message{}, broken(s.q, "", false, ctx.Err()))
+			s.yield(Message{}, noResponseError(s.q, "", false, ctx.Err()))
 			return
-		case !err.elsewhere, !s.opened && s.late(err, time.Since(began)):
+		case !err.retryElsewhere, !s.opened && s.openTimedOut(err, time.Since(began)):
 			s.yield(Message{}, err)
 			return
 		}
@@ -78,8 +78,8 @@ func (s *stream) run(ctx context.Context) {
 			s.log.Warn("the watch cannot reach any member and keeps trying", "error", err)
 		}
 		if s.partial {
-			s.partial, s.anew = false, false
-			if s.give(Message{Kind: Reset, Reason: Interrupted, JSON: []byte(`{"zxid":0,"reason":"interrupted","events":[]}`)}); s.done {
+			s.partial, s.repositioning = false, false
+			if s.deliver(Message{Kind: Reset, Reason: Interrupted, JSON: []byte(`{"zxid":0,"reason":"interrupted","events":[]}`)}); s.done {
 				return
 			}
 		}
@@ -89,11 +89,11 @@ func (s *stream) run(ctx context.Context) {
 			continue
 		}
 		endpoint = s.endpoints.after(endpoint)
-		if failed++; s.heard && time.Since(connected) >= goodConnection {
+		if failed++; s.heard && time.Since(connected) >= stableConnection {
 			failed = 0
 		}
 		if !s.pause(ctx, failed, err.retryAfter) {
-			s.yield(Message{}, broken(s.q, "", false, ctx.Err()))
+			s.yield(Message{}, noResponseError(s.q, "", false, ctx.Err()))
 			return
 		}
 	}
@@ -108,15 +108,15 @@ func (s *stream) connectWithLogin(ctx context.Context, endpoint string) *Error {
 		err = s.connect(ctx, endpoint)
 	}
 	if err != nil && s.credentials.mayRotate(err) && s.credentials.accepted.Load() {
-		s.awaitRotation(err, &s.rejected, s.session)
+		s.awaitRotation(err, &s.rejected, s.lease)
 	}
 	return err
 }
 
 // openTimedOut reports whether to give up on a stream that has never opened.
-func (s *stream) late(err *Error, tried time.Duration) bool {
-	if s.session.isRenewedHere() && s.session.over() == nil {
-		return tried >= s.outageGrace(s.session)
+func (s *stream) openTimedOut(err *Error, tried time.Duration) bool {
+	if s.lease.isRenewedHere() && s.lease.expired() == nil {
+		return tried >= s.outageGrace(s.lease)
 	}
 	return tried >= s.timeout || isDial(err.Cause) && tried >= s.unreachable
 }
@@ -129,7 +129,7 @@ func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) boo
 	if failed%members != 0 {
 		return ctx.Err() == nil
 	}
-	d := min(firstPause<<min(failed/members, 10), longPause)
+	d := min(minBackoff<<min(failed/members, 10), maxBackoff)
 	d = d/2 + rand.N(d/2)
 	if told := max(s.retry, asked); told > 0 {
 		d = max(d, told+rand.N(told/4+1))
@@ -146,86 +146,86 @@ func (s *stream) pause(ctx context.Context, failed int, asked time.Duration) boo
 
 // resumeHeaders returns the headers that resume the stream after its last message. For a new stream, they require a
 // member that has caught up with the zxid that the client has seen.
-func (s *stream) request() map[string]string {
+func (s *stream) resumeHeaders() map[string]string {
 	h := map[string]string{}
 	switch {
-	case s.opened && s.placed:
+	case s.opened && s.hasPosition:
 		h["Last-Event-ID"] = strconv.FormatUint(s.last, 10)
-	case !s.placed && s.seen.Load() > 0:
+	case !s.hasPosition && s.seen.Load() > 0:
 		h[zxidHeader] = strconv.FormatUint(s.seen.Load(), 10)
 	}
-	if s.as != nil {
-		h[sessionHeader] = string(s.as.id)
+	if s.session != nil {
+		h[sessionHeader] = string(s.session.id)
 	}
 	return h
 }
 
 // handleMessage processes one message, whose event ID may be empty. An error ends the connection.
-func (s *stream) take(kind Kind, id string, text []byte) *Error {
+func (s *stream) handleMessage(kind Kind, id string, text []byte) *Error {
 	m, err := decodeMessage(kind, text)
 	if err != nil {
-		return unexpected(s.q, "", nil, err)
+		return invalidResponseError(s.q, "", nil, err)
 	}
 	s.heard, s.rejected = true, time.Time{}
-	if !s.place(&m, id) {
+	if !s.advance(&m, id) {
 		return nil
 	}
 	s.Seen(m.Zxid)
 	switch kind {
 	case Changed, Open, Bookmark, State, Reset, Ended:
-		s.give(m)
+		s.deliver(m)
 	}
-	return s.followed(m)
+	return s.checkLeader(m)
 }
 
 // advance updates the stream's position and reports whether the message should be delivered.
-func (s *stream) place(m *Message, id string) bool {
+func (s *stream) advance(m *Message, id string) bool {
 	switch m.Kind {
 	case State:
 		s.partial = true
 	case Open:
-		if s.anew || !s.placed {
-			s.last, s.placed = m.Zxid, true
+		if s.repositioning || !s.hasPosition {
+			s.last, s.hasPosition = m.Zxid, true
 		}
 		again := s.opened && !s.partial
-		s.opened, s.partial, s.anew = true, false, false
+		s.opened, s.partial, s.repositioning = true, false, false
 		return !again // Open is delivered the first time and after State messages.
 	case Reset:
 		if m.Reason == ReasonRestored {
-			s.forget(m.Zxid)
+			s.rewindZxid(m.Zxid)
 		}
 		if id != strconv.FormatUint(m.Zxid, 10) {
-			s.partial, s.anew = true, true // State messages follow; keep the position until all have arrived.
+			s.partial, s.repositioning = true, true // State messages follow; keep the position until all have arrived.
 			return true
 		}
-		s.last, s.placed = m.Zxid, true
+		s.last, s.hasPosition = m.Zxid, true
 	case Ended: // always delivered
 	default:
-		if s.placed && (m.Zxid < s.last || m.Zxid == s.last && m.Kind == Changed) {
+		if s.hasPosition && (m.Zxid < s.last || m.Zxid == s.last && m.Kind == Changed) {
 			return false // already delivered
 		}
-		s.last, s.placed = m.Zxid, true
+		s.last, s.hasPosition = m.Zxid, true
 	}
 	return true
 }
 
 // deliver passes a message to the caller.
-func (s *stream) give(m Message) {
+func (s *stream) deliver(m Message) {
 	if !s.yield(m, nil) || m.Kind == Ended || s.once && (m.Kind == Changed || m.Kind == Reset) {
 		s.done = true
 	}
 }
 
 // checkLeader returns an error if the member has had no leader for too long and there are other members to try.
-func (s *stream) followed(m Message) *Error {
+func (s *stream) checkLeader(m Message) *Error {
 	switch {
 	case m.Kind == Bookmark && m.Leader == "":
-		if s.without++; s.without >= leaderless && len(s.endpoints.list()) > 1 {
-			s.without = 0
-			return broken(s.q, "", false, errLeaderless)
+		if s.leaderless++; s.leaderless >= maxLeaderlessBookmarks && len(s.endpoints.list()) > 1 {
+			s.leaderless = 0
+			return noResponseError(s.q, "", false, errLeaderless)
 		}
 	case m.Kind == Bookmark || m.Kind == Changed:
-		s.without = 0
+		s.leaderless = 0
 	}
 	return nil
 }

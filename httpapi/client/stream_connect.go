@@ -23,27 +23,27 @@ import (
 func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.session), cancel)()
-	over := make(chan error, 1)
-	came := make(chan *sse.Event)
-	lib := s.reader(endpoint, cancel)
+	defer s.monitorEndpoint(endpoint, s.silenceTimeout(s.lease), cancel)()
+	result := make(chan error, 1)
+	events := make(chan *sse.Event)
+	lib := s.newSSEClient(endpoint, cancel)
 	go func() {
-		defer close(came)
-		over <- lib.SubscribeWithContext(ctx, "", func(e *sse.Event) {
+		defer close(events)
+		result <- lib.SubscribeWithContext(ctx, "", func(e *sse.Event) {
 			select {
-			case came <- e:
+			case events <- e:
 			case <-ctx.Done():
 			}
 		})
 	}()
 	defer func() { // This also runs if the caller's loop body panics.
 		cancel(nil)
-		for range came {
+		for range events {
 		}
 	}()
-	for e := range came {
+	for e := range events {
 		s.heardFrom(endpoint)
-		if err := s.came(e); err != nil {
+		if err := s.handleEvent(e); err != nil {
 			err.Endpoint = endpoint
 			return err
 		}
@@ -51,51 +51,51 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 			return nil
 		}
 	}
-	return s.ended(ctx, endpoint, <-over)
+	return s.connectionError(ctx, endpoint, <-result)
 }
 
 // connectionError returns the reason why a connection ended.
-func (s *stream) ended(ctx context.Context, endpoint string, err error) *Error {
+func (s *stream) connectionError(ctx context.Context, endpoint string, err error) *Error {
 	var known *Error
 	cause := context.Cause(ctx)
 	switch {
 	case errors.As(err, &known):
 		return known
 	case errors.Is(err, bufio.ErrTooLong):
-		return unexpected(s.q, endpoint, nil, errTooLong)
+		return invalidResponseError(s.q, endpoint, nil, errTooLong)
 	case cause != nil:
 		err = cause
 	case err == nil:
-		err = errCut
+		err = errStreamClosed
 	}
-	return broken(s.q, endpoint, !isDial(err), withoutURL(err))
+	return noResponseError(s.q, endpoint, !isDial(err), withoutURL(err))
 }
 
 // truncationMarker is the event name given to the incomplete message at the end of a connection.
-const cutMark = "holt-cut-short"
+const truncationMarker = "holt-cut-short"
 
 // handleEvent processes one event from the library.
-func (s *stream) came(e *sse.Event) *Error {
-	if string(e.Event) == cutMark {
+func (s *stream) handleEvent(e *sse.Event) *Error {
+	if string(e.Event) == truncationMarker {
 		return nil
 	}
 	if ms, err := strconv.ParseUint(string(e.Retry), 10, 31); err == nil {
-		s.retry = min(time.Duration(ms)*time.Millisecond, maxRetry)
+		s.retry = min(time.Duration(ms)*time.Millisecond, maxReconnectPause)
 	}
 	if len(e.Data) == 0 {
 		return nil // The SSE standard ignores events without data.
 	}
-	return s.take(Kind(e.Event), string(e.ID), e.Data)
+	return s.handleMessage(Kind(e.Event), string(e.ID), e.Data)
 }
 
-// newSSEClient configures the library for one connection, which giveUp aborts.
-func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Client {
+// newSSEClient configures the library for one connection, which the abort function ends.
+func (s *stream) newSSEClient(endpoint string, abort context.CancelCauseFunc) *sse.Client {
 	lib := sse.NewClient(endpoint+s.q.target(), sse.ClientMaxBufferSize(maxMessage))
-	lib.ReconnectStrategy = never{}
-	lib.Headers = s.request()
+	lib.ReconnectStrategy = noReconnect{}
+	lib.Headers = s.resumeHeaders()
 	own := *s.q.identity.http
 	own.Timeout = 0 // A stream has no overall time limit.
-	own.Transport = &watched{next: own.Transport, head: s.timeout / 2, giveUp: giveUp}
+	own.Transport = &idleTimeoutTransport{next: own.Transport, headerTimeout: s.timeout / 2, abort: abort}
 	lib.Connection = &own
 	lib.ResponseValidator = func(_ *sse.Client, res *http.Response) error {
 		if z, err := strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64); err == nil && res.StatusCode != http.StatusOK {
@@ -106,10 +106,10 @@ func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Cl
 		case res.StatusCode != http.StatusOK:
 			body, _ := io.ReadAll(io.LimitReader(res.Body, maxProblem))
 			res.Body.Close()
-			return refused(s.q, endpoint, res, body)
+			return responseError(s.q, endpoint, res, body)
 		case kind != "text/event-stream":
 			res.Body.Close()
-			return unexpected(s.q, endpoint, res.Header, errors.New("content type "+strconv.Quote(kind)))
+			return invalidResponseError(s.q, endpoint, res.Header, errors.New("content type "+strconv.Quote(kind)))
 		}
 		return nil
 	}
@@ -117,46 +117,46 @@ func (s *stream) reader(endpoint string, giveUp context.CancelCauseFunc) *sse.Cl
 }
 
 // noReconnect disables the library's own reconnection.
-type never struct{}
+type noReconnect struct{}
 
-func (never) NextBackOff() time.Duration { return -1 }
-func (never) Reset()                     {}
+func (noReconnect) NextBackOff() time.Duration { return -1 }
+func (noReconnect) Reset()                     {}
 
 // idleTimeoutTransport aborts a stream whose response headers or body stall.
-type watched struct {
-	next   http.RoundTripper
-	head   time.Duration // time limit for the response headers
-	giveUp context.CancelCauseFunc
+type idleTimeoutTransport struct {
+	next          http.RoundTripper
+	headerTimeout time.Duration // time limit for the response headers
+	abort         context.CancelCauseFunc
 }
 
-func (t *watched) RoundTrip(r *http.Request) (*http.Response, error) {
-	timer := time.AfterFunc(t.head, func() { t.giveUp(errSilent) })
+func (t *idleTimeoutTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	timer := time.AfterFunc(t.headerTimeout, func() { t.abort(errStreamIdle) })
 	defer timer.Stop()
 	res, err := t.next.RoundTrip(r)
 	if err == nil && res.StatusCode == http.StatusOK {
-		res.Body = &watchedBody{ReadCloser: res.Body, giveUp: t.giveUp}
+		res.Body = &streamBody{ReadCloser: res.Body, abort: t.abort}
 	}
 	return res, err
 }
 
 // streamBody enforces the idle timeout on a stream and appends truncationMarker at its end. Without the marker, the
 // library would deliver an incomplete last message as if it were complete.
-type watchedBody struct {
+type streamBody struct {
 	io.ReadCloser
-	giveUp context.CancelCauseFunc
-	mark   *bytes.Reader // the unread part of the marker; nil until the body has ended
-	err    error         // the error that ended the body
+	abort context.CancelCauseFunc
+	mark  *bytes.Reader // the unread part of the marker; nil until the body has ended
+	err   error         // the error that ended the body
 }
 
-func (b *watchedBody) Read(p []byte) (int, error) {
+func (b *streamBody) Read(p []byte) (int, error) {
 	if b.mark == nil {
-		timer := time.AfterFunc(silence, func() { b.giveUp(errSilent) })
+		timer := time.AfterFunc(streamIdleTimeout, func() { b.abort(errStreamIdle) })
 		n, err := b.ReadCloser.Read(p)
 		timer.Stop()
 		if err == nil {
 			return n, nil
 		}
-		b.err, b.mark = err, bytes.NewReader([]byte("\nevent: "+cutMark+"\n\n"))
+		b.err, b.mark = err, bytes.NewReader([]byte("\nevent: "+truncationMarker+"\n\n"))
 		if n > 0 {
 			return n, nil
 		}

@@ -20,21 +20,21 @@ import (
 const (
 	treePrefix = "/v1/tree"
 	// znodesTrailer holds the number of znodes in the response.
-	treeEnd = "Holt-Znodes"
+	znodesTrailer = "Holt-Znodes"
 	// leftOutTrailer holds the number of znodes that were omitted.
-	treeLeftOut = "Holt-Left-Out"
+	leftOutTrailer = "Holt-Left-Out"
 	// maskedTrailer holds the number of znodes whose ACL is shown without its password hashes.
-	treeMasked = "Holt-Masked"
-	ndjson     = "application/x-ndjson"
+	maskedTrailer = "Holt-Masked"
+	ndjson        = "application/x-ndjson"
 	// MaxTreeLine is the maximum length of one line of a tree, in bytes.
 	MaxTreeLine = 8 << 20
 	// transferIdleTimeout is how long a bulk transfer may make no progress. It is longer than the member's own timeouts
 	// for a leader and for the client.
-	treeSilence = 90 * time.Second
+	transferIdleTimeout = 90 * time.Second
 )
 
 // errTreeTruncated means that a response ended normally but had fewer lines than its trailer announced.
-var errNotWhole = errors.New("the tree is incomplete")
+var errTreeTruncated = errors.New("the tree is incomplete")
 
 // TreeQuery selects the parts of a subtree to read.
 type TreeQuery struct {
@@ -133,7 +133,7 @@ type Tree struct {
 	Zxid uint64 // the zxid of the snapshot
 
 	q      *call
-	a      *answer
+	a      *response
 	closed bool
 }
 
@@ -146,7 +146,7 @@ func (c *Client) Tree(ctx context.Context, path string, want TreeQuery) (*Tree, 
 	if err != nil {
 		return nil, err
 	}
-	return &Tree{TreeLines: NewTreeLines(&impatient{r: a.stream, silence: treeSilence}), Zxid: a.zxid, q: q, a: a}, nil
+	return &Tree{TreeLines: NewTreeLines(&idleTimeoutReader{r: a.stream, timeout: transferIdleTimeout}), Zxid: a.zxid, q: q, a: a}, nil
 }
 
 func (want TreeQuery) values() url.Values {
@@ -178,24 +178,24 @@ func (t *Tree) Next() ([]byte, error) {
 		return line, nil
 	}
 	if err == io.EOF {
-		if t.a.trailer.Get(treeEnd) == strconv.FormatInt(t.Lines(), 10) {
+		if t.a.trailer.Get(znodesTrailer) == strconv.FormatInt(t.Lines(), 10) {
 			return nil, io.EOF
 		}
-		if len(t.a.trailer.Values(treeEnd)) == 0 {
-			return nil, t.unsure()
+		if len(t.a.trailer.Values(znodesTrailer)) == 0 {
+			return nil, t.missingTrailerError()
 		}
-		err = errNotWhole
+		err = errTreeTruncated
 	}
-	return nil, broken(t.q, t.a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", t.Lines(), err))
+	return nil, noResponseError(t.q, t.a.endpoint, false, fmt.Errorf("interrupted after line %d: %w", t.Lines(), err))
 }
 
 // LeftOut returns the number of znodes that were omitted, together with their descendants, because the caller may not
 // read them. It is valid after Next has returned io.EOF.
-func (t *Tree) LeftOut() int64 { return t.count(treeLeftOut) }
+func (t *Tree) LeftOut() int64 { return t.count(leftOutTrailer) }
 
 // Masked returns the number of lines whose ACL lacks its password hashes because the caller may not change that ACL.
 // Such lines cannot be loaded again. It is valid after Next has returned io.EOF.
-func (t *Tree) Masked() int64 { return t.count(treeMasked) }
+func (t *Tree) Masked() int64 { return t.count(maskedTrailer) }
 
 func (t *Tree) count(trailer string) int64 {
 	n, _ := strconv.ParseInt(t.a.trailer.Get(trailer), 10, 64) // A missing trailer counts as 0.
@@ -203,11 +203,11 @@ func (t *Tree) count(trailer string) int64 {
 }
 
 // missingTrailerError returns the error for a response that ended without the trailer that proves it complete.
-func (t *Tree) unsure() *Error {
-	e := unexpected(t.q, t.a.endpoint, nil, nil)
+func (t *Tree) missingTrailerError() *Error {
+	e := invalidResponseError(t.q, t.a.endpoint, nil, nil)
 	e.Intermediary = intermediary(t.a.header)
 	e.Problem.Detail = fmt.Sprintf("the tree ended after line %d without the %s trailer, so it may be incomplete: a proxy in front of %s drops trailers (%s)",
-		t.Lines(), treeEnd, t.a.endpoint, e.Intermediary)
+		t.Lines(), znodesTrailer, t.a.endpoint, e.Intermediary)
 	return e
 }
 
@@ -246,16 +246,16 @@ func (c *Client) CountTree(ctx context.Context, path string, how Consistency) (*
 }
 
 // idleTimeoutReader closes a response body when a read blocks for longer than the timeout.
-type impatient struct {
+type idleTimeoutReader struct {
 	r       io.ReadCloser
-	silence time.Duration
+	timeout time.Duration
 }
 
-func (b *impatient) Read(p []byte) (int, error) {
-	timer := time.AfterFunc(b.silence, func() { b.r.Close() })
+func (b *idleTimeoutReader) Read(p []byte) (int, error) {
+	timer := time.AfterFunc(b.timeout, func() { b.r.Close() })
 	n, err := b.r.Read(p)
 	if !timer.Stop() && err != nil && err != io.EOF {
-		err = fmt.Errorf("no data arrived for %s: %w", b.silence, err)
+		err = fmt.Errorf("no data arrived for %s: %w", b.timeout, err)
 	}
 	return n, err
 }

@@ -49,12 +49,12 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 		q.query.Set("parents", "true")
 	}
 	if path == "" || path[0] != '/' {
-		return nil, mistake(q, "the path must begin with /")
+		return nil, argumentError(q, "the path must begin with /")
 	}
-	if err := c.keyFor(q); err != nil {
+	if err := c.assignKey(q); err != nil {
 		return nil, err
 	}
-	l := &treeLoading{Client: c, q: q, open: open, moved: time.Now()}
+	l := &treeLoader{Client: c, q: q, open: open, progressAt: time.Now()}
 	a, err := l.run(ctx)
 	if err != nil {
 		return nil, err
@@ -67,36 +67,36 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 }
 
 // treeLoader is the state of one LoadTree call.
-type treeLoading struct {
+type treeLoader struct {
 	*Client
-	q     *call
-	open  func() (io.ReadCloser, error)
-	ready io.ReadCloser // an open reader that has not been read; nil if open must be called
-	moved time.Time     // when the load last made progress
-	lines int64         // number of lines known to be loaded
+	q          *call
+	open       func() (io.ReadCloser, error)
+	input      io.ReadCloser // an open reader that has not been read; nil if open must be called
+	progressAt time.Time     // when the load last made progress
+	lines      int64         // number of lines known to be loaded
 }
 
 // run sends the tree until it is loaded, is rejected, or stops making progress.
-func (l *treeLoading) run(ctx context.Context) (*answer, error) {
+func (l *treeLoader) run(ctx context.Context) (*response, error) {
 	defer func() {
-		if l.ready != nil {
-			l.ready.Close()
+		if l.input != nil {
+			l.input.Close()
 		}
 	}()
 	endpoints := l.endpoints.list()
 	var last *Error
-	past := past{q: l.q}
-	pinned := func() bool { return past.doubt != nil || l.lines > 0 }
+	history := attemptHistory{q: l.q}
+	pinned := func() bool { return history.unknown != nil || l.lines > 0 }
 	for try := 0; ; try++ {
-		if l.ready == nil {
+		if l.input == nil {
 			body, err := l.open()
 			switch {
 			case err != nil && last != nil:
-				return nil, past.outcome(last) // The input cannot be reopened for a retry.
+				return nil, history.outcome(last) // The input cannot be reopened for a retry.
 			case err != nil:
 				return nil, err
 			}
-			l.ready = body
+			l.input = body
 		}
 		endpoint := endpoints[try%len(endpoints)]
 		l.q.identity = l.credentials.next(l.q.identity, pinned())
@@ -108,42 +108,42 @@ func (l *treeLoading) run(ctx context.Context) (*answer, error) {
 		if !errors.As(err, &last) {
 			return nil, err // Reading the input failed.
 		}
-		last.Key = l.q.shownKey()
-		past.note(last, 0)
+		last.Key = l.q.publicKey()
+		history.record(last, 0)
 		if done := last.Problem.Loaded; done != nil && done.Lines > l.lines {
-			l.lines, l.moved = done.Lines, time.Now()
+			l.lines, l.progressAt = done.Lines, time.Now()
 		}
-		retry := last.elsewhere || l.credentials.replaced(last, l.q.identity, pinned())
-		if !retry || ctx.Err() != nil || time.Since(l.moved) > l.timeout {
-			return nil, past.outcome(last)
+		retry := last.retryElsewhere || l.credentials.replaced(last, l.q.identity, pinned())
+		if !retry || ctx.Err() != nil || time.Since(l.progressAt) > l.timeout {
+			return nil, history.outcome(last)
 		}
 		l.log.Debug("trying another member", "endpoint", last.Endpoint, "code", string(last.Code()), "error", last.Cause)
 		if (try+1)%len(endpoints) == 0 && !pause(ctx, try/len(endpoints), last.retryAfter) {
-			return nil, past.outcome(last)
+			return nil, history.outcome(last)
 		}
 	}
 }
 
 // send performs one HTTP request.
-func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error) {
+func (l *treeLoader) send(ctx context.Context, endpoint string) (*response, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	var gone departure
-	body := newLoadBody(l.ready, func() { cancel(fmt.Errorf("the member accepted no data for %s", treeSilence)) })
+	var tracker sendTracker
+	body := newLoadBody(l.input, func() { cancel(fmt.Errorf("the member accepted no data for %s", transferIdleTimeout)) })
 	defer func() {
-		if body.giveUp() { // Otherwise the input is unread, and the next attempt can use it.
-			l.ready = nil
+		if body.finish() { // Otherwise the input is unread, and the next attempt can use it.
+			l.input = nil
 		}
 	}()
-	req, err := http.NewRequestWithContext(gone.trace(ctx), l.q.method, endpoint+l.q.target(), body)
+	req, err := http.NewRequestWithContext(tracker.trace(ctx), l.q.method, endpoint+l.q.target(), body)
 	if err != nil {
-		return nil, broken(l.q, endpoint, false, err)
+		return nil, noResponseError(l.q, endpoint, false, err)
 	}
 	for k, v := range l.q.header {
 		req.Header.Set(k, v)
 	}
-	if l.as != nil {
-		req.Header.Set(sessionHeader, string(l.as.id))
+	if l.session != nil {
+		req.Header.Set(sessionHeader, string(l.session.id))
 	}
 	if z := l.seen.Load(); z > 0 {
 		req.Header.Set(zxidHeader, strconv.FormatUint(z, 10))
@@ -162,18 +162,18 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 		if cause := context.Cause(ctx); cause != nil {
 			err = cause
 		}
-		return nil, broken(l.q, endpoint, gone.left(err), withoutURL(err))
+		return nil, noResponseError(l.q, endpoint, tracker.mayHaveArrived(err), withoutURL(err))
 	}
 	defer res.Body.Close()
-	a := &answer{endpoint: endpoint, status: res.StatusCode, header: res.Header, replayed: res.Header.Get(replayedHeader) == "true"}
+	a := &response{endpoint: endpoint, status: res.StatusCode, header: res.Header, replayed: res.Header.Get(replayedHeader) == "true"}
 	a.zxid, _ = strconv.ParseUint(res.Header.Get(zxidHeader), 10, 64)
 	l.Seen(a.zxid)
 	a.body, err = readAll(res, l.q.limit)
 	switch {
 	case res.StatusCode != http.StatusOK:
-		return nil, refused(l.q, endpoint, res, a.body)
+		return nil, responseError(l.q, endpoint, res, a.body)
 	case err != nil:
-		return nil, broken(l.q, endpoint, true, err)
+		return nil, noResponseError(l.q, endpoint, true, err)
 	}
 	return a, nil
 }
@@ -181,38 +181,38 @@ func (l *treeLoading) send(ctx context.Context, endpoint string) (*answer, error
 // loadBody is the request body of a load. It records whether the input has been read and whether reading failed. It
 // also reports a member that accepts no data, or does not respond after the last byte, for transferIdleTimeout.
 type loadBody struct {
-	silent *time.Timer
+	idleTimer *time.Timer
 
-	mu    sync.Mutex // guards the fields below; not held while reading
-	r     io.ReadCloser
-	over  bool // whether the request has ended
-	began bool
-	err   error // the error from r, other than io.EOF
+	mu       sync.Mutex // guards the fields below; not held while reading
+	r        io.ReadCloser
+	finished bool // whether the request has ended
+	began    bool
+	err      error // the error from r, other than io.EOF
 }
 
 func newLoadBody(r io.ReadCloser, stalled func()) *loadBody {
-	return &loadBody{r: r, silent: time.AfterFunc(treeSilence, stalled)}
+	return &loadBody{r: r, idleTimer: time.AfterFunc(transferIdleTimeout, stalled)}
 }
 
 func (b *loadBody) Read(p []byte) (int, error) {
 	b.mu.Lock()
 	b.began = true
-	over := b.over
+	over := b.finished
 	b.mu.Unlock()
 	if over {
 		return 0, io.ErrClosedPipe
 	}
-	b.silent.Stop() // Waiting for the input is not the member's fault.
+	b.idleTimer.Stop() // Waiting for the input is not the member's fault.
 	n, err := b.r.Read(p)
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.over {
+	if b.finished {
 		return 0, io.ErrClosedPipe
 	}
 	if err != nil && err != io.EOF {
 		b.err = err
 	}
-	b.silent.Reset(treeSilence)
+	b.idleTimer.Reset(transferIdleTimeout)
 	return n, err
 }
 
@@ -236,12 +236,12 @@ func (b *loadBody) failed() error {
 }
 
 // finish ends the request and reports whether the input has been read. If so, it closes the input.
-func (b *loadBody) giveUp() bool {
+func (b *loadBody) finish() bool {
 	b.mu.Lock()
-	b.over = true
+	b.finished = true
 	began := b.began
 	b.mu.Unlock()
-	b.silent.Stop()
+	b.idleTimer.Stop()
 	if began {
 		b.r.Close()
 	}

@@ -103,12 +103,12 @@ func (c *Client) Watch(ctx context.Context, want WatchOptions) iter.Seq2[Message
 	return func(yield func(Message, error) bool) {
 		q := &call{method: http.MethodGet, prefix: "/v1/watch", query: want.values(), stream: true}
 		if len(want.Paths) == 0 {
-			yield(Message{}, mistake(q, "a watch requires at least one path")) // The server would watch the root.
+			yield(Message{}, argumentError(q, "a watch requires at least one path")) // The server would watch the root.
 			return
 		}
-		s := &stream{Client: c, session: c.as, q: q, once: want.Once, yield: yield}
+		s := &stream{Client: c, lease: c.session, q: q, once: want.Once, yield: yield}
 		if want.Since != nil {
-			s.last, s.placed = *want.Since, true
+			s.last, s.hasPosition = *want.Since, true
 		}
 		s.run(ctx)
 	}
@@ -138,13 +138,13 @@ func (want WatchOptions) values() url.Values {
 }
 
 // messageJSON is the JSON representation of all kinds of message.
-type message struct {
-	Zxid   uint64  `json:"zxid"`
-	Events []event `json:"events"`
-	Reason string  `json:"reason"`
-	Leader string  `json:"leader"`
-	Owner  string  `json:"owner"`
-	State  string  `json:"state"` // for Ended
+type messageJSON struct {
+	Zxid   uint64      `json:"zxid"`
+	Events []eventJSON `json:"events"`
+	Reason string      `json:"reason"`
+	Leader string      `json:"leader"`
+	Owner  string      `json:"owner"`
+	State  string      `json:"state"` // for Ended
 
 	Path     string     `json:"path"`
 	Stat     *wire.Stat `json:"stat"`
@@ -152,7 +152,7 @@ type message struct {
 	Encoding string     `json:"encoding"`
 }
 
-type event struct {
+type eventJSON struct {
 	Type       string  `json:"type"`
 	Path       string  `json:"path"`
 	Cause      string  `json:"cause"`
@@ -165,7 +165,7 @@ type event struct {
 
 // decodeMessage decodes one message. For an unknown kind, only the Zxid is meaningful.
 func decodeMessage(kind Kind, text []byte) (m Message, err error) {
-	var in message
+	var in messageJSON
 	if err := json.Unmarshal(text, &in); err != nil {
 		return m, err
 	}

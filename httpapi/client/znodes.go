@@ -111,7 +111,7 @@ func (c *Client) Get(ctx context.Context, path string, how Consistency) (*Znode,
 // GetJSON reads a znode in its JSON representation, which includes its mode. It returns NoNode if the znode does not
 // exist.
 func (c *Client) GetJSON(ctx context.Context, path string, how Consistency) (*wire.Znode, error) {
-	return ask[wire.Znode](ctx, c, &call{method: http.MethodGet, prefix: znodesPrefix, path: path, query: how.query(),
+	return doJSON[wire.Znode](ctx, c, &call{method: http.MethodGet, prefix: znodesPrefix, path: path, query: how.query(),
 		limit: MaxJSONAnswer, header: map[string]string{"Accept": "application/json"}})
 }
 
@@ -140,10 +140,10 @@ func (c *Client) read(ctx context.Context, method, path string, how Consistency)
 }
 
 // znodeOf decodes a response that has the data in its body and the stat in its headers.
-func znodeOf(q *call, a *answer) (z *Znode, err error) {
+func znodeOf(q *call, a *response) (z *Znode, err error) {
 	z = &Znode{Path: q.path, Data: a.body, Tag: tagOf(a.header), Zxid: a.zxid}
 	if z.Stat, err = statOf(a.header); err != nil {
-		return nil, unexpected(q, a.endpoint, a.header, err)
+		return nil, invalidResponseError(q, a.endpoint, a.header, err)
 	}
 	return z, nil
 }
@@ -157,8 +157,8 @@ func (c *Client) Put(ctx context.Context, path string, data []byte, when Precond
 // PutAs is like Put, with options for creating the znode. The options do not affect a znode that already exists.
 func (c *Client) PutAs(ctx context.Context, path string, data []byte, when Precondition, how Making) (*Written, error) {
 	q := &call{method: http.MethodPut, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
-		query: how.query(), header: when.onto(map[string]string{"Content-Type": rawData})}
-	return c.written(ctx, q)
+		query: how.query(), header: when.addHeader(map[string]string{"Content-Type": rawData})}
+	return c.doWrite(ctx, q)
 }
 
 // Create creates a znode. It returns NodeExists if the znode exists and NoNode if its parent does not. The ephemeral
@@ -171,7 +171,7 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, mode Mode
 func (c *Client) CreateAs(ctx context.Context, path string, data []byte, how Making) (*Written, error) {
 	q := &call{method: http.MethodPost, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
 		query: how.query(), header: map[string]string{"Content-Type": rawData}}
-	return c.written(ctx, q)
+	return c.doWrite(ctx, q)
 }
 
 // query returns the query parameters for the options that differ from the defaults.
@@ -192,7 +192,7 @@ func (how Making) query() url.Values {
 	return v
 }
 
-func (c *Client) written(ctx context.Context, q *call) (*Written, error) {
+func (c *Client) doWrite(ctx context.Context, q *call) (*Written, error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func (c *Client) DeleteTree(ctx context.Context, path string, when Precondition)
 
 func (c *Client) delete(ctx context.Context, path string, when Precondition, how url.Values) (zxid uint64, err error) {
 	q := &call{method: http.MethodDelete, prefix: znodesPrefix, path: path, query: how, write: true, limit: MaxJSONAnswer,
-		header: when.onto(map[string]string{})}
+		header: when.addHeader(map[string]string{})}
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return 0, err
@@ -228,7 +228,7 @@ func (c *Client) delete(ctx context.Context, path string, when Precondition, how
 	return a.zxid, nil
 }
 
-func (p Precondition) onto(h map[string]string) map[string]string {
+func (p Precondition) addHeader(h map[string]string) map[string]string {
 	if p.header != "" {
 		h[p.header] = p.value
 	}

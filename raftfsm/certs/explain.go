@@ -39,16 +39,16 @@ func names(c *x509.Certificate) string {
 }
 
 // explainedError replaces the message of a certificate error.
-type explained struct {
+type explainedError struct {
 	text string
 	err  error
 }
 
-func (e *explained) Error() string { return e.text }
-func (e *explained) Unwrap() error { return e.err }
+func (e *explainedError) Error() string { return e.text }
+func (e *explainedError) Unwrap() error { return e.err }
 
 // Explained reports whether err is a certificate error that Explain has rewritten.
-func Explained(err error) bool { return errors.As(err, new(*explained)) }
+func Explained(err error) bool { return errors.As(err, new(*explainedError)) }
 
 // Explain rewrites a crypto/tls error to say which certificate is invalid, and because of which name or date. It
 // returns other errors unchanged.
@@ -56,7 +56,7 @@ func Explain(err error) error {
 	var wrong *tls.CertificateVerificationError
 	if !errors.As(err, &wrong) || len(wrong.UnverifiedCertificates) == 0 {
 		if Refused(err) {
-			return &explained{"the peer refused this certificate: " + err.Error(), err}
+			return &explainedError{"the peer refused this certificate: " + err.Error(), err}
 		}
 		return err
 	}
@@ -83,7 +83,7 @@ func Explain(err error) error {
 	default:
 		text += ": " + wrong.Err.Error()
 	}
-	return &explained{text, err}
+	return &explainedError{text, err}
 }
 
 func date(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }

@@ -59,14 +59,14 @@ func (f Files) Reread(last *Set) (*Set, error) {
 		return s, nil
 	case errors.Is(err, errEncryptedKey):
 		return nil, fmt.Errorf("%s: %w", f.Key, err)
-	case errors.Is(err, errNoCA):
+	case errors.Is(err, errInvalidCA):
 		return nil, fmt.Errorf("%s: %w", f.CA, err)
 	}
 	return nil, fmt.Errorf("%s and %s are not a valid certificate and key: %w", f.Cert, f.Key, err)
 }
 
 // errInvalidCA marks an error in the CA bundle.
-var errNoCA = errors.New("invalid CA bundle")
+var errInvalidCA = errors.New("invalid CA bundle")
 
 // Parse parses a PEM certificate, its key and a CA bundle. Empty arguments are treated as absent. It accepts byte-order
 // marks, any line endings, indentation and UTF-16.
@@ -82,7 +82,7 @@ func Parse(cert, key, ca []byte) (*Set, error) {
 	if len(ca) > 0 {
 		var err error
 		if s.CAs, err = parseCertificates(normalizePEM(ca)); err != nil {
-			return nil, fmt.Errorf("%w: %w", errNoCA, err)
+			return nil, fmt.Errorf("%w: %w", errInvalidCA, err)
 		}
 		s.Roots = x509.NewCertPool()
 		for _, ca := range s.CAs {

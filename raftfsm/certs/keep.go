@@ -17,13 +17,13 @@ const (
 
 // Kept holds the current contents of a set of certificate files. It is safe for concurrent use.
 type Kept struct {
-	files Files
-	validate  func(*Set) error
-	log   *slog.Logger
-	now   atomic.Pointer[Set]
+	files    Files
+	validate func(*Set) error
+	log      *slog.Logger
+	now      atomic.Pointer[Set]
 
 	failed string    // the error of the latest reload; empty if it succeeded
-	said   bool      // whether that error has been logged
+	logged bool      // whether that error has been logged
 	warned time.Time // when the validity period was last checked
 }
 
@@ -54,10 +54,10 @@ func (k *Kept) Run(ctx context.Context) {
 	tick := time.NewTicker(RereadEvery)
 	defer tick.Stop()
 	for {
-		k.warn(time.Now())
+		k.warnAboutValidity(time.Now())
 		select {
 		case <-tick.C:
-			k.look()
+			k.reload()
 		case <-ctx.Done():
 			return
 		}
@@ -66,17 +66,17 @@ func (k *Kept) Run(ctx context.Context) {
 
 // reload reads the files once. A certificate and its key cannot be replaced atomically, so an error is logged only if
 // it occurs twice in a row.
-func (k *Kept) look() {
+func (k *Kept) reload() {
 	s, err := k.read()
 	if err != nil {
 		again := err.Error() == k.failed
-		if again && !k.said {
+		if again && !k.logged {
 			k.log.Error("the changed certificate files cannot be used; keeping their previous contents", "error", err)
 		}
-		k.failed, k.said = err.Error(), again
+		k.failed, k.logged = err.Error(), again
 		return
 	}
-	k.failed, k.said = "", false
+	k.failed, k.logged = "", false
 	if s == k.Now() {
 		return
 	}
@@ -86,7 +86,7 @@ func (k *Kept) look() {
 }
 
 // warnAboutValidity logs a message if the certificate expires soon, has expired, or is not valid yet.
-func (k *Kept) warn(now time.Time) {
+func (k *Kept) warnAboutValidity(now time.Time) {
 	s := k.Now()
 	if s.Cert == nil || now.Sub(k.warned) < warnEvery {
 		return

@@ -65,7 +65,7 @@ func TestFilesThatChangeAreReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	first := k.Now()
-	k.look()
+	k.reload()
 	if k.Now() != first || said.Len() > 0 {
 		t.Errorf("nothing has changed, and it says %s", said.String())
 	}
@@ -74,24 +74,24 @@ func TestFilesThatChangeAreReadAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.write(f.Cert, cert)
-	k.look() // between two writes
+	k.reload() // between two writes
 	if k.Now() != first || said.Len() > 0 {
 		t.Errorf("half of it is there, and it says %s", said.String())
 	}
-	k.look()
-	k.look()
+	k.reload()
+	k.reload()
 	if k.Now() != first || strings.Count(said.String(), "\n") != 1 || !strings.Contains(said.String(), "cannot be used") {
 		t.Errorf("half of it stays, and it says %s", said.String())
 	}
 	f.write(f.Key, key)
-	k.look()
+	k.reload()
 	if k.Now() == first || !k.Now().Cert.Leaf.Equal(mustPair(t, cert, key).Leaf) || !strings.Contains(said.String(), "reloaded the certificates") {
 		t.Errorf("the new one does not count: %s", said.String())
 	}
 	second := k.Now()
 	f.issue(ca, For{Name: "m2", Life: time.Hour})
-	k.look()
-	k.look()
+	k.reload()
+	k.reload()
 	if k.Now() != second || !strings.Contains(said.String(), `not for the member \"m1\"`) {
 		t.Errorf("another member's counts: %s", said.String())
 	}
@@ -123,7 +123,7 @@ func TestTheLogTellsOfTheDates(t *testing.T) {
 		{now.Add(-30 * 24 * time.Hour), "not valid yet"}, {now, "expires soon"}, {now.Add(30 * time.Minute), ""}, {now.Add(25 * time.Hour), "has expired"},
 	} {
 		said.Reset()
-		k.warn(at.now)
+		k.warnAboutValidity(at.now)
 		if got := said.String(); (at.says == "") != (got == "") || !strings.Contains(got, at.says) {
 			t.Errorf("at %v it says %q, not %q", at.now, got, at.says)
 		}

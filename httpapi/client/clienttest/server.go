@@ -100,12 +100,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	s.mu.Unlock()
 	if lose {
-		s.api.ServeHTTP(&unheard{ResponseWriter: w, header: http.Header{}}, r)
+		s.api.ServeHTTP(&discardWriter{ResponseWriter: w, header: http.Header{}}, r)
 		panic(http.ErrAbortHandler)
 	}
 	if before != nil {
-		seen := &answered{ResponseWriter: w}
-		if before.ServeHTTP(seen, r); seen.any {
+		seen := &trackingWriter{ResponseWriter: w}
+		if before.ServeHTTP(seen, r); seen.wrote {
 			return
 		}
 	}
@@ -113,33 +113,33 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // discardWriter discards a response.
-type unheard struct {
+type discardWriter struct {
 	http.ResponseWriter
 	header http.Header
 }
 
-func (w *unheard) Header() http.Header         { return w.header }
-func (w *unheard) WriteHeader(int)             {}
-func (w *unheard) Write(p []byte) (int, error) { return len(p), nil }
+func (w *discardWriter) Header() http.Header         { return w.header }
+func (w *discardWriter) WriteHeader(int)             {}
+func (w *discardWriter) Write(p []byte) (int, error) { return len(p), nil }
 
 // Unwrap supports http.ResponseController.
-func (w *unheard) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *discardWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // trackingWriter records whether a handler has written anything.
-type answered struct {
+type trackingWriter struct {
 	http.ResponseWriter
-	any bool
+	wrote bool
 }
 
-func (w *answered) WriteHeader(status int) {
-	w.any = true
+func (w *trackingWriter) WriteHeader(status int) {
+	w.wrote = true
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (w *answered) Write(p []byte) (int, error) {
-	w.any = true
+func (w *trackingWriter) Write(p []byte) (int, error) {
+	w.wrote = true
 	return w.ResponseWriter.Write(p)
 }
 
 // Unwrap supports http.ResponseController.
-func (w *answered) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *trackingWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
