@@ -44,7 +44,7 @@ func TestWhatIsInBetweenIsNamed(t *testing.T) {
 	} {
 		s.Before(page(tt.status, "nginx/1.22.1"))
 		exit, _, said := holt(t.Context(), tt.in, strings.Fields(tt.args)...)
-		again := strings.Contains(said, "repeat the command with") || strings.Contains(said, "run the import again")
+		again := strings.Contains(said, "; to retry safely") || strings.Contains(said, "; repeat the command with") || strings.Contains(said, "run the import again")
 		if exit != tt.exit || !strings.Contains(said, "nginx/1.22.1") || again != tt.again || !again && !strings.Contains(said, "connect to a member directly") {
 			t.Errorf("%d to %s: exit %d, want %d: %s", tt.status, tt.args, exit, tt.exit, said)
 		}

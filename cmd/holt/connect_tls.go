@@ -49,16 +49,6 @@ func (f secureFiles) config() (*tls.Config, error) {
 	return c, nil
 }
 
-// variables returns the environment variables that pass the files on to a child process.
-func (f secureFiles) variables() (env []string) {
-	for name, path := range map[string]string{"HOLT_CA": f.ca, "HOLT_CERT": f.cert, "HOLT_KEY": f.key} {
-		if path != "" {
-			env = append(env, name+"="+path)
-		}
-	}
-	return env
-}
-
 // certificateAdvice suggests how to fix a TLS error. It returns "" for other errors.
 func certificateAdvice(e *client.Error) string {
 	var host x509.HostnameError

@@ -209,6 +209,6 @@ const Locked = Code("locked")
 func (h *Held) lockedError(turn *wire.LockTurn) error {
 	e := &Error{Op: http.MethodPost + " " + locksPrefix}
 	e.Problem = wire.Problem{Code: wire.Code(Locked), Title: "The lock is not free", Path: h.lock,
-		Detail: "the lock is not free (holders and waiters ahead: " + strconv.Itoa(turn.Position) + ")"}
+		Detail: "the lock cannot be acquired now because it is not free (holders and waiters ahead: " + strconv.Itoa(turn.Position) + ")"}
 	return e
 }
