@@ -3,20 +3,25 @@ package httpapi
 import (
 	"math"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
 // common are the bytes that text and names are full of, the most frequent first.
 const common = "e \"taoinsr0:,1lhdcu2mfpgwybv3k/.-_456789xjqz{}\n"
 
-// needle is a text to be found, whatever the case of its ASCII letters.
+// needle is a text to search for, ignoring case. An ASCII text takes a fast path that folds only ASCII letters.
 type needle struct {
+	unicode bool   // whether text has characters outside ASCII
 	text    string // in lower case
 	rare    int    // the byte in it that is the rarest elsewhere: what is looked for first
 	low, up byte   // that byte, in either case
 }
 
 func newNeedle(text string) needle {
+	if !isASCII(text) && utf8.ValidString(text) {
+		return needle{text: strings.Map(foldCase, text), unicode: true}
+	}
 	n := needle{text: string(lowered(text))}
 	rarest := -1
 	for i := 0; i < len(n.text); i++ {
@@ -70,6 +75,9 @@ func (f *finder) from(s string, i int) int {
 
 // in is where in s the text is first, or -1. It looks at no byte of s more than len(n.text) times.
 func (n *needle) in(s string) int {
+	if n.unicode {
+		return n.inUnicode(s)
+	}
 	last := len(s) - len(n.text)
 	low, up := finder{n.low, -1}, finder{n.up, -1}
 	if n.low == n.up {
@@ -84,6 +92,38 @@ func (n *needle) in(s string) int {
 		}
 	}
 	return -1
+}
+
+func (n *needle) inUnicode(s string) int {
+	if isASCII(s) && !isASCII(n.text) {
+		return -1
+	}
+	folded := strings.Map(foldCase, s)
+	at := strings.Index(folded, n.text)
+	if at < 0 {
+		return -1
+	}
+	// Folding can change the length of a character, but not the number of characters.
+	before := utf8.RuneCountInString(folded[:at])
+	for at = range s {
+		if before == 0 {
+			break
+		}
+		before--
+	}
+	return at
+}
+
+// foldCase maps all cases of a letter to one. The detour through upper case joins letters such as σ and ς.
+func foldCase(r rune) rune { return unicode.ToLower(unicode.ToUpper(r)) }
+
+func isASCII(s string) bool {
+	for i := range len(s) {
+		if s[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
 }
 
 func (n *needle) begins(s string) bool {

@@ -34,6 +34,22 @@ func TestANeedleIsFound(t *testing.T) {
 	}
 }
 
+func TestANeedleIgnoresCaseBeyondASCII(t *testing.T) {
+	for _, tt := range []struct {
+		text, s string
+		want    int
+	}{
+		{"zürich", "in ZÜRICH", 3}, {"МОСКВА", "г. Москва", 4}, {"οδός", "ΟΔΌΣ", 0}, {"é", "e", -1}, {"é", "È", -1},
+		{"É", "\u212a\xffé", 4}, // The Kelvin sign shrinks when it is folded, and the invalid byte grows.
+		{"İzmir", "to izmir", 3},
+	} {
+		n := newNeedle(tt.text)
+		if got := n.in(tt.s); got != tt.want {
+			t.Errorf("%q in %q: got %d, want %d", tt.text, tt.s, got, tt.want)
+		}
+	}
+}
+
 func TestExcerptsAreCutBetweenCharacters(t *testing.T) {
 	for _, pad := range []string{"é", "x", "😀", "xé"} {
 		data := strings.Repeat(pad, 150) + "here" + strings.Repeat(pad, 150)
