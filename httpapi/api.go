@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"log/slog"
 	"net/http"
 	"sync"
@@ -14,20 +15,21 @@ import (
 // API answers HTTP requests. It starts no goroutines of its own and needs no closing, but EndStreams before its server is
 // shut down; it may be used by any number of goroutines.
 type API struct {
-	cfg       Config
-	service   *service.Service
-	settings  service.Settings
-	limits    *limits.Table
-	log       *slog.Logger
-	meter     StreamMetrics
-	mux       *chi.Mux
-	endpoints map[target]*endpoint
-	unrouted  RouteMetrics
-	origins   *http.CrossOriginProtection
-	hosts     hostList
-	requests  sync.Pool // of *request
-	streaming streaming // what streams share
-	locks     lockTable
+	cfg         Config
+	service     *service.Service
+	settings    service.Settings
+	limits      *limits.Table
+	log         *slog.Logger
+	meter       StreamMetrics
+	mux         *chi.Mux
+	endpoints   map[target]*endpoint
+	unrouted    RouteMetrics
+	origins     *http.CrossOriginProtection
+	corsOrigins map[string]bool // Config.CORSOrigins, normalized
+	hosts       hostList
+	requests    sync.Pool // of *request
+	streaming   streaming // what streams share
+	locks       lockTable
 
 	ending   chan struct{} // closed when streams and long polls must end
 	endsOnce sync.Once     // closes ending
@@ -42,6 +44,14 @@ func New(cfg Config) (*API, error) {
 	}
 	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(),
 		service: cfg.Service, settings: cfg.Service.Settings(), limits: cfg.Service.Limits(), ending: make(chan struct{})}
+	a.corsOrigins = make(map[string]bool)
+	for _, text := range cfg.CORSOrigins {
+		origin, err := ParseOrigin(text)
+		if err != nil {
+			return nil, fmt.Errorf("httpapi: %w", err)
+		}
+		a.corsOrigins[origin] = true
+	}
 	a.hosts.fill(cfg.AllowedHosts, cfg.Cluster)
 	a.requests.New = func() any { return &request{api: a, found: chi.NewRouteContext()} }
 	a.unrouted, a.meter = a.cfg.Metrics.Route("", ""), a.cfg.Metrics.Streams()

@@ -40,6 +40,8 @@ type Config struct {
 	// AllowedHosts are names the Host header may have besides localhost, loopback addresses and the address a request
 	// came in at. A port in them is ignored; "*" allows every name.
 	AllowedHosts []string
+	// CORSOrigins lists the origins whose web pages may use the API, with credentials. AnyOrigin allows anonymous reads.
+	CORSOrigins []string
 	// RequirePrecondition refuses PUT and DELETE of a znode without If-Match or If-None-Match.
 	RequirePrecondition bool
 	// RequirePreconditionInTxns refuses set and delete in transactions and pipelines that have neither version nor czxid nor, before

@@ -39,6 +39,11 @@ func (a *API) postMember(req *request) error {
 	if err != nil {
 		return err
 	}
+	if !req.caller.Identity.IsMemberNamed(spec.Name) {
+		if err := a.service.RequireSuperuser(&req.caller); err != nil {
+			return err
+		}
+	}
 	status := http.StatusCreated
 	if slices.ContainsFunc(a.cfg.Cluster.Status().Members, func(m Member) bool { return m.ID == spec.Name }) {
 		status = http.StatusOK

@@ -103,15 +103,14 @@ func existsWithCzxid(s service.View, p znode.Path, czxid znode.Zxid) bool {
 
 // sleepUntilWoken blocks until the waiter is woken, the wait has elapsed or the client has disconnected.
 func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Duration) error {
-	if err := req.countAsStream(); err != nil {
+	started, err := req.beginWait(wait)
+	if err != nil {
 		return err
 	}
+	defer req.endWait(started)
 	a := req.api
 	finishTracking := a.service.TrackLease(&req.caller, lr.leaseUntil)
 	defer func() { lr.leaseUntil = finishTracking() }()
-	req.setWriteDeadline(time.Now().Add(wait + a.cfg.AnswerTimeout))
-	a.meter.PollBegin()
-	defer a.meter.PollEnd()
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 	select {

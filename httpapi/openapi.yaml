@@ -1922,6 +1922,37 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/streams:
+    get:
+      operationId: getStreams
+      tags: [sessions]
+      summary: List the open event streams
+      description: |
+        Lists the event streams that are open on the member that responds, oldest first. Streams are not replicated, so each member
+        has its own list. Paths that the caller may not read are omitted, and so is a stream that watches no other path.
+      parameters:
+        - {$ref: "#/components/parameters/rows"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The streams of this member.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Streams"}
+              example: {member: m1, count: 1, streams: [{paths: [/app], recursive: true, address: 10.0.0.5, opened: "2026-11-21T22:50:23Z"}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/watch:
     get:
       operationId: getWatchRoot
@@ -3790,6 +3821,25 @@ components:
               path: {type: string}
               mode: {$ref: "#/components/schemas/WatchMode"}
         next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
+    Streams:
+      type: object
+      additionalProperties: false
+      required: [member, count, streams]
+      properties:
+        member: {type: string, description: The name of the member that responded.}
+        count: {type: integer, description: "The number of open streams, including those that are not listed."}
+        streams:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [paths, recursive, opened]
+            properties:
+              paths: {type: array, items: {type: string}, description: The watched paths. The list is empty for the event stream of a session.}
+              recursive: {type: boolean}
+              owner: {$ref: "#/components/schemas/Owner"}
+              address: {type: string, description: The IP address of the client.}
+              opened: {type: string, format: date-time}
     DataWatchSet:
       type: object
       additionalProperties: false

@@ -28,6 +28,8 @@ type request struct {
 	status   int  // 0 until the answer has begun
 	head     bool // whether the method is HEAD
 	zxid     znode.Zxid
+	access   pageAccess
+	waited   time.Duration // time spent in a long poll or waiting for a lock
 	caller   service.Caller
 	key      string // its Idempotency-Key, "" if it has none
 	admitted bool   // whether the request holds one unit of pool
@@ -72,11 +74,8 @@ func (req *request) answer() error {
 	if !req.at.anyHost && !a.hosts.allows(req.r) {
 		return refuse(wire.WrongHost, "this server is not known as "+quoted(req.r.Host)+"; see HOLT_ALLOWED_HOSTS")
 	}
-	switch friend := req.fromMemberPage(); {
-	case friend && req.r.Method == http.MethodOptions:
-		return req.preflight()
-	case !friend && a.origins.Check(req.r) != nil:
-		return foreignPage(req.r)
+	if preflight, err := req.checkOrigin(); preflight || err != nil {
+		return err
 	}
 	if err := req.admit(); err != nil {
 		return err
@@ -144,11 +143,11 @@ func (a *API) finish(req *request, begun time.Time) {
 		}
 	}
 	took := time.Since(begun)
-	req.at.metrics.End(req.status, took)
-	req.access(took)
+	req.at.metrics.End(req.status, took-req.waited)
+	req.logAccess(took)
 	req.release()
 	req.ResponseWriter, req.r, req.at, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
-	req.id, req.sent, req.caller = "", counted{}, service.Caller{}
+	req.id, req.sent, req.caller, req.waited = "", counted{}, service.Caller{}, 0
 	req.query.reset()
 	if trouble != nil {
 		panic(http.ErrAbortHandler) // the answer is cut off, so that nobody takes it for whole

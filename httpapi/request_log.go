@@ -60,8 +60,8 @@ func newRequestID() string {
 	return hex.EncodeToString(b[:])
 }
 
-// access writes the line.
-func (req *request) access(took time.Duration) {
+// logAccess writes the line.
+func (req *request) logAccess(took time.Duration) {
 	if !req.logged {
 		return
 	}

@@ -10,6 +10,9 @@ import (
 	"holt/sessions/login"
 )
 
+// MemberProofHeader carries the result of login.SignMemberProof when one member calls another.
+const MemberProofHeader = "Holt-Member-Proof"
+
 // basicChallenge is the WWW-Authenticate header of a 401 response (RFC 9110, 11.6.1). Scripts in a browser get
 // scriptChallenge instead, because the browser would respond to Basic by showing its own login dialog.
 var (
@@ -30,18 +33,29 @@ func (req *request) authenticate() error {
 	if client := req.api.forwardedFor(req.r); client.IsValid() {
 		caller.Address = client.WithZone("")
 	}
+	if req.access == anonymousAccess { // A foreign page must not borrow the address or the certificate of its visitor.
+		caller.Identity = login.Identity{}
+	} else if err := req.readCredentials(); err != nil {
+		return err
+	}
+	if required && !caller.Identity.Verified() {
+		return refuse(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
+	}
+	return nil
+}
+
+func (req *request) readCredentials() error {
+	logins, id := req.api.service.Logins(), &req.caller.Identity
 	if s := req.r.TLS; s != nil && len(s.VerifiedChains) > 0 {
-		if err := logins.Certificate(&caller.Identity, s.VerifiedChains[0][0]); err != nil {
+		if err := logins.Certificate(id, s.VerifiedChains[0][0]); err != nil {
 			return err
 		}
 	}
 	if values, ok := req.r.Header["Authorization"]; ok {
-		if err := req.readAuthorization(values); err != nil {
-			return err
-		}
+		return req.readAuthorization(values)
 	}
-	if required && !caller.Identity.Verified() {
-		return refuse(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
+	if proof := req.r.Header[MemberProofHeader]; len(proof) > 0 {
+		return logins.MemberProof(id, proof[0])
 	}
 	return nil
 }

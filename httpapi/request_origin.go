@@ -12,12 +12,12 @@ import (
 // foreignPage refuses a change by a page of another origin, and says what was compared: where the two ought to be the same, something in
 // between has changed one of them.
 func foreignPage(r *http.Request) *problem {
-	from := "which does not say its own (Sec-Fetch-Site: " + r.Header.Get("Sec-Fetch-Site") + ")"
+	from := "of another origin (Sec-Fetch-Site: " + r.Header.Get("Sec-Fetch-Site") + ")"
 	if origin := r.Header.Get("Origin"); origin != "" {
 		from = "with the origin " + quoted(origin)
 	}
-	return refuse(wire.CrossOrigin, "a page "+from+" may not change anything here, where the host is "+quoted(r.Host)+
-		"; a proxy must pass on Host as it came (nginx: proxy_set_header Host $http_host)")
+	return refuse(wire.CrossOrigin, "a web page "+from+" may not write to the host "+quoted(r.Host)+"; list its origin in HOLT_CORS_ORIGINS, "+
+		"or, if the two should be the same, make the proxy forward the Host header unchanged (nginx: proxy_set_header Host $http_host)")
 }
 
 // forwardedFor returns the client's address as reported by trusted proxies, or the zero Addr if the request did not come

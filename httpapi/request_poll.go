@@ -97,12 +97,11 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 	if done, err := req.worthAnswering(path, s, of); done || err != nil {
 		return s, err
 	}
-	if err := req.countAsStream(); err != nil {
+	started, err := req.beginWait(wait)
+	if err != nil {
 		return s, err
 	}
-	req.setWriteDeadline(time.Now().Add(wait + req.api.cfg.AnswerTimeout))
-	req.api.meter.PollBegin()
-	defer req.api.meter.PollEnd()
+	defer req.endWait(started)
 	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{path}, Data: true, Children: of == itsChildren, ACL: of == itsACL}, s.Zxid)
 	if err != nil {
 		return s, err
@@ -161,4 +160,21 @@ func takeAll(sub *service.Feed) (some bool) {
 			return some
 		}
 	}
+}
+
+// beginWait prepares the request to wait for a change or a lock, for at most limit. The wait counts as a stream, and is
+// left out of the latency metric, since the client has asked for it. The result must be passed to endWait.
+func (req *request) beginWait(limit time.Duration) (started time.Time, err error) {
+	if err := req.countAsStream(); err != nil {
+		return started, err
+	}
+	started = time.Now()
+	req.setWriteDeadline(started.Add(limit + req.api.cfg.AnswerTimeout))
+	req.api.meter.PollBegin()
+	return started, nil
+}
+
+func (req *request) endWait(started time.Time) {
+	req.api.meter.PollEnd()
+	req.waited += time.Since(started)
 }

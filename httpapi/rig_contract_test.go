@@ -132,7 +132,7 @@ func (c *contract) check(r *http.Request, res *http.Response, body []byte) error
 
 // unlisted are headers that need no mention: net/http's own, those OpenAPI describes in other ways, and those that any answer can
 // have, of which the description of the whole tells.
-var unlisted = []string{"X-Request-Id", "Access-Control-Allow-Origin", "Access-Control-Expose-Headers", "Vary", "Date", "Connection", "Content-Type", "Content-Length", "Content-Encoding"}
+var unlisted = []string{"X-Request-Id", "Access-Control-Allow-Origin", "Access-Control-Allow-Credentials", "Access-Control-Expose-Headers", "Vary", "Date", "Connection", "Content-Type", "Content-Length", "Content-Encoding"}
 
 // checkHeaders says which header of an answer openapi.yaml does not mention.
 func (c *contract) checkHeaders(op *openapi3.Operation, res *http.Response) error {

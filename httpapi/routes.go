@@ -45,6 +45,7 @@ func (a *API) route() {
 	a.on("GET", "/v1/sessions/{id}/events", endpoint{handle: a.getSessionEvents, params: []string{"since", "once", "include"}, streams: true})
 	a.on("POST", "/v1/keepalive", endpoint{handle: a.postKeepalive, takesBody: true, showsNothing: true})
 	a.on("GET", "/v1/watches", endpoint{handle: a.getWatches, params: []string{"consistency", "path", "limit", "after"}})
+	a.on("GET", "/v1/streams", endpoint{handle: a.getStreams, params: []string{"limit"}})
 	a.on("GET", "/v1/watch/*", endpoint{handle: a.getWatch, repeats: "path", streams: true,
 		params: []string{"path", "recursive", "events", "include", "initial", "since", "once"}})
 

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"encoding/base64"
 	"errors"
 	"os"
 	"os/exec"
@@ -51,4 +52,26 @@ func TestAServerJoinsAProtectedCluster(t *testing.T) {
 		_, err := as("bob").Get(t.Context(), "/a", client.Local)
 		return err == nil
 	})
+}
+
+// Where a login is required and there is no peer secret, a member's certificate is enough to join.
+func TestAServerJoinsWithOnlyItsCertificate(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	certificates(t, dir, "a", "b")
+	users := filepath.Join(dir, "users")
+	if err := os.WriteFile(users, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	super := "root:" + base64.StdEncoding.EncodeToString(make([]byte, 32))
+	c := bin.NewGrowing(t, 2, harness.Env{"HOLT_USERS_FILE": users, "HOLT_REQUIRE_LOGIN": "true", "HOLT_SUPER": super})
+	for _, m := range c.Members {
+		delete(m.Env, "HOLT_PEER_SECRET")
+		m.Env["HOLT_PEER_TLS_CERT"], m.Env["HOLT_PEER_TLS_KEY"] = filepath.Join(dir, m.Name+".crt"), filepath.Join(dir, m.Name+".key")
+		m.Env["HOLT_PEER_TLS_CA"] = filepath.Join(dir, "ca.crt")
+	}
+	c.Start()
+	if _, err := c.Client(1).Get(t.Context(), "/", client.Local); !errors.Is(err, client.AuthFailed) {
+		t.Errorf("an anonymous read was not rejected: %v", err)
+	}
 }

@@ -38,7 +38,7 @@ func New(reg prometheus.Registerer) (*Metrics, error) {
 			Name: "holt_http_requests_total", Help: "HTTP requests answered.",
 		}, []string{"route", "method", "status"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "holt_http_request_duration_seconds", Help: "Time from an HTTP request's header to the end of its answer.",
+			Name: "holt_http_request_duration_seconds", Help: "Time from the arrival of an HTTP request to the end of its response, excluding the wait of a long poll or for a lock.",
 			Buckets: buckets,
 		}, []string{"route", "method"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
@@ -75,4 +76,13 @@ func TestTheSameMetricsCannotBeRegisteredTwice(t *testing.T) {
 	if _, err := metrics.New(reg); err == nil {
 		t.Error("nothing is wrong with the second")
 	}
+}
+
+func TestTheLatencyExcludesTheWaitOfALongPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := scrape(t, "GET /v1/znodes/none?wait=10s")
+		if want := `holt_http_request_duration_seconds_sum{method="GET",route="/v1/znodes/*"} 0`; !slices.Contains(got, want) {
+			t.Errorf("there is no line %s", want)
+		}
+	})
 }

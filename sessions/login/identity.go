@@ -1,10 +1,12 @@
 package login
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net/netip"
 
 	"holt/raftfsm/acl"
+	"holt/raftfsm/certs"
 )
 
 // role says how the user name of an Identity was verified.
@@ -26,9 +28,10 @@ type Identity struct {
 
 	user, password string
 	role           role
-	hash           string  // the entry in Config.Users at the time of the login
-	subject        acl.ID  // from the client certificate; zero without one
-	who            acl.Who // cached by Who
+	hash           string            // the entry in Config.Users at the time of the login
+	subject        acl.ID            // from the client certificate; zero without one
+	memberCert     *x509.Certificate // set if the client is a member by its peer certificate
+	who            acl.Who           // cached by Who
 }
 
 // IsSuperuser reports whether the client has logged in as the superuser.
@@ -36,6 +39,12 @@ func (id *Identity) IsSuperuser() bool { return id.role == roleSuperuser }
 
 // IsMember reports whether the client is a member of this cluster, or a server with the credentials to become one.
 func (id *Identity) IsMember() bool { return id.role == roleMember }
+
+// IsMemberNamed reports whether the client may speak for the member with this name. The shared password stands for
+// every member, but a certificate only for the member that it names.
+func (id *Identity) IsMemberNamed(name string) bool {
+	return id.IsMember() && (id.memberCert == nil || certs.NamesMember(id.memberCert, name))
+}
 
 // Verified reports whether the client has proved an identity with a checked password or a certificate.
 func (id *Identity) Verified() bool { return id.role != roleUnverified || id.subject.Scheme != 0 }

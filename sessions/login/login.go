@@ -40,6 +40,8 @@ type Config struct {
 	RequireLogin bool
 	// MemberPassword is the password of MemberUser, or "" if there is none.
 	MemberPassword string
+	// MemberCAs, if not nil, returns the CAs whose member certificates are enough to log in as a member.
+	MemberCAs func() *x509.CertPool
 	// OnFailure, if not nil, is called for each login that had a wrong password or was rate-limited.
 	OnFailure func(rateLimited bool)
 }

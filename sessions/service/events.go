@@ -58,7 +58,9 @@ func (s *Service) Subscribe(c *Caller, f Filter, after znode.Zxid) (*Subscriptio
 	if err != nil {
 		return nil, err
 	}
-	return &Subscription{service: s, caller: c, filter: f, feed: feed}, nil
+	sub := &Subscription{service: s, caller: c, filter: f, feed: feed}
+	s.subscriptions.add(sub)
+	return sub, nil
 }
 
 // Ready receives a value when Take may have something new.
@@ -93,7 +95,10 @@ func (sub *Subscription) Sent(z znode.Zxid) {
 }
 
 // Close ends the subscription.
-func (sub *Subscription) Close() { sub.feed.Close() }
+func (sub *Subscription) Close() {
+	sub.service.subscriptions.remove(sub)
+	sub.feed.Close()
+}
 
 // AwaitEvents waits, for at most limit, until the subscriptions of the caller's session on this member have sent all
 // events up to z. A protocol calls it before it sends a response that reveals the state at z, so that a client never

@@ -64,7 +64,8 @@ type Service struct {
 	logins   *login.Authenticator
 	limits   *limits.Table
 
-	leases leaseTracker
+	leases        leaseTracker
+	subscriptions subscriptionSet
 }
 
 // New returns a Service, or an error if cfg is invalid.

@@ -62,7 +62,7 @@ type Config struct {
 	WriteWait           time.Duration `help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
 	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
-	SnapshotBytes int64         `help:"Minimum amount of log to apply between two snapshots, in bytes. [67108864]" placeholder:"N"`
+	SnapshotBytes int64         `help:"Bytes of log after which a snapshot is taken. A large state raises the limit, and many small entries reach it earlier. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
 	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state. 0 disables the comparison. [1m]" placeholder:"DURATION"`
 
@@ -79,6 +79,7 @@ type Config struct {
 	PprofAddr string `help:"Address that serves Go profiles at /debug/pprof/. It must be a loopback address, because profiles can reveal data. [disabled]" placeholder:"HOST:PORT"`
 	AccessLog bool   `help:"Log one line for each request, at level info."`
 
+	CORSOrigins    []string `name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
 	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access log, the session list and the rate limit on failed logins." placeholder:"CIDR"`
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/setting"
+	"holt/httpapi"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/znode"
 	"holt/web"
@@ -59,6 +60,11 @@ func (c Config) checkAddrs() error {
 func (c Config) checkURLs() error {
 	if err := checkMemberURL(c.URL); c.URL != "" && err != nil {
 		return fmt.Errorf("HOLT_URL: %w", err)
+	}
+	for _, origin := range c.CORSOrigins {
+		if _, err := httpapi.ParseOrigin(origin); err != nil {
+			return fmt.Errorf("HOLT_CORS_ORIGINS: %w", err)
+		}
 	}
 	for _, host := range c.AllowedHosts {
 		if err := checkHost(host); err != nil {

@@ -51,7 +51,7 @@ func (c Config) checkJoin() error {
 func (m *member) askClusterToJoin(name string) (*raftfsm.Join, error) {
 	ctx, stop := signal.NotifyContext(m.ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := m.cfg.clientOf(client.Config{Endpoints: m.cfg.Join, Timeout: joinTimeout})
+	c, err := m.clientOf(client.Config{Endpoints: m.cfg.Join, Timeout: joinTimeout})
 	if err != nil {
 		return nil, configError{fmt.Errorf("HOLT_JOIN: %w", err)}
 	}

@@ -57,7 +57,7 @@ func (m *member) newRegistration() *registration {
 	r := &registration{
 		node: m.node, self: raftfsm.Member{Name: m.folder.Name, RaftAddr: m.cfg.RaftAdvertise, URL: m.cfg.URL}, voter: m.cfg.Voter,
 		joinedFile: filepath.Join(m.folder.Dir, joinedFile), urls: m.cfg.Join, log: m.log,
-		https: m.cfg.scheme() == "https", client: m.cfg.clientOf,
+		https: m.cfg.scheme() == "https", client: m.clientOf,
 	}
 	if m.folder.Joined {
 		r.self = m.cfg.advertised(m.folder.Name)

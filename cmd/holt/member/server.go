@@ -1,6 +1,7 @@
 package member
 
 import (
+	"crypto/x509"
 	"fmt"
 	"net"
 	"net/url"
@@ -20,6 +21,9 @@ func (m *member) newService() (*service.Service, error) {
 		logins.Users = m.users
 	}
 	_, logins.MemberPassword = m.cfg.memberLogin()
+	if m.cfg.PeerSecret == "" && m.certificates.members != nil {
+		logins.MemberCAs = func() *x509.CertPool { return m.certificates.members.Now().Roots }
+	}
 	return service.New(service.Config{
 		Proposer: m.node, Reader: m.node, Sessions: m.leases, Hub: m.hub, Logger: m.log,
 		Login:  logins,
@@ -50,7 +54,7 @@ func (m *member) openServer() error {
 	}
 	api, err := httpapi.New(httpapi.Config{
 		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
-		AllowedHosts: m.hosts(), TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
+		AllowedHosts: m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
 		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,
 		RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,
 		Core: httpapi.CoreLimits{

@@ -6,12 +6,14 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http"
 	"sync"
 
 	"holt/httpapi"
 	"holt/httpapi/client"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/peer"
+	"holt/sessions/login"
 )
 
 // certificates are those of this member. Each is nil where there is none.
@@ -151,12 +153,32 @@ func (c Config) trust() (*tls.Config, error) {
 	return &tls.Config{RootCAs: roots}, nil
 }
 
-// clientOf is a client of other members, as one of them.
-func (c Config) clientOf(cfg client.Config) (*client.Client, error) {
+// clientOf returns a client that calls other members as a member. It logs in with the peer secret if there is one, and
+// otherwise with the peer certificate.
+func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
 	var err error
-	if cfg.TLS, err = c.trust(); err != nil {
+	if cfg.TLS, err = m.cfg.trust(); err != nil {
 		return nil, err
 	}
-	cfg.User, cfg.Password = c.memberLogin()
+	cfg.User, cfg.Password = m.cfg.memberLogin()
+	if cfg.User == "" && m.certificates.members != nil {
+		cfg.HTTP = &http.Client{Transport: provingTransport{&http.Transport{TLSClientConfig: cfg.TLS, DisableKeepAlives: true}, m.certificates.members}}
+	}
 	return client.New(cfg)
+}
+
+// provingTransport adds a fresh proof of the current peer certificate to each request.
+type provingTransport struct {
+	next        http.RoundTripper
+	certificate *certs.Kept
+}
+
+func (t provingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	proof, err := login.SignMemberProof(t.certificate.Now().Cert)
+	if err != nil {
+		return nil, err
+	}
+	r = r.Clone(r.Context())
+	r.Header.Set(httpapi.MemberProofHeader, proof)
+	return t.next.RoundTrip(r)
 }

@@ -1,0 +1,113 @@
+package httpapi_test
+
+import (
+	"net/http"
+	"strings"
+	"testing"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+)
+
+// The page of another member reads and writes here, so that it can go on when its own member dies. No other page may.
+func TestThePagesOfMembersTrustEachOther(t *testing.T) {
+	s := start(t)
+	s.Fail(apitest.Faults{Others: []httpapi.Member{{ID: "n2", URL: "http://N2.example:80"}, {ID: "n3", URL: "https://n3.example:7070/"}, {ID: "n4"}}})
+	for origin, friend := range map[string]bool{
+		"http://n2.example": true, "https://n3.example:7070": true, "https://n2.example": false, "http://n2.example:7070": false, "http://n3.example:7070": false,
+		"http://n2.example.evil": false, "null": false, "": false, "http://": false, "http://n2.example, http://evil.example": false,
+	} {
+		from := "\nSec-Fetch-Site: cross-site\nOrigin: " + origin
+		write, read := s.do("PUT /v1/znodes/a"+from+"\n\nx"), s.do("GET /v1/znodes/a"+from)
+		ask, err := http.NewRequest("OPTIONS", "http://"+s.addr+"/v1/znodes/a", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		ask.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {"PUT"}, "Access-Control-Request-Headers": {"if-match"}}
+		res, err := s.bare().Do(ask)
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = res.Body.Close()
+		allowed := res.StatusCode == 204 && strings.Contains(res.Header.Get("Access-Control-Allow-Methods"), "PUT") &&
+			strings.Contains(res.Header.Get("Access-Control-Allow-Headers"), "If-Match")
+		if !friend {
+			write.fails(403, wire.CrossOrigin)
+			if read.header.Get("Access-Control-Allow-Origin") != "" || allowed || res.Header.Get("Access-Control-Allow-Origin") != "" {
+				t.Errorf("a page of %q may read", origin)
+			}
+			continue
+		}
+		if write.status > 201 || !allowed {
+			t.Errorf("a page of %q may not write: %s, %v", origin, write.body, res.Header)
+		}
+		read.is(200).has("Access-Control-Allow-Origin", origin).has("Access-Control-Expose-Headers", "*").has("Vary", "Origin")
+		s.do("GET /v1/znodes/none"+from).has("Access-Control-Allow-Origin", origin).fails(404, wire.NoNode)
+	}
+}
+
+func (s *server) preflight(origin, method string) http.Header {
+	s.t.Helper()
+	r, err := http.NewRequest("OPTIONS", "http://"+s.addr+"/v1/znodes/a", nil)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	r.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {method}}
+	res, err := s.bare().Do(r)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	res.Body.Close()
+	return res.Header
+}
+
+func TestAListedOriginHasFullAccess(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"HTTPS://App.example:443/"} })
+	const app, other = "\nSec-Fetch-Site: cross-site\nOrigin: https://app.example", "\nSec-Fetch-Site: cross-site\nOrigin: http://app.example"
+	s.do("PUT /v1/znodes/a?acl=auth::cdrwa" + basic("ann") + app).is(201)
+	got := s.do("GET /v1/znodes/a"+basic("ann")+app).is(200).has("Access-Control-Allow-Origin", "https://app.example").has("Access-Control-Allow-Credentials", "true")
+	for name := range got.header {
+		ours := strings.HasPrefix(name, "Znode-") || strings.HasPrefix(name, "Holt-") || name == "Etag"
+		if ours && !strings.Contains(strings.ToLower(got.header.Get("Access-Control-Expose-Headers")), strings.ToLower(name)) {
+			t.Errorf("the header %s is not exposed", name)
+		}
+	}
+	if h := s.preflight("https://app.example", "PUT"); !strings.Contains(h.Get("Access-Control-Allow-Headers"), "Last-Event-ID") {
+		t.Errorf("the preflight response has the headers %v", h)
+	}
+	s.do("PUT /v1/znodes/b"+other).has("Access-Control-Allow-Origin", "").fails(403, wire.CrossOrigin)
+	s.do("GET /v1/znodes"+other).has("Access-Control-Allow-Origin", "").has("Vary", "Origin")
+}
+
+func TestTheWildcardOriginAllowsOnlyAnonymousReads(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{httpapi.AnyOrigin} })
+	const page = "\nSec-Fetch-Site: cross-site\nOrigin: https://any.example"
+	s.do("PUT /v1/znodes/a\n\nopen").is(201)
+	s.do("GET /v1/znodes/a"+page).says("open").has("Access-Control-Allow-Origin", "*").has("Access-Control-Allow-Credentials", "")
+	s.do("GET /v1/snapshot"+page).fails(403, wire.CrossOrigin)
+	s.do("PUT /v1/znodes/a"+page).fails(403, wire.CrossOrigin)
+	s.do("PUT /v1/znodes/a\nSec-Fetch-Site: cross-site\nOrigin: *").fails(403, wire.CrossOrigin)
+
+	s.do("PUT /v1/znodes/local?acl=ip:127.0.0.1:cdrwa").is(201)
+	s.do("GET /v1/znodes/local").is(200)
+	s.do("GET /v1/znodes/local\nSec-Fetch-Site: same-origin\nOrigin: http://" + s.addr).is(200)
+	s.do("GET /v1/znodes/local"+page).fails(403, wire.NoAuth)
+	s.do("GET /v1/znodes/a"+basic("ann")+page).has("Access-Control-Allow-Origin", "")
+	s.do("GET /v1/znodes/a"+as(s.open())+page).has("Access-Control-Allow-Origin", "")
+
+	if h := s.preflight("https://any.example", "GET"); h.Get("Access-Control-Allow-Origin") != "*" || strings.Contains(h.Get("Access-Control-Allow-Headers"), "Authorization") {
+		t.Errorf("the preflight of a read has the headers %v", h)
+	}
+	if h := s.preflight("https://any.example", "PUT"); h.Get("Access-Control-Allow-Origin") != "" {
+		t.Errorf("the preflight of a write has the headers %v", h)
+	}
+}
+
+func TestInvalidOriginsAreRejected(t *testing.T) {
+	for _, text := range []string{"", "null", "app.example", "https://*.example", "https://a.example/app", "https://u@a.example", "https://a.example?x", "ftp://a.example", "https://a.example:", "https://bücher.example"} {
+		if origin, err := httpapi.ParseOrigin(text); err == nil {
+			t.Errorf("%q was accepted as %q", text, origin)
+		}
+	}
+}

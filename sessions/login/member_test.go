@@ -1,0 +1,61 @@
+package login
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/certs"
+)
+
+func must[T any](v T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func TestOnlyAFreshProofOfAMemberCertificateIsAccepted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca, otherCA := must(certs.NewAuthority("ca", 24*time.Hour)), must(certs.NewAuthority("other", 24*time.Hour))
+		issue := func(f func(certs.For) ([]byte, []byte, error)) *tls.Certificate {
+			cert, key, err := f(certs.For{Name: "m4", Life: time.Hour})
+			return new(must(tls.X509KeyPair(must(cert, err), key)))
+		}
+		roots := x509.NewCertPool()
+		caPEM, _, err := ca.PEM()
+		roots.AppendCertsFromPEM(must(caPEM, err))
+		a := must(New(Config{MemberCAs: func() *x509.CertPool { return roots }}))
+
+		member := issue(ca.IssueMember)
+		stale := must(SignMemberProof(member))
+		time.Sleep(maxProofSkew + time.Second)
+		for name, proof := range map[string]string{
+			"a stale proof":          stale,
+			"a client's certificate": must(SignMemberProof(issue(ca.IssueClient))),
+			"another CA":             must(SignMemberProof(issue(otherCA.IssueMember))),
+			"another key":            must(SignMemberProof(&tls.Certificate{Certificate: member.Certificate, PrivateKey: issue(ca.IssueMember).PrivateKey})),
+			"no chain":               "e30=",
+			"no base64":              "?",
+		} {
+			var id Identity
+			if err := a.MemberProof(&id, proof); err == nil || id.Verified() {
+				t.Errorf("%s was accepted", name)
+			}
+		}
+
+		var id Identity
+		if err := a.MemberProof(&id, must(SignMemberProof(member))); err != nil || !id.Verified() || !id.IsMemberNamed("m4") {
+			t.Errorf("a valid proof was not accepted: %v", err)
+		}
+		if id.IsMemberNamed("m1") || id.IsSuperuser() {
+			t.Error("the proof grants more than the certificate's own name")
+		}
+		id = Identity{}
+		if err := must(New(Config{})).MemberProof(&id, must(SignMemberProof(member))); err != nil || id.Verified() {
+			t.Errorf("a cluster without member CAs did not ignore the proof: %v", err)
+		}
+	})
+}
