@@ -33,6 +33,14 @@ const (
 	folderV7 = "testdata/folder-v7.tar.gz"
 )
 
+// Data directories written by released binaries, named after their commits. Each member was killed with a stored vote,
+// a snapshot, and sessions, watches and idempotency keys both in the snapshot and in the log after it. That of e026988
+// also has ACLs, locks, and entries that exist only in the journal.
+const (
+	folder83e1a06 = "testdata/folder-83e1a06.tar.gz"
+	folderE026988 = "testdata/folder-e026988.tar.gz"
+)
+
 // unpacked is a member's data folder, as an older program left it, and its last state. It has a snapshot and log behind it, and some of all
 // that there was: sessions alive and ended, watches, kept outcomes, containers, refused transactions, batches.
 func unpacked(t *testing.T, folder string) (dir string, state []byte) {
@@ -80,7 +88,9 @@ func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 // A member is upgraded: the folder of the version before opens, and holds what it held. It goes on, compares, and is what it was after the
 // next start as well.
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
-	for folder, zxid := range map[string]znode.Zxid{folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56} {
+	for folder, zxid := range map[string]znode.Zxid{
+		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
+	} {
 		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
 	}
 }
@@ -133,6 +143,18 @@ func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
 		cancel()
 		if err := errors.Join(n.Close(), f.Close()); err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
+	for _, folder := range []string{folder83e1a06, folderE026988} {
+		dir, _ := unpacked(t, folder)
+		f := openFixture(t, dir)
+		term, err1 := f.Stable.GetUint64([]byte("LastVoteTerm"))
+		candidate, err2 := f.Stable.Get([]byte("LastVoteCand"))
+		if err := errors.Join(err1, err2, f.Close()); err != nil || term != 2 || string(candidate) != f.Members[0].RaftAddr {
+			t.Errorf("%s: voted for %q in term %d (%v), want %q in term 2", folder, candidate, term, err, f.Members[0].RaftAddr)
 		}
 	}
 }
