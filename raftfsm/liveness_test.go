@@ -190,3 +190,13 @@ func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 		c.Eventually("a snapshot", func() bool { return c.SnapshotIndex(0) > 0 })
 	})
 }
+
+// A snapshot that becomes due early in the replay of a long log finishes only after the replay, and covers only the
+// start of the log. Another must follow even if nothing more is written.
+func TestSnapshotThatBecomesDueDuringAnotherIsTaken(t *testing.T) {
+	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		c.Disk(0).SlowSnapshots(10 * time.Second)
+		writeEntries(t, c, 0, 300)
+		c.Eventually("a snapshot of the whole log", func() bool { return c.SnapshotIndex(0) >= 300 })
+	})
+}

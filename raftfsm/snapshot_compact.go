@@ -36,6 +36,7 @@ type logSize struct {
 	held    bool // none may be taken for now
 	urgent  bool // the next is due at any size
 	running atomic.Bool
+	overdue atomic.Bool // another snapshot became due while one was running
 }
 
 // applied counts entries; only the goroutine that applies them calls it.
@@ -44,10 +45,23 @@ func (s *logSize) applied(logs []*raft.Log) {
 		s.bytes += int64(len(l.Data))
 	}
 	s.entries += int64(len(logs))
-	if !s.held && (s.urgent || s.overLimit()) && s.running.CompareAndSwap(false, true) {
+	if s.held || !s.urgent && !s.overLimit() {
+		return
+	}
+	s.overdue.Store(true)
+	if s.begin() {
 		s.due()
 		s.bytes, s.entries, s.urgent = 0, 0, false
 	}
+}
+
+// begin reports whether a snapshot is overdue and none is running. If so, the caller must take one.
+func (s *logSize) begin() bool {
+	if !s.overdue.Load() || !s.running.CompareAndSwap(false, true) {
+		return false
+	}
+	s.overdue.Store(false)
+	return true
 }
 
 // overLimit reports whether the log since the last snapshot has too many bytes or too many entries. The number of
@@ -68,9 +82,20 @@ func (s *logSize) trailing() uint64 {
 	return uint64(min(max(s.limit/TrailingShare*s.entries/max(s.bytes, 1), MinTrailingLogs), MaxTrailingLogs))
 }
 
-// compact takes a snapshot and lets raft drop the log before it.
+// compact takes a snapshot and lets the library drop the log before it, except for the last trailing entries. The
+// caller has set n.size.running, which compact clears.
+//
+// If the log outgrew the limit again in the meantime, as it does while a long log is replayed, another snapshot starts
+// at once. Waiting for the next entry would leave an idle member with the same long replay at every start.
 func (n *Node) compact(trailing uint64) {
-	defer n.size.running.Store(false)
+	n.takeSnapshot(trailing)
+	n.size.running.Store(false)
+	if n.size.begin() {
+		n.wg.Go(func() { n.compact(trailing) })
+	}
+}
+
+func (n *Node) takeSnapshot(trailing uint64) {
 	select {
 	case <-n.opened:
 	case <-n.stop:

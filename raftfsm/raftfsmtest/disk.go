@@ -27,6 +27,7 @@ type Disk struct {
 	unsynced unsynced
 	slow     time.Duration
 	late     time.Duration // see SlowAppends
+	snapshot time.Duration // see SlowSnapshots
 	broken   error
 	frozen   bool
 	free     uint64
@@ -55,6 +56,13 @@ func (d *Disk) Slow(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.slow = each
+}
+
+// SlowSnapshots makes it take this long to finish writing a snapshot. Zero removes the delay.
+func (d *Disk) SlowSnapshots(each time.Duration) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.snapshot = each
 }
 
 // Break makes every append to the log fail with err, without effect; nil repairs the disk.

@@ -1,10 +1,18 @@
 package raftfsmtest
 
-import "holt/raftfsm/guard/guardtest"
+import (
+	"time"
+
+	"holt/raftfsm/guard/guardtest"
+)
 
 // snapshotsOn is a snapshot store that outlives the member, and takes nothing while disk is frozen.
 func snapshotsOn(disk *Disk) *guardtest.Snapshots {
 	return &guardtest.Snapshots{Fault: func() error {
+		disk.mu.Lock()
+		delay := disk.snapshot
+		disk.mu.Unlock()
+		time.Sleep(delay)
 		if disk.isFrozen() {
 			return ErrNoSpace
 		}
