@@ -25,7 +25,8 @@ func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, b
 		if l := c.Leader(); l >= 0 && rng.IntN(2) == 0 {
 			i = l
 		}
-		switch rng.IntN(18) {
+		repair := false
+		switch rng.IntN(17) {
 		case 0:
 			c.Restart(i)
 		case 1:
@@ -45,7 +46,7 @@ func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, b
 				c.LosePower(k)
 			}
 		case 8, 9:
-			freezeSnapshotTransfer(c, j, rng)
+			repair = freezeSnapshotTransfer(c, j, rng) && rng.IntN(4) > 0
 		case 10:
 			c.LoseResponse(j, 1, rng.IntN(2) == 0)
 		case 11:
@@ -53,8 +54,11 @@ func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, b
 		case 12:
 			c.Disk(i).SetFree(0)
 		case 13:
-			compactBehindLostResponse(c, j)
+			repair = compactBehindLostResponse(c, j) && rng.IntN(4) > 0
 		default:
+			repair = true
+		}
+		if repair {
 			beforeRepair()
 			repairAll(c)
 		}
@@ -66,24 +70,35 @@ func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, b
 }
 
 // freezeSnapshotTransfer keeps a member down until it is likely to need a snapshot, and then freezes it or the leader
-// at a random point of the transfer.
-func freezeSnapshotTransfer(c *raftfsmtest.Cluster, member int, rng *rand.Rand) {
+// at a random point of the transfer. It reports whether that has happened yet.
+func freezeSnapshotTransfer(c *raftfsmtest.Cluster, member int, rng *rand.Rand) bool {
 	c.Crash(member)
 	time.Sleep(1500 * time.Millisecond)
 	side := []raftfsmtest.Side{raftfsmtest.Sender, raftfsmtest.Receiver}[rng.IntN(2)]
-	c.FreezeInSnapshot(side, float64(rng.IntN(9))/8)
+	frozen := c.FreezeInSnapshot(side, float64(rng.IntN(9))/8)
 	c.Start(member)
+	return waitFired(frozen, 2*heartbeat)
 }
 
 // compactBehindLostResponse restarts a member short of disk space and loses the response to the append with which it
-// catches up. The member compacts those entries before the leader can repeat them.
-func compactBehindLostResponse(c *raftfsmtest.Cluster, member int) {
+// catches up. The member compacts those entries before the leader can repeat them. It reports whether a response has
+// been lost yet.
+func compactBehindLostResponse(c *raftfsmtest.Cluster, member int) bool {
 	c.Crash(member)
 	time.Sleep(200 * time.Millisecond)
 	c.Disk(member).SetFree(0)
-	c.LoseResponse(member, 20, true)
+	lost := c.LoseResponse(member, 20, true)
 	c.Start(member)
 	time.Sleep(1500 * time.Millisecond)
+	return lost.Fired()
+}
+
+// waitFired waits up to limit for a fault to happen, and reports whether it did.
+func waitFired(fault *raftfsmtest.Trigger, limit time.Duration) bool {
+	for deadline := time.Now().Add(limit); !fault.Fired() && time.Now().Before(deadline); {
+		time.Sleep(10 * time.Millisecond)
+	}
+	return fault.Fired()
 }
 
 // swapAddresses stops the cluster and swaps the addresses of two members. Half of the time, it first lets the other
@@ -94,16 +109,9 @@ func swapAddresses(c *raftfsmtest.Cluster, i, j int, rng *rand.Rand) {
 		c.Heal()
 		frozen := c.FreezeBeforeAppend()
 		startAllExcept(c, j)
-		for deadline := time.Now().Add(recoveryLimit); !frozen.Fired() && time.Now().Before(deadline); {
-			time.Sleep(10 * time.Millisecond)
-		}
+		waitFired(frozen, recoveryLimit)
 		if winner := c.Leader(); winner >= 0 {
 			i = winner
-			for k := range c.Len() {
-				if k != winner { // The others go first, because a crash thaws the winner.
-					c.Crash(k)
-				}
-			}
 		}
 		c.Disarm()
 		crashAll(c)
@@ -137,13 +145,17 @@ func repairAll(c *raftfsmtest.Cluster) {
 }
 
 // requireLiveMajority repairs a random bare majority, cuts it off from the other members, and fails the test unless a
-// write through one of its members succeeds within recoveryLimit. Members that are short of disk space stay so.
+// write through one of its members succeeds within recoveryLimit. Frozen members are chosen last, and members that
+// are short of disk space stay so.
 func requireLiveMajority(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand) {
 	t.Helper()
 	c.Disarm()
-	majority := rng.Perm(c.Len())[:c.Len()/2+1]
+	order := rng.Perm(c.Len())
+	running := slices.DeleteFunc(slices.Clone(order), c.Frozen)
+	frozen := slices.DeleteFunc(order, func(i int) bool { return !c.Frozen(i) })
+	majority := append(running, frozen...)[:c.Len()/2+1]
 	for i := range c.Len() {
-		if !slices.Contains(majority, i) && rng.IntN(2) == 0 {
+		if !slices.Contains(majority, i) && (rng.IntN(2) == 0 || c.Frozen(i)) {
 			c.Freeze(i) // Unlike a cut, this never breaks the member's connections.
 			continue
 		}
@@ -167,7 +179,7 @@ func requireLiveMajority(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand) {
 	for {
 		_, err := propose(t, c, majority[0], heartbeat, znode.DeleteOp(path("/probe")))
 		if err == nil {
-			t.Logf("members %v accepted a write after %v", majority, time.Since(start))
+			t.Logf("with %v frozen, members %v accepted a write after %v", frozen, majority, time.Since(start))
 			return
 		}
 		if time.Since(start) >= recoveryLimit {

@@ -22,7 +22,6 @@ func TestVoteDoesNotFollowAnAddress(t *testing.T) {
 			c.Eventually("the new leader freezes", frozen.Fired)
 			first := c.Leader()
 			voter, term := 1-first, c.Node(first).Stats().Term
-			c.Crash(voter)
 			crashAll(c)
 
 			c.SwapAddresses(first, absent)

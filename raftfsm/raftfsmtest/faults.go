@@ -51,6 +51,9 @@ func (c *Cluster) Disarm() { c.dialed.armed.Store(nil) }
 // anything, but its connections stay open. Its timers keep running. Thaw, Heal and a crash end the freeze.
 func (c *Cluster) Freeze(i int) { c.net.SetPaused(c.hosts[i].machine(), true) }
 
+// Frozen reports whether member i is frozen.
+func (c *Cluster) Frozen(i int) bool { return c.net.Paused(c.hosts[i].machine()) }
+
 // Thaw undoes Freeze.
 func (c *Cluster) Thaw(i int) { c.net.SetPaused(c.hosts[i].machine(), false) }
 

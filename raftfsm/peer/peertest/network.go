@@ -218,6 +218,13 @@ func (n *Network) SetPaused(name string, paused bool) {
 	}
 }
 
+// Paused reports whether a host is paused.
+func (n *Network) Paused(name string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.paused[name]
+}
+
 // updateConns applies the current cuts and pauses to open connections and
 // waiting dials. The caller holds mu.
 func (n *Network) updateConns() {
