@@ -28,8 +28,8 @@ info:
     are never treated as anonymous. Listings, trees and streams omit the znodes that the caller has no permission to
     read.
 
-    Web pages from other origins cannot write or read responses. The members' own web UIs are the exception, and
-    responses to them carry the corresponding CORS headers.
+    Web pages from other origins cannot write or read responses, unless `HOLT_CORS_ORIGINS` allows their origin. The
+    members' own web UIs are always allowed. Responses to allowed origins carry the corresponding CORS headers.
 
     Every route that supports GET also supports HEAD. An unknown or repeated query parameter is rejected, never ignored.
     Before any of these rules apply, a request that is not valid HTTP gets 400, and a request whose headers exceed the
@@ -916,7 +916,7 @@ paths:
       tags: [znodes]
       summary: Search the whole tree
       description: |
-        Finds znodes whose name or data contains the text, ignoring the case of ASCII letters. A text that contains a
+        Finds znodes whose name or data contains the text, ignoring case in all alphabets. A text that contains a
         slash is matched against whole paths. Znodes that the caller cannot read are not searched, and neither are their
         descendants.
 
@@ -961,7 +961,7 @@ paths:
       tags: [znodes]
       summary: Search a subtree
       description: |
-        Finds znodes whose name or data contains the text, ignoring the case of ASCII letters. A text that contains a
+        Finds znodes whose name or data contains the text, ignoring case in all alphabets. A text that contains a
         slash is matched against whole paths. Znodes that the caller cannot read are not searched, and neither are their
         descendants.
 
@@ -1548,7 +1548,7 @@ paths:
           in: query
           description: |
             Lists only sessions that have this text in their public name, display name or address, or in the path of one
-            of their ephemeral znodes. The case of ASCII letters is ignored.
+            of their ephemeral znodes. Case is ignored in all alphabets.
           schema: {type: string, minLength: 1, maxLength: 256}
         - name: sort
           in: query
@@ -3089,7 +3089,9 @@ components:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:auth_failed", title: The credentials are wrong, status: 401, detail: "that is not the password of \"super\"", code: auth_failed, path: "", zxid: 42, retryable: false}
     Forbidden:
-      description: The ACL does not give the caller permission, or the request came from a web page of another origin.
+      description: |
+        With `no_auth`, the ACL does not give the caller permission. With `cross_origin`, the request came from a web
+        page whose origin `HOLT_CORS_ORIGINS` does not allow to make it.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
