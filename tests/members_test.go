@@ -20,7 +20,7 @@ func TestAClusterOfOneGrowsToThree(t *testing.T) {
 	c := bin.NewGrowing(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144"})
 	first, joiners := c.Members[0], c.Members[1:]
 	early := joiners[0].Start() // all of it may be starting at once
-	harness.Eventually(t, endTime, "it waits for the cluster", func() bool { return early.Log.Has("the cluster to join does not answer yet") })
+	harness.Eventually(t, endTime, "it waits for the cluster", func() bool { return early.Log.Has("cannot reach the cluster to join") })
 	early.Signal(syscall.SIGTERM)
 	if code := early.Exit(endTime); code != 1 {
 		t.Errorf("one that was stopped while it waited ended with code %d", code)
@@ -168,7 +168,7 @@ func TestMembersOfTheFirstDayLoseTheirFolders(t *testing.T) {
 	lost.Start().Listening()
 	harness.Eventually(t, endTime, "it says why it is not ready", func() bool {
 		_, _, body := lost.Get("/readyz?verbose")
-		return strings.Contains(body, "so it has no vote until it has caught up") && lost.Log.Has("folder is new", "silent="+leader.Name)
+		return strings.Contains(body, "does not vote until it has caught up") && lost.Log.Has("folder is new", "silent="+leader.Name)
 	})
 	for _, m := range []*harness.Member{lags, lost} {
 		if m.Metric("holt_raft_has_leader") != 0 {

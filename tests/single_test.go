@@ -119,14 +119,14 @@ func TestALaterStartSaysWhatItLeavesAside(t *testing.T) {
 	m.Kill()
 	m.Env["HOLT_JOIN"] = "http://127.0.0.1:1"
 	m.Start().Ready()
-	if !m.Log.Has("HOLT_JOIN counts on the first start only") {
+	if !m.Log.Has("HOLT_JOIN applies only to the first start") {
 		t.Errorf("not a word of HOLT_JOIN:\n%s", m.Log)
 	}
 	m.Kill()
 	delete(m.Env, "HOLT_JOIN")
 	m.Env["HOLT_CLUSTER"] = "later=127.0.0.1:1=http://127.0.0.1:2"
 	m.Start().Ready()
-	if !m.Log.Has("HOLT_CLUSTER counts on the first start only") {
+	if !m.Log.Has("HOLT_CLUSTER applies only to the first start") {
 		t.Errorf("not a word of HOLT_CLUSTER:\n%s", m.Log)
 	}
 }

@@ -1,5 +1,5 @@
-# What a person should look at. The jobs are those of prometheus.yaml: "holt" for members that are always there, and names that begin with
-# "holt" for others. One job is one cluster. `page` wants somebody now, `ticket` somebody today.
+# Alert rules for holt. The job names follow prometheus.yaml: "holt" for permanent members, and other names that start
+# with "holt" for the rest. Each job is one cluster. Severity `page` needs attention immediately, and `ticket` within a day.
 groups:
   - name: holt
     rules:
@@ -8,32 +8,32 @@ groups:
         for: 10s
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.job }} has no leader: no write is taken, no session ends"
-          description: "A majority of the voters must reach one another. See which members are down, and what those that run log about their elections. Reads with consistency=local go on."
+          summary: "{{ $labels.job }} has no leader: writes fail and sessions do not expire"
+          description: "A quorum of voters must be able to reach each other. Check which members are down, and check the logs of the running members for election errors. Reads with consistency=local still work."
 
       - alert: HoltMemberDown
         expr: up{job="holt"} == 0
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
-          description: "Start it again. If its disk is lost, take it out with holt cluster remove and let a new one join."
+          summary: "{{ $labels.instance }} is not responding"
+          description: "Restart the member. If its disk is lost, remove it with holt cluster remove and let a new member join."
 
       - alert: HoltNoSpareMember
         expr: count by (job) (holt_raft_has_leader{job="holt"} == 1) <= floor(max by (job) (holt_voters) / 2) + 1 and max by (job) (holt_voters) >= 3
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.job }} takes no more writes if one more member fails"
-          description: "Bring back the members that are away, or replace them."
+          summary: "{{ $labels.job }} will lose quorum if one more member fails"
+          description: "Restart or replace the members that are down."
 
       - alert: HoltMemberWithoutLeader
         expr: holt_raft_has_leader == 0
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} knows of no leader"
-          description: "If the others have one, this member is cut off from them: see its raft port and the peer secret."
+          summary: "{{ $labels.instance }} has no known leader"
+          description: "If the other members have a leader, this member is disconnected from them. Check its Raft port and the peer secret."
 
       - alert: HoltMemberNotReady
         expr: holt_ready == 0
@@ -41,7 +41,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} has not caught up since it started"
-          description: "/readyz?verbose=true there says what is missing."
+          description: "Request /readyz?verbose=true from this member to see which check is failing."
 
       - alert: HoltMemberLags
         expr: max by (job) (holt_raft_commit_index) - on (job) group_right () holt_raft_applied_index > 1000
@@ -49,74 +49,74 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is {{ $value }} log entries behind"
-          description: "Its local reads are old. See its CPU, its disk and its network."
+          description: "Local reads on this member are stale. Check its CPU, disk and network."
 
       - alert: HoltLeaderSilent
         expr: holt_raft_last_contact_seconds > 10
         for: 30s
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has not heard of its leader for {{ $value | humanizeDuration }}"
-          description: "It is cut off, or no longer a member."
+          summary: "{{ $labels.instance }} has not heard from the leader for {{ $value | humanizeDuration }}"
+          description: "The member is disconnected from the leader or has been removed from the cluster."
 
       - alert: HoltPeersMissing
         expr: holt_peers_connected < holt_members - 1
         for: 2m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has no connection to some other member"
-          description: "One is down, or the network lets some members reach others and not all."
+          summary: "{{ $labels.instance }} is not connected to all other members"
+          description: "Another member is down, or the network is partially partitioned."
 
       - alert: HoltLeaderChanges
         expr: max by (job) (increase(holt_raft_leader_changes_total[10m])) > 4
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.job }} changes its leader again and again"
-          description: "Each change holds writes up for some hundred ms. Members that are short of CPU, slow disks and a network that drops are the usual causes; HOLT_HEARTBEAT can be raised."
+          summary: "{{ $labels.job }} is changing leaders frequently"
+          description: "Each leader change delays writes by a few hundred milliseconds. The usual causes are CPU starvation, slow disks and packet loss. Raising HOLT_HEARTBEAT makes the cluster more tolerant of them."
 
       - alert: HoltDiskFull
         expr: holt_disk_full == 1
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} takes only deletes: its disk is nearly full"
-          description: "Make room, or enlarge the disk: writes are taken again by themselves within a second."
+          summary: "{{ $labels.instance }} accepts only deletes because its disk is nearly full"
+          description: "Free up space or enlarge the disk. Writes then resume automatically within a second."
 
       - alert: HoltDiskFilling
         expr: predict_linear(holt_disk_free_bytes[1h], 6 * 3600) < 0 and holt_disk_free_bytes > 0
         for: 15m
         labels: {severity: ticket}
         annotations:
-          summary: "The disk of {{ $labels.instance }} is full within six hours at this rate"
-          description: "{{ $value | humanize1024 }}B is what would be left."
+          summary: "The disk of {{ $labels.instance }} will be full within six hours at the current rate"
+          description: "The predicted free space in six hours is {{ $value | humanize1024 }}B."
 
       - alert: HoltSlowDisk
         expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(holt_log_append_duration_seconds_bucket[5m]))) > 0.1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "Writing to the log of {{ $labels.instance }} takes {{ $value | humanizeDuration }} at the 99th percentile"
-          description: "Writes are as slow as the disks of the majority. Give the data folder a disk of its own."
+          summary: "Raft log appends on {{ $labels.instance }} take {{ $value | humanizeDuration }} at the 99th percentile"
+          description: "Every write waits for the disks of a quorum. Put the data directory on a dedicated disk."
 
       - alert: HoltSnapshotsFail
         expr: increase(holt_snapshot_failures_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} could not write a snapshot"
-          description: "Its log grows until it can. The log says why."
+          description: "The Raft log keeps growing until a snapshot succeeds. Check the member's log output for the cause."
 
       - alert: HoltStatesDiffer
         expr: holt_digest_disputed == 1
         labels: {severity: page}
         annotations:
-          summary: "Members of {{ $labels.job }} hold different states, and none is that of a majority"
-          description: "Stop changing things. Save a snapshot of every member, and compare them, before anything else."
+          summary: "The members of {{ $labels.job }} have different states, and no majority agrees"
+          description: "Stop all writes. Before you do anything else, save a snapshot from every member and compare the snapshots."
 
       - alert: HoltStatesNotCompared
         expr: changes(holt_digest_index[30m]) == 0 and changes(holt_zxid[30m]) > 0 and holt_digest_index > 0
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} has not been compared with the others for half an hour"
-          description: "A member of an older version holds the comparison up, or one does not answer."
+          summary: "The state of {{ $labels.instance }} has not been compared with the other members for 30 minutes"
+          description: "A member that runs an older version or does not respond is blocking the comparison."
 
       - alert: HoltSessionsExpire
         expr: |
@@ -125,43 +125,43 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $value | humanize }} sessions of {{ $labels.job }} expired within five minutes"
-          description: "With them their ephemerals went: locks and leaderships moved. Clients were cut off or stalled together."
+          description: "Their ephemeral znodes were deleted, so the locks and leader roles that they held have moved to other clients. Many clients were disconnected or stalled at the same time."
 
       - alert: HoltLeaderStalls
         expr: increase(holt_session_stalls_total[10m]) > 3
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} stalls while it leads"
-          description: "It lets no session expire after a stall, so that dead clients keep their ephemerals longer. It is short of CPU, or the quorum is slow."
+          summary: "{{ $labels.instance }} stalls repeatedly while it is the leader"
+          description: "The leader postpones session expiry after a stall, so dead clients keep their ephemeral znodes for longer. The leader is short of CPU, or the quorum is slow."
 
       - alert: HoltStreamsReset
         expr: sum by (job) (increase(holt_event_stream_resets_total{reason!="restored"}[10m])) > 10
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} streams of {{ $labels.job }} may have missed something, and were told"
-          description: "They fell behind the history, or came back too late. Slow clients, or more changes than they can take."
+          summary: "{{ $value | humanize }} event streams of {{ $labels.job }} were reset and may have missed events"
+          description: "The streams fell behind the retained history or reconnected too late. Their clients are slow, or changes arrive faster than the clients can process them."
 
       - alert: HoltStreamsCutOff
         expr: sum by (job, instance) (increase(holt_event_streams_ended_total{why="cut_off"}[10m])) > 10
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} cut off {{ $value | humanize }} clients that did not read their streams"
-          description: "They come back by themselves, if they can."
+          summary: "{{ $labels.instance }} disconnected {{ $value | humanize }} clients that did not read their event streams"
+          description: "Clients that are still running reconnect automatically. Check them for slow event processing."
 
       - alert: HoltWritesUnknown
         expr: sum by (job) (increase(holt_writes_total{outcome="unknown"}[5m])) > 10
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanize }} writes of {{ $labels.job }} ended without anybody knowing whether they were done"
-          description: "Leaders were lost, or HOLT_WRITE_WAIT is too short for the disks. Clients with idempotency keys only send again."
+          summary: "{{ $value | humanize }} writes to {{ $labels.job }} ended with an unknown outcome"
+          description: "A leader failed, or HOLT_WRITE_WAIT is too short for the disks. Clients that use idempotency keys can safely retry these writes."
 
       - alert: HoltThrottles
         expr: sum by (job, instance) (rate(holt_http_requests_total{status="429"}[5m])) > 1
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $labels.instance }} turns {{ $value | humanize }} requests a second away"
-          description: "More members share streams and reads; HOLT_MAX_REQUESTS and HOLT_MAX_STREAMS are the limits."
+          summary: "{{ $labels.instance }} rejects {{ $value | humanize }} requests per second with status 429"
+          description: "Add members to spread streams and reads, or raise the limits HOLT_MAX_REQUESTS and HOLT_MAX_STREAMS."
 
       - alert: HoltErrors
         expr: |
@@ -170,36 +170,36 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the answers of {{ $labels.instance }} are errors of the server"
-          description: "By status: 503 no leader or not caught up, 504 unknown, 507 the disk, 500 a mistake, which the log has."
+          summary: "{{ $value | humanizePercentage }} of the responses from {{ $labels.instance }} are server errors"
+          description: "Check the status codes. 503 means that there is no leader or the member has not caught up, 504 an unknown outcome, 507 a full disk, and 500 an internal error, which the member logs."
 
       - alert: HoltBackupOld
         expr: time() - holt_backup_last_success_timestamp_seconds > 129600 and holt_backup_last_success_timestamp_seconds > 0
         labels: {severity: ticket}
         annotations:
           summary: "The newest backup of {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
-          description: "Its log says what kept it from writing one."
+          description: "Check the member's log output for the reason that backups are not being written."
 
       - alert: HoltBackupsFail
         expr: increase(holt_backup_failures_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} could not write a backup"
-          description: "See the room in HOLT_BACKUP_DIR, and the log."
+          description: "Check the free space in HOLT_BACKUP_DIR and the member's log output."
 
       - alert: HoltCertificateExpiresSoon
         expr: holt_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: ticket}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires in {{ $value | humanizeDuration }}"
-          description: "Replace its files. The member reads them again by itself."
+          description: "Replace the certificate files. The member reloads them automatically."
 
       - alert: HoltCertificateExpires
         expr: holt_certificate_expiry_timestamp_seconds - time() < 86400
         labels: {severity: page}
         annotations:
           summary: "The {{ $labels.of }} of {{ $labels.instance }} for {{ $labels.use }} expires within a day, or has expired"
-          description: "From then on no new connection is made: clients, or the other members, lose this one when theirs end. Replace its files."
+          description: "After it expires, new connections fail, so clients or other members lose access to this member when their current connections close. Replace the certificate files."
 
       - alert: HoltFewFileDescriptors
         expr: process_open_fds{job=~"holt.*"} / process_max_fds{job=~"holt.*"} > 0.8
@@ -207,7 +207,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
-          description: "Each connection takes one. Raise the limit of the process (LimitNOFILE), or add members."
+          description: "Each connection uses one file descriptor. Raise the limit of the process (LimitNOFILE) or add members."
 
       - alert: HoltVersionsDiffer
         expr: count by (job) (count by (job, version) (holt_build_info)) > 1
@@ -215,4 +215,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Members of {{ $labels.job }} run different versions"
-          description: "An upgrade was not finished. Until it is, nothing new is written to the log."
+          description: "Finish the rolling upgrade. Until then, the cluster does not write new kinds of entries to the Raft log."

@@ -1,4 +1,4 @@
-# An alert about days, at a coarser evaluation than those of alerts_test.yaml. Run by promtool test rules.
+# Tests the alert that spans days, with a longer evaluation interval than alerts_test.yaml. Run with promtool test rules.
 rule_files: [alerts.yaml]
 evaluation_interval: 30m
 

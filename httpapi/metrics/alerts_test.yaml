@@ -1,9 +1,9 @@
-# What alerts.yaml says of a cluster that is well, and of one fault after another. Run by promtool test rules.
+# Tests alerts.yaml against a healthy cluster and then against one fault at a time. Run with promtool test rules.
 rule_files: [alerts.yaml]
 evaluation_interval: 15s
 
 tests:
-  - name: three members that are well, and an observer that leaves
+  - name: three healthy members, and an observer that leaves
     interval: 15s
     input_series:
       - {series: 'up{job="holt",instance="holt-1:7070"}', values: '1x200'}

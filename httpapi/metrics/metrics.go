@@ -1,6 +1,8 @@
-// Package metrics counts HTTP requests and streams of events for Prometheus, and has what Prometheus and Grafana are to know of all
-// that a member counts: rules for alarms (alerts.yaml) and a dashboard (dashboard.json). No label ever holds a path of a znode: routes are those of
-// the table of contents, and what belongs to none is counted under "".
+// Package metrics exports Prometheus metrics for HTTP requests and event streams. Its directory also contains the alert
+// rules (alerts.yaml) and the Grafana dashboard (dashboard.json) for all of a member's metrics.
+//
+// No label contains a znode path. The route label is a pattern from the API's route table, or "" for a request that
+// matches no route.
 package metrics
 
 import (
@@ -14,35 +16,36 @@ import (
 	"holt/httpapi"
 )
 
-// statuses is one more than the greatest status that is counted by itself.
+// statuses is the exclusive upper bound of the HTTP status codes that are counted separately.
 const statuses = 600
 
-// buckets of the durations, in seconds: local reads take microseconds, writes milliseconds, elections seconds.
+// buckets are the duration buckets in seconds. Local reads take microseconds, writes take milliseconds, and elections
+// take seconds.
 var buckets = []float64{.00005, .0001, .00025, .0005, .001, .0025, .005, .01, .025, .05, .1, .25, .5, 1, 2.5, 5, 10}
 
-// Metrics is an httpapi.Metrics.
+// Metrics implements httpapi.Metrics.
 type Metrics struct {
 	requests *prometheus.CounterVec
 	duration *prometheus.HistogramVec
 	inFlight prometheus.Gauge
 	streams  *streamMetrics
-	logins   [2]prometheus.Counter // that were wrong, that were put off
+	logins   [2]prometheus.Counter // wrong credentials, rate-limited
 }
 
 var _ httpapi.Metrics = (*Metrics)(nil)
 
-// New registers the metrics with reg; the error is the Registerer's.
+// New creates the metrics and registers them with reg. It returns any registration error.
 func New(reg prometheus.Registerer) (*Metrics, error) {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "holt_http_requests_total", Help: "HTTP requests answered.",
+			Name: "holt_http_requests_total", Help: "Number of completed HTTP requests.",
 		}, []string{"route", "method", "status"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name: "holt_http_request_duration_seconds", Help: "Time from the arrival of an HTTP request to the end of its response, excluding the wait of a long poll or for a lock.",
 			Buckets: buckets,
 		}, []string{"route", "method"}),
 		inFlight: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "holt_http_requests_in_flight", Help: "HTTP requests being answered.",
+			Name: "holt_http_requests_in_flight", Help: "Number of HTTP requests in flight.",
 		}),
 	}
 	for _, c := range []prometheus.Collector{m.requests, m.duration, m.inFlight} {
@@ -51,7 +54,7 @@ func New(reg prometheus.Registerer) (*Metrics, error) {
 		}
 	}
 	failed := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "holt_http_logins_failed_total", Help: "Logins that failed: wrong, or put_off since too many of that address or user were wrong.",
+		Name: "holt_http_logins_failed_total", Help: "Number of failed logins, by reason: wrong (invalid credentials) or put_off (rate-limited after too many failures for the address or user).",
 	}, []string{"why"})
 	m.logins = [2]prometheus.Counter{failed.WithLabelValues("wrong"), failed.WithLabelValues("put_off")}
 	if err := reg.Register(failed); err != nil {
@@ -62,42 +65,42 @@ func New(reg prometheus.Registerer) (*Metrics, error) {
 	return m, err
 }
 
-// Streams is an httpapi.Metrics'.
+// Streams implements httpapi.Metrics.
 func (m *Metrics) Streams() httpapi.StreamMetrics { return m.streams }
 
 // LoginFailed counts a failed login. It is meant for login.Config.OnFailure.
-func (m *Metrics) LoginFailed(putOff bool) {
-	if putOff {
+func (m *Metrics) LoginFailed(rateLimited bool) {
+	if rateLimited {
 		m.logins[1].Inc()
 	} else {
 		m.logins[0].Inc()
 	}
 }
 
-// Route is an httpapi.Metrics'.
+// Route implements httpapi.Metrics.
 func (m *Metrics) Route(route, method string) httpapi.RouteMetrics {
-	return &routeMetrics{of: m, route: route, method: method, duration: m.duration.WithLabelValues(route, method)}
+	return &routeMetrics{parent: m, route: route, method: method, duration: m.duration.WithLabelValues(route, method)}
 }
 
-// routeMetrics has the children of the vectors at hand: looking them up by their labels would cost more than counting.
+// routeMetrics caches the series of one route, because looking them up by label costs more than updating them.
 type routeMetrics struct {
-	of            *Metrics
+	parent        *Metrics
 	route, method string
 	duration      prometheus.Observer
 	byStatus      [statuses]atomic.Pointer[prometheus.Counter]
 }
 
-func (r *routeMetrics) Begin() { r.of.inFlight.Inc() }
+func (r *routeMetrics) Begin() { r.parent.inFlight.Inc() }
 
-// End counts a request. One that was cut off before its status was known counts as 500.
+// End counts a finished request. A request that was aborted before it had a status counts as 500.
 func (r *routeMetrics) End(status int, took time.Duration) {
-	r.of.inFlight.Dec()
+	r.parent.inFlight.Dec()
 	if status <= 0 || status >= statuses {
 		status = http.StatusInternalServerError
 	}
 	c := r.byStatus[status].Load()
 	if c == nil {
-		found := r.of.requests.WithLabelValues(r.route, r.method, strconv.Itoa(status))
+		found := r.parent.requests.WithLabelValues(r.route, r.method, strconv.Itoa(status))
 		c = &found
 		r.byStatus[status].Store(c)
 	}

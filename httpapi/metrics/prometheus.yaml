@@ -1,4 +1,4 @@
-# What Prometheus asks for in the cluster of docker-compose.yml. For another one, put its members' addresses below.
+# Prometheus configuration for the cluster in docker-compose.yml. For another cluster, replace the targets below.
 global:
   scrape_interval: 5s
   evaluation_interval: 5s
@@ -10,7 +10,7 @@ scrape_configs:
     metrics_path: /metrics
     static_configs:
       - targets: ["holt-1:7070", "holt-2:7070", "holt-3:7070"]
-  # Members that are not always there. One that is gone is no alert.
+  # Optional members. No alert fires when one of them is gone.
   - job_name: holt-observers
     metrics_path: /metrics
     dns_sd_configs:

@@ -6,13 +6,13 @@ import (
 	"holt/httpapi"
 )
 
-// streamMetrics counts streams and long polls. It has all children of its vectors at hand, as routeMetrics has.
+// streamMetrics counts event streams and long polls. Like routeMetrics, it caches its series.
 type streamMetrics struct {
-	open   [2]prometheus.Gauge // of paths, of sessions
+	open   [2]prometheus.Gauge // indexed by streamIndex
 	opened [2]prometheus.Counter
 	ended  [httpapi.StreamEnds]prometheus.Counter
 	sent   prometheus.Counter
-	resets map[string]prometheus.Counter // by reason; not written to once it is made
+	resets map[string]prometheus.Counter // by reason; read-only after construction
 	polls  prometheus.Gauge
 	polled prometheus.Counter
 	woken  prometheus.Counter
@@ -20,34 +20,35 @@ type streamMetrics struct {
 
 var _ httpapi.StreamMetrics = (*streamMetrics)(nil)
 
-// newStreamMetrics registers them.
+// newStreamMetrics creates the stream metrics and registers them with reg.
 func newStreamMetrics(reg prometheus.Registerer) (*streamMetrics, error) {
 	open := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "holt_event_streams", Help: "Streams of events that are open: of paths, or of what a session is told.",
+		Name: "holt_event_streams", Help: "Number of open event streams, by kind: paths or session.",
 	}, []string{"of"})
 	opened := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "holt_event_streams_opened_total", Help: "Streams of events that were opened.",
+		Name: "holt_event_streams_opened_total", Help: "Number of event streams opened, by kind: paths or session.",
 	}, []string{"of"})
 	ended := prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "holt_event_streams_ended_total",
-		Help: "Streams of events that ended: done, left by the client, moved (ended by this member, to be taken up again), cut_off (the client was too slow), refused.",
+		Help: "Number of event streams that ended, by reason: done, left (the client disconnected), " +
+			"moved (this member closed the stream for the client to resume), cut_off (the client was too slow) or refused.",
 	}, []string{"why"})
 	resets := prometheus.NewCounterVec(prometheus.CounterOpts{
-		Name: "holt_event_stream_resets_total", Help: "Times a stream told its client that something may be missing.",
+		Name: "holt_event_stream_resets_total", Help: "Number of resets, which tell a stream's client that it may have missed events.",
 	}, []string{"reason"})
 	s := &streamMetrics{
 		resets: make(map[string]prometheus.Counter),
 		sent: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "holt_event_stream_messages_total", Help: "Messages that streams sent, each of one transaction.",
+			Name: "holt_event_stream_messages_total", Help: "Number of messages sent on event streams. Each message covers one transaction.",
 		}),
 		polls: prometheus.NewGauge(prometheus.GaugeOpts{
-			Name: "holt_long_polls", Help: "Requests whose answers are held back until there is something new.",
+			Name: "holt_long_polls", Help: "Number of long polls that are waiting for a change.",
 		}),
 		polled: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "holt_long_polls_begun_total", Help: "Requests whose answers were held back.",
+			Name: "holt_long_polls_begun_total", Help: "Number of long polls that had to wait for a change.",
 		}),
 		woken: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "holt_lock_wakeups_total", Help: "Requests that waited for a lock and were told that their turn had come, or that their place was gone.",
+			Name: "holt_lock_wakeups_total", Help: "Number of waiting lock requests that were woken because the lock was granted or their queue entry was deleted.",
 		}),
 	}
 	for i, of := range []string{"paths", "session"} {
@@ -67,44 +68,44 @@ func newStreamMetrics(reg prometheus.Registerer) (*streamMetrics, error) {
 	return s, nil
 }
 
-// slot is where what belongs to streams of sessions, or of paths, is.
-func slot(ofSession bool) int {
+// streamIndex returns 0 for path streams and 1 for session streams.
+func streamIndex(ofSession bool) int {
 	if ofSession {
 		return 1
 	}
 	return 0
 }
 
-// Begin is an httpapi.StreamMetrics'.
+// Begin implements httpapi.StreamMetrics.
 func (s *streamMetrics) Begin(ofSession bool) {
-	s.open[slot(ofSession)].Inc()
-	s.opened[slot(ofSession)].Inc()
+	s.open[streamIndex(ofSession)].Inc()
+	s.opened[streamIndex(ofSession)].Inc()
 }
 
-// End is an httpapi.StreamMetrics'.
+// End implements httpapi.StreamMetrics.
 func (s *streamMetrics) End(ofSession bool, why httpapi.StreamEnd) {
-	s.open[slot(ofSession)].Dec()
+	s.open[streamIndex(ofSession)].Dec()
 	s.ended[why].Inc()
 }
 
-// Sent is an httpapi.StreamMetrics'.
+// Sent implements httpapi.StreamMetrics.
 func (s *streamMetrics) Sent(messages int) { s.sent.Add(float64(messages)) }
 
-// Reset is an httpapi.StreamMetrics'. A reason that nobody knows of is not counted.
+// Reset implements httpapi.StreamMetrics. Unknown reasons are not counted.
 func (s *streamMetrics) Reset(reason string) {
 	if c := s.resets[reason]; c != nil {
 		c.Inc()
 	}
 }
 
-// PollBegin is an httpapi.StreamMetrics'.
+// PollBegin implements httpapi.StreamMetrics.
 func (s *streamMetrics) PollBegin() {
 	s.polls.Inc()
 	s.polled.Inc()
 }
 
-// PollEnd is an httpapi.StreamMetrics'.
+// PollEnd implements httpapi.StreamMetrics.
 func (s *streamMetrics) PollEnd() { s.polls.Dec() }
 
-// Woken is an httpapi.StreamMetrics'.
+// Woken implements httpapi.StreamMetrics.
 func (s *streamMetrics) Woken() { s.woken.Inc() }

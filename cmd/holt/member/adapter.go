@@ -5,13 +5,14 @@ import (
 	"holt/raftfsm"
 )
 
-// clusterAdapter shows a Node as an httpapi.Cluster. All but Status are the Node's own methods.
+// clusterAdapter adapts a Node to httpapi.Cluster. It implements Status and Checks, and the Node provides the other
+// methods.
 type clusterAdapter struct {
 	*raftfsm.Node
 	registration *registration
 }
 
-// Status is the cluster as the node knows it.
+// Status returns the node's current view of the cluster.
 func (a clusterAdapter) Status() httpapi.Status {
 	s := a.Node.Status()
 	out := httpapi.Status{Name: s.Name, Cluster: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: s.Zxid}

@@ -22,25 +22,26 @@ import (
 )
 
 const (
-	// defaultBackupKeep is how many backups of its own a member keeps.
+	// defaultBackupKeep is the default number of scheduled backups that a member keeps.
 	defaultBackupKeep = 24
-	// maxBackupKeep bounds that.
+	// maxBackupKeep is the largest valid value of HOLT_BACKUP_KEEP.
 	maxBackupKeep = 100_000
-	// minBackupEvery is the shortest time between two backups: each writes the whole tree.
+	// minBackupEvery is the shortest backup interval. Each backup writes the whole tree.
 	minBackupEvery = time.Second
-	// backupLookEvery is how often it is looked at the clock.
-	backupLookEvery = time.Second
+	// backupPollInterval is how often the scheduler checks whether a backup is due.
+	backupPollInterval = time.Second
 )
 
-// backupName is what a backup made here is called: its zxid, so that names sort as states do, and when it was written.
+// backupName matches the file name of a scheduled backup. The zxid comes before the timestamp, so that names sort from
+// the oldest state to the newest.
 var backupName = regexp.MustCompile(`^holt-([0-9]{20})-[0-9]{8}T[0-9]{6}Z\.snapshot$`)
 
-// backups writes this member's own state to a folder every so often.
+// backups periodically writes this member's state to a directory.
 type backups struct {
 	dir     string
 	every   time.Duration
 	keep    int
-	reserve uint64 // room that must be left on the folder's disk, in bytes
+	reserve uint64 // bytes that must remain free on the backup disk
 	log     *slog.Logger
 	state   func() (*znode.State, error)
 	now     func() time.Time
@@ -49,7 +50,7 @@ type backups struct {
 	last   prometheus.Gauge
 }
 
-// newBackups is what the configuration asks for. Its numbers are there even if it asks for none.
+// newBackups creates the backup scheduler. Its metrics are registered even if backups are disabled.
 func newBackups(cfg Config, log *slog.Logger, state func() (*znode.State, error), metrics prometheus.Registerer) (*backups, error) {
 	if cfg.BackupEvery > 0 {
 		if err := os.MkdirAll(cfg.BackupDir, 0o700); err != nil {
@@ -58,45 +59,46 @@ func newBackups(cfg Config, log *slog.Logger, state func() (*znode.State, error)
 	}
 	b := &backups{
 		dir: cfg.BackupDir, every: cfg.BackupEvery, keep: cfg.BackupKeep, reserve: cfg.DiskReserve, log: log, state: state, now: time.Now,
-		failed: prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_backup_failures_total", Help: "Scheduled backups that could not be written."}),
+		failed: prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_backup_failures_total", Help: "Number of scheduled backups that failed."}),
 		last: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "holt_backup_last_success_timestamp_seconds",
-			Help: "When the newest scheduled backup was last up to date; 0 if there is none, or none are asked for.",
+			Help: "Unix time at which the newest scheduled backup was last up to date, or 0 if there is none or backups are disabled.",
 		}),
 	}
 	metrics.MustRegister(b.failed, b.last)
 	return b, nil
 }
 
-// openBackups comes first, so that a first start that cannot write backups leaves no data folder.
+// openBackups runs before the data directory is opened, so that a first start with an unusable backup directory does
+// not leave a data directory behind.
 func (m *member) openBackups() (err error) {
 	m.backups, err = newBackups(m.cfg, m.log, func() (*znode.State, error) { return m.node.State() }, m.metrics.registry)
 	return err
 }
 
-// checkBackups says what is wrong with what is said about backups.
+// checkBackups validates the backup settings.
 func (c Config) checkBackups() error {
 	switch {
 	case c.BackupEvery != 0 && c.BackupEvery < minBackupEvery:
 		return fmt.Errorf("HOLT_BACKUP_EVERY must be 0 or at least %v", minBackupEvery)
 	case c.BackupEvery != 0 && c.BackupDir == "":
-		return errors.New("HOLT_BACKUP_EVERY needs a folder to write to: HOLT_BACKUP_DIR")
+		return errors.New("HOLT_BACKUP_EVERY requires HOLT_BACKUP_DIR, the directory to write backups to")
 	case c.BackupEvery == 0 && c.BackupDir != "":
-		return errors.New("HOLT_BACKUP_DIR is used only with HOLT_BACKUP_EVERY")
+		return errors.New("HOLT_BACKUP_DIR requires HOLT_BACKUP_EVERY, the interval between backups")
 	case c.BackupKeep < 1 || c.BackupKeep > maxBackupKeep:
 		return fmt.Errorf("HOLT_BACKUP_KEEP must be between 1 and %d", maxBackupKeep)
 	}
 	return nil
 }
 
-// run writes backups until ctx ends. The first is due one period after the newest that is there, by the clock: a member that is
-// restarted often is backed up all the same.
+// run writes backups until ctx is done. The first backup is due one interval after the newest existing one, so a member
+// that restarts often is still backed up.
 func (b *backups) run(ctx context.Context) {
 	if b.every == 0 {
 		return
 	}
-	b.reap()
-	tick := time.NewTicker(min(b.every, backupLookEvery))
+	b.removeIncomplete()
+	tick := time.NewTicker(min(b.every, backupPollInterval))
 	defer tick.Stop()
 	due := b.firstDue()
 	for {
@@ -107,12 +109,12 @@ func (b *backups) run(ctx context.Context) {
 		}
 		if now := b.now(); !now.Before(due) {
 			due = now.Add(b.every)
-			b.once(ctx)
+			b.runOnce(ctx)
 		}
 	}
 }
 
-// firstDue is when the next is due after what lies in the folder.
+// firstDue returns the time at which the first backup is due, based on the newest backup in the directory.
 func (b *backups) firstDue() time.Time {
 	now := b.now()
 	names, err := b.names()
@@ -127,32 +129,32 @@ func (b *backups) firstDue() time.Time {
 	return info.ModTime().Add(b.every)
 }
 
-// once writes one backup, unless the newest is of this very state, and removes those that are too many.
-func (b *backups) once(ctx context.Context) {
+// runOnce writes a backup, unless the newest one already contains the current state, and then prunes old backups.
+func (b *backups) runOnce(ctx context.Context) {
 	s, err := b.state()
 	if err != nil {
-		b.log.Debug("no backup: this member has not caught up yet", "error", err)
+		b.log.Debug("skipped a scheduled backup because this member has not caught up yet", "error", err)
 		return
 	}
 	name, err := b.write(ctx, s)
 	if ctx.Err() != nil {
-		return // the member stops
+		return // the member is shutting down
 	}
 	if err != nil {
 		b.failed.Inc()
-		b.log.Error("a scheduled backup could not be written", "dir", b.dir, "zxid", uint64(s.Zxid), "error", err)
+		b.log.Error("failed to write a scheduled backup", "dir", b.dir, "zxid", uint64(s.Zxid), "error", err)
 		return
 	}
 	b.last.Set(float64(b.now().Unix()))
 	if name != "" {
 		b.log.Info("wrote a backup", "file", name, "zxid", uint64(s.Zxid), "znodes", s.Tree.Len())
 	}
-	if err := b.retain(); err != nil {
-		b.log.Warn("old backups could not be removed", "dir", b.dir, "error", err)
+	if err := b.prune(); err != nil {
+		b.log.Warn("failed to remove old backups", "dir", b.dir, "error", err)
 	}
 }
 
-// write gives the name of the file, "" if there is one of this state already.
+// write writes a backup of s and returns its path. It returns "" if the newest backup already contains s.
 func (b *backups) write(ctx context.Context, s *znode.State) (string, error) {
 	names, err := b.names()
 	if err != nil {
@@ -161,44 +163,44 @@ func (b *backups) write(ctx context.Context, s *znode.State) (string, error) {
 	if len(names) > 0 && zxidOf(names[len(names)-1]) == s.Zxid {
 		return "", nil
 	}
-	if err := b.room(s); err != nil {
+	if err := b.checkFreeSpace(s); err != nil {
 		return "", err
 	}
 	name := fmt.Sprintf("holt-%020d-%s.snapshot", uint64(s.Zxid), b.now().UTC().Format("20060102T150405Z"))
 	path := filepath.Join(b.dir, name)
-	err = atomicfile.Write(path, func(w io.Writer) error { return s.Encode(while{ctx, w}) })
+	err = atomicfile.Write(path, func(w io.Writer) error { return s.Encode(contextWriter{ctx, w}) })
 	if err == nil {
-		err = syncFolder(b.dir)
+		err = syncDir(b.dir)
 	}
 	return path, err
 }
 
-// room says whether the disk has room for s and the reserve.
-func (b *backups) room(s *znode.State) error {
+// checkFreeSpace returns an error if the disk cannot hold a backup of s in addition to the reserve.
+func (b *backups) checkFreeSpace(s *znode.State) error {
 	free, err := guard.FreeBytes(b.dir)
 	if err != nil {
 		return err
 	}
 	if needed := uint64(s.Tree.Bytes()) + b.reserve; free < needed {
-		return fmt.Errorf("%d bytes are free, and the backup and HOLT_DISK_RESERVE need about %d", free, needed)
+		return fmt.Errorf("not enough disk space: %d bytes are free, but the backup and HOLT_DISK_RESERVE need about %d", free, needed)
 	}
 	return nil
 }
 
-// while writes as long as ctx lasts.
-type while struct {
+// contextWriter is a writer that fails once ctx is done.
+type contextWriter struct {
 	ctx context.Context
 	w   io.Writer
 }
 
-func (w while) Write(p []byte) (int, error) {
+func (w contextWriter) Write(p []byte) (int, error) {
 	if err := w.ctx.Err(); err != nil {
 		return 0, err
 	}
 	return w.w.Write(p)
 }
 
-// names are the backups in the folder, oldest state first; whatever else lies there is nobody's business here.
+// names returns the file names of the backups in the directory, oldest state first. Other files are ignored.
 func (b *backups) names() ([]string, error) {
 	entries, err := os.ReadDir(b.dir)
 	if err != nil {
@@ -214,17 +216,17 @@ func (b *backups) names() ([]string, error) {
 	return names, nil
 }
 
-// zxidOf is the zxid in the name of a backup.
+// zxidOf returns the zxid in the file name of a backup.
 func zxidOf(name string) znode.Zxid {
 	z, err := strconv.ParseUint(backupName.FindStringSubmatch(name)[1], 10, 64)
 	if err != nil {
-		return 0 // of nobody's state
+		return 0 // the number overflows a zxid
 	}
 	return znode.Zxid(z)
 }
 
-// retain removes the oldest of too many. The newest always stays.
-func (b *backups) retain() error {
+// prune removes the oldest backups beyond the retention count. It never removes the newest one.
+func (b *backups) prune() error {
 	names, err := b.names()
 	if err != nil {
 		return err
@@ -238,24 +240,24 @@ func (b *backups) retain() error {
 	return nil
 }
 
-// reap removes what a crash left of a backup that was being written.
-func (b *backups) reap() {
+// removeIncomplete removes the temporary files of backups that a crash interrupted.
+func (b *backups) removeIncomplete() {
 	entries, err := os.ReadDir(b.dir)
 	if err != nil {
-		return // the first backup says so
+		return // the first backup will report the error
 	}
 	for _, e := range entries {
 		name, _, ok := strings.Cut(strings.TrimPrefix(e.Name(), "."), ".snapshot.")
 		if ok && strings.HasPrefix(e.Name(), ".") && backupName.MatchString(name+".snapshot") {
 			if err := os.Remove(filepath.Join(b.dir, e.Name())); err == nil {
-				b.log.Info("removed a backup that a crash left unfinished", "file", e.Name())
+				b.log.Info("removed an incomplete backup left by a crash", "file", e.Name())
 			}
 		}
 	}
 }
 
-// syncFolder makes what was renamed in a folder last.
-func syncFolder(dir string) error {
+// syncDir syncs a directory, which makes renames in it durable.
+func syncDir(dir string) error {
 	d, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -158,16 +158,16 @@ func TestBackupsAreWrittenWhileSomethingChanges(t *testing.T) {
 func TestABackupForWhichThereIsNoRoom(t *testing.T) {
 	b := newBackedUp(t, time.Hour, 3)
 	b.write("/a")
-	b.once(t.Context())
+	b.runOnce(t.Context())
 	b.write("/b")
 	b.reserve = math.MaxUint64 / 2
-	b.once(t.Context())
+	b.runOnce(t.Context())
 	b.holds(1)
 	if got := b.number("holt_backup_failures_total"); got != 1 {
 		t.Errorf("%v failures", got)
 	}
 	b.reserve = 0
-	b.once(t.Context())
+	b.runOnce(t.Context())
 	b.holds(1, 2)
 }
 
@@ -175,7 +175,7 @@ func TestABackupForWhichThereIsNoRoom(t *testing.T) {
 func TestBackupsGoOnWhereTheyWere(t *testing.T) {
 	b := newBackedUp(t, time.Hour, 3)
 	b.write("/a")
-	b.once(t.Context())
+	b.runOnce(t.Context())
 	b.holds(1)
 	left := filepath.Join(b.dir, ".holt-00000000000000000002-20000101T000000Z.snapshot.123")
 	if err := os.WriteFile(left, []byte("half"), 0o600); err != nil {
@@ -195,7 +195,7 @@ func TestBackupsGoOnWhereTheyWere(t *testing.T) {
 	if due := b.firstDue(); due.After(b.now()) {
 		t.Errorf("due at %v, it is %v", due, b.now())
 	}
-	b.reap()
+	b.removeIncomplete()
 	if _, err := os.Stat(left); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the half backup is there: %v", err)
 	}
@@ -207,7 +207,7 @@ func TestABackupThatIsCutOffByTheEndIsNone(t *testing.T) {
 	b.write("/a")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	b.once(ctx)
+	b.runOnce(ctx)
 	b.holds()
 	if entries, err := os.ReadDir(b.dir); err != nil || len(entries) > 0 || b.number("holt_backup_failures_total") > 0 {
 		t.Errorf("%v, %v", entries, err)
@@ -220,7 +220,7 @@ func TestAFolderThatCannotBeWrittenTo(t *testing.T) {
 	if err := os.Remove(b.dir); err != nil {
 		t.Fatal(err)
 	}
-	b.once(t.Context())
+	b.runOnce(t.Context())
 	if got := b.number("holt_backup_failures_total"); got != 1 {
 		t.Errorf("%v failures", got)
 	}

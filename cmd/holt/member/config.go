@@ -15,11 +15,11 @@ import (
 	"holt/sessions/service"
 )
 
-// DefaultDataDir is where a member keeps what it holds unless it is told otherwise.
+// DefaultDataDir is the default data directory of a member.
 const DefaultDataDir = "./holt-data"
 
-// Config is what holt serve can be told, by variable or flag of the same name. The defaults are no zero values and come with Load, so that an
-// empty variable counts as unset, as an unset flag does.
+// Config holds the settings of holt serve. Each has a flag and an environment variable of the same name. Load applies
+// the defaults, so that an empty variable counts as unset, like an absent flag.
 type Config struct {
 	Name          string `reads:"name" help:"Name of this member. It is stored in the data directory and cannot be changed. [host name]" placeholder:"NAME"`
 	HTTPAddr      string `name:"http-addr" help:"Address to listen on for clients. :PORT listens on all interfaces. [127.0.0.1:7070]" placeholder:"HOST:PORT"`
@@ -93,7 +93,7 @@ func defaults() Config {
 	}
 }
 
-// Load joins the flags that were given, the environment and the defaults, in this order, and checks the whole.
+// Load merges the given flags, the environment and the defaults, in that order of precedence, and validates the result.
 func Load(flags Config, given func(flag string) bool) (Config, error) {
 	cfg := defaults()
 	texts, err := settingTexts()
@@ -104,9 +104,9 @@ func Load(flags Config, given func(flag string) bool) (Config, error) {
 	for i, text := range texts {
 		f := into.Type().Field(i)
 		switch {
-		case given(setting.Flag(f)): // it may be a zero or a false
+		case given(setting.Flag(f)): // an explicit zero or false also overrides the environment
 			into.Field(i).Set(from.Field(i))
-		case strings.TrimSpace(text) != "": // an empty variable is an unset one: compose files set what they pass on to ""
+		case strings.TrimSpace(text) != "": // empty means unset, because Compose passes unset variables as ""
 			value := reflect.New(f.Type).Elem()
 			if err := setting.Read(text, f.Tag.Get("reads"), value); err != nil {
 				return Config{}, configError{fmt.Errorf("%s %w", setting.Variable(f), err)}
@@ -123,16 +123,16 @@ func Load(flags Config, given func(flag string) bool) (Config, error) {
 	return cfg, nil
 }
 
-// settingText is a variable as envconfig finds it; setting.Read makes a value of it.
+// settingText is the raw text of an environment variable. setting.Read parses it.
 type settingText string
 
-// Decode is envconfig.Decoder's.
+// Decode implements envconfig.Decoder.
 func (t *settingText) Decode(text string) error {
 	*t = settingText(text)
 	return nil
 }
 
-// settingTexts are the variables of all fields of Config, in their order, "" where there is none.
+// settingTexts returns the environment variable of each Config field, in field order, or "" if it is unset.
 func settingTexts() ([]string, error) {
 	config := reflect.TypeFor[Config]()
 	fields := make([]reflect.StructField, config.NumField())

@@ -16,16 +16,17 @@ import (
 	"holt/web"
 )
 
-// minHeartbeat is the shortest time to wait for a leader: what a busy machine or disk takes now and then is longer already.
+// minHeartbeat is the shortest time to wait for a leader. Ordinary pauses of a busy machine or disk are already longer.
 const minHeartbeat = 20 * time.Millisecond
 
-// minDigestEvery is the shortest time between comparisons of the members' states: one may wait a second for members twice.
+// minDigestEvery is the shortest interval between state comparisons. A comparison may wait twice for other members, for
+// a second each time.
 const minDigestEvery = time.Second
 
-// check says what is wrong with the configuration, the first thing only.
+// check validates the configuration and returns the first error.
 func (c Config) check() error {
 	for _, check := range []func() error{
-		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkTimes, c.checkMembers, c.checkTLS, c.checkSecret, c.checkJoin, c.checkTexts,
+		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkTimes, c.checkMembers, c.checkTLS, c.checkSecret, c.checkJoin, c.checkLogAndUI,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -39,14 +40,14 @@ func (c Config) checkAddrs() error {
 		{"HOLT_HTTP_ADDR", c.HTTPAddr}, {"HOLT_RAFT_ADDR", c.RaftAddr}, {"HOLT_RAFT_ADVERTISE", c.RaftAdvertise},
 	} {
 		if a.addr == "" {
-			continue // HOLT_RAFT_ADVERTISE
+			continue // HOLT_RAFT_ADVERTISE is optional
 		}
 		if err := setting.CheckAddr(a.addr); err != nil {
 			return fmt.Errorf("%s: %w", a.name, err)
 		}
 	}
 	if c.HTTPAddr == c.RaftAddr && !strings.HasSuffix(c.RaftAddr, ":0") {
-		return fmt.Errorf("HOLT_HTTP_ADDR and HOLT_RAFT_ADDR are both %s: clients and members need a port each", c.RaftAddr)
+		return fmt.Errorf("HOLT_HTTP_ADDR and HOLT_RAFT_ADDR are both %s: client traffic and Raft traffic need separate ports", c.RaftAddr)
 	}
 	if _, err := c.trustedProxies(); err != nil {
 		return err
@@ -96,11 +97,11 @@ func (c Config) checkTimes() error {
 	case c.SessionTimeoutMin < shortest || c.SessionTimeoutMax > longest:
 		return fmt.Errorf("HOLT_SESSION_TIMEOUT_MIN must be at least %v and HOLT_SESSION_TIMEOUT_MAX at most %v", shortest, longest)
 	case c.SessionTimeoutMin > c.SessionTimeoutMax:
-		return errors.New("HOLT_SESSION_TIMEOUT_MIN must not be more than HOLT_SESSION_TIMEOUT_MAX")
+		return errors.New("HOLT_SESSION_TIMEOUT_MIN must not exceed HOLT_SESSION_TIMEOUT_MAX")
 	case c.DigestEvery != 0 && c.DigestEvery < minDigestEvery:
 		return fmt.Errorf("HOLT_DIGEST_EVERY must be 0 or at least %v", minDigestEvery)
 	case c.WriteWait <= 0:
-		return errors.New("HOLT_WRITE_WAIT must be more than 0")
+		return errors.New("HOLT_WRITE_WAIT must be greater than 0")
 	case c.Heartbeat < minHeartbeat:
 		return fmt.Errorf("HOLT_HEARTBEAT must be at least %v", minHeartbeat)
 	}
@@ -110,16 +111,16 @@ func (c Config) checkTimes() error {
 func (c Config) checkMembers() error {
 	switch {
 	case setting.HasBlank(c.Name):
-		return fmt.Errorf("HOLT_NAME: %q has a space or a control character in it", c.Name)
+		return fmt.Errorf("HOLT_NAME: %q contains a space or a control character", c.Name)
 	case len(c.Name) > peer.MaxName:
-		return fmt.Errorf("HOLT_NAME has %d characters, the limit is %d", len(c.Name), peer.MaxName)
+		return fmt.Errorf("HOLT_NAME has %d characters, but the limit is %d", len(c.Name), peer.MaxName)
 	}
 	_, err := c.members(c.Name)
 	return err
 }
 
-// checkTexts judges what the log and the page are told.
-func (c Config) checkTexts() error {
+// checkLogAndUI validates the logging and web UI settings.
+func (c Config) checkLogAndUI() error {
 	if c.LogFormat != "text" && c.LogFormat != "json" {
 		return fmt.Errorf("HOLT_LOG_FORMAT: %q is neither text nor json", c.LogFormat)
 	}
@@ -132,17 +133,17 @@ func (c Config) checkTexts() error {
 	return nil
 }
 
-// trustedProxies reads HOLT_TRUSTED_PROXIES: addresses and ranges of them.
+// trustedProxies parses HOLT_TRUSTED_PROXIES, a list of IP addresses and CIDR ranges.
 func (c Config) trustedProxies() ([]netip.Prefix, error) {
 	var list []netip.Prefix
 	for _, text := range c.TrustedProxies {
 		p, err := netip.ParsePrefix(text)
-		if ip, alone := netip.ParseAddr(text); alone == nil && ip.Zone() == "" {
+		if ip, addrErr := netip.ParseAddr(text); addrErr == nil && ip.Zone() == "" {
 			ip = ip.Unmap()
 			p, err = netip.PrefixFrom(ip, ip.BitLen()), nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("HOLT_TRUSTED_PROXIES: %q is neither an address nor a range such as 10.0.0.0/8", text)
+			return nil, fmt.Errorf("HOLT_TRUSTED_PROXIES: %q is not an IP address or a CIDR range such as 10.0.0.0/8", text)
 		}
 		list = append(list, p)
 	}

@@ -9,21 +9,22 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// Kind is what an error comes to for whoever started the member.
+// Kind classifies the error that stopped a member, so that the caller can choose an exit status.
 type Kind uint8
 
 const (
-	// Other is any error but those below.
+	// Other is any error that has no more specific kind.
 	Other Kind = iota
-	// Misconfigured is a configuration that is wrong, or cannot be used on this machine.
+	// Misconfigured means that the configuration is invalid or cannot be used on this machine.
 	Misconfigured
-	// Transient is a start that failed for what may be gone at the next one.
+	// Transient means that the start failed for a reason that may be gone by the next attempt.
 	Transient
-	// Unusable is a data folder that is damaged or not this member's, or a state that this version cannot read.
+	// Unusable means that the data directory is corrupt, belongs to another member, or holds state that this version
+	// cannot read.
 	Unusable
 )
 
-// KindOf is the kind of an error that Load or Run gave, or that opening a data folder did.
+// KindOf classifies an error from Load, from Run, or from opening a data directory.
 func KindOf(err error) Kind {
 	var store *guard.StoreError
 	switch {
@@ -37,27 +38,27 @@ func KindOf(err error) Kind {
 	return Other
 }
 
-// configError is a mistake in the configuration.
+// configError marks an error as a configuration mistake.
 type configError struct{ error }
 
-// Unwrap is the mistake.
+// Unwrap returns the underlying error.
 func (e configError) Unwrap() error { return e.error }
 
-// transientError is why a start failed, where that may be gone by the next one.
+// transientError marks a startup error that may not recur on the next attempt.
 type transientError struct{ error }
 
-// Unwrap is the error.
+// Unwrap returns the underlying error.
 func (e transientError) Unwrap() error { return e.error }
 
-// transientErrnos are what the system says then: an address that another process has, or that this machine does not have yet, and what
-// others may give back.
+// transientErrnos are the system errors that count as transient: an address is in use or not assigned yet, the network
+// is down, or a resource that other processes may release is exhausted.
 var transientErrnos = []error{
 	syscall.EADDRINUSE, syscall.EADDRNOTAVAIL, syscall.ENETDOWN, syscall.ENETUNREACH,
 	syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM, syscall.ENOBUFS, syscall.EAGAIN, syscall.ENOSPC, syscall.EDQUOT,
 }
 
-// startError marks what ended a start if it is transient. A host name that is not known may be known later. What is wrong with a folder
-// stays so.
+// startError wraps a startup error in transientError if a retry may succeed. That includes DNS errors, because a host
+// name may resolve later. An unusable data directory is never transient.
 func startError(err error) error {
 	if KindOf(err) == Unusable {
 		return err

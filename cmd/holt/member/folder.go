@@ -12,8 +12,8 @@ import (
 	"holt/raftfsm"
 )
 
-// checkPaths refuses folders by names that were hardly meant, before an empty one is made beside the real one. Who has a folder by such a
-// name goes on with it.
+// checkPaths rejects directory paths that look like mistakes, before an empty directory is created next to the intended
+// one. If such a directory is already in use, checkPaths only logs a warning.
 func (m *member) checkPaths() error {
 	exists, err := raftfsm.Lived(m.cfg.DataDir)
 	if err != nil {
@@ -28,31 +28,31 @@ func (m *member) checkPaths() error {
 		switch {
 		case odd == "":
 		case !f.exists:
-			return configError{fmt.Errorf("%s: %q %s, and there is no such folder in use: correct it", f.variable, f.path, odd)}
+			return configError{fmt.Errorf("%s: %q %s, and no such directory is in use; correct the path", f.variable, f.path, odd)}
 		default:
-			m.log.Warn("a folder is used by a name that was hardly meant: stop, rename the folder and correct the variable",
+			m.log.Warn("a directory path looks like a mistake; stop the member, rename the directory and correct the variable",
 				"variable", f.variable, "path", f.path, "it", odd)
 		}
 	}
 	return nil
 }
 
-// checkNames refuses names with quotes around them on a first start: they are kept for ever.
+// checkNames rejects quoted member names on the first start, because a member can never be renamed.
 func (c Config) checkNames(ms []raftfsm.Member) error {
 	for _, m := range ms {
 		switch {
 		case !setting.Quoted(m.Name):
 		case c.Cluster != "":
-			return fmt.Errorf("HOLT_CLUSTER: the name %s has quotes around it: leave them out", m.Name)
+			return fmt.Errorf("HOLT_CLUSTER: the name %s has quotes around it; remove them", m.Name)
 		default:
-			return fmt.Errorf("HOLT_NAME: %s has quotes around it: leave them out, as env files keep them", m.Name)
+			return fmt.Errorf("HOLT_NAME: %s has quotes around it; remove them, because env files treat quotes as part of the value", m.Name)
 		}
 	}
 	return nil
 }
 
-// openFolder opens the data folder, after a child process has looked whether it can be.
-func (m *member) openFolder() error {
+// openDataDir opens the data directory. An existing log is first checked for corruption in a child process.
+func (m *member) openDataDir() error {
 	exists, err := raftfsm.Lived(m.cfg.DataDir)
 	if err != nil {
 		return configError{fmt.Errorf("HOLT_DATA_DIR: %w", err)}
@@ -60,7 +60,7 @@ func (m *member) openFolder() error {
 	name := m.cfg.Name
 	if !exists && name == "" {
 		if name, err = os.Hostname(); err != nil {
-			return fmt.Errorf("HOLT_NAME is not set and the host has no name: %w", err)
+			return fmt.Errorf("HOLT_NAME is not set and the host name is unavailable: %w", err)
 		}
 	}
 	if exists {
@@ -94,12 +94,12 @@ func (m *member) openFolder() error {
 		}
 	}
 	m.folder.Members = withURLHosts(m.folder.Members)
-	m.warnOfKept(members)
+	m.warnAboutStoredSettings(members)
 	return nil
 }
 
-// prepareFirstStart checks what the folder would keep, before there is one, and asks the cluster to join who is in it; nil where this member
-// begins one.
+// prepareFirstStart validates the settings that the data directory will store, before the directory is created. If the
+// member joins a cluster, it returns that cluster's membership. If the member bootstraps a cluster, it returns nil.
 func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raftfsm.Join, error) {
 	if err := m.cfg.checkNames(members); err != nil {
 		return nil, configError{err}
@@ -116,24 +116,26 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 	if len(m.cfg.Join) == 0 {
 		return nil, nil
 	}
-	return m.askClusterToJoin(name)
+	return m.fetchJoinMembership(name)
 }
 
-// warnOfKept warns where the folder keeps something else than the configuration says. members are those of the configuration.
-func (m *member) warnOfKept(members []raftfsm.Member) {
+// warnAboutStoredSettings logs a warning if the stored name is quoted or if the data directory overrides the
+// configuration. members is the configured member list.
+func (m *member) warnAboutStoredSettings(members []raftfsm.Member) {
 	if setting.Quoted(m.folder.Name) {
-		m.log.Warn("there are quotes around the name of this member, which it has for ever: to be rid of them, remove it and let it join with an empty folder", "name", m.folder.Name)
+		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member and rejoin with an empty data directory", "name", m.folder.Name)
 	}
 	if m.cfg.Cluster != "" && !slices.Equal(m.folder.Members, members) {
-		m.log.Warn("HOLT_CLUSTER counts on the first start only: the list in the data folder is another and is used", "data", m.cfg.DataDir)
+		m.log.Warn("HOLT_CLUSTER applies only to the first start; using the different member list stored in the data directory", "data", m.cfg.DataDir)
 	}
 	if len(m.cfg.Join) > 0 && !m.folder.Joined {
-		m.log.Warn("HOLT_JOIN counts on the first start only: this member has begun a cluster and is in it; to join another, give it an empty folder", "data", m.cfg.DataDir)
+		m.log.Warn("HOLT_JOIN applies only to the first start, and this member has already bootstrapped a cluster; to join another, start with an empty data directory", "data", m.cfg.DataDir)
 	}
 }
 
-// checkAddrsFree says whether this member can listen where it is to, before it takes part in anything. The first start asks before it makes a
-// folder, which would keep the name and the list of a start that came to nothing.
+// checkAddrsFree verifies that the member can listen on its addresses before it takes part in the cluster. On the first
+// start it runs before the data directory is created, which would otherwise keep the name and member list of a failed
+// start.
 func (c Config) checkAddrsFree() error {
 	for _, a := range []struct{ name, addr string }{{"HOLT_HTTP_ADDR", c.HTTPAddr}, {"HOLT_RAFT_ADDR", c.RaftAddr}} {
 		l, err := net.Listen("tcp", a.addr)

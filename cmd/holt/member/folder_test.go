@@ -91,7 +91,7 @@ func TestAFolderByAStrangeNameIsUsedAndNotMade(t *testing.T) {
 	}
 	s := processtest.Serve(t, `cd `+filepath.Dir(dir), `HOLT_DATA_DIR="data"`, `HOLT_NAME="m1"`)
 	s.Ready()
-	for _, said := range []string{`variable=HOLT_DATA_DIR`, `has quotes around it`, `quotes around the name`} {
+	for _, said := range []string{`variable=HOLT_DATA_DIR`, `has quotes around it`, `name has quotes around it and cannot be changed`} {
 		if !strings.Contains(s.Output(), said) {
 			t.Errorf("it does not say %q", said)
 		}

@@ -9,28 +9,28 @@ import (
 )
 
 const (
-	// heapRoom is how much garbage a small heap may gather before it is collected, in bytes.
-	heapRoom = 48 << 20
-	// heapRoomPercent is the same for a large heap: most of a large tree lives long, and Go's default of 100 would hold
-	// as much garbage as data.
-	heapRoomPercent = 25
-	// heapLookEvery is how often the size of the heap is looked at.
-	heapLookEvery = time.Second
+	// heapHeadroom is how many bytes of garbage a small heap may accumulate before a collection.
+	heapHeadroom = 48 << 20
+	// heapHeadroomPercent is the headroom of a large heap. Most of a large tree is long-lived, and Go's default of 100
+	// would keep as much garbage as data.
+	heapHeadroomPercent = 25
+	// heapPollInterval is how often the heap size is sampled.
+	heapPollInterval = time.Second
 )
 
-// paceGC sets the collector's pace by the size of the heap: rarely while it is small, tightly once a large tree
-// makes it large. GOGC in the environment turns it off.
+// paceGC adjusts the garbage collector to the heap size. A small heap is collected rarely, and a large heap is allowed
+// little garbage. Setting GOGC in the environment disables the adjustment.
 func paceGC(ctx context.Context) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
 	live := []rtmetrics.Sample{{Name: "/gc/heap/live:bytes"}}
 	set := 0
-	tick := time.NewTicker(heapLookEvery)
+	tick := time.NewTicker(heapPollInterval)
 	defer tick.Stop()
 	for {
 		rtmetrics.Read(live)
-		// Steps of 10 percent of the present pace: setting it stops the world for a moment.
+		// Ignore changes of up to 10 percent, because SetGCPercent briefly stops the world.
 		if pace := gcPercent(live[0].Value.Uint64()); pace > set*11/10 || pace < set*9/10 {
 			debug.SetGCPercent(pace)
 			set = pace
@@ -43,7 +43,7 @@ func paceGC(ctx context.Context) {
 	}
 }
 
-// gcPercent is GOGC for so many live bytes.
+// gcPercent returns the GOGC value for a live heap of the given size in bytes.
 func gcPercent(live uint64) int {
-	return int(min(max(heapRoom*100/max(live, 1), heapRoomPercent), 1000))
+	return int(min(max(heapHeadroom*100/max(live, 1), heapHeadroomPercent), 1000))
 }

@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	// joinRetryEvery is between two tries to reach the cluster to join, and joinLogEvery between two lines of the log about it: all of it may
-	// be starting at once.
+	// joinRetryEvery is the interval between attempts to reach the cluster, whose members may all be starting at the
+	// same time. joinLogEvery is the interval between log messages about failed attempts.
 	joinRetryEvery = time.Second
 	joinLogEvery   = 10 * time.Second
-	// joinTimeout bounds one try.
+	// joinTimeout limits one attempt.
 	joinTimeout = 5 * time.Second
 )
 
-// checkJoin says what is wrong with the variables of a member that joins.
+// checkJoin validates the settings for joining a cluster.
 func (c Config) checkJoin() error {
 	if len(c.Join) == 0 {
 		if !c.Voter {
-			return errors.New("HOLT_VOTER=false is for a member that joins: give HOLT_JOIN, too")
+			return errors.New("HOLT_VOTER=false requires HOLT_JOIN: only a joining member can be a non-voter")
 		}
 		return nil
 	}
 	if c.Cluster != "" {
-		return errors.New("HOLT_JOIN and HOLT_CLUSTER are both set: a member either joins a cluster or begins one with the others of the list")
+		return errors.New("HOLT_JOIN and HOLT_CLUSTER are both set: use HOLT_JOIN to join an existing cluster or HOLT_CLUSTER to bootstrap a new one")
 	}
 	if err := (client.Config{Endpoints: c.Join}).Validate(); err != nil {
 		return fmt.Errorf("HOLT_JOIN: %w", err)
@@ -47,8 +47,9 @@ func (c Config) checkJoin() error {
 	return nil
 }
 
-// askClusterToJoin asks the cluster to join who is in it, until it answers or the process is to end.
-func (m *member) askClusterToJoin(name string) (*raftfsm.Join, error) {
+// fetchJoinMembership fetches the membership of the cluster to join. It retries until it succeeds or the process is
+// signaled to stop.
+func (m *member) fetchJoinMembership(name string) (*raftfsm.Join, error) {
 	ctx, stop := signal.NotifyContext(m.ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	c, err := m.clientOf(client.Config{Endpoints: m.cfg.Join, Timeout: joinTimeout})
@@ -56,32 +57,33 @@ func (m *member) askClusterToJoin(name string) (*raftfsm.Join, error) {
 		return nil, configError{fmt.Errorf("HOLT_JOIN: %w", err)}
 	}
 	defer c.Close()
-	again := time.NewTicker(joinRetryEvery)
-	defer again.Stop()
+	retry := time.NewTicker(joinRetryEvery)
+	defer retry.Stop()
 	var logged time.Time
 	for {
 		cl, err := c.Cluster(ctx)
 		if err == nil {
 			m.log.Info("joining", "name", name, "cluster", cl.ClusterID, "members", len(cl.Members), "of", cl.Name)
-			return joinFrom(cl, m.cfg.PeerSecret == "" && !m.cfg.provesMembers())
+			return joinFrom(cl, m.cfg.PeerSecret == "" && !m.cfg.requiresPeerTLS())
 		}
 		if time.Since(logged) >= joinLogEvery {
 			logged = time.Now()
-			m.log.Warn("the cluster to join does not answer yet", "join", strings.Join(m.cfg.Join, ","), "error", err)
+			m.log.Warn("cannot reach the cluster to join; retrying", "join", strings.Join(m.cfg.Join, ","), "error", err)
 		}
 		select {
-		case <-again.C:
+		case <-retry.C:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("asked to stop before the cluster to join (HOLT_JOIN) answered: %w", ctx.Err())
+			return nil, fmt.Errorf("stopped by a signal before the cluster in HOLT_JOIN responded: %w", ctx.Err())
 		}
 	}
 }
 
-// joinFrom is the cluster as one that answered knows it.
+// joinFrom converts another member's view of the cluster to a raftfsm.Join. If secretless is set, this member has no
+// peer credentials, so every member must be on a loopback address.
 func joinFrom(cl *wire.Cluster, secretless bool) (*raftfsm.Join, error) {
 	j := &raftfsm.Join{Cluster: cl.ClusterID}
 	if cl.ClusterID == "" {
-		return nil, fmt.Errorf("HOLT_JOIN: member %s does not tell the id of its cluster: it is too old to be joined", cl.Name)
+		return nil, fmt.Errorf("HOLT_JOIN: member %s does not report a cluster ID because its version is too old; upgrade the cluster before joining it", cl.Name)
 	}
 	for _, m := range cl.Members {
 		if secretless && !isLoopback(m.RaftAddr) {

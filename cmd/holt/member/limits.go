@@ -18,72 +18,74 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// What a member may take, roughly: the numbers are measured or are its own limits.
+// These constants estimate a member's resource usage. They come from measurements and from holt's own limits.
 const (
-	// fileSpare is how many file descriptors are needed besides clients: log, snapshots, members, the web server's own.
+	// fileSpare is the number of file descriptors needed for the log, snapshots, peers and the HTTP server itself.
 	fileSpare = 256
-	// baseMemory is the program, its heap's slack and the limits of its queues, in bytes.
+	// baseMemory covers the program, the heap headroom and full internal queues, in bytes.
 	baseMemory = 64<<20 + raftfsm.MaxProposalBytes + watch.MaxPendingBytes + znode.MaxHistoryBytes + znode.MaxOutcomeBytes
-	// streamMemory is what a stream takes with its connection, in bytes.
+	// streamMemory is the memory used by one stream and its connection, in bytes.
 	streamMemory = 22 << 10
-	// znodeMemory is what a znode takes besides its data, in bytes.
+	// znodeMemory is the memory used by one znode, excluding its data, in bytes.
 	znodeMemory = 400
-	// The state is in memory once and garbage is a quarter of it; a snapshot that is installed is there beside it: 9/4 together.
-	stateTimes, stateParts = 9, 4
-	// snapshotCopies is how many snapshots may be on the disk at a time, one of them being written.
+	// Peak memory is 9/4 of the state size: the state, a quarter of it as garbage, and a snapshot being installed.
+	stateFactorNum, stateFactorDenom = 9, 4
+	// snapshotCopies is how many snapshots can be on disk at once, including one that is being written.
 	snapshotCopies = 3
-	// logTimes is how much of the disk the log takes, in what is applied between snapshots: what trails, free pages, overhead.
-	logTimes = 4
-	// memoryShare of a memory limit, in percent, is what the collector keeps the heap below.
+	// logSizeFactor is the size of the log on disk relative to the bytes applied between snapshots. It accounts for
+	// trailing entries, free pages and overhead.
+	logSizeFactor = 4
+	// memoryShare is the percentage of the memory limit that the garbage collector keeps the heap below.
 	memoryShare = 90
-	// limitsEvery is how often the growing state is held against the limits.
+	// limitsEvery is how often the state size is checked against the machine's limits.
 	limitsEvery = time.Minute
-	// cgroupNoLimit: version 1 of cgroups writes a number near 2^63 for none.
+	// cgroupNoLimit is the threshold for "unlimited", which cgroup v1 reports as a number near 2^63.
 	cgroupNoLimit = math.MaxInt64 / 2
 )
 
-// machineLimits are those of the machine that a member would otherwise meet by surprise.
+// machineLimits holds the resource limits that the machine imposes on a member.
 type machineLimits struct {
-	files        uint64 // 0: not known
-	memory       uint64 // bytes; 0: not known
-	memorySource string // whose limit that is
-	disk         uint64 // bytes free; 0: not known
+	files        uint64 // 0 if unknown
+	memory       uint64 // in bytes; 0 if unknown
+	memorySource string // where the memory limit comes from
+	disk         uint64 // available bytes; 0 if unknown
 }
 
-// demand is how much a member may take of what is limited.
+// demand is a member's estimated peak resource usage.
 type demand struct{ files, memory, disk uint64 }
 
-// demand is that of a member with so large a state.
+// demand estimates the peak resource usage for a state of the given size.
 func (c Config) demand(znodes, dataBytes uint64) demand {
 	state := dataBytes + znodes*znodeMemory
 	logs := max(uint64(c.SnapshotBytes), state/4)
 	return demand{
 		files:  uint64(c.MaxStreams) + uint64(c.MaxRequests) + fileSpare,
-		memory: baseMemory + uint64(c.MaxStreams)*streamMemory + state*stateTimes/stateParts,
-		disk:   c.DiskReserve + logs*logTimes + state*snapshotCopies,
+		memory: baseMemory + uint64(c.MaxStreams)*streamMemory + state*stateFactorNum/stateFactorDenom,
+		disk:   c.DiskReserve + logs*logSizeFactor + state*snapshotCopies,
 	}
 }
 
-// warnings are sentences on files, memory and disk, "" where there is enough.
+// warnings returns one warning each for files, memory and disk. A warning is "" if the limit is sufficient.
 func (l machineLimits) warnings(d demand) (sentences [3]string) {
 	if l.files > 0 && d.files > l.files {
-		sentences[0] = fmt.Sprintf("this process may open %d files, and HOLT_MAX_STREAMS and HOLT_MAX_REQUESTS allow clients to take %d: "+
-			"raise the limit (LimitNOFILE= of a unit, ulimits of a container, ulimit -n) or lower them", l.files, d.files)
+		sentences[0] = fmt.Sprintf("this process may open %d files, but HOLT_MAX_STREAMS and HOLT_MAX_REQUESTS may require %d; "+
+			"raise the limit (LimitNOFILE= in systemd, ulimits in a container, or ulimit -n) or lower those settings", l.files, d.files)
 	}
 	if l.memory > 0 && d.memory > l.memory {
-		sentences[1] = fmt.Sprintf("this process may use %s of memory (%s), and may need %s with a state of this size and all of "+
-			"HOLT_MAX_STREAMS: raise the limit, or lower HOLT_MAX_STREAMS", mebibytes(l.memory), l.memorySource, mebibytes(d.memory))
+		sentences[1] = fmt.Sprintf("this process may use %s of memory (%s), but may need %s at the current state size with "+
+			"HOLT_MAX_STREAMS streams open; raise the limit or lower HOLT_MAX_STREAMS", mebibytes(l.memory), l.memorySource, mebibytes(d.memory))
 	}
 	if l.disk > 0 && d.disk > l.disk {
-		sentences[2] = fmt.Sprintf("the disk of HOLT_DATA_DIR has %s free, and log, snapshots and HOLT_DISK_RESERVE may come to %s: "+
-			"make room, or lower HOLT_SNAPSHOT_BYTES", mebibytes(l.disk), mebibytes(d.disk))
+		sentences[2] = fmt.Sprintf("the disk of HOLT_DATA_DIR has %s available, but the log, snapshots and HOLT_DISK_RESERVE may need %s; "+
+			"free up space or lower HOLT_SNAPSHOT_BYTES", mebibytes(l.disk), mebibytes(d.disk))
 	}
 	return sentences
 }
 
 func mebibytes(n uint64) string { return fmt.Sprintf("%d MiB", n>>20) }
 
-// warnOfLimits warns of what the member may want and cannot have, now and when its state has grown: once of each.
+// warnOfLimits periodically compares the member's estimated needs with the machine's limits, because the state may
+// grow. It warns at most once about each resource.
 func (m *member) warnOfLimits(ctx context.Context) {
 	var warned [3]bool
 	tick := time.NewTicker(limitsEvery)
@@ -104,7 +106,7 @@ func (m *member) warnOfLimits(ctx context.Context) {
 	}
 }
 
-// machineLimits are those of now.
+// limits returns the machine's current limits.
 func (m *member) limits() (l machineLimits) {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
@@ -113,20 +115,20 @@ func (m *member) limits() (l machineLimits) {
 	l.memory, l.memorySource = memoryLimit("/")
 	if free, err := m.folder.FreeBytes(); err == nil {
 		l.disk = free
-		if used, err := folderBytes(m.cfg.DataDir); err == nil {
-			l.disk += used // which is of what it may come to
+		if used, err := dirSize(m.cfg.DataDir); err == nil {
+			l.disk += used // the estimate includes the space that is already in use
 		}
 	}
 	return l
 }
 
-// folderBytes is what the files of the data folder take.
-func folderBytes(dir string) (n uint64, err error) {
+// dirSize returns the total size of the files below dir, in bytes.
+func dirSize(dir string) (n uint64, err error) {
 	err = filepath.WalkDir(dir, func(_ string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}
-		if info, err := e.Info(); err == nil { // it may be gone
+		if info, err := e.Info(); err == nil { // the file may have been deleted
 			n += uint64(info.Size())
 		}
 		return nil
@@ -134,11 +136,11 @@ func folderBytes(dir string) (n uint64, err error) {
 	return n, err
 }
 
-// memoryLimit is how much memory this process may use, in bytes, and whose limit that is: of its cgroup, or of one above it, or of the
-// machine. 0 if it is not known. root is "/" but in tests.
+// memoryLimit returns how many bytes of memory this process may use, or 0 if that is unknown. source describes the
+// limit: that of the process's cgroup or an ancestor, or the machine's total memory. root is "/" except in tests.
 func memoryLimit(root string) (limit uint64, source string) {
 	if limit = machineMemory(root); limit > 0 {
-		source = "all this machine has"
+		source = "the machine's total memory"
 	}
 	b, err := os.ReadFile(filepath.Join(root, "proc/self/cgroup"))
 	if err != nil {
@@ -157,10 +159,11 @@ func memoryLimit(root string) (limit uint64, source string) {
 		default:
 			continue
 		}
-		// The limit of any group above holds as well. In a container the path may be one of the host: the top is its own then.
+		// The limits of ancestor cgroups apply too. In a container, the path may be the host's, in which case the root
+		// of the hierarchy is the container's own cgroup.
 		for path := filepath.Clean("/" + fields[2]); ; path = filepath.Dir(path) {
 			if n := readNumber(filepath.Join(base, path, file)); n > 0 && n < cgroupNoLimit && (limit == 0 || n < limit) {
-				limit, source = n, "the limit of its cgroup"
+				limit, source = n, "the cgroup limit"
 			}
 			if path == "/" {
 				break
@@ -170,7 +173,7 @@ func memoryLimit(root string) (limit uint64, source string) {
 	return limit, source
 }
 
-// readNumber is the number in a file; 0 if there is none.
+// readNumber returns the number in a file, or 0 if the file does not contain one.
 func readNumber(path string) uint64 {
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -183,7 +186,7 @@ func readNumber(path string) uint64 {
 	return n
 }
 
-// machineMemory is what the kernel says the machine has.
+// machineMemory returns the machine's total memory in bytes, or 0 if it is unknown.
 func machineMemory(root string) uint64 {
 	b, err := os.ReadFile(filepath.Join(root, "proc/meminfo"))
 	if err != nil {
@@ -198,12 +201,13 @@ func machineMemory(root string) uint64 {
 	return 0
 }
 
-// limitHeap has the collector work harder before a limit of memory ends the process. GOMEMLIMIT in the environment turns it off.
+// limitHeap sets Go's soft memory limit, so that the garbage collector works harder before the process is killed for
+// exceeding its memory limit. Setting GOMEMLIMIT in the environment disables this.
 func limitHeap(log *slog.Logger) {
 	limit, source := memoryLimit("/")
 	if limit == 0 || os.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
 	debug.SetMemoryLimit(int64(limit / 100 * memoryShare))
-	log.Debug("the heap is kept below the limit of memory", "bytes", limit, "source", source)
+	log.Debug("set the soft heap limit from the memory limit", "bytes", limit, "source", source)
 }

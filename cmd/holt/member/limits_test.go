@@ -19,8 +19,8 @@ func TestWhatIsTooLowIsSaidWithNumbersAndWhatToSet(t *testing.T) {
 		"enough of all": {machineLimits{files: 24352, memory: 900 << 20, disk: 600 << 20}, [3][]string{}},
 		"nothing known": {machineLimits{}, [3][]string{}},
 		"files":         {machineLimits{files: 1024}, [3][]string{{"1024", "24352", "LimitNOFILE", "HOLT_MAX_STREAMS", "HOLT_MAX_REQUESTS"}}},
-		"memory": {machineLimits{memory: 512 << 20, memorySource: "the limit of its cgroup"},
-			[3][]string{nil, {"512 MiB", "900 MiB", "the limit of its cgroup", "HOLT_MAX_STREAMS"}}},
+		"memory": {machineLimits{memory: 512 << 20, memorySource: "the cgroup limit"},
+			[3][]string{nil, {"512 MiB", "900 MiB", "the cgroup limit", "HOLT_MAX_STREAMS"}}},
 		"disk": {machineLimits{disk: 599 << 20}, [3][]string{nil, nil, {"599 MiB", "600 MiB", "HOLT_DATA_DIR", "HOLT_SNAPSHOT_BYTES", "HOLT_DISK_RESERVE"}}},
 	} {
 		for i, says := range c.has.warnings(n) {
@@ -89,7 +89,7 @@ func TestTheLimitOfMemoryIsFound(t *testing.T) {
 
 func TestAServerWarnsOfTooFewFilesAtItsStart(t *testing.T) {
 	s := processtest.Serve(t, "ulimit -S -n 300; ulimit -H -n 500", "HOLT_MAX_STREAMS=100000")
-	s.Await(`level=WARN msg="this process may open (?:499|500) files, .* allow clients to take 104352: `) // the soft limit was raised
+	s.Await(`level=WARN msg="this process may open (?:499|500) files, .* may require 104352; `) // the soft limit was raised
 	s.Ready()
 	enough := processtest.Serve(t, "ulimit -S -n 300; ulimit -H -n 600", "HOLT_MAX_STREAMS=200", "HOLT_MAX_REQUESTS=100")
 	enough.Ready()

@@ -12,13 +12,13 @@ import (
 	"holt/sessions/login"
 )
 
-// checkLogins says what is wrong with who may log in. Whether the list of users can be read turns out when it is opened.
+// checkLogins validates the authentication settings. The users file is validated when it is opened.
 func (c Config) checkLogins() error {
 	if err := login.CheckSuper(c.Super); err != nil {
 		return fmt.Errorf("HOLT_SUPER: %w", err)
 	}
 	if c.RequireLogin && c.UsersFile == "" && c.TLSClientCA == "" {
-		return errors.New("HOLT_REQUIRE_LOGIN needs HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA: nobody could prove who they are")
+		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
 	}
 	return nil
 }
@@ -33,21 +33,22 @@ func (m *member) openUsers() (err error) {
 	return nil
 }
 
-// warnOfStrangers says so where whoever reaches the member may do everything.
-func (m *member) warnOfStrangers() {
+// warnIfUnauthenticated logs a warning if other machines can reach the member and no authentication is configured.
+func (m *member) warnIfUnauthenticated() {
 	if isLoopback(m.cfg.HTTPAddr) || m.cfg.Super != "" || m.cfg.UsersFile != "" || m.cfg.TLSClientCA != "" {
 		return
 	}
-	m.log.Warn("whoever reaches this address may do everything: neither HOLT_SUPER nor HOLT_USERS_FILE is set", "http", m.cfg.HTTPAddr)
+	m.log.Warn("any client that can reach this address has full access: neither HOLT_SUPER nor HOLT_USERS_FILE is set", "http", m.cfg.HTTPAddr)
 }
 
-// memberLogin is what members show each other over HTTP, "" if they have no secret. The password follows from the secret, and not the reverse.
+// memberLogin returns the credentials that members use to call each other over HTTP, or empty strings if there is no
+// peer secret. The password is derived from the secret and does not reveal it.
 func (c Config) memberLogin() (user, password string) {
 	if c.PeerSecret == "" {
 		return "", ""
 	}
-	meant, _ := secretForms(string(c.PeerSecret))
-	sum := hmac.New(sha256.New, meant)
+	normalized, _ := secretForms(string(c.PeerSecret))
+	sum := hmac.New(sha256.New, normalized)
 	sum.Write([]byte("holt: a member asks another over HTTP"))
 	return login.MemberUser, base64.StdEncoding.EncodeToString(sum.Sum(nil))
 }

@@ -34,7 +34,7 @@ func TestAMemberOpenToEverybodySaysSo(t *testing.T) {
 		{Config{HTTPAddr: ":7070", Super: "x"}, 0}, {Config{HTTPAddr: ":7070", UsersFile: "x"}, 0},
 	} {
 		var log bytes.Buffer
-		(&member{cfg: tt.cfg, log: slog.New(slog.NewTextHandler(&log, nil))}).warnOfStrangers()
+		(&member{cfg: tt.cfg, log: slog.New(slog.NewTextHandler(&log, nil))}).warnIfUnauthenticated()
 		if strings.Count(log.String(), "\n") != tt.says {
 			t.Errorf("%+v says %q", tt.cfg, log.String())
 		}

@@ -1,6 +1,9 @@
-// Package member is what holt serve runs: one member of a cluster, from its configuration to its end. It opens the data folder, the raft
-// node, the sessions and the HTTP interface in order, closes them in the reverse one, and beside them writes backups, counts metrics, tells
-// the service manager how it is, and warns of limits of the machine. It knows nothing of the command line: what ends the process is handed in.
+// Package member implements holt serve, which runs one member of a cluster.
+//
+// It opens the data directory, the Raft node, the session manager and the HTTP server in that order, and closes them in
+// reverse. In the background it writes backups, collects metrics, reports its status to the service manager and warns
+// about machine limits. It does not depend on the command line: the caller supplies the function that exits the
+// process.
 package member
 
 import (
@@ -23,16 +26,18 @@ import (
 	"holt/sessions"
 )
 
-// Process is the program that a member runs in.
+// Process describes the program that hosts a member.
 type Process struct {
-	Version string // of the program
-	// CheckLog looks for damage in the log of a data folder. It does so in a process of its own: the library ends the process on some.
+	Version string // program version
+	// CheckLog checks the log in a data directory for corruption. It must use a child process, because some kinds of
+	// corruption crash the storage library.
 	CheckLog func(dir string) error
-	// Fatal ends the process at once, and does not return: the disk, or the state of this member, cannot be trusted any more.
+	// Fatal exits the process immediately and does not return. It is called when the member's disk or state can no
+	// longer be trusted.
 	Fatal func(why error)
 }
 
-// member is everything a running member is made of, in the order it is opened.
+// member holds the components of a running member, in the order in which they are opened.
 type member struct {
 	cfg     Config
 	process Process
@@ -40,7 +45,7 @@ type member struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 
-	users        *users.List // nil: any user with any password is somebody
+	users        *users.List // if nil, any user name and password are accepted
 	metrics      *metrics
 	certificates certificates
 	backups      *backups
@@ -53,12 +58,12 @@ type member struct {
 	api          *httpapi.API
 	server       *http.Server
 	listener     net.Listener
-	profiles     *profiles      // nil: off
-	notifier     *notifier      // nil: there is no service manager
-	wg           sync.WaitGroup // goroutines that end with ctx
+	profiles     *profiles      // nil if profiling is disabled
+	notifier     *notifier      // nil if there is no service manager
+	wg           sync.WaitGroup // goroutines that exit when ctx is done
 }
 
-// Run serves until a signal ends it, or until it fails. KindOf tells what an error comes to.
+// Run serves until the process receives SIGTERM or SIGINT, or until the member fails. KindOf classifies the error.
 func Run(cfg Config, p Process) error {
 	log := newLogger(cfg)
 	defer ignoreHangups(log)()
@@ -74,7 +79,7 @@ func Run(cfg Config, p Process) error {
 
 func newLogger(cfg Config) *slog.Logger {
 	var level slog.LevelVar
-	_ = level.UnmarshalText([]byte(cfg.LogLevel)) // checked before
+	_ = level.UnmarshalText([]byte(cfg.LogLevel)) // Load has validated the level
 	opts := &slog.HandlerOptions{Level: &level}
 	if cfg.LogFormat == "json" {
 		return slog.New(slog.NewJSONHandler(os.Stderr, opts))
@@ -89,7 +94,7 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	}
 	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openFolder, m.openNode, m.openServer} {
+	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openDataDir, m.openNode, m.openServer} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}
@@ -97,23 +102,23 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	return m, nil
 }
 
-// onDiskFailure ends the process on the spot: what the disk did not take must not be waited for, and nothing that holds on to memory the
-// disk contradicts may answer another request.
+// onDiskFailure exits the process immediately. A write that the disk rejected will never complete, and a member whose
+// memory disagrees with its disk must not serve another request.
 func (m *member) onDiskFailure(err error) {
-	m.log.Error("the disk of this member cannot be trusted any more", "error", err)
-	m.process.Fatal(fmt.Errorf("the disk of this member cannot be trusted any more; if this persists after a restart, replace the member: %w", err))
+	m.log.Error("this member's disk can no longer be trusted", "error", err)
+	m.process.Fatal(fmt.Errorf("this member's disk can no longer be trusted; if this persists after a restart, replace the member: %w", err))
 }
 
-// onDiverged ends the process on the spot: a member that holds something else than the others, or does not read what they write, must
-// not answer another request. The node has logged it.
+// onDiverged exits the process immediately. A member whose state differs from the other members', or that cannot read
+// their entries, must not serve another request. The node has already logged the error.
 func (m *member) onDiverged(err error) {
 	if errors.Is(err, raftfsm.ErrDiverged) {
-		err = fmt.Errorf("%w; if it stops again after a restart, replace it: holt cluster remove, then let it join with an empty data folder", err)
+		err = fmt.Errorf("%w; if it stops again after a restart, replace the member: run 'holt cluster remove', then rejoin with an empty data directory", err)
 	}
 	m.process.Fatal(err)
 }
 
-// serve serves until a signal comes.
+// serve runs the HTTP server and the background tasks until a signal arrives or the server fails.
 func (m *member) serve() error {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
@@ -128,10 +133,10 @@ func (m *member) serve() error {
 	m.wg.Go(func() { m.backups.run(m.ctx) })
 	m.log.Info("serving", "name", m.folder.Name, "http", m.listener.Addr().String(), "raft", m.cfg.RaftAddr, "data", m.cfg.DataDir,
 		"version", m.process.Version)
-	m.warnOfStrangers()
+	m.warnIfUnauthenticated()
 	select {
 	case s := <-signals:
-		signal.Stop(signals) // a second one ends the process at once
+		signal.Stop(signals) // a second signal terminates the process immediately
 		m.log.Info("stopping", "signal", s.String())
 		m.notifier.send("STOPPING=1", "STATUS=stopping")
 		return m.stop()

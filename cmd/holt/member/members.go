@@ -13,24 +13,24 @@ import (
 	"holt/raftfsm"
 )
 
-// checkHost refuses what is not the name of a host; * is all of them.
+// checkHost returns an error unless host is a host name or the wildcard "*".
 func checkHost(host string) error {
 	u, err := url.Parse("http://" + host)
 	if host != "*" && (err != nil || u.Hostname() == "" || u.Host != host || setting.HasBlank(host)) {
-		return fmt.Errorf("%q is not the name of a host", host)
+		return fmt.Errorf("%q is not a valid host name", host)
 	}
 	return nil
 }
 
-// checkMemberURL refuses what others could not call a member by.
+// checkMemberURL returns an error if s cannot be used as a member's URL.
 func checkMemberURL(s string) error {
 	if u, err := url.Parse(s); err == nil && u.Host != "" && u.Hostname() == "" {
-		return fmt.Errorf("%q names no host", s)
+		return fmt.Errorf("%q has no host", s)
 	}
 	return setting.CheckURL(s)
 }
 
-// withHost is an address to listen at with a host: one without means all addresses of this machine, too.
+// withHost fills in 0.0.0.0, which has the same meaning, if a listen address has no host.
 func withHost(addr string) string {
 	if host, port, err := net.SplitHostPort(addr); err == nil && host == "" {
 		return net.JoinHostPort("0.0.0.0", port)
@@ -38,8 +38,8 @@ func withHost(addr string) string {
 	return addr
 }
 
-// withURLHosts are members as a folder keeps them, with a host in each URL: old folders have http://:7070 of a member that was to listen at
-// :7070.
+// withURLHosts returns a copy of ms in which every URL has a host. Data directories of earlier versions store
+// http://:7070 for a member that listens on :7070.
 func withURLHosts(ms []raftfsm.Member) []raftfsm.Member {
 	ms = slices.Clone(ms)
 	for i, m := range ms {
@@ -51,12 +51,12 @@ func withURLHosts(ms []raftfsm.Member) []raftfsm.Member {
 	return ms
 }
 
-// loopback says whether no other machine can be a member.
+// loopback reports whether all Raft addresses are loopback addresses, so that no other machine can be a member.
 func (c Config) loopback() bool {
 	addrs := []string{c.RaftAddr}
 	ms, err := c.members("")
 	if err != nil {
-		return true // check refuses it
+		return true // checkMembers reports the error
 	}
 	for _, m := range ms {
 		addrs = append(addrs, m.RaftAddr)
@@ -69,22 +69,22 @@ func (c Config) loopback() bool {
 	return true
 }
 
-// isLoopback says whether an address is one of this machine alone. What is no address is not judged here.
+// isLoopback reports whether addr is a loopback address. It also returns true if addr is malformed.
 func isLoopback(addr string) bool {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return true // check refuses it
+		return true // checkAddrs reports the error
 	}
 	return isLoopbackHost(host)
 }
 
-// isLoopbackHost says whether a host is this machine for itself alone.
+// isLoopbackHost reports whether host is localhost or a loopback IP address.
 func isLoopbackHost(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// members is the list HOLT_CLUSTER gives, or the member of this name alone.
+// members returns the members in HOLT_CLUSTER. If that is unset, it returns only this member, under the given name.
 func (c Config) members(name string) ([]raftfsm.Member, error) {
 	if c.Cluster == "" {
 		return []raftfsm.Member{c.advertised(name)}, nil
@@ -96,12 +96,12 @@ func (c Config) members(name string) ([]raftfsm.Member, error) {
 	return ms, nil
 }
 
-// ParseMembers reads a list such as HOLT_CLUSTER.
+// ParseMembers parses a member list in the format of HOLT_CLUSTER.
 func ParseMembers(list string) (ms []raftfsm.Member, err error) {
 	for _, item := range setting.List(list) {
 		f := strings.SplitN(item, "=", 3)
 		if len(f) != 3 {
-			return nil, fmt.Errorf("%q is not name=raft_addr=url", item)
+			return nil, fmt.Errorf("%q is not in the form name=raft_addr=url", item)
 		}
 		m := raftfsm.Member{Name: strings.TrimSpace(f[0]), RaftAddr: strings.TrimSpace(f[1]), URL: strings.TrimSpace(f[2])}
 		if err := errors.Join(setting.CheckAddr(m.RaftAddr), checkMemberURL(m.URL)); err != nil {
@@ -117,27 +117,28 @@ func ParseMembers(list string) (ms []raftfsm.Member, err error) {
 	return ms, raftfsm.ValidateMembers(ms)
 }
 
-// advertised is this member as the others are to know it.
+// advertised returns the name and addresses that this member advertises to the others.
 func (c Config) advertised(name string) raftfsm.Member {
 	return raftfsm.Member{Name: name, RaftAddr: cmp.Or(c.RaftAdvertise, withHost(c.RaftAddr)), URL: cmp.Or(c.URL, c.scheme()+"://"+withHost(c.HTTPAddr))}
 }
 
-// selfIn finds the member of this name among those the cluster started from, and holds its addresses against what is configured: what the
-// others dial is in their list and cannot be another here.
+// selfIn finds the named member in the initial member list. The other members dial the address in that list, so selfIn
+// returns an error if HOLT_RAFT_ADVERTISE differs from it.
 func (c Config) selfIn(ms []raftfsm.Member, name string) (raftfsm.Member, error) {
 	for _, m := range ms {
 		if m.Name != name {
 			continue
 		}
 		if c.RaftAdvertise != "" && c.RaftAdvertise != m.RaftAddr {
-			return m, fmt.Errorf("HOLT_RAFT_ADVERTISE is %s, but the cluster knows member %q by %s", c.RaftAdvertise, name, m.RaftAddr)
+			return m, fmt.Errorf("HOLT_RAFT_ADVERTISE is %s, but the cluster has member %q at %s", c.RaftAdvertise, name, m.RaftAddr)
 		}
 		return m, nil
 	}
-	return raftfsm.Member{}, fmt.Errorf("member %q (HOLT_NAME) is not in the list of members it starts from (HOLT_CLUSTER)", name)
+	return raftfsm.Member{}, fmt.Errorf("member %q (HOLT_NAME) is not in the initial member list (HOLT_CLUSTER)", name)
 }
 
-// self is the member of a folder. Where it is may have changed since the first start; then the registration tells the cluster.
+// self returns the name and addresses of the member that owns the data directory. If the addresses have changed since
+// the first start, the registration updates them in the cluster.
 func (c Config) self(f *raftfsm.Folder) (raftfsm.Member, error) {
 	if f.Joined || c.RaftAdvertise != "" {
 		return c.advertised(f.Name), nil

@@ -21,7 +21,7 @@ import (
 	"holt/sessions/limits"
 )
 
-// metrics are what /metrics shows. No label holds a path or a name of a client.
+// metrics holds the metrics served at /metrics. No label contains a znode path or a client name.
 type metrics struct {
 	registry *prometheus.Registry
 	requests *httpmetrics.Metrics
@@ -41,34 +41,34 @@ func newMetrics(version string) (*metrics, error) {
 	m := &metrics{
 		registry: prometheus.NewRegistry(),
 		fsync: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "holt_log_append_duration_seconds", Help: "Time to write entries to the log and sync them.",
+			Name: "holt_log_append_duration_seconds", Help: "Time to append entries to the Raft log and sync them to disk.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
-		entries: prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_log_entries_appended_total", Help: "Entries written to the log."}),
-		bytes:   prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_log_appended_bytes_total", Help: "Bytes of entries written to the log."}),
+		entries: prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_log_entries_appended_total", Help: "Number of entries appended to the Raft log."}),
+		bytes:   prometheus.NewCounter(prometheus.CounterOpts{Name: "holt_log_appended_bytes_total", Help: "Total size of the entries appended to the Raft log, in bytes."}),
 		reaped: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "holt_reaped_znodes_total", Help: "Containers and znodes with a TTL that this member had deleted while it led, since their time had come.",
+			Name: "holt_reaped_znodes_total", Help: "Number of empty containers and expired TTL znodes that this member deleted as leader.",
 		}, []string{"mode"}),
 		commands: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "holt_entry_commands", Help: "Commands in one log entry that this member proposed while it led.",
+			Name: "holt_entry_commands", Help: "Number of commands per log entry that this member proposed as leader.",
 			Buckets: prometheus.ExponentialBuckets(1, 2, 9), // command.MaxEntryCommands is 256
 		}),
 		applying: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "holt_apply_duration_seconds", Help: "Time to apply committed entries that came together, and to publish the state.",
+			Name: "holt_apply_duration_seconds", Help: "Time to apply a batch of committed entries and publish the new state.",
 			Buckets: prometheus.ExponentialBuckets(0.00001, 2.5, 14),
 		}),
 		readIndex: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "holt_read_index_duration_seconds", Help: "Time for a quorum to confirm a linearizable read; reads that wait together share one.",
+			Name: "holt_read_index_duration_seconds", Help: "Time for a quorum to confirm a linearizable read. Concurrent reads share one confirmation.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 15),
 		}),
 	}
 	for _, mode := range []znode.Mode{znode.Container, znode.PersistentWithTTL} {
-		m.reaped.WithLabelValues(mode.String()) // there from the start, at 0
+		m.reaped.WithLabelValues(mode.String()) // export the series from the start, with the value 0
 	}
 	m.registry.MustRegister(m.fsync, m.entries, m.bytes, m.reaped, m.commands, m.applying, m.readIndex, collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "holt_build_info", Help: "1, with the version of this program, what built it, and the commit if that is known.",
+			Name: "holt_build_info", Help: "Always 1. The labels give the holt version, the Go version and, if known, the commit.",
 			ConstLabels: prometheus.Labels{"version": version, "goversion": runtime.Version(), "revision": buildRevision()},
 		}, func() float64 { return 1 }))
 	requests, err := httpmetrics.New(m.registry)
@@ -76,7 +76,7 @@ func newMetrics(version string) (*metrics, error) {
 	return m, err
 }
 
-// buildRevision is the commit this program was built from, "" if the build did not record it.
+// buildRevision returns the commit that this program was built from, or "" if the build did not record it.
 func buildRevision() string {
 	b, ok := debug.ReadBuildInfo()
 	if !ok {
@@ -94,56 +94,56 @@ func (m *metrics) handler() http.Handler {
 	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
 }
 
-// observeAppend counts a write to the log.
+// observeAppend records one append to the Raft log.
 func (m *metrics) observeAppend(took time.Duration, entries, bytes int) {
 	m.fsync.Observe(took.Seconds())
 	m.entries.Add(float64(entries))
 	m.bytes.Add(float64(bytes))
 }
 
-// observeReaped counts znodes that went of themselves.
+// observeReaped counts container and TTL znodes that were deleted automatically.
 func (m *metrics) observeReaped(mode znode.Mode, n int) {
 	m.reaped.WithLabelValues(mode.String()).Add(float64(n))
 }
 
-// Proposed is a raftfsm.Meter's.
+// Proposed implements raftfsm.Meter.
 func (m *metrics) Proposed(commands, _ int) { m.commands.Observe(float64(commands)) }
 
-// Applied is a raftfsm.Meter's.
+// Applied implements raftfsm.Meter.
 func (m *metrics) Applied(took time.Duration) { m.applying.Observe(took.Seconds()) }
 
-// ReadIndex is a raftfsm.Meter's.
+// ReadIndex implements raftfsm.Meter.
 func (m *metrics) ReadIndex(took time.Duration) { m.readIndex.Observe(took.Seconds()) }
 
-// pipelines adds how many pipelines the API serves.
-func (m *metrics) pipelines(a *httpapi.API) {
+// registerPipelines registers the gauge of open pipelines.
+func (m *metrics) registerPipelines(a *httpapi.API) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "holt_pipelines", Help: fmt.Sprintf("Pipelines that are open at this member, which takes %d at once.", limits.MaxPipelines),
+		Name: "holt_pipelines", Help: fmt.Sprintf("Number of open pipelines on this member. The limit is %d.", limits.MaxPipelines),
 	}, func() float64 { return float64(a.Pipelines()) }))
 }
 
-// streams adds how many streams of events and long polls a hub serves.
-func (m *metrics) streams(h *watch.Hub) {
+// registerStreams registers the gauge of open event streams and long polls.
+func (m *metrics) registerStreams(h *watch.Hub) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "holt_streams", Help: "Streams of events and long polls that this member serves.",
+		Name: "holt_streams", Help: "Number of open event streams and long polls on this member.",
 	}, func() float64 { n, _ := h.Streams(); return float64(n) }))
 }
 
-// peers adds how connections of other members, and of strangers, to this one fare.
-func (m *metrics) peers(mux *peer.Mux) {
+// registerPeers registers the metrics of incoming connections on the Raft port.
+func (m *metrics) registerPeers(mux *peer.Mux) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "holt_peers_plain", Help: "Connections of other members to this one that are not encrypted.",
+		Name: "holt_peers_plain", Help: "Number of unencrypted incoming connections from other members.",
 	}, func() float64 { return float64(mux.Counts().Plain) }))
 	for cause := range peer.Causes {
 		m.registry.MustRegister(prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "holt_peer_refused_total", Help: "Connections to the port of the members that were refused, by cause.",
+			Name: "holt_peer_refused_total", Help: "Number of rejected connections to the Raft port, by cause.",
 			ConstLabels: prometheus.Labels{"cause": cause.String()},
 		}, func() float64 { return float64(mux.Counts().Refused[cause]) }))
 	}
 }
 
-// certificates adds when this member's certificates expire.
-func (m *metrics) certificates(c certificates) {
+// registerCertificates registers the expiry times of this member's certificates and CAs.
+func (m *metrics) registerCertificates(c certificates) {
 	for _, k := range []struct {
 		use  string
 		kept *certs.Kept
@@ -156,7 +156,7 @@ func (m *metrics) certificates(c certificates) {
 				continue
 			}
 			m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-				Name: "holt_certificate_expiry_timestamp_seconds", Help: "When this member's certificate for clients or for members expires, or the CA of theirs.",
+				Name: "holt_certificate_expiry_timestamp_seconds", Help: "Unix time at which this member's client-facing or peer certificate, or the corresponding CA, expires.",
 				ConstLabels: prometheus.Labels{"use": k.use, "of": of.name},
 			}, func() float64 { return float64(of.expires(k.kept.Now()).Unix()) }))
 		}

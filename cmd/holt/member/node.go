@@ -21,11 +21,11 @@ func (m *member) openNode() error {
 		return configError{err}
 	}
 	if _, dialed, _ := net.SplitHostPort(self.RaftAddr); !strings.HasSuffix(m.cfg.RaftAddr, ":"+dialed) {
-		m.log.Warn("the other members dial another port than this one listens on", "dialed", self.RaftAddr, "listening", m.cfg.RaftAddr)
+		m.log.Warn("the advertised Raft port differs from the port that this member listens on", "dialed", self.RaftAddr, "listening", m.cfg.RaftAddr)
 	}
 	secret, former := secretForms(string(m.cfg.PeerSecret))
 	mux, err := peer.Listen(peer.Config{
-		Name: m.folder.Name, Cluster: m.folder.Cluster, Secret: secret, FormerSecret: former, LoopbackOnly: m.cfg.PeerSecret == "" && !m.cfg.provesMembers(),
+		Name: m.folder.Name, Cluster: m.folder.Cluster, Secret: secret, FormerSecret: former, LoopbackOnly: m.cfg.PeerSecret == "" && !m.cfg.requiresPeerTLS(),
 		TLS:      m.peerTLS(),
 		BindAddr: m.cfg.RaftAddr, Logger: m.log,
 	})
@@ -50,9 +50,9 @@ func (m *member) openNode() error {
 	}
 	m.leases.Start(m.node)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Logger: m.log, Reaped: m.metrics.observeReaped})
-	m.metrics.watch(m.node, m.leases, m.folder.Dir)
-	m.metrics.streams(m.hub)
-	m.metrics.peers(mux)
+	m.metrics.registerNode(m.node, m.leases, m.folder.Dir)
+	m.metrics.registerStreams(m.hub)
+	m.metrics.registerPeers(mux)
 	m.registration = m.newRegistration()
 	return nil
 }

@@ -16,20 +16,22 @@ import (
 )
 
 const (
-	// statusEvery is how often the service manager's view of the member is looked over.
+	// statusEvery is how often the member checks for a status change to report to the service manager.
 	statusEvery = 250 * time.Millisecond
-	// maxNotifyWait bounds one message to the service manager.
+	// maxNotifyWait limits the time to send one message to the service manager.
 	maxNotifyWait = time.Second
 )
 
-// notifier tells the service manager that started this process how it is, as sd_notify(3) has it. Nil where there is none.
+// notifier reports the member's status to the service manager with the sd_notify(3) protocol. A nil notifier does
+// nothing.
 type notifier struct {
 	addr     *net.UnixAddr
-	watchdog time.Duration // how long the manager waits for a sign of life; 0: it does not
+	watchdog time.Duration // watchdog timeout; 0 if the watchdog is disabled
 	log      *slog.Logger
 }
 
-// newNotifier takes the manager's variables out of the environment, so that no child speaks for this process.
+// newNotifier returns nil if there is no service manager. It removes the manager's variables from the environment, so
+// that child processes cannot send notifications on behalf of this one.
 func newNotifier(log *slog.Logger) *notifier {
 	name, usec, pid := os.Getenv("NOTIFY_SOCKET"), os.Getenv("WATCHDOG_USEC"), os.Getenv("WATCHDOG_PID")
 	for _, v := range []string{"NOTIFY_SOCKET", "WATCHDOG_USEC", "WATCHDOG_PID"} {
@@ -39,7 +41,7 @@ func newNotifier(log *slog.Logger) *notifier {
 		return nil
 	}
 	if rest, ok := strings.CutPrefix(name, "@"); ok {
-		name = "\x00" + rest // a name that is no file
+		name = "\x00" + rest // abstract socket
 	}
 	n := &notifier{addr: &net.UnixAddr{Name: name, Net: "unixgram"}, log: log}
 	if us, err := strconv.ParseInt(usec, 10, 64); err == nil && us > 0 && (pid == "" || pid == strconv.Itoa(os.Getpid())) {
@@ -48,7 +50,7 @@ func newNotifier(log *slog.Logger) *notifier {
 	return n
 }
 
-// send sends lines such as READY=1. A manager that does not listen is no reason to stop.
+// send sends lines such as READY=1. Failures are only logged.
 func (n *notifier) send(lines ...string) {
 	if n == nil {
 		return
@@ -60,31 +62,31 @@ func (n *notifier) send(lines ...string) {
 		_, err = c.Write([]byte(strings.Join(lines, "\n")))
 	}
 	if err != nil {
-		n.log.Debug("the service manager was not told", "what", lines[0], "error", err)
+		n.log.Debug("failed to notify the service manager", "what", lines[0], "error", err)
 	}
 }
 
-// run tells the manager of changes until ctx ends: READY=1 when the member serves for the first time, then how it is, and, as often as
-// is wanted, that it is alive.
-func (n *notifier) run(ctx context.Context, status func() (ready bool, is string), alive func(context.Context) error) {
+// run notifies the service manager until ctx is done. It sends READY=1 when the member first becomes ready, STATUS on
+// every change, and watchdog pings if they are enabled.
+func (n *notifier) run(ctx context.Context, status func() (ready bool, text string), alive func(context.Context) error) {
 	if n == nil {
 		return
 	}
 	tick := time.NewTicker(statusEvery)
 	defer tick.Stop()
-	told, announced, fed := "", false, time.Now()
+	lastText, announced, lastPing := "", false, time.Now()
 	for {
-		ready, is := status()
+		ready, text := status()
 		if ready && !announced {
 			announced = true
 			n.send("READY=1")
 		}
-		if is != told {
-			told = is
-			n.send("STATUS=" + is)
+		if text != lastText {
+			lastText = text
+			n.send("STATUS=" + text)
 		}
-		if n.watchdog > 0 && time.Since(fed) >= n.watchdog/2-statusEvery {
-			fed = n.pingWatchdog(ctx, alive, fed)
+		if n.watchdog > 0 && time.Since(lastPing) >= n.watchdog/2-statusEvery {
+			lastPing = n.pingWatchdog(ctx, alive, lastPing)
 		}
 		select {
 		case <-tick.C:
@@ -94,22 +96,22 @@ func (n *notifier) run(ctx context.Context, status func() (ready bool, is string
 	}
 }
 
-// pingWatchdog says that the process is alive, if it is.
-func (n *notifier) pingWatchdog(ctx context.Context, alive func(context.Context) error, fed time.Time) time.Time {
+// pingWatchdog pings the watchdog if the liveness check passes. It returns the time of the latest ping.
+func (n *notifier) pingWatchdog(ctx context.Context, alive func(context.Context) error, lastPing time.Time) time.Time {
 	ctx, cancel := context.WithTimeout(ctx, n.watchdog/4)
 	defer cancel()
 	if err := alive(ctx); err != nil {
 		if ctx.Err() != context.Canceled {
-			n.log.Error("this member does not answer itself: the service manager is not told that it is alive", "error", err)
+			n.log.Error("liveness check failed; skipping the service manager's watchdog ping", "error", err)
 		}
-		return fed
+		return lastPing
 	}
 	n.send("WATCHDOG=1")
 	return time.Now()
 }
 
-// status is what the service manager is told.
-func (m *member) status() (ready bool, is string) {
+// status returns the readiness and the status text for the service manager.
+func (m *member) status() (ready bool, text string) {
 	s := m.node.Stats()
 	switch {
 	case !s.Ready && !s.HasLeader:
@@ -124,7 +126,7 @@ func (m *member) status() (ready bool, is string) {
 	return true, "follows"
 }
 
-// alive asks this member over its own listener. Whatever it answers, it is alive: what it thinks of itself is for /readyz.
+// alive sends a request to this member's own listener. Any response counts as alive, because /readyz covers health.
 func (m *member) alive(ctx context.Context) error {
 	scheme := "http"
 	if m.certificates.clients != nil {
@@ -134,7 +136,7 @@ func (m *member) alive(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	own := &tls.Config{InsecureSkipVerify: true} // it is this very process
+	own := &tls.Config{InsecureSkipVerify: true} // the server is this process
 	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: own}}).Do(req)
 	if err != nil {
 		return err

@@ -5,22 +5,22 @@ import (
 	"strings"
 )
 
-// precondition says which writes need one: HOLT_REQUIRE_PRECONDITION.
+// precondition is the value of HOLT_REQUIRE_PRECONDITION, which selects the writes that require a precondition.
 type precondition uint8
 
 const (
-	preconditionOptional precondition = iota // false
-	preconditionAlone                        // true: for a PUT or DELETE of a znode
-	preconditionInTxns                       // all: for set and delete in transactions and pipelines as well
+	preconditionOptional     precondition = iota // false
+	preconditionSingleWrites                     // true: a PUT or DELETE of a znode
+	preconditionInTxns                           // all: also set and delete operations in transactions and pipelines
 )
 
-// Set reads the value.
+// Set parses the value of the flag or variable.
 func (p *precondition) Set(value string) error {
 	switch strings.ToLower(value) {
 	case "all":
 		*p = preconditionInTxns
 	case "true", "t", "1", "yes":
-		*p = preconditionAlone
+		*p = preconditionSingleWrites
 	case "false", "f", "0", "no":
 		*p = preconditionOptional
 	default:
@@ -29,5 +29,5 @@ func (p *precondition) Set(value string) error {
 	return nil
 }
 
-// IsBool says that the flag may stand alone, for true.
+// IsBool reports that the flag may be given without a value, which means true.
 func (*precondition) IsBool() bool { return true }

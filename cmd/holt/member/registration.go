@@ -20,39 +20,41 @@ import (
 )
 
 const (
-	// joinedFile, in a member's folder, says that it joined and has been a member: one that was removed must not come back by itself.
+	// joinedFile is a marker in the data directory that records a completed join. It prevents a removed member from
+	// rejoining automatically.
 	joinedFile = "joined"
-	// registerEvery is between two looks whether the cluster knows this member, and registerLogEvery between two lines of the log.
+	// registerEvery is the interval between registration attempts, and registerLogEvery is the interval between log
+	// messages about failed attempts.
 	registerEvery    = 500 * time.Millisecond
 	registerLogEvery = 10 * time.Second
-	// registerTimeout bounds one try to have it known.
+	// registerTimeout limits one attempt.
 	registerTimeout = 15 * time.Second
 )
 
-// registration has the cluster know this member as it is: one that joins is made a member, one that has moved tells its new addresses.
-// It ends once that is so, and never has a member back that was removed.
+// registration brings the cluster's record of this member up to date: it adds a joining member, or updates the
+// addresses of a member that has moved. It stops once the record is correct, and it never adds a removed member back.
 type registration struct {
 	node       registrar
-	self       raftfsm.Member // an empty address is left as the cluster has it
-	voter      bool           // of one that joins
-	joinedFile string         // its path
-	urls       []string       // of members to ask, besides those it knows
+	self       raftfsm.Member // an empty address keeps the cluster's current value
+	voter      bool           // whether to join as a voter
+	joinedFile string         // path of the marker file
+	urls       []string       // members to contact in addition to those that the node knows
 	log        *slog.Logger
-	https      bool // it is called by https, whatever the cluster has
+	https      bool // the member's URL must use https, even if the cluster's record says http
 	client     func(client.Config) (*client.Client, error)
 
-	joining atomic.Bool            // not a member yet, since the folder was made
-	failure atomic.Pointer[string] // why it is not one yet, for people; nil if there is nothing to say
+	joining atomic.Bool            // true from the creation of the data directory until the join completes
+	failure atomic.Pointer[string] // error message of the last attempt, or nil
 }
 
-// registrar is what a registration needs of the node.
+// registrar is the part of the node that a registration uses.
 type registrar interface {
 	Status() raftfsm.Status
 	IsMember() bool
 	AddMember(ctx context.Context, m raftfsm.MemberSpec) error
 }
 
-// newRegistration is that of a member whose folder and node are open.
+// newRegistration creates the registration. The data directory and the node must be open.
 func (m *member) newRegistration() *registration {
 	r := &registration{
 		node: m.node, self: raftfsm.Member{Name: m.folder.Name, RaftAddr: m.cfg.RaftAdvertise, URL: m.cfg.URL}, voter: m.cfg.Voter,
@@ -72,10 +74,10 @@ func (m *member) newRegistration() *registration {
 	return r
 }
 
-// run ends when the cluster knows this member, or ctx ends.
+// run retries the registration until it is complete or ctx is done.
 func (r *registration) run(ctx context.Context) {
-	look := time.NewTicker(registerEvery)
-	defer look.Stop()
+	tick := time.NewTicker(registerEvery)
+	defer tick.Stop()
 	var logged time.Time
 	for {
 		change, err := r.pending()
@@ -91,18 +93,18 @@ func (r *registration) run(ctx context.Context) {
 			r.failure.Store(&text)
 			if time.Since(logged) >= registerLogEvery {
 				logged = time.Now()
-				r.log.Warn("the cluster does not know this member as it is yet", "node", r.self.Name, "error", err)
+				r.log.Warn("failed to register this member with the cluster; retrying", "node", r.self.Name, "error", err)
 			}
 		}
 		select {
-		case <-look.C:
+		case <-tick.C:
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// pending is what the cluster must still be told; nil if nothing.
+// pending returns the membership change that is still needed, or nil if there is none.
 func (r *registration) pending() (*wire.NewMember, error) {
 	s := r.node.Status()
 	at := slices.IndexFunc(s.Members, func(m raftfsm.MemberStatus) bool { return m.Name == r.self.Name })
@@ -111,13 +113,13 @@ func (r *registration) pending() (*wire.NewMember, error) {
 	case !member && r.joining.Load():
 		return &wire.NewMember{ID: r.self.Name, RaftAddr: r.self.RaftAddr, URL: r.self.URL, Voter: &r.voter}, nil
 	case !member:
-		return nil, nil // it was removed, which the node logs
+		return nil, nil // the member was removed, and the node logs that
 	case r.joining.Load():
 		if err := guard.WriteFile(r.joinedFile, nil); err != nil {
 			return nil, err
 		}
 		r.joining.Store(false)
-		r.log.Info("this server is a member now", "node", r.self.Name)
+		r.log.Info("joined the cluster", "node", r.self.Name)
 	}
 	known := s.Members[at]
 	addr, url := r.self.RaftAddr, r.self.URL
@@ -136,22 +138,22 @@ func (r *registration) pending() (*wire.NewMember, error) {
 	return &wire.NewMember{ID: r.self.Name, RaftAddr: addr, URL: url, Voter: &voter}, nil
 }
 
-// request asks the other members for a change: they know the leader, which does not know where this one is. One that is alone leads, whatever
-// it is reached by.
+// request sends a membership change through the other members, because the leader may not know this member's address
+// yet. The only member of a cluster is its leader regardless of its address, so it applies the change itself.
 func (r *registration) request(ctx context.Context, m *wire.NewMember) error {
 	if s := r.node.Status(); !r.joining.Load() && len(s.Members) == 1 {
 		return r.node.AddMember(ctx, raftfsm.MemberSpec{Name: m.ID, RaftAddr: m.RaftAddr, URL: m.URL, Voter: *m.Voter})
 	}
 	c, err := r.client(client.Config{Endpoints: r.endpoints(), Timeout: registerTimeout})
 	if err != nil {
-		return fmt.Errorf("nobody to ask: %w", err)
+		return fmt.Errorf("cannot contact any other member: %w", err)
 	}
 	defer c.Close()
 	_, err = c.AddMember(ctx, *m)
 	return err
 }
 
-// endpoints are the members to ask.
+// endpoints returns the URLs of the members to contact.
 func (r *registration) endpoints() []string {
 	all := slices.Clone(r.urls)
 	for _, m := range r.node.Status().Members {
@@ -164,17 +166,17 @@ func (r *registration) endpoints() []string {
 	return all[:min(len(all), client.MaxEndpoints)]
 }
 
-// check is the reason for /readyz that this server is a member.
+// check returns the result of the "member" check of /readyz.
 func (r *registration) check() (ok bool, detail string) {
 	if r.node.IsMember() {
-		return true, "it is one of the cluster's members"
+		return true, "this server is a member of the cluster"
 	}
 	failure := r.failure.Load()
 	switch {
 	case !r.joining.Load():
-		return false, "it was removed from the cluster: stop it; to have it back, empty its folder and let it join"
+		return false, "this server was removed from the cluster and should be stopped; to add it back, empty its data directory and join again"
 	case failure != nil:
-		return false, "it has not joined yet: " + *failure
+		return false, "this server has not joined yet: " + *failure
 	}
-	return false, "it is joining"
+	return false, "this server is joining the cluster"
 }

@@ -11,10 +11,10 @@ import (
 	"holt/cmd/holt/setting"
 )
 
-// secret is a value that is not shown.
+// secret is a string that is redacted when it is printed.
 type secret string
 
-// String does not give it away.
+// String returns a placeholder instead of the secret.
 func (s secret) String() string {
 	if s == "" {
 		return ""
@@ -22,7 +22,7 @@ func (s secret) String() string {
 	return "[secret]"
 }
 
-// withSecret reads the secret from its file, if it is in one.
+// withSecret returns c with the peer secret loaded from HOLT_PEER_SECRET_FILE, if that is set.
 func (c Config) withSecret() (Config, error) {
 	if c.PeerSecretFile != "" {
 		if c.PeerSecret != "" {
@@ -34,16 +34,17 @@ func (c Config) withSecret() (Config, error) {
 		}
 		c.PeerSecret = secret(strings.TrimSpace(string(b)))
 		if strings.TrimPrefix(string(c.PeerSecret), setting.ByteOrderMark) == "" {
-			return c, fmt.Errorf("HOLT_PEER_SECRET_FILE: there is nothing in %s", c.PeerSecretFile)
+			return c, fmt.Errorf("HOLT_PEER_SECRET_FILE: %s is empty", c.PeerSecretFile)
 		}
 	}
 	return c, nil
 }
 
-// minSecret is the shortest secret, in bytes: whoever can listen at a member's address can try guesses.
+// minSecret is the minimum length of the peer secret in bytes. An attacker who can listen on a member's address can
+// test guesses.
 const minSecret = 16
 
-// checkSecret says what is wrong with the secret; what it is, is not said.
+// checkSecret validates the peer secret. Its errors never include the secret.
 func (c Config) checkSecret() error {
 	from := "HOLT_PEER_SECRET"
 	if c.PeerSecretFile != "" {
@@ -52,24 +53,26 @@ func (c Config) checkSecret() error {
 	switch {
 	case c.PeerSecret != "" && len(c.PeerSecret) < minSecret:
 		return fmt.Errorf("%s must have at least %d characters", from, minSecret)
-	case c.PeerSecret == "" && !c.provesMembers() && !c.loopback():
-		return errors.New("HOLT_PEER_SECRET is required because members can be reached from other machines (HOLT_RAFT_ADDR, HOLT_RAFT_ADVERTISE, HOLT_CLUSTER), " +
-			"or else certificates (HOLT_PEER_TLS_CERT, without HOLT_PEER_TLS_OPTIONAL)")
+	case c.PeerSecret == "" && !c.requiresPeerTLS() && !c.loopback():
+		return errors.New("HOLT_PEER_SECRET is required because members can be reached from other machines (HOLT_RAFT_ADDR, HOLT_RAFT_ADVERTISE, HOLT_CLUSTER); " +
+			"alternatively, use peer certificates (HOLT_PEER_TLS_CERT, without HOLT_PEER_TLS_OPTIONAL)")
 	}
 	return nil
 }
 
-// secretForms are a secret as it is meant, and as versions before this one took the same text: with a byte-order mark, in UTF-16, and, from
-// a variable, with space at its ends. former is nil where both are alike. Quotes and ~ belong to a secret.
+// secretForms returns the normalized secret and the form that earlier versions derived from the same text. Those
+// versions kept a byte order mark, UTF-16 encoding and, in a variable, surrounding white space. former is nil if the
+// two forms are equal. Quotes and ~ are part of a secret.
 func secretForms(text string) (secret, former []byte) {
-	meant := strings.TrimSpace(strings.TrimPrefix(fromUTF16(text), setting.ByteOrderMark))
-	if meant == text || len(meant) < minSecret {
-		return []byte(text), nil // so short a one would be guessed, where the space at its ends was not
+	normalized := strings.TrimSpace(strings.TrimPrefix(fromUTF16(text), setting.ByteOrderMark))
+	if normalized == text || len(normalized) < minSecret {
+		return []byte(text), nil // trimming must not make a secret short enough to guess
 	}
-	return []byte(meant), []byte(text)
+	return []byte(normalized), []byte(text)
 }
 
-// fromUTF16 is text that begins with a byte-order mark of UTF-16, as Windows' shells save it, in UTF-8. All else is left alone.
+// fromUTF16 converts text to UTF-8 if it starts with a UTF-16 byte order mark, as files written by Windows shells do.
+// Other text is returned unchanged.
 func fromUTF16(text string) string {
 	b := []byte(text)
 	big := bytes.HasPrefix(b, []byte{0xfe, 0xff})

@@ -39,7 +39,7 @@ func TestASecretIsTheSameWhereverItComesFrom(t *testing.T) {
 		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := (Config{PeerSecretFile: path}).withSecret(); err == nil || !strings.Contains(err.Error(), "there is nothing in "+path) {
+		if _, err := (Config{PeerSecretFile: path}).withSecret(); err == nil || !strings.Contains(err.Error(), path+" is empty") {
 			t.Errorf("of %q: %v", text, err)
 		}
 	}

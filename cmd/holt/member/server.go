@@ -67,7 +67,7 @@ func (m *member) openServer() error {
 		return err
 	}
 	m.api = api
-	m.metrics.pipelines(api)
+	m.metrics.registerPipelines(api)
 	m.server = httpapi.NewServer(m.cfg.HTTPAddr, api.Handler(), m.log)
 	l, err := net.Listen("tcp", m.cfg.HTTPAddr)
 	if err != nil {
@@ -81,7 +81,7 @@ func (m *member) openServer() error {
 	return err
 }
 
-// urls are those of all members, as far as they are known.
+// urls returns the URLs of all known members.
 func (m *member) urls() (all []string) {
 	for _, member := range (clusterAdapter{m.node, m.registration}).Status().Members {
 		all = append(all, member.URL)
@@ -89,7 +89,7 @@ func (m *member) urls() (all []string) {
 	return all
 }
 
-// hosts are the names clients may call this server by, besides those of this machine.
+// hosts returns the host names that clients may use for this server, in addition to the machine's own names.
 func (m *member) hosts() []string {
 	hosts := append([]string(nil), m.cfg.AllowedHosts...)
 	for _, f := range append(m.folder.Members, raftfsm.Member{URL: m.cfg.URL}) {

@@ -8,8 +8,9 @@ import (
 	"syscall"
 )
 
-// ignoreHangups keeps a hangup from ending the process, and says the first time that it asks for nothing: there is nothing to read anew.
-// A process that was started to ignore it (nohup) goes on doing so. The function that is returned undoes it.
+// ignoreHangups prevents SIGHUP from terminating the process, and logs on the first one that there is nothing to
+// reload. If SIGHUP is already ignored, as under nohup, it stays ignored. The returned function restores the previous
+// behavior.
 func ignoreHangups(log *slog.Logger) (undo func()) {
 	if signal.Ignored(syscall.SIGHUP) {
 		return func() {}
@@ -18,11 +19,11 @@ func ignoreHangups(log *slog.Logger) (undo func()) {
 	signal.Notify(hangups, syscall.SIGHUP)
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		for said := false; ; said = true {
+		for logged := false; ; logged = true {
 			select {
 			case <-hangups:
-				if !said {
-					log.Info("nothing to reload: the configuration is read at the start alone", "signal", syscall.SIGHUP.String())
+				if !logged {
+					log.Info("nothing to reload: the configuration is read only at startup", "signal", syscall.SIGHUP.String())
 				}
 			case <-done:
 				return

@@ -6,33 +6,34 @@ import (
 	"time"
 )
 
-// How long a member may take to stop, in this order. Together they are less than the 30 s after which Compose and the unit of systemd kill it.
+// These are the time limits of the shutdown phases, in order. Their sum is below the 30 seconds after which Compose and
+// the systemd unit kill the process.
 const (
-	// handOverTime bounds giving leadership to another member.
-	handOverTime = 3 * time.Second
-	// drainTime bounds finishing the requests under way.
+	// transferTimeout limits the leadership transfer.
+	transferTimeout = 3 * time.Second
+	// drainTime limits the wait for in-flight requests.
 	drainTime = 15 * time.Second
-	// closeTime bounds closing everything: a disk may hang, or a large snapshot be half restored.
+	// closeTime limits closing the components. A disk may hang, or a large snapshot may be partly restored.
 	closeTime = 8 * time.Second
 )
 
-// stop hands leadership over, lets the requests under way finish and closes everything.
+// stop transfers leadership, waits for in-flight requests and closes all components.
 func (m *member) stop() error {
-	ctx, cancel := context.WithTimeout(m.ctx, handOverTime)
+	ctx, cancel := context.WithTimeout(m.ctx, transferTimeout)
 	if err := m.node.HandOver(ctx); err != nil {
-		m.log.Warn("leadership was not handed over", "error", err)
+		m.log.Warn("failed to transfer leadership", "error", err)
 	}
 	cancel()
-	m.api.EndStreams() // their clients go on with another member
+	m.api.EndStreams() // clients resume their streams on another member
 	ctx, cancel = context.WithTimeout(m.ctx, drainTime)
 	defer cancel()
 	if err := m.server.Shutdown(ctx); err != nil {
-		m.log.Warn("requests under way were cut off", "error", err)
+		m.log.Warn("aborted in-flight requests at shutdown", "error", err)
 	}
-	switch ended, err := bounded(closeTime, m.close); {
+	switch ended, err := runWithTimeout(closeTime, m.close); {
 	case !ended:
-		// As if it were killed, which costs nothing that was acknowledged.
-		m.log.Warn("stopped before all had ended", "waited", closeTime.String())
+		// Exiting now is equivalent to being killed, which loses no acknowledged write.
+		m.log.Warn("shutdown timed out; exiting before all components have closed", "waited", closeTime.String())
 		return nil
 	case err != nil:
 		return err
@@ -41,21 +42,21 @@ func (m *member) stop() error {
 	return nil
 }
 
-// bounded runs do, and waits for it no longer than limit.
-func bounded(limit time.Duration, do func() error) (ended bool, err error) {
+// runWithTimeout runs do and waits at most limit for it to return.
+func runWithTimeout(limit time.Duration, do func() error) (ended bool, err error) {
 	done := make(chan error, 1)
 	go func() { done <- do() }()
-	patience := time.NewTimer(limit)
-	defer patience.Stop()
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
 	select {
 	case err := <-done:
 		return true, err
-	case <-patience.C:
+	case <-timer.C:
 		return false, nil
 	}
 }
 
-// close closes what was opened, last first.
+// close closes the opened components in reverse order.
 func (m *member) close() error {
 	m.cancel()
 	m.wg.Wait()

@@ -13,11 +13,11 @@ func TestNobodyWaitsForWhatDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs, failed := make(chan struct{}), errors.New("failed")
 		begun := time.Now()
-		if ended, err := bounded(closeTime, func() error { <-hangs; return nil }); ended || err != nil || time.Since(begun) != closeTime {
+		if ended, err := runWithTimeout(closeTime, func() error { <-hangs; return nil }); ended || err != nil || time.Since(begun) != closeTime {
 			t.Errorf("what hangs has ended: %v, %v, after %v", ended, err, time.Since(begun))
 		}
 		close(hangs)
-		if ended, err := bounded(closeTime, func() error { return failed }); !ended || !errors.Is(err, failed) {
+		if ended, err := runWithTimeout(closeTime, func() error { return failed }); !ended || !errors.Is(err, failed) {
 			t.Errorf("what fails: %v, %v", ended, err)
 		}
 	})
@@ -32,7 +32,7 @@ func TestComposeGivesAMemberTimeToStop(t *testing.T) {
 	if found == nil {
 		t.Fatal("it says nothing of it")
 	}
-	if grace, err := time.ParseDuration(string(found[1])); err != nil || grace <= handOverTime+drainTime+closeTime {
-		t.Errorf("%v, %v; it may take %v", grace, err, handOverTime+drainTime+closeTime)
+	if grace, err := time.ParseDuration(string(found[1])); err != nil || grace <= transferTimeout+drainTime+closeTime {
+		t.Errorf("%v, %v; it may take %v", grace, err, transferTimeout+drainTime+closeTime)
 	}
 }

@@ -16,31 +16,32 @@ import (
 	"holt/sessions/login"
 )
 
-// certificates are those of this member. Each is nil where there is none.
+// certificates holds this member's TLS certificates. A field is nil if that certificate is not configured.
 type certificates struct {
-	clients *certs.Kept // for its clients
-	members *certs.Kept // for the other members
+	clients *certs.Kept // presented to clients
+	members *certs.Kept // presented to other members
 }
 
-// checkTLS says what is wrong with the variables on certificates; the files are read later.
+// checkTLS validates the TLS settings. It does not read the files.
 func (c Config) checkTLS() error {
 	switch {
 	case (c.TLSCert == "") != (c.TLSKey == ""):
-		return errors.New("HOLT_TLS_CERT and HOLT_TLS_KEY belong together")
+		return errors.New("HOLT_TLS_CERT and HOLT_TLS_KEY must be set together")
 	case c.TLSCert == "" && (c.TLSClientCA != "" || c.TLSOptional):
-		return errors.New("HOLT_TLS_CLIENT_CA and HOLT_TLS_OPTIONAL need a certificate: HOLT_TLS_CERT and HOLT_TLS_KEY")
+		return errors.New("HOLT_TLS_CLIENT_CA and HOLT_TLS_OPTIONAL require HOLT_TLS_CERT and HOLT_TLS_KEY")
 	case (c.PeerTLSCert == "") != (c.PeerTLSKey == "") || (c.PeerTLSCert == "") != (c.PeerTLSCA == ""):
-		return errors.New("HOLT_PEER_TLS_CERT, HOLT_PEER_TLS_KEY and HOLT_PEER_TLS_CA belong together")
+		return errors.New("HOLT_PEER_TLS_CERT, HOLT_PEER_TLS_KEY and HOLT_PEER_TLS_CA must be set together")
 	case c.PeerTLSCert == "" && c.PeerTLSOptional:
-		return errors.New("HOLT_PEER_TLS_OPTIONAL needs a certificate: HOLT_PEER_TLS_CERT, HOLT_PEER_TLS_KEY and HOLT_PEER_TLS_CA")
+		return errors.New("HOLT_PEER_TLS_OPTIONAL requires HOLT_PEER_TLS_CERT, HOLT_PEER_TLS_KEY and HOLT_PEER_TLS_CA")
 	}
 	return nil
 }
 
-// provesMembers says whether certificates keep strangers off the port of the members, without a secret.
-func (c Config) provesMembers() bool { return c.PeerTLSCert != "" && !c.PeerTLSOptional }
+// requiresPeerTLS reports whether peers must present a certificate, which protects the Raft port without a peer secret.
+func (c Config) requiresPeerTLS() bool { return c.PeerTLSCert != "" && !c.PeerTLSOptional }
 
-// scheme is that of the URL by which clients reach this member. While TLS is optional, there are clients that do not speak it.
+// scheme returns the scheme of this member's client URL. It is http while TLS is optional, because some clients may not
+// use TLS yet.
 func (c Config) scheme() string {
 	if c.TLSCert != "" && !c.TLSOptional {
 		return "https"
@@ -48,7 +49,8 @@ func (c Config) scheme() string {
 	return "http"
 }
 
-// openCertificates reads the files before there is a folder, so that a first start that cannot leaves none.
+// openCertificates loads the certificate files. It runs before the data directory is opened, so that a first start with
+// unreadable files does not leave a data directory behind.
 func (m *member) openCertificates() (err error) {
 	if m.cfg.TLSCert != "" {
 		m.certificates.clients, err = certs.Keep(certs.Files{Cert: m.cfg.TLSCert, Key: m.cfg.TLSKey, CA: m.cfg.TLSClientCA}, nil, m.log)
@@ -59,7 +61,7 @@ func (m *member) openCertificates() (err error) {
 	if m.cfg.PeerTLSCert != "" {
 		fits := func(s *certs.Set) error {
 			if m.folder == nil {
-				return nil // its name is not known yet
+				return nil // the member's name is not known yet
 			}
 			return s.FitsMember(m.folder.Name)
 		}
@@ -68,12 +70,12 @@ func (m *member) openCertificates() (err error) {
 			return configError{fmt.Errorf("HOLT_PEER_TLS_CERT, HOLT_PEER_TLS_KEY, HOLT_PEER_TLS_CA: %w", err)}
 		}
 	}
-	m.metrics.certificates(m.certificates)
-	_, err = m.cfg.trust()
+	m.metrics.registerCertificates(m.certificates)
+	_, err = m.cfg.outboundTLS()
 	return err
 }
 
-// checkCertificate says why the other members would refuse the one of this name.
+// checkCertificate returns an error if other members would reject the peer certificate for the given member name.
 func (m *member) checkCertificate(name string) error {
 	if m.certificates.members == nil {
 		return nil
@@ -84,7 +86,7 @@ func (m *member) checkCertificate(name string) error {
 	return nil
 }
 
-// watchCertificates reads the files again and again until the member ends.
+// watchCertificates reloads the certificate files periodically until the member stops.
 func (m *member) watchCertificates() {
 	for _, k := range []*certs.Kept{m.certificates.clients, m.certificates.members} {
 		if k != nil {
@@ -93,7 +95,7 @@ func (m *member) watchCertificates() {
 	}
 }
 
-// peerTLS is how this member speaks to the others; nil: without TLS.
+// peerTLS returns the TLS settings for peer connections, or nil if they are plaintext.
 func (m *member) peerTLS() *peer.TLS {
 	if m.certificates.members == nil {
 		return nil
@@ -101,23 +103,24 @@ func (m *member) peerTLS() *peer.TLS {
 	return &peer.TLS{Now: m.certificates.members.Now, Optional: m.cfg.PeerTLSOptional}
 }
 
-// clientTLS is how this member speaks to its clients.
+// clientTLS returns the TLS settings for client connections.
 func (m *member) clientTLS() httpapi.TLS {
 	k := m.certificates.clients
-	var mu sync.Mutex // guards from and made
-	var from *certs.Set
-	var made *tls.Config
+	var mu sync.Mutex // guards source and config
+	var source *certs.Set
+	var config *tls.Config
 	return httpapi.TLS{Optional: m.cfg.TLSOptional, Logger: m.log, Config: func() *tls.Config {
 		mu.Lock()
 		defer mu.Unlock()
-		if now := k.Now(); now != from {
-			from, made = now, serverConfig(now)
+		if now := k.Now(); now != source {
+			source, config = now, serverConfig(now)
 		}
-		return made
+		return config
 	}}
 }
 
-// serverConfig has keys for session tickets of its own, so that nobody resumes what was proven to other CAs.
+// serverConfig builds a TLS configuration with a new session ticket key, so that a client cannot resume a session that
+// was verified against the previous CAs.
 func serverConfig(s *certs.Set) *tls.Config {
 	c := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"h2", "http/1.1"}, Certificates: []tls.Certificate{*s.Cert}}
 	if s.Roots != nil {
@@ -129,10 +132,11 @@ func serverConfig(s *certs.Set) *tls.Config {
 	return c
 }
 
-// trust is whom this member believes when it calls others by their URLs: the system's CAs, HOLT_CA, and who vouches for members.
-func (c Config) trust() (*tls.Config, error) {
+// outboundTLS returns the TLS configuration for calls to other members' URLs. It trusts the system's CAs, HOLT_CA and
+// HOLT_PEER_TLS_CA.
+func (c Config) outboundTLS() (*tls.Config, error) {
 	if c.CA == "" && c.PeerTLSCA == "" {
-		return &tls.Config{}, nil // the system's are read when a call needs them
+		return &tls.Config{}, nil // the system's CAs are loaded on first use
 	}
 	roots, err := x509.SystemCertPool()
 	if err != nil {
@@ -157,7 +161,7 @@ func (c Config) trust() (*tls.Config, error) {
 // otherwise with the peer certificate.
 func (m *member) clientOf(cfg client.Config) (*client.Client, error) {
 	var err error
-	if cfg.TLS, err = m.cfg.trust(); err != nil {
+	if cfg.TLS, err = m.cfg.outboundTLS(); err != nil {
 		return nil, err
 	}
 	cfg.User, cfg.Password = m.cfg.memberLogin()

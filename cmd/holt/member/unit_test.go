@@ -34,8 +34,8 @@ func TestTheUnitOfSystemd(t *testing.T) {
 		}
 		return time.Duration(n) * time.Second
 	}
-	if stop := seconds("TimeoutStopSec"); stop <= handOverTime+drainTime+closeTime {
-		t.Errorf("%v to stop, which may take %v", stop, handOverTime+drainTime+closeTime)
+	if stop := seconds("TimeoutStopSec"); stop <= transferTimeout+drainTime+closeTime {
+		t.Errorf("%v to stop, which may take %v", stop, transferTimeout+drainTime+closeTime)
 	}
 	if watchdog := seconds("WatchdogSec"); watchdog < 20*statusEvery {
 		t.Errorf("a sign of life each %v, and it is looked for each %v", watchdog, statusEvery)
