@@ -1,4 +1,4 @@
-// Types shared by the modules of the page. Checked by tsc, never served.
+// Types shared by the modules of the web UI. tsc checks this file; it is never served.
 
 interface Stat {
   version: number; cversion: number; aversion: number
@@ -11,61 +11,61 @@ interface Stat {
 type Mode = "persistent" | "persistent_sequential" | "ephemeral" | "ephemeral_sequential" | "container" |
   "persistent_with_ttl" | "persistent_sequential_with_ttl"
 
-/** A znode as GET ?format=json, children with include=stat and lines of a tree give it. */
+/** A znode as returned by GET ?format=json, by a listing with include=stat, or in a line of a subtree export. */
 interface Znode { path: string; name?: string; stat: Stat; mode: Mode; ttl_ms: number; data?: string; encoding?: "utf8" | "base64" }
 
-/** What the server said of itself: /ui/config.json. */
+/** The server's description of itself, from /ui/config.json. */
 interface Config { member: string; version: string; banner: string; banner_colour: string; read_only: boolean }
 
 interface Ask {
   query?: Record<string, string | number | boolean | undefined>
   headers?: Record<string, string>
-  json?: unknown // the body, if there is one
+  json?: unknown // the request body, to be encoded as JSON
   body?: BodyInit
   signal?: AbortSignal
-  timeout?: number // ms; 15,000 if not told
+  timeout?: number // in ms; the default is 15,000
 }
 
 interface Answer {
   status: number
   headers: Headers
   zxid: number
-  etag: string // "" if there is none
-  body: ReadableStream<Bytes> | null // as it comes, in the place of what follows
+  etag: string // "" if the response has no ETag
+  body: ReadableStream<Bytes> | null // the body as a stream, an alternative to the methods below
   json(): Promise<any>
   text(): Promise<string>
   bytes(): Promise<Uint8Array<ArrayBuffer>>
 }
 
-/** Where the page is: the part of the URL after #. */
+/** The view that the UI shows, parsed from the URL fragment. */
 interface Place {
   section: "tree" | "sessions" | "watches" | "events" | "cluster" | "compare"
-  path: string // the znode of the section tree; the owner of sessions; else ""
+  path: string // the znode in the tree section, the session's owner in the sessions section, otherwise ""
   query: URLSearchParams
 }
 
 interface View {
   element: HTMLElement
-  update(place: Place): void // the place changed within the section
+  update(place: Place): void // called when the address changes within the section
   close(): void
 }
 
-/** What a search finds; excerpt: where it is in the data. */
+/** A search match. The excerpt is the data around the match. */
 interface Found { path: string; in: "name" | "data"; offset?: number; excerpt?: string }
 type Find = (app: App, path: string, text: string, signal: AbortSignal, found: (it: Found) => void) => Promise<boolean>
 
 interface Toast { close(): void }
 
 interface Shell {
-  main: HTMLElement // where the view stands
-  member(name: string): void // which one it is that answers
-  tools: HTMLElement // of the header: where the state light stands
+  main: HTMLElement // contains the current view
+  member(name: string): void // shows the name of the member that now serves the UI
+  tools: HTMLElement // the part of the header that contains the status indicator
   footer: HTMLElement
-  curl(lines: string[]): void // the lines that do what the view does
-  announce(text: string): void // to screen readers
+  curl(lines: string[]): void // shows the curl commands equivalent to the current view
+  announce(text: string): void // announces the text to screen readers
   toast(text: string, options?: { kind?: "good" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast
-  copy(text: string): void // to the clipboard, or says why not
-  problem(err: unknown): void // a toast that says what went wrong and what to do
+  copy(text: string): void // copies to the clipboard and reports a failure in a toast
+  problem(err: unknown): void // shows a toast with the error and the next step
 }
 
 interface Settings {
@@ -82,12 +82,12 @@ interface App {
   live: import("./static/live.js").Live
   store: import("./static/store.js").Store
   selection: Selection_
-  guards: Set<() => string> // each says what would be lost, or ""
-  unsaved?(): string | undefined // the text in the editor, if it is not saved
+  guards: Set<() => string> // each guard describes the unsaved work that leaving would lose, or returns ""
+  unsaved?(): string | undefined // the unsaved text in the editor, if any
   readOnly(): boolean
 }
 
-/** The znodes that are marked for doing something to all of them. */
+/** The znodes that are marked for a bulk action. */
 interface Selection_ {
   list(): string[]
   has(path: string): boolean
@@ -96,32 +96,33 @@ interface Selection_ {
   listen(fn: () => void): () => void
 }
 
-// Live.
+// Live updates.
 
 interface ZnodeEvent { type: "NodeCreated" | "NodeDeleted" | "NodeDataChanged" | "NodeChildrenChanged"; path: string; cause?: string }
 interface LiveState {
   name: "connecting" | "live" | "resuming" | "reset" | "no_leader" | "offline" | "signed_out"
   zxid: number
   leader: string
-  partial: boolean // more is open than one stream follows
-  heard: number // ms since the Unix epoch: when the server last said anything
+  partial: boolean // more paths are open than one stream can watch
+  heard: number // when the server last responded, in ms since the Unix epoch
 }
 type LiveMessage =
   | { kind: "events"; zxid: number; events: ZnodeEvent[] }
   | { kind: "reset"; zxid: number; reason: string }
   | { kind: "state"; state: LiveState }
-/** A server-sent event; cut: its data was too long. */
+/** A server-sent event. cut is set if its data exceeded the size limit. */
 interface Message { name: string; id: string; data: string; cut: boolean }
-/** since: what happened up to there is known to who wishes; if not told, up to what the page has seen. */
+/** The paths to watch. The subscriber knows all changes up to the zxid since, by default the latest that the UI has
+ * seen. */
 interface Wish { paths: string[]; recursive?: boolean; since?: number; login?: string; server?: string }
 
 // Store.
 
 interface Row extends Znode {
   name: string
-  zxid: number // the state it was read from
-  shut?: boolean // it may not be read
-  flash: number // performance.now() when it was last seen to change, or 0
+  zxid: number // the zxid at which the row was read
+  shut?: boolean // the caller has no permission to read the znode
+  flash: number // performance.now() at the last observed change, or 0
 }
 interface Sort { by: "name" | "created" | "modified" | "version" | "children" | "size" | "sequence"; descending: boolean }
 interface Directory {
@@ -132,66 +133,68 @@ interface Directory {
   zxid: number
   stat: Stat | null
   sort: Sort
-  rowAt(i: number): Row | undefined // asks for its page if it is not here
-  indexOf(name: string): number // -1 while it is not known; asks for it
+  rowAt(i: number): Row | undefined // requests the row's page if it is not loaded
+  indexOf(name: string): number // returns -1 and requests the position if it is not known yet
   loadedRows(): Iterable<Row>
 }
-/** What happened to a znode that is followed. */
+/** A change to a followed znode. */
 interface ZnodeChange { type: "data" | "children" | "created" | "deleted" | "reset"; zxid: number }
 type StoreChange = { kind: "rows" | "shape" | "status"; path: string; names?: string[] }
 
-/** The global of worker.js, as far as it is used: the types of a document do not have it. */
+/** The part of the global scope that worker.js uses. The DOM types do not declare it. */
 interface SharedWorkerGlobalScope { onconnect: ((event: MessageEvent) => void) | null }
 
-// Data.
+// Viewing and editing data.
 
-interface Mistake { line: number; column: number; message: string; mild?: boolean } // line and column from 1; mild: it still has its form
+// Line and column start at 1; a mild error does not prevent formatting.
+interface Mistake { line: number; column: number; message: string; mild?: boolean }
 type TextKind = "text" | "json" | "yaml" | "xml" | "properties"
-/** What text is written in. */
+/** The control in which text is edited. */
 interface Area {
   element: HTMLElement
-  value: string // as it is stored, with its line ends
-  exact: boolean // whether mixed line ends stay
+  value: string // the text as it is stored, with its original line endings
+  exact: boolean // whether mixed line endings are preserved
   focus(): void
   goTo(m: Mistake): void
   mark(mistakes: Mistake[]): void
-  paint(kind: string): void // in the colours of a kind of text
-  find(): void // asks what for
-  freeTab(): void // the next Tab leaves it
+  paint(kind: string): void // highlights the syntax of the given kind of text
+  find(): void // opens the search panel
+  freeTab(): void // makes the next Tab move the focus instead of indenting
   close(): void
 }
 interface XmlToken { kind: string; start: number; end: number; name: string } // kinds: open close empty text comment instruction doctype
-interface Change { a: number; aEnd: number; b: number; bEnd: number } // lines a..aEnd become lines b..bEnd of the other text
+// Lines a..aEnd are replaced by lines b..bEnd of the other text.
+interface Change { a: number; aEnd: number; b: number; bEnd: number }
 interface Hunk { kind: "same" | "mine" | "theirs" | "both" | "conflict"; base: string[]; mine: string[]; theirs: string[] }
 interface TextForm { mistakes?(text: string): Mistake[]; checks?: string; format?(text: string): string }
 type Bytes = Uint8Array<ArrayBuffer>
-/** What was read of a znode; bytes are null while they were not asked for. */
+/** The result of reading a znode. bytes is null if the data was not requested. */
 interface Reading { znode: Znode; bytes: Bytes | null; tag: string; zxid: number }
-/** What is edited: bytes and text are unpacked, and there is no text in binary data. */
+/** The data being edited. bytes and text are decompressed, and text is absent for binary data. */
 interface Draft { bytes: Bytes; packed: boolean; text?: string }
-/** The three versions of a text, and what is done with what is chosen. */
+/** The three versions of a text in an edit conflict, and the callbacks for the user's decision. */
 interface Conflict { base: string; mine: string; theirs: string; about: string
-  whole: boolean // one of them is taken whole: bytes, shown in hexadecimal
+  whole: boolean // binary data is shown in hexadecimal and cannot be merged, so one version is taken as a whole
   merge(text: string): void; take(): void
   closed(): void
 }
-/** A hunk as it is shown: its sides with sign, lines and the index of the first; equal lines are folded. */
+/** A hunk prepared for display. Each side has a sign, its lines and the index of the first. Equal lines are collapsed. */
 interface Shown { same: boolean; head?: any; sides: { sign: string; lines: string[]; at: number }[] }
 type Side = "mine" | "theirs" | "both"
-interface Detected { kind: TextKind | "binary" | "gzip" | "empty"; text?: string } // text where the bytes are one
+interface Detected { kind: TextKind | "binary" | "gzip" | "empty"; text?: string } // text is set if the bytes are valid text
 
-// Doing.
+// Changing the tree.
 
 /** A line of /v1/tree{path}. */
 interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: { scheme: string; id: string; perms: string }[] }
-/** What an import does to a znode. "conflict": another one is there, and stays. */
+/** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
 type Fate = "new" | "changed" | "same" | "conflict" | "skipped"
 interface Foretold { path: string; kind: Fate; why: string }
-/** What an import did so far. */
+/** The progress of an import. */
 interface Loaded { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
-/** What is to be deleted, and how much is below. */
+/** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */
 interface Doomed { path: string; stat: Stat; below: number; bytes: number }
-/** What was deleted, and ops that take back what was done with it; undone is told when that was so. */
+/** Deleted subtrees, and the ops that revert other changes made with them. undone is called after a successful undo. */
 interface Copy { trees: TreeLine[][]; ops?: any[]; zxid: number; at: number; offer?: { close(): void }; undone?(): void }
 interface Preset { name?: string; mode?: Mode; data?: string; parents?: boolean }
 type OnPath = (app: App, path: string) => void
@@ -212,12 +215,12 @@ interface Subtree {
   compare(lines: TreeLine[], move: PathToPath, there: TreeLine[], replace: boolean): Foretold[]
   creates(lines: TreeLine[], move: PathToPath): { op: string; path: string; mode: Mode; data: string; encoding: string; ttl_ms?: number }[]
   parted(lines: TreeLine[], owner: string): { kept: TreeLine[]; lost: TreeLine[] } // owner is "" if there is no session
-  keepNumbers(app: App, lines: TreeLine[], to: string): Promise<void> // to: where the first is now
+  keepNumbers(app: App, lines: TreeLine[], to: string): Promise<void> // to is the new path of the first line
   transaction(lines: TreeLine[], from: string, to: string, moves: boolean, parents: boolean): { ops: any[] }
   common(paths: string[]): string
 }
 
-// Seeing.
+// Sessions, watches and the cluster.
 
 interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] } }
 interface LockPlace {
@@ -226,25 +229,25 @@ interface LockPlace {
 }
 interface WholeSession extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
 interface Watch { owner: string; path: string; mode: string }
-/** An element that shows what is read; lost may give other words for what went wrong. */
+/** Creates an element that shows polled data. lost may return a custom error message. */
 type Poll = (ms: number, read: () => Promise<any>, show: (got: any, body: HTMLElement) => void, lost?: (err: any, body: HTMLElement) => any) =>
   { element: HTMLElement; now(): void }
-/** renew is for elements that are there already. */
+/** renew updates the elements that already exist. */
 type Keep = <T>(parent: Element, list: T[], key: (item: T) => string, make: (item: T) => HTMLElement, renew?: (element: HTMLElement, item: T) => void) => void
-/** What a list of the server is shown with. */
+/** Describes how to show a paginated list from the server. */
 interface Listed {
   label: string
   noun: [one: string, more: string]
   columns: string[]
-  wide?: boolean // on a narrow screen its cells stand below each other
-  url(): string // of the page that is shown
-  rows(body: any): any[] // in an answer
+  wide?: boolean // on a narrow screen, the cells of a row are stacked
+  url(): string // the URL of the current page of the list
+  rows(body: any): any[] // extracts the rows from a response
   key(row: any): string
   make(row: any): HTMLElement
-  renew?(element: HTMLElement, row: any): void // a row that is shown already
-  link(after?: string): string // to the page behind a row, and to the first
-  after(): string | undefined // the row the page is behind; of the first none
-  stale?(body: HTMLElement): void // what it shows may not be so any more
+  renew?(element: HTMLElement, row: any): void // updates a row that is already shown
+  link(after?: string): string // links to the page after the given row, or to the first page
+  after(): string | undefined // the row that precedes the current page; undefined on the first page
+  stale?(body: HTMLElement): void // called when a refresh fails, so the rows may be out of date
 }
 interface Member {
   id: string; raft_addr: string; url: string; voter: boolean; observer: boolean; leader: boolean; reachable: boolean; ready: boolean
@@ -252,7 +255,7 @@ interface Member {
 }
 interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[] }
 interface Sample { name: string; labels: Record<string, string>; value: number }
-/** What samples of a name, or those of them that count, come to. */
+/** Aggregates the samples that have the name and whose labels pass the filter. */
 type OfSamples = (samples: Sample[], name: string, counts?: (labels: Sample["labels"]) => boolean) => number
-/** A line of the log of events; n grows, and a note is no event. */
+/** A line of the event log. n increases with each line. A line with a note is a remark, not an event. */
 interface EventLine { n: number; seen: number; zxid: number; type?: string; path?: string; cause?: string; note?: string }

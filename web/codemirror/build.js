@@ -1,5 +1,5 @@
-// Makes codemirror.js of the packages in package-lock.json: npm ci && node build.js. The same packages give the same bytes; node build.js --check
-// says whether they do.
+// Builds codemirror.js from the packages in package-lock.json: npm ci && node build.js. The build is reproducible, and
+// node build.js --check verifies that the file is up to date.
 import { build } from "esbuild"
 import { readFileSync, writeFileSync } from "node:fs"
 import { fileURLToPath } from "node:url"
@@ -7,7 +7,8 @@ import { fileURLToPath } from "node:url"
 const here = fileURLToPath(new URL(".", import.meta.url))
 process.chdir(here)
 
-/** The page's policy forbids the <style> that CodeMirror makes in a document. The sheet that it has for shadow roots works there, too. */
+/** The UI's Content Security Policy forbids the <style> element that CodeMirror adds to a document. This plugin makes
+ * it use the constructed style sheet that it already uses in shadow roots. */
 const sheets = {
   name: "sheets",
   setup: ({ onLoad }) => onLoad({ filter: /style-mod\.js$/ }, ({ path }) => {
@@ -17,7 +18,8 @@ const sheets = {
   }),
 }
 
-/** licence is the one text that all packages have, with whom it names. @param {string[]} files that were used */
+/** Returns the licence text that all packages share, with their copyright lines.
+ * @param {string[]} files the bundled files */
 function licence(files) {
   const packages = new Set(files.map((f) => /^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(f)?.[0]).filter(Boolean))
   const texts = [...packages].map((p) => readFileSync(`${p}/LICENSE`, "utf8").trim())

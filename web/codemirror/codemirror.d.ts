@@ -1,10 +1,10 @@
-// The part of CodeMirror's types that the page needs. The whole are in its packages.
+// The subset of CodeMirror's types that the web UI needs. The complete types are in its packages.
 
 export interface Range { from: number; to: number }
 export interface Line extends Range { number: number; text: string }
 export interface Doc { length: number; lines: number; line(n: number): Line; lineAt(at: number): Line; toString(): string }
 export type Extension = unknown
-/** What makes an extension of a value. */
+/** Creates an extension from a value. */
 interface Facet<T> { of(value: T): Extension; from<F>(field: StateField<F>, get: (value: F) => any): Extension }
 interface Effect<T> { is(type: EffectType<any>): boolean; value: T }
 interface EffectType<T> { of(value: T): Effect<T> }
@@ -44,7 +44,7 @@ export class EditorView {
   static scrollIntoView(at: number, how: { y: "center" }): Effect<unknown>
 }
 
-/** Values at places of the text. */
+/** Values attached to ranges of the text. */
 export interface Marks<T> { size: number; map(changes: unknown): Marks<T> }
 interface Placed<T> { value: T }
 export class Mark { range(from: number, to?: number): Placed<Mark> }

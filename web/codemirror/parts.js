@@ -1,4 +1,4 @@
-// What of CodeMirror the page uses.
+// The parts of CodeMirror that the web UI uses.
 
 export { history, historyKeymap, indentWithTab, standardKeymap } from "@codemirror/commands"
 export { jsonLanguage } from "@codemirror/lang-json"

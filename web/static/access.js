@@ -1,4 +1,4 @@
-// Who may do what with a znode: shown in words, and edited.
+// Shows and edits the ACL of a znode.
 
 import { button, input, mayWrite, must, shown } from "./act.js"
 import { openDialog } from "./dialog.js"
@@ -12,14 +12,14 @@ const perms = /** @type {[string, string][]} */ ([["r", "Read"], ["w", "Edit dat
 const kinds = /** @type {[string, string, string][]} */ ([["world", "Everybody", ""], ["auth", "Me (the signed-in user)", ""], ["ip", "IP address or range", "10.0.0.0/8"],
   ["digest", "User and password hash", "user:hash, as holt acl get and whoami show it"], ["x509", "A certificate", "CN=name"]])
 
-/** nameOf says who an entry is about. @param {Entry} e */
+/** Describes the identity that an ACL entry applies to. @param {Entry} e */
 export function nameOf({ scheme, id }) {
   if (scheme === "world") return "Everybody"
   if (scheme === "digest") return `User ${id.replace(/:.*/s, "")}`
   return `${{ ip: "Address", x509: "Certificate", auth: "Me" }[scheme] || scheme} ${id}`.trim()
 }
 
-/** accessOf is the list of a znode, with a way to change it for whoever may. @param {App} app @param {string} path */
+/** Shows the ACL of a znode, with an edit button if the caller may change it. @param {App} app @param {string} path */
 export function accessOf(app, path) {
   const element = h("div", null, h("p", { role: "status" }, "Loading…"))
   async function read() {
@@ -40,7 +40,8 @@ export function accessOf(app, path) {
 const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": "ACL" }, h("thead", null, h("tr", null, h("th", null, "Who"), perms.map(([, text]) => h("th", null, text)))),
   h("tbody", null, acl.map((e) => h("tr", null, h("th", { scope: "row", title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(nameOf(e)))), perms.map(([p]) => h("td", null, e.perms.includes(p) ? "yes" : "no")))))))
 
-/** edit asks for another list. @param {App} app @param {string} path @param {Entry[]} acl @param {string} tag @param {() => void} changed */
+/** Opens the dialog for editing an ACL.
+ * @param {App} app @param {string} path @param {Entry[]} acl @param {string} tag @param {() => void} changed */
 function edit(app, path, acl, tag, changed) {
   if (!mayWrite(app)) return
   let list = acl.map((e) => ({ ...e }))

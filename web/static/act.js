@@ -1,4 +1,4 @@
-// What the dialogs that write have in common.
+// Small controls and request helpers that dialogs and views share.
 
 import { fill, h } from "./dom.js"
 import { ancestors, mistake, unescaped, visible } from "./path.js"
@@ -6,23 +6,24 @@ import { link } from "./route.js"
 import { refusal } from "./subtree.js"
 import { size } from "./time.js"
 
-// Characters of a curl line that is shown: part of one would be another.
+// The longest curl command that is shown, in characters. A truncated command would do something else.
 const LINE_LIMIT = 4000
-// Characters at the end of a long name that are always shown: a sequence number, and two more.
+// The characters at the end of a long name that are always shown: a sequence number and two more.
 const TAIL = 12
-// Paths or lines that are listed.
+// The maximum number of paths or commands in a list.
 const LIST_LIMIT = 20
 
-/** mayWrite says whether anything may be changed here; if not, the reader is told. @param {App} app */
+/** Reports whether the UI allows changes, and shows a toast if it does not. @param {App} app */
 export function mayWrite(app) {
   if (app.readOnly()) app.shell.toast("This page is read-only.")
   return !app.readOnly()
 }
 
-/** shown is a path as text. @param {string} path */
+/** Renders a path, with invisible characters escaped. @param {string} path */
 export const shown = (path) => h("bdi", { class: "mono" }, visible(path))
 
-/** shortened is a name on one line. Where it does not fit its middle gives way, since names differ at their ends; all of it is read aloud and copied.
+/** Renders a name on one line. A name that does not fit is elided in the middle, because names usually differ at the
+ * end. Screen readers and the clipboard get the full name.
  * @param {string} name */
 export function shortened(name) {
   const text = visible(name), all = [...text]
@@ -31,24 +32,26 @@ export function shortened(name) {
     h("span", { class: "ends", "aria-hidden": "true", "data-head": all.slice(0, -TAIL).join(""), "data-tail": all.slice(-TAIL).join("") }))
 }
 
-/** done says what was done. @param {App} app @param {string} text @param {Parameters<Shell["toast"]>[1]} [more] */
+/** Shows a success toast. @param {App} app @param {string} text @param {Parameters<Shell["toast"]>[1]} [more] */
 export const done = (app, text, more) => app.shell.toast(visible(text), { kind: "good", ...more })
 
-/** wait is what is shown meanwhile. */
+/** Renders a progress message. */
 export const wait = (text = "Loading…") => h("p", { role: "status" }, text)
 
-/** pathList is a list of the first of them. @param {string[]} paths */
+/** Lists the first LIST_LIMIT paths. @param {string[]} paths */
 export const pathList = (paths) => h("ul", { class: "paths" }, paths.slice(0, LIST_LIMIT).map((p) => h("li", null, shown(p))),
   paths.length > LIST_LIMIT && h("li", null, `and ${paths.length - LIST_LIMIT} more`))
 
-/** button is a small one. @param {string} text @param {() => void} onclick */
+/** Creates a small button. @param {string} text @param {() => void} onclick */
 export const button = (text, onclick) => h("button", { type: "button", class: "small", onclick }, text)
 
-/** input is a field for what no dictionary knows. @param {string} value @param {Record<string, any>} [more] */
+/** Creates a text input without spell checking or autocompletion.
+ * @param {string} value @param {Record<string, any>} [more] */
 export const input = (value, more) => h("input", { class: "path", spellcheck: "false", autocomplete: "off", value,
   oninput: (/** @type {any} */ e) => e.target.removeAttribute("aria-invalid"), ...more })
 
-/** must refuses, at the field it is about, if there is a no. @param {HTMLElement} e @param {string | false} no */
+/** If there is an error message, marks the field as invalid, focuses it and throws.
+ * @param {HTMLElement} e @param {string | false} no */
 export function must(e, no) {
   if (!no) return
   e.setAttribute("aria-invalid", "true")
@@ -56,41 +59,43 @@ export function must(e, no) {
   throw refusal(no)
 }
 
-/** check is a box to tick, and its label. @param {string} text */
+/** Creates a labelled checkbox. @param {string} text */
 export function check(text) {
   const box = h("input", { type: "checkbox" })
   return { box, element: h("div", { class: "field" }, h("label", null, box, " ", text)) }
 }
 
-/** curlBox shows the lines that do what the dialog is about to do. */
+/** Creates a box for the curl commands that are equivalent to a dialog's action. */
 export function curlBox() {
   const pre = h("pre", { tabindex: 0 })
   const say = (/** @type {string[]} */ ...lines) => fill(pre, lines.slice(0, LIST_LIMIT).map((l) => l.length > LINE_LIMIT ? `# ${size(l.length)}: too long to show` : l).join("\n"))
   return { element: h("details", { open: true }, h("summary", { class: "quiet" }, "The same with curl"), pre), say }
 }
 
-/** unmark takes the marks from what went. @param {App} app @param {(path: string) => any} went */
+/** Unmarks the znodes that match the predicate. @param {App} app @param {(path: string) => any} went */
 export const unmark = (app, went) => app.selection.list().filter(went).forEach((p) => app.selection.toggle(p))
 
-/** visit shows a znode in the tree. @type {OnPath} */
+/** Shows a znode in the tree. @type {OnPath} */
 export const visit = (app, path) => app.route.go(link("tree", path, app.route.place.section === "tree" ? app.route.place.query : {}))
 
-/** limits are those of the server, by name. @param {App} app @returns {Promise<Record<string, number>>} */
+/** Fetches the server's limits. @param {App} app @returns {Promise<Record<string, number>>} */
 export const limits = (app) => app.api.get("/v1/limits")
 
 /** @param {App} app */
 export const txnUrl = (app) => app.api.url("/v1/txn")
 
-/** txn carries out ops, all or none, as a session if there is one. @param {App} app @param {any[]} ops @param {string} [session] */
+/** Applies ops atomically, on behalf of the session if one is given.
+ * @param {App} app @param {any[]} ops @param {string} [session] */
 export const txn = (app, ops, session) => app.api.write("POST", txnUrl(app), { json: { ops }, headers: session ? { "Holt-Session": session } : {}, timeout: 60000 })
 
-/** reads carries out ops that only read, all of one state. @param {App} app @param {any[]} ops */
+/** Runs read-only ops against a single state of the tree. @param {App} app @param {any[]} ops */
 export async function reads(app, ops) {
   const answer = await app.api.ask("POST", txnUrl(app), { json: { ops } })
   return { zxid: answer.zxid, results: /** @type {any[]} */ ((await answer.json()).results) }
 }
 
-/** nearest is what exists of a path that does not: itself without percent-encoding, else the last above it; "" if that is not known.
+/** Finds an existing substitute for a missing path: its percent-decoded form, or else its nearest ancestor. Returns ""
+ * if the lookup fails.
  * @param {App} app @param {string} path */
 export async function nearest(app, path) {
   const all = [...ancestors(path), unescaped(path)].filter((p) => p !== path && !mistake(p))

@@ -1,44 +1,45 @@
-// Requests to the server the page came from. Reads never go back behind what was seen; writes happen once, or their
-// outcome is called unknown.
+// The HTTP client. Reads never return an older state than one already seen. A write is applied at most once, and its
+// outcome is reported as unknown if it cannot be determined.
 
 import { escape, serverUrl } from "./path.js"
 import { Problem } from "./problems.js"
 
-const TIMEOUT = 15000 // ms that an answer may take
-const WRITE_TIME = 20000 // ms in which a write is sent again until its outcome is known
+const TIMEOUT = 15000 // ms to wait for a response
+const WRITE_TIME = 20000 // ms during which a write with an unknown outcome is retried
 const PAUSE = 400 // ms between two attempts
-const BLIND = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt"] // which say nothing of an attempt before
+// Errors that reveal nothing about the outcome of an earlier attempt.
+const BLIND = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt"]
 
 export class Api {
-  /** @param {string} [server] what its paths come after */
+  /** @param {string} [server] the base URL */
   constructor(server = serverUrl()) {
     this.server = server
-    this.past = /** @type {string[]} */ ([]) // servers that it went on from: what was made for them is sent to the present one
-    this.login = "" // the header Authorization of who is signed in
-    this.zxid = 0 // the highest that any answer told
-    /** Is told of each problem, and null of each success. @type {(problem: Problem | null) => void} */
+    this.past = /** @type {string[]} */ ([]) // servers used before a failover; their URLs are redirected to the current server
+    this.login = "" // the Authorization header of the signed-in user
+    this.zxid = 0 // the highest zxid in any response
+    /** Called with each error, and with null after each success. @type {(problem: Problem | null) => void} */
     this.heard = () => {}
     this.readOnly = () => false
   }
 
-  /** saw notes that a state was seen: later reads are at least as new. @param {number} zxid */
+  /** Records that a state was seen, so that later reads are at least as recent. @param {number} zxid */
   saw(zxid) {
     if (zxid > this.zxid) this.zxid = zxid
   }
 
-  /** move goes on with another member. @param {string} server */
+  /** Switches to another member. @param {string} server */
   move(server) {
     this.past = [...this.past.filter((s) => s !== server), this.server]
     this.server = server
   }
 
-  /** present is a URL of this server, or of one before it, as that of this one. @param {string} url */
+  /** Rewrites a URL of a previous server to the current server. @param {string} url */
   present(url) {
     const old = this.past.find((s) => url.startsWith(s + "/v1/"))
     return old === undefined ? url : this.server + url.slice(old.length)
   }
 
-  /** url is that of a resource and a znode: url("/v1/znodes", "/app", {format: "json"}).
+  /** Builds the URL of a resource and a znode, as in url("/v1/znodes", "/app", {format: "json"}).
    * @param {string} resource @param {string} [path] @param {Ask["query"]} [query] */
   url(resource, path, query) {
     const q = new URLSearchParams()
@@ -47,15 +48,15 @@ export class Api {
     return this.server + resource + (path === undefined ? "" : escape(path)) + tail
   }
 
-  /** ask sends a request and gives the answer if it is a success; else a Problem is thrown.
+  /** Sends a request and returns a successful response, or throws a Problem.
    * @param {string} method @param {string} url @param {Ask} [ask] @returns {Promise<Answer>} */
   async ask(method, url, ask = {}) {
     url = this.present(url)
     const headers = new Headers(ask.headers)
-    const v1 = url.startsWith(this.server + "/v1/") // where each answer tells a zxid
+    const v1 = url.startsWith(this.server + "/v1/") // every response under /v1/ carries a zxid
     if (this.zxid > 0 && v1 && !headers.has("Holt-Zxid")) headers.set("Holt-Zxid", String(this.zxid))
     if (this.login && !headers.has("Authorization")) headers.set("Authorization", this.login)
-    if (headers.has("Authorization")) headers.set("X-Requested-With", "holt") // else the browser would ask for another password itself
+    if (headers.has("Authorization")) headers.set("X-Requested-With", "holt") // suppresses the browser's own password prompt
     let body = ask.body
     if (ask.json !== undefined) {
       headers.set("Content-Type", "application/json")
@@ -76,7 +77,7 @@ export class Api {
     if (r.status >= 400) throw this.failed(await problemOf(r, method))
     this.heard(null)
     return {
-      // A proxy that packs answers makes tags weak, which a write cannot be bound to.
+      // A compressing proxy makes ETags weak, and If-Match does not accept weak ETags.
       status: r.status, headers: r.headers, body: r.body, zxid: Number(r.headers.get("Holt-Zxid") || 0), etag: (r.headers.get("ETag") || "").replace("W/", ""),
       json: () => whole(r.json()), text: () => whole(r.text()), bytes: async () => new Uint8Array(await whole(r.arrayBuffer())),
     }
@@ -88,19 +89,19 @@ export class Api {
     return p
   }
 
-  /** get reads JSON. @param {string} resource @param {string} [path] @param {Ask} [ask] */
+  /** Fetches JSON. @param {string} resource @param {string} [path] @param {Ask} [ask] */
   async get(resource, path, ask = {}) {
     return (await this.ask("GET", this.url(resource, path, ask.query), ask)).json()
   }
 
-  /** write sends a change under a key of its own, again and again while its outcome is not known, for WRITE_TIME: the
-   * server does it once. It is known when the answer is here whole.
+  /** Sends a write with a new idempotency key, so that the server applies it at most once. Retries for up to WRITE_TIME
+   * while the outcome is unknown. The outcome is known once the entire response has arrived.
    * @param {string} method @param {string} url @param {Ask} [ask] */
   async write(method, url, ask = {}) {
     if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
     const key = freshKey()
     const until = Date.now() + WRITE_TIME
-    let unknown = false // whether an attempt may have been carried out
+    let unknown = false // whether an earlier attempt may have been applied
     for (;;) {
       try {
         const answer = await this.ask(method, url, { ...ask, headers: { ...ask.headers, "Idempotency-Key": key } })
@@ -121,7 +122,8 @@ export class Api {
   }
 }
 
-/** whole is a body, or a Problem if the connection broke. @template T @param {Promise<T>} body @returns {Promise<T>} */
+/** Awaits a response body, and throws a Problem if the connection breaks.
+ * @template T @param {Promise<T>} body @returns {Promise<T>} */
 async function whole(body) {
   try {
     return await body
@@ -130,32 +132,33 @@ async function whole(body) {
   }
 }
 
-/** foreign is an answer of something else than holt, as a proxy between: nothing is known from it, but that it refused.
+/** Classifies a response that did not come from holt but, for example, from a proxy. A 4xx status means that the
+ * request was rejected. Any other status leaves the outcome of a write unknown.
  * @param {Response} r @param {string} method */
 function foreign({ status }, method) {
   const code = method === "GET" || method === "HEAD" ? "unreachable" : status >= 400 && status < 500 ? "not_holt" : "outcome_unknown"
   return new Problem({ code, detail: `Something else answered, with status ${status}.` })
 }
 
-/** problemOf reads a refusal. @param {Response} r @param {string} method */
+/** Parses an error response. @param {Response} r @param {string} method */
 async function problemOf(r, method) {
   const { status } = r
   const code = status === 404 ? "no_node" : status < 500 ? "internal" : method === "GET" ? "unreachable" : "outcome_unknown"
-  return new Problem({ code, status, ...(await r.json().catch(() => null)) }) // to HEAD there is no body
+  return new Problem({ code, status, ...(await r.json().catch(() => null)) }) // a response to HEAD has no body
 }
 
-/** freshKey is a key for a write: 128 bits of chance. */
+/** Returns a random 128-bit idempotency key. */
 export function freshKey() {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("")
 }
 
-/** bytesOf is the data of a Znode as bytes. @param {{data?: string, encoding?: string}} z */
+/** Decodes the data of a znode. @param {{data?: string, encoding?: string}} z */
 export function bytesOf(z) {
   if (z.encoding === "base64") return Uint8Array.from(atob(z.data || ""), (c) => c.charCodeAt(0))
   return new TextEncoder().encode(z.data || "")
 }
 
-/** dataOf is the reverse: {data, encoding} as JSON bodies take it. @param {Uint8Array} bytes */
+/** Encodes bytes as the data and encoding fields of a JSON body. @param {Uint8Array} bytes */
 export function dataOf(bytes) {
   try {
     const data = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes)

@@ -1,4 +1,4 @@
-// What the text of a znode is written in: with line numbers and colours, or plain until they are here.
+// A plain text area for editing data. It is the fallback for the code editor, which is loaded on demand.
 
 import { h } from "./dom.js"
 import { lineEnd } from "./text.js"
@@ -6,13 +6,14 @@ import { lineEnd } from "./text.js"
 // How long one waits for the better of the two, in ms.
 const LOAD_WITHIN = 15000
 
-/** What both are to browsers and screen readers. @param {string} label */
+/** Returns the HTML attributes that the plain text area and the code editor share. @param {string} label */
 export const manners = (label) => ({ spellcheck: "false", autocapitalize: "off", "aria-label": label })
 
-/** plainArea is a text field of the browser. It knows one line end: mixed ones are made alike by a change. @param {string} label @param {() => void} typed @returns {Area} */
+/** Creates a plain text area. Browsers normalize line endings, so an edit makes mixed line endings uniform.
+ * @param {string} label @param {() => void} typed @returns {Area} */
 export function plainArea(label, typed) {
   const element = h("textarea", { class: "editor", rows: 12, ...manners(label), oninput: typed })
-  // As it was given, and what the field made of it.
+  // The text as it was set, and as the browser normalized it.
   let [text, shown] = ["", ""]
   return {
     element, exact: false,
@@ -29,7 +30,7 @@ export function plainArea(label, typed) {
       const at = element.value.split("\n", line - 1).reduce((sum, l) => sum + l.length + 1, column - 1)
       element.setSelectionRange(at, at + 1)
       element.blur()
-      // The focus scrolls there.
+      // Focusing scrolls the selection into view.
       element.focus()
     },
     mark() {}, paint() {}, find() {}, freeTab() {}, close() {},

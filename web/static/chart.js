@@ -1,4 +1,4 @@
-// Small charts of what was measured again and again. All that they show is said in words too.
+// Small time series charts. Each chart also states its values as text.
 
 import { h, fill } from "./dom.js"
 
@@ -6,7 +6,8 @@ const POINTS = 60
 const WIDTH = 240
 const HEIGHT = 56
 
-/** lines are the corners of the lines through values, the last at the right; where there is none (null) a line ends. @param {(number | null)[]} values @param {number} most */
+/** Returns the points of the polylines through the values, with the latest on the right. A null value ends a line.
+ * @param {(number | null)[]} values @param {number} most */
 export function lines(values, most) {
   const all = /** @type {string[][]} */ ([[]])
   values.forEach((v, i) => {
@@ -16,8 +17,10 @@ export function lines(values, most) {
   return all.filter((l) => l.length).map((l) => (l[1] ? l : [l[0], l[0]]).join(" "))
 }
 
-/** chart draws lines, the second dashed. add() takes the next value of each, or null where there is none.
- * @param {string} title @param {string[]} names of the lines; "" if there is one @param {(n: number) => string} words how a value is written */
+/** Creates a chart whose second series is dashed. add() takes the next value of each series, or null for a gap.
+ * @param {string} title
+ * @param {string[]} names the names of the series; "" for a single series
+ * @param {(n: number) => string} words formats a value */
 export function chart(title, names, words) {
   const kept = names.map(() => /** @type {(number | null)[]} */ ([]))
   const said = names.map((_, i) => h("p", { class: "quiet" }, !i && "Measuring…"))

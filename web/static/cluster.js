@@ -1,4 +1,4 @@
-// The members, what the one that serves this page is doing, and what it allows.
+// The Cluster view: the members, and the load, readiness and limits of the member that serves the UI.
 
 import { h, fill } from "./dom.js"
 import { visible } from "./path.js"
@@ -11,7 +11,7 @@ import { cell, EVERY, head, quiet } from "./listing.js"
 import { chart } from "./chart.js"
 import { metrics, quantile, since, sum } from "./metrics.js"
 
-// ms between two readings.
+// Polling intervals in ms.
 const METRICS_EVERY = 2000
 const LIMITS_EVERY = 60000
 
@@ -24,13 +24,16 @@ export function quorum(members) {
   return `${many(voters.length, "voter")}: the cluster survives the loss of ${spare || "none"}.` + (away ? ` ${away} cannot be reached now: ${now}.` : "")
 }
 
-/** part is a card of its own: what goes wrong with it goes wrong in it alone.
- * @template T @param {string} title @param {number} ms @param {() => Promise<T>} read @param {(got: T) => any} show */
+/** Creates a card that polls on its own, so that its errors do not affect the other cards.
+ * @template T @param {string} title @param {number} ms @param {() => Promise<T>} read
+ * @param {(got: T) => any} show */
 function part(title, ms, read, show) {
   return h("section", { class: "card", "aria-label": title }, h("h3", null, title), poll(ms, read, (got, body) => fill(body, show(got))).element)
 }
 
-/** @param {string} label @param {any[][]} rows the first of each is its head @param {string[]} [columns] */
+/** @param {string} label
+ * @param {any[][]} rows the first cell of each row is its header
+ * @param {string[]} [columns] */
 function table(label, rows, columns) {
   return h("table", { "aria-label": label }, columns && head(columns), h("tbody", null, rows.map(([first, ...cells]) => h("tr", null, h("th", { scope: "row" }, first), cells.map((c) => cell(c))))))
 }
@@ -52,18 +55,18 @@ function members(c) {
   ]
 }
 
-/** amount is a number as its name has it. @param {string} name @param {number} n */
+/** Formats a number in the unit that its name implies. @param {string} name @param {number} n */
 const amount = (name, n) => name.includes("_bytes") ? size(n) : name.endsWith("_ms") ? span(n) : name.endsWith("time_seconds") ? moment(n * 1000) : count(n)
 
 const told = "start_time_seconds resident_memory_bytes znodes ephemerals data_bytes sessions session_watches streams http_requests_in_flight writes_waiting raft_applied_index raft_last_index disk_free_bytes".split(" ")
 
-/** facts are metrics by their names. @param {Sample[]} s */
+/** Shows selected metrics in a table. @param {Sample[]} s */
 const facts = (s) => table("This member", told.map((name) => [name.replace(/_(bytes|seconds)$/, "").replaceAll("_", " "), amount(name, sum(s, "holt_" + name) + sum(s, "process_" + name))]))
 
-// Streams last as long as they are read, and the page's own looking is no load.
+// The charts exclude streams, which last as long as the client reads, and the UI's own monitoring requests.
 const counted = (/** @type {Sample["labels"]} */ l) => !/^\/(metrics|ui|readyz|livez|v1\/watch|v1\/pipeline)|events$/.test(l.route)
 
-/** meters draws what this member does, of one reading after the other. */
+/** Charts this member's load from successive scrapes of its metrics. */
 function meters() {
   const perSecond = (/** @type {number} */ n) => `${count(Math.round(n * 10) / 10)}/s`
   const requests = chart("Requests", [""], perSecond)

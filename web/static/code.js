@@ -1,4 +1,4 @@
-// The area for text with line numbers, colours, and find and replace. CodeMirror does the work; what is here is how the page wants it.
+// The code editor, with line numbers, syntax highlighting, and find and replace. This file configures CodeMirror.
 
 import {
   Compartment, Decoration, EditorState, EditorView, GutterMarker, HighlightStyle, RangeSet, StateEffect, StateField, StreamLanguage, Transaction, bracketMatching, gutterLineClass,
@@ -10,13 +10,13 @@ import { h } from "./dom.js"
 import { hidden, visible } from "./path.js"
 import { lineEnd } from "./text.js"
 
-// Characters in which the indentation is looked for.
+// The number of characters that are examined to detect the indentation.
 const LOOKED_AT = 64 << 10
-// How long Tab leaves the text after Escape, in ms, unless another key comes.
+// For how many ms after Escape the Tab key moves the focus, unless another key is pressed first.
 const TAB_LEAVES = 60000
-// Mistakes that are marked at most.
+// The maximum number of errors that are marked.
 const MARKS = 100
-// Characters of the longest line that is coloured: browsers are slow at a line of thousands of pieces.
+// The longest line that is highlighted, in characters. Browsers are slow to render a line of thousands of spans.
 const LONG_LINE = 5000
 
 /** @type {Record<string, any>} */
@@ -52,13 +52,13 @@ const looks = EditorView.theme({
   ".cm-textfield, .cm-button": { backgroundColor: "var(--card)", backgroundImage: "none", border: "1px solid var(--line)", borderRadius: "6px", padding: "3px 8px", color: "inherit" },
 })
 
-/** What the panel says. */
+/** The labels of the search panel. */
 const words = {
   next: "Next", previous: "Previous", "match case": "Match case", regexp: "Regular expression", "by word": "Whole words", replace: "Replace", "replace all": "Replace all", close: "Close",
   Replace: "Replace with",
 }
 
-/** Mistakes as they are marked: in the text, and at the number of the line. */
+/** Error markers, in the text and on the line numbers. */
 const wrong = StateEffect.define()
 const wrongLine = new (class extends GutterMarker { elementClass = "wrong" })()
 const marks = StateField.define({
@@ -70,20 +70,20 @@ const marks = StateField.define({
   provide: (field) => [EditorView.decorations.from(field, (m) => m.text), gutterLineClass.from(field, (m) => m.lines)],
 })
 
-/** What is the same for every text. */
+/** The extensions that do not depend on the text. */
 const common = [
   EditorState.lineSeparator.of("\n"), EditorState.phrases.of(words), EditorView.lineWrapping, EditorView.clipboardInputFilter.of((text) => text.replace(/\r\n?/g, "\n")),
   lineNumbers(), history(), bracketMatching(), marks, looks, syntaxHighlighting(colours), search({ top: true }),
   highlightSpecialChars({ specialChars: new RegExp(`(?!\t)${hidden.source}`, "gu"), render: (code) => h("span", { class: "cm-specialChar" }, visible(String.fromCodePoint(code))) }),
   keymap.of([...searchKeymap.filter((k) => !["Mod-d", "Mod-Shift-l"].includes(k.key || "")), ...historyKeymap, indentWithTab, ...standardKeymap]),
-  // A dropped file takes the place of the text: that is for whoever shows this.
+  // A dropped file replaces the whole text. The enclosing Editor handles that, so CodeMirror ignores it.
   EditorView.domEventHandlers({ drop: (e) => !!e.dataTransfer?.files.length }),
 ]
 
-/** indentation is what the lines of a text are indented by. @param {string} text */
+/** Detects the unit of indentation in a text. @param {string} text */
 const indentation = (text) => /^(\t| {2,8})\S/m.exec(text.slice(0, LOOKED_AT))?.[1] || "  "
 
-/** isLong says whether a text has a line that is too long for colours. @param {string} text */
+/** Reports whether a text has a line that is too long to highlight. @param {string} text */
 function isLong(text) {
   for (let at = 0, end; at < text.length; at = end + 1) {
     end = (text.indexOf("\n", at) + 1 || text.length + 1) - 1
@@ -94,7 +94,7 @@ function isLong(text) {
 
 /** @implements {Area} */
 export class CodeArea {
-  /** @param {string} label @param {() => void} typed is told of each change */
+  /** @param {string} label @param {() => void} typed called after each change */
   constructor(label, typed) {
     this.exact = true
     this.language = new Compartment()
@@ -102,12 +102,12 @@ export class CodeArea {
     this.extensions = [common, this.language.of([]), this.indent.of([]), EditorView.contentAttributes.of(manners(label)), EditorView.updateListener.of((u) => u.docChanged && typed())]
     this.view = new EditorView({ extensions: this.extensions })
     this.element = h("div", { class: "codearea" }, this.view.dom)
-    /** The language of the colours, if there are any. @type {any} */
+    /** The highlighted language, if any. @type {any} */
     this.painted = undefined
     this.eol = "\n"
-    // There is no way back to before the first text.
+    // Setting the initial text cannot be undone.
     this.begun = false
-    // A text and its document, so that it is put together once.
+    // Caches the text of a document, so that it is joined only once.
     this.known = { doc: this.view.state.doc, text: "" }
   }
 
@@ -117,7 +117,7 @@ export class CodeArea {
     return this.known.text
   }
 
-  /** What is the same stays, and so do the place and the history. */
+  /** Replaces only the range that differs, which preserves the cursor and the undo history. */
   set value(text) {
     const old = this.view.state.doc.toString()
     this.eol = lineEnd(text) || "\n"
@@ -136,28 +136,28 @@ export class CodeArea {
     this.view.focus()
   }
 
-  /** freeTab lets Tab leave the text once. */
+  /** Makes the next Tab move the focus instead of indenting. */
   freeTab() {
     this.view.setTabFocusMode(TAB_LEAVES)
   }
 
-  /** paint colours the text as a kind of text. @param {string} kind */
+  /** Highlights the syntax of the given kind of text. @param {string} kind */
   paint(kind) {
     const language = isLong(this.value) ? undefined : languages[kind]
     if (language !== this.painted) this.view.dispatch({ effects: this.language.reconfigure(language || []) })
     this.painted = language
   }
 
-  /** place is where a mistake stands, as far as the text still has it. @param {Mistake} m */
+  /** Returns the range of an error, clamped to the current text. @param {Mistake} m */
   place({ line, column }) {
     const { doc } = this.view.state
     const { from, to } = doc.line(Math.min(line, doc.lines))
     const at = Math.min(from + column - 1, to)
-    // At the end of a line it is shown by what stands before.
+    // An error at the end of a line is marked on the preceding character.
     return { line: from, from: at === to && at > from ? at - 1 : at, to: Math.min(at + 1, to) }
   }
 
-  /** mark shows where mistakes are. @param {Mistake[]} mistakes */
+  /** Marks the errors in the text. @param {Mistake[]} mistakes */
   mark(mistakes) {
     const all = mistakes.slice(0, MARKS).map((m) => ({ ...this.place(m), message: m.message }))
     if (!all.length && !this.view.state.field(marks).lines.size) return

@@ -1,4 +1,4 @@
-// The section where two trees are compared: this cluster's, or an export in a file.
+// The Compare view, which compares a subtree with another subtree or with an export file.
 
 import { button, check, input, must } from "./act.js"
 import { Comparison, Exported, HELD_MAX, Live } from "./comparison.js"
@@ -10,19 +10,19 @@ import { problemBox, sentence } from "./problems.js"
 import { link } from "./route.js"
 import { count, many } from "./time.js"
 
-const OFFERED = 20 // paths that complete what is typed
-const TELL_MS = 200 // between two words on how far it is
+const OFFERED = 20 // the maximum number of path suggestions
+const TELL_MS = 200 // between two progress updates
 
 await styled()
 
-/** styled loads the styles of this view, which the first view does without. */
+/** Loads the style sheet of this view, which the initial view does not need. */
 function styled() {
   const sheet = h("link", { rel: "stylesheet", href: String(new URL("./compare.css", import.meta.url)) })
   document.head.append(sheet)
   return new Promise((done) => { for (const end of ["load", "error"]) sheet.addEventListener(end, done) })
 }
 
-/** pathInput is a field for the path of a znode, which completes it. @param {App} app @param {() => void} typed */
+/** Creates a path input with autocompletion. @param {App} app @param {() => void} typed */
 function pathInput(app, typed) {
   const list = h("datalist", { id: freshId("paths") }), e = input("", { list: list.id, placeholder: "/path/of/a/znode" })
   let asked = ""
@@ -48,7 +48,7 @@ export function compareView(app, place) {
   let running = new AbortController(), shownFor = ""
   let c = /** @type {Comparison | null} */ (null), list = /** @type {ReturnType<typeof differenceList> | null} */ (null)
 
-  /** query is what a link to this comparison holds. */
+  /** Returns the query parameters of a link to this comparison. */
   const query = () => ({ a: a.e.value, b: b.e.value, without: ephemerals.box.checked ? "ephemerals" : "", with: counters.box.checked ? "counters" : "" })
 
   /** @param {Event} event */
@@ -99,7 +99,7 @@ export function compareView(app, place) {
     list.offer()
   }
 
-  /** told says what came of it. */
+  /** Shows the result of the comparison. */
   function told() {
     if (!c) return
     const n = c.counts, differ = n.added + n.removed + n.changed
@@ -109,7 +109,7 @@ export function compareView(app, place) {
       c.whole && c.old() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
   }
 
-  /** follow hears of what happens to the trees meanwhile. @param {Comparison} c */
+  /** Subscribes to changes in the compared subtrees. @param {Comparison} c */
   function follow(c) {
     const paths = Object.values(c.sides).filter((s) => s.live).map((s) => s.root)
     live.want("compare", { paths, recursive: true })

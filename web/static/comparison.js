@@ -1,4 +1,4 @@
-// Two trees that are compared: where they come from, what differs, and comparing part of them anew.
+// A comparison of two trees: their sources, their differences, and refreshing a part of the result.
 
 import { isGzip } from "./gzip.js"
 import { isBelow } from "./path.js"
@@ -12,13 +12,13 @@ import { before, compareTrees, place, Side } from "./treediff.js"
 /** @typedef {import("./treediff.js").Part} Part */
 /** @typedef {"a" | "b"} Which */
 
-export const HELD_MAX = 100000 // differences that are listed; more are counted
-const LINE_LIMIT = 8 << 20 // bytes, as of every export
-const TIMEOUT = 600000 // ms that one tree may take
-const SLICE = 8 // ms of work until the browser may draw
-const NEWS_MAX = 100000 // changes since that are remembered
+export const HELD_MAX = 100000 // the maximum number of listed differences; further ones are only counted
+const LINE_LIMIT = 8 << 20 // bytes, the same limit as for any export
+const TIMEOUT = 600000 // ms to read one tree
+const SLICE = 8 // ms of work before yielding to the browser
+const NEWS_MAX = 100000 // the maximum number of remembered changes made after the comparison
 
-/** A path of this cluster. */
+/** A subtree of this cluster. */
 export class Live {
   /** @param {App} app @param {string} path */
   constructor(app, path) {
@@ -27,7 +27,8 @@ export class Live {
     this.live = true
   }
 
-  /** open reads the tree, or part of it. What is not there has no znodes, but the root must be. @param {How} how @param {AbortSignal} signal @param {Part} [part] */
+  /** Reads the subtree or a part of it. A missing part is empty, but a missing root is an error.
+   * @param {How} how @param {AbortSignal} signal @param {Part} [part] */
   async open(how, signal, part) {
     const { api, name, root } = this
     const side = (/** @type {AsyncIterable<string>} */ lines) => new Side(name, lines, how, { root, live: true, part })
@@ -41,17 +42,18 @@ export class Live {
   }
 }
 
-/** An export in a file, packed by gzip or not. */
+/** An export file, optionally compressed with gzip. */
 export class Exported {
   /** @param {File} file */
   constructor(file) {
     this.file = file
     this.name = file.name
-    this.root = "" // the path of its first line, once that was read
+    this.root = "" // the path in the first line, once it has been read
     this.live = false
   }
 
-  /** @param {How} how @param {AbortSignal} signal @param {Part} [part] @param {number} [line] where it is; none: nowhere */
+  /** @param {How} how @param {AbortSignal} signal @param {Part} [part]
+   * @param {number} [line] the first line of the part; undefined if the file does not contain the part */
   async open(how, signal, part, line) {
     const from = part ? line || 0 : 1
     const side = new Side(this.name, from ? this.lines(signal, from) : none(), how, { root: this.root, line: from - 1, part })
@@ -70,7 +72,7 @@ export class Exported {
     }
   }
 
-  /** @param {{text: string}} wrong why it ends, if it does */
+  /** @param {{text: string}} wrong receives the reason if reading is aborted */
   async bytes(wrong) {
     const packed = isGzip(new Uint8Array(await this.file.slice(0, 18).arrayBuffer()))
     let run = 0
@@ -81,14 +83,15 @@ export class Exported {
         if (run > LINE_LIMIT) control.error((wrong.text = "Not an export file: a line is too long."))
         else control.enqueue(chunk)
       },
-      flush: (control) => control.enqueue(new Uint8Array([10])), // some editors end the last line without
+      flush: (control) => control.enqueue(new Uint8Array([10])), // some editors omit the final newline
     }))
   }
 }
 
 async function* none() {}
 
-/** pauser lets the browser draw after each SLICE of work. @param {() => void} tell is called then */
+/** Returns a function that yields to the browser after every SLICE ms of work.
+ * @param {() => void} tell called before yielding */
 function pauser(tell) {
   let until = performance.now() + SLICE
   return () => {
@@ -98,13 +101,14 @@ function pauser(tell) {
   }
 }
 
-/** below says whether a path is another or below it, where "" is the root. @param {string} at @param {string} top */
+/** Reports whether a relative path is at or below top. The root is "". @param {string} at @param {string} top */
 const below = (at, top) => at === top || at.startsWith(top + "/")
 
-/** unchanged says whether a znode is the one that was compared. @param {import("./treediff.js").Kept | null} was @param {import("./treediff.js").Kept} is */
+/** Reports whether a znode is unchanged since it was compared.
+ * @param {import("./treediff.js").Kept | null} was @param {import("./treediff.js").Kept} is */
 const unchanged = (was, is) => was?.version === is.version && was?.czxid === is.czxid && was?.aversion === is.aversion
 
-/** Comparison holds what differs between two trees, in their order, and how much is the same. */
+/** Holds the differences between two trees in tree order, and counts the equal znodes. */
 export class Comparison {
   /** @param {Live | Exported} a @param {Live | Exported} b @param {How} how */
   constructor(a, b, how) {
@@ -112,16 +116,18 @@ export class Comparison {
     this.how = how
     this.found = /** @type {Difference[]} */ ([])
     this.counts = { added: 0, removed: 0, changed: 0, same: 0 }
-    this.settled = /** @type {Map<string, number>} */ (new Map()) // how many were the same where it was compared anew
-    this.unread = 0 // znodes that one may not read
-    this.whole = false // whether all was compared
+    this.settled = /** @type {Map<string, number>} */ (new Map()) // the number of equal znodes in each refreshed part
+    this.unread = 0 // znodes that the caller may not read
+    this.whole = false // whether the comparison ran to the end
     this.running = false
-    this.lost = false // whether something may have happened to them that is not known
-    this.known = /** @type {{which: Which, path: string, alone: boolean, zxid: number}[]} */ ([]) // as of when what is told of them is
-    this.news = /** @type {{path: string, zxid: number}[]} */ ([]) // what happened to them since
+    this.lost = false // whether events may have been missed
+    // The zxid at which each part was read.
+    this.known = /** @type {{which: Which, path: string, alone: boolean, zxid: number}[]} */ ([])
+    this.news = /** @type {{path: string, zxid: number}[]} */ ([]) // changes made after that
   }
 
-  /** run compares them; tell is called now and then. @param {AbortSignal} signal @param {() => void} tell */
+  /** Compares the trees, and calls the callback periodically to report progress.
+   * @param {AbortSignal} signal @param {() => void} tell */
   async run(signal, tell) {
     this.running = true
     try {
@@ -133,15 +139,16 @@ export class Comparison {
     }
   }
 
-  /** read compares the trees, or part of them, and adds what differs to found. @param {Difference[]} found @param {AbortSignal} signal @param {() => void} tell
-   * @param {Part} [part] @param {Difference} [was] */
+  /** Compares the trees, or a part of them, and appends the differences to found.
+   * @param {Difference[]} found @param {AbortSignal} signal @param {() => void} tell @param {Part} [part]
+   * @param {Difference} [was] */
   async read(found, signal, tell, part, was) {
     const { a, b } = this.sides
     const opened = await Promise.all([a.open(this.how, signal, part, was?.a?.line), b.open(this.how, signal, part, was?.b?.line)])
     const [x, y] = opened.map((o) => o.side)
     try {
       await compareTrees(x, y, (d) => {
-        a.root ||= x.root // for who opens a difference meanwhile
+        a.root ||= x.root // needed if the user expands a difference before the comparison ends
         b.root ||= y.root
         this.counts[d?.change || "same"]++
         if (d && found.length < HELD_MAX) found.push(d)
@@ -154,7 +161,8 @@ export class Comparison {
     for (const [i, which] of /** @type {Which[]} */ (["a", "b"]).entries()) this.known.push({ which, path: place(this.sides[which].root, part?.at || ""), alone: !!part?.alone, zxid: opened[i].zxid })
   }
 
-  /** again compares a difference anew: a znode alone if both sides had it, else with all below. @param {Difference} d @param {AbortSignal} signal */
+  /** Refreshes one difference: only the znode if both sides had it, otherwise its whole subtree.
+   * @param {Difference} d @param {AbortSignal} signal */
   async again(d, signal) {
     if (this.running) return
     const part = { at: d.at, alone: d.change === "changed" }, found = /** @type {Difference[]} */ ([]), { same } = this.counts
@@ -168,7 +176,8 @@ export class Comparison {
     this.news = this.news.filter((one) => !this.knows(one.path, one.zxid))
   }
 
-  /** index is where a path is among what differs, or would be. @param {string} at */
+  /** Returns the index of a path among the differences, or the index at which it would be inserted.
+   * @param {string} at */
   index(at) {
     let from = 0, to = this.found.length
     while (from < to) {
@@ -179,28 +188,29 @@ export class Comparison {
     return from
   }
 
-  /** size is how many of those from i on are at a path or below it; only those of one kind, if it is told. @param {number} i @param {string} at
-   * @param {Difference["change"]} [change] */
+  /** Counts the consecutive differences from index i that are at or below a path, optionally only those of one kind.
+   * @param {number} i @param {string} at @param {Difference["change"]} [change] */
   size(i, at, change) {
     let n = 0
     while (i + n < this.found.length && below(this.found[i + n].at, at) && (!change || this.found[i + n].change === change)) n++
     return n
   }
 
-  /** branch is a difference with those below it that one side has alone. @param {Difference} d */
+  /** Returns a difference together with its descendants that exist on the same side only. @param {Difference} d */
   branch(d) {
     const i = this.index(d.at)
     return d.change === "changed" ? [d] : this.found.slice(i, i + this.size(i, d.at, d.change))
   }
 
-  /** within says whether the parent is on one side alone, too. @param {Difference} d */
+  /** Reports whether the parent also exists on this side only. @param {Difference} d */
   within(d) {
     const above = d.at.slice(0, d.at.lastIndexOf("/")), p = this.found[this.index(above)]
     return p?.at === above && p.change === d.change && d.change !== "changed"
   }
 
-  /** lines reads what one side has, the znode alone or with all below, if it is as it was compared. @param {Which} which @param {Difference} d @param {boolean} alone
-   * @param {AbortSignal} signal @returns {Promise<TreeLine[]>} */
+  /** Reads the znode or its subtree from one side. Throws bad_version if it changed after the comparison.
+   * @param {Which} which @param {Difference} d @param {boolean} alone @param {AbortSignal} signal
+   * @returns {Promise<TreeLine[]>} */
   async lines(which, d, alone, signal) {
     if (!d[which]) return []
     const held = alone ? [d] : this.branch(d), lines = []
@@ -218,8 +228,11 @@ export class Comparison {
     return lines
   }
 
-  /** several reads what one side has of several differences, in the order of the tree, with what it alone has below them, if all is as it was
-   * compared. @param {Which} which @param {Difference[]} all @param {number} most characters of data @param {AbortSignal} signal */
+  /** Reads one side of several differences in tree order, including descendants that exist on that side only. Throws
+   * bad_version if any of them changed after the comparison.
+   * @param {Which} which @param {Difference[]} all
+   * @param {number} most the maximum size of the data, in characters
+   * @param {AbortSignal} signal */
   async several(which, all, most, signal) {
     const held = all.flatMap((d, i) => d[which] ? this.branch(d).map((one) => ({ one, i })) : [])
     const lines = all.map(() => /** @type {TreeLine[]} */ ([])), rest = pauser(() => {})
@@ -243,12 +256,13 @@ export class Comparison {
     return lines
   }
 
-  /** hear notes what happens to the trees. @param {number} zxid @param {ZnodeEvent[]} events */
+  /** Records changes to the compared trees. @param {number} zxid @param {ZnodeEvent[]} events */
   hear(zxid, events) {
     for (const { type, path } of events) if (type !== "NodeChildrenChanged" && !this.knows(path, zxid) && this.news.length < NEWS_MAX) this.news.push({ path, zxid })
   }
 
-  /** knows says whether what is told has all that happened to a path up to a zxid. @param {string} path @param {number} zxid */
+  /** Reports whether the result includes all changes to a path up to the zxid.
+   * @param {string} path @param {number} zxid */
   knows(path, zxid) {
     return /** @type {Which[]} */ (["a", "b"]).every((which) => {
       const { live, root } = this.sides[which]
@@ -256,7 +270,7 @@ export class Comparison {
     })
   }
 
-  /** old says whether something happened that is not in what is told. */
+  /** Reports whether the trees have changes that the result does not include. */
   old() {
     return this.lost || this.news.length >= NEWS_MAX || this.news.some((n) => !this.knows(n.path, n.zxid))
   }

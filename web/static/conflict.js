@@ -1,4 +1,4 @@
-// The three versions of a text side by side, and what to take of each.
+// The dialog for an edit conflict, which shows the three versions of a text side by side.
 
 import { h } from "./dom.js"
 import { openDialog } from "./dialog.js"
@@ -8,13 +8,13 @@ import { merge3, merged } from "./merge.js"
 
 const words = { mine: "Changed by you", theirs: "Changed by them", both: "Same change by both" }
 
-/** conflictDialog asks what to do when somebody changed the text while it was edited. Nothing is written here. @param {Conflict} c */
+/** Asks how to resolve a concurrent change to the text being edited. It does not write anything. @param {Conflict} c */
 export function conflictDialog(c) {
   const [base, mine, theirs] = [c.base, c.mine, c.theirs].map((t) => t.split("\n"))
   const put = c.whole ? null : merge3(base, mine, theirs)
   /** @type {Hunk[]} */
   const hunks = put || [{ kind: "conflict", base, mine, theirs }]
-  /** @type {(Side | undefined)[]} of each conflict */
+  /** The user's choice for each conflict. @type {(Side | undefined)[]} */
   const choices = []
   const state = h("p", { role: "status" })
   const tell = () => {

@@ -1,8 +1,8 @@
-// Copying text as it is: by a button, where a browser without HTTPS has no clipboard for pages, and what one selects by hand.
+// Copies text to the clipboard exactly, even without HTTPS, where browsers provide no Clipboard API.
 
 import { h } from "./dom.js"
 
-/** copyText copies a text exactly, and says whether the browser let it. @param {string} text */
+/** Copies a text and reports whether the browser allowed it. @param {string} text */
 export async function copyText(text) {
   try {
     await navigator.clipboard.writeText(text)
@@ -12,7 +12,8 @@ export async function copyText(text) {
   }
 }
 
-/** byCommand is the old way, which needs no HTTPS: the browser copies what is selected, and asks first what that is. @param {string} text */
+/** Copies with execCommand, which works without HTTPS. It needs a selection, and the copy event supplies the text.
+ * @param {string} text */
 function byCommand(text) {
   const focus = /** @type {HTMLElement | null} */ (document.activeElement)
   const selected = h("textarea", { class: "spoken", tabindex: -1, "aria-hidden": "true", value: "x" })
@@ -22,7 +23,7 @@ function byCommand(text) {
     given = true
   }
   document.addEventListener("copy", give, true)
-  ;(document.querySelector("dialog[open]") || document.body).append(selected) // behind a dialog nothing can be selected
+  ;(document.querySelector("dialog[open]") || document.body).append(selected) // nothing behind a modal dialog can be selected
   selected.select()
   const done = document.execCommand("copy")
   document.removeEventListener("copy", give, true)
@@ -31,13 +32,14 @@ function byCommand(text) {
   return done && given
 }
 
-/** hand gives a text to whoever copies. @param {ClipboardEvent} e @param {string} text */
+/** Supplies the text for a copy event. @param {ClipboardEvent} e @param {string} text */
 export function hand(e, text) {
   e.clipboardData?.setData("text/plain", text)
   e.preventDefault()
 }
 
-/** part is what of an element is selected. A drag, or a triple click, often ends beyond it. @param {Range} range @param {Element} e */
+/** Clamps a selection to an element. A drag or a triple click often ends outside of it.
+ * @param {Range} range @param {Element} e */
 export function part(range, e) {
   const within = document.createRange()
   within.selectNodeContents(e)

@@ -1,4 +1,5 @@
-// Making one side of a comparison as the other is, in one transaction, and only if nothing changed since they were compared.
+// Copies differences from one side of a comparison to the other in one transaction, provided that nothing changed after
+// the comparison.
 
 import { limits, txn } from "./act.js"
 import { asProblem, Problem } from "./problems.js"
@@ -10,18 +11,21 @@ import { offerUndo, UNDO_MOST } from "./undo.js"
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./comparison.js").Which} Which */
 /** @typedef {import("./treediff.js").Difference} Difference */
-/** What copying needs: undone is told when it was taken back. @typedef {{app: App, c: Comparison, to: Which, signal: AbortSignal, undone: () => void}} Copying */
-/** What one difference takes: back gives what takes it back, by the stats that it gave; gone is deleted, and made is made.
+/** The context of a copy. undone is called after the copy is undone.
+ * @typedef {{app: App, c: Comparison, to: Which, signal: AbortSignal, undone: () => void}} Copying */
+/** The ops that copy one difference. back builds the reverse ops from the resulting stats. gone lists the deleted
+ * znodes, and made the created ones.
  * @typedef {{path: string, ops: any[], back: (stats: Stat[]) => any[], gone: TreeLine[], made: TreeLine[]}} Step */
 
-const LOAD_MS = 600000 // that a large branch may take
-/** What a refusal means that the tree is not as it was compared. */
+const LOAD_MS = 600000 // to load a large subtree
+/** The error codes that mean that the tree changed after the comparison. */
 const CONFLICTS = ["bad_version", "no_node", "node_exists", "not_empty"]
 
 /** @param {Which} which @returns {Which} */
 export const other = (which) => which === "a" ? "b" : "a"
 
-/** hindrance says why a difference cannot be copied to one side, or "". @param {Comparison} c @param {Difference} d @param {Which} to */
+/** Returns the reason why a difference cannot be copied to a side, or "".
+ * @param {Comparison} c @param {Difference} d @param {Which} to */
 export function hindrance(c, d, to) {
   const is = d[to], will = d[other(to)]
   if (is?.mode === "ephemeral" || will?.mode === "ephemeral") return "An ephemeral belongs to its session, so it is not copied."
@@ -32,10 +36,11 @@ export function hindrance(c, d, to) {
   return ""
 }
 
-/** anew says whether a znode has to be made anew to be as the other. @param {Difference} d */
+/** Reports whether a znode must be recreated to match the other side. @param {Difference} d */
 const anew = ({ what }) => what.includes("mode") || what.includes("ttl")
 
-/** copyOver copies differences, in the order of the tree, to one side: all or none. False: one is not as it was compared, so nothing was done.
+/** Atomically copies differences, given in tree order, to one side. Returns false, having changed nothing, if one of
+ * them changed after the comparison.
  * @param {Copying} k @param {Difference[]} all */
 export async function copyOver(k, all) {
   const { app, c, to, signal } = k, [d] = all, most = await limits(app)
@@ -60,7 +65,7 @@ export async function copyOver(k, all) {
   }
 }
 
-/** said is what came of a step. @param {Step} s */
+/** Describes the result of a step. @param {Step} s */
 function said({ path, gone, made }) {
   const n = gone.length + made.length - 1
   return `${path} ${gone.length ? "deleted" : made.length ? "created" : "changed"}${n > 0 ? `, with ${many(n, "znode")} below` : ""}.`
@@ -69,7 +74,8 @@ function said({ path, gone, made }) {
 /** hidden says whether a znode's ACL came without the hashes of its users, as to all who may not change it. @param {TreeLine} z */
 const hidden = (z) => !!z.acl?.some((e) => e.scheme === "digest" && e.id.endsWith(":x"))
 
-/** step is what it takes to make what is there as the other side will have it. @param {Copying} k @param {Difference} d @param {TreeLine[]} will @param {TreeLine[]} is @returns {Step} */
+/** Builds the step that makes the target znodes match the source znodes.
+ * @param {Copying} k @param {Difference} d @param {TreeLine[]} will @param {TreeLine[]} is @returns {Step} */
 function step({ c, to }, d, will, is) {
   const path = place(c.sides[to].root, d.at)
   if (!will.length) return { path, ops: is.map((l) => ({ op: "delete", path: l.path, version: l.stat?.version, czxid: l.stat?.czxid })).reverse(), back: () => [], gone: is, made: [] }
@@ -88,7 +94,9 @@ function step({ c, to }, d, will, is) {
   return { path, ops: ops(will[0], is[0].stat), back: (stats) => ops(is[0], stats.at(-1)), gone: [], made: [] }
 }
 
-/** carry takes steps in one transaction, and offers to take them back. @param {Copying} k @param {Step[]} steps @param {string} text what is said then */
+/** Applies the steps in one transaction and offers to undo them.
+ * @param {Copying} k @param {Step[]} steps
+ * @param {string} text the success message */
 async function carry({ app, undone }, steps, text) {
   const trees = steps.map((s) => s.gone).filter((g) => g.length), gone = trees.flat()
   const small = gone.length <= UNDO_MOST.znodes && bytesIn(gone) <= UNDO_MOST.bytes && !gone.some(hidden)
@@ -106,7 +114,8 @@ async function carry({ app, undone }, steps, text) {
   for (const s of steps) if (s.made.length) await keepNumbers(app, s.made, s.path)
 }
 
-/** load makes a branch that is too large for one transaction: its top, if nothing is there, and then what is below. @param {Copying} k @param {Step} s */
+/** Creates a subtree that is too large for one transaction: first its root, which must not exist, then the rest.
+ * @param {Copying} k @param {Step} s */
 async function load({ app, signal }, s) {
   await txn(app, s.ops.slice(0, 1))
   await app.api.write("PUT", app.api.url("/v1/tree", s.path), { body: ndjson(s.made), timeout: LOAD_MS, signal })

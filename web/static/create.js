@@ -1,4 +1,4 @@
-// Making a znode.
+// The dialog for creating a znode.
 
 import { check, curlBox, done, input, limits, mayWrite, must, shown, visit } from "./act.js"
 import { curl } from "./curl.js"
@@ -11,10 +11,11 @@ import { size } from "./time.js"
 const MODES = ["persistent", "persistent_sequential", "ephemeral", "ephemeral_sequential", "container", "persistent_with_ttl", "persistent_sequential_with_ttl"]
 const UNITS = { hours: 36e5, seconds: 1e3, minutes: 6e4, days: 864e5 }
 
-/** wholePath joins what was typed: a name that begins with / is a whole path. @param {string} dir @param {string} name */
+/** Joins the parent and the name that the user entered. A name that starts with / is a full path.
+ * @param {string} dir @param {string} name */
 export const wholePath = (dir, name) => name.startsWith("/") ? name : join(dir.replace(/\/+$/, "") || "/", name)
 
-/** createDialog asks for a new znode and makes it. @param {App} app @param {string} parentPath @param {Preset} [preset] */
+/** Opens the dialog for creating a znode. @param {App} app @param {string} parentPath @param {Preset} [preset] */
 export function createDialog(app, parentPath, preset = {}) {
   if (!mayWrite(app)) return
   const own = ownSession(app), box = curlBox()

@@ -1,8 +1,8 @@
-// The command line that does the same.
+// Builds curl command lines.
 
 import { visible } from "./path.js"
 
-/** quote makes an argument for a POSIX shell; what one cannot see is written as $'…' of bash and zsh. @param {string} s */
+/** Quotes an argument for a POSIX shell. Invisible characters use the $'…' syntax of bash and zsh. @param {string} s */
 export function quote(s) {
   if (/^[\w./:=@%+,-]+$/.test(s)) return s
   if (visible(s) === s) return `'${s.replaceAll("'", `'\\''`)}'`
@@ -14,8 +14,8 @@ export function quote(s) {
   return `$'${out}'`
 }
 
-/** curl is the line: curl("PUT", api.url(…), {headers: {"If-Match": tag}, data: "text"}). json is sent as --json, file as
- * the name of a file.
+/** Builds a command, as in curl("PUT", url, {headers: {"If-Match": tag}, data: "text"}). json is sent with --json, and
+ * file names a file to send as the body.
  * @param {string} method @param {string} url
  * @param {{headers?: Record<string, string>, data?: string, json?: unknown, file?: string, flags?: string[]}} [more] */
 export function curl(method, url, more = {}) {

@@ -1,21 +1,18 @@
-// Dialogs: one thing to decide, closed by Escape, focus given back.
+// Modal dialogs. Escape closes a dialog, and the focus returns to the element that had it before.
 
 import { h, fill, freshId } from "./dom.js"
 import { visible } from "./path.js"
 import { asProblem, problemBox, sentence } from "./problems.js"
 
-/**
- * @typedef {object} DialogButton
+/** @typedef {object} DialogButton
  * @property {string} label
  * @property {"main" | "danger" | "plain"} [kind]
- * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes after it, unless it gives false or throws, which is shown
- */
+ * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
+ *   false or throws an error, which is then shown */
 
-/**
- * openDialog shows a dialog. The first button that is main or danger is what Enter does.
- * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void}} d
- *   guard says what closing would lose, or ""
- */
+/** Opens a dialog. Enter activates the first button of kind main or danger. guard describes the work that closing the
+ * dialog would lose, or returns "".
+ * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void}} d */
 export function openDialog(d) {
   const trouble = h("p", { class: "trouble", role: "alert" })
   const heading = h("h2", { id: freshId("dialog") }, d.title)
@@ -36,7 +33,7 @@ export function openDialog(d) {
       if ((await b.run()) !== false) close()
     } catch (err) {
       if (element.isConnected) fill(trouble, sentence(err))
-      // Closed meanwhile: what came of it is told all the same.
+      // The dialog was closed while the action was running, so report the error in a new one.
       else if (asProblem(err).code !== "cancelled") openDialog({ title: d.title, body: [problemBox(err)], buttons: [] })
     } finally {
       rest(false)
@@ -51,7 +48,7 @@ export function openDialog(d) {
     h("div", { class: "dialog-buttons" }, buttons,
       h("button", { type: "button", class: "plain", onclick: leave }, d.buttons.length ? "Cancel" : "Close")))
   const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); leave() }, onclose: close,
-    // Of two cancels in a row a browser asks only about the first.
+    // Browsers fire the cancel event only for the first of two consecutive Escape presses.
     onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), leave() } }, form)
   function leave() {
     const lost = d.guard ? d.guard() : ""
@@ -67,7 +64,7 @@ export function openDialog(d) {
   element.showModal()
   const focus = /** @type {HTMLElement | null} */ (element.querySelector("[autofocus]") || element.querySelector(".dialog-body :is(input, select, textarea, button)"))
   focus?.focus()
-  /** hold has the buttons wait until there is what they are about. @param {Promise<void>} work */
+  /** Disables the buttons until the promise settles. @param {Promise<void>} work */
   function hold(work) {
     rest(true)
     work.finally(() => rest(false))

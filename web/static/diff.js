@@ -1,25 +1,23 @@
-// What differs between two texts, line by line: Myers' way, within limits.
+// A line-based text diff, using Myers' algorithm with bounded work.
 
 import { h } from "./dom.js"
 import { shown } from "./text.js"
 import { many } from "./time.js"
 
-// Lines compared at most, of each text, without what is equal at the beginning and the end.
+// The maximum number of lines per text, not counting the common prefix and suffix.
 const LINES = 20000
-// Lines taken away or added, at most.
+// The maximum number of removed and added lines.
 const EDITS = 2000
-// Equal lines shown around a change.
+// The number of unchanged lines shown around a change.
 const CONTEXT = 3
-// Lines shown of each text.
+// The maximum number of lines shown per text.
 const ROWS = 2000
-// Characters shown of a line.
+// The maximum number of characters shown per line.
 const CUT = 1000
 
-/**
- * diff gives the changes that make b of a, in order and with equal lines between: lines a..aEnd of a become lines b..bEnd of b. Null: too
- * much differs.
- * @param {string[]} a @param {string[]} b @returns {Change[] | null}
- */
+/** Returns the changes that turn a into b, in order and separated by unchanged lines. Each change replaces lines
+ * a..aEnd of a with lines b..bEnd of b. Returns null if the texts differ too much.
+ * @param {string[]} a @param {string[]} b @returns {Change[] | null} */
 export function diff(a, b) {
   let head = 0
   while (head < a.length && head < b.length && a[head] === b[head]) head++
@@ -30,7 +28,7 @@ export function diff(a, b) {
   if (!n || !m) return [{ a: head, aEnd: head + n, b: head, bEnd: head + m }]
   if (n > LINES || m > LINES) return null
   const most = Math.min(n + m, EDITS)
-  // By diagonal: how far into a one gets.
+  // The furthest position in a that was reached on each diagonal.
   const far = new Int32Array(2 * most + 3)
   const mid = most + 1
   const trace = []
@@ -46,12 +44,13 @@ export function diff(a, b) {
   return null
 }
 
-/** changes goes the way back. @param {Int32Array[]} trace @param {number} x @param {number} y @param {number} head */
+/** Backtracks through the trace to recover the changes.
+ * @param {Int32Array[]} trace @param {number} x @param {number} y @param {number} head */
 function changes(trace, x, y, head) {
   /** @type {Change[]} */
   const found = []
   for (let d = trace.length - 1; d > 0; d--) {
-    // How far one got in the step before; diagonal k is at d + 1 + k.
+    // The furthest positions of the previous step. Diagonal k is at index d + 1 + k.
     const far = trace[d]
     const k = x - y
     const added = k === -d || (k !== d && far[d + k] < far[d + k + 2])
@@ -65,7 +64,8 @@ function changes(trace, x, y, head) {
   return found
 }
 
-/** cut is a line, or of a long one the part where it begins to differ. @param {string} line @param {string | undefined} other */
+/** Truncates a long line to the part around its first difference from the other line.
+ * @param {string} line @param {string | undefined} other */
 function cut(line, other) {
   if (line.length <= CUT) return shown(line)
   let at = 0
@@ -74,7 +74,7 @@ function cut(line, other) {
   return `${from ? "…" : ""}${shown(line.slice(from, from + CUT))}… (${many(line.length, "character")})`
 }
 
-/** hunksView shows hunks, the sides of each beside one another where there is room; of equal lines some around the others.
+/** Shows hunks side by side if there is enough space. Unchanged lines are collapsed except for some context.
  * @param {string} label @param {Shown[]} hunks */
 export function hunksView(label, hunks) {
   let left = ROWS
@@ -92,7 +92,7 @@ export function hunksView(label, hunks) {
   return h("div", { class: "diff", tabindex: 0, role: "region", "aria-label": label }, rows, left <= 0 && h("p", { class: "quiet" }, "… The rest is not shown."))
 }
 
-/** diffView shows what differs between two texts. @param {string} before @param {string} after */
+/** Shows the differences between two texts. @param {string} before @param {string} after */
 export function diffView(before, after) {
   const [as, bs] = [before.split("\n"), after.split("\n")]
   const found = diff(as, bs)

@@ -1,4 +1,4 @@
-// One difference between two trees, opened: the data of both sides beside each other, and what else is not the same.
+// The details of one difference between two trees: the data side by side, and any other attributes that differ.
 
 import { nameOf } from "./access.js"
 import { wait } from "./act.js"
@@ -12,31 +12,35 @@ import { visible } from "./path.js"
 import { problemBox } from "./problems.js"
 import { count, size, span } from "./time.js"
 
-const HEX_MAX = 64 << 10 // bytes that are shown of binary data
+const HEX_MAX = 64 << 10 // the maximum number of bytes of binary data that are shown
 
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./treediff.js").Difference} Difference */
 
-/** legible is data that one can read: unpacked, and binary data in hexadecimal. @param {TreeLine} line */
+/** Makes data readable by decompressing it and showing binary data in hexadecimal. @param {TreeLine} line */
 async function legible(line) {
   const { text, bytes, packed } = await opened(bytesOf(line))
   return { text: text ?? hexLines(bytes, 0, HEX_MAX), note: text === undefined ? `Binary data, the first ${size(HEX_MAX)} at most. ` : packed ? "Unpacked from gzip. " : "" }
 }
 
-/** formatted are JSON texts with a line for each member, so that it shows which one differs; or the texts, if that is not to be seen then.
+/** Formats JSON texts with one member per line, so that the diff shows which member differs. Returns the original texts
+ * if formatting would hide the difference.
  * @param {string[]} texts */
 function formatted(texts) {
   const all = texts.map((t) => /^\s*[[{]/.test(t) && !jsonProblems(t).length ? jsonFormat(t) : t)
   return all.every((t, i) => t === texts[i]) || (all[1] !== undefined && all[0] === all[1]) ? { texts, note: "" } : { texts: all, note: "JSON, formatted." }
 }
 
-/** What else may differ, in words. @type {Record<string, [string, (z: TreeLine) => any]>} */
+/** The label and formatter of each attribute other than the data.
+ * @type {Record<string, [string, (z: TreeLine) => any]>} */
 const others = {
   mode: ["Mode", (z) => z.mode.replaceAll("_", " ")], ttl: ["TTL", (z) => z.ttl_ms ? span(z.ttl_ms) : "none"], counter: ["Children ever created", (z) => count(z.created)],
   acl: ["ACL", (z) => h("ul", null, (z.acl || []).map((e) => h("li", { title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(nameOf(e))), ` ${e.perms}`)))],
 }
 
-/** differenceView reads both sides and shows them. @param {Comparison} c @param {Difference} d @param {AbortSignal} signal @param {() => void} again compares it anew */
+/** Reads and shows both sides of a difference.
+ * @param {Comparison} c @param {Difference} d @param {AbortSignal} signal
+ * @param {() => void} again refreshes the difference */
 export function differenceView(c, d, signal, again) {
   const element = h("div", null, wait())
   async function read() {

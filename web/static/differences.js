@@ -1,4 +1,4 @@
-// The list of what differs between two trees, with what can be done about each difference.
+// The list of differences between two trees, with the actions for each difference.
 
 import { button, input, shown } from "./act.js"
 import { copyOver, hindrance, other } from "./copyover.js"
@@ -10,7 +10,7 @@ import { asProblem } from "./problems.js"
 import { count, many } from "./time.js"
 import { place } from "./treediff.js"
 
-const PAGE = 200 // rows that are added at once
+const PAGE = 200 // rows added at a time
 
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./comparison.js").Which} Which */
@@ -21,11 +21,13 @@ const names = { added: "only in B", removed: "only in A", changed: "changed" }
 const kinds = /** @type {Difference["change"][]} */ (["added", "removed", "changed"])
 const words = /** @type {Record<string, string>} */ ({ ttl: "TTL", acl: "ACL" })
 
-/** nameOf is what a difference is called: its path below what is compared. @param {Difference} d */
+/** Returns the label of a difference: its path relative to the compared roots. @param {Difference} d */
 const nameOf = (d) => d.at.slice(1) || "the znode itself"
 
-/** differenceList shows what differs. told is called when that is something else now, and anew is to compare all again.
- * @param {App} app @param {Comparison} c @param {() => void} told @param {() => void} anew */
+/** Creates the list of differences.
+ * @param {App} app @param {Comparison} c
+ * @param {() => void} told called when the differences change
+ * @param {() => void} anew repeats the whole comparison */
 export function differenceList(app, c, told, anew) {
   const stop = new AbortController(), { signal } = stop
   const part = input("", { "aria-label": "Part of a path", placeholder: "Part of a path", type: "search" }), body = h("div")
@@ -34,11 +36,11 @@ export function differenceList(app, c, told, anew) {
   let kind = /** @type {Difference["change"] | ""} */ (""), busy = false, all = rowsOf(null)
   part.addEventListener("input", draw)
 
-  /** rowsOf is a list of what differs, or of what is below a branch, that grows by pages. @param {Difference | null} top */
+  /** Creates a paginated list of all differences, or of those below top. @param {Difference | null} top */
   function rowsOf(top) {
     const list = h("ul", { class: "differences", "aria-label": top ? `Below ${visible(nameOf(top))}` : "Differences" }), more = button(`Show ${PAGE} more`, () => { most += PAGE; grow() })
     let most = PAGE, last = /** @type {{at: string, deep: boolean} | null} */ (null)
-    /** next is the first that has no row yet, whatever became of those that have. */
+    /** Returns the index of the first difference without a row, even if earlier differences have changed. */
     function next() {
       if (!last) return top ? c.index(top.at) + 1 : 0
       const i = c.index(last.at)
@@ -49,7 +51,7 @@ export function differenceList(app, c, told, anew) {
       let i = next()
       while (i < end && list.childElementCount < most) {
         const d = c.found[i], hit = (!kind || d.change === kind) && d.at.toLowerCase().includes(text), deep = hit && d.change !== "changed", n = deep ? c.size(i, d.at, d.change) : 1
-        if (c.running && deep && i + n === end) break // it may still grow
+        if (c.running && deep && i + n === end) break // the subtree may still grow
         if (hit) list.append(row(d, deep))
         last = { at: d.at, deep }
         i += n
@@ -59,10 +61,10 @@ export function differenceList(app, c, told, anew) {
     return { element: h("div", null, list, more), grow }
   }
 
-  /** size is how many a difference is, with those below it that one side has alone. @param {Difference} d */
+  /** Counts a difference together with its descendants that exist on the same side only. @param {Difference} d */
   const size = (d) => d.change === "changed" ? 1 : c.size(c.index(d.at), d.at, d.change)
 
-  /** @param {Difference} d @param {boolean} deep whether those below it are listed in it */
+  /** @param {Difference} d @param {boolean} deep whether the row includes the descendants */
   function row(d, deep) {
     const inside = h("div", { class: "inside", hidden: true }), below = h("small"), tools = h("span", { class: "row push" })
     const fold = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle },
@@ -86,7 +88,8 @@ export function differenceList(app, c, told, anew) {
     return e
   }
 
-  /** actions are buttons for what can be done, or why nothing can. @param {Difference} d @param {(to: Which) => void} run */
+  /** Returns the buttons for a difference, or the reason why it cannot be copied.
+   * @param {Difference} d @param {(to: Which) => void} run */
   function actions(d, run) {
     if (app.readOnly() || c.running) return []
     const to = targets(), why = to.map((w) => hindrance(c, d, w))
@@ -100,7 +103,7 @@ export function differenceList(app, c, told, anew) {
   }
   const targets = () => /** @type {Which[]} */ (["a", "b"]).filter((w) => c.sides[w].live)
 
-  /** listed are the differences that the filters leave, without those below one of them. */
+  /** Returns the differences that pass the filters, without their descendants. */
   function listed() {
     const all = [], text = part.value.toLowerCase()
     for (let i = 0; i < c.found.length;) {
@@ -111,7 +114,7 @@ export function differenceList(app, c, told, anew) {
     return all
   }
 
-  /** copyAll copies all that is listed, after it was said what that does. @param {Which} to */
+  /** Copies all listed differences after showing a summary for confirmation. @param {Which} to */
   function copyAll(to) {
     const all = listed(), why = all.map((d) => hindrance(c, d, to)), ds = all.filter((_, i) => !why[i]), stay = all.length - ds.length
     const n = (/** @type {(d: Difference) => boolean} */ are) => ds.flatMap((d) => c.branch(d)).filter(are).length, gone = n((d) => !d[other(to)])
@@ -131,7 +134,9 @@ export function differenceList(app, c, told, anew) {
     }
   }
 
-  /** copy copies a difference, after a question where a whole branch goes. @param {Difference} d @param {Which} to @param {HTMLElement} e its row */
+  /** Copies one difference. Asks for confirmation if that deletes a subtree.
+   * @param {Difference} d @param {Which} to
+   * @param {HTMLElement} e the row */
   function copy(d, to, e) {
     const n = size(d), path = place(c.sides[to].root, d.at)
     if (d[other(to)] || n === 1) return void run()
@@ -146,17 +151,17 @@ export function differenceList(app, c, told, anew) {
       } catch (err) {
         if (!signal.aborted) app.shell.problem(err)
       }
-      await c.again(d, signal).catch(() => {}) // what is unknown stays as it was
+      await c.again(d, signal).catch(() => {}) // if the refresh fails, the row stays as it was
       busy = false
       e.ariaBusy = null
       replace(d, e)
     }
   }
 
-  /** renew compares a difference anew. @param {Difference} d @param {HTMLElement} e */
+  /** Refreshes one difference. @param {Difference} d @param {HTMLElement} e */
   const renew = (d, e) => c.again(d, signal).then(() => replace(d, e), app.shell.problem)
 
-  /** replace puts what differs now where a row was. @param {Difference} d @param {HTMLElement} e */
+  /** Replaces a row with the current differences at its path. @param {Difference} d @param {HTMLElement} e */
   function replace(d, e) {
     if (!e.isConnected) return
     const rows = /** @type {HTMLElement[]} */ ([]), above = e.parentElement?.closest("li"), i = c.index(d.at), end = i + (d.change === "changed" ? Number(c.found[i]?.at === d.at) : c.size(i, d.at))
@@ -170,7 +175,7 @@ export function differenceList(app, c, told, anew) {
     told()
   }
 
-  /** move goes from row to row by arrow keys. @param {KeyboardEvent} e */
+  /** Moves the focus between rows with the arrow keys. @param {KeyboardEvent} e */
   function move(e) {
     const folds = /** @type {HTMLElement[]} */ ([...element.querySelectorAll(".fold")]), at = folds.indexOf(/** @type {any} */ (e.target))
     const to = at < 0 ? undefined : { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: folds.length - 1 }[e.key]
@@ -179,7 +184,7 @@ export function differenceList(app, c, told, anew) {
     folds[to].focus()
   }
 
-  /** heads says how many there are of each kind. */
+  /** Updates the counts above the list. */
   function heads() {
     kinds.forEach((k, i) => {
       fill(chips[i], h("span", { class: `sign ${k}`, "aria-hidden": "true" }, signs[k]), ` ${count(c.counts[k])} ${names[k]}`)
@@ -193,7 +198,7 @@ export function differenceList(app, c, told, anew) {
     all.grow()
     heads()
   }
-  /** offer shows what can be done now. */
+  /** Updates the buttons of all rows. */
   function offer() {
     for (const e of body.querySelectorAll("li")) e.dispatchEvent(new Event("recount"))
     grow()

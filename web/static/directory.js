@@ -1,24 +1,26 @@
-// The children of one open znode. What is told to have changed is read again, from a state that is as new.
+// The cached children of one expanded znode. When an event reports a change, the affected rows are read again from a
+// state that is at least as recent as the event.
 
 import { base, join, parent, sequence } from "./path.js"
 
 export const PAGE = 200 // rows
-export const SORT_MAX = 5000 // children, where not sorted by name: they are read all at once
-const FEW = 8 // rows that are read one by one; more are read by pages
-const ROUND = 300 // ms from one round of reads to the next, or three times as long as one takes
-const AGAIN = 5000 // ms at most until what failed is tried again
-const RANKS = 200 // places of rows that are not here
+export const SORT_MAX = 5000 // the most children that can be sorted other than by name, which requires reading all of them
+const FEW = 8 // up to this many changed rows are read individually; more are read by page
+const ROUND = 300 // minimum ms between two rounds of reads; a slow round waits three times its duration
+const AGAIN = 5000 // maximum ms before a failed read is retried
+const RANKS = 200 // the maximum number of cached positions of rows that are not loaded
 
 const keys = /** @type {Record<Sort["by"], (r: Row) => number>} */ ({
   name: () => 0, created: (r) => r.stat.czxid, modified: (r) => r.stat.mzxid, version: (r) => r.stat.version,
   children: (r) => r.stat.num_children, size: (r) => r.stat.data_length, sequence: (r) => sequence(r.name) })
 
-/** What is known of a znode that may not be read. */
+/** The placeholder stat of a znode that the caller may not read. */
 const unread = { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 }
 
 const content = (/** @type {Row} */ r) => JSON.stringify([r.stat, r.mode, r.ttl_ms])
 
-/** Dir is a Directory. By name it has pages of PAGE rows, in other orders one of all. @implements {Directory} */
+/** Implements Directory. Sorted by name, it has pages of PAGE rows. In any other order it has a single page.
+ * @implements {Directory} */
 export class Dir {
   /** @param {import("./store.js").Store} store @param {string} path */
   constructor(store, path) {
@@ -27,25 +29,26 @@ export class Dir {
     this.status = /** @type {Directory["status"]} */ ("loading")
     this.problem = /** @type {unknown} */ (null)
     this.count = 0
-    this.said = 0 // the count that listeners know
-    this.zxid = -1 // of the newest read; -1: what is here is not to be trusted
+    this.said = 0 // the count last reported to listeners
+    this.zxid = -1 // the zxid of the latest read, or -1 if the cache is invalid
     this.stat = /** @type {Stat | null} */ (null)
     this.sort = /** @type {Sort} */ ({ by: "name", descending: false })
     this.pages = /** @type {Map<number, {rows: Row[], zxid: number}>} */ (new Map())
-    this.order = /** @type {Row[] | null} */ (null) // where not by name
+    this.order = /** @type {Row[] | null} */ (null) // the sorted rows, unless sorted by name
     this.rows = /** @type {Map<string, Row>} */ (new Map())
-    this.places = new Map() // of rows: in pages, or in order
-    this.ranks = /** @type {Map<string, {at: number, zxid: number}>} */ (new Map()) // the places of others, by name; -1: none
-    this.unsure = new Set() // of ranks: those from before the last round
-    this.ranked = 0 // what was told when they were asked for
-    this.told = 0 // the zxid at which a child last came or went
-    this.changed = /** @type {Map<string, number>} */ (new Map()) // the zxids of changes to be read, by name
-    this.dirty = /** @type {string[]} */ ([]) // names whose rows are new here
-    this.epoch = 0 // answers to reads of an earlier one do not count
-    this.reads = 0 // under way
+    this.places = new Map() // the position of each loaded row, within the pages or within order
+    // The positions of rows that are not loaded; -1 if absent.
+    this.ranks = /** @type {Map<string, {at: number, zxid: number}>} */ (new Map())
+    this.unsure = new Set() // the names in ranks whose positions predate the last round
+    this.ranked = 0 // the value of eventZxid when the ranks were requested
+    this.told = 0 // the zxid at which a child was last created or deleted
+    this.changed = /** @type {Map<string, number>} */ (new Map()) // the zxid of each change that has yet to be read, by name
+    this.dirty = /** @type {string[]} */ ([]) // the names of rows that changed since listeners were last notified
+    this.epoch = 0 // responses to reads from an earlier epoch are ignored
+    this.reads = 0 // the number of reads in flight
     this.failures = 0
     this.busy = this.closed = false
-    this.rest = 0 // when the next round may begin
+    this.rest = 0 // the earliest start of the next round
     this.timer = 0
   }
 
@@ -93,18 +96,18 @@ export class Dir {
     this.order = null
   }
 
-  /** drop lets go of a page, and of its rows but those that moved to another. @param {number} k */
+  /** Evicts a page and its rows, except for rows that have moved to another page. @param {number} k */
   drop(k) {
     for (const { name } of this.pages.get(k)?.rows || []) if (this.page(name) === k) this.rows.delete(name), this.places.delete(name)
     this.pages.delete(k)
   }
 
-  /** page is the one a row is in, or -1. @param {string} name */
+  /** Returns the page that contains a row, or -1. @param {string} name */
   page(name) {
     return Math.floor((this.places.get(name) ?? -1) / this.size)
   }
 
-  /** distrust takes nothing that is here for true. */
+  /** Marks everything in the cache as out of date. */
   distrust() {
     this.epoch++
     this.zxid = this.ranked = -1
@@ -132,14 +135,15 @@ export class Dir {
     this.store.settled()
   }
 
-  /** reshape notes that a child came or went. @param {number} zxid */
+  /** Records that a child was created or deleted. @param {number} zxid */
   reshape(zxid) {
     if (zxid <= this.told) return
     this.told = zxid
     this.plan()
   }
 
-  /** doubt notes that a row changed. One that is not here may be in a read under way. @param {string} name @param {number} zxid */
+  /** Records that a row changed. A row that is not loaded may be part of a read in flight.
+   * @param {string} name @param {number} zxid */
   doubt(name, zxid) {
     const row = this.rows.get(name)
     if (row ? zxid <= row.zxid : !this.reads) return
@@ -147,7 +151,8 @@ export class Dir {
     this.plan()
   }
 
-  /** row makes what was read a row: the same one, if there is one. @param {any} child @param {number} zxid @returns {Row} */
+  /** Converts a child from a response into a row, reusing the existing row if there is one.
+   * @param {any} child @param {number} zxid @returns {Row} */
   row(child, zxid) {
     const old = this.rows.get(child.name)
     if (old && old.zxid > zxid) return old
@@ -161,7 +166,7 @@ export class Dir {
     return row
   }
 
-  /** settle takes in what a read says of the directory itself. @param {Stat} stat @param {number} zxid */
+  /** Updates the directory's own stat from a response. @param {Stat} stat @param {number} zxid */
   settle(stat, zxid) {
     this.reshape(stat.pzxid)
     if (zxid < this.zxid) return
@@ -174,7 +179,7 @@ export class Dir {
     this.store.say("status", this.path)
   }
 
-  /** arrange sorts, and says whether a row has another place now. */
+  /** Sorts the rows and reports whether any of them moved. */
   arrange() {
     const old = this.order
     this.order = null
@@ -186,18 +191,18 @@ export class Dir {
     return !!old && order.some((r, i) => r !== old[i])
   }
 
-  /** plan lets a round of reads begin when it may. */
+  /** Schedules the next round of reads. */
   plan() {
     if (this.busy || this.closed) return
     this.timer ||= setTimeout(() => this.round(), Math.max(0, this.rest - Date.now()))
   }
 
-  /** behind says whether there is something to read. */
+  /** Reports whether anything needs to be read. */
   behind() {
     return this.status !== "gone" && (this.status !== "ready" || this.zxid < this.told || this.changed.size > 0 || this.stale().length > 0)
   }
 
-  /** round reads what is old and seen, and lets go of what is old and not seen. */
+  /** Reads the stale pages that are visible and evicts the stale pages that are not. */
   async round() {
     this.timer = 0
     this.busy = true
@@ -226,7 +231,7 @@ export class Dir {
     this.store.settled()
   }
 
-  /** work does reads, and says if they fail. @param {() => Promise<void>} reads */
+  /** Runs reads and records their failure. @param {() => Promise<void>} reads */
   async work(reads) {
     const { epoch } = this
     this.reads++
@@ -241,7 +246,7 @@ export class Dir {
 
   /** @param {any} err */
   failed(err) {
-    if (err.code === "no_node") return err.told.zxid < this.told ? undefined : this.gone() // it may have been made since
+    if (err.code === "no_node") return err.told.zxid < this.told ? undefined : this.gone() // it may have been recreated since
     this.failures++
     this.status = "failed"
     this.problem = err
@@ -250,7 +255,8 @@ export class Dir {
     this.plan()
   }
 
-  /** read reads children; nothing, if the answer came too late to count. @param {Record<string, string | number>} query @param {number} [k] */
+  /** Reads children. Returns an empty list if the response belongs to an earlier epoch.
+   * @param {Record<string, string | number>} query @param {number} [k] */
   async read(query, k = 0) {
     const { epoch } = this
     const { api } = this.store
@@ -260,14 +266,15 @@ export class Dir {
     return epoch === this.epoch ? [{ ...body, k, zxid: a.zxid }] : []
   }
 
-  /** named are children by their names alone, with what is known of those that may be read. @param {Record<string, string | number>} query @param {any[]} known */
+  /** Lists the children by name, with placeholders for those that the caller may not read.
+   * @param {Record<string, string | number>} query @param {any[]} known */
   async named(query, known) {
     const { children } = await this.store.api.get("/v1/children", this.path, { query })
     const rows = new Map(known.map((c) => [c.name, c]))
     return children.map((/** @type {string} */ name) => rows.get(name) || { name, mode: "persistent", ttl_ms: 0, stat: { ...unread }, shut: true })
   }
 
-  /** load reads pages and puts them in place together. @param {number[]} pages */
+  /** Reads pages and installs them together. @param {number[]} pages */
   async load(pages) {
     const { size } = this
     const got = (await Promise.all(pages.map((k) => this.read({ limit: size, offset: k * size }, k)))).flat()
@@ -283,7 +290,8 @@ export class Dir {
       this.pages.set(k, { rows, zxid })
       for (const [i, r] of rows.entries()) {
         this.rows.set(r.name, r)
-        if (!((this.pages.get(this.page(r.name))?.zxid ?? -1) > zxid)) this.places.set(r.name, k * PAGE + i) // else it moved since
+        // Otherwise the row has moved since.
+        if (!((this.pages.get(this.page(r.name))?.zxid ?? -1) > zxid)) this.places.set(r.name, k * PAGE + i)
       }
       this.settle(stat, zxid)
       if (size === PAGE) this.store.touch(this, k)
@@ -293,13 +301,13 @@ export class Dir {
     this.tell(moved)
   }
 
-  /** reread reads single rows. @param {string[]} names */
+  /** Reads individual rows again. @param {string[]} names */
   async reread(names) {
     await Promise.all(names.map(async (name) => {
       for (const g of await this.read({ prefix: name, limit: 1 })) {
         this.settle(g.stat, g.zxid)
         if (g.children[0]?.name === name && this.rows.has(name)) this.row(g.children[0], g.zxid)
-        else this.changed.delete(name) // it is gone, which the directory's pzxid says too
+        else this.changed.delete(name) // the child was deleted, which the directory's pzxid also shows
       }
     }))
     if (names.length) this.tell(this.arrange())
@@ -314,7 +322,7 @@ export class Dir {
     if (this.behind()) this.plan()
   }
 
-  /** rank asks for the place of a row that is not here. @param {string} name */
+  /** Requests the position of a row that is not loaded. @param {string} name */
   async rank(name) {
     if (!this.ranks.has(name)) this.ranks.set(name, { at: -1, zxid: -1 })
     for (const old of this.ranks.keys()) if (this.ranks.size > RANKS) this.ranks.delete(old)
@@ -328,6 +336,6 @@ export class Dir {
       }
       this.store.say("rows", this.path, [name])
     })
-    if (!known) this.ranks.delete(name) // it is asked for again when it is drawn
+    if (!known) this.ranks.delete(name) // it is requested again when the row is next drawn
   }
 }

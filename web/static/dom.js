@@ -1,18 +1,13 @@
-// Makes elements. Text is only ever text: nothing here parses markup.
+// Helpers that create DOM elements. Text is always inserted as text and never parsed as markup.
 
 const SVG = "http://www.w3.org/2000/svg"
 const svgTags = new Set(["svg", "path", "polyline", "line", "rect", "circle", "g", "title"])
 
-/**
- * h makes an element: h("button", {class: "go", onclick: f, "aria-label": "Go", disabled: no}, "text", child, …).
- * Of props, on… are listeners, true is an empty attribute; false, null and undefined are none. Children that are
- * null, undefined or false are left out.
- * @template {string} T
- * @param {T} tag
- * @param {Record<string, any> | null} [props]
- * @param {...any} children
- * @returns {T extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[T] : HTMLElement}
- */
+/** Creates an element, as in h("button", {class: "go", onclick: f, disabled: false}, "text", child). Props that start
+ * with "on" are event listeners, and true sets an empty attribute. Props and children that are false, null or
+ * undefined are omitted.
+ * @template {string} T @param {T} tag @param {Record<string, any> | null} [props] @param {...any} children
+ * @returns {T extends keyof HTMLElementTagNameMap ? HTMLElementTagNameMap[T] : HTMLElement} */
 export function h(tag, props, ...children) {
   const e = /** @type {any} */ (svgTags.has(tag) ? document.createElementNS(SVG, tag) : document.createElement(tag))
   for (const [name, value] of Object.entries(props || {})) {
@@ -25,27 +20,19 @@ export function h(tag, props, ...children) {
   return e
 }
 
-/**
- * fill replaces what is in an element.
- * @param {Element} e
- * @param {...any} children
- */
+/** Replaces the children of an element. @param {Element} e @param {...any} children */
 export function fill(e, ...children) {
   e.replaceChildren(...children.flat(Infinity).filter((c) => c !== null && c !== undefined && c !== false))
 }
 
 let ids = 0
-/** freshId is an id that no other element has. */
+/** Returns a unique element ID. */
 export function freshId(what = "x") {
   return `${what}-${++ids}`
 }
 
-/**
- * field is a label with its control below.
- * @param {string} label
- * @param {HTMLElement} control
- * @param {string} [hint]
- */
+/** Creates a label with its control below it.
+ * @param {string} label @param {HTMLElement} control @param {string} [hint] */
 export function field(label, control, hint) {
   control.id ||= freshId("field")
   const note = hint ? h("small", { id: control.id + "-hint" }, hint) : null
@@ -53,13 +40,9 @@ export function field(label, control, hint) {
   return h("div", { class: "field" }, h("label", { for: control.id }, label), control, note)
 }
 
-/**
- * tabs is a row of tabs by the WAI-ARIA pattern; one panel, whose content the caller changes.
- * @param {string} label
- * @param {{id: string, text: string}[]} list
- * @param {string} chosen
- * @param {(id: string) => void} choose
- */
+/** Creates a tab list following the WAI-ARIA pattern. It has a single panel, whose content the caller replaces.
+ * @param {string} label @param {{id: string, text: string}[]} list @param {string} chosen
+ * @param {(id: string) => void} choose */
 export function tabs(label, list, chosen, choose) {
   const panel = h("div", { role: "tabpanel", class: "panel", id: freshId("panel"), tabindex: 0 })
   const buttons = list.map((t) =>

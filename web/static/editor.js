@@ -1,4 +1,4 @@
-// Editing the data of a znode. It is written only over the version that was read, and what differs is shown before.
+// The editor for the data of a znode. It shows a diff before saving, and only overwrites the version that it read.
 
 import { fill, h } from "./dom.js"
 import { mayWrite } from "./act.js"
@@ -17,34 +17,36 @@ import { hexLines, hexView } from "./hex.js"
 import { lineEnd } from "./text.js"
 import { codeArea, plainArea } from "./area.js"
 
-// How long after the last key, in ms.
+// The delay in ms between the last keystroke and the syntax check.
 const CHECK_AFTER = 300
-// How long it is said what Escape did, in ms.
+// How long the hint about Escape is shown, in ms.
 const HINT_MS = 4000
-// Bytes of a file that takes the place of the data.
+// The maximum size in bytes of a file that replaces the data.
 const FILE_LIMIT = 16 << 20
 
 export class Editor {
-  /** @param {App} app @param {string} path @param {() => void} close @param {() => void} saved what is being read may be of before: it is to be read anew */
+  /** @param {App} app @param {string} path @param {() => void} close
+   * @param {() => void} saved called when a read in flight may be out of date and must be repeated */
   constructor(app, path, close, saved) {
     this.app = app
     this.close = close
     this.saved = saved
     this.path = path
     this.url = app.api.url("/v1/znodes", path)
-    /** The znode as it was read last. @type {Znode | null} */
+    /** The znode as it was last read. @type {Znode | null} */
     this.was = null
-    /** What mine is a change of. @type {Draft & {tag: string, version: number}} */
+    /** The version that the edits are based on. @type {Draft & {tag: string, version: number}} */
     this.base = { bytes: new Uint8Array(), text: "", packed: false, tag: "", version: 0 }
-    /** What is written in place of text. @type {Bytes | null} */
+    /** Binary data to save instead of the text. @type {Bytes | null} */
     this.file = null
     this.kind = ""
-    // Whether Escape was pressed in the text: then Tab leaves it, and Escape the editor.
+    // Whether Escape was pressed in the text. If so, Tab moves the focus and a second Escape stops editing.
     this.escaped = false
-    // While a dialog asks.
+    // True while a dialog is open.
     this.busy = false
     this.stopped = false
-    /** What was read meanwhile; null: it is gone. @type {Reading | null | undefined} */
+    /** The latest read that has yet to be handled, or null if the znode was deleted.
+     * @type {Reading | null | undefined} */
     this.heard = undefined
     this.timer = 0
     this.title = h("p")
@@ -67,7 +69,7 @@ export class Editor {
     this.guard = () => (this.dirty() ? `The changes to ${visible(path)} are not saved.` : "")
     app.guards.add(this.guard)
     app.unsaved = () => (!this.stopped && this.dirty() ? this.mine().text : undefined)
-    /** Wherever the focus is. @param {KeyboardEvent} e */
+    /** Handles Ctrl+S regardless of the focus. @param {KeyboardEvent} e */
     this.saves = (e) => {
       if (!(e.ctrlKey || e.metaKey) || e.key.toLowerCase() !== "s" || /** @type {Element} */ (e.target).closest("dialog")) return
       e.preventDefault()
@@ -76,7 +78,7 @@ export class Editor {
     addEventListener("keydown", this.saves)
   }
 
-  /** start edits what was read. @param {Reading} now */
+  /** Starts editing the given version. @param {Reading} now */
   async start(now) {
     this.busy = true
     const [draft, area] = await Promise.all([opened(now.bytes || new Uint8Array()), codeArea(`Data of ${visible(this.path)}`, () => this.typed())])
@@ -86,16 +88,17 @@ export class Editor {
     this.hear()
   }
 
-  /** rebase goes on with mine as a change of theirs. @param {Reading} now @param {Draft} theirs @param {Draft} mine */
+  /** Continues editing mine with theirs as the new base.
+   * @param {Reading} now @param {Draft} theirs @param {Draft} mine */
   rebase(now, theirs, mine) {
     this.base = { ...theirs, tag: now.tag, version: now.znode.stat.version }
     this.was = now.znode
-    // What was heard since is still to be told.
+    // A later read still has to be reported.
     if (this.heard === now) this.heard = undefined
     this.put(mine)
   }
 
-  /** put shows what is edited. @param {Draft} draft */
+  /** Shows a draft in the editor. @param {Draft} draft */
   put({ text, bytes }) {
     const { base } = this
     this.file = text === undefined ? bytes : null
@@ -112,7 +115,7 @@ export class Editor {
     this.check()
   }
 
-  /** mine is what would be stored, unpacked. @returns {Draft} */
+  /** Returns the data that would be saved, before compression. @returns {Draft} */
   mine() {
     const { packed } = this.base
     if (this.file) return { bytes: this.file, packed }
@@ -136,7 +139,7 @@ export class Editor {
     this.area.close()
   }
 
-  /** typed is told of each change of the text: what looks at all of it waits for a rest. */
+  /** Debounces the syntax check, which scans the whole text. */
   typed() {
     clearTimeout(this.timer)
     this.timer = setTimeout(() => this.check(), CHECK_AFTER)
@@ -148,7 +151,8 @@ export class Editor {
     else this.escaped = false
   }
 
-  /** escape first gives Tab back its way to the next control, where it indents; then it stops editing. @param {KeyboardEvent} e */
+  /** Handles Escape. If Tab indents, the first press makes Tab move the focus. The next press stops editing.
+   * @param {KeyboardEvent} e */
   escape(e) {
     this.escaped = !this.escaped && this.area.exact && this.place.contains(/** @type {Node} */ (e.target))
     if (!this.escaped) return this.leave()
@@ -170,7 +174,7 @@ export class Editor {
     return all
   }
 
-  /** drop takes a file that was dropped anywhere here. @param {DragEvent} e */
+  /** Accepts a file that was dropped anywhere on the editor. @param {DragEvent} e */
   drop({ target, dataTransfer }) {
     if (!dataTransfer?.files.length || target === this.chosen) return
     this.chosen.files = dataTransfer.files
@@ -196,7 +200,7 @@ export class Editor {
     return [curl("PUT", this.url, { headers: { "If-Match": this.base.tag }, file: "FILE" })]
   }
 
-  /** review shows what differs, and saves it. */
+  /** Shows the diff and offers to save. */
   review() {
     const { base, app, heard } = this
     if (this.busy || !mayWrite(app)) return
@@ -213,14 +217,17 @@ export class Editor {
     })
   }
 
-  /** free is told that no dialog asks any more. */
+  /** Called when a dialog closes. */
   free() {
     this.busy = false
     this.hear()
     this.focus()
   }
 
-  /** save writes it. @param {boolean} keeps whether editing goes on @param {boolean} [again] whether the znode is made again @param {boolean} [parents] with those that are missing */
+  /** Writes the data.
+   * @param {boolean} keeps whether to continue editing
+   * @param {boolean} [again] whether to recreate the deleted znode
+   * @param {boolean} [parents] whether to create missing parents too */
   async save(keeps, again, parents) {
     const mine = this.mine()
     try {
@@ -233,7 +240,7 @@ export class Editor {
       if (again) this.heard = undefined
       this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
       if (this.stopped) return
-      // What was written meanwhile stays.
+      // Keep any edits that were made during the write.
       if (this.dirty()) this.title.textContent = `Editing version ${count(stat.version)}.`
       else if (keeps) this.put(mine)
       else this.close()
@@ -243,28 +250,28 @@ export class Editor {
       if (this.stopped) throw err
       if (code === "no_node" && !again) {
         this.changed(null)
-        this.saved() // it may have been made since
+        this.saved() // it may have been recreated since
       }
-      // When this dialog is gone.
+      // The timeout lets the current dialog close first.
       else if (code === "bad_version" || code === "node_exists") setTimeout(() => this.conflict())
       else throw err
     }
   }
 
-  /** remake makes the znode again, as it is here. */
+  /** Recreates the deleted znode with the edited data. */
   remake() {
     if (this.busy) return
     this.busy = true
     withParents(this.path, (parents) => this.save(false, true, parents)).catch(this.app.shell.problem).finally(() => this.free())
   }
 
-  /** changed is told of each reading, and of null when the znode is gone. @param {Reading | null} now */
+  /** Called with each read of the znode, and with null when it is deleted. @param {Reading | null} now */
   changed(now) {
     this.heard = now
     if (!this.busy) this.hear()
   }
 
-  /** hear says what was read, unless it is what was saved here. */
+  /** Reports the latest read to the user, unless it is the version that this editor saved. */
   async hear() {
     const { heard } = this
     /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
@@ -288,7 +295,7 @@ export class Editor {
     }
   }
 
-  /** conflict reads what is there now and asks what to do. */
+  /** Reads the current version and asks how to resolve the conflict. */
   async conflict() {
     if (this.busy) return
     this.busy = true
@@ -298,10 +305,10 @@ export class Editor {
       const znode = await answer.json()
       if (this.stopped) return
       const now = (this.heard = { znode, bytes: bytesOf(znode), tag: answer.etag, zxid: answer.zxid })
-      this.saved() // more may have been heard since
+      this.saved() // there may have been further changes
       const theirs = await opened(now.bytes)
       const mine = this.mine()
-      // It was saved, though the answer was lost.
+      // The write was applied, although its response was lost.
       if (alike(theirs, mine)) return this.free()
       const whole = [base, mine, theirs].some((d) => d.text === undefined)
       conflictDialog({ base: look(base), mine: look(mine), theirs: look(theirs), whole, take: () => this.rebase(now, theirs, theirs), closed: () => this.free(),
@@ -318,10 +325,10 @@ export class Editor {
   }
 }
 
-/** alike says whether two drafts are the same. @param {Draft} a @param {Draft} b */
+/** Reports whether two drafts have the same content. @param {Draft} a @param {Draft} b */
 const alike = (a, b) => a.text === b.text && (a.text !== undefined || look(a) === look(b))
 
-/** look is a draft as text, bytes in hexadecimal. @param {Draft} d */
+/** Returns a draft as text, with binary data in hexadecimal. @param {Draft} d */
 function look(d) {
   return d.text ?? hexLines(d.bytes, 0, d.bytes.length)
 }

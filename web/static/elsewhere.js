@@ -1,16 +1,17 @@
-// The same view at another member, by one click: for when the page cannot go on with one by itself. Members answer only pages that came from
-// the URL of one of them, so not one that came through a proxy, a tunnel or by another name.
+// Links to the same view on other members, for when automatic failover is impossible. Members accept cross-origin
+// requests only from each other's URLs, so a UI opened through a proxy, a tunnel or another host name cannot fail over.
 
 import { fill, h } from "./dom.js"
 import { visible } from "./path.js"
 
-/** sameView is the URL of what the page shows, at a member. @param {string} url */
+/** Returns the URL of the current view on another member. @param {string} url */
 export const sameView = (url) => url.replace(/\/*$/, "/ui/") + location.hash
 
-/** elsewhere offers the other members while that of the page is offline. @param {App} app */
+/** Creates the notice that links to the other members while the current member is offline. @param {App} app */
 export function elsewhere(app) {
   const element = h("div", { class: "notice elsewhere", role: "group", "aria-label": "Other members", hidden: true })
-  /** Unsaved text goes by the clipboard: in the link it would stay in the browser's history, and any link could fill an editor.
+  /** Creates the link to one member. Unsaved text is passed through the clipboard. In the URL it would remain in the
+   * browser's history, and any link could then fill the editor.
    * @param {{id: string, url: string}} member */
   function to({ id, url }) {
     const aim = () => { a.href = sameView(url) }

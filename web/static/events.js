@@ -1,4 +1,4 @@
-// The log of events: what happened below a path since it was first looked at.
+// The Events view: a log of the changes in a subtree since the user started following it.
 
 import { h } from "./dom.js"
 import { isBelow, visible } from "./path.js"
@@ -7,10 +7,10 @@ import { at, count, many } from "./time.js"
 import { keep } from "./poll.js"
 import { askPath, cell, head, PAGE, quiet, toZnode } from "./listing.js"
 
-// Lines kept; the oldest fall off, so many at once, because to move all for each would be slow.
+// The maximum number of lines. The oldest are dropped in batches, because shifting the array for each line is slow.
 export const LOG_MAX = 5000
 const FALL = 250
-// ms between two changes of what is shown.
+// The minimum interval between two redraws, in ms.
 const SHOW_EVERY = 200
 
 const types = ["NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged"]
@@ -21,24 +21,24 @@ const gaps = /** @type {Record<string, string>} */ ({
   restored: "the cluster was restored from a backup",
 })
 
-/** EventLog keeps the events below a path, in order. */
+/** Records the events in a subtree, in order. */
 export class EventLog {
   /** @param {App["live"]} live */
   constructor(live) {
     this.live = live
     this.lines = /** @type {EventLine[]} */ ([])
-    // "" while nothing is followed.
+    // The followed path, or "" if there is none.
     this.path = ""
     this.since = 0
-    // Of the last line.
+    // The number of the last line.
     this.n = 0
-    // How many fell off.
+    // The number of dropped lines.
     this.fell = 0
     this.changed = () => {}
     live.listen((m) => this.hear(m))
   }
 
-  /** follow begins, or goes on with another path. @param {string} path "" stops */
+  /** Starts following a path, replacing the previous one. @param {string} path "" stops following */
   follow(path) {
     if (path === this.path) return
     if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visible(path)} and below.` })
@@ -67,13 +67,15 @@ export class EventLog {
     if (this.lines.length > LOG_MAX) this.fell += this.lines.splice(0, FALL).length
   }
 
-  /** select gives the lines of a type whose path has a text in it, and all notes. @param {string} type "" for all @param {string} text */
+  /** Returns all notes, and the events of a type whose path contains the text.
+   * @param {string} type "" for all types
+   * @param {string} text */
   select(type, text) {
     return this.lines.filter((l) => l.note || ((!type || l.type === type) && l.path?.includes(text)))
   }
 }
 
-/** ndjson is how lines are exported. @param {EventLine[]} lines */
+/** Encodes lines for export. @param {EventLine[]} lines */
 export const ndjson = (lines) => lines.map(({ n, seen, ...l }) => JSON.stringify({ seen: new Date(seen).toISOString(), ...l }) + "\n").join("")
 
 /** @param {EventLine} l */

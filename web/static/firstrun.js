@@ -1,5 +1,5 @@
-// The first steps on an empty tree: each is done by a button or by its line in a terminal, and ticked when the page has
-// seen it happen.
+// The tour that is shown on an empty tree. Each step is done with a button or with a curl command, and is ticked off
+// when the UI receives its event.
 
 import { curl } from "./curl.js"
 import { fill, h } from "./dom.js"
@@ -9,7 +9,7 @@ import { asProblem } from "./problems.js"
 const PATH = "/hello"
 const ALIVE = "/hello-alive"
 
-/** A step: what to do, the button, and the event that says that it was done; of the write, its method, headers and body.
+/** A step: its instructions and button label, the event that completes it, and the request that performs it.
  * @typedef {[text: string, button: string, sees: ZnodeEvent["type"], path: string, method: string, headers: Record<string, string>, data?: string]} Step
  * @type {Step[]} */
 const steps = [
@@ -21,10 +21,10 @@ const steps = [
   [`Delete ${PATH}.`, "Delete", "NodeDeleted", PATH, "DELETE", {}],
 ]
 
-/** firstRun teaches by doing. @param {App} app @param {() => void} leave */
+/** Creates the tour. @param {App} app @param {() => void} leave */
 export function firstRun(app, leave) {
   let at = 0
-  const unseen = new Set() // steps that were done all the same
+  const unseen = new Set() // steps that were completed without their event being seen
   const { api, shell } = app
   const list = h("ol", { class: "steps" }), title = h("h2")
   const element = h("section", { class: "firstrun", "aria-label": "First steps" }, title, h("p", null, "Four steps show what holt is for. Use the buttons, or run the commands."), list,
@@ -43,7 +43,7 @@ export function firstRun(app, leave) {
     } catch (err) {
       const { code } = asProblem(err)
       if (steps[at] !== s || (code !== "node_exists" && (code !== "no_node" || method !== "DELETE"))) return shell.problem(err)
-      // It is done, and its event was lost in a reset, or waits in a pause.
+      // The step is already done. Its event was lost in a reset, or is queued while updates are paused.
       unseen.add(at++)
       draw()
     }

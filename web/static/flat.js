@@ -1,27 +1,25 @@
-// The rows of the tree as one list: the root, and below each open directory its children. Nothing here grows with the
-// number of children: a place in the list is found by counting open directories.
+// Presents the tree as a flat list of rows: the root, and the children of each expanded directory. The cost does not
+// depend on the number of children, because a row is located by walking only the expanded directories.
 
 import { ancestors, base, isBelow, parent } from "./path.js"
 
 export const OPEN_MAX = 200 // directories
 
-/**
- * Item is what stands in one row.
+/** The content of one row.
  * @typedef {object} Item
  * @property {string} key
- * @property {string} path "" while it is not known, and for a note
- * @property {string} dir the directory it stands in, "" for the root
- * @property {Row} [row] what is known of the znode
- * @property {number} level from 1
- * @property {number} pos among its siblings, from 1
- * @property {number} size how many siblings there are, with itself
+ * @property {string} path "" for a note, or while the row is not loaded
+ * @property {string} dir the parent directory; "" for the root
+ * @property {Row} [row] the znode, if it is loaded
+ * @property {number} level the depth, starting at 1
+ * @property {number} pos the position among the siblings, starting at 1
+ * @property {number} size the number of siblings, including this row
  * @property {boolean} open
- * @property {Directory} [note] the row stands for a directory whose children are not to be had
- *
- * Branch is an open directory: where it stands among its siblings (-1: not known yet), and how many rows it has.
- * @typedef {{path: string, level: number, at: number, note: number, count: number, rows: number, kids: Branch[], placed: Branch[]}} Branch
- * @typedef {{open(path: string): void, close(path: string): void, directory(path: string): Directory | undefined}} Directories
- */
+ * @property {Directory} [note] set if the row is a placeholder for a directory whose children are unavailable */
+
+/** An expanded directory. at is its position among its siblings, or -1 if that is not known yet.
+ * @typedef {{path: string, level: number, at: number, note: number, count: number, rows: number, kids: Branch[], placed: Branch[]}} Branch */
+/** @typedef {{open(path: string): void, close(path: string): void, directory(path: string): Directory | undefined}} Directories */
 
 export class Flat {
   /** @param {Directories} store */
@@ -40,17 +38,18 @@ export class Flat {
     return /** @type {Branch} */ (this.branches.get("/"))
   }
 
-  /** isOpen says whether the children of a znode are among the rows. @param {string} path */
+  /** Reports whether a znode is expanded. @param {string} path */
   isOpen(path) {
     return this.branches.has(path)
   }
 
-  /** paths are those of the open directories, parents first. */
+  /** Returns the paths of the expanded directories, parents first. */
   paths() {
     return [...this.branches.keys()].sort((a, b) => a.split("/").length - b.split("/").length)
   }
 
-  /** open opens a directory, and says whether it could: OPEN_MAX is the most. Its ancestors must be open for it to show.
+  /** Expands a directory. Returns false if OPEN_MAX are already expanded. The directory is visible only if its
+   * ancestors are expanded too.
    * @param {string} path */
   open(path) {
     if (this.isOpen(path)) return true
@@ -62,7 +61,7 @@ export class Flat {
     return true
   }
 
-  /** shut closes a directory and those below it. @param {string} path */
+  /** Collapses a directory and its descendants. @param {string} path */
   shut(path) {
     for (const p of this.paths()) {
       if (p === "/" || !isBelow(p, path)) continue
@@ -72,7 +71,7 @@ export class Flat {
     this.family()
   }
 
-  /** close gives all of them up. */
+  /** Releases all directories. */
   close() {
     for (const p of this.branches.keys()) this.store.close(p)
   }
@@ -83,7 +82,7 @@ export class Flat {
     this.measure()
   }
 
-  /** measure asks the directories how many children they have, and where the open ones stand. */
+  /** Updates the row counts and the positions of the expanded directories. */
   measure(b = this.root) {
     const d = this.store.directory(b.path)
     b.count = d ? d.count : 0
@@ -97,7 +96,7 @@ export class Flat {
     for (const k of b.placed) b.rows += k.rows
   }
 
-  /** at is what stands in a row; the page it is of is asked for if it is not here. @param {number} i @returns {Item} */
+  /** Returns the content of a row, and requests its page if it is not loaded. @param {number} i @returns {Item} */
   at(i) {
     if (i > 0) return this.within(this.root, i - 1)
     const d = this.store.directory("/")
@@ -121,7 +120,7 @@ export class Flat {
     return { ...some, key: path || `${b.path}//${k}`, path, row, pos: k + 1 + b.note, size: b.note + b.count, open: this.isOpen(path) }
   }
 
-  /** find is the row of a znode, or -1 while that is not known. @param {string} path */
+  /** Returns the row index of a znode, or -1 if it is not known yet. @param {string} path */
   find(path) {
     let i = 0
     for (const p of [...ancestors(path), path].slice(1)) {

@@ -1,18 +1,19 @@
-// What gzip packed, unpacked within a limit, and packed again.
+// gzip compression, and decompression with a size limit.
 
 import { textOf } from "./text.js"
 
-// Bytes that are unpacked at most.
+// The maximum number of decompressed bytes.
 const UNPACKED = 8 << 20
-// Bytes unpacked in one go: a thousand times as many may come of them.
+// The number of bytes decompressed at a time. They can expand a thousandfold.
 const FEED = 1024
 
-/** isGzip says whether bytes begin as gzip does. @param {Bytes} b */
+/** Reports whether the bytes start with a gzip header. @param {Bytes} b */
 export function isGzip(b) {
   return b.length > 17 && b[0] === 0x1f && b[1] === 0x8b && b[2] === 8
 }
 
-/** unpack gives what is inside, and whether it is all of it: not beyond a limit, and not behind damage. @param {Bytes} bytes @param {number} [limit] */
+/** Decompresses bytes. whole is false if the output was cut short by the limit or by corrupt input.
+ * @param {Bytes} bytes @param {number} [limit] */
 export async function unpack(bytes, limit = UNPACKED) {
   const parts = []
   let whole = false
@@ -28,17 +29,18 @@ export async function unpack(bytes, limit = UNPACKED) {
     }
     if (!whole) await reader.cancel()
   } catch {
-    // Damaged: what came before stands.
+    // The input is corrupt. Keep the output so far.
   }
   return { bytes: new Uint8Array(await new Blob(parts).arrayBuffer()).subarray(0, limit), whole }
 }
 
-/** pack is the reverse. @param {Bytes} bytes */
+/** Compresses bytes. @param {Bytes} bytes */
 export async function pack(bytes) {
   return new Uint8Array(await new Response(new Blob([bytes]).stream().pipeThrough(new CompressionStream("gzip"))).arrayBuffer())
 }
 
-/** opened is what there is to edit in bytes: what is inside if they are packed and it is all there. @param {Bytes} bytes @returns {Promise<Draft>} */
+/** Prepares bytes for editing. They are decompressed if they are intact gzip data within the size limit.
+ * @param {Bytes} bytes @returns {Promise<Draft>} */
 export async function opened(bytes) {
   const inside = isGzip(bytes) && (await unpack(bytes))
   if (inside && inside.whole) return { bytes: inside.bytes, packed: true, text: textOf(inside.bytes) }

@@ -1,12 +1,13 @@
-// Bytes: where, which, and as ASCII.
+// A hex dump with offsets and ASCII.
 
 import { h } from "./dom.js"
 import { count, many } from "./time.js"
 
-// Bytes shown at once.
+// Bytes per page.
 const PAGE = 4096
 
-/** hexLines are the lines of some bytes, 16 each. @param {Uint8Array} bytes @param {number} from @param {number} to */
+/** Formats a range of bytes with 16 bytes per line.
+ * @param {Uint8Array} bytes @param {number} from @param {number} to */
 export function hexLines(bytes, from, to) {
   const lines = []
   for (let at = from; at < Math.min(to, bytes.length); at += 16) {
@@ -17,7 +18,7 @@ export function hexLines(bytes, from, to) {
   return lines.join("\n")
 }
 
-/** hexView shows bytes, a page at a time. @param {Uint8Array} bytes */
+/** Shows a paginated hex dump. @param {Uint8Array} bytes */
 export function hexView(bytes) {
   const pre = h("pre", { class: "hex", tabindex: 0, role: "region", "aria-label": "Bytes in hexadecimal" })
   const where = h("span", { role: "status" })

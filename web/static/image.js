@@ -1,13 +1,13 @@
-// Data that is a picture. It is shown by an img element alone, in which an SVG neither runs scripts nor loads anything.
+// Shows data as an image. It uses only an img element, in which an SVG can neither run scripts nor load resources.
 
 import { base64 } from "./api.js"
 import { fill, h } from "./dom.js"
 
-const HEAD = 1024 // bytes that tell the type
+const HEAD = 1024 // the number of bytes examined to detect the type
 
 const types = Object.entries({ png: /^\x89PNG\r\n/, jpeg: /^\xff\xd8\xff/, gif: /^GIF8[79]a/, webp: /^RIFF.{4}WEBP/s, "svg+xml": /^(\xef\xbb\xbf)?\s*(<[?!][^>]*>\s*)*<svg\s/ })
 
-/** imageType is what follows image/ in the media type of bytes, if they are a picture. @param {Bytes} bytes */
+/** Returns the media subtype, such as "png", if the bytes are an image. @param {Bytes} bytes */
 export function imageType(bytes) {
   const head = String.fromCharCode(...bytes.subarray(0, HEAD))
   return types.find(([, begins]) => begins.test(head))?.[0]

@@ -1,24 +1,26 @@
-// JSON as it is written: numbers keep their digits, and a key that appears twice is shown twice.
+// Checks, formats and shows JSON as it is written: numbers keep their digits, and duplicate keys are preserved.
 
 import { hand, part } from "./copy.js"
 import { h } from "./dom.js"
 import { problemAt, shown } from "./text.js"
 import { count } from "./time.js"
 
-// Members of an object or array shown at once.
+// The number of members of an object or array that are shown at a time.
 const LEVEL = 500
-// Rows unfolded from the start, and characters read for that: what is nested deep is read once a level.
+// The number of rows that are initially expanded, and the number of characters scanned to do so. Nested values are
+// scanned once per level.
 const FIRST = 200
 const AHEAD = 4 << 20
-// Characters of a string that are shown.
+// The maximum number of characters shown of a string.
 const LONG = 4000
-// Characters of what is folded.
+// The number of characters in the preview of a collapsed value.
 const PREVIEW = 80
 const PROBLEMS = 50
 
 const scan = /[ \n\r\t]*(?:([{}[\],:])|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*(")|(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)(?![\w.+-])|([^ \n\r\t]))/y
 
-/** token is the next one: its kind, start and end. Kinds: { } [ ] , : " v(alue), "" at the end, ! for none.
+/** Returns the kind, start and end of the next token. The kind is one of { } [ ] , : or " for a string, v for any other
+ * value, ! for an invalid token, and empty at the end of the text.
  * @param {string} text @param {number} i @returns {[string, number, number]} */
 function token(text, i) {
   scan.lastIndex = i
@@ -27,15 +29,15 @@ function token(text, i) {
   return [m[1] || m[2] || (m[3] ? "!" : "v"), i + m[0].search(/[^ \n\r\t]/), i + m[0].length]
 }
 
-/** What is waited for, in words. */
+/** Describes the expected token in each parser state. */
 const wants = /** @type {Record<string, string>} */ ({
   value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "nothing more" })
 
-/** jsonProblems are the first error of a JSON text, and the keys that are there twice. @param {string} text */
+/** Returns the duplicate keys and the first syntax error in a JSON text. @param {string} text */
 export function jsonProblems(text) {
   /** @type {Mistake[]} */
   const found = []
-  /** @type {(Set<string> | null)[]} the keys of each open object, null for an array */
+  /** The keys of each open object, or null for an array. @type {(Set<string> | null)[]} */
   const open = []
   for (let i = 0, want = "value"; ; ) {
     const [kind, start, end] = token(text, i)
@@ -60,7 +62,7 @@ export function jsonProblems(text) {
   }
 }
 
-/** jsonFormat indents a JSON text without errors by two spaces; every value stays as it is written. @param {string} text */
+/** Indents valid JSON by two spaces without changing how any value is written. @param {string} text */
 export function jsonFormat(text) {
   let out = ""
   let depth = 0
@@ -77,8 +79,9 @@ export function jsonFormat(text) {
   return out
 }
 
-/** jsonMembers are up to max members of an object or array in a text without errors. from is behind the bracket at first, then what the last
- * call gave as next: -1 when there are no more. @param {string} text @param {boolean} object @param {number} from @param {number} max */
+/** Returns up to max members of an object or array in valid JSON. from is the offset after the opening bracket, or the
+ * value of next from the previous call. next is -1 after the last member.
+ * @param {string} text @param {boolean} object @param {number} from @param {number} max */
 export function jsonMembers(text, object, from, max) {
   const members = []
   for (let i = from; ; ) {
@@ -95,13 +98,15 @@ export function jsonMembers(text, object, from, max) {
   }
 }
 
-/** jsonView shows a text without errors as a tree that folds; what is folded is not made. @param {string} text */
+/** Shows valid JSON as a collapsible tree. Collapsed values are not rendered. @param {string} text */
 export function jsonView(text) {
   let left = FIRST
   let ahead = AHEAD
-  /** Where in the text each element is, with its key. @type {WeakMap<Element, [from: number, end: number]>} */
+  /** The range of each element in the text, including its key. @type {WeakMap<Element, [from: number, end: number]>} */
   const places = new WeakMap()
-  /** copied gives what is selected as JSON, with the signs that are not shown; part of one value is as it is seen. @param {ClipboardEvent} e */
+  /** Copies the selection as JSON, including the punctuation that is not shown. A selection within one value is copied
+   * as displayed.
+   * @param {ClipboardEvent} e */
   function copied(e) {
     const selected = getSelection()?.getRangeAt(0)
     const range = selected && part(selected, view)
@@ -130,7 +135,8 @@ export function jsonView(text) {
     if (left > 0 && (ahead -= end - start) > 0) toggle()
     return h("li", null, button, !key && " ", folded, list)
   }
-  /** @param {HTMLElement} list @param {boolean} object @param {number} from @param {number} n the index of the first */
+  /** @param {HTMLElement} list @param {boolean} object @param {number} from
+   * @param {number} n the index of the first member */
   function grow(list, object, from, n) {
     const { members, next } = jsonMembers(text, object, from, LEVEL)
     left -= members.length

@@ -1,4 +1,4 @@
-// Tables of what the server lists a page at a time, and what is in them.
+// Tables for the server's paginated lists, and helpers for their cells.
 
 import { h, fill, freshId } from "./dom.js"
 import { input, shortened, shown } from "./act.js"
@@ -7,9 +7,9 @@ import { link } from "./route.js"
 import { at, many } from "./time.js"
 import { keep, poll } from "./poll.js"
 
-// Rows at once.
+// Rows per page.
 export const PAGE = 200
-// ms between two readings.
+// The polling interval in ms.
 export const EVERY = 5000
 
 /** @param {...any} words */
@@ -18,22 +18,26 @@ export const quiet = (...words) => h("p", { class: "quiet" }, words)
 /** @param {string} path */
 export const toZnode = (path) => h("a", { href: link("tree", path) }, shown(path))
 
-/** toShort is toZnode on one line. @param {string} path @param {string} [text] */
+/** Links to a znode, with the text shortened to one line. @param {string} path @param {string} [text] */
 export const toShort = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, shortened(text))
 
 /** @param {...any} content */
 export const cell = (...content) => h("td", null, content)
 
-/** head is that of a table. @param {string[]} columns */
+/** Creates a table header. @param {string[]} columns */
 export const head = (columns) => h("thead", null, h("tr", null, columns.map((c) => h("th", { scope: "col" }, c))))
 
-/** labelled has each cell of a row know its column: where a table is too wide, its cells stand below each other. @param {string[]} columns @param {HTMLElement} row */
+/** Labels each cell with its column name, which is shown when the cells are stacked on a narrow screen.
+ * @param {string[]} columns @param {HTMLElement} row */
 export function labelled(columns, row) {
   columns.forEach((name, i) => row.children[i].setAttribute("data-label", name))
   return row
 }
 
-/** askPath is a form for a path. @param {string} label @param {string} name of its button @param {(path: string) => void} go @param {...any} more */
+/** Creates a form for entering a path.
+ * @param {string} label
+ * @param {string} name the label of the submit button
+ * @param {(path: string) => void} go @param {...any} more */
 export function askPath(label, name, go, ...more) {
   const field = input("", { placeholder: "/", id: freshId("path") })
   const wrong = h("p", { class: "trouble", role: "alert" })
@@ -47,7 +51,7 @@ export function askPath(label, name, go, ...more) {
   return { field, element }
 }
 
-/** listing makes one. @param {App} app @param {Listed} l */
+/** Creates a paginated table that refreshes itself. @param {App} app @param {Listed} l */
 export function listing(app, l) {
   const asOf = quiet()
   const rows = h("tbody")

@@ -1,25 +1,28 @@
-// What happens on the server to what the page shows, while it happens; and whether the page knows.
+// Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
 import { isBelow, parent } from "./path.js"
 
-const DEBOUNCE = 150 // ms in which wishes are gathered,
-const APART = 600 // and between two that are sent
-const TICK = 1000 // ms; longer where the page is not seen
-const POLL = 5000 // ms between two questions to the cluster, while it is seen
-const LATE = 3000 // ms without its answer until the page no longer says that it is live
-const PING = 5000 // ms between two words to the hub
-const DEAF = 1 // words without an answer until it is left
-const ASLEEP = 15000 // ms between two ticks after which no connection is trusted
-const OFFLINE = 10000 // ms without an answer
-const GONE = 3000 // ms without an answer until another member takes over
-const LIMIT = 10000 // events that wait while paused; more become a reset
-const RECENT = 10000 // events that are remembered, since a hub repeats what one tab lacks to all
-const SPEECH = 2 // of the messages between hub and tabs; builds without a version share a hub only if it is the same
+const DEBOUNCE = 150 // ms during which subscription changes are batched
+const APART = 600 // minimum ms between two subscription messages
+const TICK = 1000 // ms; browsers stretch it in background tabs
+const POLL = 5000 // ms between two polls of the cluster while the tab is visible
+const LATE = 3000 // ms without a response to a poll before the UI stops claiming to be live
+const PING = 5000 // ms between two pings to the hub
+const DEAF = 1 // unanswered pings that are tolerated before the hub is abandoned
+const ASLEEP = 15000 // a gap of this many ms between two ticks makes every connection suspect
+const OFFLINE = 10000 // ms without a response before the state is offline
+const GONE = 3000 // ms without a response before failing over to another member
+const LIMIT = 10000 // events queued while paused; more are replaced by a reset
+const RECENT = 10000 // events remembered for deduplication, because the hub replays one tab's missed events to all tabs
+const SPEECH = 2 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
 
-/** Live follows what the parts of the page wish. Every event behind a wish's since is told, or a reset: read again. What a new wish
- * brings to light may be told late, but nothing is told twice within RECENT events. */
+/** Manages the subscriptions of all parts of the UI. Listeners receive every event after a subscription's since, or
+ * else a reset, which means that they must read everything again. Events replayed for a new subscription may arrive
+ * late, but no event is delivered twice within the last RECENT events. */
 export class Live {
-  /** @param {import("./api.js").Api} api @param {MessagePort} [port] of a hub, in tests @param {string} [version] of the page, which its hub shares */
+  /** @param {import("./api.js").Api} api
+   * @param {MessagePort} [port] the port of a hub, for tests
+   * @param {string} [version] the UI's version; tabs share a hub only with the same version */
   constructor(api, port, version) {
     this.api = api
     this.paused = false
@@ -29,24 +32,24 @@ export class Live {
     this.listeners = /** @type {Set<(m: LiveMessage) => void>} */ (new Set())
     this.paths = new Set()
     this.recursive = /** @type {string[]} */ ([])
-    this.since = Infinity // of what the hub was not told yet,
-    this.asked = Infinity // and of what it was, and has not told
-    this.sent = 0 // when it was
+    this.since = Infinity // the lowest since that has not been sent to the hub
+    this.asked = Infinity // the lowest since that was sent but has not been replayed yet
+    this.sent = 0 // when the subscription was last sent
     this.told = new Set()
     this.queue = /** @type {LiveMessage[]} */ ([])
     this.link = "connecting"
     this.opened = false
-    this.doubt = false // whether the last request got no answer
+    this.doubt = false // whether the last request got no response
     this.denied = false
-    this.members = /** @type {{id: string, url: string}[]} */ ([]) // that are known to take over
+    this.members = /** @type {{id: string, url: string}[]} */ ([]) // the candidates for a failover
     this.seeking = false
-    /** Is told when one did. @type {(name: string) => void} */
+    /** Called after a failover. @type {(name: string) => void} */
     this.moved = () => {}
     this.resetting = false
     this.ticked = this.pinged = Date.now()
-    this.polled = 0 // the members are asked for soon: one of them may have to take over
+    this.polled = 0 // poll soon, so that the members are known before a failover is needed
     this.unanswered = 0
-    this.shown = "" // what listeners know of the state
+    this.shown = "" // the state last reported to listeners
     this.timer = 0
     api.heard = (p) => this.heard(p)
     this.version = version
@@ -56,7 +59,8 @@ export class Live {
     this.want("", null)
   }
 
-  /** want is what a part of the page wishes to be followed, the most needed first. @param {string} owner @param {Wish | null} wish */
+  /** Sets or removes the subscription of one part of the UI. The most important paths come first.
+   * @param {string} owner @param {Wish | null} wish */
   want(owner, wish) {
     if (wish) {
       this.wishes.set(owner, wish)
@@ -85,7 +89,7 @@ export class Live {
     return () => this.listeners.delete(fn)
   }
 
-  /** pause lets events wait until resume. */
+  /** Queues events until resume is called. */
   pause() {
     this.paused = true
     this.show()
@@ -98,7 +102,7 @@ export class Live {
     this.show()
   }
 
-  /** reloaded says that after a reset all that is shown was read again. */
+  /** Reports that everything visible has been read again after a reset. */
   reloaded() {
     this.resetting = false
     this.show()
@@ -125,7 +129,7 @@ export class Live {
     return shared(() => this.alone(), `${this.version} ${digest(this.api.login)}`)
   }
 
-  /** anew follows as whoever is signed in now: who may read what is another matter then, so all is read again. */
+  /** Reconnects after the login has changed. The new user may have other permissions, so everything is read again. */
   anew() {
     this.port?.postMessage({ bye: true })
     this.port?.close()
@@ -138,10 +142,10 @@ export class Live {
     this.show()
   }
 
-  /** alone takes a hub of its own, where there is none to share, or it is silent. */
+  /** Starts a hub inside this tab, for when the shared hub is unavailable or unresponsive. */
   async alone() {
     const { Hub } = await import("./worker.js").catch(() => ({ Hub: null }))
-    if (!Hub) return // tick tries again
+    if (!Hub) return // tick will retry
     this.unanswered = 0
     this.since = Math.min(this.since, this.asked)
     this.port?.postMessage({ bye: true })
@@ -156,9 +160,9 @@ export class Live {
     const bye = () => {
       this.port?.postMessage({ bye: true })
       clearTimeout(this.timer)
-      this.timer = setTimeout(() => this.send(), TICK) // a page that stays, or is shown again, comes back
+      this.timer = setTimeout(() => this.send(), TICK) // subscribe again if the tab stays open or is restored
     }
-    addEventListener("beforeunload", bye) // later the hub may be frozen with the last page
+    addEventListener("beforeunload", bye) // any later, the hub may be frozen together with the last tab
     addEventListener("pagehide", bye)
     document.addEventListener("visibilitychange", () => {
       this.polled = this.pinged = 0
@@ -166,21 +170,21 @@ export class Live {
     })
   }
 
-  /** @param {any} m of the hub */
+  /** @param {any} m a message from the hub */
   take(m) {
     this.unanswered = 0
     if (m.lost) return this.send()
     if (m.link) {
       this.link = m.link
       this.opened ||= m.link === "open"
-      if (m.link === "retry") this.polled = 0 // is it the stream alone?
+      if (m.link === "retry") this.polled = 0 // check whether only the stream is affected
       if (m.whole) this.asked = Infinity
-      const { leader } = this.state // newer than what the hub knows
+      const { leader } = this.state // this is more recent than the hub's value
       return this.show({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
     }
     const { zxid, leader = this.state.leader, events, reason } = m.data
     this.answered()
-    if (reason === "restored") this.api.zxid = zxid // what was seen is no more
+    if (reason === "restored") this.api.zxid = zxid // after a restore, the zxids seen so far are meaningless
     this.api.saw(zxid)
     if (m.name === "reset") this.reset(zxid, reason)
     else if (events) this.events(zxid, events)
@@ -215,13 +219,15 @@ export class Live {
     return this.recursive.some((r) => isBelow(path, r))
   }
 
-  /** fits says whether this page wishes to hear of it: the stream of all tabs tells more. @param {ZnodeEvent} e */
+  /** Reports whether this tab subscribed to an event. The shared stream also carries the events of other tabs.
+   * @param {ZnodeEvent} e */
   fits({ type, path }) {
-    const moved = type === "NodeCreated" || type === "NodeDeleted" // what recursive streams say of the parent's children
+    // Recursive streams report a change of children only through these events.
+    const moved = type === "NodeCreated" || type === "NodeDeleted"
     return this.covered(path) || this.paths.has(path) || (moved && this.paths.has(parent(path)))
   }
 
-  /** @param {LiveMessage} m @param {number} n events */
+  /** @param {LiveMessage} m @param {number} n the number of events */
   deliver(m, n) {
     if (!this.paused) return this.tell(m)
     this.queue.push(m)
@@ -235,7 +241,7 @@ export class Live {
       try {
         fn(m)
       } catch (err) {
-        queueMicrotask(() => { throw err }) // one listener's mistake is not the others' loss
+        queueMicrotask(() => { throw err }) // an error in one listener must not affect the others
       }
     }
   }
@@ -245,13 +251,13 @@ export class Live {
     this.state.heard = Date.now()
   }
 
-  /** heard is told of the answers to all requests of the page. @param {import("./problems.js").Problem | null} p */
+  /** Called with the result of every request that the UI sends. @param {import("./problems.js").Problem | null} p */
   heard(p) {
     const was = this.doubt
     if (!p || p.status > 0) this.answered()
     else if (p.code === "unreachable") this.doubt = true
     this.denied = p?.code === "auth_failed"
-    if (was && !this.doubt) this.port?.postMessage({ kick: true }) // the stream may be dead and not know it
+    if (was && !this.doubt) this.port?.postMessage({ kick: true }) // the stream may have broken without noticing
     this.show(p?.code === "no_leader" ? { leader: "" } : {})
   }
 
@@ -282,13 +288,14 @@ export class Live {
       const was = this.state.leader
       const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { timeout: LATE, headers: { "Holt-Zxid": "0" } })
       this.members = members
-      if (this.state.leader === was) this.show({ leader }) // else the stream knows it better
+      if (this.state.leader === was) this.show({ leader }) // otherwise the stream has reported a more recent leader
     } catch {
-      // Heard already.
+      // The API client has already reported the failure.
     }
   }
 
-  /** goOn goes on with another member, if that of the page still does not answer. What is shown, edited and on its way stays. */
+  /** Fails over to another member if the current one still does not respond. Views, edits and requests in flight are
+   * preserved. */
   async goOn() {
     if (this.seeking) return
     this.seeking = true
@@ -303,12 +310,12 @@ export class Live {
       if (slow) this.answered()
       else this.follow(await Promise.any(this.members.map((m) => m.url.replace(/\/+$/, "")).filter((url) => url && url !== server).map(ask)))
     } catch {
-      // No member answers: the next tick tries again.
+      // No member responded. The next tick will retry.
     }
     this.seeking = false
   }
 
-  /** follow takes another member for the one of the page. @param {{url: string, name: string}} member */
+  /** Makes another member the current one. @param {{url: string, name: string}} member */
   follow({ url, name }) {
     this.api.move(url)
     this.since = Math.min(this.since, this.state.zxid)
@@ -317,7 +324,7 @@ export class Live {
     void this.poll()
   }
 
-  /** show says where the page stands, if that is new. @param {Partial<LiveState>} [what] */
+  /** Updates the state and notifies the listeners if it changed. @param {Partial<LiveState>} [what] */
   show(what) {
     const s = (this.state = { ...this.state, ...what })
     s.name = this.name(s)
@@ -335,7 +342,8 @@ export class Live {
   }
 }
 
-/** digest tells logins apart, so that tabs share a stream only with the same one. It is no secret's keeper, and stays in the browser.
+/** Hashes a login, so that only tabs with the same login share a stream. The hash is not cryptographic and never leaves
+ * the browser.
  * @param {string} text */
 function digest(text) {
   let [a, b] = [0xdeadbeef, 0x41c6ce57]
@@ -346,7 +354,8 @@ function digest(text) {
   return text && (a >>> 0).toString(36) + (b >>> 0).toString(36)
 }
 
-/** shared is the way to the hub of all tabs, or null; failed is told if there is none. @param {() => void} failed @param {string} [version] */
+/** Returns the port of the hub that all tabs share, or null. Calls failed if the hub is unavailable.
+ * @param {() => void} failed @param {string} [version] */
 function shared(failed, version) {
   try {
     const url = String(new URL("./worker.js", import.meta.url))

@@ -1,4 +1,4 @@
-// The children of a znode as the queue of a lock: who holds it, and who is next.
+// The Lock tab, which shows the children of a znode as a lock queue: the holders, then the waiters.
 
 import { shortened } from "./act.js"
 import { fill, h } from "./dom.js"
@@ -9,8 +9,8 @@ import { link } from "./route.js"
 import { age } from "./stat.js"
 import { count } from "./time.js"
 
-const EVERY = 15000 // ms between two readings while no place comes or goes: data may change
-const DATA_MAX = 200 // characters of a place's data
+const EVERY = 15000 // ms between two polls; needed because the data of an entry can change without a change to the queue
+const DATA_MAX = 200 // the maximum number of characters shown of an entry's data
 
 const columns = ["Position", "Session", "Joined", "Token", "Znode"]
 
@@ -19,7 +19,8 @@ const row = (p) => h("tr", null, h("th", { scope: "row" }),
   cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, shortened(p.name))),
   cell(age(p.since)), cell(String(p.fencing_token)), cell(toShort(p.path, base(p.path)), h("div", { class: "quiet" })))
 
-/** say writes what changes while a place stays. @param {HTMLElement} tr @param {LockPlace & {turn: string}} p */
+/** Updates the cells that can change while an entry stays in the queue.
+ * @param {HTMLElement} tr @param {LockPlace & {turn: string}} p */
 function say(tr, p) {
   fill(tr.children[0], p.turn, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
   const data = p.encoding === "base64" ? "binary data" : p.data || ""
@@ -27,7 +28,8 @@ function say(tr, p) {
   return tr
 }
 
-/** queueOf shows the queue, as long as it is in the page; now reads it again. @param {App} app @param {string} path */
+/** Shows the queue and refreshes it while it is in the document. now() refreshes it immediately.
+ * @param {App} app @param {string} path */
 export function queueOf(app, path) {
   const summary = quiet(), rows = h("tbody")
   const table = h("table", { class: "wide", "aria-label": "Lock queue" }, head(columns), rows)

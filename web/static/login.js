@@ -1,19 +1,19 @@
-// Who is signed in, in this tab and until it is closed.
+// The login of this tab, which is kept until the tab is closed.
 
 import { h } from "./dom.js"
 import { visible } from "./path.js"
 import { prefix } from "./settings.js"
 
-/** basic is the header of a user with a password. @param {string} user @param {string} password */
+/** Returns the Authorization header for a user and a password. @param {string} user @param {string} password */
 export const basic = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
 
-/** userOf is the user of such a header, or "". @param {string} login */
+/** Returns the user name in a Basic Authorization header, or "". @param {string} login */
 export function userOf(login) {
   const bytes = Uint8Array.from(atob(login.replace("Basic ", "")), (c) => c.charCodeAt(0))
   return new TextDecoder().decode(bytes).replace(/:.*/s, "")
 }
 
-/** kept is who was signed in before the page was loaded again. */
+/** Returns the login that was saved before the tab was reloaded. */
 export function kept() {
   try {
     return sessionStorage.getItem(prefix() + "login") || ""
@@ -22,20 +22,20 @@ export function kept() {
   }
 }
 
-/** signIn makes the page somebody's, or with "" nobody's: what is shown is read again. @param {App} app @param {string} login */
+/** Signs in, or signs out if login is "". Everything visible is read again. @param {App} app @param {string} login */
 export function signIn(app, login) {
   app.api.login = login
   try {
     if (login) sessionStorage.setItem(prefix() + "login", login)
     else sessionStorage.removeItem(prefix() + "login")
   } catch {
-    // Full or forbidden: it lasts as long as the page.
+    // Storage is full or blocked, so the login lasts only until the next reload.
   }
   app.live.anew()
   dispatchEvent(new Event("holt-login"))
 }
 
-/** loginButton says who one is; it leads to signing in and out. @param {App} app */
+/** Creates the header button that shows the user and opens the login dialog. @param {App} app */
 export function loginButton(app) {
   const button = h("button", { type: "button", class: "small", onclick: () => askLogin(app) })
   const draw = () => {
@@ -47,5 +47,5 @@ export function loginButton(app) {
   return button
 }
 
-/** askLogin asks who one is. @param {App} app */
+/** Loads and opens the login dialog. @param {App} app */
 export const askLogin = (app) => import("./signin.js").then(({ loginDialog }) => loginDialog(app), app.shell.problem)

@@ -1,4 +1,4 @@
-// Starts the page: joins the parts, and shows the view of the place in the URL.
+// The entry point of the web UI. It wires the parts together and shows the view that the URL names.
 
 import { Api } from "./api.js"
 import { settings as makeSettings } from "./settings.js"
@@ -16,7 +16,7 @@ import { makeSelection } from "./rows.js"
 import { treeView } from "./treeview.js"
 import { elsewhere, sameView } from "./elsewhere.js"
 
-/** The views that the first does without. */
+/** The views that are loaded on demand. */
 const sections = {
   sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
   events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
@@ -25,15 +25,16 @@ const sections = {
 const others = [...Object.values(sections), () => import("./signin.js"), () => import("./access.js"), () => import("./lock.js")]
 const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", compare: "Compare" }
 
-const AGAIN = 3000 // ms until the page tries to start once more
-const AWAY = 20000 // ms for which it says that another member took over
-const DOWNLOAD = 300000 // ms that one may take
-const REST = 1500 // ms after which the page loads what its first view did without: it goes on then when its server is gone
+const AGAIN = 3000 // ms before a failed start is retried
+const AWAY = 20000 // ms for which a failover is announced
+const DOWNLOAD = 300000 // the timeout of a download in ms
+const REST = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
 
 /** @param {unknown} err @param {() => void} again */
 const notStarted = (err, again) => fill(document.body, h("main", { class: "still" }, h("h1", null, "holt"), problemBox(err, again)))
 
-/** configuration is what the page begins with. While it cannot be had the page says why, and asks again. @param {Api} api @returns {Promise<Config>} */
+/** Fetches the configuration. Shows the error and retries until it succeeds.
+ * @param {Api} api @returns {Promise<Config>} */
 async function configuration(api) {
   let said = "", wake = () => {}
   for (;;) {
@@ -51,7 +52,8 @@ async function configuration(api) {
   }
 }
 
-/** later is a view whose module loads when it is shown. @param {App} app @param {Promise<(app: App, place: Place) => View>} module @returns {View} */
+/** Wraps a view whose module is still loading.
+ * @param {App} app @param {Promise<(app: App, place: Place) => View>} module @returns {View} */
 function later(app, module) {
   let view = /** @type {View | null} */ (null), closed = false
   const element = h("section", null)
@@ -77,7 +79,7 @@ async function start() {
   addEventListener("beforeunload", (e) => {
     if (app.route.loss()) e.preventDefault()
   })
-  // A file that misses its field would take the place of the page.
+  // Otherwise the browser would navigate to a file that is dropped outside a file input.
   for (const kind of ["dragover", "drop"]) {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
@@ -117,14 +119,17 @@ async function start() {
   setTimeout(loadRest, REST, app)
 }
 
-/** loadRest loads what the first view did without, while the server answers: a browser does not ask again for a module that failed. @param {App} app */
+/** Preloads the remaining modules. It waits until the server responds, because browsers never retry a failed module.
+ * @param {App} app */
 function loadRest(app) {
   if (!["live", "no_leader"].includes(app.live.state.name)) return void setTimeout(loadRest, REST, app)
   performance.mark("rest")
   Promise.all(others.map((get) => get())).then(() => performance.mark("whole"), () => {})
 }
 
-/** download saves what a link of the server's leads to, where the browser alone would ask as nobody, or a member that is gone. @param {App} app @param {MouseEvent} e */
+/** Downloads a link through the API client when the browser would otherwise send an anonymous request, or send it to a
+ * member that has failed.
+ * @param {App} app @param {MouseEvent} e */
 async function download(app, e) {
   const a = /** @type {HTMLAnchorElement | null} */ (/** @type {Element} */ (e.target).closest("a[download]"))
   if (!a || !a.href.includes("/v1/") || (!app.api.login && !app.api.past.length)) return
@@ -139,7 +144,8 @@ async function download(app, e) {
   }
 }
 
-/** Keys that work everywhere but where one types. @param {App} app @param {{help(): void}} shell */
+/** Installs the global keyboard shortcuts. Except for Ctrl+K, they are inactive in text fields and dialogs.
+ * @param {App} app @param {{help(): void}} shell */
 function listenToKeys(app, shell) {
   let g = -Infinity // when g was pressed
   addEventListener("keydown", (e) => {
@@ -150,7 +156,7 @@ function listenToKeys(app, shell) {
     }
     const target = /** @type {HTMLElement} */ (e.target)
     if (e.ctrlKey || e.metaKey || e.altKey || target.closest("input, textarea, select, dialog, [contenteditable]")) return
-    if (e.timeStamp - g < 1500) { // as they were pressed, however late the page hears of it
+    if (e.timeStamp - g < 1500) { // event timestamps are unaffected by a busy main thread
       const to = /** @type {Record<string, Place["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster" })[e.key]
       g = -Infinity
       if (to) {

@@ -1,19 +1,18 @@
-// Two changed copies of one text, put together where they do not touch.
+// A line-based three-way merge.
 
 import { diff } from "./diff.js"
 
-/**
- * merge3 cuts three texts into hunks, in order: same in all; changed in mine, in theirs, or in both to the same; or a conflict, where both
- * changed what touches. Null: too much differs.
- * @param {string[]} base @param {string[]} mine @param {string[]} theirs @returns {Hunk[] | null}
- */
+/** Splits three texts into hunks, in order. A hunk is unchanged, changed in mine, changed in theirs, changed
+ * identically in both, or a conflict, where the changes overlap or are adjacent. Returns null if the texts differ too
+ * much.
+ * @param {string[]} base @param {string[]} mine @param {string[]} theirs @returns {Hunk[] | null} */
 export function merge3(base, mine, theirs) {
   const [m, t] = [diff(base, mine), diff(base, theirs)]
   if (!m || !t) return null
   /** @type {Hunk[]} */
   const hunks = []
   let at = 0
-  // The same place in mine and in theirs.
+  // The corresponding positions in mine and in theirs.
   let [mAt, tAt] = [0, 0]
   let [i, j] = [0, 0]
   while (i < m.length || j < t.length) {
@@ -39,7 +38,8 @@ export function merge3(base, mine, theirs) {
   return hunks
 }
 
-/** merged is the text of hunks; choices say what is taken of each conflict, in order. @param {Hunk[]} hunks @param {Side[]} choices */
+/** Joins hunks into lines. choices has the side to take for each conflict, in order.
+ * @param {Hunk[]} hunks @param {Side[]} choices */
 export function merged(hunks, choices) {
   let n = 0
   return hunks.flatMap((c) => {

@@ -1,8 +1,8 @@
-// What /metrics says (the text format of Prometheus), and what two readings say about the time between them.
+// Parses /metrics, which is in the Prometheus text format, and computes the changes between two scrapes.
 
 import { Problem } from "./problems.js"
 
-// More are not read.
+// Further samples are ignored.
 const SAMPLES_MAX = 20000
 
 const line = /^\s*([A-Za-z_:][\w:]*)\s*(?:\{(.*)\})?\s+(\S+)(?:\s+-?\d+)?\s*$/
@@ -11,7 +11,7 @@ const label = /(\w+)\s*=\s*"((?:[^"\\]|\\.)*)"/g
 /** @param {string} s */
 const number = (s) => Number(s.replace(/Inf$/, "Infinity"))
 
-/** parse gives the samples of a reading; what is not understood is left out. @param {string} text */
+/** Parses a scrape, skipping any line that it does not understand. @param {string} text */
 export function parse(text) {
   const samples = /** @type {Sample[]} */ ([])
   for (const l of text.split("\n")) {
@@ -23,25 +23,26 @@ export function parse(text) {
   return samples
 }
 
-/** metrics reads those of this member. @param {App} app */
+/** Scrapes the metrics of this member. @param {App} app */
 export async function metrics(app) {
   const samples = parse(await (await app.api.ask("GET", app.api.url("/metrics"))).text())
   if (!samples.length) throw new Problem({ code: "unreachable", detail: "Something else answered." })
   return samples
 }
 
-/** since is by how much the samples grew after an earlier reading. @param {Sample[]} before @param {Sample[]} after */
+/** Returns the increase of each sample since an earlier scrape. @param {Sample[]} before @param {Sample[]} after */
 export function since(before, after) {
   const key = (/** @type {Sample} */ s) => s.name + JSON.stringify(s.labels)
   const old = new Map(before.map((s) => [key(s), s.value]))
   return after.map((s) => ({ ...s, value: s.value - (old.get(key(s)) || 0) }))
 }
 
-/** sum adds up the samples of a name. @type {OfSamples} */
+/** Adds up the samples that have the name. @type {OfSamples} */
 export const sum = (samples, name, counts = () => true) => samples.reduce((n, s) => (s.name === name && counts(s.labels) ? n + s.value : n), 0)
 
-/** quantile is what the part q (0 to 1) of a histogram was below, on a straight line within its bucket; of the last bucket
- * its lower end. Null if there was nothing. @type {(q: number, ...of: Parameters<OfSamples>) => number | null} */
+/** Estimates the quantile q (0 to 1) of a histogram by linear interpolation within its bucket. For the last bucket it
+ * returns the lower bound. Returns null if the histogram is empty.
+ * @type {(q: number, ...of: Parameters<OfSamples>) => number | null} */
 export function quantile(q, samples, name, counts = () => true) {
   const by = new Map()
   for (const s of samples) {

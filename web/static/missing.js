@@ -1,4 +1,4 @@
-// What is offered where a znode does not exist, or no longer.
+// The actions that are offered for a znode that does not exist or was deleted.
 
 import { nearest } from "./act.js"
 import { createDialog } from "./create.js"
@@ -8,14 +8,15 @@ import { toZnode } from "./listing.js"
 import { base, isBelow, parent, visible } from "./path.js"
 import { asProblem } from "./problems.js"
 
-/** instead links to what exists of a path, once that is known. @param {App} app @param {string} path */
+/** Looks up an existing substitute for a missing path and links to it. @param {App} app @param {string} path */
 export function instead(app, path) {
   const e = h("p")
   nearest(app, path).then((near) => near && fill(e, isBelow(path, near) ? "Nearest parent: " : "Decoded, it exists: ", toZnode(near)))
   return e
 }
 
-/** createAgain makes a znode as it was last seen, or asks what to make. @param {App} app @param {string} path @param {Reading | null} seen @param {() => void} made */
+/** Recreates a znode as it was last seen. Opens the create dialog if its data is unknown or it was ephemeral.
+ * @param {App} app @param {string} path @param {Reading | null} seen @param {() => void} made */
 export async function createAgain(app, path, seen, made) {
   if (!seen?.bytes || seen.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: seen?.znode.mode, parents: true })
   const { bytes, znode: { mode, ttl_ms } } = seen
@@ -26,7 +27,8 @@ export async function createAgain(app, path, seen, made) {
   }).catch(app.shell.problem)
 }
 
-/** withParents creates a znode; if its parent is missing, it offers to create that too. @param {string} path @param {(parents: boolean) => Promise<void>} create */
+/** Creates a znode. If its parent is missing, offers to create the parent too.
+ * @param {string} path @param {(parents: boolean) => Promise<void>} create */
 export async function withParents(path, create) {
   try {
     await create(false)

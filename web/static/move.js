@@ -1,4 +1,4 @@
-// Moving and duplicating a znode with all below it, in one transaction.
+// Moves or duplicates a subtree in one transaction.
 
 import { check, curlBox, done, input, limits, mayWrite, must, shown, txn, txnUrl, unmark, visit, wait } from "./act.js"
 import { curl } from "./curl.js"
@@ -10,10 +10,10 @@ import { problemBox } from "./problems.js"
 import { bytesIn, keepNumbers, parted, readTree, refusal, some, transaction } from "./subtree.js"
 import { many, size } from "./time.js"
 
-/** moveDialog asks where a znode is to be, and moves it there with all below. @type {OnPath} */
+/** Opens the dialog for moving a subtree. @type {OnPath} */
 export const moveDialog = (app, path) => place(app, path, true)
 
-/** duplicateDialog asks where a copy is to be, and makes it. @type {OnPath} */
+/** Opens the dialog for duplicating a subtree. @type {OnPath} */
 export const duplicateDialog = (app, path) => place(app, path, false)
 
 /** @param {App} app @param {string} path @param {boolean} moves */
@@ -22,12 +22,12 @@ function place(app, path, moves) {
   const own = ownSession(app), box = curlBox(), label = moves ? "Move" : "Duplicate"
   const notes = h("div")
   const to = input(moves ? path : path + "-copy"), parents = check("Create missing parents")
-  // What is made, once it is read.
+  // The znodes to create. It is empty until the subtree has been read.
   let lines = /** @type {TreeLine[]} */ ([])
   let reading = Promise.resolve()
 
   function look() {
-    fill(notes, wait()) // what was counted before is past
+    fill(notes, wait()) // the previous summary is out of date
     reading = read().catch((err) => fill(notes, problemBox(err, look)))
   }
   async function read() {
@@ -52,7 +52,7 @@ function place(app, path, moves) {
     if (!lines.length) throw refusal("Not possible: see above.")
     must(to, mistake(to.value))
     must(to, (to.value === path || moves && isBelow(to.value, path)) && "Enter a different path. A znode cannot move below itself.")
-    const place = to.value // more may be typed meanwhile
+    const place = to.value // the input may change during the request
     try {
       await txn(app, json().ops, ephemeral() ? own.id : "")
     } catch (err) {

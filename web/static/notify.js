@@ -1,19 +1,19 @@
-// Telling the reader when a znode changes, whatever the page shows then. It lasts as long as the page.
+// Notifies the user when a znode changes, in any view, until the tab is closed or reloaded.
 
 import { visit } from "./act.js"
 import { visible } from "./path.js"
 import { at } from "./time.js"
 
 const NOTIFY_MAX = 20 // znodes
-const APART = 2000 // ms between two messages about one znode; the last change in between is told
-const STAYS = 864e5 // ms that a message waits for who is away
+const APART = 2000 // minimum ms between two notifications about one znode; only the last change in between is reported
+const STAYS = 864e5 // ms for which a notification stays visible
 
 const what = { data: "changed", children: "gained or lost a child", created: "was created", deleted: "was deleted", reset: "may have changed" }
 
-/** The znodes that are told of, each with what ends that. @type {Map<string, () => void>} */
+/** The znodes with notifications, each with the function that turns them off. @type {Map<string, () => void>} */
 export const notified = new Map()
 
-/** toggleNotify begins to tell of a znode, or stops. @type {OnPath} */
+/** Turns the notifications for a znode on or off. @type {OnPath} */
 export function toggleNotify(app, path) {
   notified.get(path)?.()
   if (notified.delete(path)) return
@@ -37,7 +37,7 @@ export function toggleNotify(app, path) {
   notified.set(path, () => { stop(); clearTimeout(timer) })
 }
 
-/** call reaches who looks elsewhere: by the title of the tab, and on the desktop where the browser allows it.
+/** Alerts a user who is not looking at the tab, through its title and, if permitted, a desktop notification.
  * @param {App} app @param {string} path @param {string} body */
 function call(app, path, body) {
   seen()
@@ -46,7 +46,7 @@ function call(app, path, body) {
   try {
     if (Notification.permission === "granted") new Notification("holt", { body, tag: path }).onclick = () => { focus(); visit(app, path) }
   } catch {
-    // Phones have none for pages.
+    // Mobile browsers do not support the Notification constructor.
   }
 }
 

@@ -1,15 +1,17 @@
-// What the hub has to tell one tab. A browser queues messages without a limit, and a page that is slower than they come does nothing else.
+// The queue of messages from the hub to one tab. The browser's own queue is unbounded, so a tab that cannot keep up
+// would do nothing but process messages.
 
-export const BEHIND = 20000 // events that wait for a tab; more become a reset
+export const BEHIND = 20000 // the maximum number of queued events per tab; more are replaced by a reset
 
-/** Outbox sends lists of messages, one list at a time: what comes until the tab has taken it goes together into the next. */
+/** Sends messages in batches, one batch at a time. Messages that arrive before the tab acknowledges a batch form the
+ * next one. */
 export class Outbox {
   /** @param {MessagePort} port */
   constructor(port) {
     this.port = port
     this.waiting = /** @type {any[]} */ ([])
-    this.size = 0 // of waiting, in events; a message without any counts as one
-    this.sent = false // whether a list is on its way
+    this.size = 0 // the number of queued events; a message without events counts as one
+    this.sent = false // whether a batch is in flight
   }
 
   /** @param {any} m */
@@ -20,14 +22,14 @@ export class Outbox {
     else if (this.size > BEHIND) this.shorten()
   }
 
-  /** next sends what waits, now that the tab has all before it. */
+  /** Sends the queued messages once the tab has acknowledged the previous batch. */
   next() {
     this.sent = this.waiting.length > 0
     if (this.sent) this.port.postMessage(this.waiting.splice(0))
     this.size = 0
   }
 
-  /** shorten leaves a reset for what the server said, and the last word on the stream. */
+  /** Replaces the queued server messages with a reset, and keeps the latest stream status. */
   shorten() {
     let data, link, lost
     let leader, reason = "lagged"
@@ -36,7 +38,7 @@ export class Outbox {
       else if (m.lost) lost = m
       else {
         leader = m.data.leader ?? leader
-        if (m.data.reason === "restored") reason = "restored" // after which zxids may be lower than those the tab has seen
+        if (m.data.reason === "restored") reason = "restored" // after a restore, zxids may be lower than those the tab has seen
         data = { zxid: m.data.zxid, leader, reason }
       }
     }

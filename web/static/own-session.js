@@ -1,4 +1,4 @@
-// The session of this page: opened when something needs it, ended with the page.
+// The UI's own session. It is opened on demand and closed when the user leaves the page.
 
 import { freshKey } from "./api.js"
 import { button } from "./act.js"
@@ -7,15 +7,15 @@ import { openDialog } from "./dialog.js"
 import { Problem } from "./problems.js"
 import { link } from "./route.js"
 
-// A page behind others is woken once a minute; one that closes ends its session at once.
+// Timers in a background tab may fire only once a minute. A tab that is closed ends its session immediately.
 const TIMEOUT = "150s"
-// ms after a keepalive that failed.
+// The delay in ms after a failed keepalive.
 const AGAIN = 2000
 
 /** @type {WeakMap<App, ReturnType<typeof make>>} */
 const all = new WeakMap()
 
-/** ownSession is that of the page. @param {App} app */
+/** Returns the UI's session. @param {App} app */
 export function ownSession(app) {
   const s = all.get(app) || make(app)
   all.set(app, s)
@@ -24,14 +24,14 @@ export function ownSession(app) {
 
 /** @param {App} app */
 function make(app) {
-  // The key to it, kept nowhere else, and its public name; "" while there is none.
+  // id is the secret token, which is stored nowhere else, and owner is the public name. Both are "" without a session.
   const s = { id: "", owner: "", open }
   const chip = button("", show)
   const url = (tail = "", id = s.id) => app.api.url(`/v1/sessions/${id}${tail}`)
   let timer = 0
   let opening = /** @type {Promise<void> | null} */ (null)
 
-  /** open gives its id, of a new one if it is over. */
+  /** Returns the session ID, opening a new session if there is none or it has expired. */
   async function open() {
     if (s.id) await renew()
     if (!s.id) await (opening ||= start().finally(() => { opening = null }))
@@ -43,7 +43,7 @@ function make(app) {
     app.shell.tools.append(chip)
     next(timeout_ms / 3)
   }
-  /** next renews it in a while. @param {number} ms */
+  /** Schedules the next keepalive. @param {number} ms */
   function next(ms, trouble = "") {
     chip.textContent = `Session ${s.owner}${trouble}`
     clearTimeout(timer)
@@ -60,7 +60,7 @@ function make(app) {
       else next(AGAIN, ": not renewed")
     }
   }
-  /** @param {string} why "" if the reader wanted it */
+  /** @param {string} why "" if the user closed the session */
   function ended(why) {
     if (why) app.shell.toast(`This page's session ${s.owner} has ended, and its ephemeral znodes are gone. ${why}`, { kind: "bad", ms: 60000 })
     clearTimeout(timer)
@@ -71,7 +71,7 @@ function make(app) {
     const { id, owner } = s
     async function close() {
       await app.api.write("DELETE", url("", id))
-      if (id === s.id) ended("") // another may have been opened since
+      if (id === s.id) ended("") // another session may have been opened since
     }
     const d = openDialog({
       title: `Session ${owner}`, buttons: app.readOnly() ? [] : [{ label: "Close the session", kind: "danger", run: close }],

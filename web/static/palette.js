@@ -1,4 +1,4 @@
-// Going to a path that one types, with completion of its last name; or to what is found when one types anything else.
+// The Ctrl+K dialog. It completes a path and goes to it, or searches for any other text.
 
 import { nearest } from "./act.js"
 import { createDialog } from "./doing.js"
@@ -13,25 +13,25 @@ import { find, marked } from "./search.js"
 import { count, many } from "./time.js"
 
 const OFFERED = 20
-const PAUSE = 50 // ms after a key
+const PAUSE = 50 // ms after a keystroke
 
-/** An offer is a path; next is what Tab makes of it.
+/** A suggested path. next is the text that Tab completes it to.
  * @typedef {{path: string, text: any, note?: any, next?: string, create?: boolean}} Offer */
 
-/** known are the paths that the reader has to do with, each once. @param {App} app @returns {Offer[]} */
+/** Returns the bookmarked, notifying and recent paths, without duplicates. @param {App} app @returns {Offer[]} */
 function known(app) {
   const lists = Object.entries({ bookmark: bookmarks(app), notifying: [...notified.keys()] })
   return [...new Set([...lists.flatMap(([, paths]) => paths), ...recent(app)])].map((path) =>
     ({ path, text: visible(path), note: lists.filter(([, paths]) => paths.includes(path)).map(([name]) => name).join(", ") || "recent" }))
 }
 
-/** openPalette asks for a path, or for what to look for at and below one, and goes there. @param {App} app @param {string} [below] */
+/** Opens the dialog. A search covers the subtree at below. @param {App} app @param {string} [below] */
 export function openPalette(app, below = "/") {
   if (document.querySelector("dialog[open]")) return
   /** @type {Offer[]} */
   let offers = []
-  let at = -1 // the offer that is chosen
-  let absent = "" // the path that is known to be none
+  let at = -1 // the index of the selected suggestion
+  let absent = "" // the path that is known not to exist
   let timer = 0
   let asking = new AbortController()
   const list = h("ul", { role: "listbox", id: freshId("paths"), class: "offers", "aria-label": "Paths" })
@@ -46,16 +46,16 @@ export function openPalette(app, below = "/") {
     h("p", { class: "row quiet progress" }, stop, said), list], buttons: [{ label: "Go", kind: "main", run: enter }], closed: () => ask(-1) })
   ask(0)
 
-  /** typed is the path that was typed, or "" if it is something to look for. */
+  /** Returns the path that was typed, or "" if the input is a search term. */
   function typed() {
     return input.value.trim() ? meant(input.value) : "/"
   }
-  /** ask looks for what was typed, after a pause; -1: never. @param {number} pause */
+  /** Looks up the input after a pause in ms. A pause of -1 only cancels the current lookup. @param {number} pause */
   function ask(pause) {
     clearTimeout(timer)
     asking.abort()
     stop.hidden = true
-    choose(-1) // what is typed counts
+    choose(-1) // the typed text takes precedence over the selection
     const { signal } = (asking = new AbortController())
     if (pause >= 0) timer = window.setTimeout(() => (typed() ? complete(typed(), signal) : search(input.value.trim(), signal)), pause)
   }
@@ -88,7 +88,7 @@ export function openPalette(app, below = "/") {
     if (absent && !app.readOnly() && !mistake(absent)) offer({ path: absent, text: `Create ${visible(absent)}`, create: true, note: near && near !== dir && !decoded && "with its missing parents" })
     fill(said, visible(trouble))
   }
-  /** search has the server look for a text, and offers what it finds as it comes. @param {string} text @param {AbortSignal} signal */
+  /** Searches on the server and shows the matches as they arrive. @param {string} text @param {AbortSignal} signal */
   async function search(text, signal) {
     let begun = false
     const begin = () => { if (!begun) clear(""), begun = true }
@@ -111,7 +111,7 @@ export function openPalette(app, below = "/") {
     }
     stop.hidden = true
   }
-  /** clear makes room for other offers: until then what is shown is what can be chosen. @param {string} missing */
+  /** Removes the suggestions. Until then, the previous suggestions remain selectable. @param {string} missing */
   function clear(missing) {
     offers = []
     absent = missing
@@ -151,7 +151,7 @@ export function openPalette(app, below = "/") {
     const path = offer?.path || typed().replace(/(.)\/+$/, "$1")
     const wrong = !path ? "No matches yet." : mistake(path) || (path === absent && !offer ? "There is nothing there." : "")
     dialog.trouble(wrong)
-    if (path === absent) ask(0) // it may have been made since
+    if (path === absent) ask(0) // it may have been created since
     if (offer?.create) setTimeout(createDialog, 0, app, parent(path), { name: base(path), parents: true })
     else if (!wrong) {
       app.route.go(link("tree", path))

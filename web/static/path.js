@@ -1,4 +1,4 @@
-// Paths of znodes: taking apart, putting together, and showing what is in them.
+// Splits, joins, validates and displays znode paths.
 
 /** @param {string} path */
 export function parent(path) {
@@ -16,31 +16,32 @@ export function join(dir, name) {
   return dir === "/" ? "/" + name : dir + "/" + name
 }
 
-/** ancestors are those of a path, the root first, without itself. @param {string} path */
+/** Returns the ancestors of a path, starting with the root. @param {string} path */
 export function ancestors(path) {
   const all = []
   for (let p = path; p !== "/"; ) all.unshift((p = parent(p)))
   return all
 }
 
-/** isBelow says whether path is dir or below it. @param {string} path @param {string} dir */
+/** Reports whether path is dir or one of its descendants. @param {string} path @param {string} dir */
 export function isBelow(path, dir) {
   return path === dir || path.startsWith(dir === "/" ? "/" : dir + "/")
 }
 
-/** escape makes a path part of a URL: "/" + segments, each percent-encoded; the root is "". @param {string} path */
+/** Percent-encodes each segment of a path for use in a URL. The root becomes "". @param {string} path */
 export function escape(path) {
   return path === "/" ? "" : path.split("/").map(encodeURIComponent).join("/")
 }
 
-/** serverUrl is what the server's paths come after: its origin, and the prefix where a proxy serves it below a path. The page and the
- * worker of its tabs are files of its folder ui. Whole, as a path that began with // would be a host. */
+/** Returns the server's base URL: its origin, plus the prefix if a proxy serves it below a path. Both the page and the
+ * shared worker are files in the ui directory. The URL is absolute, because a path that starts with // would be taken
+ * for a host. */
 export function serverUrl() {
-  const here = globalThis.location // which tests may be without
+  const here = globalThis.location // undefined in some tests
   return here ? here.origin + here.pathname.replace(/\/[^/]*\/[^/]*$/, "") : ""
 }
 
-/** mistake says what is wrong with a path that somebody typed, or "". The server has the last word. @param {string} path */
+/** Returns the reason why a path is invalid, or "". The server makes the final decision. @param {string} path */
 export function mistake(path) {
   if (!path.startsWith("/")) return "A path must start with /."
   if (path !== "/" && path.endsWith("/")) return "A path cannot end with /."
@@ -51,8 +52,9 @@ export function mistake(path) {
   return ""
 }
 
-/** meant is the path in what somebody has: quoted, with a comma behind it, in a log line, in a URL of the server or of this page. "" if there is
- * none: then it is something to look for. @param {string} text */
+/** Extracts a path from pasted text. The path may be quoted, followed by a comma, or part of a log line or of a URL of
+ * the API or the UI. Returns "" if the text contains no path and is therefore a search term.
+ * @param {string} text */
 export function meant(text) {
   const s = text.trim()
   const url = /#\/tree(\/[^?\s"']*|(?![^?\s]))/.exec(s) || (s[0] !== "/" && /\/v1\/(?:znodes|children|tree|acl|find|locks|watch)(\/[^?\s"']*|(?![^?\s"']))/.exec(s))
@@ -65,7 +67,7 @@ export function meant(text) {
   return /[\s="'(\[](\/[^\s"'),;\]]*)/.exec(s)?.[1].replace(/(.)[.:]$/, "$1") || ""
 }
 
-/** unescaped is a path without percent-encoding, or as it is if it has none that is whole. @param {string} path */
+/** Percent-decodes a path. Returns it unchanged if its encoding is invalid. @param {string} path */
 export function unescaped(path) {
   try {
     return decodeURIComponent(path)
@@ -74,19 +76,19 @@ export function unescaped(path) {
   }
 }
 
-// What is not seen, or changes how its neighbours are seen.
+// Characters that are invisible or that change how adjacent characters are displayed.
 export const hidden = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}\u2028\u2029\ufff9-\ufffb]/gu
 
-/** visible is text with whatever hides in it spelled out. @param {string} text */
+/** Replaces invisible characters with their code points. @param {string} text */
 export function visible(text) {
   return text.replace(hidden, (c) => `\u2039U+${/** @type {number} */ (c.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}\u203a`)
 }
 
-/** sequence is the number at the end of a sequential znode's name, or -1. @param {string} name */
+/** Returns the number at the end of a sequential znode's name, or -1. @param {string} name */
 export function sequence(name) {
   const m = /(\d{10,19})$/.exec(name)
   return m ? Number(m[1]) : -1
 }
 
-/** inQueue says whether a znode is a place in the queue of a lock, as holt, Curator and kazoo name them. @param {Znode} z */
+/** Reports whether a znode is named like a lock queue entry of holt, Curator or kazoo. @param {Znode} z */
 export const inQueue = (z) => !!z.stat.ephemeral_owner && /(lock|latch)[-_]+\d{10,}$/.test(z.path)

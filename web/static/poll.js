@@ -1,17 +1,18 @@
-// What is read again and again while it is looked at.
+// Polls for data while it is visible.
 
 import { h, fill } from "./dom.js"
 import { problemBox, sentence } from "./problems.js"
 import { at } from "./time.js"
 
-/** poll reads at once, and again ms later as long as its element is in the page and the page is seen. What cannot be read
- * anew says so. @type {Poll} */
+/** Reads immediately, and then every ms milliseconds while the element is in the document and the tab is visible. A
+ * failed refresh is reported above the old data.
+ * @type {Poll} */
 export function poll(ms, read, show, lost) {
   const trouble = h("div")
   const body = h("div", { class: "scroll" })
   const element = h("div", null, trouble, body)
   let seen = 0
-  // Of the newest reading, and of the newest that was answered: older answers do not count.
+  // The numbers of the latest request and of the latest completed request. Older responses are ignored.
   let turn = 0, answered = 0
   async function now() {
     const mine = ++turn
@@ -39,8 +40,9 @@ export function poll(ms, read, show, lost) {
   return { element, now }
 }
 
-/** keep makes the children of an element those of a list. What has a key of before stays the same element, where it is, so
- * that focus and clicks meet it. @type {Keep} */
+/** Makes the children of an element match a list. An item whose key is already present keeps its element, so that the
+ * focus and clicks in progress are not disturbed.
+ * @type {Keep} */
 export function keep(parent, list, key, make, renew) {
   const keys = new Set(list.map(key))
   const before = new Map()

@@ -1,11 +1,11 @@
-// What can go wrong, in sentences, with what to do.
+// Turns errors into messages that say what failed and what to do next.
 
 import { visible } from "./path.js"
 import { h } from "./dom.js"
 
-/** Problem is a refusal of the server, or an answer that never came. */
+/** An error response from the server, a missing response, or a request that the UI itself rejected. */
 export class Problem extends Error {
-  /** @param {Record<string, any>} told the problem+json, or one like it */
+  /** @param {Record<string, any>} told the application/problem+json body, or an object like it */
   constructor(told) {
     super(String(told.detail || told.title || told.code))
     this.code = String(told.code || "internal")
@@ -16,7 +16,7 @@ export class Problem extends Error {
   }
 }
 
-/** What it means and what to do, by code. */
+/** The explanation and the next step for each error code. */
 const words = /** @type {Record<string, [string, string]>} */ ({
   bad_arguments: ["The server did not understand the request.", "Correct it and try again."],
   invalid_acl: ["This ACL is not valid.", "Correct it and try again."],
@@ -50,14 +50,14 @@ const words = /** @type {Record<string, [string, string]>} */ ({
   cancelled: ["Stopped.", ""],
 })
 
-/** asProblem makes anything that was thrown a Problem. @param {unknown} err */
+/** Converts any thrown value to a Problem. @param {unknown} err */
 export function asProblem(err) {
   if (err instanceof Problem) return err
   console.warn("holt: ", err)
   return new Problem({ code: "page", detail: "Something went wrong in this page. Reload it, and report it if it happens again.", title: String(err) })
 }
 
-/** sentence says what went wrong, in one line. @param {unknown} err */
+/** Describes an error in one line. @param {unknown} err */
 export function sentence(err) {
   const p = asProblem(err)
   const [what, todo] = words[p.code] || ["", ""]
@@ -65,7 +65,7 @@ export function sentence(err) {
   return visible(what ? `${what}${p.code === "internal" ? "" : detail} ${todo}` : p.detail || "Something went wrong.").trim()
 }
 
-/** problemBox shows it in place of what could not be shown. @param {unknown} err @param {() => void} [again] */
+/** Shows an error in place of the content that could not be loaded. @param {unknown} err @param {() => void} [again] */
 export function problemBox(err, again) {
   const p = asProblem(err)
   return h("div", { class: "problem", role: "alert" },
@@ -74,5 +74,5 @@ export function problemBox(err, again) {
     again && h("button", { type: "button", onclick: again }, "Try again"))
 }
 
-/** notLoaded stands in place of a part of the page that did not come. A browser does not ask for a module twice, so only a reload helps. */
+/** Replaces a module that failed to load. Browsers never retry a failed module, so only a reload helps. */
 export const notLoaded = () => problemBox(new Problem({ code: "not_loaded", detail: "This part of the page could not be loaded." }), () => dispatchEvent(new Event("holt-reload")))

@@ -1,11 +1,13 @@
-// The paths that were shown lately, and bookmarks. The browser keeps both.
+// Recently shown paths and bookmarks, stored in the browser.
 
 import { mistake } from "./path.js"
 import { VALUE_LIMIT } from "./settings.js"
 
 const RECENT = 20 // paths
 
-/** @param {App} app @param {string} name of the setting @returns {string[]} */
+/** @param {App} app
+ * @param {string} name the name of the setting
+ * @returns {string[]} */
 function kept(app, name) {
   try {
     return JSON.parse(app.settings.get(name, "[]")).map(String).filter((/** @type {string} */ p) => !mistake(p))
@@ -14,10 +16,10 @@ function kept(app, name) {
   }
 }
 
-/** recent are the paths that were shown, the latest first. @param {App} app */
+/** Returns the recently shown paths, latest first. @param {App} app */
 export const recent = (app) => kept(app, "recent")
 
-/** remember notes that a path was shown. @param {App} app @param {string} path */
+/** Records that a path was shown. @param {App} app @param {string} path */
 export function remember(app, path) {
   if (path === "/") return
   const list = [path, ...recent(app).filter((p) => p !== path)].slice(0, RECENT)
@@ -28,7 +30,7 @@ export function remember(app, path) {
 /** @param {App} app */
 export const bookmarks = (app) => kept(app, "bookmarks")
 
-/** toggleBookmark sets one, or removes it. @type {OnPath} */
+/** Adds or removes a bookmark. @type {OnPath} */
 export function toggleBookmark(app, path) {
   const all = new Set(bookmarks(app))
   const added = !all.delete(path) && all.add(path)

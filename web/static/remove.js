@@ -1,4 +1,4 @@
-// Deleting znodes.
+// The dialog for deleting znodes.
 
 import { curlBox, input, limits, mayWrite, must, pathList, shown, reads, txnUrl, unmark, visit, wait } from "./act.js"
 import { curl, quote } from "./curl.js"
@@ -10,10 +10,10 @@ import { amount, refusal, topmost } from "./subtree.js"
 import { count, many, size } from "./time.js"
 import { offerUndo, takeCopy, UNDO_MOST } from "./undo.js"
 
-// Characters that anybody types.
+// The longest name that the user is asked to type as confirmation.
 const NAME_LIMIT = 40
 
-/** look reads what is at the paths, and how much is below. @param {App} app @param {string[]} paths */
+/** Reads the stat of each path and the size of its subtree. @param {App} app @param {string[]} paths */
 async function look(app, paths) {
   const items = /** @type {Doomed[]} */ ([])
   for (const { path, stat } of (await reads(app, paths.map((path) => ({ op: "exists", path })))).results) {
@@ -24,17 +24,18 @@ async function look(app, paths) {
   return items
 }
 
-/** total is how many znodes they are. @param {Doomed[]} items */
+/** Counts the znodes, including descendants. @param {Doomed[]} items */
 const total = (items) => items.reduce((n, i) => n + 1 + i.below, 0)
 
-/** request deletes them all: one by itself, several in a transaction. @param {App} app @param {Doomed[]} items @returns {[string, string, any]} */
+/** Builds the request that deletes the items: a DELETE for one, a transaction for several.
+ * @param {App} app @param {Doomed[]} items @returns {[string, string, any]} */
 function request(app, items) {
   const [{ path, below, stat }] = items
   if (items.length === 1) return ["DELETE", app.api.url("/v1/znodes", path, { recursive: below > 0 }), { headers: { "If-Match": `"${stat.version}.${stat.czxid}"` } }]
   return ["POST", txnUrl(app), { json: { ops: items.map((i) => ({ op: "delete", path: i.path, version: i.stat.version, czxid: i.stat.czxid, ...(i.below && { recursive: true }) })) } }]
 }
 
-/** deleteAll deletes batch by batch, each whole or not at all, and goes on where one is refused, while the dialog is open.
+/** Deletes each batch atomically. Continues after a rejected batch, and stops when the dialog is closed.
  * @param {App} app @param {Doomed[][]} batches @param {ReturnType<typeof openDialog>} d */
 async function deleteAll(app, batches, d) {
   const gone = /** @type {Doomed[]} */ ([]), unknown = /** @type {Doomed[]} */ ([]), refused = []
@@ -48,14 +49,14 @@ async function deleteAll(app, batches, d) {
       refused.push({ path: some[0].path, err })
       const { code } = asProblem(err)
       if (code === "outcome_unknown") unknown.push(...some)
-      // Nor would the others get through.
+      // The remaining batches would fail too.
       if (code === "outcome_unknown" || code === "no_leader") break
     }
   }
   return { gone, unknown, refused }
 }
 
-/** removeDialog asks whether to delete znodes with all below them, and does. @type {OnPaths} */
+/** Asks for confirmation, then deletes the znodes and their descendants. @type {OnPaths} */
 export function removeDialog(app, paths) {
   if (!mayWrite(app)) return
   const tops = topmost(paths)
@@ -64,7 +65,7 @@ export function removeDialog(app, paths) {
   const box = curlBox(), typed = input("")
   let items = /** @type {Doomed[]} */ ([]), word = "", fits = true, small = true
 
-  /** again shows what is there now. */
+  /** Refreshes the summary. */
   function again() {
     items = []
     return draw().catch((err) => fill(body, problemBox(err, again)))

@@ -1,10 +1,10 @@
-// Where the page is, in the URL after #, so that every view is a link: #/tree/app/config?tab=stat&open=/other
+// Keeps the current view in the URL fragment, so that every view has a link: #/tree/app/config?tab=stat&open=/other
 
 import { escape } from "./path.js"
 
 const sections = ["tree", "sessions", "watches", "events", "cluster", "compare"]
 const HASH_LIMIT = 32000 // characters
-const URL_LIMIT = 8000 // characters; what is open beyond it is not in the link
+const URL_LIMIT = 8000 // characters; expanded directories that do not fit are left out of the link
 
 /** @param {string} hash @returns {Place} */
 export function parse(hash) {
@@ -16,13 +16,14 @@ export function parse(hash) {
   } catch {
     path = ""
   }
-  // A browser makes another address of . and .. in it.
+  // A browser would resolve . and .. to a different path.
   if (!sections.includes(section) || hash.length > HASH_LIMIT || /(^|\/)\.\.?(\/|$)/.test(path)) return { section: "tree", path: "/", query: new URLSearchParams() }
   return { section: /** @type {Place["section"]} */ (section), path: section === "tree" ? "/" + path.replace(/\/+$/, "") : path, query: new URLSearchParams(tail) }
 }
 
-/** link is the URL of a place: link("tree", "/app", {tab: "stat", open: ["/a", "/b"]}).
- * @param {Place["section"]} section @param {string} [path] @param {Record<string, string | string[] | undefined> | URLSearchParams} [query] */
+/** Builds the link to a view, as in link("tree", "/app", {tab: "stat", open: ["/a", "/b"]}).
+ * @param {Place["section"]} section @param {string} [path]
+ * @param {Record<string, string | string[] | undefined> | URLSearchParams} [query] */
 export function link(section, path = "", query = {}) {
   const q = query instanceof URLSearchParams ? new URLSearchParams(query) : new URLSearchParams()
   if (!(query instanceof URLSearchParams)) {
@@ -45,14 +46,14 @@ export class Router {
     this.hash = location.hash
     /** @type {(place: Place) => void} */
     this.moved = () => {}
-    /** Says what would be lost by leaving, or "". @type {() => string} */
+    /** Describes the work that leaving would lose, or returns "". @type {() => string} */
     this.loss = () => ""
     addEventListener("hashchange", () => {
       if (location.hash === this.hash) return
       const lost = this.loss()
       if (lost && !confirm(`${lost}\n\nLeave anyway?`)) {
         history.pushState(null, "", this.hash || "#")
-        this.moved(this.place) // who meant to go elsewhere hears that it is not to be
+        this.moved(this.place) // tells the view that the navigation was cancelled
         return
       }
       this.arrive(location.hash)
@@ -66,15 +67,16 @@ export class Router {
     this.moved(this.place)
   }
 
-  /** go goes there. @param {string} to of link */
+  /** Navigates to a view. @param {string} to a result of link() */
   go(to) {
     if (to !== this.hash) location.hash = to
   }
 
-  /** note puts into the URL what the view shows anyway, without a step in the history.
-   * @param {Record<string, string | string[] | undefined>} query what changes of the query; undefined and "" take away */
+  /** Records the view's current state in the URL without adding a history entry.
+   * @param {Record<string, string | string[] | undefined>} query the parameters to change; undefined and "" remove a
+   *   parameter */
   note(query) {
-    if (location.hash !== this.hash) return // another place is on its way
+    if (location.hash !== this.hash) return // a navigation is pending
     const q = new URLSearchParams(this.place.query)
     for (const [k, v] of Object.entries(query)) {
       q.delete(k)

@@ -1,4 +1,4 @@
-// One row of the tree, and the marks on rows.
+// Renders one row of the tree, and tracks the marked rows.
 
 import { shortened } from "./act.js"
 import { freshId, h } from "./dom.js"
@@ -7,10 +7,10 @@ import { sentence } from "./problems.js"
 import { link } from "./route.js"
 import { brief, count, size, span } from "./time.js"
 
-export const ROW = 28 // px high, as in style.css
-export const FLASH = 2500 // ms that a change shows
-export const SELECT_MAX = 1000 // marked at once
-const DEEP = 14 // levels are indented, those below stand under each other
+export const ROW = 28 // the row height in px, as in style.css
+export const FLASH = 2500 // ms for which a change is highlighted
+export const SELECT_MAX = 1000 // the maximum number of marked znodes
+const DEEP = 14 // deeper levels are not indented any further
 
 /** @returns {Selection_} */
 export function makeSelection() {
@@ -37,18 +37,21 @@ export function makeSelection() {
   }
 }
 
-/** opens says whether a row can be opened. @param {import("./flat.js").Item} item */
+/** Reports whether a row can be expanded. @param {import("./flat.js").Item} item */
 export const opens = (item) => item.open || !!item.row?.stat.num_children
 
-/** badges are what is to be said of a znode besides its name. That it is sequential, its name alone tells. @param {Row} row */
+/** Returns the badges of a znode. Whether it is sequential can only be inferred from its name. @param {Row} row */
 function badges({ mode, name, stat, ttl_ms, shut }) {
   return [stat.ephemeral_owner ? "ephemeral of " : sequence(name) >= 0 && "sequential", shut && "no access", mode.endsWith("ttl") && "TTL " + span(ttl_ms), mode === "container" && mode].filter(Boolean)
 }
 
-/** values say what rows are sorted by, where a row does not show it anyway. @type {Partial<Record<Sort["by"], (s: Stat) => string>>} */
+/** Formatters for the sort keys that a row does not show otherwise.
+ * @type {Partial<Record<Sort["by"], (s: Stat) => string>>} */
 const values = { created: (s) => brief(s.ctime), modified: (s) => brief(s.mtime), version: (s) => `version ${count(s.version)}`, size: (s) => size(s.data_length) }
 
-/** set writes an attribute if it is another. @param {Element} e @param {string} name @param {string | number | boolean | null} value null: none */
+/** Sets an attribute if its value differs.
+ * @param {Element} e @param {string} name
+ * @param {string | number | boolean | null} value null removes the attribute */
 function set(e, name, value) {
   if (value === null) e.removeAttribute(name)
   else if (e.getAttribute(name) !== String(value)) e.setAttribute(name, String(value))
@@ -59,14 +62,14 @@ function write(e, text) {
   if (e.textContent !== text) e.textContent = text
 }
 
-/** TreeRow is the element of one row. patch writes only what differs. */
+/** The element of one row. patch touches only the parts that changed. */
 export class TreeRow {
   constructor() {
     const part = (/** @type {string} */ cls, hidden = false) => h("span", { class: cls, "aria-hidden": hidden && "true" })
     this.twisty = part("twisty", true)
     this.tick = part("tick", true)
     this.name = part("name")
-    this.named = "" // what that shows
+    this.named = "" // the name currently shown
     this.value = part("value")
     this.kids = part("kids")
     this.word = part("spoken")
@@ -75,7 +78,7 @@ export class TreeRow {
     this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, "…")
     this.element = h("div", { role: "treeitem", id: freshId("row") }, this.twisty, this.tick, this.name, " ", this.kids, this.word, " ", this.tags, this.news, " ", this.value, this.more)
     this.key = ""
-    this.at = 0 // which row it is
+    this.at = 0 // the row index
     this.top = -1
     this.flashed = 0
     this.even = false
@@ -86,15 +89,16 @@ export class TreeRow {
     if (this.top !== px) this.element.style.top = (this.top = px) + "px"
   }
 
-  /** patch shows an item, and says whether it shows a change that will fade.
-   * @param {import("./flat.js").Item} item @param {{marked: boolean, shown: boolean, active: boolean, now: number, by?: Sort["by"]}} look */
+  /** Shows an item and reports whether it has a highlight that will fade.
+   * @param {import("./flat.js").Item} item
+   * @param {{marked: boolean, shown: boolean, active: boolean, now: number, by?: Sort["by"]}} look */
   patch(item, look) {
     const { row, note } = item
     const e = this.element
     const stat = row?.stat
     const n = stat?.num_children || 0
     const flash = row?.flash && look.now - row.flash < FLASH ? row.flash : 0
-    if (flash > this.flashed) this.even = !this.even // the animation begins anew with each change
+    if (flash > this.flashed) this.even = !this.even // alternating the class restarts the animation
     this.flashed = flash
     this.key = item.key
     set(e, "class", `trow${note ? " note" : ""}${flash ? (this.even ? " flash-a" : " flash-b") : ""}`)
@@ -129,7 +133,7 @@ export class TreeRow {
   }
 }
 
-/** said is what a note says. @param {Directory} d */
+/** Returns the text of a directory's placeholder row. @param {Directory} d */
 function said(d) {
   if (d.status === "gone") return "deleted"
   return d.status === "failed" ? `${sentence(d.problem)} Press Enter to try again.` : "loading…"

@@ -1,16 +1,18 @@
-// Searching the tree: the server looks, and tells what it finds as it finds it.
+// Searches the tree on the server, which streams the matches as it finds them.
 
 import { visible } from "./path.js"
 import { Problem } from "./problems.js"
 import { h } from "./dom.js"
 
-const TIMEOUT = 60000 // ms of one search; the server gives up before
-const FOUND_MAX = 100 // in names and data, and then as many more in names
+const TIMEOUT = 60000 // ms per search; the server's own limit is shorter
+const FOUND_MAX = 100 // matches in names and data, and then as many again in names only
 
-/** find looks for a text at and below a path, in one pass through the tree. When it has found enough it goes on in names alone, so that a word
- * which much data has does not hide the znode of that name. It gives whether there may be more. @type {Find} */
+/** Searches a subtree for a text in a single pass. After FOUND_MAX matches it continues in names only, so that a word
+ * that is common in data does not hide the znode with that name. Returns whether there may be more matches.
+ * @type {Find} */
 export async function find(app, path, text, signal, found) {
-  /** part searches on behind a path, and gives where it stopped; "" at the end. @param {string} where @param {string} after */
+  /** Continues the search after a path. Returns the path at which it stopped, or "" at the end.
+   * @param {string} where @param {string} after */
   async function part(where, after) {
     const answer = await app.api.ask("GET", app.api.url("/v1/find", path, { text, in: where, limit: FOUND_MAX, after }), { signal, timeout: TIMEOUT })
     let end = null
@@ -27,10 +29,12 @@ export async function find(app, path, text, signal, found) {
   return next !== ""
 }
 
-/** linesOf is a body line by line, as it comes. @param {ReadableStream<Bytes> | null} body @param {AbortSignal} signal */
+/** Yields the lines of a response body as they arrive.
+ * @param {ReadableStream<Bytes> | null} body @param {AbortSignal} signal */
 export async function* linesOf(body, signal) {
   const reader = /** @type {ReadableStream<Bytes>} */ (body).getReader()
-  const decoder = new TextDecoder(), stop = () => { reader.cancel().catch(() => {}) } // who reads no further wants no more
+  // Cancel the download when the consumer stops.
+  const decoder = new TextDecoder(), stop = () => { reader.cancel().catch(() => {}) }
   let rest = ""
   signal.addEventListener("abort", stop)
   try {
@@ -50,9 +54,9 @@ export async function* linesOf(body, signal) {
   }
 }
 
-/** marked is a text with what was looked for marked in it. @param {string} text @param {string} what */
+/** Highlights the occurrences of a search term in a text. @param {string} text @param {string} what */
 export function marked(text, what) {
-  const lower = (/** @type {string} */ s) => s.replace(/[A-Z]/g, (c) => c.toLowerCase()) // as the server does
+  const lower = (/** @type {string} */ s) => s.replace(/[A-Z]/g, (c) => c.toLowerCase()) // the same case folding as on the server
   const parts = []
   let at = 0
   for (let i; what && (i = lower(text).indexOf(lower(what), at)) >= 0; at = i + what.length) parts.push(visible(text.slice(at, i)), h("mark", null, visible(text.slice(i, i + what.length))))

@@ -1,4 +1,4 @@
-// The sessions that are alive, and what the chosen one has.
+// The Sessions view: the live sessions, and the details of the selected one.
 
 import { field, fill, h } from "./dom.js"
 import { link } from "./route.js"
@@ -11,10 +11,10 @@ import { keep, poll } from "./poll.js"
 import { cell, EVERY, listing, PAGE, quiet, toShort, toZnode } from "./listing.js"
 import { ownSession } from "./own-session.js"
 
-const PAUSE = 250 // ms after a key in the filter
+const PAUSE = 250 // ms after a keystroke in the filter
 const FILTER_MAX = 256 // characters
 
-/** The orders, as the server calls them. */
+/** The sort orders, keyed by the server's parameter values. */
 const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most held", timeout: "Shortest timeout" }
 
 const ends = /** @type {Record<string, string>} */ ({
@@ -24,13 +24,14 @@ const ends = /** @type {Record<string, string>} */ ({
   unknown: "It ended long ago, or never existed.",
 })
 
-/** countdown is what a session has left, running on until it is told anew. @param {HTMLElement} e @param {number | null} ms */
+/** Shows a session's remaining time, which counts down until the next refresh.
+ * @param {HTMLElement} e @param {number | null} ms */
 function countdown(e, ms) {
   e.dataset.until = ms === null ? "" : String(performance.now() + ms)
   run(e)
 }
 
-/** @param {HTMLElement} e of countdown */
+/** @param {HTMLElement} e an element set up by countdown */
 function run(e) {
   const left = Number(e.dataset.until) - performance.now()
   e.textContent = !e.dataset.until ? "unknown: no leader" : left > 0 ? span(Math.ceil(left / 1000) * 1000) : "any moment"
@@ -39,7 +40,7 @@ function run(e) {
 /** @param {HTMLElement} within @returns {NodeListOf<HTMLElement>} */
 const countdowns = (within) => within.querySelectorAll("[data-until]")
 
-/** stale ends countdowns that are not told any more. @param {HTMLElement} within */
+/** Stops the countdowns after a failed refresh. @param {HTMLElement} within */
 function stale(within) {
   for (const e of countdowns(within)) {
     delete e.dataset.until
@@ -47,7 +48,8 @@ function stale(within) {
   }
 }
 
-/** part is a list of what a session has, the first of it. @param {string} one @param {string} more */
+/** Creates a list that shows the first page of a session's znodes or watches.
+ * @param {string} one @param {string} more */
 function part(one, more) {
   const title = h("h4")
   const ul = h("ul", { "aria-label": more })
@@ -57,13 +59,14 @@ function part(one, more) {
   } }
 }
 
-/** mine marks the session of this page. @param {App} app @param {string} owner */
+/** Returns a badge if the session is the UI's own. @param {App} app @param {string} owner */
 const mine = (app, owner) => ownSession(app).owner === owner && h("span", { class: "badge" }, "this page")
 
 /** @param {App} app @param {string} owner */
 const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(owner))
 
-/** detail is what one session has. @param {App} app @param {string} owner @param {() => void} ended @param {() => void} close */
+/** Shows the details of one session.
+ * @param {App} app @param {string} owner @param {() => void} ended @param {() => void} close */
 function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
   const left = h("strong")
@@ -143,7 +146,7 @@ export function sessionsView(app, place) {
     const was = url(), other = to.path !== place.path || !chosen.firstElementChild
     place = to
     const { text = "", sort: by = "" } = query()
-    if (was !== url()) { // what is there is of another list
+    if (was !== url()) { // the visible rows belong to a different query
       fill(page, (list = make()).element)
       if (text !== filter.value.trim()) filter.value = text
     }

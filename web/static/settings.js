@@ -1,16 +1,16 @@
-// What the reader chose, kept in the browser; in memory where it keeps nothing.
+// The user's preferences. They are stored in the browser, or in memory if its storage is unavailable.
 
 import { serverUrl } from "./path.js"
 
 export const VALUE_LIMIT = 4096 // characters
 
-/** prefix is what the names of all that is kept begin with. Servers below paths of one host share what the browser keeps there, and are not to switch
- * each other's read-only off. */
+/** Returns the prefix of all storage keys. Servers below different paths of one host share the browser's storage, and
+ * must not turn off each other's read-only mode. */
 export const prefix = () => `holt${serverUrl().replace(/^.*?:\/\/[^/]*/, "")}.`
 
 /** @returns {Settings} */
 export function settings() {
-  const memory = new Map() // what the browser did not keep
+  const memory = new Map() // values that the browser could not store
   const key = prefix()
   return {
     get(name, otherwise = "") {
@@ -27,7 +27,7 @@ export function settings() {
         localStorage.setItem(key + name, value)
         memory.delete(name)
       } catch {
-        // Full or forbidden: it lasts as long as the page.
+        // Storage is full or blocked, so the value lasts only until the next reload.
       }
     },
   }

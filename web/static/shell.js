@@ -1,4 +1,4 @@
-// What stands around every view: banner, header, sections, the curl line, toasts, help.
+// The frame around every view: banner, header, navigation, curl commands, toasts and help.
 
 import { copyText } from "./copy.js"
 import { h, fill } from "./dom.js"
@@ -7,13 +7,13 @@ import { visible } from "./path.js"
 import { sentence } from "./problems.js"
 import { openDialog } from "./dialog.js"
 
-const TOASTS = 4 // at once; the oldest goes
+const TOASTS = 4 // the maximum number of toasts; the oldest is removed
 const TOAST_MS = 8000
 
 const sections = /** @type {[Place["section"], string][]} */ ([
   ["tree", "Tree"], ["sessions", "Sessions"], ["watches", "Watches"], ["events", "Events"], ["cluster", "Cluster"]])
 
-/** Keys, as the help shows them. */
+/** The keyboard shortcuts that the help lists. */
 const keys = [
   ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s w e c", "Outside the tree: tree, sessions, watches, events, cluster"], ["p", "Outside the tree: pause or resume the live view"],
   ["↑ ↓", "Move in the tree"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
@@ -22,7 +22,8 @@ const keys = [
   ["Ctrl+F", "In the editor: find and replace"], ["Escape", "In the editor: let Tab leave it; twice: stop editing"],
 ]
 
-/** makeShell builds the frame and puts it into the page. @param {Config} config @param {Settings} settings @returns {Shell & {at(s: string): void, help(): void}} */
+/** Builds the frame and inserts it into the document.
+ * @param {Config} config @param {Settings} settings @returns {Shell & {at(s: string): void, help(): void}} */
 export function makeShell(config, settings) {
   const main = h("main", { id: "main", tabindex: -1 })
   const tools = h("div", { class: "tools" })

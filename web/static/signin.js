@@ -1,4 +1,4 @@
-// Signing in and out, and who the server takes one for.
+// The dialog for signing in and out. It also shows the identities that the server sees.
 
 import { input, must } from "./act.js"
 import { curl } from "./curl.js"
@@ -10,7 +10,7 @@ import { asProblem, sentence } from "./problems.js"
 
 const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", digest: "User", ip: "Address", x509: "Certificate", world: "Everybody" })
 
-/** loginDialog says who one is and lets one become somebody else. @param {App} app */
+/** Opens the login dialog. @param {App} app */
 export function loginDialog(app) {
   const user = input(userOf(app.api.login), { autocomplete: "username", autofocus: true })
   const password = h("input", { type: "password", autocomplete: "current-password" })

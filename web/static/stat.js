@@ -1,17 +1,17 @@
-// The stat of a znode in words.
+// The Stat tab, which explains each field of a znode's stat.
 
 import { h, fill } from "./dom.js"
 import { link } from "./route.js"
 import { ago, at, count, many, span } from "./time.js"
 
-// ms between two looks at the clock.
+// The interval in ms at which relative times are updated.
 const AGO_EVERY = 10000
 let ticking = 0
 
-/** moment is a time on the reader's clock and beside now. @param {number} ms since the Unix epoch */
+/** Shows a time both in the local time zone and relative to now. @param {number} ms since the Unix epoch */
 export const moment = (ms) => [at(ms), " (", age(ms), ")"]
 
-/** age is a time beside now, kept right while it is shown. @param {number} ms */
+/** Shows a relative time that stays up to date. @param {number} ms */
 export function age(ms) {
   ticking ||= window.setInterval(() => {
     for (const e of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("time[data-ms]"))) e.textContent = ago(Number(e.dataset.ms))
@@ -37,7 +37,8 @@ function due(z) {
   return z.stat.num_children ? ["Kept while it has children. Otherwise it expires ", over, "."] : ["Expires ", over, ", unless it is modified."]
 }
 
-/** lines are the rows of the table. @param {Znode} z @returns {[fields: string, label: string, value: any, words: any][]} */
+/** Returns the rows of the table.
+ * @param {Znode} z @returns {[fields: string, label: string, value: any, words: any][]} */
 function lines(z) {
   const s = z.stat
   const owner = s.ephemeral_owner
@@ -56,7 +57,7 @@ function lines(z) {
   ]
 }
 
-/** statTable says each field of a znode's stat in words; update shows a newer state, and flashes what is new in it.
+/** Creates the table. update shows a newer stat and highlights the fields that changed.
  * @param {App} _app @param {Znode} z @returns {HTMLElement & {update(z: Znode): void}} */
 export function statTable(_app, z) {
   const rows = lines(z).map(([fields, label, value, words]) =>

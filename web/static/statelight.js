@@ -1,11 +1,11 @@
-// Says in the header whether what the page shows is how things are, and lets it pause.
+// The status indicator in the header, with the Pause and Read-only buttons.
 
 import { h, fill } from "./dom.js"
 import { count, many } from "./time.js"
 
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
 
-/** words says where the page stands. @param {LiveState} s @param {boolean} paused @param {number} waiting */
+/** Describes the state of the live updates. @param {LiveState} s @param {boolean} paused @param {number} waiting */
 export function words(s, paused, waiting) {
   const word = {
     connecting: "Connecting", live: `Live${s.partial ? " in part" : ""} · zxid ${count(s.zxid)}`, resuming: `Reconnecting`,

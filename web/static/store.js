@@ -1,13 +1,13 @@
-// The rows of open directories, as they are on the server; and who wants to hear of which znode.
+// Keeps the rows of the expanded directories in sync with the server, and notifies the followers of single znodes.
 
 import { base, parent } from "./path.js"
 import { Dir, PAGE, SORT_MAX } from "./directory.js"
 
-const PAGES = 60 // of all directories; those not seen for longest go
-const FRESH = 1000 // zxids; what a row missed in more it does not learn from the stream, but is read again
-const SORTED_MAX = 12000 // rows of all directories that are not sorted by name
-const PAUSE = 1000 // ms until a page is asked for again that could not be had
-const LOADS = 4 // pages that are asked for at once; what is drawn then is asked for when it is drawn again
+const PAGES = 60 // the maximum number of cached pages in all directories; the least recently used are evicted
+const FRESH = 1000 // a row that is more zxids behind than this is read again instead of being caught up from the stream
+const SORTED_MAX = 12000 // the maximum number of rows in all directories that are not sorted by name
+const PAUSE = 1000 // ms before a failed page is requested again
+const LOADS = 4 // the maximum number of concurrent page loads; other pages are requested at the next redraw
 
 export class Store {
   /** @param {import("./api.js").Api} api @param {import("./live.js").Live} live */
@@ -16,10 +16,10 @@ export class Store {
     this.live = live
     this.dirs = /** @type {Map<string, Dir>} */ (new Map())
     this.shown = /** @type {Set<string>} */ (new Set())
-    this.known = /** @type {Set<string>} */ (new Set()) // of shown: whose rows are here
+    this.known = /** @type {Set<string>} */ (new Set()) // the visible paths whose rows are loaded
     this.followers = /** @type {Map<string, Set<(c: ZnodeChange) => void>>} */ (new Map())
     this.listeners = /** @type {Set<(c: StoreChange) => void>} */ (new Set())
-    this.recent = /** @type {Map<string, [Dir, number]>} */ (new Map()) // pages, the last seen last
+    this.recent = /** @type {Map<string, [Dir, number]>} */ (new Map()) // the cached pages, most recently used last
     this.loading = new Set()
     this.resetting = false
     live.listen((m) => {
@@ -28,12 +28,12 @@ export class Store {
     })
   }
 
-  /** open begins to keep the children of a znode. @param {string} path */
+  /** Starts caching the children of a znode. @param {string} path */
   open(path) {
     if (this.dirs.has(path)) return
     const d = new Dir(this, path)
     this.dirs.set(path, d)
-    this.want(this.api.zxid) // what is read below is not older
+    this.want(this.api.zxid) // the reads that follow are at least this recent
     d.plan()
   }
 
@@ -50,12 +50,12 @@ export class Store {
     return this.dirs.get(path)
   }
 
-  /** refresh reads again what is seen of a directory. @param {string} path */
+  /** Reads the visible part of a directory again. @param {string} path */
   refresh(path) {
     this.dirs.get(path)?.distrust()
   }
 
-  /** sortBy sorts a directory, or says why it does not. @param {string} path @param {Sort} sort */
+  /** Sorts a directory. Returns the reason if it cannot be sorted, or "". @param {string} path @param {Sort} sort */
   sortBy(path, sort) {
     const d = this.dirs.get(path)
     if (!d) return "It is not open."
@@ -69,7 +69,7 @@ export class Store {
     return ""
   }
 
-  /** visible says what is on the screen: it is followed, from when it was read. @param {string[]} paths */
+  /** Sets the paths that are on screen. Each is watched from the zxid at which it was read. @param {string[]} paths */
   visible(paths) {
     let since = Infinity
     const { zxid } = this.live.state
@@ -86,7 +86,7 @@ export class Store {
     this.want(since)
   }
 
-  /** follow tells what happens to one znode from now on: what is read after the call is not older.
+  /** Reports the changes to one znode from now on. Together with a read made after this call, no change is missed.
    * @param {string} path @param {(c: ZnodeChange) => void} fn @returns {() => void} */
   follow(path, fn) {
     const fns = this.followers.get(path) || new Set()
@@ -111,12 +111,12 @@ export class Store {
       try {
         fn({ kind, path, names })
       } catch (err) {
-        queueMicrotask(() => { throw err }) // it would be taken for a read that failed
+        queueMicrotask(() => { throw err }) // otherwise it would be mistaken for a failed read
       }
     }
   }
 
-  /** @param {number} [since] of what is new in it */
+  /** @param {number} [since] the zxid from which newly added paths are watched */
   want(since = Infinity) {
     this.live.want("store", { paths: [...this.followers.keys(), ...this.dirs.keys(), ...this.shown], since })
   }
@@ -125,7 +125,8 @@ export class Store {
   event({ type, path }, zxid) {
     const kind = /** @type {const} */ ({ NodeCreated: "created", NodeDeleted: "deleted", NodeDataChanged: "data", NodeChildrenChanged: "children" })[type]
     this.happened(path, kind, zxid)
-    if (kind === "created" || kind === "deleted") this.happened(parent(path), "children", zxid) // recursive streams do not say it
+    // Recursive streams do not report this event.
+    if (kind === "created" || kind === "deleted") this.happened(parent(path), "children", zxid)
   }
 
   /** @param {string} path @param {ZnodeChange["type"]} type @param {number} zxid */
@@ -133,7 +134,7 @@ export class Store {
     for (const fn of [...(this.followers.get(path) || [])]) fn({ type, zxid })
     const d = this.dirs.get(path)
     if (d && type === "created" && d.status === "gone") d.status = "loading"
-    if (d && type === "deleted" && d.zxid >= 0 && zxid > d.zxid) d.gone() // else a read says whether it was made again
+    if (d && type === "deleted" && d.zxid >= 0 && zxid > d.zxid) d.gone() // otherwise a read will show whether it was recreated
     else if (type !== "data") d?.reshape(zxid)
     if (type === "data" || type === "children") this.dirs.get(parent(path))?.doubt(base(path), zxid)
   }
@@ -142,34 +143,34 @@ export class Store {
   reset(zxid, reason) {
     this.resetting = true
     for (const d of this.dirs.values()) {
-      if (reason === "login") d.forget() // who is signed in now may not be shown it
+      if (reason === "login") d.forget() // the new user may not be allowed to see these rows
       d.distrust()
     }
     for (const fns of [...this.followers.values()]) for (const fn of [...fns]) fn({ type: "reset", zxid })
     this.settled()
   }
 
-  /** settled ends a reset once all that is open was read again. */
+  /** Ends a reset once all expanded directories have been read again. */
   settled() {
     if (!this.resetting || [...this.dirs.values()].some((d) => d.zxid < 0 && d.status !== "gone")) return
     this.resetting = false
     this.live.reloaded()
   }
 
-  /** drop lets go of a page. @param {Dir} d @param {number} k */
+  /** Evicts a page. @param {Dir} d @param {number} k */
   drop(d, k) {
     this.recent.delete(k + d.path)
     d.drop(k)
   }
 
-  /** touch notes that a page is seen. @param {Dir} d @param {number} k */
+  /** Marks a page as recently used. @param {Dir} d @param {number} k */
   touch(d, k) {
     this.recent.delete(k + d.path)
     this.recent.set(k + d.path, [d, k])
     for (const [dir, n] of this.recent.values()) if (this.recent.size > PAGES) this.drop(dir, n)
   }
 
-  /** ask loads a page that is drawn and not here. @param {Dir} d @param {number} k */
+  /** Loads a page that is needed for drawing. @param {Dir} d @param {number} k */
   async ask(d, k) {
     const key = k + d.path
     if (this.loading.has(key) || this.loading.size >= LOADS || d.status === "gone" || d.size !== PAGE) return
@@ -177,6 +178,6 @@ export class Store {
     await d.work(() => d.load([k]))
     if (d.failures) await new Promise((wake) => setTimeout(wake, PAUSE))
     this.loading.delete(key)
-    this.say("rows", d.path) // so that it is drawn again
+    this.say("rows", d.path) // triggers a redraw
   }
 }

@@ -1,21 +1,21 @@
-// A stream of events from the server that comes back by itself and goes on from where it was.
+// An event stream from the server that reconnects automatically and resumes where it left off.
 
 import { escape, serverUrl } from "./path.js"
 
-const LINE_LIMIT = 1 << 20 // characters of a message; a longer one becomes a reset
+const LINE_LIMIT = 1 << 20 // characters per message; a longer message is replaced by a reset
 const OPEN_WAIT = 15000 // ms until the first byte
-const IDLE_WAIT = 40000 // ms without a byte, of a server that says something every 15 s
-const BACK = 250 // ms until it comes back, doubled by each attempt that fails
+const IDLE_WAIT = 40000 // ms without a byte; the server sends a heartbeat every 15 s
+const BACK = 250 // ms before reconnecting, doubled after each failed attempt
 const BACK_MAX = 5000
 
-/** parser takes server-sent events apart, from bytes that were cut anywhere.
+/** Returns a parser of server-sent events that accepts chunks split at any byte.
  * @param {(m: Message) => void} told @param {(ms: number) => void} [retry] @returns {(bytes: Uint8Array) => void} */
 export function parser(told, retry) {
   const decoder = new TextDecoder()
   const none = { name: "message", id: "", data: "", cut: false }
   let m = { ...none }
-  let rest = "" // of a line
-  let cr = false // whether the last character was a CR, of which an LF may be part
+  let rest = "" // the incomplete last line
+  let cr = false // whether the last character was a CR, which may be followed by the LF of a CR LF
   /** @param {string} part */
   function add(part) {
     if (rest.length + part.length > LINE_LIMIT) m.cut = true
@@ -50,25 +50,27 @@ export function parser(told, retry) {
   }
 }
 
-/** Stream is one stream to its user, of as many requests as it takes. Every event after since is told at least once, or a reset. A
- * request for another wish replaces the one before when it is open; what both tell is told twice. */
+/** One logical stream made of any number of requests. It delivers every event after since at least once, or else a
+ * reset. When the subscription changes, the new request replaces the old one as soon as it is open, and events that
+ * both deliver are duplicated. */
 export class Stream {
-  /** @param {(name: string, data: any) => void} told messages of the server @param {(link: "open" | "retry" | "denied") => void} link */
+  /** @param {(name: string, data: any) => void} told receives the server's messages
+   * @param {(link: "open" | "retry" | "denied") => void} link */
   constructor(told, link) {
     this.told = told
     this.link = link
     this.server = serverUrl()
     this.login = ""
     this.query = ""
-    this.zxid = -1 // all up to here was told; -1: not open yet
-    this.since = /** @type {number | undefined} */ (undefined) // where the next request begins, if before zxid
-    this.now = /** @type {AbortController | null} */ (null) // the request that is open
-    this.next = /** @type {AbortController | null} */ (null) // the one to replace it
+    this.zxid = -1 // all events up to this zxid were delivered; -1 before the stream opens
+    this.since = /** @type {number | undefined} */ (undefined) // the start of the next request, if it is earlier than zxid
+    this.now = /** @type {AbortController | null} */ (null) // the open request
+    this.next = /** @type {AbortController | null} */ (null) // the request that will replace it
     this.failures = 0
     this.timer = 0
   }
 
-  /** follow changes the wish; what happened after since is told again.
+  /** Changes the subscription. Events after since are replayed.
    * @param {string[]} paths @param {boolean} recursive @param {number} since */
   follow(paths, recursive, since) {
     this.query = "?" + paths.map((p) => `path=${escape(p) || "/"}`).join("&") + (recursive ? "&recursive=true" : "")
@@ -76,7 +78,7 @@ export class Stream {
     this.connect()
   }
 
-  /** kick replaces a request that is in doubt. */
+  /** Replaces a request that may have broken. */
   kick() {
     if (!this.next && this.query) this.connect()
   }
@@ -115,9 +117,9 @@ export class Stream {
         idle = setTimeout(() => c.abort(), IDLE_WAIT)
         feed(part.value)
       }
-      wait = retry // it ended as the server meant it
+      wait = retry // the server ended the stream normally
     } catch {
-      // Said by lost.
+      // The failure is reported below.
     }
     clearTimeout(idle)
     c.abort()
@@ -141,7 +143,10 @@ export class Stream {
     if (opens) this.link("open")
   }
 
-  /** lost is told of each request that ended. @param {AbortController} c @param {number} wait ms @param {boolean} denied */
+  /** Called when a request ends.
+   * @param {AbortController} c
+   * @param {number} wait in ms
+   * @param {boolean} denied */
   lost(c, wait, denied) {
     if (c === this.now) this.now = null
     else if (c === this.next) this.next = null

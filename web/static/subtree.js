@@ -1,30 +1,30 @@
-// A znode and all below it, as the lines of /v1/tree: read, checked, compared, made into ops.
+// Reads, validates and compares subtrees in the line format of /v1/tree, and converts them to transaction ops.
 
 import { bytesOf } from "./api.js"
 import { isBelow, mistake, parent } from "./path.js"
 import { Problem } from "./problems.js"
 import { many, size } from "./time.js"
 
-// What the page holds of a tree.
+// The largest subtree that the UI holds in memory.
 export const BYTES_LIMIT = 64 << 20
 export const ZNODES_LIMIT = 100000
-// Mistakes that are told of one file.
+// The maximum number of errors reported for one file.
 const MISTAKES_LIMIT = 100
-// Paths that are named in a sentence.
+// The maximum number of paths named in a message.
 const SOME = 5
-const OPEN = '[{"scheme":"world","id":"anyone","perms":"cdrwa"}]' // the ACL that a znode has if none is told
+const OPEN = '[{"scheme":"world","id":"anyone","perms":"cdrwa"}]' // the default ACL
 const NO_OBJECT = "Not a JSON object with a path."
 
-/** refusal is a no of the page itself. @type {Subtree["refusal"]} */
+/** Creates the error for a request that the UI itself rejects. @type {Subtree["refusal"]} */
 export const refusal = (text) => new Problem({ code: "not_here", detail: text })
 
-/** amount is how much there is. @type {Subtree["amount"]} */
+/** Returns the number of znodes and data bytes in a subtree. @type {Subtree["amount"]} */
 export async function amount(app, path, signal) {
   const told = await app.api.get("/v1/tree", path, { query: { count: true }, signal, timeout: 60000 })
   return { znodes: told.descendants + 1, bytes: told.bytes }
 }
 
-/** readTree reads a tree at one zxid, or refuses if it is too much. @type {Subtree["readTree"]} */
+/** Reads a subtree with its ACLs at a single zxid. Throws if the subtree is too large. @type {Subtree["readTree"]} */
 export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES_LIMIT, signal } = {}) {
   const is = await amount(app, path, signal)
   if (is.znodes > znodes || is.bytes > bytes) {
@@ -34,13 +34,13 @@ export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES
   return { lines: (await answer.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: answer.zxid }
 }
 
-/** ndjson is what PUT /v1/tree takes. @type {Subtree["ndjson"]} */
+/** Encodes lines as the body of PUT /v1/tree. @type {Subtree["ndjson"]} */
 export const ndjson = (lines) => new Blob(lines.map((l) => JSON.stringify(l) + "\n"), { type: "application/x-ndjson" })
 
-/** bytesIn is how many bytes of data there are. @type {Subtree["bytesIn"]} */
+/** Returns the total size of the data in bytes. @type {Subtree["bytesIn"]} */
 export const bytesIn = (lines) => lines.reduce((n, l) => n + bytesOf(l).length, 0)
 
-/** topmost are the paths that are below no other of them. @type {Subtree["topmost"]} */
+/** Returns the paths that are not below another of the paths. @type {Subtree["topmost"]} */
 export function topmost(paths) {
   const all = new Set(paths)
   return [...all].filter((p) => {
@@ -49,17 +49,18 @@ export function topmost(paths) {
   })
 }
 
-/** common is what all are at or below. @type {Subtree["common"]} */
+/** Returns the deepest path that contains all the paths. @type {Subtree["common"]} */
 export function common(paths) {
   let at = paths[0]
   while (!paths.every((p) => isBelow(p, at))) at = parent(at)
   return at
 }
 
-/** mover gives paths below one place their paths below another. @type {Subtree["mover"]} */
+/** Returns a function that maps paths below from to the corresponding paths below to. @type {Subtree["mover"]} */
 export const mover = (from, to) => (path) => (to === "/" ? "" : to) + path.slice(from === "/" && path !== "/" ? 0 : from.length) || "/"
 
-/** parseLines takes a file apart: lines of JSON, or a list of such, whose items count as lines. It throws what JSON.parse does.
+/** Parses an export, which is either JSON lines or a JSON array whose items count as lines. Throws if the array is
+ * invalid JSON.
  * @type {Subtree["parseLines"]} */
 export function parseLines(text) {
   const mistakes = [], trees = /** @type {TreeLine[][]} */ ([]), above = /** @type {string[]} */ ([])
@@ -81,7 +82,9 @@ export function parseLines(text) {
   return { trees, mistakes }
 }
 
-/** Of above, the znodes on the way to the line before, those above this one are left. It throws if the data is no base64. @type {Subtree["mistakeIn"]} */
+/** Validates one line and returns the error, or "". above holds the previous line's path and its ancestors, and is
+ * trimmed to this line's ancestors. Throws if the data is invalid base64.
+ * @type {Subtree["mistakeIn"]} */
 export function mistakeIn(v, above) {
   if (typeof v?.path !== "string") return NO_OBJECT
   if (mistake(v.path)) return mistake(v.path)
@@ -95,10 +98,10 @@ export function mistakeIn(v, above) {
   return top && parent(v.path) !== top ? `Its parent ${parent(v.path)} must come first.` : ""
 }
 
-/** compare foretells what a load does to what is there. @type {Subtree["compare"]} */
+/** Predicts the effect of an import on each znode. @type {Subtree["compare"]} */
 export function compare(lines, move, there, replace) {
   const at = new Map(there.map((l) => [l.path, l]))
-  // What is skipped, with all below.
+  // The root of the subtree that is being skipped.
   let under = ""
   return lines.map((l) => {
     const path = move(l.path), now = at.get(path)
@@ -112,28 +115,31 @@ export function compare(lines, move, there, replace) {
   })
 }
 
-/** creates are the ops that make the znodes, parents first. @type {Subtree["creates"]} */
+/** Returns the ops that create the znodes, parents first. @type {Subtree["creates"]} */
 export const creates = (lines, move) => lines.map(({ path, mode, ttl_ms, data, encoding, acl }) =>
   ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(acl && JSON.stringify(acl) !== OPEN && { acl }) }))
 
-/** transaction makes the lines again at another place, and deletes them here, children first, or checks that they are as they were
- * read. A child made meanwhile lets its parent's delete fail. @type {Subtree["transaction"]} */
+/** Builds the transaction that creates the znodes at a new path. It then deletes the originals, children first, or
+ * checks that they are unchanged. A child that was created in the meantime makes its parent's delete fail.
+ * @type {Subtree["transaction"]} */
 export function transaction(lines, from, to, moves, parents) {
   const [first, ...rest] = creates(lines, mover(from, to))
   const was = lines.map(({ path, stat }) => ({ op: moves ? "delete" : "check", path, version: stat?.version, czxid: stat?.czxid }))
   return { ops: [{ ...first, ...(parents && { parents }) }, ...rest, ...was.reverse()] }
 }
 
-/** some names the first of them. @param {TreeLine[]} lines */
+/** Names the first few paths. @param {TreeLine[]} lines */
 export const some = (lines) => lines.slice(0, SOME).map((l) => l.path).join(", ") + (lines[SOME] ? " …" : "")
 
-/** parted divides what can be made again from the ephemerals of sessions other than owner. @type {Subtree["parted"]} */
+/** Separates the znodes that can be recreated from the ephemerals of sessions other than owner.
+ * @type {Subtree["parted"]} */
 export function parted(lines, owner) {
   const ours = (/** @type {TreeLine} */ l) => l.mode !== "ephemeral" || (owner !== "" && l.stat?.ephemeral_owner === owner)
   return { kept: lines.filter(ours), lost: lines.filter((l) => !ours(l)) }
 }
 
-/** keepNumbers lets the sequential names in a copy go on from where they were; what is there stays as it is.
+/** Restores the sequence counters in a copy, so that sequential names continue. Existing znodes are not changed
+ * otherwise.
  * @type {Subtree["keepNumbers"]} */
 export async function keepNumbers(app, lines, to) {
   const dirs = lines.filter((l) => l.created > 0)

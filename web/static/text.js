@@ -1,17 +1,18 @@
-// Text as it is stored: numbered lines, what hides spelled out, and no more of it at once than a browser bears.
+// Shows text as it is stored, with line numbers and escaped invisible characters, in portions that a browser can
+// handle.
 
 import { hand, part } from "./copy.js"
 import { h } from "./dom.js"
 import { visible } from "./path.js"
 import { count } from "./time.js"
 
-// How much is shown at once.
+// The size of each portion.
 const STEP_LINES = 2000
 const STEP_CHARS = 256 << 10
-// Characters of a line in one element.
+// The maximum number of characters of a line in one element.
 const PIECE = 4096
 
-/** textOf is the text that bytes are, if they are one. @param {Uint8Array} bytes */
+/** Decodes bytes as text. Returns undefined for binary data. @param {Uint8Array} bytes */
 export function textOf(bytes) {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(bytes)
@@ -21,12 +22,13 @@ export function textOf(bytes) {
   }
 }
 
-/** lineEnd is what all lines end in, or "" if not alike. @param {string} text */
+/** Returns the line ending of a text, or "" if the line endings are mixed. @param {string} text */
 export function lineEnd(text) {
   return !text.includes("\r") ? "\n" : /(^|[^\r])\n|\r(?!\n)/.test(text) ? "" : "\r\n"
 }
 
-/** problemAt is a mistake at an offset of a text. @param {string} text @param {number} offset @param {string} message @returns {Mistake} */
+/** Creates an error at an offset in a text.
+ * @param {string} text @param {number} offset @param {string} message @returns {Mistake} */
 export function problemAt(text, offset, message) {
   let line = 1
   let from = 0
@@ -34,22 +36,24 @@ export function problemAt(text, offset, message) {
   return { line, column: offset - from + 1, message }
 }
 
-/** shown is a line with tabs kept and the rest that hides spelled out. @param {string} line */
+/** Escapes the invisible characters in a line, except for tabs. @param {string} line */
 export function shown(line) {
   return line.split("\t").map(visible).join("\t")
 }
 
-/** spelled finds what visible makes of what hides. */
+/** Matches the escapes that visible() produces. */
 const spelled = /\u2039U\+([0-9A-F]{4,6})\u203a/g
 
-/** trueText is what was selected of a text that is shown by lines, as it is stored. @param {Range} range @param {Element} code @param {string} text */
+/** Converts a selection in the text view back to the stored text.
+ * @param {Range} range @param {Element} code @param {string} text */
 function trueText(range, code, text) {
   const rows = [...code.children].filter((r) => range.intersectsNode(r))
   const all = rows.map((r, i) => (i && !r.classList.contains("cont") ? lineEnd(text) || "\n" : "") + part(range, r)).join("")
   return text.includes("\u2039U+") ? all : all.replace(spelled, (_, hex) => String.fromCodePoint(parseInt(hex, 16)))
 }
 
-/** textView shows a text, wrapped; paint may colour a line. @param {string} text @param {(line: string) => any} [paint] */
+/** Shows a text with line wrapping. paint may highlight each line.
+ * @param {string} text @param {(line: string) => any} [paint] */
 export function textView(text, paint = (line) => line) {
   const code = h("div", { class: "code", translate: "no", oncopy: (/** @type {ClipboardEvent} */ e) => {
     const range = getSelection()?.getRangeAt(0)
@@ -75,7 +79,7 @@ export function textView(text, paint = (line) => line) {
   return h("div", null, code, more)
 }
 
-/** oddities says what of a text is not shown as it is stored. @param {string} text */
+/** Describes how the displayed text differs from the stored text. @param {string} text */
 export function oddities(text) {
   const end = lineEnd(text)
   const long = text.length > PIECE && text.split("\n").some((l) => l.length > PIECE)

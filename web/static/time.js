@@ -1,4 +1,4 @@
-// Times and amounts in words.
+// Formats times, durations, counts and sizes.
 
 const relative = new Intl.RelativeTimeFormat("en", { numeric: "auto" })
 const local = new Intl.DateTimeFormat(undefined, { dateStyle: "medium", timeStyle: "medium" })
@@ -7,7 +7,7 @@ const numbers = new Intl.NumberFormat("en")
 const steps = /** @type {[Intl.RelativeTimeFormatUnit, number][]} */ ([
   ["second", 1e3], ["minute", 6e4], ["hour", 36e5], ["day", 864e5], ["month", 2592e6], ["year", 31536e6]])
 
-/** ago is a time beside now, in words. @param {number} ms since the Unix epoch */
+/** Formats a time relative to now. @param {number} ms since the Unix epoch */
 export function ago(ms, now = Date.now()) {
   const d = ms - now
   let [unit, size] = steps[0]
@@ -15,15 +15,15 @@ export function ago(ms, now = Date.now()) {
   return relative.format(Math.round(d / size), unit)
 }
 
-/** at is a time on the reader's clock. @param {number} ms */
+/** Formats a time in the local time zone. @param {number} ms */
 export function at(ms) {
   return local.format(ms)
 }
 
-/** brief is the same where there is little room. @param {number} ms */
+/** Formats a time in a short form. @param {number} ms */
 export const brief = (ms) => day.format(ms)
 
-/** span is a length of time: 1.5 s, 3 min, 2 h 5 min. @param {number} ms */
+/** Formats a duration, as in 1.5 s, 3 min or 2 h 5 min. @param {number} ms */
 export function span(ms) {
   if (ms < 1000) return `${Math.round(ms)} ms`
   if (ms < 6e4) return `${Math.round(ms / 100) / 10} s`
@@ -33,17 +33,18 @@ export function span(ms) {
   return `${Math.round(m / 1440)} days`
 }
 
-/** count is a number with separators. @param {number} n */
+/** Formats a number with thousands separators. @param {number} n */
 export function count(n) {
   return numbers.format(n)
 }
 
-/** many is "1 child" or "2 children". @param {number} n @param {string} one @param {string} [more] */
+/** Formats a count with its noun, as in "1 child" or "2 children".
+ * @param {number} n @param {string} one @param {string} [more] */
 export function many(n, one, more = one + "s") {
   return `${count(n)} ${n === 1 ? one : more}`
 }
 
-/** size is an amount of bytes. @param {number} n */
+/** Formats a number of bytes. @param {number} n */
 export function size(n) {
   for (const [unit, step] of /** @type {[string, number][]} */ ([["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 2 ** 10]])) {
     if (n >= step) return `${Math.round((n / step) * 10) / 10} ${unit}`

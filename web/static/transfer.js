@@ -1,4 +1,4 @@
-// Trees to files, and back, with a look first at what that would do.
+// Exports subtrees to files, and imports files after showing a preview.
 
 import { button, check, curlBox, done, input, mayWrite, must, pathList, shown, wait } from "./act.js"
 import { curl, quote } from "./curl.js"
@@ -9,23 +9,23 @@ import { Problem, problemBox, sentence } from "./problems.js"
 import { amount, BYTES_LIMIT, common, compare, mover, ndjson, parseLines, readTree, refusal, topmost, ZNODES_LIMIT } from "./subtree.js"
 import { count, many, size } from "./time.js"
 
-// Rows of the preview.
+// Rows per page of the preview.
 const PAGE = 200
 const PROGRESS_MS = 1500
-// How long a file is held for the browser to save.
+// How long a blob URL stays valid for the browser to save it.
 const SAVE_MS = 60000
-// How long one tree may take to load.
+// The timeout for importing one subtree.
 const LOAD_MS = 600000
 /** @type {Record<Fate, string>} */
 const KINDS = { new: "new", changed: "changed", conflict: "conflicting, kept", skipped: "skipped", same: "the same" }
 
-/** exportLink is where a znode with all below it is, as a file of any size. @param {App} app @param {string} path */
+/** Returns the URL that downloads a subtree of any size, with its ACLs. @param {App} app @param {string} path */
 export const exportLink = (app, path) => app.api.url("/v1/tree", path, { include: "data" })
 
 /** @param {string} href @param {string} name */
 const save = (href, name) => h("a", { href, download: name + ".ndjson" }).click()
 
-/** exportSelection saves znodes, each with all below it, in one file. @type {OnPaths} */
+/** Exports the subtrees at the paths into one file. @type {OnPaths} */
 export function exportSelection(app, paths) {
   const tops = topmost(paths).sort()
   if (tops.length === 1) return save(exportLink(app, tops[0]), base(tops[0]).replace("/", "root"))
@@ -49,7 +49,7 @@ export function exportSelection(app, paths) {
   })
 }
 
-/** readFile takes a file apart. @param {File} file */
+/** Reads and parses an export file. @param {File} file */
 async function readFile(file) {
   const much = "Too large for the browser. Use holt import."
   if (file.size > BYTES_LIMIT) throw refusal(much)
@@ -59,8 +59,9 @@ async function readFile(file) {
   return { trees, mistakes }
 }
 
-/** foretell shows what a load would do to what is there, and says which znodes of the file are there in which version.
- * @param {App} app @param {TreeLine[][]} trees @param {PathToPath} move @param {boolean} replace @param {AbortSignal} signal */
+/** Previews an import. state identifies the versions of the existing znodes, so that the caller can detect changes.
+ * @param {App} app @param {TreeLine[][]} trees @param {PathToPath} move @param {boolean} replace
+ * @param {AbortSignal} signal */
 async function foretell(app, trees, move, replace, signal) {
   const all = [], state = []
   for (const t of trees) {
@@ -75,7 +76,8 @@ async function foretell(app, trees, move, replace, signal) {
   return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
 }
 
-/** load loads trees, each at a path, and says what that did. @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
+/** Imports each subtree at its path and returns a summary.
+ * @param {App} app @param {{tree: TreeLine[], path: string, url: string}[]} plan
  * @param {(text: string) => void} tell @param {AbortSignal} signal */
 async function load(app, plan, tell, signal) {
   const sum = /** @type {Loaded} */ ({ made: 0, changed: 0, same: 0, kept: 0, skipped: 0 })
@@ -98,13 +100,13 @@ async function load(app, plan, tell, signal) {
   }
 }
 
-/** importDialog loads a file at a znode, or below it. @type {OnPath} */
+/** Opens the dialog for importing a file at or below a znode. @type {OnPath} */
 export function importDialog(app, path) {
   if (!mayWrite(app)) return
   const box = curlBox(), view = h("div", null), stop = new AbortController()
   const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = check("Replace data that differs")
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", turn = 0, loading = false
-  // Of what is shown; "" while nothing is.
+  // The state that the visible preview is based on, or "" if there is no preview.
   let seen = ""
   let result = /** @type {any[] | null} */ (null)
   const move = (/** @type {string} */ p) => mover(from, to.value)(p)
@@ -118,7 +120,7 @@ export function importDialog(app, path) {
     fill(view, wait())
     try {
       const read = await readFile(f)
-      if (mine !== turn) return // another was chosen
+      if (mine !== turn) return // another file was chosen
       if (read.mistakes.length) {
         return fill(view, h("div", { class: "problem" }, "The file has errors:", h("ul", { class: "paths" }, read.mistakes.map((m) => h("li", null, `Line ${m.line}: `, shown(m.text))))))
       }
@@ -146,7 +148,7 @@ export function importDialog(app, path) {
     must(file, !trees.length && "Choose a valid export file first.")
     must(to, mistake(to.value))
     const looked = seen
-    // What is changed in the dialog from here on is of the next time.
+    // Later changes in the dialog do not affect this import.
     const plan = trees.map((tree) => ({ tree, path: move(tree[0].path), url: url(tree) }))
     if (replace.box.checked && (!looked || (await look()).state !== looked)) {
       await preview()
@@ -176,7 +178,7 @@ export function importDialog(app, path) {
   })
 }
 
-/** list shows the rows, a kind and a page at a time. @param {Foretold[]} rows */
+/** Shows the preview, grouped by outcome and paginated. @param {Foretold[]} rows */
 function list(rows) {
   const body = h("div", null), of = (/** @type {string} */ k) => rows.filter((r) => r.kind === k)
   const kinds = /** @type {Fate[]} */ (Object.keys(KINDS)), buttons = kinds.map((k) => button(`${count(of(k).length)} ${KINDS[k]}`, () => draw(k, 0)))

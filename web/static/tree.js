@@ -1,4 +1,4 @@
-// The tree: a list of any length of which only the rows in sight are in the document.
+// The tree widget: a virtual list of any length, of which only the visible rows are in the document.
 
 import { h } from "./dom.js"
 import { Flat, OPEN_MAX } from "./flat.js"
@@ -6,13 +6,13 @@ import { isBelow } from "./path.js"
 import { FLASH, opens, ROW, SELECT_MAX, TreeRow } from "./rows.js"
 import { many } from "./time.js"
 
-const OVERSCAN = 10 // rows above and below what is in sight
-const HEIGHT_MAX = 8e6 // px; browsers draw nothing much further down: longer lists scroll faster
-const TYPING = 700 // ms in which letters make one word
-const LEVEL_MAX = 50 // directories that * opens
+const OVERSCAN = 10 // rows rendered above and below the viewport
+const HEIGHT_MAX = 8e6 // px; browsers cannot draw much taller elements, so longer lists scroll faster
+const TYPING = 700 // ms within which keystrokes form one type-ahead word
+const LEVEL_MAX = 50 // the maximum number of directories that * expands
 
-/** What the tree tells: that a znode is to be shown; a key or a click that means a command; that a directory was opened or
- * closed; where the cursor is.
+/** The callbacks of the tree: show a znode, run a command from a key or a click, a directory was expanded or collapsed,
+ * and the cursor was positioned.
  * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, shaped: () => void, placed: (at: number, of: number, dir: string) => void}} TreeUser
  * @typedef {import("./flat.js").Item} Item */
 
@@ -29,13 +29,13 @@ export class Tree {
       onwheel: () => (this.aim = "") }, this.space)
     /** @type {Map<string, TreeRow>} */
     this.rows = new Map()
-    /** The row that keys are for; its path is "" until its page is here. */
+    /** The row that receives keyboard commands. Its path is "" until its page is loaded. */
     this.cursor = { path: "/", at: 0 }
     this.shown = ""
-    this.aim = "" // a path to move to as soon as it is known where it is
-    this.first = { path: "", at: 0 } // the topmost row: it stays where it is when others come above it
-    this.v = 0 // px above what is in sight
-    this.top = 0 // the scrollbar's place
+    this.aim = "" // a path to move to as soon as its position is known
+    this.first = { path: "", at: 0 } // the top row, which stays in place when rows are inserted above it
+    this.v = 0 // px of content above the viewport
+    this.top = 0 // the position of the scrollbar
     this.typed = { word: "", at: 0 }
     this.frame = 0
     this.fading = 0
@@ -56,7 +56,7 @@ export class Tree {
     this.frame ||= requestAnimationFrame(() => this.paint())
   }
 
-  /** paint makes the document show what is in sight. */
+  /** Renders the visible rows. */
   paint() {
     cancelAnimationFrame(this.frame)
     this.frame = 0
@@ -110,12 +110,12 @@ export class Tree {
     if (fading) this.fading = window.setTimeout(() => this.draw(), FLASH)
   }
 
-  /** active is the element of the cursor's row. */
+  /** Returns the element of the cursor's row. */
   active() {
     return document.getElementById(this.element.getAttribute("aria-activedescendant") || "")
   }
 
-  /** settle finds the cursor and the topmost row again after rows came or went. */
+  /** Locates the cursor and the top row again after rows were added or removed. */
   settle() {
     const { flat, cursor, first } = this
     const aim = this.aim ? flat.find(this.aim) : -1
@@ -126,18 +126,18 @@ export class Tree {
     }
     const was = first.path ? flat.find(first.path) : -1
     if (was >= 0) this.v += (was - first.at) * ROW
-    // In the place of a row that is gone stands the next one.
+    // If the cursor's row was removed, the next row takes its place.
     const at = cursor.path ? flat.find(cursor.path) : -1
     cursor.at = Math.max(0, Math.min(at < 0 ? cursor.at : at, flat.length - 1))
     if (at < 0) cursor.path = flat.at(cursor.at).path || cursor.path
   }
 
-  /** reach scrolls until a row is in sight. @param {number} i */
+  /** Scrolls a row into view. @param {number} i */
   reach(i) {
     this.v = Math.max((i + 1) * ROW - this.element.clientHeight, Math.min(i * ROW, this.v))
   }
 
-  /** ratio is how far one pixel of the scrollbar goes. */
+  /** Returns the pixels of content per pixel of scrolling. */
   ratio() {
     const view = this.element.clientHeight
     return Math.max(1, (this.flat.length * ROW - view) / (HEIGHT_MAX - view))
@@ -147,19 +147,20 @@ export class Tree {
     const top = this.element.scrollTop
     const by = top - this.top
     if (Math.abs(by) < 1) return
-    // In a list that is too long for the scrollbar, a small step goes as far as it looks, and a big one to the place meant.
+    // If the list is too tall to scroll one to one, a small step moves by its own size and a large step jumps
+    // proportionally.
     this.v = this.ratio() > 1 && Math.abs(by) < 2 * this.element.clientHeight ? this.v + by : top * this.ratio()
     this.resort()
     this.paint()
   }
 
-  /** resort forgets what was on top: other rows follow. */
+  /** Forgets the top row, because the order of the rows is changing. */
   resort() {
     this.first.path = ""
     this.draw()
   }
 
-  /** open opens directories, ancestors first. @param {string[]} paths */
+  /** Expands directories, which must be listed ancestors first. @param {string[]} paths */
   open(paths) {
     if (!paths.every((p) => this.flat.open(p))) this.app.shell.toast(`Only ${OPEN_MAX} znodes can be open at once. Close some.`)
     this.draw()
@@ -174,7 +175,7 @@ export class Tree {
     this.user.shaped()
   }
 
-  /** reveal moves to a znode, as soon as it is known where it is. @param {string} path */
+  /** Moves to a znode as soon as its position is known. @param {string} path */
   reveal(path) {
     this.aim = path
     this.draw()
@@ -186,7 +187,7 @@ export class Tree {
     const to = Math.max(0, Math.min(at, this.flat.length - 1))
     const path = this.flat.at(to).path
     if (mark && to !== this.cursor.at) {
-      // Back over what is marked already takes the mark away.
+      // Moving back onto a marked row shrinks the selection.
       if (selection.has(path)) this.mark(this.cursor.path)
       else for (const p of [this.cursor.path, path]) if (!selection.has(p)) this.mark(p)
     }
@@ -205,13 +206,13 @@ export class Tree {
     shell.announce(`${many(selection.list().length, "znode")} marked`)
   }
 
-  /** toggle opens or closes what a row stands for. @param {Item} item */
+  /** Expands or collapses a row. @param {Item} item */
   toggle(item) {
     if (!item.open && opens(item)) this.open([item.path])
     else if (item.open && item.dir) this.shut(item.path)
   }
 
-  /** enter shows what a row stands for, or tries again to load it. @param {Item} item */
+  /** Shows the znode of a row, or retries loading its directory. @param {Item} item */
   enter(item) {
     if (item.note) this.app.store.refresh(item.dir)
     else if (item.path) this.user.show(item.path)
@@ -221,7 +222,7 @@ export class Tree {
   pressed(e) {
     if (e.target !== this.element) return
     const held = e.altKey ? "Alt+" : e.ctrlKey || e.metaKey ? "Ctrl+" : ""
-    const key = held + (e.altKey ? e.code : e.key) // with Alt a Mac types other letters
+    const key = held + (e.altKey ? e.code : e.key) // on a Mac, Alt changes the typed character
     const at = this.cursor.at
     const item = this.flat.at(at)
     const page = Math.max(1, Math.floor(this.element.clientHeight / ROW) - 1)
@@ -240,14 +241,14 @@ export class Tree {
     e.preventDefault()
   }
 
-  /** level opens all that is in a directory and here. @param {string} dir */
+  /** Expands the loaded children of a directory. @param {string} dir */
   level(dir) {
     const rows = [...(this.app.store.directory(dir)?.loadedRows() || [])].filter((r) => r.stat.num_children)
     this.open(rows.slice(0, LEVEL_MAX).map((r) => r.path))
     if (rows.length > LEVEL_MAX) this.app.shell.toast(`The first ${LEVEL_MAX} were opened.`)
   }
 
-  /** type moves to the next row, of those that are here, whose name begins with a word. @param {string} word @param {number} at */
+  /** Moves to the next loaded row whose name starts with the word. @param {string} word @param {number} at */
   type(word, at) {
     const from = this.cursor.at + (word.length > 1 ? 0 : 1)
     const n = this.flat.length
@@ -262,7 +263,7 @@ export class Tree {
     this.typed = { word, at }
   }
 
-  /** down keeps the focus with the tree, whose rows come and go. @param {MouseEvent} e */
+  /** Keeps the focus on the tree itself, because rows are recycled. @param {MouseEvent} e */
   down(e) {
     this.aim = ""
     if (e.target === this.element || /** @type {Element} */ (e.target).closest("a")) return
@@ -270,7 +271,7 @@ export class Tree {
     this.element.focus({ preventScroll: true })
   }
 
-  /** clicked is a click on a row, or the wish for its menu. @param {MouseEvent} e */
+  /** Handles a click or a context menu request on a row. @param {MouseEvent} e */
   clicked(e) {
     const on = (/** @type {string} */ what) => /** @type {Element} */ (e.target).closest(what)
     const row = [...this.rows.values()].find((r) => r.element === on(".trow"))

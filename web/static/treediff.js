@@ -1,22 +1,25 @@
-// What differs between two trees that come line by line in the order of an export, as holt diff tells it. Neither is held.
+// Compares two trees as holt diff does. Both are streamed line by line in export order, and neither is held in memory.
 
 import { bytesOf } from "./api.js"
 import { isBelow } from "./path.js"
 import { mistakeIn, refusal } from "./subtree.js"
 
-/** What is kept of a znode that differs: enough to find it again, and to see whether it changed since. The export of a file may be without versions.
+/** The summary of a differing znode: enough to find it again and to detect later changes. An export file may lack
+ * versions.
  * @typedef {{line: number, mode: string, children: number, version?: number, czxid?: number, aversion?: number}} Kept */
-/** A difference: at is the path below the roots, "" for the roots themselves; what is data, mode, ttl, acl or counter.
+/** A difference. at is the path relative to the roots, or "" for the roots themselves. what lists the attributes that
+ * differ: data, mode, ttl, acl or counter.
  * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: Kept | null, b: Kept | null}} Difference */
-/** A znode of a tree, alone or with all below it. @typedef {{at: string, alone: boolean}} Part */
-/** What is compared: ephemerals too, and how many children were ever created. @typedef {{ephemerals: boolean, counters: boolean}} How */
+/** A single znode or its whole subtree. @typedef {{at: string, alone: boolean}} Part */
+/** Whether to compare ephemerals and sequence counters. @typedef {{ephemerals: boolean, counters: boolean}} How */
 /** @typedef {{scheme: string, id: string, perms: string}[]} Acl */
 
-/** place is where something is that is at a path below a root. @param {string} root @param {string} at */
+/** Joins a root and a relative path. @param {string} root @param {string} at */
 export const place = (root, at) => (root === "/" ? "" : root) + at || "/"
 
-/** before says whether a comes before b in a tree: parents before what is below them, and that before the next sibling. It is the order of their
- * bytes in UTF-8, with a slash before all others. @param {string} a @param {string} b */
+/** Reports whether a precedes b in tree order: a parent, then its descendants, then its next sibling. This is the order
+ * of their UTF-8 bytes, with the slash sorted first.
+ * @param {string} a @param {string} b */
 export function before(a, b) {
   const n = Math.min(a.length, b.length)
   for (let i = 0; i < n; i++) {
@@ -26,14 +29,13 @@ export function before(a, b) {
   return a.length < b.length
 }
 
-/** rank orders UTF-16 as UTF-8 is: surrogates stand for what comes last. @param {number} c */
+/** Maps UTF-16 code units to UTF-8 order, in which surrogates sort last. @param {number} c */
 const rank = (c) => c === 47 ? -1 : c < 0xd800 ? c : c < 0xe000 ? c + 0x2000 : c - 0x800
 
-/** Side is one of two trees, read from its beginning to its end. */
+/** Reads one of the two trees sequentially. */
 export class Side {
   /** @param {string} name @param {AsyncIterable<string>} lines @param {How} how
-   * @param {{root?: string, line?: number, live?: boolean, part?: Part}} [more] root: what paths are told from, if not the first; line: how many came
-   *   before; live: a member tells it, and each znode's stat with it; part: where it ends, if not with the lines */
+   * @param {{root?: string, line?: number, live?: boolean, part?: Part}} [more] */
   constructor(name, lines, how, { root = "", line = 0, live = false, part } = {}) {
     this.name = name
     this.lines = lines[Symbol.asyncIterator]()
@@ -42,13 +44,14 @@ export class Side {
     this.line = line
     this.live = live
     this.part = part
-    this.node = /** @type {any} */ (null) // where it is; null behind the last
+    this.node = /** @type {any} */ (null) // the current znode; null after the last one
     this.at = ""
-    this.unread = 0 // znodes that did not come, as one may not read them
-    this.open = /** @type {{at: string, left: number}[]} */ ([]) // those above node, with how many children are still to come
+    this.unread = 0 // znodes that were omitted because the caller may not read them
+    // The current znode and its ancestors, each with the number of children still expected.
+    this.open = /** @type {{at: string, left: number}[]} */ ([])
   }
 
-  /** advance goes to the next znode that counts. */
+  /** Advances to the next znode that takes part in the comparison. */
   async advance() {
     for (;;) {
       const { done, value } = this.part?.alone && this.node ? await this.stop() : await this.lines.next()
@@ -62,7 +65,7 @@ export class Side {
     }
   }
 
-  /** stop reads no further. */
+  /** Stops reading. */
   async stop() {
     await this.lines.return?.()
     return { done: true, value: "" }
@@ -87,7 +90,7 @@ export class Side {
     return v
   }
 
-  /** take makes n the znode where the side is, if that is where one may come. @param {any} n */
+  /** Makes n the current znode after checking that it is in order. @param {any} n */
   take(n) {
     const first = !this.node
     this.root ||= n.path
@@ -103,8 +106,9 @@ export class Side {
     this.open.push({ at, left: n.stat.num_children })
   }
 
-  /** close leaves those that at is not below: children that did not come are such as one may not read. That a member left them out it says in a
-   * trailer, which no page can see. @param {string} [at] none: all are left */
+  /** Leaves the znodes that are not ancestors of at, and counts their missing children as unreadable. The server
+   * reports omitted znodes in an HTTP trailer, which browsers do not expose.
+   * @param {string} [at] undefined leaves all of them */
   close(at) {
     while (this.open.length && !at?.startsWith(this.open[this.open.length - 1].at + "/")) this.unread += this.open.pop()?.left || 0
   }
@@ -114,15 +118,16 @@ export class Side {
     return refusal(`${this.name}, line ${this.line}: ${what}`)
   }
 
-  /** kept is what is to be known later of where it is. @returns {Kept} */
+  /** Returns the summary of the current znode. @returns {Kept} */
   kept() {
     const { mode, stat } = this.node
     return { line: this.line, mode, children: stat?.num_children || 0, version: stat?.version, czxid: stat?.czxid, aversion: stat?.aversion }
   }
 }
 
-/** compareTrees tells what it takes to come from a to b: each difference, and null for each znode that is the same. rest is awaited between any two.
- * @param {Side} a @param {Side} b @param {(d: Difference | null) => void} tell @param {() => Promise<void> | void} rest */
+/** Reports each difference between a and b, and null for each equal znode. It awaits the last argument between znodes.
+ * @param {Side} a @param {Side} b @param {(d: Difference | null) => void} tell
+ * @param {() => Promise<void> | void} rest */
 export async function compareTrees(a, b, tell, rest) {
   await Promise.all([a.advance(), b.advance()])
   while (a.node || b.node) {
@@ -143,7 +148,8 @@ export async function compareTrees(a, b, tell, rest) {
   }
 }
 
-/** differs says in what. Versions and times do not count. @param {any} a @param {any} b @param {How} how */
+/** Lists the attributes that differ. Versions and timestamps are ignored.
+ * @param {any} a @param {any} b @param {How} how */
 function differs(a, b, how) {
   const what = []
   if (!sameData(a, b)) what.push("data")
@@ -157,7 +163,8 @@ function differs(a, b, how) {
 /** @param {TreeLine} a @param {TreeLine} b */
 const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data : String(bytesOf(a)) === String(bytesOf(b))
 
-/** sameAcl says whether two lists are alike, or one is not known. Who may not change a list sees x in the place of a user's hash.
+/** Reports whether two ACLs are equal or one of them is unknown. A caller without admin permission sees x instead of
+ * each password hash.
  * @param {Acl | undefined} a @param {Acl | undefined} b */
 export function sameAcl(a, b) {
   if (!a || !b) return true

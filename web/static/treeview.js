@@ -1,4 +1,4 @@
-// The section of the tree: the tree at the left, the znode that is shown at the right.
+// The Tree view: the tree on the left, and the selected znode on the right.
 
 import { curl } from "./curl.js"
 import { SORT_MAX } from "./directory.js"
@@ -14,10 +14,10 @@ import { Tree } from "./tree.js"
 import { znodePane } from "./znode.js"
 
 const WIDTH_MIN = 180 // px
-const STEP = 16 // px of an arrow key
+const STEP = 16 // px per arrow key press
 const sorts = /** @type {Sort["by"][]} */ (["name", "created", "modified", "version", "children", "size", "sequence"])
 
-/** What was open when the view was left. @type {string[]} */
+/** The directories that were expanded when the user last left this view. @type {string[]} */
 let before = []
 
 /** @param {App} app @param {Place} place @returns {View} */
@@ -25,7 +25,7 @@ export function treeView(app, place) {
   const { route, selection, settings, shell, store } = app
   const path = () => route.place.path
   const tree = new Tree(app, { show, command, shaped: note, placed })
-  // The lines of the znode stand with those of the tree.
+  // Show the curl commands of the znode together with those of the tree.
   const curlOf = shell.curl
   /** @type {string[]} */
   let paneLines = []
@@ -33,13 +33,14 @@ export function treeView(app, place) {
   const pane = znodePane(app)
   /** @type {Sort} */
   let sort = { by: "name", descending: false }
-  let asked = "" // a path, by the tree itself, which is there already
-  let edits = "" // a path that is to be edited when it is shown
-  /** The directories that do not take the order. @type {Set<string>} */
+  let asked = "" // the path that the tree itself navigated to, which need not be revealed
+  let edits = "" // the path to start editing once it is shown
+  /** The directories that cannot be sorted in the selected order. @type {Set<string>} */
   const refused = new Set()
-  /** Those that are locks: in place of names, their queue is their order. @type {WeakSet<Directory>} */
+  /** The directories that are locks. They are sorted in queue order instead of by name. @type {WeakSet<Directory>} */
   const locks = new WeakSet()
-  /** The first steps, while they are taken; null when they are not needed. @type {ReturnType<typeof firstRun> | null | undefined} */
+  /** The tour while it is running, or null if it is not needed.
+   * @type {ReturnType<typeof firstRun> | null | undefined} */
   let tour
 
   const status = h("p", { class: "status" })
@@ -67,11 +68,11 @@ export function treeView(app, place) {
     asked = to === route.hash ? "" : p
     route.go(to)
   }
-  /** opened are the directories that a link to p has to name. @param {string} p */
+  /** Returns the expanded directories that a link to p must list. @param {string} p */
   function opened(p) {
     return tree.flat.paths().filter((o) => o !== "/" && !ancestors(p).includes(o))
   }
-  /** note puts what is open and sorted into the URL. */
+  /** Records the expanded directories and the sort order in the URL. */
   function note() {
     before = tree.flat.paths()
     route.note({ open: opened(path()), sort: sort.by === "name" ? "" : sort.by, desc: sort.descending ? "1" : "" })
@@ -92,7 +93,7 @@ export function treeView(app, place) {
     note()
     tree.resort()
   }
-  /** order sorts the directories that are here. */
+  /** Sorts the loaded directories. */
   function order() {
     by.value = sort.by
     way.textContent = sort.descending ? "↓" : "↑"
@@ -115,12 +116,12 @@ export function treeView(app, place) {
     tour = null
     firstSteps()
   }
-  /** firstSteps teaches on an empty tree. */
+  /** Starts the tour if the tree is empty. */
   function firstSteps() {
     const d = store.directory("/")
     if (tour === undefined && d?.status === "ready") {
       tour = d.count || app.readOnly() ? null : firstRun(app, leave)
-      // Of the two a narrow screen shows one.
+      // A narrow screen shows only one of the two panes.
       if (tour && path() === "/") element.dataset.pane = "znode"
     }
     const now = tour && path() === "/" ? tour.element : pane.element
@@ -130,7 +131,7 @@ export function treeView(app, place) {
     const dir = tree.flat.isOpen(path()) ? path() : parent(path())
     curlOf([...paneLines, curl("GET", app.api.url("/v1/children", dir, { limit: 200, include: "stat" })), curl("GET", app.api.url("/v1/watch", dir), { flags: ["-N"] })])
   }
-  /** offered shows what may be done now. */
+  /** Updates the buttons for the current selection and read-only mode. */
   function offered() {
     const list = selection.list()
     for (const b of writes) b.hidden = app.readOnly()
@@ -139,7 +140,8 @@ export function treeView(app, place) {
       list.length === 2 && button("Compare", () => route.go(link("compare", "", { a: list[0], b: list[1] }))),
       button("Clear", () => { selection.clear(); tree.element.focus() }))
   }
-  /** command does what a key means, or offers all that can be done with a znode. @param {string} key @param {string} p */
+  /** Runs the command for a key, or opens the menu of all commands for a znode.
+   * @param {string} key @param {string} p */
   function command(key, p) {
     const all = /** @type {[string, string, () => void][]} */ ([
       ["n", "Create child", () => createDialog(app, p)], ["e", "Edit", () => { edits = p; show(p); if (p === path()) update(route.place) }], ["", "Duplicate", () => duplicateDialog(app, p)],
@@ -154,14 +156,14 @@ export function treeView(app, place) {
     const moved = tree.shown !== path
     tree.shown = path
     if (asked === path) {
-      // What was opened, closed or sorted since it was asked for is newer than its link.
+      // The tree's current state is more recent than the link.
       note()
       tree.draw()
     } else {
       sort = { by: sorts.find((s) => s === query.get("sort")) || "name", descending: query.get("desc") === "1" }
       tree.open([...ancestors(path), ...query.getAll("open").filter((p) => p[0] === "/").flatMap((p) => [...ancestors(p), p])])
       if (moved) tree.reveal(path)
-      if (moved && path !== "/") element.dataset.pane = "znode" // of the two a narrow screen shows one
+      if (moved && path !== "/") element.dataset.pane = "znode" // a narrow screen shows only one of the two panes
     }
     asked = ""
     remember(app, path)
@@ -185,7 +187,7 @@ export function treeView(app, place) {
     if (m.kind === "state") tree.draw()
     else if (m.kind === "events") for (const e of m.events) if (e.type === "NodeDeleted" && selection.has(e.path)) selection.toggle(e.path)
   })]
-  /** renewed shows what whoever is signed in now may see; what is being edited stays. */
+  /** Reloads the znode for the new login, unless it is being edited. */
   function renewed() {
     if (pane.editing) return
     pane.begin(path())
@@ -218,7 +220,8 @@ function button(text, run) {
   return h("button", { type: "button", class: "small", onclick: run }, text)
 }
 
-/** separator is the bar between the panes, moved by mouse and by arrows. @param {Settings} settings @param {HTMLElement} pane */
+/** Creates the splitter between the panes, which moves with the mouse or the arrow keys.
+ * @param {Settings} settings @param {HTMLElement} pane */
 function separator(settings, pane) {
   const bar = h("div", { role: "separator", class: "separator", tabindex: 0, "aria-orientation": "vertical", "aria-label": "Width of the tree", "aria-controls": pane.id, "aria-valuemin": WIDTH_MIN,
     onkeydown: (/** @type {KeyboardEvent} */ e) => size(width + ({ ArrowLeft: -STEP, ArrowRight: STEP }[e.key] || 0)),

@@ -1,4 +1,4 @@
-// Copies of what was deleted, in memory while the page is open, and putting them back.
+// Undoes deletes, using copies that are kept in memory while the tab is open.
 
 import { button, done, pathList, reads, txn } from "./act.js"
 import { h } from "./dom.js"
@@ -8,16 +8,16 @@ import { sentence } from "./problems.js"
 import { creates, keepNumbers, parted, readTree, some } from "./subtree.js"
 import { ago, many } from "./time.js"
 
-// Copies that are kept, and what is in one of them.
+// The maximum number of copies, and the maximum size of each.
 const UNDO_MAX = 10
 export const UNDO_MOST = { znodes: 1000, bytes: 1 << 20 }
-// How long a toast offers it.
+// How long a toast offers the undo.
 const UNDO_MS = 30000
 
 /** @type {WeakMap<App, {copies: Copy[], chip: HTMLElement}>} */
 const all = new WeakMap()
 
-/** takeCopy reads what is about to be deleted. @param {App} app @param {Doomed[]} items */
+/** Reads the subtrees that are about to be deleted. @param {App} app @param {Doomed[]} items */
 export async function takeCopy(app, items) {
   const copy = /** @type {Copy} */ ({ trees: [], zxid: 0, at: Date.now() })
   for (const i of items) {
@@ -34,7 +34,9 @@ export async function takeCopy(app, items) {
   return copy
 }
 
-/** offerUndo keeps a copy, and says what was deleted. @param {App} app @param {Copy | null} copy @param {string} text @param {boolean} [unsure] whether it was is not known yet */
+/** Stores a copy and reports the change.
+ * @param {App} app @param {Copy | null} copy @param {string} text
+ * @param {boolean} [unsure] whether the outcome of the delete is unknown */
 export function offerUndo(app, copy, text, unsure) {
   const kind = unsure ? undefined : "good"
   if (!copy) return void done(app, text, { kind })
@@ -47,7 +49,9 @@ export function offerUndo(app, copy, text, unsure) {
   copy.offer = done(app, text, { kind, ms: UNDO_MS, action: { label: "Undo", run: () => { undo(app, copy).catch(app.shell.problem) } } })
 }
 
-/** undo makes again what was deleted, and takes back what was done with it, in one transaction, if nothing is there. @param {App} app @param {Copy} copy */
+/** Recreates the deleted znodes and reverts the accompanying changes in one transaction. It fails if one of the znodes
+ * exists again.
+ * @param {App} app @param {Copy} copy */
 async function undo(app, copy) {
   const own = ownSession(app), { kept, lost } = parted(copy.trees.flat(), own.owner)
   const ops = [...creates(kept, (p) => p), ...(copy.ops || [])]
@@ -61,7 +65,7 @@ async function undo(app, copy) {
   for (const tree of copy.trees) await keepNumbers(app, tree, tree[0].path)
 }
 
-/** undoDialog lists the copies. @param {App} app */
+/** Lists the deletes that can be undone. @param {App} app */
 export function undoDialog(app) {
   const copies = all.get(app)?.copies || []
   const d = openDialog({

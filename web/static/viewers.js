@@ -1,4 +1,4 @@
-// How data is looked at: what kind it is, shown pretty or as it is stored.
+// Detects the kind of a znode's data and shows it, either formatted or as it is stored.
 
 import { base64 } from "./api.js"
 import { fill, h } from "./dom.js"
@@ -11,20 +11,21 @@ import { hexView } from "./hex.js"
 import { imageType, imageView } from "./image.js"
 import { isGzip, unpack } from "./gzip.js"
 
-// Characters that tell YAML from prose.
+// The number of characters that are examined to detect the kind of text.
 const LOOKED_AT = 64 << 10
 
-/** What each kind is called. */
+/** The display name of each kind. */
 export const kinds = { text: "Text", json: "JSON", yaml: "YAML", xml: "XML", properties: "Properties", binary: "Binary", gzip: "gzip", empty: "Empty" }
 
-/** What is known of a kind of text: how mistakes are found, what is looked for, and how it is indented. @type {Record<string, TextForm>} */
+/** For each kind of text: its checker, the message for a successful check, and its formatter.
+ * @type {Record<string, TextForm>} */
 const forms = {
   json: { mistakes: jsonProblems, checks: "Valid JSON.", format: jsonFormat },
   xml: { mistakes: (text) => xmlTokens(text).problems, checks: "Well-formed XML.", format: xmlFormat },
   yaml: { mistakes: yamlProblems, checks: "No YAML errors found." },
 }
 
-/** check lists what is wrong with a text of a kind, says what was looked for, and gives what indents it if it can be.
+/** Checks a text. Returns its errors, the message for a successful check, and a formatter if the text can be formatted.
  * @param {string} kind @param {string} text */
 export function check(kind, text) {
   const { mistakes = () => [], checks = "", format } = forms[kind] || {}
@@ -33,13 +34,13 @@ export function check(kind, text) {
   try {
     if (text.trim()) found = mistakes(text)
   } catch {
-    // Expressions have a stack, too.
+    // A regular expression can overflow its stack.
     found.push({ line: 1, column: 1, message: "Too large to check." })
   }
   return { found, checks, format: found.every((m) => m.mild) ? format : undefined }
 }
 
-/** detect tells the kind of bytes. @param {Bytes} bytes @returns {Detected} */
+/** Detects the kind of data. @param {Bytes} bytes @returns {Detected} */
 export function detect(bytes) {
   if (isGzip(bytes)) return { kind: "gzip" }
   const text = textOf(bytes)
@@ -57,8 +58,10 @@ function kindOf(text) {
   return lines.length > 1 && lines.filter((l) => /^\s*[\w./-]+\s*=/.test(l)).length / lines.length > 0.6 ? "properties" : "text"
 }
 
-/** viewer shows bytes, with buttons to look at them otherwise; the choice is remembered by kind.
- * @param {App} app @param {Bytes} bytes @param {boolean} [inner] whether it was packed @returns {HTMLElement} */
+/** Shows data, with buttons to switch the presentation. The choice is remembered for each kind.
+ * @param {App} app @param {Bytes} bytes
+ * @param {boolean} [inner] whether the bytes were decompressed
+ * @returns {HTMLElement} */
 export function viewer(app, bytes, inner) {
   const { kind, text } = detect(bytes)
   if (kind === "empty") return h("p", { class: "quiet" }, "No data: 0 bytes.")
@@ -73,7 +76,7 @@ export function viewer(app, bytes, inner) {
     ways.forEach((w, i) => buttons[i].setAttribute("aria-pressed", String(w === way)))
     const shown = way === "Hex" || way === "Image" ? undefined : text
     note.textContent = (way === "Pretty" ? "Formatted for reading. " : "") + oddities(shown || "")
-    // A place of its own, since it may come when another way is chosen.
+    // Decompression gets its own element, because it may finish after the user has switched to another presentation.
     const later = h("div")
     if (way === "Unpacked") inside(app, bytes, later)
     fill(body, way === "Unpacked" ? later : way === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : way === "As stored" ? textView(shown, kind === "yaml" ? yamlPaint : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
@@ -85,14 +88,15 @@ export function viewer(app, bytes, inner) {
     mistakeList(found), note, body)
 }
 
-/** inside shows what gzip packed. @param {App} app @param {Bytes} bytes @param {HTMLElement} into */
+/** Decompresses gzip data and shows it. @param {App} app @param {Bytes} bytes @param {HTMLElement} into */
 async function inside(app, bytes, into) {
   const { bytes: all, whole } = await unpack(bytes)
   if (all.length) fill(into, h("p", { class: "quiet" }, whole ? "Unpacked from gzip." : `Unpacked: the first ${size(all.length)}; then it is too long, or damaged.`), viewer(app, all, true))
   else fill(into, h("p", { class: "notice" }, "This looks like gzip, but cannot be unpacked: it is damaged or incomplete."), hexView(bytes))
 }
 
-/** mistakeList lists mistakes; go is called with the one that is chosen. @param {Mistake[]} mistakes @param {(m: Mistake) => void} [go] */
+/** Lists errors, and calls go with the one that the user clicks.
+ * @param {Mistake[]} mistakes @param {(m: Mistake) => void} [go] */
 export function mistakeList(mistakes, go) {
   return mistakes.length > 0 && h("ul", { class: "mistakes" }, mistakes.map((m) => {
     const where = `Line ${m.line}, column ${m.column}`

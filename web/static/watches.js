@@ -1,4 +1,4 @@
-// Who watches what.
+// The Watches view: the watches of sessions, and the open event streams.
 
 import { h, fill } from "./dom.js"
 import { visible } from "./path.js"
@@ -20,7 +20,9 @@ const modes = /** @type {Record<string, string>} */ ({
   persistent_recursive: "on every change at or below it",
 })
 
-/** @param {App} app @param {string} path "" for all @param {string} [after] */
+/** @param {App} app
+ * @param {string} path "" for all paths
+ * @param {string} [after] */
 const urlOf = (app, path, after) => app.api.url("/v1/watches", undefined, { path, limit: PAGE, after })
 
 /** @param {App} app @param {() => string} path @param {() => string | undefined} after */
@@ -31,7 +33,8 @@ const table = (app, path, after) => listing(app, {
   make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(toZnode(w.path)), cell(h("code", null, w.mode), ", ", modes[w.mode])),
 })
 
-/** watchersOf lists who watches one znode, as long as it is in the page. @param {App} app @param {string} path @returns {HTMLElement} */
+/** Lists the watches on one znode, and refreshes the list while it is in the document.
+ * @param {App} app @param {string} path @returns {HTMLElement} */
 export const watchersOf = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
   quiet("Session watches on this exact path. Streams and recursive watches on parents are not listed."))
 
@@ -47,7 +50,7 @@ export function watchesView(app, place) {
   function said() {
     form.field.value = path()
     all.hidden = !path()
-    fill(list, table(app, path, after).element) // what is there is of another place
+    fill(list, table(app, path, after).element) // the visible rows belong to a different query
     app.shell.curl([curl("GET", urlOf(app, path(), after()))])
   }
   said()

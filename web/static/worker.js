@@ -1,24 +1,26 @@
-// One stream for all tabs of the page: a hub in a SharedWorker, or in the page itself where there is none.
+// The hub, which shares one event stream among all tabs. It runs in a SharedWorker, or in the tab if that is
+// unavailable.
 
 import { Outbox } from "./outbox.js"
 import { mistake } from "./path.js"
 import { Stream } from "./stream.js"
 
-const PATHS = 512 // in a stream,
-const BYTES = 24 << 10 // of its URL; what is more is not followed
+const PATHS = 512 // the maximum number of paths in a stream
+const BYTES = 24 << 10 // the maximum size of the stream's URL; further paths are not watched
 const TABS = 64
-const SILENCE = 180000 // ms after which a tab is taken for gone; one that was asleep is asked to come back
-const REPLAY = 20000 // zxids that are told again; who lacks more reads again
+const SILENCE = 180000 // ms after which a silent tab is dropped; a tab that was only asleep is asked to subscribe again
+const REPLAY = 20000 // the maximum number of zxids to replay; a tab that is further behind gets a reset
 
-/** Hub joins what the tabs wish, and tells each of them all of it. To it: {wish: {paths, recursive, since, login, server}}, {ping}, {kick}, {bye},
- * and {taken} for each list. From it, in lists: {name, data} of the server; {link, zxid, leader, partial, whole}, whole if all that was wished for is told;
- * {lost} asks for the wish again. */
+/** Merges the subscriptions of all tabs and forwards every event to each of them. A tab sends {subscription: {paths,
+ * recursive, since, login, server}}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub sends batches
+ * of {name, data} from the server, of {link, zxid, leader, partial, whole}, where whole means that all requested
+ * events were replayed, and of {lost}, which asks the tab to subscribe again. */
 export class Hub {
   constructor() {
     this.tabs = /** @type {Map<Outbox, {wish: Required<Wish>, heard: number}>} */ (new Map())
     this.link = "connecting"
     this.leader = ""
-    this.key = "" // of what is followed
+    this.key = "" // identifies the current subscription
     this.paths = new Set()
     this.stream = new Stream((name, data) => {
       this.leader = data.leader ?? this.leader
@@ -45,7 +47,7 @@ export class Hub {
     }
   }
 
-  /** tell says where the stream is. @param {Outbox} tab */
+  /** Sends the status of the stream to a tab. @param {Outbox} tab */
   tell(tab) {
     const partial = this.tabs.get(tab)?.wish.paths.some((p) => followable(p) && !this.paths.has(p))
     tab.post({ link: this.link, zxid: this.stream.zxid, leader: this.leader, partial, whole: this.stream.since === undefined })
@@ -59,7 +61,8 @@ export class Hub {
     if (away) tab.post({ name: "reset", data: { zxid, reason: "away" } })
     this.tabs.set(tab, { wish, heard: Date.now() })
     this.stream.login = wish.login || ""
-    if (wish.server && wish.server !== before) this.stream.server = wish.server // a tab that stays behind does not take the others along
+    // A tab that has not failed over must not move the others back.
+    if (wish.server && wish.server !== before) this.stream.server = wish.server
     this.follow(away ? zxid : wish.since)
     this.tell(tab)
   }
@@ -73,7 +76,7 @@ export class Hub {
     this.key = ""
   }
 
-  /** follow makes the stream what the tabs wish. @param {number} since */
+  /** Updates the stream to cover the subscriptions of all tabs. @param {number} since */
   follow(since) {
     const { paths, recursive } = union([...this.tabs.values()].map((t) => t.wish))
     const key = JSON.stringify([recursive, this.stream.login, this.stream.server, [...paths].sort()])
@@ -84,8 +87,9 @@ export class Hub {
   }
 }
 
-/** union is what all wish, the first of each before the second of any, as much as a stream follows; the root where nobody wishes
- * anything, since a quiet stream tells of the server. @param {Wish[]} wishes */
+/** Merges subscriptions round-robin, up to the limits of a stream. Without any paths it watches the root, because even
+ * an idle stream reports the server's state.
+ * @param {Wish[]} wishes */
 export function union(wishes) {
   const all = /** @type {Set<string>} */ (new Set())
   const longest = Math.max(0, ...wishes.map((w) => w.paths.length))
@@ -95,7 +99,8 @@ export function union(wishes) {
   return { paths: paths.length ? paths : ["/"], recursive: wishes.some((w) => w.recursive) }
 }
 
-/** followable says whether a server takes a path: one that it does not would cost all tabs their stream. @param {string} path */
+/** Reports whether the server accepts a path. One invalid path would break the stream for all tabs.
+ * @param {string} path */
 function followable(path) {
   try {
     return !mistake(path) && encodeURIComponent(path).replace(/%../g, "%").length <= 4096 && path.split("/").length <= 129

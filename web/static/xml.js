@@ -1,4 +1,5 @@
-// XML: whether it is well-formed, and a printer that indents. The browser's own parser is not used: it makes documents of strings.
+// Checks that XML is well-formed, and indents it. The browser's parser is avoided because it turns strings into
+// documents.
 
 import { problemAt } from "./text.js"
 
@@ -10,7 +11,8 @@ const scan = new RegExp(`(?<other><!--[^]*?-->|<\\?[^]*?\\?>|<!DOCTYPE[^[>]*(?:\
   `</(?<close>${NAME})\\s*>|<(?<open>${NAME})(?:${ATTRIBUTE.replace("(", "(?:")})*\\s*(?<empty>/?)>`, "uy")
 const reference = new RegExp(`&(?!#\\d+;|#x[\\da-fA-F]+;|(?:amp|lt|gt|quot|apos);)(${NAME};)?`, "gu")
 
-/** xmlTokens takes a text apart, up to its first error. Kinds: open close empty text cdata other. @param {string} text */
+/** Tokenizes a text up to its first error. The token kinds are open, close, empty, text, cdata and other.
+ * @param {string} text */
 export function xmlTokens(text) {
   /** @type {XmlToken[]} */
   const tokens = []
@@ -19,9 +21,9 @@ export function xmlTokens(text) {
   /** @type {XmlToken[]} */
   const open = []
   let roots = 0
-  // Whether there is a document type, which may name references.
+  // Whether there is a document type declaration, which may define entities.
   let declared = false
-  /** wrong says what is wrong with a token where it stands, or "". @param {XmlToken} t @param {string} raw */
+  /** Returns the reason why a token is invalid at its position, or "". @param {XmlToken} t @param {string} raw */
   function wrong({ kind, name, start }, raw) {
     if (kind === "close") {
       const last = open.pop()
@@ -56,10 +58,10 @@ export function xmlTokens(text) {
   return { tokens, problems }
 }
 
-/** xmlFormat indents a text without errors. Elements with text of their own stay as they are written. @param {string} text */
+/** Indents well-formed XML. Elements that directly contain text are left as they are. @param {string} text */
 export function xmlFormat(text) {
   const { tokens } = xmlTokens(text)
-  // By the index where an element that stays as it is begins, that where it ends.
+  // Maps the first token of each element that is left as it is to its last token.
   const ends = new Map()
   /** @type {{at: number, stays: boolean}[]} */
   const open = []

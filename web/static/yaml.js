@@ -1,32 +1,32 @@
-// YAML: a light colouring, and a checker. It is no parser: what it does not complain of may still be wrong.
+// Simple highlighting and checks for YAML. This is not a parser, so a text that passes may still be invalid.
 
 import { h } from "./dom.js"
 
 const PROBLEMS = 50
 const keyed = /^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s"'[\]{}#&*!|>@%`][^#]*?):(?=\s|$)/
 
-/** yamlProblems are what the checker finds. @param {string} text */
+/** Returns the errors that the checks find. @param {string} text */
 export function yamlProblems(text) {
   /** @type {Mistake[]} */
   const found = []
-  /** @type {{indent: number, keys: Set<string> | null}[]} the open mappings, with their keys, and lists */
+  /** The open mappings, with their keys, and the open lists. @type {{indent: number, keys: Set<string> | null}[]} */
   const levels = []
-  /** @type {{sign: string, line: number, column: number}[]} brackets and quotes */
+  /** The open brackets and quotes. @type {{sign: string, line: number, column: number}[]} */
   const open = []
-  // The indentation that the lines of a block of text are deeper than, or -1.
+  // The indentation that the lines of the current block scalar must exceed, or -1.
   let block = -1
-  // Whether the last key has its value.
+  // Whether the last key already has a value.
   let full = false
   let n = 0
   const say = (/** @type {number} */ column, /** @type {string} */ message, line = n) => found.length < PROBLEMS && found.push({ line, column, message })
 
-  /** level goes to the mapping or list of an indentation. @param {number} indent @param {Set<string> | null} keys */
+  /** Returns the mapping or list at an indentation. @param {number} indent @param {Set<string> | null} keys */
   function level(indent, keys) {
     const depth = levels.length
     while (levels.length && levels[levels.length - 1].indent > indent) levels.pop(), (full = false)
     let last = levels.at(-1)
     if (last?.indent === indent && keys && !last.keys) {
-      // A list may stand at the indentation of the key that it belongs to.
+      // A list may have the same indentation as its key.
       levels.pop()
       last = levels.at(-1)
       if (last?.indent !== indent) say(indent + 1, "Expected a list item, found a key.")
@@ -37,11 +37,12 @@ export function yamlProblems(text) {
     return levels[levels.push({ indent, keys }) - 1]
   }
 
-  /** values follows quotes and brackets, which may go over lines. @param {string} raw @param {number} from @param {number} indent */
+  /** Tracks quotes and brackets, which may span lines.
+   * @param {string} raw @param {number} from @param {number} indent */
   function values(raw, from, indent) {
     if (!open.length) from += /^\s*(?:[&!]\S*\s+)*/.exec(raw.slice(from))?.[0].length || 0
     if (!open.length && /^[|>][-+\d]*\s*(#.*)?$/.test(raw.slice(from))) block = indent
-    // A quote is one only where a value begins.
+    // A quote opens a string only at the start of a value.
     let fresh = true
     for (let i = from; i < raw.length; i++) {
       const c = raw[i]
@@ -84,7 +85,7 @@ export function yamlProblems(text) {
   return found.sort((x, y) => x.line - y.line)
 }
 
-/** yamlPaint colours a line: comments, keys, and the rest. @param {string} line */
+/** Highlights the key and the comment in a line. @param {string} line */
 export function yamlPaint(line) {
   const m = /^(\s*(?:- +)*)((?:"[^"]*"|'[^']*'|[^\s#"'[{][^:#]*):(?=\s|$))?(.*?)((?:^|\s)#.*)?$/.exec(line)
   return m ? [m[1], m[2] && h("span", { class: "key" }, m[2]), m[3], m[4] && h("span", { class: "quiet" }, m[4])] : line

@@ -1,4 +1,5 @@
-// One znode: what is in it, its stat, who watches it, and what can be done with it. It follows the znode while it is shown.
+// The pane that shows one znode: its data, stat, lock queue, watches, ACL and actions. It follows changes while it is
+// shown.
 
 import { fill, h, tabs } from "./dom.js"
 import { ancestors, base, inQueue, parent, visible } from "./path.js"
@@ -16,23 +17,23 @@ import { notified, toggleNotify } from "./notify.js"
 import { bookmarks, toggleBookmark } from "./recent.js"
 import { createDialog, duplicateDialog, exportLink, moveDialog, removeDialog } from "./doing.js"
 
-// Bytes that are loaded without being asked for.
+// Data larger than this many bytes is loaded only on request.
 const ASK_ABOVE = 256 << 10
-// The time between two readings of a znode that changes all the time, in ms.
+// The minimum interval in ms between two reads of a znode that keeps changing.
 const PAUSE = 200
 
-// The time after which what could not be read is read again in any case, in ms.
+// The delay in ms before a failed read is retried.
 const AGAIN = 3000
 
-// How long a change is marked, in ms.
+// How long a change is highlighted, in ms.
 const FLASH = 1600
 
 const tabList = [{ id: "data", text: "Data" }, { id: "stat", text: "Stat" }, { id: "lock", text: "Lock" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }]
 
-/** What one may not do, by the letter of the permission. */
+/** Describes the action that each permission allows. */
 const denied = /** @type {[string, string][]} */ ([["w", "edit its data"], ["c", "create children"], ["d", "delete children"], ["a", "edit its ACL"]])
 
-/** znodePane is the part of the page that shows one znode. @param {App} app */
+/** Creates the pane. @param {App} app */
 export function znodePane(app) {
   return new Pane(app)
 }
@@ -47,27 +48,27 @@ class Pane {
     this.seen = null
     /** @type {"loading" | "ready" | "missing" | "deleted" | "failed"} */
     this.status = "loading"
-    // What went wrong with the last reading.
+    // The error of the last read.
     this.problem = /** @type {unknown} */ (null)
-    // The zxid of the last that was told of it.
+    // The zxid of the last event for the znode.
     this.told = 0
-    // Whether data is loaded however large.
+    // Whether the user chose to load the data regardless of its size.
     this.agreed = false
     this.reading = /** @type {AbortController | null} */ (null)
-    // When that was, and the timer of the next attempt.
+    // When the last read failed, and the timer of the next attempt.
     this.failedAt = 0
     this.timer = 0
-    // Whether it changed while it was read.
+    // Whether the znode changed during the current read.
     this.again = false
-    // Whether editing begins when the data is here.
+    // Whether to start editing once the data is loaded.
     this.wanted = false
-    // What the ACL permits to whoever looks, and of which version of it that is.
+    // The caller's permissions, and the ACL version and login that they apply to.
     this.may = "cdrwa"
     this.mayOf = ""
-    // What the head was made of.
+    // The inputs from which the header was last rendered.
     this.headOf = ""
     this.editing = /** @type {Editor | null} */ (null)
-    /** The tabs that were made. @type {Record<string, HTMLElement>} */
+    /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
     this.made = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
     this.crumbs = h("ol")
@@ -91,7 +92,7 @@ class Pane {
 
   /** @param {string} path */
   begin(path) {
-    // What had the focus here goes, or is gone.
+    // The focused element in this pane is about to be removed, or already was.
     const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
     this.close()
     this.tabs.panel.classList.remove("flash")
@@ -100,7 +101,7 @@ class Pane {
       href: link("tree", p), "aria-current": p === path ? "page" : null,
       onclick: (/** @type {MouseEvent} */ e) => {
         if (e.ctrlKey || e.metaKey || e.shiftKey) return
-        // What is open in the tree stays open.
+        // Keep the expanded directories expanded.
         e.preventDefault()
         this.app.route.go(link("tree", p, this.app.route.place.query))
       } }, h("bdi", null, visible(base(p)))))))
@@ -109,7 +110,7 @@ class Pane {
     this.stops = [this.app.store.follow(path, (c) => {
       this.told = c.zxid
       if (c.type !== "deleted" || !this.seen) this.read()
-      // If it is older than what was read, it was made again since.
+      // A delete that is older than the last read means that the znode was recreated.
       else if (c.zxid > this.seen.zxid) {
         this.stopReading()
         this.gone()
@@ -121,7 +122,7 @@ class Pane {
     this.read()
   }
 
-  /** close stops following. */
+  /** Stops following the znode. */
   close() {
     for (const stop of this.stops.splice(0)) stop()
     this.stopReading()
@@ -134,7 +135,7 @@ class Pane {
     this.reading = null
   }
 
-  /** gone is told that the znode is not there. */
+  /** Called when the znode does not exist. */
   gone() {
     this.status = this.seen ? "deleted" : "missing"
     delete this.made.lock
@@ -144,12 +145,12 @@ class Pane {
     this.render()
   }
 
-  /** retry reads again what could not be read. */
+  /** Retries a failed read. */
   retry() {
     if (this.problem && this.path && !this.reading) this.read()
   }
 
-  /** read reads it, or once more when the reading under way is done. */
+  /** Reads the znode. If a read is in flight, reads it again afterwards. */
   async read() {
     this.again = this.reading !== null
     if (this.reading) return
@@ -161,7 +162,7 @@ class Pane {
       if (reading.signal.aborted) return
       const p = asProblem(err)
       const at = Number(p.told.zxid || this.app.api.zxid)
-      // Else it may have been made since, and is read again.
+      // If a later event has arrived, the znode may have been created since, and it is read again.
       if (p.code === "no_node") return at < this.told && this.again ? undefined : this.gone()
       const known = /** @type {any} */ (this.problem)?.code === p.code
       this.problem = p
@@ -169,7 +170,7 @@ class Pane {
       clearTimeout(this.timer)
       this.timer = window.setTimeout(() => this.retry(), AGAIN)
       if (!this.seen) this.status = "failed"
-      // What is the same stays, and the focus in it.
+      // Do not render the same error again, because that would lose the focus.
       if (!known) this.render()
     } finally {
       if (this.reading === reading) this.reading = null
@@ -177,7 +178,8 @@ class Pane {
     }
   }
 
-  /** fetch reads the stat, and the data unless it is known or large. @param {AbortSignal} signal @returns {Promise<Reading>} */
+  /** Reads the stat, and the data unless it is unchanged or large.
+   * @param {AbortSignal} signal @returns {Promise<Reading>} */
   async fetch(signal) {
     const { api } = this.app
     const { seen } = this
@@ -187,7 +189,7 @@ class Pane {
     const { etag: tag, zxid, headers } = answer
     if (seen && answer.status === 304) return { ...seen, znode: { ...seen.znode, stat: statOf(headers) }, zxid }
     if (Number(headers.get("Znode-Data-Length")) > ASK_ABOVE && !this.agreed) {
-      // The headers say enough, but for the mode.
+      // The headers contain everything except the mode.
       body.abort()
       const { children } = await api.get("/v1/children", parent(this.path), { signal, query: { prefix: base(this.path), limit: 1, include: "stat" } })
       return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, tag, zxid }
@@ -213,34 +215,35 @@ class Pane {
     this.app.shell.announce(`${visible(this.path)} changed, version ${now.znode.stat.version}`)
   }
 
-  /** ask finds out what one may do with it. @param {Reading} seen */
+  /** Fetches the caller's permissions on the znode. @param {Reading} seen */
   async ask({ znode: { stat } }) {
     const { path } = this
     const of = [path, stat.czxid, stat.aversion, this.app.api.login].join()
     if (of === this.mayOf) return
     this.mayOf = of
-    const { may = "cdrwa" } = await this.app.api.get("/v1/acl", path).catch(() => { this.mayOf = ""; return {} }) // a refusal tells it then
+    // On failure, offer everything and let the server reject it.
+    const { may = "cdrwa" } = await this.app.api.get("/v1/acl", path).catch(() => { this.mayOf = ""; return {} })
     if (this.path !== path || this.may === may) return
     this.may = may
     this.render()
   }
 
-  /** @param {string} id of the tab */
+  /** @param {string} id the ID of the tab */
   pick(id) {
     this.app.route.note({ tab: id === "data" ? undefined : id })
     this.turn(id)
   }
 
-  /** turn shows a tab. @param {string} id */
+  /** Shows a tab. @param {string} id */
   turn(id) {
-    // Lists are not followed while they are not shown.
+    // Hidden lists are not refreshed.
     if (id !== this.tab) for (const list of ["watches", "lock"]) delete this.made[list]
     this.tab = id
     this.tabs.mark(id)
     this.render()
   }
 
-  /** edit begins editing, as soon as the data is here. */
+  /** Starts editing as soon as the data is loaded. */
   async edit() {
     const { path, app, seen } = this
     if (this.editing || app.readOnly()) return
@@ -252,10 +255,10 @@ class Pane {
     const editing = (this.editing = new Editor(app, path, () => {
       this.stopEditing()
       this.render()
-      // When the dialog that saved is gone, too.
+      // The timeout lets the save dialog close first.
       setTimeout(() => this.actions.querySelector("button")?.focus())
     }, () => {
-      // What is being read may be from before.
+      // A read in flight may predate the save.
       this.stopReading()
       this.read()
     }))
@@ -290,7 +293,7 @@ class Pane {
     const owner = z?.stat.ephemeral_owner
     const ready = this.status === "ready"
     const of = JSON.stringify([path, z?.mode, z?.ttl_ms, owner, ready, this.editing !== null, app.readOnly(), this.may])
-    // What is the same stays, and the focus in it.
+    // Do not render the same header again, because that would lose the focus.
     if (of === this.headOf) return
     this.headOf = of
     fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `of session ${owner}`),
@@ -332,7 +335,7 @@ class Pane {
     this.asOf.textContent = !this.seen || this.status === "deleted" ? "" : !now ? "No live updates: this may be out of date." : live.paused ? "Paused: this may be out of date." : "Up to date."
   }
 
-  /** make makes the content of the tab. @param {Reading} seen */
+  /** Creates the content of the current tab. @param {Reading} seen */
   make({ znode, bytes }) {
     const { app, path } = this, { version, mtime, data_length } = znode.stat
     if (this.tab === "watches") return later(import("./watches.js"), (m) => m.watchersOf(app, path))
@@ -359,14 +362,15 @@ function toggle(text, is, flip) {
   return b
 }
 
-/** later is filled by a module, once that is here. @template M @param {Promise<M>} module @param {(m: M) => HTMLElement} make */
+/** Returns an element that is filled once a module has loaded.
+ * @template M @param {Promise<M>} module @param {(m: M) => HTMLElement} make */
 function later(module, make) {
   const element = h("div")
   module.then((m) => fill(element, make(m)), () => fill(element, notLoaded()))
   return element
 }
 
-/** statOf is the stat that headers tell. @param {Headers} headers */
+/** Parses a stat from response headers. @param {Headers} headers */
 function statOf(headers) {
   const names = ["version", "cversion", "aversion", "czxid", "mzxid", "pzxid", "ctime", "mtime", "data_length", "num_children"]
   const stat = Object.fromEntries(names.map((n) => [n, Number(headers.get("Znode-" + n.replace("_", "-")))]))

@@ -1,4 +1,4 @@
-// As much of a document as the dialogs and the editor need, for tests; and a page around them whose requests the test answers.
+// A minimal fake DOM for testing the dialogs and the editor, and a fake app whose requests the test handles.
 
 import { Api } from "../static/api.js"
 import "./browser.js"
