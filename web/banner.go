@@ -8,22 +8,22 @@ import (
 	"unicode/utf8"
 )
 
-// MaxBannerRunes bounds the text of a banner.
+// MaxBannerRunes is the maximum length of a banner's text.
 const MaxBannerRunes = 200
 
-// Banner is a line above every view, so that nobody takes one cluster for another. The zero value is none.
+// Banner is a line of text above every view that helps to tell clusters apart. The zero value shows no banner.
 type Banner struct {
 	Text   string
 	Colour Colour
 }
 
-// Colour is one of a few that can be told apart and read.
+// Colour is the name of a banner colour. The available colours are distinct and keep the text readable.
 type Colour string
 
-// colours are all that there are; the first is that of a banner that names none.
+// colours lists the valid colours. The first is the default.
 var colours = []Colour{"red", "orange", "green", "blue", "purple", "grey"}
 
-// ParseBanner reads `text` or `colour:text`. What stands before a colon and is no colour belongs to the text.
+// ParseBanner parses "text" or "colour:text". A prefix that is not a valid colour is part of the text.
 func ParseBanner(s string) (Banner, error) {
 	b := Banner{Text: s, Colour: colours[0]}
 	if word, text, ok := strings.Cut(s, ":"); ok {
@@ -40,13 +40,13 @@ func ParseBanner(s string) (Banner, error) {
 	case s == "":
 		return Banner{}, nil
 	case b.Text == "":
-		return Banner{}, fmt.Errorf("there is no text in %q", s)
+		return Banner{}, fmt.Errorf("the banner %q has no text", s)
 	case !utf8.ValidString(b.Text):
-		return Banner{}, fmt.Errorf("the text is not valid UTF-8")
+		return Banner{}, fmt.Errorf("the banner is not valid UTF-8")
 	case utf8.RuneCountInString(b.Text) > MaxBannerRunes:
-		return Banner{}, fmt.Errorf("the text has %d characters, the limit is %d", utf8.RuneCountInString(b.Text), MaxBannerRunes)
+		return Banner{}, fmt.Errorf("the banner has %d characters, the limit is %d", utf8.RuneCountInString(b.Text), MaxBannerRunes)
 	case strings.ContainsFunc(b.Text, unicode.IsControl):
-		return Banner{}, fmt.Errorf("the text has a control character: it is one line")
+		return Banner{}, fmt.Errorf("the banner contains a control character; it must be a single line")
 	}
 	return b, nil
 }

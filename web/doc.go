@@ -1,9 +1,11 @@
-// Package web is the page at /ui/: the tree of a cluster in a browser, and what can be done to it.
+// Package web serves the web UI at /ui/, which shows and edits a cluster's tree in a browser.
 //
-// It promises that the page needs nothing but the member that serves it: plain HTML, one style sheet and ES modules, as they are
-// in the folder static, with no build step and nothing fetched from elsewhere; comments and white space alone are left out on the way. Every file
-// comes with a policy under which a browser runs only these scripts, whatever the names and the data of znodes hold, and with a
-// tag of its content, so that a newer program brings a newer page at once.
+// The UI needs nothing but the member that serves it. It consists of plain HTML, CSS and ES modules, which are served
+// from the embedded directory static exactly as they are written, compressed with gzip if the client accepts it. There
+// is no build step, and nothing is loaded from other hosts. Every response carries a Content Security Policy that
+// allows only the UI's own scripts, so that the names and data of znodes can never run as code. ETags are derived from
+// the content, so an upgrade of the server takes effect at the next page load.
 //
-// It does not know the API behind it: the page talks to that by HTTP like everybody. Routes and errors are package httpapi's.
+// This package knows nothing about the API, which the UI calls over HTTP like any other client. Routing and error
+// responses belong to package httpapi.
 package web

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// sources are the files that are text, by name.
+// sources returns the text files of the UI by name.
 func sources(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -35,26 +35,74 @@ func TestThePageIsSmall(t *testing.T) {
 	files := newPages(t, Config{}).files
 	total, first := 0, 0
 	for name, f := range files {
-		if !slices.Contains([]string{"", "config.json", "codemirror.js"}, name) { // the page by its other name, no file, and the library
-			total += len(f.body)
+		if !slices.Contains([]string{"", "config.json", "codemirror.js"}, name) { // "" is an alias of index.html
+			total += len(f.gzipped())
 		}
 	}
 	for _, name := range firstFiles(sources(t)) {
-		first += len(files[name].body)
+		first += len(files[name].gzipped())
 	}
-	t.Logf("%d bytes of %d, %d of %d of them at first; %d of %d in the library", total, MaxBytes, first, MaxFirstBytes, len(library), MaxLibraryBytes)
-	if len(library) > MaxLibraryBytes {
-		t.Errorf("the library has %d bytes, the limit is %d", len(library), MaxLibraryBytes)
-	}
-	if total > MaxBytes || first > MaxFirstBytes {
-		t.Errorf("the files of the page have %d bytes together, and %d those of the first view; the limits are %d and %d", total, first, MaxBytes, MaxFirstBytes)
+	for _, budget := range []struct {
+		name        string
+		size, limit int
+	}{
+		{"the initial view", first, MaxFirstBytes},
+		{"the whole UI", total, MaxBytes},
+		{"the editor library", len(files["codemirror.js"].gzipped()), MaxLibraryBytes},
+	} {
+		t.Logf("%s: %d of %d compressed bytes", budget.name, budget.size, budget.limit)
+		if budget.size > budget.limit {
+			t.Errorf("%s exceeds its size budget", budget.name)
+		}
 	}
 }
 
-// imported finds the modules that a module cannot start without.
+// jsDoc matches doc comments, in which import() refers to a type and loads nothing.
+var jsDoc = regexp.MustCompile(`(?s)/\*\*.*?\*/`)
+
+// importCycle returns a cycle of static or dynamic imports among the modules, or nil if there is none.
+func importCycle(files map[string]string) []string {
+	acyclic := map[string]bool{}
+	var visit func(stack []string, name string) []string
+	visit = func(stack []string, name string) []string {
+		if i := slices.Index(stack, name); i >= 0 {
+			return append(stack[i:], name)
+		}
+		if acyclic[name] || path.Ext(name) != ".js" {
+			return nil
+		}
+		for _, re := range references[".js"] {
+			for _, m := range re.FindAllStringSubmatch(jsDoc.ReplaceAllString(files[name], ""), -1) {
+				if cycle := visit(append(stack, name), path.Clean(m[1])); cycle != nil {
+					return cycle
+				}
+			}
+		}
+		acyclic[name] = true
+		return nil
+	}
+	for name := range files {
+		if cycle := visit(nil, name); cycle != nil {
+			return cycle
+		}
+	}
+	return nil
+}
+
+func TestModulesHaveNoImportCycles(t *testing.T) {
+	if cycle := importCycle(sources(t)); cycle != nil {
+		t.Errorf("import cycle: %s", strings.Join(cycle, " -> "))
+	}
+	cyclic := map[string]string{"a.js": `import { b } from "./b.js"`, "b.js": `const load = () => import("./a.js")`}
+	if len(importCycle(cyclic)) != 3 {
+		t.Error("a cycle through a dynamic import is not detected")
+	}
+}
+
+// imported matches static imports.
 var imported = regexp.MustCompile(`(?m)^(?:import|export)\b[^"'\n;(]*?(?:from\s*)?["']\./([^"'\n]+\.js)["']`)
 
-// firstFiles are those that the first view loads: what the page begins with, the worker of its tabs, and what they import at once.
+// firstFiles returns the files that the initial view loads: the entry points and their transitive static imports.
 func firstFiles(files map[string]string) []string {
 	all := []string{"index.html", "style.css", "icon.svg", "main.js", "worker.js"}
 	for i := 0; i < len(all); i++ {
@@ -67,7 +115,7 @@ func firstFiles(files map[string]string) []string {
 	return all
 }
 
-// references finds what a file takes from others, by the kind of file.
+// references matches the references to other files, by file extension.
 var references = map[string][]*regexp.Regexp{
 	".html": {regexp.MustCompile(`(?:href|src)\s*=\s*["']([^"'#]*)["']`)},
 	".css":  {regexp.MustCompile(`url\(\s*["']?([^"')]*)["']?\s*\)`), regexp.MustCompile(`@import\s+["']([^"']*)["']`)},
@@ -80,7 +128,7 @@ var references = map[string][]*regexp.Regexp{
 	},
 }
 
-// elsewhere is what the page links to besides its own files: the API it shows. Relative, as a proxy may serve all of it below a path.
+// elsewhere lists the API URLs that the UI may link to. They are relative, because a proxy may serve holt below a path.
 var elsewhere = []string{"../openapi.yaml", "../v1/"}
 
 func TestNoReferenceLeadsNowhere(t *testing.T) {
@@ -116,7 +164,7 @@ func TestNoReferenceLeadsNowhere(t *testing.T) {
 	}
 }
 
-// dangers make a script or a style of a string, which may be somebody else's, or load from elsewhere.
+// dangers matches constructs that turn a string, which may be untrusted, into a script or a style.
 var dangers = []*regexp.Regexp{
 	regexp.MustCompile(`\b(?:innerHTML|outerHTML|insertAdjacentHTML|setHTMLUnsafe|parseHTMLUnsafe|createContextualFragment|DOMParser|XSLTProcessor|srcdoc)\b`),
 	regexp.MustCompile(`\bdocument\.write(?:ln)?\b`),
@@ -125,10 +173,10 @@ var dangers = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)<[a-z][^>]*\s(?:on[a-z]+|style)\s*=`),
 }
 
-// names are addresses that are never gone to: XML's namespaces, and the server of the examples.
+// names lists the URLs that appear in the UI but are never fetched: XML namespaces and the server in examples.
 var names = []string{"http://www.w3.org/2000/svg", "http://www.w3.org/1999/xhtml", "http://127.0.0.1:7070", "http://localhost:7070"}
 
-// address is one of the web, if it has a host.
+// address matches an absolute URL.
 var address = regexp.MustCompile(`(?i)\b(?:https?|wss?)://[^\s"'` + "`" + `<>)\]\\]+`)
 
 func TestNothingInThePageIsDangerous(t *testing.T) {
@@ -150,7 +198,7 @@ func TestNothingInThePageIsDangerous(t *testing.T) {
 	}
 }
 
-// What the two tests above look for they must find.
+// The patterns of the tests above must match the constructs that they are meant to detect.
 func TestTheSearchesFind(t *testing.T) {
 	for _, s := range []string{
 		"x.innerHTML = y", "document.write(x)", "eval (x)", "new Function(x)", `setTimeout("x()", 1)`, `<p onclick="x()">`, `<p class="a" style="x">`,

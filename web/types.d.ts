@@ -17,7 +17,7 @@ interface Znode { path: string; name?: string; stat: Stat; mode: Mode; ttl_ms: n
 /** The server's description of itself, from /ui/config.json. */
 interface Config { member: string; version: string; banner: string; banner_colour: string; read_only: boolean }
 
-interface Ask {
+interface RequestOptions {
   query?: Record<string, string | number | boolean | undefined>
   headers?: Record<string, string>
   json?: unknown // the request body, to be encoded as JSON
@@ -26,7 +26,7 @@ interface Ask {
   timeout?: number // in ms; the default is 15,000
 }
 
-interface Answer {
+interface ApiResponse {
   status: number
   headers: Headers
   zxid: number
@@ -38,7 +38,7 @@ interface Answer {
 }
 
 /** The view that the UI shows, parsed from the URL fragment. */
-interface Place {
+interface ViewAddress {
   section: "tree" | "sessions" | "watches" | "events" | "cluster" | "compare"
   path: string // the znode in the tree section, the session's owner in the sessions section, otherwise ""
   query: URLSearchParams
@@ -46,13 +46,13 @@ interface Place {
 
 interface View {
   element: HTMLElement
-  update(place: Place): void // called when the address changes within the section
+  update(address: ViewAddress): void // called when the address changes within the section
   close(): void
 }
 
 /** A search match. The excerpt is the data around the match. */
-interface Found { path: string; in: "name" | "data"; offset?: number; excerpt?: string }
-type Find = (app: App, path: string, text: string, signal: AbortSignal, found: (it: Found) => void) => Promise<boolean>
+interface SearchMatch { path: string; in: "name" | "data"; offset?: number; excerpt?: string }
+type Find = (app: App, path: string, text: string, signal: AbortSignal, found: (it: SearchMatch) => void) => Promise<boolean>
 
 interface Toast { close(): void }
 
@@ -65,7 +65,7 @@ interface Shell {
   announce(text: string): void // announces the text to screen readers
   toast(text: string, options?: { kind?: "good" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast
   copy(text: string): void // copies to the clipboard and reports a failure in a toast
-  problem(err: unknown): void // shows a toast with the error and the next step
+  showError(err: unknown): void // shows a toast with the error and the next step
 }
 
 interface Settings {
@@ -81,14 +81,14 @@ interface App {
   shell: Shell
   live: import("./static/live.js").Live
   store: import("./static/store.js").Store
-  selection: Selection_
+  selection: ZnodeSelection
   guards: Set<() => string> // each guard describes the unsaved work that leaving would lose, or returns ""
   unsaved?(): string | undefined // the unsaved text in the editor, if any
   readOnly(): boolean
 }
 
 /** The znodes that are marked for a bulk action. */
-interface Selection_ {
+interface ZnodeSelection {
   list(): string[]
   has(path: string): boolean
   toggle(path: string): void
@@ -104,24 +104,24 @@ interface LiveState {
   zxid: number
   leader: string
   partial: boolean // more paths are open than one stream can watch
-  heard: number // when the server last responded, in ms since the Unix epoch
+  lastResponseAt: number // when the server last responded, in ms since the Unix epoch
 }
 type LiveMessage =
   | { kind: "events"; zxid: number; events: ZnodeEvent[] }
   | { kind: "reset"; zxid: number; reason: string }
   | { kind: "state"; state: LiveState }
 /** A server-sent event. cut is set if its data exceeded the size limit. */
-interface Message { name: string; id: string; data: string; cut: boolean }
+interface ServerEvent { name: string; id: string; data: string; cut: boolean }
 /** The paths to watch. The subscriber knows all changes up to the zxid since, by default the latest that the UI has
  * seen. */
-interface Wish { paths: string[]; recursive?: boolean; since?: number; login?: string; server?: string }
+interface Subscription { paths: string[]; recursive?: boolean; since?: number; login?: string; server?: string }
 
 // Store.
 
 interface Row extends Znode {
   name: string
   zxid: number // the zxid at which the row was read
-  shut?: boolean // the caller has no permission to read the znode
+  unreadable?: boolean // the caller has no permission to read the znode
   flash: number // performance.now() at the last observed change, or 0
 }
 interface Sort { by: "name" | "created" | "modified" | "version" | "children" | "size" | "sequence"; descending: boolean }
@@ -146,40 +146,40 @@ interface SharedWorkerGlobalScope { onconnect: ((event: MessageEvent) => void) |
 
 // Viewing and editing data.
 
-// Line and column start at 1; a mild error does not prevent formatting.
-interface Mistake { line: number; column: number; message: string; mild?: boolean }
+// Line and column start at 1; a warning does not prevent formatting.
+interface TextError { line: number; column: number; message: string; warning?: boolean }
 type TextKind = "text" | "json" | "yaml" | "xml" | "properties"
 /** The control in which text is edited. */
-interface Area {
+interface TextArea {
   element: HTMLElement
   value: string // the text as it is stored, with its original line endings
-  exact: boolean // whether mixed line endings are preserved
+  keepsLineEndings: boolean // whether mixed line endings are preserved
   focus(): void
-  goTo(m: Mistake): void
-  mark(mistakes: Mistake[]): void
-  paint(kind: string): void // highlights the syntax of the given kind of text
+  goTo(m: TextError): void
+  mark(errors: TextError[]): void
+  highlight(kind: string): void // highlights the syntax of the given kind of text
   find(): void // opens the search panel
-  freeTab(): void // makes the next Tab move the focus instead of indenting
+  releaseTab(): void // makes the next Tab move the focus instead of indenting
   close(): void
 }
 interface XmlToken { kind: string; start: number; end: number; name: string } // kinds: open close empty text comment instruction doctype
 // Lines a..aEnd are replaced by lines b..bEnd of the other text.
 interface Change { a: number; aEnd: number; b: number; bEnd: number }
 interface Hunk { kind: "same" | "mine" | "theirs" | "both" | "conflict"; base: string[]; mine: string[]; theirs: string[] }
-interface TextForm { mistakes?(text: string): Mistake[]; checks?: string; format?(text: string): string }
+interface TextFormat { errors?(text: string): TextError[]; validMessage?: string; format?(text: string): string }
 type Bytes = Uint8Array<ArrayBuffer>
 /** The result of reading a znode. bytes is null if the data was not requested. */
-interface Reading { znode: Znode; bytes: Bytes | null; tag: string; zxid: number }
+interface ZnodeSnapshot { znode: Znode; bytes: Bytes | null; etag: string; zxid: number }
 /** The data being edited. bytes and text are decompressed, and text is absent for binary data. */
-interface Draft { bytes: Bytes; packed: boolean; text?: string }
+interface Draft { bytes: Bytes; gzipped: boolean; text?: string }
 /** The three versions of a text in an edit conflict, and the callbacks for the user's decision. */
 interface Conflict { base: string; mine: string; theirs: string; about: string
-  whole: boolean // binary data is shown in hexadecimal and cannot be merged, so one version is taken as a whole
+  binary: boolean // binary data is shown in hexadecimal and cannot be merged, so one version is taken as a whole
   merge(text: string): void; take(): void
   closed(): void
 }
 /** A hunk prepared for display. Each side has a sign, its lines and the index of the first. Equal lines are collapsed. */
-interface Shown { same: boolean; head?: any; sides: { sign: string; lines: string[]; at: number }[] }
+interface DisplayHunk { same: boolean; head?: any; sides: { sign: string; lines: string[]; at: number }[] }
 type Side = "mine" | "theirs" | "both"
 interface Detected { kind: TextKind | "binary" | "gzip" | "empty"; text?: string } // text is set if the bytes are valid text
 
@@ -188,14 +188,14 @@ interface Detected { kind: TextKind | "binary" | "gzip" | "empty"; text?: string
 /** A line of /v1/tree{path}. */
 interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: { scheme: string; id: string; perms: string }[] }
 /** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
-type Fate = "new" | "changed" | "same" | "conflict" | "skipped"
-interface Foretold { path: string; kind: Fate; why: string }
+type ImportOutcome = "new" | "changed" | "same" | "conflict" | "skipped"
+interface ImportPreview { path: string; kind: ImportOutcome; why: string }
 /** The progress of an import. */
-interface Loaded { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
+interface ImportCounts { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
 /** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */
-interface Doomed { path: string; stat: Stat; below: number; bytes: number }
+interface DeleteTarget { path: string; stat: Stat; descendants: number; bytes: number }
 /** Deleted subtrees, and the ops that revert other changes made with them. undone is called after a successful undo. */
-interface Copy { trees: TreeLine[][]; ops?: any[]; zxid: number; at: number; offer?: { close(): void }; undone?(): void }
+interface UndoEntry { trees: TreeLine[][]; ops?: any[]; zxid: number; at: number; toast?: { close(): void }; undone?(): void }
 interface Preset { name?: string; mode?: Mode; data?: string; parents?: boolean }
 type OnPath = (app: App, path: string) => void
 type OnPaths = (app: App, paths: string[]) => void
@@ -203,39 +203,39 @@ type PathToPath = (path: string) => string
 
 /** subtree.js */
 interface Subtree {
-  refusal(text: string): import("./static/problems.js").Problem
-  amount(app: App, path: string, signal?: AbortSignal): Promise<{ znodes: number; bytes: number }>
+  localError(text: string): import("./static/problems.js").Problem
+  subtreeSize(app: App, path: string, signal?: AbortSignal): Promise<{ znodes: number; bytes: number }>
   readTree(app: App, path: string, most?: { znodes?: number; bytes?: number; signal?: AbortSignal }): Promise<{ lines: TreeLine[]; zxid: number }>
   ndjson(lines: TreeLine[]): Blob
-  bytesIn(lines: TreeLine[]): number
+  dataSize(lines: TreeLine[]): number
   topmost(paths: string[]): string[]
-  mover(from: string, to: string): PathToPath
-  parseLines(text: string): { trees: TreeLine[][]; mistakes: { line: number; text: string }[] }
-  mistakeIn(line: any, above: string[]): string
-  compare(lines: TreeLine[], move: PathToPath, there: TreeLine[], replace: boolean): Foretold[]
-  creates(lines: TreeLine[], move: PathToPath): { op: string; path: string; mode: Mode; data: string; encoding: string; ttl_ms?: number }[]
-  parted(lines: TreeLine[], owner: string): { kept: TreeLine[]; lost: TreeLine[] } // owner is "" if there is no session
-  keepNumbers(app: App, lines: TreeLine[], to: string): Promise<void> // to is the new path of the first line
-  transaction(lines: TreeLine[], from: string, to: string, moves: boolean, parents: boolean): { ops: any[] }
-  common(paths: string[]): string
+  pathMapper(from: string, to: string): PathToPath
+  parseLines(text: string): { trees: TreeLine[][]; errors: { line: number; text: string }[] }
+  validateLine(line: any, above: string[]): string
+  previewImport(lines: TreeLine[], move: PathToPath, there: TreeLine[], replace: boolean): ImportPreview[]
+  createOps(lines: TreeLine[], move: PathToPath): { op: string; path: string; mode: Mode; data: string; encoding: string; ttl_ms?: number }[]
+  splitEphemerals(lines: TreeLine[], owner: string): { kept: TreeLine[]; lost: TreeLine[] } // owner is "" if there is no session
+  restoreCounters(app: App, lines: TreeLine[], to: string): Promise<void> // to is the new path of the first line
+  copyTransaction(lines: TreeLine[], from: string, to: string, moves: boolean, parents: boolean): { ops: any[] }
+  commonAncestor(paths: string[]): string
 }
 
 // Sessions, watches and the cluster.
 
 interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] } }
-interface LockPlace {
+interface LockEntry {
   path: string; owner: string; name?: string; from?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
   data?: string; encoding?: "utf8" | "base64"
 }
-interface WholeSession extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
+interface SessionDetail extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
 interface Watch { owner: string; path: string; mode: string }
-/** Creates an element that shows polled data. lost may return a custom error message. */
-type Poll = (ms: number, read: () => Promise<any>, show: (got: any, body: HTMLElement) => void, lost?: (err: any, body: HTMLElement) => any) =>
+/** Creates an element that shows polled data. onError may return a custom error message. */
+type Poll = (ms: number, read: () => Promise<any>, show: (got: any, body: HTMLElement) => void, onError?: (err: any, body: HTMLElement) => any) =>
   { element: HTMLElement; now(): void }
 /** renew updates the elements that already exist. */
-type Keep = <T>(parent: Element, list: T[], key: (item: T) => string, make: (item: T) => HTMLElement, renew?: (element: HTMLElement, item: T) => void) => void
+type Reconcile = <T>(parent: Element, list: T[], key: (item: T) => string, make: (item: T) => HTMLElement, renew?: (element: HTMLElement, item: T) => void) => void
 /** Describes how to show a paginated list from the server. */
-interface Listed {
+interface ListingSpec {
   label: string
   noun: [one: string, more: string]
   columns: string[]
@@ -244,7 +244,7 @@ interface Listed {
   rows(body: any): any[] // extracts the rows from a response
   key(row: any): string
   make(row: any): HTMLElement
-  renew?(element: HTMLElement, row: any): void // updates a row that is already shown
+  updateRow?(element: HTMLElement, row: any): void // updates a row that is already shown
   link(after?: string): string // links to the page after the given row, or to the first page
   after(): string | undefined // the row that precedes the current page; undefined on the first page
   stale?(body: HTMLElement): void // called when a refresh fails, so the rows may be out of date
@@ -256,6 +256,6 @@ interface Member {
 interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[] }
 interface Sample { name: string; labels: Record<string, string>; value: number }
 /** Aggregates the samples that have the name and whose labels pass the filter. */
-type OfSamples = (samples: Sample[], name: string, counts?: (labels: Sample["labels"]) => boolean) => number
+type SampleAggregator = (samples: Sample[], name: string, counts?: (labels: Sample["labels"]) => boolean) => number
 /** A line of the event log. n increases with each line. A line with a note is a remark, not an event. */
 interface EventLine { n: number; seen: number; zxid: number; type?: string; path?: string; cause?: string; note?: string }

@@ -8,85 +8,66 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// Of the files as they are served, uncompressed: MaxFirstBytes bounds what a browser loads before it shows the tree, MaxBytes all of them
-// together but the library that the first edit loads, which MaxLibraryBytes bounds.
+// The size budget of the UI, in bytes after gzip compression. Tests enforce it.
 const (
-	MaxFirstBytes   = 212 << 10
-	MaxBytes        = 300 << 10
-	MaxLibraryBytes = 400 << 10
+	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
+	MaxFirstBytes = 140 << 10
+	// MaxBytes limits all files together, except for the editor library.
+	MaxBytes = 190 << 10
+	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
+	MaxLibraryBytes = 135 << 10
 )
 
 //go:embed static
 var static embed.FS
 
-// library is CodeMirror as codemirror/build.js makes it.
+// library is the CodeMirror bundle that codemirror/build.js produces.
 //
 //go:embed codemirror/codemirror.js
 var library []byte
 
-// Config is what the page is told about where it is. The zero value is a page that says nothing of it.
+// Config describes the server to the UI. The zero value is valid.
 type Config struct {
-	Member   string // the name of the member that serves it
-	Version  string // of the program
-	Banner   Banner // above every view
-	ReadOnly bool   // whether the page offers no changes; the API takes them all the same
+	Member   string // the name of the member that serves the UI
+	Version  string // the version of holt
+	Banner   Banner // shown above every view
+	ReadOnly bool   // hides all controls that make changes; the API still accepts writes
 
-	// Members are the URLs of all members: when the one that served the page dies, it goes on with another. Nil: it does not.
+	// Members returns the client URLs of all members, to which the UI may fail over. Nil disables failover.
 	Members func() []string
 }
 
-// Pages are the files of the page. They never change; any number of goroutines may serve them.
+// Pages serves the files of the UI. It is safe for concurrent use.
 type Pages struct {
-	files   map[string]*file // by name below /ui/
+	files   map[string]*file // by path below /ui/
 	members func() []string
 }
 
-// file is one of them, ready to be sent.
-type file struct {
-	contentType []string
-	tag         []string
-	length      []string
-	body        []byte
-}
+// connectSelf is the policy directive that allows requests to the UI's own origin. The members' URLs are appended to it.
+const connectSelf = "connect-src 'self'"
 
-// types are what browsers are told of a file. The table is our own, because that of the machine may say anything.
-var types = map[string]string{
-	".html": "text/html; charset=utf-8",
-	".css":  "text/css; charset=utf-8",
-	".js":   "text/javascript; charset=utf-8",
-	".json": "application/json",
-	".svg":  "image/svg+xml",
-	".png":  "image/png",
-	".txt":  "text/plain; charset=utf-8",
-}
-
-// selfAlone is what the policy says of where the page may send requests, before it names other members.
-const selfAlone = "connect-src 'self'"
-
-// policy lets a browser run the page's own scripts and nothing else, and never makes HTML of a string. No page may put it into a
-// frame, where it could be clicked unseen.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; " + selfAlone + "; img-src 'self' data:; worker-src 'self'; " +
+// policy is the Content Security Policy. It allows only the UI's own scripts, forbids parsing strings as HTML, and
+// prevents clickjacking by forbidding frames.
+const policy = "default-src 'none'; script-src 'self'; style-src 'self'; " + connectSelf + "; img-src 'self' data:; worker-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'"
 
-// headers are what every file is sent with. Browsers keep files and ask whether they are still good: the page is never older than
-// the program.
+// headers are sent with every file. Browsers may cache files but must revalidate them, so the UI is never older than
+// the server.
 var headers = map[string][]string{
 	"Cache-Control":                {"no-cache"},
-	"Content-Security-Policy":      {policy},
 	"Cross-Origin-Opener-Policy":   {"same-origin"},
 	"Cross-Origin-Resource-Policy": {"same-origin"},
 	"Referrer-Policy":              {"no-referrer"},
 	"X-Content-Type-Options":       {"nosniff"},
 }
 
-// config is config.json, which the page reads first.
+// config is the content of config.json, which the UI reads at startup.
 type config struct {
 	Member       string `json:"member"`
 	Version      string `json:"version"`
@@ -95,57 +76,37 @@ type config struct {
 	ReadOnly     bool   `json:"read_only"`
 }
 
-// New reads the embedded files; it cannot fail but for a file of a kind that has no content type.
+// New loads the embedded files. It fails only if one of them has an extension without a known content type.
 func New(cfg Config) (*Pages, error) {
 	p := &Pages{files: map[string]*file{}, members: cfg.Members}
 	if p.members == nil {
 		p.members = func() []string { return nil }
 	}
-	err := fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
-		if err != nil || d.IsDir() {
-			return err
+	configJSON, err := json.Marshal(config{cfg.Member, cfg.Version, cfg.Banner.Text, cfg.Banner.Colour, cfg.ReadOnly})
+	if err != nil {
+		return nil, fmt.Errorf("web: %w", err)
+	}
+	bodies := map[string][]byte{"codemirror.js": library, "config.json": append(configJSON, '\n')}
+	err = fs.WalkDir(static, "static", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && !d.IsDir() {
+			bodies[strings.TrimPrefix(name, "static/")], err = static.ReadFile(name)
 		}
-		b, err := static.ReadFile(name)
-		if err != nil {
-			return err
-		}
-		switch path.Ext(name) {
-		case ".js":
-			b = slim(b)
-		case ".css":
-			b = slimStyle(b)
-		}
-		return p.add(strings.TrimPrefix(name, "static/"), b)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("web: %w", err)
 	}
-	if err := p.add("codemirror.js", library); err != nil {
-		return nil, fmt.Errorf("web: %w", err)
+	for name, body := range bodies {
+		if p.files[name], err = newFile(name, body); err != nil {
+			return nil, fmt.Errorf("web: %w", err)
+		}
 	}
 	p.files[""] = p.files["index.html"]
-	told, err := json.Marshal(config{cfg.Member, cfg.Version, cfg.Banner.Text, cfg.Banner.Colour, cfg.ReadOnly})
-	if err != nil {
-		return nil, fmt.Errorf("web: %w", err)
-	}
-	return p, p.add("config.json", append(told, '\n'))
+	return p, nil
 }
 
-func (p *Pages) add(name string, body []byte) error {
-	kind, ok := types[path.Ext(name)]
-	if !ok {
-		return fmt.Errorf("%s: no content type is known for it", name)
-	}
-	sum := sha256.Sum256(body)
-	p.files[name] = &file{
-		contentType: []string{kind}, tag: []string{`"` + hex.EncodeToString(sum[:8]) + `"`},
-		length: []string{strconv.Itoa(len(body))}, body: body,
-	}
-	return nil
-}
-
-// Serve answers a GET or HEAD of the file of this name below /ui/, "" being the page itself. False says that there is none; then
-// nothing was written.
+// Serve handles a GET or HEAD request for the named file below /ui/. The empty name is index.html. If there is no such
+// file, Serve returns false and writes nothing.
 func (p *Pages) Serve(w http.ResponseWriter, r *http.Request, name string) bool {
 	f := p.files[name]
 	if f == nil {
@@ -155,53 +116,51 @@ func (p *Pages) Serve(w http.ResponseWriter, r *http.Request, name string) bool 
 	for name, values := range headers {
 		h[name] = values
 	}
-	tag := f.tag
-	if policy, sum := p.policy(); sum != "" {
-		h["Content-Security-Policy"] = []string{policy}
-		tag = []string{strings.TrimSuffix(tag[0], `"`) + sum + `"`} // with a file that it has a browser keeps the policy, too
+	h.Add("Vary", "Accept-Encoding")
+	// Browsers cache the policy together with the file, so the ETag must change when the members do.
+	policy, policyHash := p.policy()
+	h.Set("Content-Security-Policy", policy)
+	version, gzipped := f.hash+policyHash, acceptsGzip(r.Header["Accept-Encoding"])
+	if gzipped {
+		version += "-gzip"
 	}
-	h["Etag"] = tag
-	if matches(r.Header["If-None-Match"], tag[0]) {
+	etag := `"` + version + `"`
+	h.Set("Etag", etag)
+	if matchesETag(r.Header["If-None-Match"], etag) {
 		w.WriteHeader(http.StatusNotModified)
 		return true
 	}
-	h["Content-Type"], h["Content-Length"] = f.contentType, f.length
+	body := f.body
+	if gzipped {
+		body = f.gzipped()
+		h.Set("Content-Encoding", "gzip")
+	}
+	h.Set("Content-Type", f.contentType)
+	h.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(http.StatusOK)
 	if r.Method != http.MethodHead {
-		_, _ = w.Write(f.body) // an error means that nobody is there any more to be told
+		_, _ = w.Write(body) // an error means that the client has disconnected
 	}
 	return true
 }
 
-// place is the URL of a server as a policy may name it: one with anything else in it could say more.
-var place = regexp.MustCompile(`^https?://[A-Za-z0-9.:\[\]-]+$`)
+// plainOrigin matches the URLs that are safe to put in a policy. Any other character could inject a directive.
+var plainOrigin = regexp.MustCompile(`^https?://[A-Za-z0-9.:\[\]-]+$`)
 
-// policy is the policy with the other members in it, and a sum of them; "" if there are none.
-func (p *Pages) policy() (text, sum string) {
-	var all []string
+// policy returns the Content Security Policy, extended to allow requests to the members, and an ETag suffix that
+// identifies the members. The suffix is empty if there are none.
+func (p *Pages) policy() (text, etagSuffix string) {
+	var origins []string
 	for _, u := range p.members() {
-		if u = strings.TrimRight(u, "/"); place.MatchString(u) {
-			all = append(all, u)
+		if u = strings.TrimRight(u, "/"); plainOrigin.MatchString(u) {
+			origins = append(origins, u)
 		}
 	}
-	if len(all) == 0 {
+	if len(origins) == 0 {
 		return policy, ""
 	}
-	slices.Sort(all)
-	list := strings.Join(all, " ")
+	slices.Sort(origins)
+	list := strings.Join(origins, " ")
 	hash := sha256.Sum256([]byte(list))
-	return strings.Replace(policy, selfAlone, selfAlone+" "+list, 1), "-" + hex.EncodeToString(hash[:4])
-}
-
-// matches says whether a list of tags has this one, compared weakly (RFC 9110, 13.1.2). Our tags hold no comma, so that what else is
-// in a list may be cut anywhere.
-func matches(lists []string, tag string) bool {
-	for _, list := range lists {
-		for one := range strings.SplitSeq(list, ",") {
-			if one = strings.TrimSpace(one); one == "*" || strings.TrimPrefix(one, "W/") == tag {
-				return true
-			}
-		}
-	}
-	return false
+	return strings.Replace(policy, connectSelf, connectSelf+" "+list, 1), "-" + hex.EncodeToString(hash[:4])
 }

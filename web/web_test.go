@@ -1,10 +1,13 @@
 package web
 
 import (
+	"compress/gzip"
 	"encoding/json"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"path"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -18,7 +21,7 @@ func newPages(t *testing.T, cfg Config) *Pages {
 	return p
 }
 
-// get asks for a file, maybe with a tag that is at hand.
+// get requests a file, with If-None-Match if tag is not empty.
 func get(p *Pages, method, name, tag string) (*http.Response, string, bool) {
 	r := httptest.NewRequest(method, "/ui/"+name, nil)
 	if tag != "" {
@@ -41,7 +44,7 @@ func TestThePageIsServedAsBrowsersNeedIt(t *testing.T) {
 		if !ok || res.StatusCode != 200 || body == "" {
 			t.Errorf("%s: %v, status %d, %d bytes", name, ok, res.StatusCode, len(body))
 		}
-		want := types[path.Ext(name)]
+		want := contentTypes[path.Ext(name)]
 		if name == "" {
 			want = "text/html; charset=utf-8"
 		}
@@ -79,7 +82,46 @@ func TestWhatTheBrowserHasIsNotSentAgain(t *testing.T) {
 	}
 }
 
-// The page may send requests to the other members and to nobody else; when they change, browsers hear of it.
+func TestFilesAreCompressedIfTheClientAcceptsGzip(t *testing.T) {
+	p := newPages(t, Config{})
+	source := sources(t)["main.js"]
+	etags := map[bool]string{}
+	for accept, wantGzip := range map[string]bool{
+		"": false, "br": false, "gzip;q=0": false, "gzip; q=0.0, br": false, "gzip;q=x": false, "notgzip": false,
+		"gzip": true, "br, GZIP": true, "gzip, deflate, br, zstd": true, "gzip; q=0.5": true,
+	} {
+		r := httptest.NewRequest("GET", "/ui/main.js", nil)
+		r.Header.Set("Accept-Encoding", accept)
+		w := httptest.NewRecorder()
+		p.Serve(w, r, "main.js")
+		h := w.Header()
+		if (h.Get("Content-Encoding") == "gzip") != wantGzip || h.Get("Vary") != "Accept-Encoding" ||
+			h.Get("Content-Length") != strconv.Itoa(w.Body.Len()) {
+			t.Fatalf("Accept-Encoding %q: headers %v", accept, h)
+		}
+		var body io.Reader = w.Body
+		if wantGzip {
+			var err error
+			if body, err = gzip.NewReader(body); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if got, err := io.ReadAll(body); err != nil || string(got) != source {
+			t.Errorf("Accept-Encoding %q: the body differs from the source: %v", accept, err)
+		}
+		etags[wantGzip] = h.Get("Etag")
+		r.Header.Set("If-None-Match", h.Get("Etag"))
+		w = httptest.NewRecorder()
+		if p.Serve(w, r, "main.js"); w.Code != http.StatusNotModified {
+			t.Errorf("Accept-Encoding %q: status %d when revalidating", accept, w.Code)
+		}
+	}
+	if etags[true] == etags[false] {
+		t.Error("the two encodings share an ETag")
+	}
+}
+
+// The UI may send requests only to the members. A membership change invalidates the cached policy.
 func TestThePolicyNamesTheMembers(t *testing.T) {
 	members := []string{"http://b:7070", "http://a:7070/", "", "http://evil; script-src *", "ftp://c", "http://d/path", "http://[::1]:1"}
 	p := newPages(t, Config{Members: func() []string { return members }})

@@ -6,41 +6,41 @@ import { Problem } from "./problems.js"
 
 const TIMEOUT = 15000 // ms to wait for a response
 const WRITE_TIME = 20000 // ms during which a write with an unknown outcome is retried
-const PAUSE = 400 // ms between two attempts
+const RETRY_DELAY = 400 // ms between two attempts
 // Errors that reveal nothing about the outcome of an earlier attempt.
-const BLIND = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt"]
+const INCONCLUSIVE_CODES = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt"]
 
 export class Api {
   /** @param {string} [server] the base URL */
   constructor(server = serverUrl()) {
     this.server = server
-    this.past = /** @type {string[]} */ ([]) // servers used before a failover; their URLs are redirected to the current server
+    this.previousServers = /** @type {string[]} */ ([]) // servers used before a failover; their URLs are redirected to the current server
     this.login = "" // the Authorization header of the signed-in user
     this.zxid = 0 // the highest zxid in any response
     /** Called with each error, and with null after each success. @type {(problem: Problem | null) => void} */
-    this.heard = () => {}
+    this.onResult = () => {}
     this.readOnly = () => false
   }
 
   /** Records that a state was seen, so that later reads are at least as recent. @param {number} zxid */
-  saw(zxid) {
+  observeZxid(zxid) {
     if (zxid > this.zxid) this.zxid = zxid
   }
 
   /** Switches to another member. @param {string} server */
-  move(server) {
-    this.past = [...this.past.filter((s) => s !== server), this.server]
+  switchServer(server) {
+    this.previousServers = [...this.previousServers.filter((s) => s !== server), this.server]
     this.server = server
   }
 
   /** Rewrites a URL of a previous server to the current server. @param {string} url */
-  present(url) {
-    const old = this.past.find((s) => url.startsWith(s + "/v1/"))
+  rebaseUrl(url) {
+    const old = this.previousServers.find((s) => url.startsWith(s + "/v1/"))
     return old === undefined ? url : this.server + url.slice(old.length)
   }
 
   /** Builds the URL of a resource and a znode, as in url("/v1/znodes", "/app", {format: "json"}).
-   * @param {string} resource @param {string} [path] @param {Ask["query"]} [query] */
+   * @param {string} resource @param {string} [path] @param {RequestOptions["query"]} [query] */
   url(resource, path, query) {
     const q = new URLSearchParams()
     for (const [k, v] of Object.entries(query || {})) if (v !== undefined && v !== "" && v !== false) q.set(k, String(v))
@@ -49,73 +49,73 @@ export class Api {
   }
 
   /** Sends a request and returns a successful response, or throws a Problem.
-   * @param {string} method @param {string} url @param {Ask} [ask] @returns {Promise<Answer>} */
-  async ask(method, url, ask = {}) {
-    url = this.present(url)
-    const headers = new Headers(ask.headers)
+   * @param {string} method @param {string} url @param {RequestOptions} [options] @returns {Promise<ApiResponse>} */
+  async request(method, url, options = {}) {
+    url = this.rebaseUrl(url)
+    const headers = new Headers(options.headers)
     const v1 = url.startsWith(this.server + "/v1/") // every response under /v1/ carries a zxid
     if (this.zxid > 0 && v1 && !headers.has("Holt-Zxid")) headers.set("Holt-Zxid", String(this.zxid))
     if (this.login && !headers.has("Authorization")) headers.set("Authorization", this.login)
     if (headers.has("Authorization")) headers.set("X-Requested-With", "holt") // suppresses the browser's own password prompt
-    let body = ask.body
-    if (ask.json !== undefined) {
+    let body = options.body
+    if (options.json !== undefined) {
       headers.set("Content-Type", "application/json")
-      body = JSON.stringify(ask.json)
+      body = JSON.stringify(options.json)
     }
-    const late = AbortSignal.timeout(ask.timeout || TIMEOUT)
-    const signal = ask.signal ? AbortSignal.any([ask.signal, late]) : late
+    const timeout = AbortSignal.timeout(options.timeout || TIMEOUT)
+    const signal = options.signal ? AbortSignal.any([options.signal, timeout]) : timeout
     /** @type {Response} */
     let r
     try {
       r = await fetch(url, { method, headers, body, signal, cache: "no-store", redirect: "error" })
     } catch (err) {
-      if (ask.signal?.aborted) throw new Problem({ code: "cancelled" })
-      throw this.failed(new Problem({ code: "unreachable" }))
+      if (options.signal?.aborted) throw new Problem({ code: "cancelled" })
+      throw this.reportFailure(new Problem({ code: "unreachable" }))
     }
-    if (v1 && !r.headers.has("Holt-Zxid")) throw this.failed(foreign(r, method))
-    this.saw(Number(r.headers.get("Holt-Zxid") || 0))
-    if (r.status >= 400) throw this.failed(await problemOf(r, method))
-    this.heard(null)
+    if (v1 && !r.headers.has("Holt-Zxid")) throw this.reportFailure(proxyProblem(r, method))
+    this.observeZxid(Number(r.headers.get("Holt-Zxid") || 0))
+    if (r.status >= 400) throw this.reportFailure(await problemOf(r, method))
+    this.onResult(null)
     return {
       // A compressing proxy makes ETags weak, and If-Match does not accept weak ETags.
       status: r.status, headers: r.headers, body: r.body, zxid: Number(r.headers.get("Holt-Zxid") || 0), etag: (r.headers.get("ETag") || "").replace("W/", ""),
-      json: () => whole(r.json()), text: () => whole(r.text()), bytes: async () => new Uint8Array(await whole(r.arrayBuffer())),
+      json: () => readBody(r.json()), text: () => readBody(r.text()), bytes: async () => new Uint8Array(await readBody(r.arrayBuffer())),
     }
   }
 
   /** @param {Problem} p */
-  failed(p) {
-    this.heard(p)
+  reportFailure(p) {
+    this.onResult(p)
     return p
   }
 
-  /** Fetches JSON. @param {string} resource @param {string} [path] @param {Ask} [ask] */
-  async get(resource, path, ask = {}) {
-    return (await this.ask("GET", this.url(resource, path, ask.query), ask)).json()
+  /** Fetches JSON. @param {string} resource @param {string} [path] @param {RequestOptions} [options] */
+  async get(resource, path, options = {}) {
+    return (await this.request("GET", this.url(resource, path, options.query), options)).json()
   }
 
   /** Sends a write with a new idempotency key, so that the server applies it at most once. Retries for up to WRITE_TIME
    * while the outcome is unknown. The outcome is known once the entire response has arrived.
-   * @param {string} method @param {string} url @param {Ask} [ask] */
-  async write(method, url, ask = {}) {
+   * @param {string} method @param {string} url @param {RequestOptions} [options] */
+  async write(method, url, options = {}) {
     if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
-    const key = freshKey()
+    const key = newIdempotencyKey()
     const until = Date.now() + WRITE_TIME
     let unknown = false // whether an earlier attempt may have been applied
     for (;;) {
       try {
-        const answer = await this.ask(method, url, { ...ask, headers: { ...ask.headers, "Idempotency-Key": key } })
-        const text = await answer.text()
-        return { ...answer, text: async () => text, json: async () => JSON.parse(text) }
+        const response = await this.request(method, url, { ...options, headers: { ...options.headers, "Idempotency-Key": key } })
+        const text = await response.text()
+        return { ...response, text: async () => text, json: async () => JSON.parse(text) }
       } catch (err) {
         if (!(err instanceof Problem)) throw err
-        const again = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"].includes(err.code)
+        const retryable = ["outcome_unknown", "no_leader", "behind", "throttled", "shutting_down", "unreachable"].includes(err.code)
         unknown ||= ["outcome_unknown", "unreachable", "cancelled"].includes(err.code)
-        if (again && Date.now() + PAUSE < until && !ask.signal?.aborted) {
-          await new Promise((wake) => setTimeout(wake, PAUSE * (0.5 + Math.random())))
+        if (retryable && Date.now() + RETRY_DELAY < until && !options.signal?.aborted) {
+          await new Promise((resolve) => setTimeout(resolve, RETRY_DELAY * (0.5 + Math.random())))
           continue
         }
-        if (unknown && (again || BLIND.includes(err.code))) throw new Problem({ code: "outcome_unknown", status: 504 })
+        if (unknown && (retryable || INCONCLUSIVE_CODES.includes(err.code))) throw new Problem({ code: "outcome_unknown", status: 504 })
         throw err
       }
     }
@@ -124,7 +124,7 @@ export class Api {
 
 /** Awaits a response body, and throws a Problem if the connection breaks.
  * @template T @param {Promise<T>} body @returns {Promise<T>} */
-async function whole(body) {
+async function readBody(body) {
   try {
     return await body
   } catch {
@@ -135,7 +135,7 @@ async function whole(body) {
 /** Classifies a response that did not come from holt but, for example, from a proxy. A 4xx status means that the
  * request was rejected. Any other status leaves the outcome of a write unknown.
  * @param {Response} r @param {string} method */
-function foreign({ status }, method) {
+function proxyProblem({ status }, method) {
   const code = method === "GET" || method === "HEAD" ? "unreachable" : status >= 400 && status < 500 ? "not_holt" : "outcome_unknown"
   return new Problem({ code, detail: `Something else answered, with status ${status}.` })
 }
@@ -148,7 +148,7 @@ async function problemOf(r, method) {
 }
 
 /** Returns a random 128-bit idempotency key. */
-export function freshKey() {
+export function newIdempotencyKey() {
   return Array.from(crypto.getRandomValues(new Uint8Array(16)), (b) => b.toString(16).padStart(2, "0")).join("")
 }
 

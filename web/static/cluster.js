@@ -3,11 +3,11 @@
 import { h, fill } from "./dom.js"
 import { visible } from "./path.js"
 import { curl } from "./curl.js"
-import { limits } from "./act.js"
-import { at, count, many, size, span } from "./time.js"
+import { fetchLimits } from "./helpers.js"
+import { localTime, count, plural, size, duration } from "./format.js"
 import { moment } from "./stat.js"
 import { poll } from "./poll.js"
-import { cell, EVERY, head, quiet } from "./listing.js"
+import { cell, POLL_MS, tableHead, quiet } from "./listing.js"
 import { chart } from "./chart.js"
 import { metrics, quantile, since, sum } from "./metrics.js"
 
@@ -21,13 +21,13 @@ export function quorum(members) {
   const spare = Math.ceil(voters.length / 2) - 1
   const away = voters.filter((m) => !m.reachable).length
   const now = spare < away ? "that is too many" : `it survives the loss of ${spare - away || "no other"}`
-  return `${many(voters.length, "voter")}: the cluster survives the loss of ${spare || "none"}.` + (away ? ` ${away} cannot be reached now: ${now}.` : "")
+  return `${plural(voters.length, "voter")}: the cluster survives the loss of ${spare || "none"}.` + (away ? ` ${away} cannot be reached now: ${now}.` : "")
 }
 
 /** Creates a card that polls on its own, so that its errors do not affect the other cards.
  * @template T @param {string} title @param {number} ms @param {() => Promise<T>} read
  * @param {(got: T) => any} show */
-function part(title, ms, read, show) {
+function card(title, ms, read, show) {
   return h("section", { class: "card", "aria-label": title }, h("h3", null, title), poll(ms, read, (got, body) => fill(body, show(got))).element)
 }
 
@@ -35,7 +35,7 @@ function part(title, ms, read, show) {
  * @param {any[][]} rows the first cell of each row is its header
  * @param {string[]} [columns] */
 function table(label, rows, columns) {
-  return h("table", { "aria-label": label }, columns && head(columns), h("tbody", null, rows.map(([first, ...cells]) => h("tr", null, h("th", { scope: "row" }, first), cells.map((c) => cell(c))))))
+  return h("table", { "aria-label": label }, columns && tableHead(columns), h("tbody", null, rows.map(([first, ...cells]) => h("tr", null, h("th", { scope: "row" }, first), cells.map((c) => cell(c))))))
 }
 
 /** @param {string} text */
@@ -46,31 +46,31 @@ function members(c) {
   const rows = c.members.map((m) => [[h("bdi", null, visible(m.id)), m.id === c.name && " (this one)"], m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter",
     [/^https?:/.test(m.url) && h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br"), `raft ${visible(m.raft_addr)}`],
     ...(m.reachable ? [m.ready ? "ready" : bad("catching up"), count(m.zxid) + (m.lag ? `, ${count(m.lag)} behind` : ""), [size(m.disk_free_bytes), m.disk_full && bad(" full")],
-      m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${span(m.uptime_ms)}`] : [bad("cannot be reached"), "", "", "", ""])])
+      m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${duration(m.uptime_ms)}`] : [bad("cannot be reached"), "", "", "", ""])])
   return [
     c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` leads in term ${count(c.term)}. `, quorum(c.members))
       : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale. Check that most voters are running and can reach the raft addresses below."),
     table("Members", rows, ["Member", "Role", "Address", "State", "zxid", "Disk free", "Last snapshot", "Version, uptime"]),
-    quiet(`Reported by member ${visible(c.name)}, ${at(Date.now())}.`),
+    quiet(`Reported by member ${visible(c.name)}, ${localTime(Date.now())}.`),
   ]
 }
 
 /** Formats a number in the unit that its name implies. @param {string} name @param {number} n */
-const amount = (name, n) => name.includes("_bytes") ? size(n) : name.endsWith("_ms") ? span(n) : name.endsWith("time_seconds") ? moment(n * 1000) : count(n)
+const formatByUnit = (name, n) => name.includes("_bytes") ? size(n) : name.endsWith("_ms") ? duration(n) : name.endsWith("time_seconds") ? moment(n * 1000) : count(n)
 
-const told = "start_time_seconds resident_memory_bytes znodes ephemerals data_bytes sessions session_watches streams http_requests_in_flight writes_waiting raft_applied_index raft_last_index disk_free_bytes".split(" ")
+const factMetrics = "start_time_seconds resident_memory_bytes znodes ephemerals data_bytes sessions session_watches streams http_requests_in_flight writes_waiting raft_applied_index raft_last_index disk_free_bytes".split(" ")
 
 /** Shows selected metrics in a table. @param {Sample[]} s */
-const facts = (s) => table("This member", told.map((name) => [name.replace(/_(bytes|seconds)$/, "").replaceAll("_", " "), amount(name, sum(s, "holt_" + name) + sum(s, "process_" + name))]))
+const facts = (s) => table("This member", factMetrics.map((name) => [name.replace(/_(bytes|seconds)$/, "").replaceAll("_", " "), formatByUnit(name, sum(s, "holt_" + name) + sum(s, "process_" + name))]))
 
 // The charts exclude streams, which last as long as the client reads, and the UI's own monitoring requests.
 const counted = (/** @type {Sample["labels"]} */ l) => !/^\/(metrics|ui|readyz|livez|v1\/watch|v1\/pipeline)|events$/.test(l.route)
 
 /** Charts this member's load from successive scrapes of its metrics. */
-function meters() {
+function loadCharts() {
   const perSecond = (/** @type {number} */ n) => `${count(Math.round(n * 10) / 10)}/s`
   const requests = chart("Requests", [""], perSecond)
-  const latency = chart("Latency", ["p50", "p99"], (n) => (n < 0.001 ? `${Math.round(n * 1e6)} µs` : span(n * 1000)))
+  const latency = chart("Latency", ["p50", "p99"], (n) => (n < 0.001 ? `${Math.round(n * 1e6)} µs` : duration(n * 1000)))
   const writes = chart("Transactions", [""], perSecond)
   let last = /** @type {Sample[]} */ ([])
   let time = 0
@@ -80,11 +80,11 @@ function meters() {
     add(now) {
       const clock = performance.now()
       const seconds = (clock - time) / 1000
-      const grown = since(last, now)
-      if (last.length && !sum(grown, "process_start_time_seconds")) {
-        requests.add([sum(grown, "holt_http_requests_total", counted) / seconds])
-        latency.add([0.5, 0.99].map((q) => quantile(q, grown, "holt_http_request_duration_seconds", counted)))
-        writes.add([sum(grown, "holt_zxid") / seconds])
+      const increase = since(last, now)
+      if (last.length && !sum(increase, "process_start_time_seconds")) {
+        requests.add([sum(increase, "holt_http_requests_total", counted) / seconds])
+        latency.add([0.5, 0.99].map((q) => quantile(q, increase, "holt_http_request_duration_seconds", counted)))
+        writes.add([sum(increase, "holt_zxid") / seconds])
       }
       last = now
       time = clock
@@ -97,23 +97,23 @@ export function clusterView(app) {
   const { api } = app
   const name = `member ${app.config.member}`
   const verbose = { query: { verbose: true } }
-  const drawn = meters()
+  const charts = loadCharts()
   const opened = h("div")
-  const folded = h("details", { class: "card", ontoggle: () => fill(opened, folded.open && poll(LIMITS_EVERY, () => limits(app), (all, body) =>
-    fill(body, table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), amount(name, n)])))).element) }, h("summary", null, "Limits"), opened)
+  const folded = h("details", { class: "card", ontoggle: () => fill(opened, folded.open && poll(LIMITS_EVERY, () => fetchLimits(app), (all, body) =>
+    fill(body, table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])))).element) }, h("summary", null, "Limits"), opened)
   app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits")].map((url) => curl("GET", url)))
   return {
-    element: h("section", { class: "page" }, h("h2", null, "Cluster"), part("Members", EVERY, () => api.get("/v1/cluster", undefined, verbose), members), drawn.element,
+    element: h("section", { class: "page" }, h("h2", null, "Cluster"), card("Members", POLL_MS, () => api.get("/v1/cluster", undefined, verbose), members), charts.element,
       quiet(`Only ${name}, every two seconds. Streams and these measurements are not counted.`),
-      h("div", { class: "pair" }, part(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
-        drawn.add(samples)
+      h("div", { class: "pair" }, card(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
+        charts.add(samples)
         return facts(samples)
-      }), part(`Is ${name} ready?`, EVERY, () => api.get("/readyz", undefined, verbose).catch((err) => {
-        if (err.told?.checks) return err.told
+      }), card(`Is ${name} ready?`, POLL_MS, () => api.get("/readyz", undefined, verbose).catch((err) => {
+        if (err.body?.checks) return err.body
         throw err
-      }), (told) => [
-        h("p", null, told.ok ? "Yes: it takes requests." : bad("No: do not send it requests.")),
-        table("Checks", told.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "good" : bad("fails"), visible(c.detail)])),
+      }), (readiness) => [
+        h("p", null, readiness.ok ? "Yes: it takes requests." : bad("No: do not send it requests.")),
+        table("Checks", readiness.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "good" : bad("fails"), visible(c.detail)])),
       ])), folded),
     update() {},
     close() {},

@@ -2,30 +2,30 @@
 
 import { h } from "./dom.js"
 import { openDialog } from "./dialog.js"
-import { many } from "./time.js"
-import { hunksView } from "./diff.js"
+import { plural } from "./format.js"
+import { hunksView } from "./text-diff.js"
 import { merge3, merged } from "./merge.js"
 
-const words = { mine: "Changed by you", theirs: "Changed by them", both: "Same change by both" }
+const labels = { mine: "Changed by you", theirs: "Changed by them", both: "Same change by both" }
 
 /** Asks how to resolve a concurrent change to the text being edited. It does not write anything. @param {Conflict} c */
 export function conflictDialog(c) {
   const [base, mine, theirs] = [c.base, c.mine, c.theirs].map((t) => t.split("\n"))
-  const put = c.whole ? null : merge3(base, mine, theirs)
+  const mergeResult = c.binary ? null : merge3(base, mine, theirs)
   /** @type {Hunk[]} */
-  const hunks = put || [{ kind: "conflict", base, mine, theirs }]
+  const hunks = mergeResult || [{ kind: "conflict", base, mine, theirs }]
   /** The user's choice for each conflict. @type {(Side | undefined)[]} */
   const choices = []
   const state = h("p", { role: "status" })
-  const tell = () => {
+  const showStatus = () => {
     const open = choices.filter((x) => !x).length
-    state.textContent = !put ? "These cannot be merged line by line. Choose one." : !choices.length ? "No conflicts. Merge keeps both changes." :
-      open ? `${many(choices.length, "conflict")}, ${open} unresolved.` : "All conflicts are resolved."
+    state.textContent = !mergeResult ? "These cannot be merged line by line. Choose one." : !choices.length ? "No conflicts. Merge keeps both changes." :
+      open ? `${plural(choices.length, "conflict")}, ${open} unresolved.` : "All conflicts are resolved."
   }
   const chooser = () => {
     const i = choices.push(undefined) - 1
-    return h("fieldset", { class: "row" }, h("legend", null, `Conflict ${i + 1}: take`), /** @type {[Side, string][]} */ ([["mine", "Mine"], ["theirs", "Theirs"], ["both", "Both, mine first"]]).slice(0, c.whole ? 2 : 3).map(([id, text]) =>
-      h("label", null, h("input", { type: "radio", name: `conflict-${i}`, onchange: () => { choices[i] = id; tell() } }), " ", text)))
+    return h("fieldset", { class: "row" }, h("legend", null, `Conflict ${i + 1}: take`), /** @type {[Side, string][]} */ ([["mine", "Mine"], ["theirs", "Theirs"], ["both", "Both, mine first"]]).slice(0, c.binary ? 2 : 3).map(([id, text]) =>
+      h("label", null, h("input", { type: "radio", name: `conflict-${i}`, onchange: () => { choices[i] = id; showStatus() } }), " ", text)))
   }
   let at = [0, 0, 0]
   const shown = hunks.map((k) => {
@@ -33,9 +33,9 @@ export function conflictDialog(c) {
     const signs = ["  ", k.kind === "same" || k.kind === "theirs" ? "  " : "M*", k.kind === "same" || k.kind === "mine" ? "  " : "T*"]
     const sides = all.map((lines, n) => ({ lines, at: at[n], sign: signs[n] }))
     at = at.map((x, n) => x + all[n].length)
-    return { same: k.kind === "same", sides, head: k.kind === "conflict" ? chooser() : k.kind !== "same" && h("p", { class: "quiet" }, words[k.kind]) }
+    return { same: k.kind === "same", sides, head: k.kind === "conflict" ? chooser() : k.kind !== "same" && h("p", { class: "quiet" }, labels[k.kind]) }
   })
-  tell()
+  showStatus()
   const d = openDialog({
     title: "Changed by someone else", wide: true, closed: c.closed,
     body: [h("p", null, c.about), state, h("div", { class: "sides heads" }, ["Base: what you started from", "M, mine: what you wrote", "T, theirs: what is there now"].map((t) => h("h3", null, t))),
@@ -43,7 +43,7 @@ export function conflictDialog(c) {
     buttons: [{ label: "Merge", kind: "main", run() {
       const decided = choices.flatMap((x) => x || [])
       if (decided.length === choices.length) return c.merge(merged(hunks, decided).join("\n"))
-      d.trouble("Resolve each conflict first.")
+      d.showError("Resolve each conflict first.")
       return false
     } }, { label: "Take theirs", run: c.take }, { label: "Keep editing", run() {} }],
   })

@@ -17,16 +17,16 @@ export function quote(s) {
 /** Builds a command, as in curl("PUT", url, {headers: {"If-Match": tag}, data: "text"}). json is sent with --json, and
  * file names a file to send as the body.
  * @param {string} method @param {string} url
- * @param {{headers?: Record<string, string>, data?: string, json?: unknown, file?: string, flags?: string[]}} [more] */
-export function curl(method, url, more = {}) {
-  const words = ["curl", ...(more.flags || [])]
-  const sends = more.data !== undefined || more.json !== undefined || more.file !== undefined
+ * @param {{headers?: Record<string, string>, data?: string, json?: unknown, file?: string, flags?: string[]}} [options] */
+export function curl(method, url, options = {}) {
+  const words = ["curl", ...(options.flags || [])]
+  const sends = options.data !== undefined || options.json !== undefined || options.file !== undefined
   if (method === "HEAD") words.push("-I")
   else if (method !== "GET" && !(method === "POST" && sends)) words.push("-X", method)
   words.push(quote(new URL(url, location.href).href))
-  for (const [k, v] of Object.entries(more.headers || {})) words.push("-H", quote(`${k}: ${v}`))
-  if (more.json !== undefined) words.push("--json", quote(JSON.stringify(more.json)))
-  if (more.data !== undefined) words.push("--data-raw", quote(more.data))
-  if (more.file !== undefined) words.push("--data-binary", quote("@" + more.file))
+  for (const [k, v] of Object.entries(options.headers || {})) words.push("-H", quote(`${k}: ${v}`))
+  if (options.json !== undefined) words.push("--json", quote(JSON.stringify(options.json)))
+  if (options.data !== undefined) words.push("--data-raw", quote(options.data))
+  if (options.file !== undefined) words.push("--data-binary", quote("@" + options.file))
   return words.join(" ")
 }

@@ -1,8 +1,8 @@
 // Modal dialogs. Escape closes a dialog, and the focus returns to the element that had it before.
 
-import { h, fill, freshId } from "./dom.js"
+import { h, fill, uniqueId } from "./dom.js"
 import { visible } from "./path.js"
-import { asProblem, problemBox, sentence } from "./problems.js"
+import { asProblem, problemBox, errorMessage } from "./problems.js"
 
 /** @typedef {object} DialogButton
  * @property {string} label
@@ -14,29 +14,29 @@ import { asProblem, problemBox, sentence } from "./problems.js"
  * dialog would lose, or returns "".
  * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void}} d */
 export function openDialog(d) {
-  const trouble = h("p", { class: "trouble", role: "alert" })
-  const heading = h("h2", { id: freshId("dialog") }, d.title)
+  const error = h("p", { class: "trouble", role: "alert" })
+  const heading = h("h2", { id: uniqueId("dialog") }, d.title)
   /** @type {HTMLButtonElement[]} */
   const buttons = []
   let busy = false
-  /** @param {boolean} is */
-  function rest(is) {
-    busy = is
-    for (const e of buttons) e.ariaDisabled = is ? "true" : null
+  /** @param {boolean} value */
+  function setBusy(value) {
+    busy = value
+    for (const e of buttons) e.ariaDisabled = value ? "true" : null
   }
   /** @param {DialogButton} b */
   async function press(b) {
     if (busy) return
-    rest(true)
-    fill(trouble)
+    setBusy(true)
+    fill(error)
     try {
       if ((await b.run()) !== false) close()
     } catch (err) {
-      if (element.isConnected) fill(trouble, sentence(err))
+      if (element.isConnected) fill(error, errorMessage(err))
       // The dialog was closed while the action was running, so report the error in a new one.
       else if (asProblem(err).code !== "cancelled") openDialog({ title: d.title, body: [problemBox(err)], buttons: [] })
     } finally {
-      rest(false)
+      setBusy(false)
     }
   }
   const first = d.buttons.find((b) => b.kind === "main" || b.kind === "danger")
@@ -44,13 +44,13 @@ export function openDialog(d) {
     buttons.push(h("button", { type: b === first ? "submit" : "button", class: b.kind || "plain", onclick: b === first ? null : () => press(b) }, b.label))
   }
   const form = h("form", { method: "dialog", onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); if (first) press(first) } },
-    heading, h("div", { class: "dialog-body" }, d.body), trouble,
+    heading, h("div", { class: "dialog-body" }, d.body), error,
     h("div", { class: "dialog-buttons" }, buttons,
-      h("button", { type: "button", class: "plain", onclick: leave }, d.buttons.length ? "Cancel" : "Close")))
-  const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); leave() }, onclose: close,
+      h("button", { type: "button", class: "plain", onclick: cancel }, d.buttons.length ? "Cancel" : "Close")))
+  const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); cancel() }, onclose: close,
     // Browsers fire the cancel event only for the first of two consecutive Escape presses.
-    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), leave() } }, form)
-  function leave() {
+    onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), cancel() } }, form)
+  function cancel() {
     const lost = d.guard ? d.guard() : ""
     if (!lost || confirm(`${lost}\n\nClose anyway?`)) close()
   }
@@ -66,8 +66,8 @@ export function openDialog(d) {
   focus?.focus()
   /** Disables the buttons until the promise settles. @param {Promise<void>} work */
   function hold(work) {
-    rest(true)
-    work.finally(() => rest(false))
+    setBusy(true)
+    work.finally(() => setBusy(false))
   }
-  return { element, close, hold, trouble: (/** @type {string} */ text) => fill(trouble, visible(text)) }
+  return { element, close, hold, showError: (/** @type {string} */ text) => fill(error, visible(text)) }
 }

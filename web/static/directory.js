@@ -5,19 +5,19 @@ import { base, join, parent, sequence } from "./path.js"
 
 export const PAGE = 200 // rows
 export const SORT_MAX = 5000 // the most children that can be sorted other than by name, which requires reading all of them
-const FEW = 8 // up to this many changed rows are read individually; more are read by page
-const ROUND = 300 // minimum ms between two rounds of reads; a slow round waits three times its duration
-const AGAIN = 5000 // maximum ms before a failed read is retried
-const RANKS = 200 // the maximum number of cached positions of rows that are not loaded
+const MAX_SINGLE_READS = 8 // up to this many changed rows are read individually; more are read by page
+const ROUND_MS = 300 // minimum ms between two rounds of reads; a slow round waits three times its duration
+const MAX_RETRY_MS = 5000 // maximum ms before a failed read is retried
+const MAX_RANKS = 200 // the maximum number of cached positions of rows that are not loaded
 
 const keys = /** @type {Record<Sort["by"], (r: Row) => number>} */ ({
   name: () => 0, created: (r) => r.stat.czxid, modified: (r) => r.stat.mzxid, version: (r) => r.stat.version,
   children: (r) => r.stat.num_children, size: (r) => r.stat.data_length, sequence: (r) => sequence(r.name) })
 
 /** The placeholder stat of a znode that the caller may not read. */
-const unread = { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 }
+const unreadableStat = { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 }
 
-const content = (/** @type {Row} */ r) => JSON.stringify([r.stat, r.mode, r.ttl_ms])
+const fingerprint = (/** @type {Row} */ r) => JSON.stringify([r.stat, r.mode, r.ttl_ms])
 
 /** Implements Directory. Sorted by name, it has pages of PAGE rows. In any other order it has a single page.
  * @implements {Directory} */
@@ -29,30 +29,30 @@ export class Dir {
     this.status = /** @type {Directory["status"]} */ ("loading")
     this.problem = /** @type {unknown} */ (null)
     this.count = 0
-    this.said = 0 // the count last reported to listeners
+    this.reportedCount = 0 // the count last reported to listeners
     this.zxid = -1 // the zxid of the latest read, or -1 if the cache is invalid
     this.stat = /** @type {Stat | null} */ (null)
     this.sort = /** @type {Sort} */ ({ by: "name", descending: false })
     this.pages = /** @type {Map<number, {rows: Row[], zxid: number}>} */ (new Map())
     this.order = /** @type {Row[] | null} */ (null) // the sorted rows, unless sorted by name
     this.rows = /** @type {Map<string, Row>} */ (new Map())
-    this.places = new Map() // the position of each loaded row, within the pages or within order
+    this.positions = new Map() // the position of each loaded row, within the pages or within order
     // The positions of rows that are not loaded; -1 if absent.
     this.ranks = /** @type {Map<string, {at: number, zxid: number}>} */ (new Map())
-    this.unsure = new Set() // the names in ranks whose positions predate the last round
-    this.ranked = 0 // the value of eventZxid when the ranks were requested
-    this.told = 0 // the zxid at which a child was last created or deleted
+    this.staleRanks = new Set() // the names in ranks whose positions predate the last round
+    this.ranksZxid = 0 // the value of eventZxid when the ranks were requested
+    this.eventZxid = 0 // the zxid at which a child was last created or deleted
     this.changed = /** @type {Map<string, number>} */ (new Map()) // the zxid of each change that has yet to be read, by name
     this.dirty = /** @type {string[]} */ ([]) // the names of rows that changed since listeners were last notified
     this.epoch = 0 // responses to reads from an earlier epoch are ignored
     this.reads = 0 // the number of reads in flight
     this.failures = 0
     this.busy = this.closed = false
-    this.rest = 0 // the earliest start of the next round
+    this.nextRoundAt = 0 // the earliest start of the next round
     this.timer = 0
   }
 
-  get size() {
+  get pageSize() {
     return this.sort.by === "name" ? PAGE : SORT_MAX
   }
 
@@ -63,14 +63,14 @@ export class Dir {
     const k = Math.floor(n / PAGE)
     const page = this.pages.get(k)
     if (page) this.store.touch(this, k)
-    else void this.store.ask(this, k)
+    else void this.store.loadPage(this, k)
     return page?.rows[n % PAGE]
   }
 
   /** @param {string} name */
   indexOf(name) {
-    const n = this.places.get(name) ?? this.ranks.get(name)?.at ?? -1
-    if (!this.places.has(name) && this.status === "ready" && !this.order && (!this.ranks.has(name) || this.unsure.delete(name))) void this.rank(name)
+    const n = this.positions.get(name) ?? this.ranks.get(name)?.at ?? -1
+    if (!this.positions.has(name) && this.status === "ready" && !this.order && (!this.ranks.has(name) || this.staleRanks.delete(name))) void this.rank(name)
     return n < 0 || this.order || !this.sort.descending ? n : this.count - 1 - n
   }
 
@@ -78,77 +78,77 @@ export class Dir {
     return this.order || [...this.pages.values()].flatMap((p) => p.rows)
   }
 
-  stale() {
-    return [...this.pages].filter(([, p]) => p.zxid < this.told).map(([k]) => k)
+  stalePages() {
+    return [...this.pages].filter(([, p]) => p.zxid < this.eventZxid).map(([k]) => k)
   }
 
   close() {
     this.closed = true
     this.epoch++
     clearTimeout(this.timer)
-    this.forget()
+    this.clear()
   }
 
-  forget() {
+  clear() {
     for (const k of [...this.pages.keys()]) this.store.drop(this, k)
     this.rows.clear()
-    this.places.clear()
+    this.positions.clear()
     this.order = null
   }
 
   /** Evicts a page and its rows, except for rows that have moved to another page. @param {number} k */
   drop(k) {
-    for (const { name } of this.pages.get(k)?.rows || []) if (this.page(name) === k) this.rows.delete(name), this.places.delete(name)
+    for (const { name } of this.pages.get(k)?.rows || []) if (this.page(name) === k) this.rows.delete(name), this.positions.delete(name)
     this.pages.delete(k)
   }
 
   /** Returns the page that contains a row, or -1. @param {string} name */
   page(name) {
-    return Math.floor((this.places.get(name) ?? -1) / this.size)
+    return Math.floor((this.positions.get(name) ?? -1) / this.pageSize)
   }
 
   /** Marks everything in the cache as out of date. */
-  distrust() {
+  invalidate() {
     this.epoch++
-    this.zxid = this.ranked = -1
-    this.told = this.rest = 0
+    this.zxid = this.ranksZxid = -1
+    this.eventZxid = this.nextRoundAt = 0
     this.changed.clear()
     for (const x of [...this.pages.values(), ...this.rows.values(), ...this.ranks.values()]) x.zxid = -1
-    this.plan()
+    this.schedule()
   }
 
   /** @param {Sort} sort */
   resort(sort) {
-    const { size } = this
+    const { pageSize } = this
     this.sort = { ...sort }
-    if (size !== this.size) {
-      this.forget()
-      this.distrust()
-    } else this.arrange()
+    if (pageSize !== this.pageSize) {
+      this.clear()
+      this.invalidate()
+    } else this.sortRows()
     this.store.say("shape", this.path)
   }
 
-  gone() {
+  markDeleted() {
     this.epoch++
     this.status = "gone"
     this.store.say("status", this.path)
-    this.store.settled()
+    this.store.finishReset()
   }
 
   /** Records that a child was created or deleted. @param {number} zxid */
-  reshape(zxid) {
-    if (zxid <= this.told) return
-    this.told = zxid
-    this.plan()
+  childrenChanged(zxid) {
+    if (zxid <= this.eventZxid) return
+    this.eventZxid = zxid
+    this.schedule()
   }
 
   /** Records that a row changed. A row that is not loaded may be part of a read in flight.
    * @param {string} name @param {number} zxid */
-  doubt(name, zxid) {
+  rowChanged(name, zxid) {
     const row = this.rows.get(name)
     if (row ? zxid <= row.zxid : !this.reads) return
     this.changed.set(name, Math.max(zxid, this.changed.get(name) || 0))
-    this.plan()
+    this.schedule()
   }
 
   /** Converts a child from a response into a row, reusing the existing row if there is one.
@@ -156,9 +156,9 @@ export class Dir {
   row(child, zxid) {
     const old = this.rows.get(child.name)
     if (old && old.zxid > zxid) return old
-    const was = old && content(old)
-    const row = Object.assign(old || { path: join(this.path, child.name), flash: 0 }, { shut: false }, child, { zxid })
-    if (was !== content(row)) {
+    const was = old && fingerprint(old)
+    const row = Object.assign(old || { path: join(this.path, child.name), flash: 0 }, { unreadable: false }, child, { zxid })
+    if (was !== fingerprint(row)) {
       this.dirty.push(row.name)
       if (old || (this.zxid >= 0 && row.stat.czxid > this.zxid)) row.flash = performance.now()
     }
@@ -167,8 +167,8 @@ export class Dir {
   }
 
   /** Updates the directory's own stat from a response. @param {Stat} stat @param {number} zxid */
-  settle(stat, zxid) {
-    this.reshape(stat.pzxid)
+  updateStat(stat, zxid) {
+    this.childrenChanged(stat.pzxid)
     if (zxid < this.zxid) return
     this.zxid = zxid
     this.stat = stat
@@ -180,26 +180,26 @@ export class Dir {
   }
 
   /** Sorts the rows and reports whether any of them moved. */
-  arrange() {
+  sortRows() {
     const old = this.order
     this.order = null
-    if (this.size === PAGE || !this.pages.size) return false
+    if (this.pageSize === PAGE || !this.pages.size) return false
     const key = keys[this.sort.by]
     const order = this.loadedRows().sort((a, b) => (key(a) - key(b)) * (this.sort.descending ? -1 : 1))
     this.order = order
-    order.forEach((r, i) => this.places.set(r.name, i))
+    order.forEach((r, i) => this.positions.set(r.name, i))
     return !!old && order.some((r, i) => r !== old[i])
   }
 
   /** Schedules the next round of reads. */
-  plan() {
+  schedule() {
     if (this.busy || this.closed) return
-    this.timer ||= setTimeout(() => this.round(), Math.max(0, this.rest - Date.now()))
+    this.timer ||= setTimeout(() => this.round(), Math.max(0, this.nextRoundAt - Date.now()))
   }
 
   /** Reports whether anything needs to be read. */
-  behind() {
-    return this.status !== "gone" && (this.status !== "ready" || this.zxid < this.told || this.changed.size > 0 || this.stale().length > 0)
+  needsRead() {
+    return this.status !== "gone" && (this.status !== "ready" || this.zxid < this.eventZxid || this.changed.size > 0 || this.stalePages().length > 0)
   }
 
   /** Reads the stale pages that are visible and evicts the stale pages that are not. */
@@ -209,30 +209,30 @@ export class Dir {
     const began = Date.now()
     const known = () => [...this.changed.keys()].filter((name) => this.rows.has(name))
     const seen = new Set([...this.store.shown].filter((p) => parent(p) === this.path).map((p) => this.page(base(p))))
-    await this.work(async () => {
-      const pages = new Set(this.stale())
-      for (const k of pages) if (!seen.has(k) && this.size === PAGE) pages.delete(k), this.store.drop(this, k)
+    await this.runReads(async () => {
+      const pages = new Set(this.stalePages())
+      for (const k of pages) if (!seen.has(k) && this.pageSize === PAGE) pages.delete(k), this.store.drop(this, k)
       const names = known()
-      if (names.length > FEW) for (const name of names) pages.add(this.page(name))
-      if (!pages.size && (this.zxid < this.told || this.status !== "ready")) pages.add(0)
+      if (names.length > MAX_SINGLE_READS) for (const name of names) pages.add(this.page(name))
+      if (!pages.size && (this.zxid < this.eventZxid || this.status !== "ready")) pages.add(0)
       if (pages.size) await this.load([...pages])
       for (const name of this.changed.keys()) if (!this.rows.has(name) && this.reads < 2) this.changed.delete(name)
-      await this.reread(known().slice(0, FEW))
+      await this.reread(known().slice(0, MAX_SINGLE_READS))
     })
     this.busy = false
-    if (this.told > this.ranked && this.ranks.size) {
-      this.unsure = new Set(this.ranks.keys())
+    if (this.eventZxid > this.ranksZxid && this.ranks.size) {
+      this.staleRanks = new Set(this.ranks.keys())
       this.store.say("rows", this.path, [])
     }
-    this.ranked = this.told
+    this.ranksZxid = this.eventZxid
     const now = Date.now()
-    this.rest = now + Math.max(ROUND, 3 * (now - began), this.failures && Math.min(AGAIN, ROUND * 2 ** this.failures))
-    if (this.behind()) this.plan()
-    this.store.settled()
+    this.nextRoundAt = now + Math.max(ROUND_MS, 3 * (now - began), this.failures && Math.min(MAX_RETRY_MS, ROUND_MS * 2 ** this.failures))
+    if (this.needsRead()) this.schedule()
+    this.store.finishReset()
   }
 
   /** Runs reads and records their failure. @param {() => Promise<void>} reads */
-  async work(reads) {
+  async runReads(reads) {
     const { epoch } = this
     this.reads++
     try {
@@ -246,13 +246,13 @@ export class Dir {
 
   /** @param {any} err */
   failed(err) {
-    if (err.code === "no_node") return err.told.zxid < this.told ? undefined : this.gone() // it may have been recreated since
+    if (err.code === "no_node") return err.body.zxid < this.eventZxid ? undefined : this.markDeleted() // it may have been recreated since
     this.failures++
     this.status = "failed"
     this.problem = err
-    this.rest = Date.now() + ROUND
+    this.nextRoundAt = Date.now() + ROUND_MS
     this.store.say("status", this.path)
-    this.plan()
+    this.schedule()
   }
 
   /** Reads children. Returns an empty list if the response belongs to an earlier epoch.
@@ -260,77 +260,77 @@ export class Dir {
   async read(query, k = 0) {
     const { epoch } = this
     const { api } = this.store
-    const a = await api.ask("GET", api.url("/v1/children", this.path, { ...query, include: "stat" }))
+    const a = await api.request("GET", api.url("/v1/children", this.path, { ...query, include: "stat" }))
     const body = await a.json()
-    if (body.left_out) body.children = await this.named(query, body.children)
+    if (body.left_out) body.children = await this.withUnreadable(query, body.children)
     return epoch === this.epoch ? [{ ...body, k, zxid: a.zxid }] : []
   }
 
   /** Lists the children by name, with placeholders for those that the caller may not read.
    * @param {Record<string, string | number>} query @param {any[]} known */
-  async named(query, known) {
+  async withUnreadable(query, known) {
     const { children } = await this.store.api.get("/v1/children", this.path, { query })
     const rows = new Map(known.map((c) => [c.name, c]))
-    return children.map((/** @type {string} */ name) => rows.get(name) || { name, mode: "persistent", ttl_ms: 0, stat: { ...unread }, shut: true })
+    return children.map((/** @type {string} */ name) => rows.get(name) || { name, mode: "persistent", ttl_ms: 0, stat: { ...unreadableStat }, unreadable: true })
   }
 
   /** Reads pages and installs them together. @param {number[]} pages */
   async load(pages) {
-    const { size } = this
-    const got = (await Promise.all(pages.map((k) => this.read({ limit: size, offset: k * size }, k)))).flat()
-    if (size !== this.size) return
+    const { pageSize } = this
+    const results = (await Promise.all(pages.map((k) => this.read({ limit: pageSize, offset: k * pageSize }, k)))).flat()
+    if (pageSize !== this.pageSize) return
     let moved = false
-    for (const g of got) {
+    for (const g of results) {
       const old = this.pages.get(g.k)?.rows
       g.rows = g.children.map((/** @type {any} */ c) => this.row(c, g.zxid))
       moved ||= !!old && (old.length !== g.rows.length || old.some((r, i) => r !== g.rows[i]))
     }
-    for (const { k } of got) this.drop(k)
-    for (const { k, rows, zxid, stat } of got) {
+    for (const { k } of results) this.drop(k)
+    for (const { k, rows, zxid, stat } of results) {
       this.pages.set(k, { rows, zxid })
       for (const [i, r] of rows.entries()) {
         this.rows.set(r.name, r)
         // Otherwise the row has moved since.
-        if (!((this.pages.get(this.page(r.name))?.zxid ?? -1) > zxid)) this.places.set(r.name, k * PAGE + i)
+        if (!((this.pages.get(this.page(r.name))?.zxid ?? -1) > zxid)) this.positions.set(r.name, k * PAGE + i)
       }
-      this.settle(stat, zxid)
-      if (size === PAGE) this.store.touch(this, k)
+      this.updateStat(stat, zxid)
+      if (pageSize === PAGE) this.store.touch(this, k)
     }
-    if (this.arrange()) moved = true
-    if (this.size !== PAGE && this.count > SORT_MAX) this.resort({ by: "name", descending: false })
-    this.tell(moved)
+    if (this.sortRows()) moved = true
+    if (this.pageSize !== PAGE && this.count > SORT_MAX) this.resort({ by: "name", descending: false })
+    this.notify(moved)
   }
 
   /** Reads individual rows again. @param {string[]} names */
   async reread(names) {
     await Promise.all(names.map(async (name) => {
       for (const g of await this.read({ prefix: name, limit: 1 })) {
-        this.settle(g.stat, g.zxid)
+        this.updateStat(g.stat, g.zxid)
         if (g.children[0]?.name === name && this.rows.has(name)) this.row(g.children[0], g.zxid)
         else this.changed.delete(name) // the child was deleted, which the directory's pzxid also shows
       }
     }))
-    if (names.length) this.tell(this.arrange())
+    if (names.length) this.notify(this.sortRows())
   }
 
   /** @param {boolean} moved */
-  tell(moved) {
+  notify(moved) {
     const names = this.dirty.splice(0)
-    if (moved || this.count !== this.said) this.store.say("shape", this.path)
-    this.said = this.count
+    if (moved || this.count !== this.reportedCount) this.store.say("shape", this.path)
+    this.reportedCount = this.count
     if (names.length) this.store.say("rows", this.path, names)
-    if (this.behind()) this.plan()
+    if (this.needsRead()) this.schedule()
   }
 
   /** Requests the position of a row that is not loaded. @param {string} name */
   async rank(name) {
     if (!this.ranks.has(name)) this.ranks.set(name, { at: -1, zxid: -1 })
-    for (const old of this.ranks.keys()) if (this.ranks.size > RANKS) this.ranks.delete(old)
+    for (const old of this.ranks.keys()) if (this.ranks.size > MAX_RANKS) this.ranks.delete(old)
     let known = false
-    await this.work(async () => {
+    await this.runReads(async () => {
       for (const g of await this.read({ prefix: name, limit: 1 })) {
         known = true
-        this.settle(g.stat, g.zxid)
+        this.updateStat(g.stat, g.zxid)
         const rank = this.ranks.get(name)
         if (rank && g.zxid >= rank.zxid) Object.assign(rank, { at: g.children[0]?.name === name ? g.offset : -1, zxid: g.zxid })
       }

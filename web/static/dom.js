@@ -27,14 +27,14 @@ export function fill(e, ...children) {
 
 let ids = 0
 /** Returns a unique element ID. */
-export function freshId(what = "x") {
-  return `${what}-${++ids}`
+export function uniqueId(prefix = "x") {
+  return `${prefix}-${++ids}`
 }
 
 /** Creates a label with its control below it.
  * @param {string} label @param {HTMLElement} control @param {string} [hint] */
 export function field(label, control, hint) {
-  control.id ||= freshId("field")
+  control.id ||= uniqueId("field")
   const note = hint ? h("small", { id: control.id + "-hint" }, hint) : null
   if (note) control.setAttribute("aria-describedby", note.id)
   return h("div", { class: "field" }, h("label", { for: control.id }, label), control, note)
@@ -44,9 +44,9 @@ export function field(label, control, hint) {
  * @param {string} label @param {{id: string, text: string}[]} list @param {string} chosen
  * @param {(id: string) => void} choose */
 export function tabs(label, list, chosen, choose) {
-  const panel = h("div", { role: "tabpanel", class: "panel", id: freshId("panel"), tabindex: 0 })
+  const panel = h("div", { role: "tabpanel", class: "panel", id: uniqueId("panel"), tabindex: 0 })
   const buttons = list.map((t) =>
-    h("button", { role: "tab", type: "button", id: freshId("tab"), "data-tab": t.id, "aria-controls": panel.id,
+    h("button", { role: "tab", type: "button", id: uniqueId("tab"), "data-tab": t.id, "aria-controls": panel.id,
       onclick: () => pick(t.id) }, t.text))
   const bar = h("div", { role: "tablist", "aria-label": label, class: "tabs", onkeydown: move }, buttons)
   /** @param {KeyboardEvent} e */
@@ -62,10 +62,10 @@ export function tabs(label, list, chosen, choose) {
   /** @param {string} id */
   function mark(id) {
     for (const b of buttons) {
-      const is = b.dataset.tab === id
-      b.setAttribute("aria-selected", String(is))
-      b.tabIndex = is ? 0 : -1
-      if (is) panel.setAttribute("aria-labelledby", b.id)
+      const selected = b.dataset.tab === id
+      b.setAttribute("aria-selected", String(selected))
+      b.tabIndex = selected ? 0 : -1
+      if (selected) panel.setAttribute("aria-labelledby", b.id)
     }
   }
   /** @param {string} id */

@@ -1,28 +1,30 @@
 // The editor for the data of a znode. It shows a diff before saving, and only overwrites the version that it read.
 
 import { fill, h } from "./dom.js"
-import { mayWrite } from "./act.js"
+import { checkWritable } from "./helpers.js"
 import { bytesOf } from "./api.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
-import { withParents } from "./missing.js"
+import { withParents } from "./missing-znode.js"
 import { visible } from "./path.js"
 import { asProblem } from "./problems.js"
-import { count, size } from "./time.js"
-import { check, detect, kinds, mistakeList } from "./viewers.js"
-import { diffView } from "./diff.js"
+import { count, size } from "./format.js"
+import { check, detect, kinds, errorList } from "./viewers.js"
+import { diffView } from "./text-diff.js"
 import { conflictDialog } from "./conflict.js"
-import { opened, pack } from "./gzip.js"
+import { toDraft, compress } from "./gzip.js"
 import { hexLines, hexView } from "./hex.js"
 import { lineEnd } from "./text.js"
-import { codeArea, plainArea } from "./area.js"
+import { plainTextArea } from "./text-area.js"
 
 // The delay in ms between the last keystroke and the syntax check.
-const CHECK_AFTER = 300
+const CHECK_DELAY = 300
 // How long the hint about Escape is shown, in ms.
 const HINT_MS = 4000
 // The maximum size in bytes of a file that replaces the data.
 const FILE_LIMIT = 16 << 20
+// How long to wait for the code editor before falling back to the plain text area, in ms.
+const LOAD_TIMEOUT = 15000
 
 export class Editor {
   /** @param {App} app @param {string} path @param {() => void} close
@@ -34,9 +36,9 @@ export class Editor {
     this.path = path
     this.url = app.api.url("/v1/znodes", path)
     /** The znode as it was last read. @type {Znode | null} */
-    this.was = null
-    /** The version that the edits are based on. @type {Draft & {tag: string, version: number}} */
-    this.base = { bytes: new Uint8Array(), text: "", packed: false, tag: "", version: 0 }
+    this.lastRead = null
+    /** The version that the edits are based on. @type {Draft & {etag: string, version: number}} */
+    this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0 }
     /** Binary data to save instead of the text. @type {Bytes | null} */
     this.file = null
     this.kind = ""
@@ -46,81 +48,81 @@ export class Editor {
     this.busy = false
     this.stopped = false
     /** The latest read that has yet to be handled, or null if the znode was deleted.
-     * @type {Reading | null | undefined} */
-    this.heard = undefined
+     * @type {ZnodeSnapshot | null | undefined} */
+    this.pendingRead = undefined
     this.timer = 0
     this.title = h("p")
     this.notice = h("div", { role: "alert" })
-    this.area = plainArea(`Data of ${visible(path)}`, () => this.typed())
-    this.place = h("div", { class: "area" }, this.area.element)
+    this.area = plainTextArea(`Data of ${visible(path)}`, () => this.onInput())
+    this.areaBox = h("div", { class: "area" }, this.area.element)
     this.hex = h("div")
-    this.mistakes = h("div", { "aria-live": "polite" })
+    this.errors = h("div", { "aria-live": "polite" })
     this.kinds = h("select", { "aria-label": "Syntax", onchange: () => { this.kind = this.kinds.value; this.check() } },
       /** @type {const} */ (["text", "json", "yaml", "xml", "properties"]).map((k) => h("option", { value: k }, kinds[k])))
     this.formatter = h("button", { type: "button", onclick: () => {
       this.area.value = this.check().format?.(this.area.value) ?? this.area.value
     } }, "Format")
     this.finder = h("button", { type: "button", hidden: true, title: "Ctrl+F", onclick: () => this.area.find() }, "Find")
-    this.chosen = h("input", { type: "file", onchange: () => this.replace() })
+    this.fileInput = h("input", { type: "file", onchange: () => this.replace() })
     this.element = h("div", { onkeydown: (/** @type {KeyboardEvent} */ e) => this.key(e), ondrop: (/** @type {DragEvent} */ e) => this.drop(e) }, this.title, this.notice,
       h("div", { class: "row" }, h("button", { type: "button", class: "main", onclick: () => this.review() }, "Save…"),
-        h("button", { type: "button", onclick: () => this.leave() }, "Stop editing"), this.kinds, this.formatter, this.finder, h("label", null, "Replace with a file ", this.chosen)),
-      this.place, this.hex, this.mistakes)
+        h("button", { type: "button", onclick: () => this.leave() }, "Stop editing"), this.kinds, this.formatter, this.finder, h("label", null, "Replace with a file ", this.fileInput)),
+      this.areaBox, this.hex, this.errors)
     this.guard = () => (this.dirty() ? `The changes to ${visible(path)} are not saved.` : "")
     app.guards.add(this.guard)
     app.unsaved = () => (!this.stopped && this.dirty() ? this.mine().text : undefined)
     /** Handles Ctrl+S regardless of the focus. @param {KeyboardEvent} e */
-    this.saves = (e) => {
+    this.onSaveKey = (e) => {
       if (!(e.ctrlKey || e.metaKey) || e.key.toLowerCase() !== "s" || /** @type {Element} */ (e.target).closest("dialog")) return
       e.preventDefault()
       this.review()
     }
-    addEventListener("keydown", this.saves)
+    addEventListener("keydown", this.onSaveKey)
   }
 
-  /** Starts editing the given version. @param {Reading} now */
-  async start(now) {
+  /** Starts editing the given version. @param {ZnodeSnapshot} snapshot */
+  async start(snapshot) {
     this.busy = true
-    const [draft, area] = await Promise.all([opened(now.bytes || new Uint8Array()), codeArea(`Data of ${visible(this.path)}`, () => this.typed())])
-    if (area) fill(this.place, (this.area = area).element)
-    this.rebase(now, draft, draft)
+    const [draft, area] = await Promise.all([toDraft(snapshot.bytes || new Uint8Array()), loadCodeEditor(`Data of ${visible(this.path)}`, () => this.onInput())])
+    if (area) fill(this.areaBox, (this.area = area).element)
+    this.rebase(snapshot, draft, draft)
     this.busy = false
-    this.hear()
+    this.reportRead()
   }
 
   /** Continues editing mine with theirs as the new base.
-   * @param {Reading} now @param {Draft} theirs @param {Draft} mine */
-  rebase(now, theirs, mine) {
-    this.base = { ...theirs, tag: now.tag, version: now.znode.stat.version }
-    this.was = now.znode
+   * @param {ZnodeSnapshot} snapshot @param {Draft} theirs @param {Draft} mine */
+  rebase(snapshot, theirs, mine) {
+    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version }
+    this.lastRead = snapshot.znode
     // A later read still has to be reported.
-    if (this.heard === now) this.heard = undefined
-    this.put(mine)
+    if (this.pendingRead === snapshot) this.pendingRead = undefined
+    this.showDraft(mine)
   }
 
   /** Shows a draft in the editor. @param {Draft} draft */
-  put({ text, bytes }) {
+  showDraft({ text, bytes }) {
     const { base } = this
     this.file = text === undefined ? bytes : null
-    this.place.hidden = this.kinds.hidden = this.file !== null
-    this.finder.hidden = this.file !== null || !this.area.exact
+    this.areaBox.hidden = this.kinds.hidden = this.file !== null
+    this.finder.hidden = this.file !== null || !this.area.keepsLineEndings
     this.area.value = text || ""
     fill(this.hex, this.file?.length ? hexView(this.file) : null)
     fill(this.notice)
     this.kinds.value = detect(bytes).kind
     this.kind = this.kinds.value ||= "text"
     const end = lineEnd(text || "")
-    this.title.textContent = `Editing version ${count(base.version)}${base.packed ? ", unpacked; saving packs it with gzip again" : ""}. ` +
-      (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.exact ? "are kept." : "become uniform if you edit."}`)
+    this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", unpacked; saving packs it with gzip again" : ""}. ` +
+      (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.keepsLineEndings ? "are kept." : "become uniform if you edit."}`)
     this.check()
   }
 
   /** Returns the data that would be saved, before compression. @returns {Draft} */
   mine() {
-    const { packed } = this.base
-    if (this.file) return { bytes: this.file, packed }
+    const { gzipped: gzipped } = this.base
+    if (this.file) return { bytes: this.file, gzipped: gzipped }
     const text = this.area.value
-    return { bytes: new TextEncoder().encode(text), text, packed }
+    return { bytes: new TextEncoder().encode(text), text, gzipped: gzipped }
   }
 
   dirty() {
@@ -128,21 +130,21 @@ export class Editor {
   }
 
   focus() {
-    (this.file ? this.chosen : this.area).focus()
+    (this.file ? this.fileInput : this.area).focus()
   }
 
   stop() {
     this.stopped = true
     clearTimeout(this.timer)
     this.app.guards.delete(this.guard)
-    removeEventListener("keydown", this.saves)
+    removeEventListener("keydown", this.onSaveKey)
     this.area.close()
   }
 
   /** Debounces the syntax check, which scans the whole text. */
-  typed() {
+  onInput() {
     clearTimeout(this.timer)
-    this.timer = setTimeout(() => this.check(), CHECK_AFTER)
+    this.timer = setTimeout(() => this.check(), CHECK_DELAY)
   }
 
   /** @param {KeyboardEvent} e */
@@ -154,9 +156,9 @@ export class Editor {
   /** Handles Escape. If Tab indents, the first press makes Tab move the focus. The next press stops editing.
    * @param {KeyboardEvent} e */
   escape(e) {
-    this.escaped = !this.escaped && this.area.exact && this.place.contains(/** @type {Node} */ (e.target))
+    this.escaped = !this.escaped && this.area.keepsLineEndings && this.areaBox.contains(/** @type {Node} */ (e.target))
     if (!this.escaped) return this.leave()
-    this.area.freeTab()
+    this.area.releaseTab()
     this.app.shell.toast("Tab leaves the text now. Escape again stops editing.", { ms: HINT_MS })
   }
 
@@ -168,28 +170,28 @@ export class Editor {
   check() {
     const all = check(this.file ? "" : this.kind, this.area.value)
     this.formatter.hidden = !all.format
-    this.area.paint(this.kind)
+    this.area.highlight(this.kind)
     this.area.mark(all.found)
-    fill(this.mistakes, mistakeList(all.found, (m) => this.area.goTo(m)) || (all.checks && h("p", { class: "quiet" }, `${all.checks}`)))
+    fill(this.errors, errorList(all.found, (m) => this.area.goTo(m)) || (all.validMessage && h("p", { class: "quiet" }, all.validMessage)))
     return all
   }
 
   /** Accepts a file that was dropped anywhere on the editor. @param {DragEvent} e */
   drop({ target, dataTransfer }) {
-    if (!dataTransfer?.files.length || target === this.chosen) return
-    this.chosen.files = dataTransfer.files
+    if (!dataTransfer?.files.length || target === this.fileInput) return
+    this.fileInput.files = dataTransfer.files
     this.replace()
   }
 
   async replace() {
-    const file = this.chosen.files?.[0]
+    const file = this.fileInput.files?.[0]
     if (file && file.size > FILE_LIMIT) this.app.shell.toast(`${visible(file.name)} has ${size(file.size)}: too large for a znode.`, { kind: "bad" })
     else if (file) {
       try {
         const bytes = new Uint8Array(await file.arrayBuffer())
-        if (file !== this.chosen.files?.[0]) return
-        this.put({ bytes, text: detect(bytes).text, packed: this.base.packed })
-        if (!this.busy) this.hear()
+        if (file !== this.fileInput.files?.[0]) return
+        this.showDraft({ bytes, text: detect(bytes).text, gzipped: this.base.gzipped })
+        if (!this.busy) this.reportRead()
       } catch (err) {
         this.app.shell.toast(`${visible(file.name)} cannot be read: ${err instanceof Error && err.message}`, { kind: "bad" })
       }
@@ -197,58 +199,58 @@ export class Editor {
   }
 
   curl() {
-    return [curl("PUT", this.url, { headers: { "If-Match": this.base.tag }, file: "FILE" })]
+    return [curl("PUT", this.url, { headers: { "If-Match": this.base.etag }, file: "FILE" })]
   }
 
   /** Shows the diff and offers to save. */
   review() {
-    const { base, app, heard } = this
-    if (this.busy || !mayWrite(app)) return
-    if (heard === null || !this.dirty()) return void app.shell.toast(heard === null ? "This znode was deleted. Create it again, or stop editing." : "No changes to save.")
-    if (heard) return void this.conflict()
-    const wrong = this.check().found
+    const { base, app, pendingRead } = this
+    if (this.busy || !checkWritable(app)) return
+    if (pendingRead === null || !this.dirty()) return void app.shell.toast(pendingRead === null ? "This znode was deleted. Create it again, or stop editing." : "No changes to save.")
+    if (pendingRead) return void this.conflict()
+    const syntaxErrors = this.check().found
     const mine = this.mine()
     this.busy = true
     openDialog({
-      title: "Save changes?", wide: true, closed: () => this.free(),
-      body: [wrong.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", mistakeList(wrong)),
-        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(look(base), look(mine))],
-      buttons: [{ label: wrong.length ? "Save anyway" : "Save", kind: wrong.length ? "danger" : "main", run: () => this.save(false) }, { label: "Save and keep editing", run: () => this.save(true) }],
+      title: "Save changes?", wide: true, closed: () => this.dialogClosed(),
+      body: [syntaxErrors.length > 0 && h("div", { class: "notice" }, "The data has errors. Save it anyway?", errorList(syntaxErrors)),
+        h("p", { class: "quiet" }, `Replaces version ${count(base.version)}: ${size(base.bytes.length)} before, ${size(mine.bytes.length)} after.`), diffView(draftText(base), draftText(mine))],
+      buttons: [{ label: syntaxErrors.length ? "Save anyway" : "Save", kind: syntaxErrors.length ? "danger" : "main", run: () => this.save(false) }, { label: "Save and keep editing", run: () => this.save(true) }],
     })
   }
 
   /** Called when a dialog closes. */
-  free() {
+  dialogClosed() {
     this.busy = false
-    this.hear()
+    this.reportRead()
     this.focus()
   }
 
   /** Writes the data.
-   * @param {boolean} keeps whether to continue editing
-   * @param {boolean} [again] whether to recreate the deleted znode
+   * @param {boolean} keepEditing whether to continue editing
+   * @param {boolean} [recreate] whether to recreate the deleted znode
    * @param {boolean} [parents] whether to create missing parents too */
-  async save(keeps, again, parents) {
+  async save(keepEditing, recreate, parents) {
     const mine = this.mine()
     try {
-      const body = mine.packed ? await pack(mine.bytes) : mine.bytes
-      const { mode = "persistent", ttl_ms = 0 } = (again && this.was) || {}
-      const url = this.app.api.url("/v1/znodes", this.path, again ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", parents } : {})
-      const answer = await this.app.api.write("PUT", url, { body, headers: again ? { "If-None-Match": "*" } : { "If-Match": this.base.tag } })
-      const { stat } = await answer.json()
-      this.base = { ...mine, tag: answer.etag, version: stat.version }
-      if (again) this.heard = undefined
+      const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
+      const { mode = "persistent", ttl_ms = 0 } = (recreate && this.lastRead) || {}
+      const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", parents } : {})
+      const response = await this.app.api.write("PUT", url, { body, headers: recreate ? { "If-None-Match": "*" } : { "If-Match": this.base.etag } })
+      const { stat } = await response.json()
+      this.base = { ...mine, etag: response.etag, version: stat.version }
+      if (recreate) this.pendingRead = undefined
       this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
       if (this.stopped) return
       // Keep any edits that were made during the write.
       if (this.dirty()) this.title.textContent = `Editing version ${count(stat.version)}.`
-      else if (keeps) this.put(mine)
+      else if (keepEditing) this.showDraft(mine)
       else this.close()
       this.saved()
     } catch (err) {
       const { code } = asProblem(err)
       if (this.stopped) throw err
-      if (code === "no_node" && !again) {
+      if (code === "no_node" && !recreate) {
         this.changed(null)
         this.saved() // it may have been recreated since
       }
@@ -259,39 +261,39 @@ export class Editor {
   }
 
   /** Recreates the deleted znode with the edited data. */
-  remake() {
+  recreate() {
     if (this.busy) return
     this.busy = true
-    withParents(this.path, (parents) => this.save(false, true, parents)).catch(this.app.shell.problem).finally(() => this.free())
+    withParents(this.path, (parents) => this.save(false, true, parents)).catch(this.app.shell.showError).finally(() => this.dialogClosed())
   }
 
-  /** Called with each read of the znode, and with null when it is deleted. @param {Reading | null} now */
-  changed(now) {
-    this.heard = now
-    if (!this.busy) this.hear()
+  /** Called with each read of the znode, and with null when it is deleted. @param {ZnodeSnapshot | null} snapshot */
+  changed(snapshot) {
+    this.pendingRead = snapshot
+    if (!this.busy) this.reportRead()
   }
 
   /** Reports the latest read to the user, unless it is the version that this editor saved. */
-  async hear() {
-    const { heard } = this
+  async reportRead() {
+    const { pendingRead } = this
     /** @param {string} text @param {string} [label] @param {() => void} [onclick] */
-    const say = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
-    if (heard === null) return say(`This znode was deleted while you were editing.${this.was?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.remake())
-    if (!heard) return
-    const { version } = heard.znode.stat
-    if (heard.tag === this.base.tag) {
-      this.heard = undefined
+    const showNotice = (text, label, onclick) => fill(this.notice, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
+    if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
+    if (!pendingRead) return
+    const { version } = pendingRead.znode.stat
+    if (pendingRead.etag === this.base.etag) {
+      this.pendingRead = undefined
       return fill(this.notice)
     }
-    const theirs = heard.bytes && await opened(heard.bytes)
-    if (this.busy || this.heard !== heard) return
-    if (theirs && alike(theirs, this.mine())) {
-      this.rebase(heard, theirs, theirs)
-      say(`Your text is saved as version ${count(version)}.`)
-    } else if (this.dirty() || !theirs) say(`Someone else saved version ${count(version)} while you were editing.`, "Compare", () => this.conflict())
+    const theirs = pendingRead.bytes && await toDraft(pendingRead.bytes)
+    if (this.busy || this.pendingRead !== pendingRead) return
+    if (theirs && sameDraft(theirs, this.mine())) {
+      this.rebase(pendingRead, theirs, theirs)
+      showNotice(`Your text is saved as version ${count(version)}.`)
+    } else if (this.dirty() || !theirs) showNotice(`Someone else saved version ${count(version)} while you were editing.`, "Compare", () => this.conflict())
     else {
-      this.rebase(heard, theirs, theirs)
-      say(`Someone else saved version ${count(version)}. You had no changes, so it is shown here.`)
+      this.rebase(pendingRead, theirs, theirs)
+      showNotice(`Someone else saved version ${count(version)}. You had no changes, so it is shown here.`)
     }
   }
 
@@ -301,34 +303,49 @@ export class Editor {
     this.busy = true
     const { base, app } = this
     try {
-      const answer = await app.api.ask("GET", this.url + "?format=json")
-      const znode = await answer.json()
+      const response = await app.api.request("GET", this.url + "?format=json")
+      const znode = await response.json()
       if (this.stopped) return
-      const now = (this.heard = { znode, bytes: bytesOf(znode), tag: answer.etag, zxid: answer.zxid })
+      const snapshot = (this.pendingRead = { znode, bytes: bytesOf(znode), etag: response.etag, zxid: response.zxid })
       this.saved() // there may have been further changes
-      const theirs = await opened(now.bytes)
+      const theirs = await toDraft(snapshot.bytes)
       const mine = this.mine()
       // The write was applied, although its response was lost.
-      if (alike(theirs, mine)) return this.free()
-      const whole = [base, mine, theirs].some((d) => d.text === undefined)
-      conflictDialog({ base: look(base), mine: look(mine), theirs: look(theirs), whole, take: () => this.rebase(now, theirs, theirs), closed: () => this.free(),
+      if (sameDraft(theirs, mine)) return this.dialogClosed()
+      const binary = [base, mine, theirs].some((d) => d.text === undefined)
+      conflictDialog({ base: draftText(base), mine: draftText(mine), theirs: draftText(theirs), binary, take: () => this.rebase(snapshot, theirs, theirs), closed: () => this.dialogClosed(),
         about: `You started from version ${count(base.version)}; the current one is ${count(znode.stat.version)}. Your changes are not saved yet.`,
-        merge: (text) => this.rebase(now, theirs, !whole ? { ...theirs, text, bytes: new TextEncoder().encode(text) } : text === look(mine) ? mine : theirs) })
+        merge: (text) => this.rebase(snapshot, theirs, !binary ? { ...theirs, text, bytes: new TextEncoder().encode(text) } : text === draftText(mine) ? mine : theirs) })
     } catch (err) {
       if (this.stopped) return
       if (asProblem(err).code === "no_node") {
-        this.heard = null
+        this.pendingRead = null
         this.saved()
-      } else app.shell.problem(err)
-      this.free()
+      } else app.shell.showError(err)
+      this.dialogClosed()
     }
   }
 }
 
+/** Loads the code editor. Returns null if that fails, for example because the member is down.
+ * @param {string} label @param {() => void} onInput @returns {Promise<TextArea | null>} */
+async function loadCodeEditor(label, onInput) {
+  let timer
+  const timeout = new Promise((_, reject) => { timer = setTimeout(reject, LOAD_TIMEOUT) })
+  try {
+    const { CodeArea } = await Promise.race([import("./code-editor.js"), timeout])
+    return new CodeArea(label, onInput)
+  } catch {
+    return null
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
 /** Reports whether two drafts have the same content. @param {Draft} a @param {Draft} b */
-const alike = (a, b) => a.text === b.text && (a.text !== undefined || look(a) === look(b))
+const sameDraft = (a, b) => a.text === b.text && (a.text !== undefined || draftText(a) === draftText(b))
 
 /** Returns a draft as text, with binary data in hexadecimal. @param {Draft} d */
-function look(d) {
+function draftText(d) {
   return d.text ?? hexLines(d.bytes, 0, d.bytes.length)
 }

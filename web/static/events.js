@@ -3,18 +3,18 @@
 import { h } from "./dom.js"
 import { isBelow, visible } from "./path.js"
 import { curl } from "./curl.js"
-import { at, count, many } from "./time.js"
-import { keep } from "./poll.js"
-import { askPath, cell, head, PAGE, quiet, toZnode } from "./listing.js"
+import { localTime, count, plural } from "./format.js"
+import { reconcile } from "./poll.js"
+import { pathForm, cell, tableHead, PAGE, quiet, znodeLink } from "./listing.js"
 
 // The maximum number of lines. The oldest are dropped in batches, because shifting the array for each line is slow.
 export const LOG_MAX = 5000
-const FALL = 250
+const DROP_BATCH = 250
 // The minimum interval between two redraws, in ms.
 const SHOW_EVERY = 200
 
 const types = ["NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged"]
-const gaps = /** @type {Record<string, string>} */ ({
+const resetReasons = /** @type {Record<string, string>} */ ({
   history: "the server's history does not go back that far",
   lagged: "too many events at once",
   paused: "too many events while paused",
@@ -33,9 +33,9 @@ export class EventLog {
     // The number of the last line.
     this.n = 0
     // The number of dropped lines.
-    this.fell = 0
+    this.dropped = 0
     this.changed = () => {}
-    live.listen((m) => this.hear(m))
+    live.listen((m) => this.onMessage(m))
   }
 
   /** Starts following a path, replacing the previous one. @param {string} path "" stops following */
@@ -44,27 +44,27 @@ export class EventLog {
     if (path && this.lines.length > 0) this.add({ zxid: this.live.state.zxid, note: `Now following ${visible(path)} and below.` })
     this.path = path
     this.since = Date.now()
-    this.live.want("events", path ? { paths: [path], recursive: true } : null)
+    this.live.subscribe("events", path ? { paths: [path], recursive: true } : null)
     this.changed()
   }
 
   clear() {
     this.lines = []
-    this.fell = 0
+    this.dropped = 0
     this.changed()
   }
 
   /** @param {LiveMessage} m */
-  hear(m) {
+  onMessage(m) {
     if (this.path && m.kind === "events") for (const e of m.events) if (isBelow(e.path, this.path)) this.add({ zxid: m.zxid, ...e })
-    if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${gaps[m.reason] || visible(m.reason)}.` })
+    if (this.path && m.kind === "reset") this.add({ zxid: m.zxid, note: `Events may be missing here: ${resetReasons[m.reason] || visible(m.reason)}.` })
     this.changed()
   }
 
   /** @param {Omit<EventLine, "n" | "seen">} line */
   add(line) {
     this.lines.push({ n: ++this.n, seen: Date.now(), ...line })
-    if (this.lines.length > LOG_MAX) this.fell += this.lines.splice(0, FALL).length
+    if (this.lines.length > LOG_MAX) this.dropped += this.lines.splice(0, DROP_BATCH).length
   }
 
   /** Returns all notes, and the events of a type whose path contains the text.
@@ -79,26 +79,26 @@ export class EventLog {
 export const ndjson = (lines) => lines.map(({ n, seen, ...l }) => JSON.stringify({ seen: new Date(seen).toISOString(), ...l }) + "\n").join("")
 
 /** @param {EventLine} l */
-const row = (l) => h("tr", null, cell(at(l.seen)), cell(count(l.zxid)), l.note ? h("td", { colspan: 2, class: "bad" }, l.note)
-  : [cell(h("code", null, l.type), l.cause && ` ${visible(l.cause)}`), cell(toZnode(l.path || ""))])
+const row = (l) => h("tr", null, cell(localTime(l.seen)), cell(count(l.zxid)), l.note ? h("td", { colspan: 2, class: "bad" }, l.note)
+  : [cell(h("code", null, l.type), l.cause && ` ${visible(l.cause)}`), cell(znodeLink(l.path || ""))])
 
 /** @type {WeakMap<App, EventLog>} */
 const logs = new WeakMap()
 
-/** @param {App} app @param {Place} place @returns {View} */
-export function eventsView(app, place) {
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function eventsView(app, address) {
   const { live } = app
   const log = logs.get(app) || new EventLog(live)
-  const asked = place.query.get("path") || (logs.has(app) ? "" : "/")
+  const requested = address.query.get("path") || (logs.has(app) ? "" : "/")
   logs.set(app, log)
-  if (asked) log.follow(asked)
+  if (requested) log.follow(requested)
   let timer = 0
-  let most = PAGE
+  let limit = PAGE
 
   const button = (/** @type {string} */ text, /** @type {() => void} */ onclick) => h("button", { type: "button", onclick }, text)
   const stop = button("Stop", () => log.follow(""))
-  const form = askPath("Path to follow", "Follow", (path) => {
-    app.route.note({ path: path || "/" })
+  const form = pathForm("Path to follow", "Follow", (path) => {
+    app.route.updateQuery({ path: path || "/" })
     log.follow(path || "/")
   }, stop)
   form.field.value = log.path
@@ -107,37 +107,37 @@ export function eventsView(app, place) {
   const order = h("select", { "aria-label": "Order", onchange: show }, ["Newest first", "Newest last"].map((t) => h("option", null, t)))
   const state = quiet()
   const rows = h("tbody")
-  const table = h("table", { "aria-label": "Events" }, head(["Seen at", "zxid", "Event", "Znode"]), rows)
-  const more = button(`Show ${PAGE} more`, () => { most += PAGE; show() })
+  const table = h("table", { "aria-label": "Events" }, tableHead(["Seen at", "zxid", "Event", "Znode"]), rows)
+  const more = button(`Show ${PAGE} more`, () => { limit += PAGE; show() })
 
-  const chosen = () => log.select(type.value, text.value)
+  const filtered = () => log.select(type.value, text.value)
   function save() {
-    const a = h("a", { href: URL.createObjectURL(new Blob([ndjson(chosen())], { type: "application/x-ndjson" })), download: "events.ndjson" })
+    const a = h("a", { href: URL.createObjectURL(new Blob([ndjson(filtered())], { type: "application/x-ndjson" })), download: "events.ndjson" })
     a.click()
     setTimeout(() => URL.revokeObjectURL(a.href), 60000)
   }
   function show() {
     timer = 0
-    const all = chosen()
-    const some = all.slice(-most)
-    if (order.selectedIndex === 0) some.reverse()
-    keep(rows, some, (l) => String(l.n), row)
-    table.hidden = some.length === 0
-    more.hidden = all.length <= most
+    const all = filtered()
+    const page = all.slice(-limit)
+    if (order.selectedIndex === 0) page.reverse()
+    reconcile(rows, page, (l) => String(l.n), row)
+    table.hidden = page.length === 0
+    more.hidden = all.length <= limit
     stop.hidden = !log.path
     state.textContent = [
-      log.path ? `Following ${visible(log.path)} and below since ${at(log.since)}. This continues in other sections.` : "Not following any path.",
+      log.path ? `Following ${visible(log.path)} and below since ${localTime(log.since)}. This continues in other sections.` : "Not following any path.",
       log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
-      live.paused && `Paused; ${many(live.waiting, "change")} waiting.`,
-      `${many(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
-      log.fell > 0 && `${many(log.fell, "older line")} dropped.`].filter(Boolean).join(" ")
+      live.paused && `Paused; ${plural(live.waiting, "change")} waiting.`,
+      `${plural(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,
+      log.dropped > 0 && `${plural(log.dropped, "older line")} dropped.`].filter(Boolean).join(" ")
     app.shell.curl([curl("GET", app.api.url("/v1/watch", log.path || "/", { recursive: true }), { flags: ["-N"] })])
   }
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }
   show()
   return {
     element: h("section", { class: "page" }, h("h2", null, "Events"), form.element,
-      h("div", { class: "row" }, type, text, order, h("span", { class: "push" }), button("Export", save), button("Clear", () => { most = PAGE; log.clear() })),
+      h("div", { class: "row" }, type, text, order, h("span", { class: "push" }), button("Export", save), button("Clear", () => { limit = PAGE; log.clear() })),
       state, table, h("p", null, more)),
     update(to) {
       log.follow(form.field.value = to.query.get("path") || log.path)

@@ -1,7 +1,7 @@
 // A hex dump with offsets and ASCII.
 
 import { h } from "./dom.js"
-import { count, many } from "./time.js"
+import { count, plural } from "./format.js"
 
 // Bytes per page.
 const PAGE = 4096
@@ -27,7 +27,7 @@ export function hexView(bytes) {
   function show() {
     const at = (Math.min(Math.max(Number(page.value) || 1, 1), pages) - 1) * PAGE
     pre.textContent = hexLines(bytes, at, at + PAGE)
-    where.textContent = `Bytes ${count(at)} to ${count(Math.min(at + PAGE, bytes.length) - 1)} of ${many(bytes.length, "byte")}`
+    where.textContent = `Bytes ${count(at)} to ${count(Math.min(at + PAGE, bytes.length) - 1)} of ${plural(bytes.length, "byte")}`
   }
   show()
   return h("div", null, pages > 1 && h("p", { class: "row" }, "Page", page, ` of ${count(pages)}. `, where), pre)

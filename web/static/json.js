@@ -1,21 +1,21 @@
 // Checks, formats and shows JSON as it is written: numbers keep their digits, and duplicate keys are preserved.
 
-import { hand, part } from "./copy.js"
+import { setClipboard, clampRange } from "./clipboard.js"
 import { h } from "./dom.js"
-import { problemAt, shown } from "./text.js"
-import { count } from "./time.js"
+import { errorAt, escapeLine } from "./text.js"
+import { count } from "./format.js"
 
 // The number of members of an object or array that are shown at a time.
-const LEVEL = 500
+const MEMBERS_PER_PAGE = 500
 // The number of rows that are initially expanded, and the number of characters scanned to do so. Nested values are
 // scanned once per level.
-const FIRST = 200
-const AHEAD = 4 << 20
+const INITIAL_ROWS = 200
+const INITIAL_SCAN = 4 << 20
 // The maximum number of characters shown of a string.
-const LONG = 4000
+const MAX_STRING = 4000
 // The number of characters in the preview of a collapsed value.
 const PREVIEW = 80
-const PROBLEMS = 50
+const MAX_ERRORS = 50
 
 const scan = /[ \n\r\t]*(?:([{}[\],:])|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*(")|(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)(?![\w.+-])|([^ \n\r\t]))/y
 
@@ -30,12 +30,12 @@ function token(text, i) {
 }
 
 /** Describes the expected token in each parser state. */
-const wants = /** @type {Record<string, string>} */ ({
+const expected = /** @type {Record<string, string>} */ ({
   value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "nothing more" })
 
 /** Returns the duplicate keys and the first syntax error in a JSON text. @param {string} text */
-export function jsonProblems(text) {
-  /** @type {Mistake[]} */
+export function jsonErrors(text) {
+  /** @type {TextError[]} */
   const found = []
   /** The keys of each open object, or null for an array. @type {(Set<string> | null)[]} */
   const open = []
@@ -49,7 +49,7 @@ export function jsonProblems(text) {
       if (kind === "{" || kind === "[") open.push(kind === "{" ? new Set() : null)
       want = kind === "{" ? "firstKey" : kind === "[" ? "first" : open.length ? "after" : "end"
     } else if (/key/i.test(want) && kind === '"') {
-      if (keys?.has(raw) && found.length < PROBLEMS) found.push({ ...problemAt(text, start, `The key ${shown(raw.slice(0, PREVIEW))} appears twice; most programs take the last.`), mild: true })
+      if (keys?.has(raw) && found.length < MAX_ERRORS) found.push({ ...errorAt(text, start, `The key ${escapeLine(raw.slice(0, PREVIEW))} appears twice; most programs take the last.`), warning: true })
       keys?.add(raw)
       want = "colon"
     } else if (want === "colon" && kind === ":") want = "value"
@@ -57,8 +57,8 @@ export function jsonProblems(text) {
     else if (kind === (keys ? "}" : "]") && /after|first/.test(want)) {
       open.pop()
       want = open.length ? "after" : "end"
-    } else return [...found, problemAt(text, start, raw === '"' ? "Unclosed string or invalid escape." :
-      `Expected ${wants[want]}, but ${kind ? `found ${shown(raw.slice(0, 20))}` : "the text ends"}.`)]
+    } else return [...found, errorAt(text, start, raw === '"' ? "Unclosed string or invalid escape." :
+      `Expected ${expected[want]}, but ${kind ? `found ${escapeLine(raw.slice(0, 20))}` : "the text ends"}.`)]
   }
 }
 
@@ -100,29 +100,29 @@ export function jsonMembers(text, object, from, max) {
 
 /** Shows valid JSON as a collapsible tree. Collapsed values are not rendered. @param {string} text */
 export function jsonView(text) {
-  let left = FIRST
-  let ahead = AHEAD
+  let left = INITIAL_ROWS
+  let ahead = INITIAL_SCAN
   /** The range of each element in the text, including its key. @type {WeakMap<Element, [from: number, end: number]>} */
-  const places = new WeakMap()
+  const ranges = new WeakMap()
   /** Copies the selection as JSON, including the punctuation that is not shown. A selection within one value is copied
    * as displayed.
    * @param {ClipboardEvent} e */
   function copied(e) {
     const selected = getSelection()?.getRangeAt(0)
-    const range = selected && part(selected, view)
+    const range = selected && clampRange(selected, view)
     const over = range?.commonAncestorContainer
     const near = over instanceof Element ? over.closest("ul, li") : null
     if (!range || range.collapsed || !near || !view.contains(near)) return
-    const items = near.localName === "li" ? [near] : [...near.children].filter((li) => places.has(li) && range.intersectsNode(li))
-    const [first, last] = [items[0], items.at(-1)].map((li) => li && places.get(li))
-    if (first && last) hand(e, jsonFormat(text.slice(first[0], last[1])))
+    const items = near.localName === "li" ? [near] : [...near.children].filter((li) => ranges.has(li) && range.intersectsNode(li))
+    const [first, last] = [items[0], items.at(-1)].map((li) => li && ranges.get(li))
+    if (first && last) setClipboard(e, jsonFormat(text.slice(first[0], last[1])))
   }
   /** @param {number} start @param {number} end @param {string} label */
   function item(start, end, label) {
-    const raw = (/** @type {number} */ most) => shown(text.slice(start, Math.min(end, start + most))) + (end - start > most ? `… (${count(end - start)} characters)` : "")
+    const raw = (/** @type {number} */ max) => escapeLine(text.slice(start, Math.min(end, start + max))) + (end - start > max ? `… (${count(end - start)} characters)` : "")
     const key = label && h("bdi", { class: "key" }, label)
     const object = text[start] === "{"
-    if (!object && text[start] !== "[") return h("li", null, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(LONG)))
+    if (!object && text[start] !== "[") return h("li", null, key, h("bdi", { class: text[start] === '"' ? "str" : "num" }, raw(MAX_STRING)))
     const list = h("ul", { hidden: true })
     const folded = h("bdi", { class: "quiet" }, raw(PREVIEW))
     const button = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle }, key || (object ? "object" : "array"))
@@ -138,18 +138,18 @@ export function jsonView(text) {
   /** @param {HTMLElement} list @param {boolean} object @param {number} from
    * @param {number} n the index of the first member */
   function grow(list, object, from, n) {
-    const { members, next } = jsonMembers(text, object, from, LEVEL)
+    const { members, next } = jsonMembers(text, object, from, MEMBERS_PER_PAGE)
     left -= members.length
     for (const [i, m] of members.entries()) {
-      const li = item(m.start, m.end, `${object ? shown(m.key.slice(0, LONG)) : n + i}: `)
-      places.set(li, [m.from, m.end])
+      const li = item(m.start, m.end, `${object ? escapeLine(m.key.slice(0, MAX_STRING)) : n + i}: `)
+      ranges.set(li, [m.from, m.end])
       list.append(li)
     }
-    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + LEVEL) } }, `Show more (${count(n + LEVEL)} shown)`)
+    const more = h("button", { type: "button", onclick: () => { more.remove(); grow(list, object, next, n + MEMBERS_PER_PAGE) } }, `Show more (${count(n + MEMBERS_PER_PAGE)} shown)`)
     if (next > 0) list.append(h("li", null, more))
   }
   const all = item(token(text, 0)[1], text.length, "")
-  places.set(all, [0, text.length])
+  ranges.set(all, [0, text.length])
   const view = h("ul", { class: "code json", translate: "no", oncopy: copied }, all)
   return view
 }

@@ -1,31 +1,31 @@
 // Tables for the server's paginated lists, and helpers for their cells.
 
-import { h, fill, freshId } from "./dom.js"
-import { input, shortened, shown } from "./act.js"
-import { meant, mistake } from "./path.js"
+import { h, fill, uniqueId } from "./dom.js"
+import { input, elidedName, pathText } from "./helpers.js"
+import { extractPath, pathError } from "./path.js"
 import { link } from "./route.js"
-import { at, many } from "./time.js"
-import { keep, poll } from "./poll.js"
+import { localTime, plural } from "./format.js"
+import { reconcile, poll } from "./poll.js"
 
 // Rows per page.
 export const PAGE = 200
 // The polling interval in ms.
-export const EVERY = 5000
+export const POLL_MS = 5000
 
 /** @param {...any} words */
 export const quiet = (...words) => h("p", { class: "quiet" }, words)
 
 /** @param {string} path */
-export const toZnode = (path) => h("a", { href: link("tree", path) }, shown(path))
+export const znodeLink = (path) => h("a", { href: link("tree", path) }, pathText(path))
 
 /** Links to a znode, with the text shortened to one line. @param {string} path @param {string} [text] */
-export const toShort = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, shortened(text))
+export const shortZnodeLink = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, elidedName(text))
 
 /** @param {...any} content */
 export const cell = (...content) => h("td", null, content)
 
 /** Creates a table header. @param {string[]} columns */
-export const head = (columns) => h("thead", null, h("tr", null, columns.map((c) => h("th", { scope: "col" }, c))))
+export const tableHead = (columns) => h("thead", null, h("tr", null, columns.map((c) => h("th", { scope: "col" }, c))))
 
 /** Labels each cell with its column name, which is shown when the cells are stacked on a narrow screen.
  * @param {string[]} columns @param {HTMLElement} row */
@@ -38,33 +38,33 @@ export function labelled(columns, row) {
  * @param {string} label
  * @param {string} name the label of the submit button
  * @param {(path: string) => void} go @param {...any} more */
-export function askPath(label, name, go, ...more) {
-  const field = input("", { placeholder: "/", id: freshId("path") })
-  const wrong = h("p", { class: "trouble", role: "alert" })
+export function pathForm(label, name, go, ...more) {
+  const field = input("", { placeholder: "/", id: uniqueId("path") })
+  const error = h("p", { class: "trouble", role: "alert" })
   const element = h("form", { class: "row", onsubmit: (/** @type {Event} */ e) => {
     e.preventDefault()
-    field.value = meant(field.value) || field.value
-    const bad = field.value && mistake(field.value)
-    fill(wrong, bad)
+    field.value = extractPath(field.value) || field.value
+    const bad = field.value && pathError(field.value)
+    fill(error, bad)
     if (!bad) go(field.value)
-  } }, h("label", { for: field.id }, label), field, h("button", null, name), more, wrong)
+  } }, h("label", { for: field.id }, label), field, h("button", null, name), more, error)
   return { field, element }
 }
 
-/** Creates a paginated table that refreshes itself. @param {App} app @param {Listed} l */
+/** Creates a paginated table that refreshes itself. @param {App} app @param {ListingSpec} l */
 export function listing(app, l) {
   const asOf = quiet()
   const rows = h("tbody")
-  const table = h("table", { class: l.wide && "wide", "aria-label": l.label }, head(l.columns), rows)
+  const table = h("table", { class: l.wide && "wide", "aria-label": l.label }, tableHead(l.columns), rows)
   const pages = h("p", { class: "row" })
-  const { element, now } = poll(EVERY, async () => (await app.api.ask("GET", l.url())).json(), (got, body) => {
-    const list = l.rows(got)
+  const { element, now } = poll(POLL_MS, async () => (await app.api.request("GET", l.url())).json(), (result, body) => {
+    const list = l.rows(result)
     const after = l.after()
     if (!table.isConnected) fill(body, table, pages)
-    keep(rows, list, l.key, (r) => labelled(l.columns, l.make(r)), l.renew)
+    reconcile(rows, list, l.key, (r) => labelled(l.columns, l.make(r)), l.updateRow)
     table.hidden = !list.length
-    fill(asOf, `${list.length ? many(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || got.next ? " on this page" : ""}, as of ${at(Date.now())}.`)
-    fill(pages, after && h("a", { href: l.link() }, "First page"), got.next && h("a", { href: l.link(got.next) }, "Next page"))
+    fill(asOf, `${list.length ? plural(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || result.next ? " on this page" : ""}, as of ${localTime(Date.now())}.`)
+    fill(pages, after && h("a", { href: l.link() }, "First page"), result.next && h("a", { href: l.link(result.next) }, "Next page"))
   }, (_, body) => l.stale?.(body))
   element.prepend(h("div", { class: "row" }, asOf, h("button", { type: "button", class: "small push", onclick: now }, "Refresh")))
   return { element, now }

@@ -3,18 +3,18 @@
 import { isBelow, parent } from "./path.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
-const APART = 600 // minimum ms between two subscription messages
+const SEND_INTERVAL = 600 // minimum ms between two subscription messages
 const TICK = 1000 // ms; browsers stretch it in background tabs
 const POLL = 5000 // ms between two polls of the cluster while the tab is visible
-const LATE = 3000 // ms without a response to a poll before the UI stops claiming to be live
+const POLL_TIMEOUT = 3000 // ms without a response to a poll before the UI stops claiming to be live
 const PING = 5000 // ms between two pings to the hub
-const DEAF = 1 // unanswered pings that are tolerated before the hub is abandoned
-const ASLEEP = 15000 // a gap of this many ms between two ticks makes every connection suspect
+const MAX_MISSED_PINGS = 1 // unanswered pings that are tolerated before the hub is abandoned
+const SLEEP_GAP = 15000 // a gap of this many ms between two ticks makes every connection suspect
 const OFFLINE = 10000 // ms without a response before the state is offline
-const GONE = 3000 // ms without a response before failing over to another member
-const LIMIT = 10000 // events queued while paused; more are replaced by a reset
+const FAILOVER_AFTER = 3000 // ms without a response before failing over to another member
+const MAX_PAUSED_EVENTS = 10000 // events queued while paused; more are replaced by a reset
 const RECENT = 10000 // events remembered for deduplication, because the hub replays one tab's missed events to all tabs
-const SPEECH = 2 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
+const PROTOCOL_VERSION = 3 // the version of the tab-to-hub protocol; unversioned builds share a hub only if it matches
 
 /** Manages the subscriptions of all parts of the UI. Listeners receive every event after a subscription's since, or
  * else a reset, which means that they must read everything again. Events replayed for a new subscription may arrive
@@ -27,59 +27,59 @@ export class Live {
     this.api = api
     this.paused = false
     this.waiting = 0
-    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", partial: false, heard: Date.now() })
-    this.wishes = /** @type {Map<string, Wish>} */ (new Map())
+    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", partial: false, lastResponseAt: Date.now() })
+    this.subscriptions = /** @type {Map<string, Subscription>} */ (new Map())
     this.listeners = /** @type {Set<(m: LiveMessage) => void>} */ (new Set())
     this.paths = new Set()
     this.recursive = /** @type {string[]} */ ([])
     this.since = Infinity // the lowest since that has not been sent to the hub
-    this.asked = Infinity // the lowest since that was sent but has not been replayed yet
-    this.sent = 0 // when the subscription was last sent
-    this.told = new Set()
+    this.pendingSince = Infinity // the lowest since that was sent but has not been replayed yet
+    this.sentAt = 0 // when the subscription was last sent
+    this.delivered = new Set()
     this.queue = /** @type {LiveMessage[]} */ ([])
     this.link = "connecting"
     this.opened = false
-    this.doubt = false // whether the last request got no response
+    this.unresponsive = false // whether the last request got no response
     this.denied = false
     this.members = /** @type {{id: string, url: string}[]} */ ([]) // the candidates for a failover
-    this.seeking = false
+    this.failingOver = false
     /** Called after a failover. @type {(name: string) => void} */
-    this.moved = () => {}
+    this.onFailover = () => {}
     this.resetting = false
     this.ticked = this.pinged = Date.now()
     this.polled = 0 // poll soon, so that the members are known before a failover is needed
     this.unanswered = 0
-    this.shown = "" // the state last reported to listeners
+    this.reportedState = "" // the state last reported to listeners
     this.timer = 0
-    api.heard = (p) => this.heard(p)
+    api.onResult = (p) => this.onResult(p)
     this.version = version
     this.port = this.join(port || this.shared())
     if (!port) this.watchPage()
     this.ticking = setInterval(() => this.tick(), TICK)
-    this.want("", null)
+    this.subscribe("", null)
   }
 
   /** Sets or removes the subscription of one part of the UI. The most important paths come first.
-   * @param {string} owner @param {Wish | null} wish */
-  want(owner, wish) {
-    if (wish) {
-      this.wishes.set(owner, wish)
-      this.since = Math.min(this.since, wish.since ?? this.api.zxid)
-    } else this.wishes.delete(owner)
-    const all = [...this.wishes.values()]
+   * @param {string} owner @param {Subscription | null} subscription */
+  subscribe(owner, subscription) {
+    if (subscription) {
+      this.subscriptions.set(owner, subscription)
+      this.since = Math.min(this.since, subscription.since ?? this.api.zxid)
+    } else this.subscriptions.delete(owner)
+    const all = [...this.subscriptions.values()]
     this.recursive = all.flatMap((w) => (w.recursive ? w.paths : []))
     this.paths = new Set(all.flatMap((w) => w.paths).filter((p) => this.recursive.includes(p) || !this.covered(p)))
-    this.timer ||= setTimeout(() => this.send(), Math.max(DEBOUNCE, this.sent + APART - Date.now()))
+    this.timer ||= setTimeout(() => this.send(), Math.max(DEBOUNCE, this.sentAt + SEND_INTERVAL - Date.now()))
   }
 
   send() {
     clearTimeout(this.timer)
     this.timer = 0
     if (!this.port) return
-    this.sent = Date.now()
+    this.sentAt = Date.now()
     const since = Math.min(this.since, this.opened ? this.state.zxid : this.api.zxid)
-    this.port.postMessage({ wish: { paths: [...this.paths], recursive: this.recursive.length > 0, since, login: this.api.login, server: this.api.server } })
-    this.asked = Math.min(this.asked, since)
+    this.port.postMessage({ subscription: { paths: [...this.paths], recursive: this.recursive.length > 0, since, login: this.api.login, server: this.api.server } })
+    this.pendingSince = Math.min(this.pendingSince, since)
     this.since = Infinity
   }
 
@@ -92,20 +92,20 @@ export class Live {
   /** Queues events until resume is called. */
   pause() {
     this.paused = true
-    this.show()
+    this.setState()
   }
 
   resume() {
     this.paused = false
     this.waiting = 0
-    for (const m of this.queue.splice(0)) this.tell(m)
-    this.show()
+    for (const m of this.queue.splice(0)) this.notify(m)
+    this.setState()
   }
 
   /** Reports that everything visible has been read again after a reset. */
   reloaded() {
     this.resetting = false
-    this.show()
+    this.setState()
   }
 
   close() {
@@ -120,17 +120,17 @@ export class Live {
     if (!port) return null
     port.onmessage = ({ data }) => {
       port.postMessage({ taken: true })
-      for (const m of data) this.take(m)
+      for (const m of data) this.onHubMessage(m)
     }
     return port
   }
 
   shared() {
-    return shared(() => this.alone(), `${this.version} ${digest(this.api.login)}`)
+    return sharedHubPort(() => this.useLocalHub(), `${this.version} ${hashLogin(this.api.login)}`)
   }
 
   /** Reconnects after the login has changed. The new user may have other permissions, so everything is read again. */
-  anew() {
+  reconnect() {
     this.port?.postMessage({ bye: true })
     this.port?.close()
     this.port = this.join(this.shared())
@@ -139,15 +139,15 @@ export class Live {
     this.since = this.api.zxid
     this.reset(this.api.zxid, "login")
     this.send()
-    this.show()
+    this.setState()
   }
 
   /** Starts a hub inside this tab, for when the shared hub is unavailable or unresponsive. */
-  async alone() {
+  async useLocalHub() {
     const { Hub } = await import("./worker.js").catch(() => ({ Hub: null }))
     if (!Hub) return // tick will retry
     this.unanswered = 0
-    this.since = Math.min(this.since, this.asked)
+    this.since = Math.min(this.since, this.pendingSince)
     this.port?.postMessage({ bye: true })
     this.port?.close()
     const { port1, port2 } = new MessageChannel()
@@ -171,29 +171,29 @@ export class Live {
   }
 
   /** @param {any} m a message from the hub */
-  take(m) {
+  onHubMessage(m) {
     this.unanswered = 0
     if (m.lost) return this.send()
     if (m.link) {
       this.link = m.link
       this.opened ||= m.link === "open"
       if (m.link === "retry") this.polled = 0 // check whether only the stream is affected
-      if (m.whole) this.asked = Infinity
+      if (m.whole) this.pendingSince = Infinity
       const { leader } = this.state // this is more recent than the hub's value
-      return this.show({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
+      return this.setState({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
     }
     const { zxid, leader = this.state.leader, events, reason } = m.data
-    this.answered()
+    this.markResponsive()
     if (reason === "restored") this.api.zxid = zxid // after a restore, the zxids seen so far are meaningless
-    this.api.saw(zxid)
+    this.api.observeZxid(zxid)
     if (m.name === "reset") this.reset(zxid, reason)
     else if (events) this.events(zxid, events)
-    this.show({ leader, zxid: reason ? zxid : Math.max(zxid, this.state.zxid) })
+    this.setState({ leader, zxid: reason ? zxid : Math.max(zxid, this.state.zxid) })
   }
 
   /** @param {number} zxid @param {string} reason */
   reset(zxid, reason) {
-    this.told.clear()
+    this.delivered.clear()
     this.resetting = true
     this.queue = []
     this.waiting = 0
@@ -204,13 +204,13 @@ export class Live {
   events(zxid, all) {
     const events = all.filter((e) => {
       const key = `${zxid} ${e.type} ${e.path}`
-      return this.fits(e) && !this.told.has(key) && this.told.add(key)
+      return this.isSubscribed(e) && !this.delivered.has(key) && this.delivered.add(key)
     })
-    for (const key of this.told) {
-      if (this.told.size <= RECENT) break
-      this.told.delete(key)
+    for (const key of this.delivered) {
+      if (this.delivered.size <= RECENT) break
+      this.delivered.delete(key)
     }
-    if (this.paused && this.waiting + events.length > LIMIT) this.reset(zxid, "paused")
+    if (this.paused && this.waiting + events.length > MAX_PAUSED_EVENTS) this.reset(zxid, "paused")
     else if (events.length) this.deliver({ kind: "events", zxid, events }, events.length)
   }
 
@@ -221,7 +221,7 @@ export class Live {
 
   /** Reports whether this tab subscribed to an event. The shared stream also carries the events of other tabs.
    * @param {ZnodeEvent} e */
-  fits({ type, path }) {
+  isSubscribed({ type, path }) {
     // Recursive streams report a change of children only through these events.
     const moved = type === "NodeCreated" || type === "NodeDeleted"
     return this.covered(path) || this.paths.has(path) || (moved && this.paths.has(parent(path)))
@@ -229,13 +229,13 @@ export class Live {
 
   /** @param {LiveMessage} m @param {number} n the number of events */
   deliver(m, n) {
-    if (!this.paused) return this.tell(m)
+    if (!this.paused) return this.notify(m)
     this.queue.push(m)
     this.waiting += n
   }
 
   /** @param {LiveMessage} m */
-  tell(m) {
+  notify(m) {
     if (m.kind === "reset") this.resetting = true
     for (const fn of [...this.listeners]) {
       try {
@@ -246,49 +246,49 @@ export class Live {
     }
   }
 
-  answered() {
-    this.doubt = false
-    this.state.heard = Date.now()
+  markResponsive() {
+    this.unresponsive = false
+    this.state.lastResponseAt = Date.now()
   }
 
   /** Called with the result of every request that the UI sends. @param {import("./problems.js").Problem | null} p */
-  heard(p) {
-    const was = this.doubt
-    if (!p || p.status > 0) this.answered()
-    else if (p.code === "unreachable") this.doubt = true
+  onResult(p) {
+    const was = this.unresponsive
+    if (!p || p.status > 0) this.markResponsive()
+    else if (p.code === "unreachable") this.unresponsive = true
     this.denied = p?.code === "auth_failed"
-    if (was && !this.doubt) this.port?.postMessage({ kick: true }) // the stream may have broken without noticing
-    this.show(p?.code === "no_leader" ? { leader: "" } : {})
+    if (was && !this.unresponsive) this.port?.postMessage({ kick: true }) // the stream may have broken without noticing
+    this.setState(p?.code === "no_leader" ? { leader: "" } : {})
   }
 
   tick() {
     const now = Date.now()
-    const seen = !globalThis.document?.hidden
-    if (seen && now - this.ticked > ASLEEP) {
+    const tabVisible = !globalThis.document?.hidden
+    if (tabVisible && now - this.ticked > SLEEP_GAP) {
       this.port?.postMessage({ kick: true })
-      this.doubt = true
+      this.unresponsive = true
       this.polled = 0
     }
     this.ticked = now
     if (now - this.pinged >= PING) {
       this.pinged = now
       this.port?.postMessage({ ping: true })
-      if (this.unanswered++ > DEAF) this.alone()
+      if (this.unanswered++ > MAX_MISSED_PINGS) this.useLocalHub()
     }
-    if (seen && now - this.polled >= POLL) {
+    if (tabVisible && now - this.polled >= POLL) {
       this.polled = now
       this.poll()
     }
-    if (seen && this.doubt && now - this.state.heard > GONE) this.goOn()
-    this.show()
+    if (tabVisible && this.unresponsive && now - this.state.lastResponseAt > FAILOVER_AFTER) this.failOver()
+    this.setState()
   }
 
   async poll() {
     try {
       const was = this.state.leader
-      const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { timeout: LATE, headers: { "Holt-Zxid": "0" } })
+      const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { timeout: POLL_TIMEOUT, headers: { "Holt-Zxid": "0" } })
       this.members = members
-      if (this.state.leader === was) this.show({ leader }) // otherwise the stream has reported a more recent leader
+      if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
     } catch {
       // The API client has already reported the failure.
     }
@@ -296,48 +296,48 @@ export class Live {
 
   /** Fails over to another member if the current one still does not respond. Views, edits and requests in flight are
    * preserved. */
-  async goOn() {
-    if (this.seeking) return
-    this.seeking = true
+  async failOver() {
+    if (this.failingOver) return
+    this.failingOver = true
     const { server } = this.api
-    const ask = async (/** @type {string} */ url) => {
-      const r = await fetch(url + "/v1/cluster", { signal: AbortSignal.timeout(LATE), cache: "no-store" })
+    const probe = async (/** @type {string} */ url) => {
+      const r = await fetch(url + "/v1/cluster", { signal: AbortSignal.timeout(POLL_TIMEOUT), cache: "no-store" })
       if (!r.headers.has("Holt-Zxid")) throw new Error("something else answered, as a proxy does")
       return { url, name: String((await r.json()).name) }
     }
     try {
-      const slow = await ask(server).then(() => true, () => false)
-      if (slow) this.answered()
-      else this.follow(await Promise.any(this.members.map((m) => m.url.replace(/\/+$/, "")).filter((url) => url && url !== server).map(ask)))
+      const responds = await probe(server).then(() => true, () => false)
+      if (responds) this.markResponsive()
+      else this.switchMember(await Promise.any(this.members.map((m) => m.url.replace(/\/+$/, "")).filter((url) => url && url !== server).map(probe)))
     } catch {
       // No member responded. The next tick will retry.
     }
-    this.seeking = false
+    this.failingOver = false
   }
 
   /** Makes another member the current one. @param {{url: string, name: string}} member */
-  follow({ url, name }) {
-    this.api.move(url)
+  switchMember({ url, name }) {
+    this.api.switchServer(url)
     this.since = Math.min(this.since, this.state.zxid)
     this.send()
-    this.moved(name)
+    this.onFailover(name)
     void this.poll()
   }
 
-  /** Updates the state and notifies the listeners if it changed. @param {Partial<LiveState>} [what] */
-  show(what) {
-    const s = (this.state = { ...this.state, ...what })
-    s.name = this.name(s)
+  /** Updates the state and notifies the listeners if it changed. @param {Partial<LiveState>} [changes] */
+  setState(changes) {
+    const s = (this.state = { ...this.state, ...changes })
+    s.name = this.stateName(s)
     const key = JSON.stringify([s.name, s.zxid, s.leader, s.partial, this.paused, this.waiting])
-    if (key === this.shown) return
-    this.shown = key
-    this.tell({ kind: "state", state: s })
+    if (key === this.reportedState) return
+    this.reportedState = key
+    this.notify({ kind: "state", state: s })
   }
 
   /** @param {LiveState} s @returns {LiveState["name"]} */
-  name(s) {
+  stateName(s) {
     if (this.denied || this.link === "denied") return "signed_out"
-    if (this.doubt || this.unanswered > 1 || this.link !== "open") return Date.now() - s.heard > OFFLINE ? "offline" : this.opened ? "resuming" : "connecting"
+    if (this.unresponsive || this.unanswered > 1 || this.link !== "open") return Date.now() - s.lastResponseAt > OFFLINE ? "offline" : this.opened ? "resuming" : "connecting"
     return this.resetting ? "reset" : s.leader ? "live" : "no_leader"
   }
 }
@@ -345,7 +345,7 @@ export class Live {
 /** Hashes a login, so that only tabs with the same login share a stream. The hash is not cryptographic and never leaves
  * the browser.
  * @param {string} text */
-function digest(text) {
+function hashLogin(text) {
   let [a, b] = [0xdeadbeef, 0x41c6ce57]
   for (const c of text) {
     a = Math.imul(a ^ c.charCodeAt(0), 2654435761)
@@ -356,11 +356,11 @@ function digest(text) {
 
 /** Returns the port of the hub that all tabs share, or null. Calls failed if the hub is unavailable.
  * @param {() => void} failed @param {string} [version] */
-function shared(failed, version) {
+function sharedHubPort(failed, version) {
   try {
     const url = String(new URL("./worker.js", import.meta.url))
     const trust = /** @type {any} */ (globalThis).trustedTypes?.createPolicy("holt-worker", { createScriptURL: () => url })
-    const worker = new SharedWorker(trust ? trust.createScriptURL(url) : url, { type: "module", name: `holt ${SPEECH} ${version}` })
+    const worker = new SharedWorker(trust ? trust.createScriptURL(url) : url, { type: "module", name: `holt ${PROTOCOL_VERSION} ${version}` })
     worker.onerror = failed
     return worker.port
   } catch {

@@ -1,45 +1,45 @@
 // The Lock tab, which shows the children of a znode as a lock queue: the holders, then the waiters.
 
-import { shortened } from "./act.js"
+import { elidedName } from "./helpers.js"
 import { fill, h } from "./dom.js"
-import { cell, head, labelled, PAGE, quiet, toShort } from "./listing.js"
+import { cell, tableHead, labelled, PAGE, quiet, shortZnodeLink } from "./listing.js"
 import { base } from "./path.js"
-import { keep, poll } from "./poll.js"
+import { reconcile, poll } from "./poll.js"
 import { link } from "./route.js"
 import { age } from "./stat.js"
-import { count } from "./time.js"
+import { count } from "./format.js"
 
-const EVERY = 15000 // ms between two polls; needed because the data of an entry can change without a change to the queue
+const POLL_MS = 15000 // ms between two polls; needed because the data of an entry can change without a change to the queue
 const DATA_MAX = 200 // the maximum number of characters shown of an entry's data
 
 const columns = ["Position", "Session", "Joined", "Token", "Znode"]
 
-/** @param {LockPlace} p */
+/** @param {LockEntry} p */
 const row = (p) => h("tr", null, h("th", { scope: "row" }),
-  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, shortened(p.name))),
-  cell(age(p.since)), cell(String(p.fencing_token)), cell(toShort(p.path, base(p.path)), h("div", { class: "quiet" })))
+  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, elidedName(p.name))),
+  cell(age(p.since)), cell(String(p.fencing_token)), cell(shortZnodeLink(p.path, base(p.path)), h("div", { class: "quiet" })))
 
 /** Updates the cells that can change while an entry stays in the queue.
- * @param {HTMLElement} tr @param {LockPlace & {turn: string}} p */
-function say(tr, p) {
-  fill(tr.children[0], p.turn, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
+ * @param {HTMLElement} tr @param {LockEntry & {position: string}} p */
+function updateRow(tr, p) {
+  fill(tr.children[0], p.position, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
   const data = p.encoding === "base64" ? "binary data" : p.data || ""
-  fill(tr.children[4].children[1], data && shortened(data.length > DATA_MAX ? data.slice(0, DATA_MAX) + "…" : data))
+  fill(tr.children[4].children[1], data && elidedName(data.length > DATA_MAX ? data.slice(0, DATA_MAX) + "…" : data))
   return tr
 }
 
 /** Shows the queue and refreshes it while it is in the document. now() refreshes it immediately.
  * @param {App} app @param {string} path */
-export function queueOf(app, path) {
+export function lockQueue(app, path) {
   const summary = quiet(), rows = h("tbody")
-  const table = h("table", { class: "wide", "aria-label": "Lock queue" }, head(columns), rows)
+  const table = h("table", { class: "wide", "aria-label": "Lock queue" }, tableHead(columns), rows)
   const read = () => app.api.get("/v1/locks", path, { query: { limit: PAGE } })
     .catch((err) => (err.code === "no_node" || path === "/" ? { holders: [], waiting: [], places: 0 } : Promise.reject(err)))
-  return poll(EVERY, read, (/** @type {{holders: LockPlace[], waiting: LockPlace[], places: number}} */ { holders, waiting, places }, body) => {
-    const all = [...holders.map((p) => ({ ...p, turn: "Holder" })), ...waiting.map((p, i) => ({ ...p, turn: i ? `Waiting, no. ${i + 1}` : "Next" }))]
+  return poll(POLL_MS, read, (/** @type {{holders: LockEntry[], waiting: LockEntry[], places: number}} */ { holders, waiting, places }, body) => {
+    const all = [...holders.map((p) => ({ ...p, position: "Holder" })), ...waiting.map((p, i) => ({ ...p, position: i ? `Waiting, no. ${i + 1}` : "Next" }))]
     if (!table.isConnected) fill(body, summary, table)
     table.hidden = !places
     fill(summary, !places ? "Nobody holds a lock here." : places > all.length ? `The first ${all.length} of ${count(places)} in the queue.` : `${holders.length} holding, ${waiting.length} waiting.`)
-    keep(rows, all, (p) => p.fencing_token + p.path, (p) => say(labelled(columns, row(p)), p), say)
+    reconcile(rows, all, (p) => p.fencing_token + p.path, (p) => updateRow(labelled(columns, row(p)), p), updateRow)
   })
 }

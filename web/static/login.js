@@ -1,11 +1,9 @@
 // The login of this tab, which is kept until the tab is closed.
 
-import { h } from "./dom.js"
-import { visible } from "./path.js"
 import { prefix } from "./settings.js"
 
 /** Returns the Authorization header for a user and a password. @param {string} user @param {string} password */
-export const basic = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
+export const basicAuth = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
 
 /** Returns the user name in a Basic Authorization header, or "". @param {string} login */
 export function userOf(login) {
@@ -14,7 +12,7 @@ export function userOf(login) {
 }
 
 /** Returns the login that was saved before the tab was reloaded. */
-export function kept() {
+export function savedLogin() {
   try {
     return sessionStorage.getItem(prefix() + "login") || ""
   } catch {
@@ -31,21 +29,6 @@ export function signIn(app, login) {
   } catch {
     // Storage is full or blocked, so the login lasts only until the next reload.
   }
-  app.live.anew()
+  app.live.reconnect()
   dispatchEvent(new Event("holt-login"))
 }
-
-/** Creates the header button that shows the user and opens the login dialog. @param {App} app */
-export function loginButton(app) {
-  const button = h("button", { type: "button", class: "small", onclick: () => askLogin(app) })
-  const draw = () => {
-    button.textContent = visible(userOf(app.api.login)) || "Sign in"
-    button.title = app.api.login ? "Show your identity, or sign out" : "Not signed in"
-  }
-  addEventListener("holt-login", draw)
-  draw()
-  return button
-}
-
-/** Loads and opens the login dialog. @param {App} app */
-export const askLogin = (app) => import("./signin.js").then(({ loginDialog }) => loginDialog(app), app.shell.problem)

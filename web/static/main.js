@@ -4,67 +4,68 @@ import { Api } from "./api.js"
 import { settings as makeSettings } from "./settings.js"
 import { Router, link } from "./route.js"
 import { makeShell } from "./shell.js"
-import { asProblem, notLoaded, problemBox } from "./problems.js"
+import { asProblem, moduleLoadError, problemBox } from "./problems.js"
 import { fill, h } from "./dom.js"
 import { serverUrl, visible } from "./path.js"
 import { Live } from "./live.js"
 import { Store } from "./store.js"
-import { stateLight } from "./statelight.js"
-import { kept, loginButton } from "./login.js"
+import { statusIndicator } from "./status-indicator.js"
+import { savedLogin } from "./login.js"
+import { loginButton } from "./login-button.js"
 import { openPalette } from "./palette.js"
-import { makeSelection } from "./rows.js"
-import { treeView } from "./treeview.js"
-import { elsewhere, sameView } from "./elsewhere.js"
+import { makeSelection } from "./tree-row.js"
+import { treeView } from "./tree-view.js"
+import { failoverNotice, viewUrlAt } from "./failover-notice.js"
 
 /** The views that are loaded on demand. */
 const sections = {
   sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
   events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
-  compare: async () => (await import("./compareview.js")).compareView,
+  compare: async () => (await import("./compare-view.js")).compareView,
 }
-const others = [...Object.values(sections), () => import("./signin.js"), () => import("./access.js"), () => import("./lock.js")]
+const lazyModules = [...Object.values(sections), () => import("./login-dialog.js"), () => import("./acl-panel.js"), () => import("./lock.js")]
 const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", compare: "Compare" }
 
-const AGAIN = 3000 // ms before a failed start is retried
-const AWAY = 20000 // ms for which a failover is announced
-const DOWNLOAD = 300000 // the timeout of a download in ms
-const REST = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
+const RETRY_MS = 3000 // ms before a failed start is retried
+const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
+const DOWNLOAD_TIMEOUT = 300000 // the timeout of a download in ms
+const PRELOAD_DELAY = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
 
-/** @param {unknown} err @param {() => void} again */
-const notStarted = (err, again) => fill(document.body, h("main", { class: "still" }, h("h1", null, "holt"), problemBox(err, again)))
+/** @param {unknown} err @param {() => void} retry */
+const showStartError = (err, retry) => fill(document.body, h("main", { class: "still" }, h("h1", null, "holt"), problemBox(err, retry)))
 
 /** Fetches the configuration. Shows the error and retries until it succeeds.
  * @param {Api} api @returns {Promise<Config>} */
 async function configuration(api) {
-  let said = "", wake = () => {}
+  let shownCode = "", wake = () => {}
   for (;;) {
     try {
       return await api.get("/ui/config.json")
     } catch (err) {
       const { code } = asProblem(err)
-      if (code !== said) notStarted(err, () => wake())
-      said = code
-      await new Promise((go) => {
-        wake = () => go(null)
-        setTimeout(wake, AGAIN)
+      if (code !== shownCode) showStartError(err, () => wake())
+      shownCode = code
+      await new Promise((resolve) => {
+        wake = () => resolve(null)
+        setTimeout(wake, RETRY_MS)
       })
     }
   }
 }
 
 /** Wraps a view whose module is still loading.
- * @param {App} app @param {Promise<(app: App, place: Place) => View>} module @returns {View} */
-function later(app, module) {
+ * @param {App} app @param {Promise<(app: App, address: ViewAddress) => View>} module @returns {View} */
+function lazyView(app, module) {
   let view = /** @type {View | null} */ (null), closed = false
   const element = h("section", null)
-  module.then((make) => { if (!closed) element.replaceWith((view = make(app, app.route.place)).element) }, () => fill(element, notLoaded()))
+  module.then((make) => { if (!closed) element.replaceWith((view = make(app, app.route.address)).element) }, () => fill(element, moduleLoadError()))
     .catch((err) => fill(element, problemBox(err, () => location.reload())))
   return { element, update: (to) => view?.update(to), close() { closed = true; view?.close() } }
 }
 
 async function start() {
   const api = new Api()
-  api.login = kept()
+  api.login = savedLogin()
   const settings = makeSettings()
   const config = await configuration(api)
   config.banner = visible(config.banner)
@@ -75,56 +76,56 @@ async function start() {
     guards: new Set(), readOnly: () => config.read_only || settings.get("read_only") === "yes",
   })
   api.readOnly = app.readOnly
-  app.route.loss = () => [...app.guards].map((g) => g()).find(Boolean) || ""
+  app.route.unsavedWork = () => [...app.guards].map((g) => g()).find(Boolean) || ""
   addEventListener("beforeunload", (e) => {
-    if (app.route.loss()) e.preventDefault()
+    if (app.route.unsavedWork()) e.preventDefault()
   })
   // Otherwise the browser would navigate to a file that is dropped outside a file input.
   for (const kind of ["dragover", "drop"]) {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
-  live.moved = (name) => {
-    shell.toast(visible(`Member ${config.member} does not answer. Switched to ${name}.`), { ms: AWAY })
+  live.onFailover = (name) => {
+    shell.toast(visible(`Member ${config.member} does not answer. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
     shell.member(visible(name))
-    app.route.moved(app.route.place)
+    app.route.onChange(app.route.address)
   }
-  stateLight(app, shell.tools)
+  statusIndicator(app, shell.tools)
   shell.tools.append(loginButton(app))
-  shell.footer.prepend(elsewhere(app))
-  addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(sameView(api.server))))
+  shell.footer.prepend(failoverNotice(app))
+  addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(viewUrlAt(api.server))))
   addEventListener("click", (e) => download(app, e))
 
   /** @type {View | null} */
   let view = null
   let section = ""
-  app.route.moved = (place) => {
+  app.route.onChange = (address) => {
     try {
-      if (section !== place.section) {
+      if (section !== address.section) {
         view?.close()
         view = null
-        section = place.section
+        section = address.section
         shell.at(section)
         shell.curl([])
       }
-      if (view) view.update(place)
-      else fill(shell.main, (view = place.section === "tree" ? treeView(app, place) : later(app, sections[place.section]())).element)
+      if (view) view.update(address)
+      else fill(shell.main, (view = address.section === "tree" ? treeView(app, address) : lazyView(app, sections[address.section]())).element)
     } catch (err) {
       section = ""
       fill(shell.main, problemBox(err, () => location.reload()))
     }
-    document.title = [titles[place.section] || visible(place.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
+    document.title = [titles[address.section] || visible(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
   }
-  app.route.moved(app.route.place)
+  app.route.onChange(app.route.address)
   listenToKeys(app, shell)
-  setTimeout(loadRest, REST, app)
+  setTimeout(preloadModules, PRELOAD_DELAY, app)
 }
 
 /** Preloads the remaining modules. It waits until the server responds, because browsers never retry a failed module.
  * @param {App} app */
-function loadRest(app) {
-  if (!["live", "no_leader"].includes(app.live.state.name)) return void setTimeout(loadRest, REST, app)
+function preloadModules(app) {
+  if (!["live", "no_leader"].includes(app.live.state.name)) return void setTimeout(preloadModules, PRELOAD_DELAY, app)
   performance.mark("rest")
-  Promise.all(others.map((get) => get())).then(() => performance.mark("whole"), () => {})
+  Promise.all(lazyModules.map((get) => get())).then(() => performance.mark("whole"), () => {})
 }
 
 /** Downloads a link through the API client when the browser would otherwise send an anonymous request, or send it to a
@@ -132,15 +133,15 @@ function loadRest(app) {
  * @param {App} app @param {MouseEvent} e */
 async function download(app, e) {
   const a = /** @type {HTMLAnchorElement | null} */ (/** @type {Element} */ (e.target).closest("a[download]"))
-  if (!a || !a.href.includes("/v1/") || (!app.api.login && !app.api.past.length)) return
+  if (!a || !a.href.includes("/v1/") || (!app.api.login && !app.api.previousServers.length)) return
   e.preventDefault()
   try {
-    const answer = await app.api.ask("GET", a.href, { timeout: DOWNLOAD })
-    const url = URL.createObjectURL(new Blob([await answer.bytes()], { type: "application/octet-stream" }))
+    const response = await app.api.request("GET", a.href, { timeout: DOWNLOAD_TIMEOUT })
+    const url = URL.createObjectURL(new Blob([await response.bytes()], { type: "application/octet-stream" }))
     h("a", { href: url, download: a.download }).click()
-    setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD)
+    setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD_TIMEOUT)
   } catch (err) {
-    app.shell.problem(err)
+    app.shell.showError(err)
   }
 }
 
@@ -157,7 +158,7 @@ function listenToKeys(app, shell) {
     const target = /** @type {HTMLElement} */ (e.target)
     if (e.ctrlKey || e.metaKey || e.altKey || target.closest("input, textarea, select, dialog, [contenteditable]")) return
     if (e.timeStamp - g < 1500) { // event timestamps are unaffected by a busy main thread
-      const to = /** @type {Record<string, Place["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster" })[e.key]
+      const to = /** @type {Record<string, ViewAddress["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster" })[e.key]
       g = -Infinity
       if (to) {
         e.preventDefault()
@@ -170,4 +171,4 @@ function listenToKeys(app, shell) {
   }, true)
 }
 
-start().catch((err) => notStarted(err, () => location.reload()))
+start().catch((err) => showStartError(err, () => location.reload()))

@@ -1,6 +1,6 @@
 // A line-based three-way merge.
 
-import { diff } from "./diff.js"
+import { diff } from "./text-diff.js"
 
 /** Splits three texts into hunks, in order. A hunk is unchanged, changed in mine, changed in theirs, changed
  * identically in both, or a conflict, where the changes overlap or are adjacent. Returns null if the texts differ too

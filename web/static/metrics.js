@@ -25,7 +25,7 @@ export function parse(text) {
 
 /** Scrapes the metrics of this member. @param {App} app */
 export async function metrics(app) {
-  const samples = parse(await (await app.api.ask("GET", app.api.url("/metrics"))).text())
+  const samples = parse(await (await app.api.request("GET", app.api.url("/metrics"))).text())
   if (!samples.length) throw new Problem({ code: "unreachable", detail: "Something else answered." })
   return samples
 }
@@ -37,12 +37,12 @@ export function since(before, after) {
   return after.map((s) => ({ ...s, value: s.value - (old.get(key(s)) || 0) }))
 }
 
-/** Adds up the samples that have the name. @type {OfSamples} */
+/** Adds up the samples that have the name. @type {SampleAggregator} */
 export const sum = (samples, name, counts = () => true) => samples.reduce((n, s) => (s.name === name && counts(s.labels) ? n + s.value : n), 0)
 
 /** Estimates the quantile q (0 to 1) of a histogram by linear interpolation within its bucket. For the last bucket it
  * returns the lower bound. Returns null if the histogram is empty.
- * @type {(q: number, ...of: Parameters<OfSamples>) => number | null} */
+ * @type {(q: number, ...of: Parameters<SampleAggregator>) => number | null} */
 export function quantile(q, samples, name, counts = () => true) {
   const by = new Map()
   for (const s of samples) {

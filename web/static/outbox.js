@@ -1,7 +1,7 @@
 // The queue of messages from the hub to one tab. The browser's own queue is unbounded, so a tab that cannot keep up
 // would do nothing but process messages.
 
-export const BEHIND = 20000 // the maximum number of queued events per tab; more are replaced by a reset
+export const MAX_QUEUED = 20000 // the maximum number of queued events per tab; more are replaced by a reset
 
 /** Sends messages in batches, one batch at a time. Messages that arrive before the tab acknowledges a batch form the
  * next one. */
@@ -19,7 +19,7 @@ export class Outbox {
     this.waiting.push(m)
     this.size += m.data?.events?.length || 1
     if (!this.sent) this.next()
-    else if (this.size > BEHIND) this.shorten()
+    else if (this.size > MAX_QUEUED) this.replaceWithReset()
   }
 
   /** Sends the queued messages once the tab has acknowledged the previous batch. */
@@ -30,7 +30,7 @@ export class Outbox {
   }
 
   /** Replaces the queued server messages with a reset, and keeps the latest stream status. */
-  shorten() {
+  replaceWithReset() {
     let data, link, lost
     let leader, reason = "lagged"
     for (const m of this.waiting) {

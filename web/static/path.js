@@ -42,7 +42,7 @@ export function serverUrl() {
 }
 
 /** Returns the reason why a path is invalid, or "". The server makes the final decision. @param {string} path */
-export function mistake(path) {
+export function pathError(path) {
   if (!path.startsWith("/")) return "A path must start with /."
   if (path !== "/" && path.endsWith("/")) return "A path cannot end with /."
   const names = path === "/" ? [] : path.slice(1).split("/")
@@ -55,20 +55,20 @@ export function mistake(path) {
 /** Extracts a path from pasted text. The path may be quoted, followed by a comma, or part of a log line or of a URL of
  * the API or the UI. Returns "" if the text contains no path and is therefore a search term.
  * @param {string} text */
-export function meant(text) {
+export function extractPath(text) {
   const s = text.trim()
   const url = /#\/tree(\/[^?\s"']*|(?![^?\s]))/.exec(s) || (s[0] !== "/" && /\/v1\/(?:znodes|children|tree|acl|find|locks|watch)(\/[^?\s"']*|(?![^?\s"']))/.exec(s))
-  if (url) return unescaped(url[1]) || "/"
+  if (url) return percentDecoded(url[1]) || "/"
   if (s[0] === "/") return s.replace(/(.)[,;:]$/, "$1")
   const quoted = /^(["'`])(\/.*)\1[,;]?$/.exec(s) || /(["'`])(\/.*?)\1/.exec(s.replaceAll("\\/", "/").replace(/[“”]/g, '"'))
   if (quoted) return quoted[2]
   const escaped = /(?:^|[\s="'])(%2f[^\s"'&,;]*)/i.exec(s)
-  if (escaped) return unescaped("/" + escaped[1].slice(3))
+  if (escaped) return percentDecoded("/" + escaped[1].slice(3))
   return /[\s="'(\[](\/[^\s"'),;\]]*)/.exec(s)?.[1].replace(/(.)[.:]$/, "$1") || ""
 }
 
 /** Percent-decodes a path. Returns it unchanged if its encoding is invalid. @param {string} path */
-export function unescaped(path) {
+export function percentDecoded(path) {
   try {
     return decodeURIComponent(path)
   } catch {
@@ -77,11 +77,11 @@ export function unescaped(path) {
 }
 
 // Characters that are invisible or that change how adjacent characters are displayed.
-export const hidden = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}\u2028\u2029\ufff9-\ufffb]/gu
+export const invisibleCharacters = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}\u2028\u2029\ufff9-\ufffb]/gu
 
 /** Replaces invisible characters with their code points. @param {string} text */
 export function visible(text) {
-  return text.replace(hidden, (c) => `\u2039U+${/** @type {number} */ (c.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}\u203a`)
+  return text.replace(invisibleCharacters, (c) => `\u2039U+${/** @type {number} */ (c.codePointAt(0)).toString(16).toUpperCase().padStart(4, "0")}\u203a`)
 }
 
 /** Returns the number at the end of a sequential znode's name, or -1. @param {string} name */
@@ -91,4 +91,4 @@ export function sequence(name) {
 }
 
 /** Reports whether a znode is named like a lock queue entry of holt, Curator or kazoo. @param {Znode} z */
-export const inQueue = (z) => !!z.stat.ephemeral_owner && /(lock|latch)[-_]+\d{10,}$/.test(z.path)
+export const isLockEntry = (z) => !!z.stat.ephemeral_owner && /(lock|latch)[-_]+\d{10,}$/.test(z.path)

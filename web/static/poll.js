@@ -1,39 +1,39 @@
 // Polls for data while it is visible.
 
 import { h, fill } from "./dom.js"
-import { problemBox, sentence } from "./problems.js"
-import { at } from "./time.js"
+import { problemBox, errorMessage } from "./problems.js"
+import { localTime } from "./format.js"
 
 /** Reads immediately, and then every ms milliseconds while the element is in the document and the tab is visible. A
  * failed refresh is reported above the old data.
  * @type {Poll} */
-export function poll(ms, read, show, lost) {
-  const trouble = h("div")
+export function poll(ms, read, show, onError) {
+  const error = h("div")
   const body = h("div", { class: "scroll" })
-  const element = h("div", null, trouble, body)
-  let seen = 0
+  const element = h("div", null, error, body)
+  let lastSuccess = 0
   // The numbers of the latest request and of the latest completed request. Older responses are ignored.
-  let turn = 0, answered = 0
+  let latest = 0, completed = 0
   async function now() {
-    const mine = ++turn
+    const id = ++latest
     try {
-      const got = await read()
-      if (mine < answered) return
-      answered = mine
-      seen = Date.now()
-      fill(trouble)
-      show(got, body)
+      const result = await read()
+      if (id < completed) return
+      completed = id
+      lastSuccess = Date.now()
+      fill(error)
+      show(result, body)
     } catch (err) {
-      if (mine !== turn) return
-      answered = mine
-      fill(trouble, lost?.(err, body) || (seen ? h("p", { class: "notice", role: "status" }, `Not refreshed since ${at(seen)}. ${sentence(err)}`) : problemBox(err, now)))
+      if (id !== latest) return
+      completed = id
+      fill(error, onError?.(err, body) || (lastSuccess ? h("p", { class: "notice", role: "status" }, `Not refreshed since ${localTime(lastSuccess)}. ${errorMessage(err)}`) : problemBox(err, now)))
     }
-    wait(mine)
+    wait(id)
   }
-  /** @param {number} mine */
-  function wait(mine) {
+  /** @param {number} id */
+  function wait(id) {
     setTimeout(() => {
-      if (mine === turn && element.isConnected) document.hidden ? wait(mine) : now()
+      if (id === latest && element.isConnected) document.hidden ? wait(id) : now()
     }, ms)
   }
   now()
@@ -42,8 +42,8 @@ export function poll(ms, read, show, lost) {
 
 /** Makes the children of an element match a list. An item whose key is already present keeps its element, so that the
  * focus and clicks in progress are not disturbed.
- * @type {Keep} */
-export function keep(parent, list, key, make, renew) {
+ * @type {Reconcile} */
+export function reconcile(parent, list, key, make, renew) {
   const keys = new Set(list.map(key))
   const before = new Map()
   for (const e of /** @type {HTMLElement[]} */ ([...parent.children])) {

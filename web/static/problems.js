@@ -5,19 +5,19 @@ import { h } from "./dom.js"
 
 /** An error response from the server, a missing response, or a request that the UI itself rejected. */
 export class Problem extends Error {
-  /** @param {Record<string, any>} told the application/problem+json body, or an object like it */
-  constructor(told) {
-    super(String(told.detail || told.title || told.code))
-    this.code = String(told.code || "internal")
-    this.status = Number(told.status || 0)
-    this.detail = String(told.detail || "")
-    this.path = String(told.path || "")
-    this.told = told
+  /** @param {Record<string, any>} body the application/problem+json body, or an object like it */
+  constructor(body) {
+    super(String(body.detail || body.title || body.code))
+    this.code = String(body.code || "internal")
+    this.status = Number(body.status || 0)
+    this.detail = String(body.detail || "")
+    this.path = String(body.path || "")
+    this.body = body
   }
 }
 
 /** The explanation and the next step for each error code. */
-const words = /** @type {Record<string, [string, string]>} */ ({
+const explanations = /** @type {Record<string, [string, string]>} */ ({
   bad_arguments: ["The server did not understand the request.", "Correct it and try again."],
   invalid_acl: ["This ACL is not valid.", "Correct it and try again."],
   auth_failed: ["Sign-in failed.", "Sign in again."],
@@ -58,21 +58,21 @@ export function asProblem(err) {
 }
 
 /** Describes an error in one line. @param {unknown} err */
-export function sentence(err) {
+export function errorMessage(err) {
   const p = asProblem(err)
-  const [what, todo] = words[p.code] || ["", ""]
-  const detail = p.detail && p.detail !== what ? ` ${p.status ? "The server says: " : ""}${p.detail.replace(/\.?$/, ".")}` : ""
-  return visible(what ? `${what}${p.code === "internal" ? "" : detail} ${todo}` : p.detail || "Something went wrong.").trim()
+  const [explanation, nextStep] = explanations[p.code] || ["", ""]
+  const detail = p.detail && p.detail !== explanation ? ` ${p.status ? "The server says: " : ""}${p.detail.replace(/\.?$/, ".")}` : ""
+  return visible(explanation ? `${explanation}${p.code === "internal" ? "" : detail} ${nextStep}` : p.detail || "Something went wrong.").trim()
 }
 
-/** Shows an error in place of the content that could not be loaded. @param {unknown} err @param {() => void} [again] */
-export function problemBox(err, again) {
+/** Shows an error in place of the content that could not be loaded. @param {unknown} err @param {() => void} [retry] */
+export function problemBox(err, retry) {
   const p = asProblem(err)
   return h("div", { class: "problem", role: "alert" },
-    h("p", null, sentence(p)),
+    h("p", null, errorMessage(p)),
     h("p", { class: "quiet" }, p.status ? `${p.status} ` : "", h("code", null, p.code), p.path ? [" at ", h("bdi", null, visible(p.path))] : null),
-    again && h("button", { type: "button", onclick: again }, "Try again"))
+    retry && h("button", { type: "button", onclick: retry }, "Try again"))
 }
 
 /** Replaces a module that failed to load. Browsers never retry a failed module, so only a reload helps. */
-export const notLoaded = () => problemBox(new Problem({ code: "not_loaded", detail: "This part of the page could not be loaded." }), () => dispatchEvent(new Event("holt-reload")))
+export const moduleLoadError = () => problemBox(new Problem({ code: "not_loaded", detail: "This part of the page could not be loaded." }), () => dispatchEvent(new Event("holt-reload")))

@@ -1,6 +1,6 @@
 // Recently shown paths and bookmarks, stored in the browser.
 
-import { mistake } from "./path.js"
+import { pathError } from "./path.js"
 import { VALUE_LIMIT } from "./settings.js"
 
 const RECENT = 20 // paths
@@ -8,16 +8,16 @@ const RECENT = 20 // paths
 /** @param {App} app
  * @param {string} name the name of the setting
  * @returns {string[]} */
-function kept(app, name) {
+function storedPaths(app, name) {
   try {
-    return JSON.parse(app.settings.get(name, "[]")).map(String).filter((/** @type {string} */ p) => !mistake(p))
+    return JSON.parse(app.settings.get(name, "[]")).map(String).filter((/** @type {string} */ p) => !pathError(p))
   } catch {
     return []
   }
 }
 
 /** Returns the recently shown paths, latest first. @param {App} app */
-export const recent = (app) => kept(app, "recent")
+export const recent = (app) => storedPaths(app, "recent")
 
 /** Records that a path was shown. @param {App} app @param {string} path */
 export function remember(app, path) {
@@ -28,7 +28,7 @@ export function remember(app, path) {
 }
 
 /** @param {App} app */
-export const bookmarks = (app) => kept(app, "bookmarks")
+export const bookmarks = (app) => storedPaths(app, "bookmarks")
 
 /** Adds or removes a bookmark. @type {OnPath} */
 export function toggleBookmark(app, path) {

@@ -6,7 +6,7 @@ const sections = ["tree", "sessions", "watches", "events", "cluster", "compare"]
 const HASH_LIMIT = 32000 // characters
 const URL_LIMIT = 8000 // characters; expanded directories that do not fit are left out of the link
 
-/** @param {string} hash @returns {Place} */
+/** @param {string} hash @returns {ViewAddress} */
 export function parse(hash) {
   const [where, tail = ""] = hash.replace(/^#/, "").split(/\?(.*)/s)
   const [, section = "tree", ...names] = where.split("/")
@@ -18,11 +18,11 @@ export function parse(hash) {
   }
   // A browser would resolve . and .. to a different path.
   if (!sections.includes(section) || hash.length > HASH_LIMIT || /(^|\/)\.\.?(\/|$)/.test(path)) return { section: "tree", path: "/", query: new URLSearchParams() }
-  return { section: /** @type {Place["section"]} */ (section), path: section === "tree" ? "/" + path.replace(/\/+$/, "") : path, query: new URLSearchParams(tail) }
+  return { section: /** @type {ViewAddress["section"]} */ (section), path: section === "tree" ? "/" + path.replace(/\/+$/, "") : path, query: new URLSearchParams(tail) }
 }
 
 /** Builds the link to a view, as in link("tree", "/app", {tab: "stat", open: ["/a", "/b"]}).
- * @param {Place["section"]} section @param {string} [path]
+ * @param {ViewAddress["section"]} section @param {string} [path]
  * @param {Record<string, string | string[] | undefined> | URLSearchParams} [query] */
 export function link(section, path = "", query = {}) {
   const q = query instanceof URLSearchParams ? new URLSearchParams(query) : new URLSearchParams()
@@ -42,18 +42,18 @@ export function link(section, path = "", query = {}) {
 
 export class Router {
   constructor() {
-    this.place = parse(location.hash)
+    this.address = parse(location.hash)
     this.hash = location.hash
-    /** @type {(place: Place) => void} */
-    this.moved = () => {}
+    /** @type {(place: ViewAddress) => void} */
+    this.onChange = () => {}
     /** Describes the work that leaving would lose, or returns "". @type {() => string} */
-    this.loss = () => ""
+    this.unsavedWork = () => ""
     addEventListener("hashchange", () => {
       if (location.hash === this.hash) return
-      const lost = this.loss()
+      const lost = this.unsavedWork()
       if (lost && !confirm(`${lost}\n\nLeave anyway?`)) {
         history.pushState(null, "", this.hash || "#")
-        this.moved(this.place) // tells the view that the navigation was cancelled
+        this.onChange(this.address) // tells the view that the navigation was cancelled
         return
       }
       this.arrive(location.hash)
@@ -63,8 +63,8 @@ export class Router {
   /** @param {string} hash */
   arrive(hash) {
     this.hash = hash
-    this.place = parse(hash)
-    this.moved(this.place)
+    this.address = parse(hash)
+    this.onChange(this.address)
   }
 
   /** Navigates to a view. @param {string} to a result of link() */
@@ -75,15 +75,15 @@ export class Router {
   /** Records the view's current state in the URL without adding a history entry.
    * @param {Record<string, string | string[] | undefined>} query the parameters to change; undefined and "" remove a
    *   parameter */
-  note(query) {
+  updateQuery(query) {
     if (location.hash !== this.hash) return // a navigation is pending
-    const q = new URLSearchParams(this.place.query)
+    const q = new URLSearchParams(this.address.query)
     for (const [k, v] of Object.entries(query)) {
       q.delete(k)
       for (const one of [v].flat()) if (one) q.append(k, one)
     }
-    this.place = { ...this.place, query: q }
-    this.hash = link(this.place.section, this.place.path, q)
+    this.address = { ...this.address, query: q }
+    this.hash = link(this.address.section, this.address.path, q)
     history.replaceState(null, "", this.hash)
   }
 }

@@ -13,19 +13,19 @@ const FOUND_MAX = 100 // matches in names and data, and then as many again in na
 export async function find(app, path, text, signal, found) {
   /** Continues the search after a path. Returns the path at which it stopped, or "" at the end.
    * @param {string} where @param {string} after */
-  async function part(where, after) {
-    const answer = await app.api.ask("GET", app.api.url("/v1/find", path, { text, in: where, limit: FOUND_MAX, after }), { signal, timeout: TIMEOUT })
+  async function searchFrom(where, after) {
+    const response = await app.api.request("GET", app.api.url("/v1/find", path, { text, in: where, limit: FOUND_MAX, after }), { signal, timeout: TIMEOUT })
     let end = null
-    for await (const line of linesOf(answer.body, signal)) {
-      const it = JSON.parse(line)
-      if ("looked" in it) end = it
-      else found(it)
+    for await (const line of linesOf(response.body, signal)) {
+      const match = JSON.parse(line)
+      if ("looked" in match) end = match
+      else found(match)
     }
     if (!end) throw new Problem({ code: "unreachable", detail: "The response was cut off." })
     return end.next
   }
-  const next = await part("name,data", "")
-  if (next) await part("name", next)
+  const next = await searchFrom("name,data", "")
+  if (next) await searchFrom("name", next)
   return next !== ""
 }
 
@@ -54,11 +54,11 @@ export async function* linesOf(body, signal) {
   }
 }
 
-/** Highlights the occurrences of a search term in a text. @param {string} text @param {string} what */
-export function marked(text, what) {
+/** Highlights the occurrences of a search term in a text. @param {string} text @param {string} term */
+export function highlightMatches(text, term) {
   const lower = (/** @type {string} */ s) => s.replace(/[A-Z]/g, (c) => c.toLowerCase()) // the same case folding as on the server
   const parts = []
   let at = 0
-  for (let i; what && (i = lower(text).indexOf(lower(what), at)) >= 0; at = i + what.length) parts.push(visible(text.slice(at, i)), h("mark", null, visible(text.slice(i, i + what.length))))
+  for (let i; term && (i = lower(text).indexOf(lower(term), at)) >= 0; at = i + term.length) parts.push(visible(text.slice(at, i)), h("mark", null, visible(text.slice(i, i + term.length))))
   return [...parts, visible(text.slice(at))].filter(Boolean)
 }

@@ -4,20 +4,20 @@ import { field, fill, h } from "./dom.js"
 import { link } from "./route.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
-import { count, many, span } from "./time.js"
-import { input, pathList, shortened, shown } from "./act.js"
+import { count, plural, duration } from "./format.js"
+import { input, pathList, elidedName, pathText } from "./helpers.js"
 import { age, moment } from "./stat.js"
-import { keep, poll } from "./poll.js"
-import { cell, EVERY, listing, PAGE, quiet, toShort, toZnode } from "./listing.js"
-import { ownSession } from "./own-session.js"
+import { reconcile, poll } from "./poll.js"
+import { cell, POLL_MS, listing, PAGE, quiet, shortZnodeLink, znodeLink } from "./listing.js"
+import { pageSession } from "./page-session.js"
 
-const PAUSE = 250 // ms after a keystroke in the filter
+const DEBOUNCE = 250 // ms after a keystroke in the filter
 const FILTER_MAX = 256 // characters
 
 /** The sort orders, keyed by the server's parameter values. */
 const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most held", timeout: "Shortest timeout" }
 
-const ends = /** @type {Record<string, string>} */ ({
+const endReasons = /** @type {Record<string, string>} */ ({
   expired: "It was not renewed in time.",
   closed: "Its client closed it.",
   killed: "An operator killed it.",
@@ -28,20 +28,20 @@ const ends = /** @type {Record<string, string>} */ ({
  * @param {HTMLElement} e @param {number | null} ms */
 function countdown(e, ms) {
   e.dataset.until = ms === null ? "" : String(performance.now() + ms)
-  run(e)
+  tick(e)
 }
 
 /** @param {HTMLElement} e an element set up by countdown */
-function run(e) {
+function tick(e) {
   const left = Number(e.dataset.until) - performance.now()
-  e.textContent = !e.dataset.until ? "unknown: no leader" : left > 0 ? span(Math.ceil(left / 1000) * 1000) : "any moment"
+  e.textContent = !e.dataset.until ? "unknown: no leader" : left > 0 ? duration(Math.ceil(left / 1000) * 1000) : "any moment"
 }
 
 /** @param {HTMLElement} within @returns {NodeListOf<HTMLElement>} */
 const countdowns = (within) => within.querySelectorAll("[data-until]")
 
 /** Stops the countdowns after a failed refresh. @param {HTMLElement} within */
-function stale(within) {
+function stopCountdowns(within) {
   for (const e of countdowns(within)) {
     delete e.dataset.until
     e.textContent = "unknown"
@@ -50,17 +50,17 @@ function stale(within) {
 
 /** Creates a list that shows the first page of a session's znodes or watches.
  * @param {string} one @param {string} more */
-function part(one, more) {
+function pathSection(one, more) {
   const title = h("h4")
   const ul = h("ul", { "aria-label": more })
   return { element: h("div", null, title, ul), show: (/** @type {{path: string, mode?: string}[]} */ list) => {
-    fill(title, many(list.length, one, more), list.length > PAGE && `, the first ${PAGE}`)
-    keep(ul, list.slice(0, PAGE), (w) => `${w.mode} ${w.path}`, (w) => h("li", null, toZnode(w.path), " ", w.mode))
+    fill(title, plural(list.length, one, more), list.length > PAGE && `, the first ${PAGE}`)
+    reconcile(ul, list.slice(0, PAGE), (w) => `${w.mode} ${w.path}`, (w) => h("li", null, znodeLink(w.path), " ", w.mode))
   } }
 }
 
 /** Returns a badge if the session is the UI's own. @param {App} app @param {string} owner */
-const mine = (app, owner) => ownSession(app).owner === owner && h("span", { class: "badge" }, "this page")
+const ownBadge = (app, owner) => pageSession(app).owner === owner && h("span", { class: "badge" }, "this page")
 
 /** @param {App} app @param {string} owner */
 const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(owner))
@@ -71,12 +71,12 @@ function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
   const left = h("strong")
   const facts = h("p")
-  const ephemerals = part("ephemeral znode", "ephemeral znodes")
-  const watches = part("watch", "watches")
-  let last = /** @type {WholeSession | null} */ (null)
+  const ephemerals = pathSection("ephemeral znode", "ephemeral znodes")
+  const watches = pathSection("watch", "watches")
+  let last = /** @type {SessionDetail | null} */ (null)
   const button = h("button", { type: "button", class: "danger small", hidden: true, onclick: () => last && !app.readOnly() && openDialog({
     title: `Kill session ${owner}?`,
-    body: [h("p", null, `${many(last.ephemerals.length, "ephemeral znode")} and ${many(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
+    body: [h("p", null, `${plural(last.ephemerals.length, "ephemeral znode")} and ${plural(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
       pathList(last.ephemerals), h("pre", { tabindex: 0 }, curl("DELETE", url))],
     buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async () => {
       await app.api.write("DELETE", url)
@@ -84,78 +84,78 @@ function detail(app, owner, ended, close) {
       now()
     } }],
   }) }, "Kill…")
-  const { element, now } = poll(EVERY, async () => (await app.api.ask("GET", url)).json(), (/** @type {WholeSession} */ s, body) => {
+  const { element, now } = poll(POLL_MS, async () => (await app.api.request("GET", url)).json(), (/** @type {SessionDetail} */ s, body) => {
     if (!last) fill(body, facts, h("div", { class: "pair" }, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
-    fill(facts, s.name && [h("strong", null, shown(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", span(s.timeout_ms), "; without a renewal it expires in ", left, ".")
+    fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
     ephemerals.show(s.ephemerals.map((path) => ({ path })))
     watches.show(s.watches)
   }, (err, body) => {
     button.hidden = true
-    stale(body)
+    stopCountdowns(body)
     if (err.code !== "session_expired") return
     if (last) ended()
     last = null
     fill(body)
-    return h("p", { class: "notice", role: "status" }, "This session has ended. ", ends[err.told.reason], " Its ephemeral znodes and watches are gone.")
+    return h("p", { class: "notice", role: "status" }, "This session has ended. ", endReasons[err.body.reason], " Its ephemeral znodes and watches are gone.")
   })
-  return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", shown(owner)), mine(app, owner), h("span", { class: "push" }), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")), element)
+  return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", pathText(owner)), ownBadge(app, owner), h("span", { class: "push" }), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")), element)
 }
 
 /** held names the first ephemerals of a session. @param {Element} td @param {Session} s */
 function held(td, { holds: { ephemerals, first } = { ephemerals: 0, first: [] } }) {
   const more = ephemerals > first.length ? [`and ${count(ephemerals - first.length)} more`] : []
-  keep(td, [...first, ...more], String, (text) => h("div", null, text[0] === "/" ? toShort(text) : text))
+  reconcile(td, [...first, ...more], String, (text) => h("div", null, text[0] === "/" ? shortZnodeLink(text) : text))
 }
 
 /** @param {HTMLElement} row @param {Session} s */
-function renew(row, s) {
+function updateRow(row, s) {
   held(row.children[3], s)
   countdown(/** @type {HTMLElement} */ (row.children[6]), s.expires_in_ms)
   return row
 }
 
-/** @param {App} app @param {Place} place @returns {View} */
-export function sessionsView(app, place) {
-  const query = () => Object.fromEntries(["text", "sort", "after"].map((name) => [name, place.query.get(name) || undefined]))
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function sessionsView(app, address) {
+  const query = () => Object.fromEntries(["text", "sort", "after"].map((name) => [name, address.query.get(name) || undefined]))
   const url = () => app.api.url("/v1/sessions", undefined, { limit: PAGE, include: "holds", ...query() })
   const filter = input(query().text || "", { type: "search", maxlength: FILTER_MAX, placeholder: "name, address or path", size: 26, oninput: () => {
     clearTimeout(typing)
-    typing = window.setTimeout(ask, PAUSE)
+    typing = window.setTimeout(applyFilter, DEBOUNCE)
   } })
-  const sort = h("select", { onchange: ask }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
+  const sort = h("select", { onchange: applyFilter }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
   const make = () => listing(app, {
-    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Opened", "Timeout", "Expires in"], wide: true, url, stale, renew,
-    after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", place.path, { ...query(), after }),
-    make: (/** @type {Session} */ s) => renew(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", mine(app, s.owner)),
-      cell(s.name && shortened(s.name)), cell(s.from), cell(), cell(age(s.opened)), cell(span(s.timeout_ms)), cell()), s),
+    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns, updateRow: updateRow,
+    after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", address.path, { ...query(), after }),
+    make: (/** @type {Session} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
+      cell(s.name && elidedName(s.name)), cell(s.from), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
   })
   let list = make(), typing = 0
   const chosen = h("div"), page = h("div", null, list.element)
   const element = h("section", { class: "page" }, h("h2", null, "Sessions"),
     quiet("A session holds a client's locks, ephemeral znodes and watches. It ends when it is closed, or not renewed in time."), chosen,
     h("div", { class: "row" }, field("Filter", filter), field("Sort by", sort)), page)
-  function ask() {
-    app.route.note({ text: filter.value.trim(), sort: sort.value, after: "" })
-    update(app.route.place)
+  function applyFilter() {
+    app.route.updateQuery({ text: filter.value.trim(), sort: sort.value, after: "" })
+    update(app.route.address)
   }
-  /** @param {Place} to */
+  /** @param {ViewAddress} to */
   function update(to) {
-    const was = url(), other = to.path !== place.path || !chosen.firstElementChild
-    place = to
+    const was = url(), other = to.path !== address.path || !chosen.firstElementChild
+    address = to
     const { text = "", sort: by = "" } = query()
     if (was !== url()) { // the visible rows belong to a different query
       fill(page, (list = make()).element)
       if (text !== filter.value.trim()) filter.value = text
     }
     sort.value = by
-    if (other) fill(chosen, place.path && detail(app, place.path, () => list.now(), () => app.route.go(link("sessions", "", query()))))
-    if (other && place.path) chosen.scrollIntoView({ block: "nearest" })
-    app.shell.curl([url(), ...(place.path ? [urlOf(app, place.path)] : [])].map((u) => curl("GET", u)))
+    if (other) fill(chosen, address.path && detail(app, address.path, () => list.now(), () => app.route.go(link("sessions", "", query()))))
+    if (other && address.path) chosen.scrollIntoView({ block: "nearest" })
+    app.shell.curl([url(), ...(address.path ? [urlOf(app, address.path)] : [])].map((u) => curl("GET", u)))
   }
-  const timer = setInterval(() => countdowns(element).forEach(run), 1000)
-  update(place)
+  const timer = setInterval(() => countdowns(element).forEach(tick), 1000)
+  update(address)
   return { element, update, close() { clearInterval(timer); clearTimeout(typing) } }
 }

@@ -1,16 +1,16 @@
 // The frame around every view: banner, header, navigation, curl commands, toasts and help.
 
-import { copyText } from "./copy.js"
+import { copyText } from "./clipboard.js"
 import { h, fill } from "./dom.js"
 import { link } from "./route.js"
 import { visible } from "./path.js"
-import { sentence } from "./problems.js"
+import { errorMessage } from "./problems.js"
 import { openDialog } from "./dialog.js"
 
 const TOASTS = 4 // the maximum number of toasts; the oldest is removed
 const TOAST_MS = 8000
 
-const sections = /** @type {[Place["section"], string][]} */ ([
+const sections = /** @type {[ViewAddress["section"], string][]} */ ([
   ["tree", "Tree"], ["sessions", "Sessions"], ["watches", "Watches"], ["events", "Events"], ["cluster", "Cluster"]])
 
 /** The keyboard shortcuts that the help lists. */
@@ -29,7 +29,7 @@ export function makeShell(config, settings) {
   const tools = h("div", { class: "tools" })
   const member = h("span", { class: "member", title: `holt ${config.version}` }, config.member)
   const links = sections.map(([id, text]) => h("a", { href: link(id), "data-section": id }, text))
-  const spoken = h("div", { class: "spoken", "aria-live": "polite", role: "status" })
+  const liveRegion = h("div", { class: "spoken", "aria-live": "polite", role: "status" })
   const toasts = h("div", { class: "toasts", role: "log", "aria-label": "Messages", "aria-live": "polite" })
   const lines = h("div", { class: "lines-of-curl", tabindex: 0, role: "region", "aria-label": "The same with curl" })
   const curls = h("details", { class: "curl", open: settings.get("curl", innerWidth > 720 ? "open" : "") === "open", ontoggle: () => settings.set("curl", curls.open ? "open" : "closed") },
@@ -45,9 +45,9 @@ export function makeShell(config, settings) {
     toasts.append(element)
     while (toasts.childElementCount > TOASTS) toasts.firstElementChild?.remove()
     let timer = setTimeout(close, options.ms || TOAST_MS)
-    for (const comes of ["pointerenter", "focusin"]) element.addEventListener(comes, () => clearTimeout(timer))
-    for (const goes of ["pointerleave", "focusout"]) {
-      element.addEventListener(goes, () => {
+    for (const type of ["pointerenter", "focusin"]) element.addEventListener(type, () => clearTimeout(timer))
+    for (const type of ["pointerleave", "focusout"]) {
+      element.addEventListener(type, () => {
         clearTimeout(timer)
         timer = setTimeout(close, TOAST_MS)
       })
@@ -64,8 +64,8 @@ export function makeShell(config, settings) {
     else toast("The browser blocked copying: " + visible(text), { ms: 3 * TOAST_MS })
   }
   function help() {
-    openDialog({ title: "Keys", buttons: [], body: [h("table", null, h("tbody", null, keys.map(([k, what]) =>
-      h("tr", null, h("th", { scope: "row" }, h("kbd", null, k)), h("td", null, what)))))] })
+    openDialog({ title: "Keys", buttons: [], body: [h("table", null, h("tbody", null, keys.map(([k, action]) =>
+      h("tr", null, h("th", { scope: "row" }, h("kbd", null, k)), h("td", null, action)))))] })
   }
   function showScheme() {
     const scheme = settings.get("scheme")
@@ -85,7 +85,7 @@ export function makeShell(config, settings) {
       h("h1", null, h("a", { href: link("tree", "/") }, "holt"), " ", member),
       h("nav", { "aria-label": "Sections" }, links),
       tools, h("div", { class: "tools" }, schemeButton, h("button", { type: "button", class: "small", "aria-label": "Keys and help", onclick: help }, "?"))),
-    main, footer, toasts, spoken)
+    main, footer, toasts, liveRegion)
 
   return {
     member(name) {
@@ -99,10 +99,10 @@ export function makeShell(config, settings) {
       fill(lines, list.map((line) => h("div", null, h("pre", null, line), h("button", { type: "button", class: "small", "aria-label": "Copy " + line, onclick: () => copy(line) }, "Copy"))))
     },
     announce(text) {
-      spoken.textContent = spoken.textContent === text ? text + "\u00a0" : text
+      liveRegion.textContent = liveRegion.textContent === text ? text + "\u00a0" : text
     },
-    problem(err) {
-      toast(sentence(err), { kind: "bad", ms: 3 * TOAST_MS })
+    showError(err) {
+      toast(errorMessage(err), { kind: "bad", ms: 3 * TOAST_MS })
     },
     at(section) {
       for (const a of links) {

@@ -2,21 +2,21 @@
 
 import { h, fill } from "./dom.js"
 import { link } from "./route.js"
-import { ago, at, count, many, span } from "./time.js"
+import { ago, localTime, count, plural, duration } from "./format.js"
 
 // The interval in ms at which relative times are updated.
-const AGO_EVERY = 10000
+const REFRESH_MS = 10000
 let ticking = 0
 
 /** Shows a time both in the local time zone and relative to now. @param {number} ms since the Unix epoch */
-export const moment = (ms) => [at(ms), " (", age(ms), ")"]
+export const moment = (ms) => [localTime(ms), " (", age(ms), ")"]
 
 /** Shows a relative time that stays up to date. @param {number} ms */
 export function age(ms) {
   ticking ||= window.setInterval(() => {
     for (const e of /** @type {NodeListOf<HTMLElement>} */ (document.querySelectorAll("time[data-ms]"))) e.textContent = ago(Number(e.dataset.ms))
-  }, AGO_EVERY)
-  return h("time", { datetime: new Date(ms).toISOString(), title: at(ms), "data-ms": ms }, ago(ms))
+  }, REFRESH_MS)
+  return h("time", { datetime: new Date(ms).toISOString(), title: localTime(ms), "data-ms": ms }, ago(ms))
 }
 
 /** @param {number} n */
@@ -31,7 +31,7 @@ const meaning = (mode) => (mode.startsWith("eph") ? "Deleted when its session en
   : mode.endsWith("ttl") ? "Deleted when not modified within its TTL." : "It stays until it is deleted.") + (mode.includes("seq") ? " The server numbered it." : "")
 
 /** @param {Znode} z */
-function due(z) {
+function expiry(z) {
   if (!z.ttl_ms) return ""
   const over = moment(z.stat.mtime + z.ttl_ms)
   return z.stat.num_children ? ["Kept while it has children. Otherwise it expires ", over, "."] : ["Expires ", over, ", unless it is modified."]
@@ -45,7 +45,7 @@ function lines(z) {
   return [
     ["mode", "Mode", z.mode.replaceAll("_", " "), meaning(z.mode)],
     ["version", "Data version", count(s.version), `Its data was ${set(s.version)}.`],
-    ["data_length", "Data", many(s.data_length, "byte"), ""],
+    ["data_length", "Data", plural(s.data_length, "byte"), ""],
     ["num_children", "Children", count(s.num_children), ""],
     ["cversion", "Children version", count(s.cversion), s.cversion ? `Children were created or deleted ${times(s.cversion)}.` : "It never had children."],
     ["aversion", "ACL version", count(s.aversion), `Its ACL was ${set(s.aversion)}.`],
@@ -53,7 +53,7 @@ function lines(z) {
     ["mzxid, mtime", "Modified", "zxid " + count(s.mzxid), s.mzxid === s.czxid ? "Never." : when(s.mtime)],
     ["pzxid", "Children last changed", "zxid " + count(s.pzxid), s.pzxid === s.czxid ? "Never." : "A child was created or deleted."],
     ["ephemeral_owner", "Session", owner ? h("a", { href: link("sessions", owner) }, owner) : "none", owner ? "Deleted when that session ends." : "It belongs to no session."],
-    ["ttl_ms", "TTL", z.ttl_ms ? span(z.ttl_ms) : "none", due(z)],
+    ["ttl_ms", "TTL", z.ttl_ms ? duration(z.ttl_ms) : "none", expiry(z)],
   ]
 }
 
@@ -65,8 +65,8 @@ export function statTable(_app, z) {
   /** @param {Znode} z */
   function update(z) {
     lines(z).forEach(([, , value, words], i) => {
-      const [, cell, said] = rows[i].children
-      fill(said, words)
+      const [, cell, explanation] = rows[i].children
+      fill(explanation, words)
       if (cell.textContent === (value.textContent ?? value)) return
       fill(cell, value)
       cell.classList.remove("flash")

@@ -3,11 +3,11 @@
 import { base, parent } from "./path.js"
 import { Dir, PAGE, SORT_MAX } from "./directory.js"
 
-const PAGES = 60 // the maximum number of cached pages in all directories; the least recently used are evicted
-const FRESH = 1000 // a row that is more zxids behind than this is read again instead of being caught up from the stream
+const MAX_PAGES = 60 // the maximum number of cached pages in all directories; the least recently used are evicted
+const MAX_CATCH_UP = 1000 // a row that is more zxids behind than this is read again instead of being caught up from the stream
 const SORTED_MAX = 12000 // the maximum number of rows in all directories that are not sorted by name
-const PAUSE = 1000 // ms before a failed page is requested again
-const LOADS = 4 // the maximum number of concurrent page loads; other pages are requested at the next redraw
+const RETRY_MS = 1000 // ms before a failed page is requested again
+const MAX_LOADS = 4 // the maximum number of concurrent page loads; other pages are requested at the next redraw
 
 export class Store {
   /** @param {import("./api.js").Api} api @param {import("./live.js").Live} live */
@@ -33,16 +33,16 @@ export class Store {
     if (this.dirs.has(path)) return
     const d = new Dir(this, path)
     this.dirs.set(path, d)
-    this.want(this.api.zxid) // the reads that follow are at least this recent
-    d.plan()
+    this.subscribe(this.api.zxid) // the reads that follow are at least this recent
+    d.schedule()
   }
 
   /** @param {string} path */
   close(path) {
     this.dirs.get(path)?.close()
     this.dirs.delete(path)
-    this.want()
-    this.settled()
+    this.subscribe()
+    this.finishReset()
   }
 
   /** @param {string} path @returns {Directory | undefined} */
@@ -52,7 +52,7 @@ export class Store {
 
   /** Reads the visible part of a directory again. @param {string} path */
   refresh(path) {
-    this.dirs.get(path)?.distrust()
+    this.dirs.get(path)?.invalidate()
   }
 
   /** Sorts a directory. Returns the reason if it cannot be sorted, or "". @param {string} path @param {Sort} sort */
@@ -62,7 +62,7 @@ export class Store {
     if (sort.by !== "name") {
       if (d.count > SORT_MAX) return `More than ${SORT_MAX} children can only be sorted by name.`
       let all = d.count
-      for (const o of this.dirs.values()) if (o !== d && o.size !== PAGE) all += o.count
+      for (const o of this.dirs.values()) if (o !== d && o.pageSize !== PAGE) all += o.count
       if (all > SORTED_MAX) return "Too many rows are sorted already: close something, or sort by name."
     }
     d.resort(sort)
@@ -70,7 +70,7 @@ export class Store {
   }
 
   /** Sets the paths that are on screen. Each is watched from the zxid at which it was read. @param {string[]} paths */
-  visible(paths) {
+  setVisible(paths) {
     let since = Infinity
     const { zxid } = this.live.state
     const { known } = this
@@ -79,11 +79,11 @@ export class Store {
       const d = this.dirs.get(parent(path))
       const row = d?.rows.get(base(path))
       if (!d || !row || (this.known.add(path), known.has(path))) continue
-      if (row.zxid >= zxid - FRESH) since = Math.min(since, row.zxid)
-      else d.doubt(row.name, zxid)
+      if (row.zxid >= zxid - MAX_CATCH_UP) since = Math.min(since, row.zxid)
+      else d.rowChanged(row.name, zxid)
     }
     this.shown = new Set(paths)
-    this.want(since)
+    this.subscribe(since)
   }
 
   /** Reports the changes to one znode from now on. Together with a read made after this call, no change is missed.
@@ -91,11 +91,11 @@ export class Store {
   follow(path, fn) {
     const fns = this.followers.get(path) || new Set()
     this.followers.set(path, fns.add(fn))
-    this.want(this.api.zxid)
+    this.subscribe(this.api.zxid)
     return () => {
       fns.delete(fn)
       if (!fns.size && this.followers.get(path) === fns) this.followers.delete(path)
-      this.want()
+      this.subscribe()
     }
   }
 
@@ -117,41 +117,41 @@ export class Store {
   }
 
   /** @param {number} [since] the zxid from which newly added paths are watched */
-  want(since = Infinity) {
-    this.live.want("store", { paths: [...this.followers.keys(), ...this.dirs.keys(), ...this.shown], since })
+  subscribe(since = Infinity) {
+    this.live.subscribe("store", { paths: [...this.followers.keys(), ...this.dirs.keys(), ...this.shown], since })
   }
 
   /** @param {ZnodeEvent} e @param {number} zxid */
   event({ type, path }, zxid) {
     const kind = /** @type {const} */ ({ NodeCreated: "created", NodeDeleted: "deleted", NodeDataChanged: "data", NodeChildrenChanged: "children" })[type]
-    this.happened(path, kind, zxid)
+    this.applyChange(path, kind, zxid)
     // Recursive streams do not report this event.
-    if (kind === "created" || kind === "deleted") this.happened(parent(path), "children", zxid)
+    if (kind === "created" || kind === "deleted") this.applyChange(parent(path), "children", zxid)
   }
 
   /** @param {string} path @param {ZnodeChange["type"]} type @param {number} zxid */
-  happened(path, type, zxid) {
+  applyChange(path, type, zxid) {
     for (const fn of [...(this.followers.get(path) || [])]) fn({ type, zxid })
     const d = this.dirs.get(path)
     if (d && type === "created" && d.status === "gone") d.status = "loading"
-    if (d && type === "deleted" && d.zxid >= 0 && zxid > d.zxid) d.gone() // otherwise a read will show whether it was recreated
-    else if (type !== "data") d?.reshape(zxid)
-    if (type === "data" || type === "children") this.dirs.get(parent(path))?.doubt(base(path), zxid)
+    if (d && type === "deleted" && d.zxid >= 0 && zxid > d.zxid) d.markDeleted() // otherwise a read will show whether it was recreated
+    else if (type !== "data") d?.childrenChanged(zxid)
+    if (type === "data" || type === "children") this.dirs.get(parent(path))?.rowChanged(base(path), zxid)
   }
 
   /** @param {number} zxid @param {string} [reason] */
   reset(zxid, reason) {
     this.resetting = true
     for (const d of this.dirs.values()) {
-      if (reason === "login") d.forget() // the new user may not be allowed to see these rows
-      d.distrust()
+      if (reason === "login") d.clear() // the new user may not be allowed to see these rows
+      d.invalidate()
     }
     for (const fns of [...this.followers.values()]) for (const fn of [...fns]) fn({ type: "reset", zxid })
-    this.settled()
+    this.finishReset()
   }
 
   /** Ends a reset once all expanded directories have been read again. */
-  settled() {
+  finishReset() {
     if (!this.resetting || [...this.dirs.values()].some((d) => d.zxid < 0 && d.status !== "gone")) return
     this.resetting = false
     this.live.reloaded()
@@ -167,16 +167,16 @@ export class Store {
   touch(d, k) {
     this.recent.delete(k + d.path)
     this.recent.set(k + d.path, [d, k])
-    for (const [dir, n] of this.recent.values()) if (this.recent.size > PAGES) this.drop(dir, n)
+    for (const [dir, n] of this.recent.values()) if (this.recent.size > MAX_PAGES) this.drop(dir, n)
   }
 
   /** Loads a page that is needed for drawing. @param {Dir} d @param {number} k */
-  async ask(d, k) {
+  async loadPage(d, k) {
     const key = k + d.path
-    if (this.loading.has(key) || this.loading.size >= LOADS || d.status === "gone" || d.size !== PAGE) return
+    if (this.loading.has(key) || this.loading.size >= MAX_LOADS || d.status === "gone" || d.pageSize !== PAGE) return
     this.loading.add(key)
-    await d.work(() => d.load([k]))
-    if (d.failures) await new Promise((wake) => setTimeout(wake, PAUSE))
+    await d.runReads(() => d.load([k]))
+    if (d.failures) await new Promise((resolve) => setTimeout(resolve, RETRY_MS))
     this.loading.delete(key)
     this.say("rows", d.path) // triggers a redraw
   }

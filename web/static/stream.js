@@ -5,12 +5,12 @@ import { escape, serverUrl } from "./path.js"
 const LINE_LIMIT = 1 << 20 // characters per message; a longer message is replaced by a reset
 const OPEN_WAIT = 15000 // ms until the first byte
 const IDLE_WAIT = 40000 // ms without a byte; the server sends a heartbeat every 15 s
-const BACK = 250 // ms before reconnecting, doubled after each failed attempt
-const BACK_MAX = 5000
+const BACKOFF = 250 // ms before reconnecting, doubled after each failed attempt
+const MAX_BACKOFF = 5000
 
 /** Returns a parser of server-sent events that accepts chunks split at any byte.
- * @param {(m: Message) => void} told @param {(ms: number) => void} [retry] @returns {(bytes: Uint8Array) => void} */
-export function parser(told, retry) {
+ * @param {(m: ServerEvent) => void} onMessage @param {(ms: number) => void} [retry] @returns {(bytes: Uint8Array) => void} */
+export function parser(onMessage, retry) {
   const decoder = new TextDecoder()
   const none = { name: "message", id: "", data: "", cut: false }
   let m = { ...none }
@@ -30,7 +30,7 @@ export function parser(told, retry) {
     else if (field === "data" && m.data.length + value.length > LINE_LIMIT) m.cut = true
     else if (field === "data") m.data += "\n" + value
     else if (line === "") {
-      if (m.data || m.cut) told({ ...m, data: m.data.slice(1) })
+      if (m.data || m.cut) onMessage({ ...m, data: m.data.slice(1) })
       m = { ...none }
     }
   }
@@ -54,17 +54,17 @@ export function parser(told, retry) {
  * reset. When the subscription changes, the new request replaces the old one as soon as it is open, and events that
  * both deliver are duplicated. */
 export class Stream {
-  /** @param {(name: string, data: any) => void} told receives the server's messages
+  /** @param {(name: string, data: any) => void} onMessage receives the server's messages
    * @param {(link: "open" | "retry" | "denied") => void} link */
-  constructor(told, link) {
-    this.told = told
+  constructor(onMessage, link) {
+    this.onMessage = onMessage
     this.link = link
     this.server = serverUrl()
     this.login = ""
     this.query = ""
     this.zxid = -1 // all events up to this zxid were delivered; -1 before the stream opens
     this.since = /** @type {number | undefined} */ (undefined) // the start of the next request, if it is earlier than zxid
-    this.now = /** @type {AbortController | null} */ (null) // the open request
+    this.current = /** @type {AbortController | null} */ (null) // the open request
     this.next = /** @type {AbortController | null} */ (null) // the request that will replace it
     this.failures = 0
     this.timer = 0
@@ -85,8 +85,8 @@ export class Stream {
 
   stop() {
     clearTimeout(this.timer)
-    for (const c of [this.next, this.now]) c?.abort()
-    this.next = this.now = null
+    for (const c of [this.next, this.current]) c?.abort()
+    this.next = this.current = null
     this.query = ""
     this.zxid = -1
     this.since = undefined
@@ -110,7 +110,7 @@ export class Stream {
       denied = r.status === 401 || r.status === 403
       wait = Number(r.headers.get("Retry-After") || 0) * 1000
       if (!r.ok || !r.body) throw r.status
-      const feed = parser((m) => this.take(c, m), (ms) => { retry = ms })
+      const feed = parser((m) => this.receive(c, m), (ms) => { retry = ms })
       const reader = r.body.getReader()
       for (let part; !(part = await reader.read()).done && !c.signal.aborted; ) {
         clearTimeout(idle)
@@ -123,23 +123,23 @@ export class Stream {
     }
     clearTimeout(idle)
     c.abort()
-    this.lost(c, wait, denied)
+    this.requestEnded(c, wait, denied)
   }
 
-  /** @param {AbortController} c @param {Message} m */
-  take(c, m) {
-    if (c !== this.now && c !== this.next) return
+  /** @param {AbortController} c @param {ServerEvent} m */
+  receive(c, m) {
+    if (c !== this.current && c !== this.next) return
     const data = m.cut ? { zxid: Number(m.id) || this.zxid, reason: "large", events: [] } : JSON.parse(m.data)
     const opens = m.name === "open"
     if (opens && c === this.next) {
-      this.now?.abort()
-      this.now = c
+      this.current?.abort()
+      this.current = c
       this.next = null
       this.since = undefined
       this.failures = 0
     }
     this.zxid = data.zxid
-    this.told(m.cut ? "reset" : m.name, data)
+    this.onMessage(m.cut ? "reset" : m.name, data)
     if (opens) this.link("open")
   }
 
@@ -147,14 +147,14 @@ export class Stream {
    * @param {AbortController} c
    * @param {number} wait in ms
    * @param {boolean} denied */
-  lost(c, wait, denied) {
-    if (c === this.now) this.now = null
+  requestEnded(c, wait, denied) {
+    if (c === this.current) this.current = null
     else if (c === this.next) this.next = null
     else return
     this.link(denied ? "denied" : "retry")
     if (this.next) return
     clearTimeout(this.timer)
-    const back = BACK * 2 ** this.failures++
-    this.timer = setTimeout(() => this.connect(), Math.min(BACK_MAX, Math.max(wait, back)) * (0.75 + Math.random() / 2))
+    const backoff = BACKOFF * 2 ** this.failures++
+    this.timer = setTimeout(() => this.connect(), Math.min(MAX_BACKOFF, Math.max(wait, backoff)) * (0.75 + Math.random() / 2))
   }
 }

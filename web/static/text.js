@@ -1,10 +1,10 @@
 // Shows text as it is stored, with line numbers and escaped invisible characters, in portions that a browser can
 // handle.
 
-import { hand, part } from "./copy.js"
+import { setClipboard, clampRange } from "./clipboard.js"
 import { h } from "./dom.js"
 import { visible } from "./path.js"
-import { count } from "./time.js"
+import { count } from "./format.js"
 
 // The size of each portion.
 const STEP_LINES = 2000
@@ -28,8 +28,8 @@ export function lineEnd(text) {
 }
 
 /** Creates an error at an offset in a text.
- * @param {string} text @param {number} offset @param {string} message @returns {Mistake} */
-export function problemAt(text, offset, message) {
+ * @param {string} text @param {number} offset @param {string} message @returns {TextError} */
+export function errorAt(text, offset, message) {
   let line = 1
   let from = 0
   for (let i; (i = text.indexOf("\n", from)) >= 0 && i < offset; from = i + 1) line++
@@ -37,27 +37,27 @@ export function problemAt(text, offset, message) {
 }
 
 /** Escapes the invisible characters in a line, except for tabs. @param {string} line */
-export function shown(line) {
+export function escapeLine(line) {
   return line.split("\t").map(visible).join("\t")
 }
 
 /** Matches the escapes that visible() produces. */
-const spelled = /\u2039U\+([0-9A-F]{4,6})\u203a/g
+const escapes = /\u2039U\+([0-9A-F]{4,6})\u203a/g
 
 /** Converts a selection in the text view back to the stored text.
  * @param {Range} range @param {Element} code @param {string} text */
-function trueText(range, code, text) {
+function storedText(range, code, text) {
   const rows = [...code.children].filter((r) => range.intersectsNode(r))
-  const all = rows.map((r, i) => (i && !r.classList.contains("cont") ? lineEnd(text) || "\n" : "") + part(range, r)).join("")
-  return text.includes("\u2039U+") ? all : all.replace(spelled, (_, hex) => String.fromCodePoint(parseInt(hex, 16)))
+  const all = rows.map((r, i) => (i && !r.classList.contains("cont") ? lineEnd(text) || "\n" : "") + clampRange(range, r)).join("")
+  return text.includes("\u2039U+") ? all : all.replace(escapes, (_, hex) => String.fromCodePoint(parseInt(hex, 16)))
 }
 
-/** Shows a text with line wrapping. paint may highlight each line.
- * @param {string} text @param {(line: string) => any} [paint] */
-export function textView(text, paint = (line) => line) {
+/** Shows a text with line wrapping. highlight may add colours to each line.
+ * @param {string} text @param {(line: string) => any} [highlight] */
+export function textView(text, highlight = (line) => line) {
   const code = h("div", { class: "code", translate: "no", oncopy: (/** @type {ClipboardEvent} */ e) => {
     const range = getSelection()?.getRangeAt(0)
-    if (range && !range.collapsed) hand(e, trueText(range, code, text))
+    if (range && !range.collapsed) setClipboard(e, storedText(range, code, text))
   } })
   const more = h("button", { type: "button", onclick: grow })
   const crlf = lineEnd(text) === "\r\n"
@@ -68,8 +68,8 @@ export function textView(text, paint = (line) => line) {
       const starts = !at || text[at - 1] === "\n"
       const end = (text.indexOf("\n", at) + 1 || text.length + 1) - 1
       const last = end - at <= PIECE
-      const line = shown(last ? text.slice(at, crlf && end < text.length ? end - 1 : end) : text.slice(at, at + PIECE))
-      code.append(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? paint(line) : line, line ? null : h("br")))
+      const line = escapeLine(last ? text.slice(at, crlf && end < text.length ? end - 1 : end) : text.slice(at, at + PIECE))
+      code.append(h("div", { class: starts ? "ln" : "ln cont" }, last && starts ? highlight(line) : line, line ? null : h("br")))
       at = last ? end + 1 : at + PIECE
     }
     more.hidden = at >= text.length
@@ -80,9 +80,9 @@ export function textView(text, paint = (line) => line) {
 }
 
 /** Describes how the displayed text differs from the stored text. @param {string} text */
-export function oddities(text) {
+export function displayNotes(text) {
   const end = lineEnd(text)
   const long = text.length > PIECE && text.split("\n").some((l) => l.length > PIECE)
   return (end === "\n" ? "" : end ? "Lines end in CR LF. " : "Mixed line endings. ") + (long ? `Lines of more than ${count(PIECE)} characters are shown in pieces. ` : "") +
-    (shown(text.replace(/[\r\n]/g, "")).includes("\u2039U+") ? "Invisible characters are shown as \u2039U+202E\u203a." : "")
+    (escapeLine(text.replace(/[\r\n]/g, "")).includes("\u2039U+") ? "Invisible characters are shown as \u2039U+202E\u203a." : "")
 }

@@ -1,55 +1,55 @@
 // The tree widget: a virtual list of any length, of which only the visible rows are in the document.
 
 import { h } from "./dom.js"
-import { Flat, OPEN_MAX } from "./flat.js"
+import { FlatTree, OPEN_MAX } from "./flat-tree.js"
 import { isBelow } from "./path.js"
-import { FLASH, opens, ROW, SELECT_MAX, TreeRow } from "./rows.js"
-import { many } from "./time.js"
+import { FLASH, isExpandable, ROW, SELECT_MAX, TreeRow } from "./tree-row.js"
+import { plural } from "./format.js"
 
 const OVERSCAN = 10 // rows rendered above and below the viewport
 const HEIGHT_MAX = 8e6 // px; browsers cannot draw much taller elements, so longer lists scroll faster
-const TYPING = 700 // ms within which keystrokes form one type-ahead word
+const TYPE_AHEAD_MS = 700 // ms within which keystrokes form one type-ahead word
 const LEVEL_MAX = 50 // the maximum number of directories that * expands
 
 /** The callbacks of the tree: show a znode, run a command from a key or a click, a directory was expanded or collapsed,
  * and the cursor was positioned.
- * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, shaped: () => void, placed: (at: number, of: number, dir: string) => void}} TreeUser
- * @typedef {import("./flat.js").Item} Item */
+ * @typedef {{show: (path: string) => void, command: (key: string, path: string) => void, expansionChanged: () => void, cursorMoved: (at: number, of: number, dir: string) => void}} TreeCallbacks
+ * @typedef {import("./flat-tree.js").Item} Item */
 
 export class Tree {
-  /** @param {App} app @param {TreeUser} user */
-  constructor(app, user) {
+  /** @param {App} app @param {TreeCallbacks} callbacks */
+  constructor(app, callbacks) {
     this.app = app
-    this.user = user
-    this.flat = new Flat(app.store)
+    this.callbacks = callbacks
+    this.flat = new FlatTree(app.store)
     this.space = h("div", { class: "space" })
-    const clicked = (/** @type {MouseEvent} */ e) => this.clicked(e)
-    this.element = h("div", { role: "tree", class: "tree", tabindex: 0, "aria-label": "Znodes", "aria-multiselectable": "true", onscroll: () => this.scrolled(),
-      onkeydown: (/** @type {KeyboardEvent} */ e) => this.pressed(e), onclick: clicked, oncontextmenu: clicked, onmousedown: (/** @type {MouseEvent} */ e) => this.down(e),
-      onwheel: () => (this.aim = "") }, this.space)
+    const clicked = (/** @type {MouseEvent} */ e) => this.onClick(e)
+    this.element = h("div", { role: "tree", class: "tree", tabindex: 0, "aria-label": "Znodes", "aria-multiselectable": "true", onscroll: () => this.onScroll(),
+      onkeydown: (/** @type {KeyboardEvent} */ e) => this.onKey(e), onclick: clicked, oncontextmenu: clicked, onmousedown: (/** @type {MouseEvent} */ e) => this.onMouseDown(e),
+      onwheel: () => (this.target = "") }, this.space)
     /** @type {Map<string, TreeRow>} */
     this.rows = new Map()
     /** The row that receives keyboard commands. Its path is "" until its page is loaded. */
     this.cursor = { path: "/", at: 0 }
     this.shown = ""
-    this.aim = "" // a path to move to as soon as its position is known
+    this.target = "" // a path to move to as soon as its position is known
     this.first = { path: "", at: 0 } // the top row, which stays in place when rows are inserted above it
-    this.v = 0 // px of content above the viewport
+    this.offset = 0 // px of content above the viewport
     this.top = 0 // the position of the scrollbar
     this.typed = { word: "", at: 0 }
     this.frame = 0
     this.fading = 0
     const sized = new ResizeObserver(() => this.draw())
     sized.observe(this.element)
-    this.stops = [app.store.listen(() => this.draw()), app.selection.listen(() => this.draw()), () => sized.disconnect()]
+    this.cleanups = [app.store.listen(() => this.draw()), app.selection.listen(() => this.draw()), () => sized.disconnect()]
   }
 
   close() {
-    this.stops.forEach((stop) => stop())
+    this.cleanups.forEach((stop) => stop())
     clearTimeout(this.fading)
     cancelAnimationFrame(this.frame)
     this.flat.close()
-    this.app.store.visible([])
+    this.app.store.setVisible([])
   }
 
   draw() {
@@ -62,18 +62,18 @@ export class Tree {
     this.frame = 0
     const { flat, element, space } = this
     flat.measure()
-    this.settle()
+    this.restorePosition()
     const n = flat.length
     const view = element.clientHeight
     const height = Math.min(n * ROW, HEIGHT_MAX) + "px"
     if (space.style.height !== height) space.style.height = height
-    this.v = Math.max(0, Math.min(this.v, n * ROW - view))
-    const top = this.v / this.ratio()
+    this.offset = Math.max(0, Math.min(this.offset, n * ROW - view))
+    const top = this.offset / this.ratio()
     if (Math.abs(element.scrollTop - top) >= 1) element.scrollTop = top
-    this.top = this.ratio() === 1 ? this.v : element.scrollTop
-    const from = Math.floor(this.v / ROW)
+    this.top = this.ratio() === 1 ? this.offset : element.scrollTop
+    const from = Math.floor(this.offset / ROW)
     const first = Math.max(0, from - OVERSCAN)
-    const last = Math.min(n, Math.ceil((this.v + view) / ROW) + OVERSCAN)
+    const last = Math.min(n, Math.ceil((this.offset + view) / ROW) + OVERSCAN)
     const at = this.cursor.at
     /** @type {Map<number, Item>} */
     const items = new Map()
@@ -82,8 +82,8 @@ export class Tree {
     if (at >= last) items.set(at, flat.at(at))
     this.first = { path: items.get(from)?.path || "", at: from }
     this.render(items)
-    this.user.placed(at, n, items.get(at)?.dir || "/")
-    this.app.store.visible([this.shown, ...[...items.values()].map((item) => item.path)].filter(Boolean))
+    this.callbacks.cursorMoved(at, n, items.get(at)?.dir || "/")
+    this.app.store.setVisible([this.shown, ...[...items.values()].map((item) => item.path)].filter(Boolean))
   }
 
   /** @param {Map<number, Item>} items */
@@ -100,7 +100,7 @@ export class Tree {
       if (r.patch(item, { marked: this.app.selection.has(item.path), shown: item.path === this.shown, active, now: performance.now(), by })) fading = true
       this.rows.set(item.key, r)
       r.at = i
-      r.move(i * ROW - this.v + this.top)
+      r.move(i * ROW - this.offset + this.top)
       if (!r.element.isConnected || r.element.nextSibling !== after) this.space.insertBefore(r.element, after)
       after = r.element
       if (active && this.active() !== r.element) this.element.setAttribute("aria-activedescendant", r.element.id)
@@ -116,16 +116,16 @@ export class Tree {
   }
 
   /** Locates the cursor and the top row again after rows were added or removed. */
-  settle() {
+  restorePosition() {
     const { flat, cursor, first } = this
-    const aim = this.aim ? flat.find(this.aim) : -1
-    if (aim >= 0) {
-      cursor.path = this.aim
-      this.aim = first.path = ""
-      this.reach(aim)
+    const target = this.target ? flat.find(this.target) : -1
+    if (target >= 0) {
+      cursor.path = this.target
+      this.target = first.path = ""
+      this.scrollToRow(target)
     }
     const was = first.path ? flat.find(first.path) : -1
-    if (was >= 0) this.v += (was - first.at) * ROW
+    if (was >= 0) this.offset += (was - first.at) * ROW
     // If the cursor's row was removed, the next row takes its place.
     const at = cursor.path ? flat.find(cursor.path) : -1
     cursor.at = Math.max(0, Math.min(at < 0 ? cursor.at : at, flat.length - 1))
@@ -133,8 +133,8 @@ export class Tree {
   }
 
   /** Scrolls a row into view. @param {number} i */
-  reach(i) {
-    this.v = Math.max((i + 1) * ROW - this.element.clientHeight, Math.min(i * ROW, this.v))
+  scrollToRow(i) {
+    this.offset = Math.max((i + 1) * ROW - this.element.clientHeight, Math.min(i * ROW, this.offset))
   }
 
   /** Returns the pixels of content per pixel of scrolling. */
@@ -143,13 +143,13 @@ export class Tree {
     return Math.max(1, (this.flat.length * ROW - view) / (HEIGHT_MAX - view))
   }
 
-  scrolled() {
+  onScroll() {
     const top = this.element.scrollTop
     const by = top - this.top
     if (Math.abs(by) < 1) return
     // If the list is too tall to scroll one to one, a small step moves by its own size and a large step jumps
     // proportionally.
-    this.v = this.ratio() > 1 && Math.abs(by) < 2 * this.element.clientHeight ? this.v + by : top * this.ratio()
+    this.offset = this.ratio() > 1 && Math.abs(by) < 2 * this.element.clientHeight ? this.offset + by : top * this.ratio()
     this.resort()
     this.paint()
   }
@@ -164,20 +164,20 @@ export class Tree {
   open(paths) {
     if (!paths.every((p) => this.flat.open(p))) this.app.shell.toast(`Only ${OPEN_MAX} znodes can be open at once. Close some.`)
     this.draw()
-    this.user.shaped()
+    this.callbacks.expansionChanged()
   }
 
   /** @param {string} path */
-  shut(path) {
-    this.flat.shut(path)
+  collapse(path) {
+    this.flat.collapse(path)
     if (isBelow(this.cursor.path, path)) this.cursor.path = path
     this.draw()
-    this.user.shaped()
+    this.callbacks.expansionChanged()
   }
 
   /** Moves to a znode as soon as its position is known. @param {string} path */
   reveal(path) {
-    this.aim = path
+    this.target = path
     this.draw()
   }
 
@@ -191,9 +191,9 @@ export class Tree {
       if (selection.has(path)) this.mark(this.cursor.path)
       else for (const p of [this.cursor.path, path]) if (!selection.has(p)) this.mark(p)
     }
-    this.aim = this.first.path = this.typed.word = ""
+    this.target = this.first.path = this.typed.word = ""
     this.cursor = { path, at: to }
-    this.reach(to)
+    this.scrollToRow(to)
     this.paint()
   }
 
@@ -203,46 +203,46 @@ export class Tree {
     if (!path) return
     if (!selection.has(path) && selection.list().length >= SELECT_MAX) shell.toast(`Only ${SELECT_MAX} can be marked at once.`)
     selection.toggle(path)
-    shell.announce(`${many(selection.list().length, "znode")} marked`)
+    shell.announce(`${plural(selection.list().length, "znode")} marked`)
   }
 
   /** Expands or collapses a row. @param {Item} item */
   toggle(item) {
-    if (!item.open && opens(item)) this.open([item.path])
-    else if (item.open && item.dir) this.shut(item.path)
+    if (!item.open && isExpandable(item)) this.open([item.path])
+    else if (item.open && item.dir) this.collapse(item.path)
   }
 
   /** Shows the znode of a row, or retries loading its directory. @param {Item} item */
   enter(item) {
     if (item.note) this.app.store.refresh(item.dir)
-    else if (item.path) this.user.show(item.path)
+    else if (item.path) this.callbacks.show(item.path)
   }
 
   /** @param {KeyboardEvent} e */
-  pressed(e) {
+  onKey(e) {
     if (e.target !== this.element) return
-    const held = e.altKey ? "Alt+" : e.ctrlKey || e.metaKey ? "Ctrl+" : ""
-    const key = held + (e.altKey ? e.code : e.key) // on a Mac, Alt changes the typed character
+    const modifier = e.altKey ? "Alt+" : e.ctrlKey || e.metaKey ? "Ctrl+" : ""
+    const key = modifier + (e.altKey ? e.code : e.key) // on a Mac, Alt changes the typed character
     const at = this.cursor.at
     const item = this.flat.at(at)
     const page = Math.max(1, Math.floor(this.element.clientHeight / ROW) - 1)
     const step = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -at, End: this.flat.length }[key]
-    const typing = this.typed.word && e.timeStamp - this.typed.at < TYPING
+    const typing = this.typed.word && e.timeStamp - this.typed.at < TYPE_AHEAD_MS
     const command = { Delete: key, ContextMenu: "menu", F10: e.shiftKey ? "menu" : "", F2: "m", "Alt+KeyN": "n", "Ctrl+Enter": "e", "/": key }[key]
     if (step !== undefined) this.go(at + step, e.shiftKey)
     else if (key === "ArrowRight") item.open ? this.flat.at(at + 1).dir === item.path && this.go(at + 1) : this.toggle(item)
-    else if (key === "ArrowLeft") item.open && item.dir ? this.shut(item.path) : item.dir && this.go(this.flat.find(item.dir))
+    else if (key === "ArrowLeft") item.open && item.dir ? this.collapse(item.path) : item.dir && this.go(this.flat.find(item.dir))
     else if (key === "Enter") this.enter(item)
     else if (key === " " && !typing) this.mark(item.path)
-    else if (key === "*") this.level(item.dir || "/")
-    else if (command) item.path && this.user.command(command, item.path)
+    else if (key === "*") this.expandChildren(item.dir || "/")
+    else if (command) item.path && this.callbacks.command(command, item.path)
     else if (key.length === 1 && key !== "?") this.type((typing ? this.typed.word : "") + key.toLowerCase(), e.timeStamp)
     else return
     e.preventDefault()
   }
 
   /** Expands the loaded children of a directory. @param {string} dir */
-  level(dir) {
+  expandChildren(dir) {
     const rows = [...(this.app.store.directory(dir)?.loadedRows() || [])].filter((r) => r.stat.num_children)
     this.open(rows.slice(0, LEVEL_MAX).map((r) => r.path))
     if (rows.length > LEVEL_MAX) this.app.shell.toast(`The first ${LEVEL_MAX} were opened.`)
@@ -264,15 +264,15 @@ export class Tree {
   }
 
   /** Keeps the focus on the tree itself, because rows are recycled. @param {MouseEvent} e */
-  down(e) {
-    this.aim = ""
+  onMouseDown(e) {
+    this.target = ""
     if (e.target === this.element || /** @type {Element} */ (e.target).closest("a")) return
     e.preventDefault()
     this.element.focus({ preventScroll: true })
   }
 
   /** Handles a click or a context menu request on a row. @param {MouseEvent} e */
-  clicked(e) {
+  onClick(e) {
     const on = (/** @type {string} */ what) => /** @type {Element} */ (e.target).closest(what)
     const row = [...this.rows.values()].find((r) => r.element === on(".trow"))
     if (!row || on("a")) return
@@ -281,7 +281,7 @@ export class Tree {
     this.go(row.at)
     if (on(".more") || e.type === "contextmenu") {
       e.preventDefault()
-      if (item.path) this.user.command("menu", item.path)
+      if (item.path) this.callbacks.command("menu", item.path)
     } else if (on(".twisty") || e.detail === 2) this.toggle(item)
     else if (e.shiftKey) {
       const from = Math.min(was, row.at)

@@ -4,8 +4,8 @@ import { h, fill } from "./dom.js"
 import { visible } from "./path.js"
 import { link } from "./route.js"
 import { curl } from "./curl.js"
-import { many } from "./time.js"
-import { askPath, cell, listing, PAGE, quiet, toZnode } from "./listing.js"
+import { plural } from "./format.js"
+import { pathForm, cell, listing, PAGE, quiet, znodeLink } from "./listing.js"
 import { metrics, sum } from "./metrics.js"
 import { poll } from "./poll.js"
 
@@ -30,35 +30,35 @@ const table = (app, path, after) => listing(app, {
   label: "Watches", noun: ["watch", "watches"], columns: ["Session", "Znode", "Fires"], after,
   url: () => urlOf(app, path(), after()), link: (after) => link("watches", "", { path: path(), after }),
   rows: (body) => body.watches, key: (w) => [w.owner, w.mode, w.path].join(),
-  make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(toZnode(w.path)), cell(h("code", null, w.mode), ", ", modes[w.mode])),
+  make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(znodeLink(w.path)), cell(h("code", null, w.mode), ", ", modes[w.mode])),
 })
 
 /** Lists the watches on one znode, and refreshes the list while it is in the document.
  * @param {App} app @param {string} path @returns {HTMLElement} */
-export const watchersOf = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
+export const znodeWatches = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
   quiet("Session watches on this exact path. Streams and recursive watches on parents are not listed."))
 
-/** @param {App} app @param {Place} place @returns {View} */
-export function watchesView(app, place) {
-  const path = () => place.query.get("path") || ""
-  const after = () => place.query.get("after") || undefined
+/** @param {App} app @param {ViewAddress} address @returns {View} */
+export function watchesView(app, address) {
+  const path = () => address.query.get("path") || ""
+  const after = () => address.query.get("after") || undefined
   const all = h("a", { href: link("watches") }, "Show all")
-  const form = askPath("Only watches at this path", "Show", (path) => app.route.go(link("watches", "", { path })), all)
+  const form = pathForm("Only watches at this path", "Show", (path) => app.route.go(link("watches", "", { path })), all)
   const list = h("div")
   const streams = poll(STREAMS_EVERY, () => metrics(app), (samples, body) => fill(body,
-    quiet(`Streams are not listed. Member ${visible(app.config.member)} serves ${many(sum(samples, "holt_streams"), "stream or long poll", "streams and long polls")}, including this page's.`)))
-  function said() {
+    quiet(`Streams are not listed. Member ${visible(app.config.member)} serves ${plural(sum(samples, "holt_streams"), "stream or long poll", "streams and long polls")}, including this page's.`)))
+  function render() {
     form.field.value = path()
     all.hidden = !path()
     fill(list, table(app, path, after).element) // the visible rows belong to a different query
     app.shell.curl([curl("GET", urlOf(app, path(), after()))])
   }
-  said()
+  render()
   return {
     element: h("section", { class: "page" }, h("h2", null, "Watches"), form.element, list, streams.element),
     update(to) {
-      place = to
-      said()
+      address = to
+      render()
     },
     close() {},
   }

@@ -2,14 +2,14 @@
 // unavailable.
 
 import { Outbox } from "./outbox.js"
-import { mistake } from "./path.js"
+import { pathError } from "./path.js"
 import { Stream } from "./stream.js"
 
-const PATHS = 512 // the maximum number of paths in a stream
-const BYTES = 24 << 10 // the maximum size of the stream's URL; further paths are not watched
-const TABS = 64
+const MAX_PATHS = 512 // the maximum number of paths in a stream
+const MAX_URL_BYTES = 24 << 10 // the maximum size of the stream's URL; further paths are not watched
+const MAX_TABS = 64
 const SILENCE = 180000 // ms after which a silent tab is dropped; a tab that was only asleep is asked to subscribe again
-const REPLAY = 20000 // the maximum number of zxids to replay; a tab that is further behind gets a reset
+const MAX_REPLAY = 20000 // the maximum number of zxids to replay; a tab that is further behind gets a reset
 
 /** Merges the subscriptions of all tabs and forwards every event to each of them. A tab sends {subscription: {paths,
  * recursive, since, login, server}}, {ping}, {kick}, {bye}, and {taken} to acknowledge a batch. The hub sends batches
@@ -17,7 +17,7 @@ const REPLAY = 20000 // the maximum number of zxids to replay; a tab that is fur
  * events were replayed, and of {lost}, which asks the tab to subscribe again. */
 export class Hub {
   constructor() {
-    this.tabs = /** @type {Map<Outbox, {wish: Required<Wish>, heard: number}>} */ (new Map())
+    this.tabs = /** @type {Map<Outbox, {subscription: Required<Subscription>, lastSeenAt: number}>} */ (new Map())
     this.link = "connecting"
     this.leader = ""
     this.key = "" // identifies the current subscription
@@ -27,7 +27,7 @@ export class Hub {
       for (const tab of this.tabs.keys()) tab.post({ name, data })
     }, (link) => {
       this.link = link
-      for (const tab of this.tabs.keys()) this.tell(tab)
+      for (const tab of this.tabs.keys()) this.sendStatus(tab)
     })
   }
 
@@ -37,34 +37,34 @@ export class Hub {
     port.onmessage = ({ data }) => {
       if (data.taken) return tab.next()
       const known = this.tabs.get(tab)
-      if (known) known.heard = Date.now()
-      if (data.wish) this.wish(tab, data.wish)
+      if (known) known.lastSeenAt = Date.now()
+      if (data.subscription) this.subscription(tab, data.subscription)
       else if (data.bye) this.leave(tab)
       else if (data.kick) this.stream.kick()
-      else if (known) this.tell(tab)
+      else if (known) this.sendStatus(tab)
       else tab.post({ lost: true })
-      for (const [other, { heard }] of this.tabs) if (Date.now() - heard > SILENCE || this.tabs.size > TABS) this.leave(other)
+      for (const [other, { lastSeenAt }] of this.tabs) if (Date.now() - lastSeenAt > SILENCE || this.tabs.size > MAX_TABS) this.leave(other)
     }
   }
 
   /** Sends the status of the stream to a tab. @param {Outbox} tab */
-  tell(tab) {
-    const partial = this.tabs.get(tab)?.wish.paths.some((p) => followable(p) && !this.paths.has(p))
+  sendStatus(tab) {
+    const partial = this.tabs.get(tab)?.subscription.paths.some((p) => followable(p) && !this.paths.has(p))
     tab.post({ link: this.link, zxid: this.stream.zxid, leader: this.leader, partial, whole: this.stream.since === undefined })
   }
 
-  /** @param {Outbox} tab @param {Required<Wish>} wish */
-  wish(tab, wish) {
+  /** @param {Outbox} tab @param {Required<Subscription>} subscription */
+  subscription(tab, subscription) {
     const { zxid } = this.stream
-    const before = this.tabs.get(tab)?.wish.server
-    const away = wish.since < zxid - REPLAY
-    if (away) tab.post({ name: "reset", data: { zxid, reason: "away" } })
-    this.tabs.set(tab, { wish, heard: Date.now() })
-    this.stream.login = wish.login || ""
+    const before = this.tabs.get(tab)?.subscription.server
+    const tooFarBehind = subscription.since < zxid - MAX_REPLAY
+    if (tooFarBehind) tab.post({ name: "reset", data: { zxid, reason: "away" } })
+    this.tabs.set(tab, { subscription, lastSeenAt: Date.now() })
+    this.stream.login = subscription.login || ""
     // A tab that has not failed over must not move the others back.
-    if (wish.server && wish.server !== before) this.stream.server = wish.server
-    this.follow(away ? zxid : wish.since)
-    this.tell(tab)
+    if (subscription.server && subscription.server !== before) this.stream.server = subscription.server
+    this.follow(tooFarBehind ? zxid : subscription.since)
+    this.sendStatus(tab)
   }
 
   /** @param {Outbox} tab */
@@ -78,7 +78,7 @@ export class Hub {
 
   /** Updates the stream to cover the subscriptions of all tabs. @param {number} since */
   follow(since) {
-    const { paths, recursive } = union([...this.tabs.values()].map((t) => t.wish))
+    const { paths, recursive } = union([...this.tabs.values()].map((t) => t.subscription))
     const key = JSON.stringify([recursive, this.stream.login, this.stream.server, [...paths].sort()])
     if (key === this.key && since >= (this.stream.since ?? this.stream.zxid)) return
     this.key = key
@@ -89,21 +89,21 @@ export class Hub {
 
 /** Merges subscriptions round-robin, up to the limits of a stream. Without any paths it watches the root, because even
  * an idle stream reports the server's state.
- * @param {Wish[]} wishes */
-export function union(wishes) {
+ * @param {Subscription[]} subscriptions */
+export function union(subscriptions) {
   const all = /** @type {Set<string>} */ (new Set())
-  const longest = Math.max(0, ...wishes.map((w) => w.paths.length))
-  for (let i = 0; i < longest; i++) for (const { paths } of wishes) if (i < paths.length && followable(paths[i])) all.add(paths[i])
+  const longest = Math.max(0, ...subscriptions.map((w) => w.paths.length))
+  for (let i = 0; i < longest; i++) for (const { paths } of subscriptions) if (i < paths.length && followable(paths[i])) all.add(paths[i])
   let bytes = 0
-  const paths = [...all].slice(0, PATHS).filter((p) => (bytes += encodeURIComponent(p).length + 6) <= BYTES)
-  return { paths: paths.length ? paths : ["/"], recursive: wishes.some((w) => w.recursive) }
+  const paths = [...all].slice(0, MAX_PATHS).filter((p) => (bytes += encodeURIComponent(p).length + 6) <= MAX_URL_BYTES)
+  return { paths: paths.length ? paths : ["/"], recursive: subscriptions.some((w) => w.recursive) }
 }
 
 /** Reports whether the server accepts a path. One invalid path would break the stream for all tabs.
  * @param {string} path */
 function followable(path) {
   try {
-    return !mistake(path) && encodeURIComponent(path).replace(/%../g, "%").length <= 4096 && path.split("/").length <= 129
+    return !pathError(path) && encodeURIComponent(path).replace(/%../g, "%").length <= 4096 && path.split("/").length <= 129
   } catch {
     return false
   }

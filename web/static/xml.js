@@ -1,9 +1,9 @@
 // Checks that XML is well-formed, and indents it. The browser's parser is avoided because it turns strings into
 // documents.
 
-import { problemAt } from "./text.js"
+import { errorAt } from "./text.js"
 
-const PROBLEMS = 50
+const MAX_ERRORS = 50
 const NAME = "[\\p{L}_:][\\p{L}\\p{N}_:.·-]*"
 const ATTRIBUTE = `\\s+(${NAME})\\s*=\\s*(?:"[^"<]*"|'[^'<]*')`
 const attributes = new RegExp(ATTRIBUTE, "gu")
@@ -16,7 +16,7 @@ const reference = new RegExp(`&(?!#\\d+;|#x[\\da-fA-F]+;|(?:amp|lt|gt|quot|apos)
 export function xmlTokens(text) {
   /** @type {XmlToken[]} */
   const tokens = []
-  /** @type {Mistake[]} */
+  /** @type {TextError[]} */
   const problems = []
   /** @type {XmlToken[]} */
   const open = []
@@ -24,10 +24,10 @@ export function xmlTokens(text) {
   // Whether there is a document type declaration, which may define entities.
   let declared = false
   /** Returns the reason why a token is invalid at its position, or "". @param {XmlToken} t @param {string} raw */
-  function wrong({ kind, name, start }, raw) {
+  function tokenError({ kind, name, start }, raw) {
     if (kind === "close") {
       const last = open.pop()
-      return !last ? `</${name}> closes nothing.` : last.name !== name ? `</${name}> closes <${last.name}> of line ${problemAt(text, last.start, "").line}.` : ""
+      return !last ? `</${name}> closes nothing.` : last.name !== name ? `</${name}> closes <${last.name}> of line ${errorAt(text, last.start, "").line}.` : ""
     }
     if (raw.startsWith("<!--") && raw.slice(4, -3).includes("--")) return "A comment cannot contain --."
     declared ||= raw.startsWith("<!D")
@@ -45,16 +45,16 @@ export function xmlTokens(text) {
     const raw = m ? m[0] : ""
     const kind = g.open ? (g.empty ? "empty" : "open") : g.close ? "close" : g.text ? "text" : g.cdata ? "cdata" : "other"
     const token = { kind, start: i, end: (i += raw.length), name: g.open || g.close || "" }
-    const mistake = m ? wrong(token, raw) : "Invalid or unclosed tag. Write < as &lt; and attributes as name=\"value\"."
-    if (mistake) return { tokens, problems: [...problems, problemAt(text, token.start, mistake)] }
+    const error = m ? tokenError(token, raw) : "Invalid or unclosed tag. Write < as &lt; and attributes as name=\"value\"."
+    if (error) return { tokens, problems: [...problems, errorAt(text, token.start, error)] }
     if (kind === "open") open.push(token)
     for (const r of (g.open || g.text) && raw.includes("&") ? raw.matchAll(reference) : []) {
-      if (!(declared && r[1]) && problems.length < PROBLEMS) problems.push(problemAt(text, token.start + r.index, r[1] ? `${r[0]} is not known.` : "Write & as &amp;."))
+      if (!(declared && r[1]) && problems.length < MAX_ERRORS) problems.push(errorAt(text, token.start + r.index, r[1] ? `${r[0]} is not known.` : "Write & as &amp;."))
     }
     tokens.push(token)
   }
   const left = open.at(-1)
-  if (left || !roots) problems.push(problemAt(text, left ? left.start : text.length, left ? `<${left.name}> is not closed.` : "The root element is missing."))
+  if (left || !roots) problems.push(errorAt(text, left ? left.start : text.length, left ? `<${left.name}> is not closed.` : "The root element is missing."))
   return { tokens, problems }
 }
 

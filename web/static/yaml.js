@@ -2,12 +2,12 @@
 
 import { h } from "./dom.js"
 
-const PROBLEMS = 50
+const MAX_ERRORS = 50
 const keyed = /^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s"'[\]{}#&*!|>@%`][^#]*?):(?=\s|$)/
 
 /** Returns the errors that the checks find. @param {string} text */
-export function yamlProblems(text) {
-  /** @type {Mistake[]} */
+export function yamlErrors(text) {
+  /** @type {TextError[]} */
   const found = []
   /** The open mappings, with their keys, and the open lists. @type {{indent: number, keys: Set<string> | null}[]} */
   const levels = []
@@ -16,24 +16,24 @@ export function yamlProblems(text) {
   // The indentation that the lines of the current block scalar must exceed, or -1.
   let block = -1
   // Whether the last key already has a value.
-  let full = false
+  let hasValue = false
   let n = 0
-  const say = (/** @type {number} */ column, /** @type {string} */ message, line = n) => found.length < PROBLEMS && found.push({ line, column, message })
+  const report = (/** @type {number} */ column, /** @type {string} */ message, line = n) => found.length < MAX_ERRORS && found.push({ line, column, message })
 
   /** Returns the mapping or list at an indentation. @param {number} indent @param {Set<string> | null} keys */
   function level(indent, keys) {
     const depth = levels.length
-    while (levels.length && levels[levels.length - 1].indent > indent) levels.pop(), (full = false)
+    while (levels.length && levels[levels.length - 1].indent > indent) levels.pop(), (hasValue = false)
     let last = levels.at(-1)
     if (last?.indent === indent && keys && !last.keys) {
       // A list may have the same indentation as its key.
       levels.pop()
       last = levels.at(-1)
-      if (last?.indent !== indent) say(indent + 1, "Expected a list item, found a key.")
-    } else if (last?.indent !== indent && levels.length < depth) say(indent + 1, "The indentation matches no line above.")
-    else if (last?.keys && last.indent < indent && full) say(indent + 1, "Unexpected indentation: the key above already has a value.")
+      if (last?.indent !== indent) report(indent + 1, "Expected a list item, found a key.")
+    } else if (last?.indent !== indent && levels.length < depth) report(indent + 1, "The indentation matches no line above.")
+    else if (last?.keys && last.indent < indent && hasValue) report(indent + 1, "Unexpected indentation: the key above already has a value.")
     if (last?.indent === indent && !last.keys === !keys) return last
-    full = false
+    hasValue = false
     return levels[levels.push({ indent, keys }) - 1]
   }
 
@@ -53,7 +53,7 @@ export function yamlProblems(text) {
       } else if (c === "#" && (i === 0 || /\s/.test(raw[i - 1]))) return
       else if (/\S/.test(c)) {
         if ((fresh && /["'[{]/.test(c)) || (last && /[[{]/.test(c))) open.push({ sign: c, line: n, column: i + 1 })
-        else if (last && /[\]}]/.test(c) && open.pop()?.sign !== (c === "]" ? "[" : "{")) say(i + 1, `${c} does not match the open bracket.`)
+        else if (last && /[\]}]/.test(c) && open.pop()?.sign !== (c === "]" ? "[" : "{")) report(i + 1, `${c} does not match the open bracket.`)
         fresh = open.length > 0 && /[[{,:]/.test(c)
       }
     }
@@ -64,8 +64,8 @@ export function yamlProblems(text) {
     const indent = raw.length - raw.trimStart().length
     if (open.length) values(raw, 0, 0)
     else if (indent === raw.length || raw[indent] === "#" || (block >= 0 && indent > block) || raw[0] === "%") continue
-    else if (/^(---|\.\.\.)(\s|$)/.test(raw)) levels.length = 0, (full = false), (block = -1)
-    else if (raw.slice(0, indent).includes("\t")) say(raw.indexOf("\t") + 1, "Indent with spaces, not tabs.")
+    else if (/^(---|\.\.\.)(\s|$)/.test(raw)) levels.length = 0, (hasValue = false), (block = -1)
+    else if (raw.slice(0, indent).includes("\t")) report(raw.indexOf("\t") + 1, "Indent with spaces, not tabs.")
     else {
       block = -1
       let at = indent
@@ -74,19 +74,19 @@ export function yamlProblems(text) {
       if (m) {
         const { keys } = level(at, new Set())
         const key = m[1].trimEnd()
-        if (key !== "<<" && keys?.has(key)) say(at + 1, `The key ${key} appears twice.`)
+        if (key !== "<<" && keys?.has(key)) report(at + 1, `The key ${key} appears twice.`)
         keys?.add(key)
-        full = /^\s*[^\s#&!]/.test(raw.slice(at + m[0].length))
+        hasValue = /^\s*[^\s#&!]/.test(raw.slice(at + m[0].length))
       }
       values(raw, at + (m?.[0].length || 0), m ? at : indent)
     }
   }
-  for (const o of open.slice(-1)) say(o.column, `${o.sign} is not closed.`, o.line)
+  for (const o of open.slice(-1)) report(o.column, `${o.sign} is not closed.`, o.line)
   return found.sort((x, y) => x.line - y.line)
 }
 
 /** Highlights the key and the comment in a line. @param {string} line */
-export function yamlPaint(line) {
+export function highlightYaml(line) {
   const m = /^(\s*(?:- +)*)((?:"[^"]*"|'[^']*'|[^\s#"'[{][^:#]*):(?=\s|$))?(.*?)((?:^|\s)#.*)?$/.exec(line)
   return m ? [m[1], m[2] && h("span", { class: "key" }, m[2]), m[3], m[4] && h("span", { class: "quiet" }, m[4])] : line
 }

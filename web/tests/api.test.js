@@ -1,9 +1,9 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { Api } from "../static/api.js"
-import { sentence } from "../static/problems.js"
-import "./browser.js"
-import { Clock } from "./clock.js"
+import { errorMessage } from "../static/problems.js"
+import "./polyfills.js"
+import { Clock } from "./fake-clock.js"
 
 const ours = { "Holt-Zxid": "7", "Content-Type": "application/json" }
 const page = () => new Response("<html>Sign in</html>", { status: 200, headers: { "Content-Type": "text/html" } })
@@ -61,8 +61,8 @@ test("what a proxy says is not taken for the server's word", async (t) => {
   for (const [status, code] of [[200, "unreachable"], [404, "unreachable"], [502, "unreachable"]]) {
     server(t, () => new Response("<html>", { status }))
     const api = new Api()
-    api.heard = (p) => heard.push(p && p.status)
-    await assert.rejects(api.get("/v1/znodes", "/a"), (err) => err.code === code && sentence(err).includes(`with status ${status}`))
+    api.onResult = (p) => heard.push(p && p.status)
+    await assert.rejects(api.get("/v1/znodes", "/a"), (err) => err.code === code && errorMessage(err).includes(`with status ${status}`))
     t.mock.restoreAll()
   }
   assert.deepEqual(heard, [0, 0, 0]) // no answer

@@ -1,9 +1,9 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { gzipSync } from "node:zlib"
-import "./browser.js"
-import { Comparison, Exported, Live } from "../static/comparison.js"
-import { before } from "../static/treediff.js"
+import "./polyfills.js"
+import { Comparison, FileSource, ClusterSource } from "../static/comparison.js"
+import { precedes } from "../static/tree-diff.js"
 
 const open = [{ scheme: "world", id: "anyone", perms: "cdrwa" }]
 const all = { ephemerals: true, counters: false }
@@ -30,7 +30,7 @@ class Server {
   get app() {
     return { api: {
       zxid: this.zxid, url: (_, path, query) => ({ path, query }),
-      ask: async (_, { path, query }) => {
+      request: async (_, { path, query }) => {
         const text = this.text(path, query.depth === 0)
         if (!text) throw Object.assign(new (await import("../static/problems.js")).Problem({ code: "no_node" }))
         return { body: new Blob([text]).stream(), zxid: this.zxid }
@@ -40,11 +40,11 @@ class Server {
 }
 
 /** told is what holt diff prints. */
-const told = (c) => c.found.map((d) => `${{ added: "+", removed: "-", changed: "~" }[d.change]} ${d.at}${d.what.length ? ` (${d.what.join(", ")})` : ""}`)
+const told = (c) => c.differences.map((d) => `${{ added: "+", removed: "-", changed: "~" }[d.change]} ${d.at}${d.what.length ? ` (${d.what.join(", ")})` : ""}`)
 
-async function compared(server, a, b, how = all) {
-  const side = (s) => typeof s === "string" ? new Live(server.app, s) : s
-  const c = new Comparison(side(a), side(b), how)
+async function compared(server, a, b, options = all) {
+  const side = (s) => typeof s === "string" ? new ClusterSource(server.app, s) : s
+  const c = new Comparison(side(a), side(b), options)
   await c.run(stop, () => {})
   return c
 }
@@ -58,7 +58,7 @@ const sample = () => new Server({
 
 test("paths are in the order of an export", () => {
   const names = ["", "/a", "/a/b", "/a/b/c", "/a!", "/a-b", "/a-b/c", "/ab", "/z", "/é", "/中", "/\uf900", "/\uff21", "/\u{1f600}"]
-  for (const [i, a] of names.entries()) for (const [j, b] of names.entries()) assert.equal(before(a, b), i < j, `${a} before ${b}`)
+  for (const [i, a] of names.entries()) for (const [j, b] of names.entries()) assert.equal(precedes(a, b), i < j, `${a} before ${b}`)
 })
 
 test("two branches differ as holt diff tells it", async () => {
@@ -72,7 +72,7 @@ test("a file is compared, packed or not, with or without ACLs and versions", asy
   const s = sample(), text = s.text("/b")
   const plain = text.split("\n").filter(Boolean).map((l) => ({ ...JSON.parse(l), stat: undefined, acl: undefined })).map((l) => JSON.stringify(l)).join("\r\n\r\n")
   const live = told(await compared(s, "/a", "/b"))
-  const file = (bytes) => new Exported(new File([bytes], "f"))
+  const file = (bytes) => new FileSource(new File([bytes], "f"))
   assert.deepEqual(told(await compared(s, "/a", file(text))), live)
   assert.deepEqual(told(await compared(s, "/a", file(gzipSync(text)))), live)
   assert.deepEqual(told(await compared(s, "/a", file("\ufeff" + plain))), live.filter((l) => !l.includes("acl")))
@@ -83,7 +83,7 @@ test("what is no export is told, with its line", async () => {
   for (const [text, want] of [
     ["", /empty/], ["nonsense", /f, line 1: .*Not a line of an export/], [line("/x") + "\n" + line("/y"), /line 3: \/y is not below \/x/], [line("/x") + line("/x/b") + line("/x/a"), /line 3: .*out of order/],
     [line("/x", { data: undefined }), /data is missing/], [line("/x", { mode: "odd" }), /mode "odd"/], [line("/x", { ttl_ms: "0" }), /ttl_ms/], [line("/x") + "z".repeat(9 << 20), /too long/],
-  ]) await assert.rejects(compared(s, "/a", new Exported(new File([text], "f"))), (err) => want.test(err.detail), String(want))
+  ]) await assert.rejects(compared(s, "/a", new FileSource(new File([text], "f"))), (err) => want.test(err.detail), String(want))
   await assert.rejects(compared(s, "/a", "/none"), { code: "no_node" })
 })
 
@@ -91,40 +91,40 @@ test("znodes that one may not read are counted", async () => {
   const s = sample()
   s.set("/a/same", { data: "x", hidden: true })
   const c = await compared(s, "/a", "/b")
-  assert.equal(c.unread, 1)
+  assert.equal(c.unreadable, 1)
 })
 
 test("what one side has alone is a branch", async () => {
   const c = await compared(sample(), "/a", "/b")
-  const at = (path) => c.found[c.index(path)]
-  assert.deepEqual(c.branch(at("/new")).map((d) => d.at), ["/new", "/new/1", "/new/2"])
-  assert.deepEqual(c.branch(at("/gone")).map((d) => d.at), ["/gone", "/gone/below"])
-  assert.deepEqual([c.within(at("/new/1")), c.within(at("/new")), c.within(at("/data"))], [true, false, false])
+  const at = (path) => c.differences[c.index(path)]
+  assert.deepEqual(c.subtree(at("/new")).map((d) => d.at), ["/new", "/new/1", "/new/2"])
+  assert.deepEqual(c.subtree(at("/gone")).map((d) => d.at), ["/gone", "/gone/below"])
+  assert.deepEqual([c.isNested(at("/new/1")), c.isNested(at("/new")), c.isNested(at("/data"))], [true, false, false])
 })
 
 test("a line is compared anew, and takes its place", async () => {
   const s = sample()
   const c = await compared(s, "/a", "/b")
-  const at = (path) => c.found[c.index(path)]
+  const at = (path) => c.differences[c.index(path)]
   const [data, added, gone] = [at("/data"), at("/new"), at("/gone")]
   s.set("/a/data", "y")
-  await c.again(data, stop)
+  await c.refresh(data, stop)
   for (const path of ["/new", "/new/1"]) s.set("/a" + path)
-  await c.again(added, stop)
+  await c.refresh(added, stop)
   for (const path of ["/gone", "/gone/below"]) s.znodes.delete("/a" + path)
-  await c.again(gone, stop)
+  await c.refresh(gone, stop)
   assert.deepEqual(told(c), ["- /e", "- /gone-too", "~ /kind (mode)", "+ /new/2", "~ /time (ttl)", "~ /who (acl)"])
   assert.deepEqual(c.counts, { added: 1, removed: 2, changed: 3, same: 6 })
   s.set("/a/data", "z") // and back
-  await c.again(data, stop)
+  await c.refresh(data, stop)
   assert.deepEqual(c.counts, { added: 1, removed: 2, changed: 4, same: 5 })
   assert.deepEqual(c.counts, (await compared(s, "/a", "/b")).counts)
 })
 
 test("what is read again is what was compared, or it is told that it is not", async () => {
-  const s = sample(), file = new Exported(new File([s.text("/b")], "f"))
+  const s = sample(), file = new FileSource(new File([s.text("/b")], "f"))
   const c = await compared(s, "/a", file)
-  const at = (path) => c.found[c.index(path)]
+  const at = (path) => c.differences[c.index(path)]
   assert.deepEqual((await c.lines("b", at("/new"), false, stop)).map((l) => l.path), ["/b/new", "/b/new/1", "/b/new/2"])
   assert.deepEqual((await c.lines("a", at("/gone"), false, stop)).map((l) => l.data), ["x", "y"])
   assert.deepEqual((await c.lines("b", at("/data"), true, stop)).map((l) => l.data), ["y"])
@@ -136,20 +136,20 @@ test("what is read again is what was compared, or it is told that it is not", as
 
 test("what happens since makes it old, but for what was compared anew", async () => {
   const s = sample()
-  const c = await compared(s, "/a", "/b"), data = c.found[c.index("/data")]
-  const heard = (path, type = "NodeDataChanged") => c.hear(s.zxid, [{ type, path }])
+  const c = await compared(s, "/a", "/b"), data = c.differences[c.index("/data")]
+  const heard = (path, type = "NodeDataChanged") => c.recordEvents(s.zxid, [{ type, path }])
   heard("/a/same")
-  assert.equal(c.old(), false, "it is in what was read")
+  assert.equal(c.isStale(), false, "it is in what was read")
   s.set("/a/data", "y")
   heard("/a/data")
   heard("/a", "NodeChildrenChanged")
-  assert.equal(c.old(), true)
-  await c.again(data, stop)
-  assert.equal(c.old(), false)
+  assert.equal(c.isStale(), true)
+  await c.refresh(data, stop)
+  assert.equal(c.isStale(), false)
   s.set("/elsewhere")
   heard("/elsewhere", "NodeCreated")
-  assert.equal(c.old(), false)
+  assert.equal(c.isStale(), false)
   s.set("/b/late")
   heard("/b/late", "NodeCreated")
-  assert.equal(c.old(), true)
+  assert.equal(c.isStale(), true)
 })

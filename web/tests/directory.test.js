@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { settle } from "./fake.js"
-import { hold, name, story } from "./story.js"
+import { settle } from "./fake-streams.js"
+import { hold, name, story } from "./fake-tree.js"
 
 test("a deleted directory says so, and comes back", async (t) => {
   const { tree, live, store, told, pass } = story(t, 2)
@@ -65,7 +65,7 @@ test("after a reset all that is seen is read again; then the page is told that i
   const d = store.directory("/d")
   d.rowAt(300)
   await pass()
-  store.visible(["/d/n00300"])
+  store.setVisible(["/d/n00300"])
   tree.set("/d/n00300")
   told.length = tree.asked.length = 0
   const changes = []
@@ -139,7 +139,7 @@ test("in other orders all rows are read at once, and stay in order when they cha
   const size = (r) => r.stat.data_length
   const d = store.directory("/d")
   assert.deepEqual(d.loadedRows().map(size), Array.from({ length: 450 }, (_, i) => 449 - i))
-  store.visible([`/d/${names(3, 4)[0]}`])
+  store.setVisible([`/d/${names(3, 4)[0]}`])
   told.length = 0
   live.tell(tree.set(`/d/${names(3, 4)[0]}`, 1000))
   await pass()
@@ -213,7 +213,7 @@ test("a znode that is followed is told of by kind, each once", async (t) => {
   const { tree, live, store } = story(t, 1)
   const told = []
   const stop = store.follow("/d", (c) => told.push(`${c.type} ${c.zxid}`))
-  assert.deepEqual(live.wishes.at(-1), { paths: ["/d"], since: 2 })
+  assert.deepEqual(live.subscriptions.at(-1), { paths: ["/d"], since: 2 })
   live.tell(tree.set("/d"))
   live.tell({ zxid: 4, events: [{ type: "NodeCreated", path: "/d/x" }] })
   live.tell({ zxid: 5, events: [{ type: "NodeDeleted", path: "/d" }] })
@@ -222,7 +222,7 @@ test("a znode that is followed is told of by kind, each once", async (t) => {
   stop()
   live.tell(tree.set("/d"))
   assert.equal(told.length, 4)
-  assert.deepEqual(live.wishes.at(-1), { paths: [], since: Infinity })
+  assert.deepEqual(live.subscriptions.at(-1), { paths: [], since: Infinity })
 })
 
 // Whatever happens in whatever order, in the end the rows are those of the server.
@@ -239,7 +239,7 @@ test("a random life ends with what is on the server", async (t) => {
   for (let i = 0; i < 300; i++) {
     const shown = random(Math.max(1, d.count - 30))
     const seen = Array.from({ length: 30 }, (_, j) => d.rowAt(shown + j)?.path).filter(Boolean)
-    store.visible(seen)
+    store.setVisible(seen)
     const names = [...tree.find("/d").kids.keys()]
     const pick = names[random(names.length)]
     const m = [() => tree.set(`/d/${pick}`), () => tree.create(`/d/r${random(1e6)}-${i}`), () => tree.remove(`/d/${pick}`)][random(3)]()
@@ -251,7 +251,7 @@ test("a random life ends with what is on the server", async (t) => {
     const at25 = () => Array.from({ length: 25 }, (_, j) => d.rowAt(at + j)).filter(Boolean)
     at25()
     await pass(700)
-    store.visible(at25().map((r) => r.path))
+    store.setVisible(at25().map((r) => r.path))
     // What the stream would tell since the rows were read.
     for (const r of at25()) if (tree.find(r.path)) live.tell({ zxid: tree.zxid, events: [{ type: "NodeDataChanged", path: r.path }] })
     await pass(700)

@@ -1,13 +1,13 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { Editor } from "../static/editor.js"
-import { pack } from "../static/gzip.js"
-import { gate, page, refused, settle, told } from "./page.js"
+import { compress } from "../static/gzip.js"
+import { gate, page, refused, settle, told } from "./fake-app.js"
 
 const stat = (version, zxid) => ({ version, mzxid: zxid, czxid: 1, cversion: 0, ephemeral_owner: "", data_length: 1, num_children: 0 })
 const znode = (data, version, zxid) => ({ path: "/a", mode: "persistent", ttl_ms: 0, data, encoding: "utf8", stat: stat(version, zxid) })
 /** reading is what the page read of /a in a version, in the state of a zxid. */
-const reading = (data, version, zxid, made = 1) => ({ znode: znode(data, version, zxid), bytes: new TextEncoder().encode(data), tag: `"${version}.${made}"`, zxid })
+const reading = (data, version, zxid, made = 1) => ({ znode: znode(data, version, zxid), bytes: new TextEncoder().encode(data), etag: `"${version}.${made}"`, zxid })
 /** answer is one that holds it. */
 const answer = (data, version, zxid) => told(zxid, znode(data, version, zxid), { headers: { ETag: `"${version}.1"` } })
 
@@ -141,8 +141,8 @@ const bytes = (text) => new TextEncoder().encode(text).buffer
 test("a file in place of the text leaves said what happened meanwhile", async (t) => {
   const p = await editing(t)
   p.e.changed(null)
-  p.e.chosen.files = [file("f", bytes("of a file"))]
-  p.e.chosen.fire("change")
+  p.e.fileInput.files = [file("f", bytes("of a file"))]
+  p.e.fileInput.fire("change")
   await settle()
   assert.equal(p.e.area.value, "of a file")
   assert.ok(p.has("Create it again"), "or there is no way on")
@@ -151,16 +151,16 @@ test("a file in place of the text leaves said what happened meanwhile", async (t
 test("the file that was chosen last counts, and one that cannot be read is told", async (t) => {
   const p = await editing(t)
   const { held, open } = gate()
-  p.e.chosen.files = [file("first", held)]
-  p.e.chosen.fire("change")
-  p.e.chosen.files = [file("second", bytes("second"))]
-  p.e.chosen.fire("change")
+  p.e.fileInput.files = [file("first", held)]
+  p.e.fileInput.fire("change")
+  p.e.fileInput.files = [file("second", bytes("second"))]
+  p.e.fileInput.fire("change")
   await settle()
   open(bytes("first"))
   await settle()
   assert.equal(p.e.area.value, "second")
-  p.e.chosen.files = [file("third", Promise.reject(new Error("it went")))]
-  p.e.chosen.fire("change")
+  p.e.fileInput.files = [file("third", Promise.reject(new Error("it went")))]
+  p.e.fileInput.fire("change")
   await settle()
   assert.deepEqual(p.said, ["third cannot be read: it went"])
 })
@@ -168,8 +168,8 @@ test("the file that was chosen last counts, and one that cannot be read is told"
 test("a change that comes while what is packed is unpacked is told", async (t) => {
   const p = page(t)
   const e = new Editor(p.app, "/a", () => {}, () => {})
-  const packed = await pack(new TextEncoder().encode("long ".repeat(1e5)))
-  const begun = e.start({ ...reading("", 0, 1), bytes: packed })
+  const gzipped = await compress(new TextEncoder().encode("long ".repeat(1e5)))
+  const begun = e.start({ ...reading("", 0, 1), bytes: gzipped })
   e.changed(reading("two", 1, 2))
   await begun
   await settle()

@@ -4,7 +4,7 @@ import { EventLog, LOG_MAX, ndjson } from "../static/events.js"
 
 /** A live stream that says what it is told to. */
 function stream() {
-  const s = /** @type {any} */ ({ state: { zxid: 7 }, wanted: {}, want: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
+  const s = /** @type {any} */ ({ state: { zxid: 7 }, wanted: {}, subscribe: (/** @type {string} */ who, /** @type {any} */ what) => { s.wanted[who] = what }, listen: (/** @type {any} */ fn) => { s.say = fn } })
   return s
 }
 const event = (/** @type {string} */ path, type = "NodeCreated") => ({ type, path })
@@ -47,10 +47,10 @@ test("the oldest lines fall off, and are counted", () => {
   log.follow("/")
   for (let i = 0; i < 2 * LOG_MAX; i++) live.say({ kind: "events", zxid: i, events: [event("/" + i)] })
   assert.ok(log.lines.length <= LOG_MAX && log.lines.length > LOG_MAX / 2)
-  assert.equal(log.fell + log.lines.length, 2 * LOG_MAX)
+  assert.equal(log.dropped + log.lines.length, 2 * LOG_MAX)
   assert.equal(log.lines.at(-1)?.n, 2 * LOG_MAX)
   log.clear()
-  assert.equal(log.fell + log.lines.length, 0)
+  assert.equal(log.dropped + log.lines.length, 0)
 })
 
 test("an export is a JSON object a line", () => {

@@ -2,8 +2,8 @@ import test from "node:test"
 import assert from "node:assert/strict"
 import { sessionsView } from "../static/sessions.js"
 import { watchesView } from "../static/watches.js"
-import { Clock } from "./clock.js"
-import { page, refused, settle, told } from "./page.js"
+import { Clock } from "./fake-clock.js"
+import { page, refused, settle, told } from "./fake-app.js"
 
 /** at is a place with a query. */
 const at = (section, query) => ({ section, path: "", query: new URLSearchParams(query) })

@@ -4,7 +4,7 @@ import { Api } from "../static/api.js"
 import { Live } from "../static/live.js"
 import { Hub, union } from "../static/worker.js"
 import { Problem } from "../static/problems.js"
-import { cluster, settle, Streams } from "./fake.js"
+import { cluster, settle, Streams } from "./fake-streams.js"
 
 const changed = (path) => ({ type: "NodeDataChanged", path })
 
@@ -55,9 +55,9 @@ function story(t, pages = 1) {
 
 test("a page follows what its parts wish, from what it has seen", async (t) => {
   const { server, api, live, told, names } = story(t)
-  api.saw(40)
-  live.want("store", { paths: ["/a", "/b"] })
-  live.want("log", { paths: ["/b", "/c"] })
+  api.observeZxid(40)
+  live.subscribe("store", { paths: ["/a", "/b"] })
+  live.subscribe("log", { paths: ["/b", "/c"] })
   await server.advance(200)
   assert.deepEqual(server.urls, ["/v1/watch?path=/a&path=/b&path=/c&since=40"])
   assert.equal(live.state.name, "connecting")
@@ -69,19 +69,19 @@ test("a page follows what its parts wish, from what it has seen", async (t) => {
   assert.equal(api.zxid, 41, "what is read now is not older")
   assert.deepEqual([live.state.zxid, live.state.leader], [41, "n1"])
 
-  live.want("log", null)
+  live.subscribe("log", null)
   await server.advance(700)
   assert.match(server.urls.at(-1), /path=\/a&path=\/b&since=41$/)
 })
 
 test("a wish from before is told what happened since, and nothing twice", async (t) => {
   const { server, live, told } = story(t)
-  live.want("store", { paths: ["/a"], since: 10 })
+  live.subscribe("store", { paths: ["/a"], since: 10 })
   await server.advance(200)
   server.last.open(10)
   server.last.message(12, changed("/a"))
   await settle()
-  live.want("store", { paths: ["/a", "/b"], since: 11 })
+  live.subscribe("store", { paths: ["/a", "/b"], since: 11 })
   await server.advance(700)
   assert.match(server.urls.at(-1), /since=11$/)
   server.last.open(11)
@@ -93,8 +93,8 @@ test("a wish from before is told what happened since, and nothing twice", async 
 
 test("a recursive wish hears of all below it; others hear of children by those who come and go", async (t) => {
   const { server, live, told } = story(t, 1)
-  live.want("store", { paths: ["/d", "/log/x"], since: 0 })
-  live.want("log", { paths: ["/log"], recursive: true, since: 0 })
+  live.subscribe("store", { paths: ["/d", "/log/x"], since: 0 })
+  live.subscribe("log", { paths: ["/log"], recursive: true, since: 0 })
   await server.advance(200)
   assert.equal(server.urls[0], "/v1/watch?path=/d&path=/log&recursive=true&since=0")
   server.last.open(0)
@@ -105,7 +105,7 @@ test("a recursive wish hears of all below it; others hear of children by those w
 
 test("while paused events wait and are counted; then they come in order", async (t) => {
   const { server, live, told } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
   live.pause()
@@ -121,7 +121,7 @@ test("while paused events wait and are counted; then they come in order", async 
 
 test("more than can wait becomes a reset", async (t) => {
   const { server, live, told } = story(t)
-  live.want("x", { paths: ["/"], recursive: true })
+  live.subscribe("x", { paths: ["/"], recursive: true })
   await server.advance(200)
   server.last.open(0)
   live.pause()
@@ -139,8 +139,8 @@ test("more than can wait becomes a reset", async (t) => {
 
 test("a reset is said until all was read again; after a restore the page does not insist on what was", async (t) => {
   const { server, api, live, told } = story(t)
-  api.saw(90)
-  live.want("x", { paths: ["/a"] })
+  api.observeZxid(90)
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.send('event: reset\nid: 5\ndata: {"zxid":5,"reason":"restored","events":[]}\n\n')
   server.last.open(5)
@@ -154,7 +154,7 @@ test("a reset is said until all was read again; after a restore the page does no
 test("the page says whether it knows: resuming, offline, no leader, signed out", async (t) => {
   const { server, api, live, names } = story(t)
   server.answer = () => Promise.reject(new Error("down"))
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   await settle()
@@ -174,25 +174,25 @@ test("the page says whether it knows: resuming, offline, no leader, signed out",
   server.last.send('event: bookmark\nid: 3\ndata: {"zxid":3,"leader":"n2"}\n\n')
   await settle()
   assert.deepEqual([live.state.name, live.state.leader], ["live", "n2"])
-  api.heard(new Problem({ code: "no_leader", status: 503 }))
+  api.onResult(new Problem({ code: "no_leader", status: 503 }))
   assert.equal(live.state.name, "no_leader")
-  api.heard(new Problem({ code: "auth_failed", status: 401 }))
+  api.onResult(new Problem({ code: "auth_failed", status: 401 }))
   assert.equal(live.state.name, "signed_out")
-  api.heard(null)
+  api.onResult(null)
   assert.equal(live.state.name, "no_leader")
   assert.deepEqual(names, ["connecting", "live", "resuming", "offline", "resuming", "live", "no_leader", "live", "no_leader", "signed_out", "no_leader"])
 })
 
 test("where requests get no answer the page does not trust the stream, and opens it anew when they do", async (t) => {
   const { server, api, live } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   await settle()
   const n = server.urls.length
-  api.heard(new Problem({ code: "unreachable" }))
+  api.onResult(new Problem({ code: "unreachable" }))
   assert.equal(live.state.name, "resuming")
-  api.heard(null)
+  api.onResult(null)
   await settle()
   assert.equal(server.urls.length, n + 1)
   assert.equal(live.state.name, "live")
@@ -200,10 +200,10 @@ test("where requests get no answer the page does not trust the stream, and opens
 
 test("tabs share one stream; who leaves takes its wishes along, and the last ends it", async (t) => {
   const { server, tabs: [a, b], hub } = story(t, 2)
-  a.live.want("x", { paths: ["/a"] })
+  a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
-  b.live.want("x", { paths: ["/b"] })
+  b.live.subscribe("x", { paths: ["/b"] })
   await server.advance(700)
   assert.match(server.urls.at(-1), /path=\/a&path=\/b&since=0$/)
   server.last.open(0)
@@ -225,17 +225,17 @@ test("tabs share one stream; who leaves takes its wishes along, and the last end
 
 test("a tab that knows less than the others is told what it lacks, also while the stream is on its way", async (t) => {
   const { server, tabs: [a, b, c] } = story(t, 3)
-  for (const { api } of [a, b, c]) api.saw(25)
-  a.live.want("x", { paths: ["/a"], since: 20 })
+  for (const { api } of [a, b, c]) api.observeZxid(25)
+  a.live.subscribe("x", { paths: ["/a"], since: 20 })
   await server.advance(200)
-  b.live.want("x", { paths: ["/a"], since: 10 })
+  b.live.subscribe("x", { paths: ["/a"], since: 10 })
   await server.advance(700)
   assert.match(server.urls.at(-1), /since=10$/)
   server.last.open(10)
   server.last.message(15, changed("/a"))
   server.last.message(25, changed("/a"))
   await settle()
-  c.live.want("x", { paths: ["/a"], since: 12 })
+  c.live.subscribe("x", { paths: ["/a"], since: 12 })
   await server.advance(700)
   assert.match(server.urls.at(-1), /since=12$/)
   server.last.open(12)
@@ -244,15 +244,15 @@ test("a tab that knows less than the others is told what it lacks, also while th
   await settle()
   assert.deepEqual([a.told, b.told, c.told], [["15 /a", "25 /a"], ["15 /a", "25 /a"], ["15 /a", "25 /a"]])
   const n = server.urls.length
-  c.live.want("x", { paths: ["/a"], since: 25 })
+  c.live.subscribe("x", { paths: ["/a"], since: 25 })
   await server.advance(700)
   assert.equal(server.urls.length, n, "it lacks nothing")
 })
 
 test("a tab that was silent for long is forgotten, and comes back when it wakes", async (t) => {
   const { server, tabs: [a, b], hub } = story(t, 2)
-  a.live.want("x", { paths: ["/a"] })
-  b.live.want("x", { paths: ["/b"] })
+  a.live.subscribe("x", { paths: ["/a"] })
+  b.live.subscribe("x", { paths: ["/b"] })
   await server.advance(200)
   server.last.open(0)
   await settle()
@@ -275,12 +275,12 @@ test("a tab that was silent for long is forgotten, and comes back when it wakes"
 
 test("who was away for too long is told to read again, and nobody else", async (t) => {
   const { server, tabs: [a, b] } = story(t, 2)
-  a.live.want("x", { paths: ["/a"] })
+  a.live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
   server.last.message(50000, changed("/a"))
   await settle()
-  b.live.want("x", { paths: ["/b"], since: 100 })
+  b.live.subscribe("x", { paths: ["/b"], since: 100 })
   await server.advance(700)
   assert.deepEqual([a.told, b.told], [["50000 /a"], ["reset 50000 away"]])
   assert.match(server.urls.at(-1), /since=50000$/)
@@ -288,12 +288,12 @@ test("who was away for too long is told to read again, and nobody else", async (
 
 test("what is open beyond what a stream takes is said to be followed in part", async (t) => {
   const { server, live } = story(t)
-  live.want("x", { paths: Array.from({ length: 600 }, (_, i) => `/${i}`) })
+  live.subscribe("x", { paths: Array.from({ length: 600 }, (_, i) => `/${i}`) })
   await server.advance(200)
   server.last.open(0)
   await settle()
   assert.equal(live.state.partial, true)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(700)
   server.last.open(0)
   await settle()
@@ -302,7 +302,7 @@ test("what is open beyond what a stream takes is said to be followed in part", a
 
 test("a page that slept does not trust its connection", async (t) => {
   const { server, live } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   await server.advance(16_000)
@@ -317,7 +317,7 @@ test("a page that slept does not trust its connection", async (t) => {
 
 test("a hub that does not answer is left for one of the page's own", async (t) => {
   const { server, live, port1 } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   await settle()
@@ -337,27 +337,27 @@ test("a hub that does not answer is left for one of the page's own", async (t) =
 
 test("one listener's mistake is not the others' loss", async (t) => {
   const { server, live, told } = story(t)
-  const mistakes = []
-  t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { mistakes.push(err.message) } })
+  const errors = []
+  t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { errors.push(err.message) } })
   live.listen((m) => { if (m.kind === "events") throw new Error("oops") })
   const late = []
   live.listen((m) => { if (m.kind === "events") late.push(m.zxid) })
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(0)
   server.last.message(1, changed("/a"))
   await settle()
-  assert.deepEqual([told, late, mistakes], [["1 /a"], [1], ["oops"]])
+  assert.deepEqual([told, late, errors], [["1 /a"], [1], ["oops"]])
 })
 
 test("a wish that was sent to a dead hub is told by the next one what happened since", async (t) => {
   const { server, live, told, port1 } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(9)
   await settle()
   port1.onmessage = null
-  live.want("y", { paths: ["/b"], since: 4 })
+  live.subscribe("y", { paths: ["/b"], since: 4 })
   await server.advance(21_000)
   assert.match(server.urls.at(-1), /path=\/a&path=\/b&since=4$/)
   server.last.message(7, changed("/b"))
@@ -372,7 +372,7 @@ test("an answer that names an older leader does not override what the stream tol
   const { server, live } = story(t)
   let answer = () => {}
   server.answer = () => new Promise((done) => { answer = () => done(cluster("")) })
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3, "n1")
   await server.advance(5000) // asked while there was none
@@ -385,7 +385,7 @@ test("an answer that names an older leader does not override what the stream tol
 
 test("a reset that waited in a pause is said until all was read again", async (t) => {
   const { server, live, told } = story(t)
-  live.want("x", { paths: ["/a"] })
+  live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)
   server.last.open(3)
   const reset = (zxid) => server.last.send(`event: reset\nid: ${zxid}\ndata: {"zxid":${zxid},"reason":"history","events":[]}\n\n`)
@@ -411,8 +411,8 @@ test("another member takes over from one that is silent, from where the page was
     return Response.json({ name: url.host, leader: "b", members }, { headers: { "Holt-Zxid": "0" } })
   }
   const moved = []
-  live.moved = (name) => moved.push(name)
-  live.want("store", { paths: ["/a"] })
+  live.onFailover = (name) => moved.push(name)
+  live.subscribe("store", { paths: ["/a"] })
   await server.advance(1500)
   server.last.open(40)
   await server.advance(1500)
@@ -425,6 +425,6 @@ test("another member takes over from one that is silent, from where the page was
   assert.deepEqual(moved, ["b"])
   assert.equal(api.server, "http://b")
   assert.ok(asked.some((url) => url.startsWith("http://b/v1/watch?path=/a&since=40")), String(asked.slice(-5)))
-  await api.ask("PUT", old)
+  await api.request("PUT", old)
   assert.equal(asked.at(-1), "http://b/v1/znodes/a")
 })

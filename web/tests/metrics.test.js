@@ -74,7 +74,7 @@ test("histograms of several series add up, but for those that do not count", () 
 })
 
 test("an answer without samples is none: nothing is zero because of it", async () => {
-  const app = (text) => ({ api: { url: (path) => path, ask: async () => ({ text: async () => text }) } })
+  const app = (text) => ({ api: { url: (path) => path, request: async () => ({ text: async () => text }) } })
   await assert.rejects(metrics(app("<!doctype html><title>Sign in</title>")), (err) => err.code === "unreachable")
   assert.equal((await metrics(app("holt_zxid 7\n")))[0].value, 7)
 })

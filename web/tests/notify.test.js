@@ -1,8 +1,8 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { toggleNotify } from "../static/notify.js"
-import { Clock } from "./clock.js"
-import { page } from "./page.js"
+import { Clock } from "./fake-clock.js"
+import { page } from "./fake-app.js"
 
 test("of many changes the first and the last are told; nothing from before, and nothing after the end", (t) => {
   const clock = new Clock(t)

@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { BEHIND, Outbox } from "../static/outbox.js"
+import { MAX_QUEUED, Outbox } from "../static/outbox.js"
 
 const change = (zxid, n = 1) => ({ name: "message", data: { zxid, events: Array(n).fill({ type: "NodeDataChanged", path: "/a" }) } })
 
@@ -15,7 +15,7 @@ function slow() {
 
 test("what comes while a tab is busy goes in one list, in order", () => {
   const { box, lists } = slow()
-  const all = [change(2), { link: "open" }, change(3, BEHIND - 2)]
+  const all = [change(2), { link: "open" }, change(3, MAX_QUEUED - 2)]
   for (const m of all) box.post(m)
   assert.deepEqual(lists, [])
   box.next()
@@ -26,7 +26,7 @@ test("what comes while a tab is busy goes in one list, in order", () => {
 
 test("a tab that falls too far behind reads again, and knows of the leader and the stream", () => {
   const { box, lists } = slow()
-  for (const m of [{ link: "retry" }, { name: "open", data: { zxid: 1, leader: "b" } }, { link: "open" }, { lost: true }, change(2, BEHIND), change(3)]) box.post(m)
+  for (const m of [{ link: "retry" }, { name: "open", data: { zxid: 1, leader: "b" } }, { link: "open" }, { lost: true }, change(2, MAX_QUEUED), change(3)]) box.post(m)
   box.next()
   assert.deepEqual(lists, [[{ name: "reset", data: { zxid: 2, leader: "b", reason: "lagged" } }, { link: "open" }, { lost: true }, change(3)]])
 })
@@ -34,7 +34,7 @@ test("a tab that falls too far behind reads again, and knows of the leader and t
 test("a restore is not forgotten, however long a tab sleeps", () => {
   const { box, lists } = slow()
   box.post({ name: "reset", data: { zxid: 0, reason: "restored" } })
-  for (let zxid = 1; zxid <= 3 * BEHIND; zxid++) box.post(change(zxid))
+  for (let zxid = 1; zxid <= 3 * MAX_QUEUED; zxid++) box.post(change(zxid))
   box.next()
-  assert.deepEqual(lists, [[{ name: "reset", data: { zxid: 3 * BEHIND, leader: undefined, reason: "restored" } }]])
+  assert.deepEqual(lists, [[{ name: "reset", data: { zxid: 3 * MAX_QUEUED, leader: undefined, reason: "restored" } }]])
 })

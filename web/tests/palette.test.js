@@ -1,8 +1,8 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { openPalette } from "../static/palette.js"
-import { Clock } from "./clock.js"
-import { gate, page, settle, told } from "./page.js"
+import { Clock } from "./fake-clock.js"
+import { gate, page, settle, told } from "./fake-app.js"
 
 const stat = { num_children: 0 }
 const children = (...names) => told(5, { children: names.map((name) => ({ name, stat })), next: "" })

@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { ancestors, base, escape, isBelow, join, meant, mistake, parent, visible } from "../static/path.js"
+import { ancestors, base, escape, isBelow, join, extractPath, pathError, parent, visible } from "../static/path.js"
 
 test("what the server refuses as a path is a mistake, and its nearest neighbour is none", () => {
   for (const [refused, accepted] of [
@@ -8,8 +8,8 @@ test("what the server refuses as a path is a mistake, and its nearest neighbour 
     ["/a\x7f", "/a~"], ["/\x80", "/\xa0"], ["/\ue000", "/\ud7ff"], ["/\uf8ff", "/\uf900"], ["/\ufff0", "/\uffef"], ["/\ufffd", "/\uffef"], ["/a\uffff", "/a\u{10000}"],
     ["/\ud800", "/😀"], ["/a\udc00b", "/a\ud83d\ude00b"],
   ]) {
-    assert.notEqual(mistake(refused), "", JSON.stringify(refused))
-    assert.equal(mistake(accepted), "", JSON.stringify(accepted))
+    assert.notEqual(pathError(refused), "", JSON.stringify(refused))
+    assert.equal(pathError(accepted), "", JSON.stringify(accepted))
     assert.equal(decodeURIComponent(escape(accepted)) || "/", accepted)
   }
 })
@@ -38,5 +38,5 @@ test("a path is found in what people have", () => {
     ["Cannot read /app/x.", "/app/x"], ['msg=gone path="/a b" zxid=7', "/a b"], ['{"path":"\\/app\\/x"}', "/app/x"], ["“/app/x”", "/app/x"], ["[/app/x]", "/app/x"],
     ["%2Fapp%2Fa%20b", "/app/a b"], ["watches?path=%2fapp&limit=2", "/app"], ["/api/v1/locks/x", "/api/v1/locks/x"], ["100%", ""],
     ["curl -N 'http://h/v1/watch/a?recursive=true'", "/a"], ["db.example", ""], ["two words", ""], ["app/db", ""], ["10.0.0.1:5432", ""], ["", ""],
-  ]) assert.equal(meant(text), path, text)
+  ]) assert.equal(extractPath(text), path, text)
 })

@@ -4,8 +4,8 @@ import { Api } from "../static/api.js"
 import { curl } from "../static/curl.js"
 import { serverUrl } from "../static/path.js"
 import { Stream } from "../static/stream.js"
-import { exportLink } from "../static/transfer.js"
-import "./browser.js"
+import { exportLink } from "../static/import-export.js"
+import "./polyfills.js"
 
 /** at is the page, or a worker of it, at a URL. @param {import("node:test").TestContext} t @param {string} url */
 function at(t, url) {

@@ -1,9 +1,9 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { openPalette } from "../static/palette.js"
-import { linesOf, marked } from "../static/search.js"
-import { Clock } from "./clock.js"
-import { page, settle, told } from "./page.js"
+import { linesOf, highlightMatches } from "../static/search.js"
+import { Clock } from "./fake-clock.js"
+import { page, settle, told } from "./fake-app.js"
 
 const bytes = (text) => new TextEncoder().encode(text)
 const end = (found, next = "") => JSON.stringify({ looked: 9, found, next }) + "\n"
@@ -26,7 +26,7 @@ async function searching(t, answer, text) {
     if (url.pathname.startsWith("/v1/find")) asked.push(url.pathname + url.search)
     return url.pathname.startsWith("/v1/find") ? answer(url, ask) : told(5, { children: [], next: "" })
   })
-  p.app.route.place.path = "/app"
+  p.app.route.address.path = "/app"
   openPalette(p.app, "/app")
   const input = p.control("Path or words")
   input.value = text
@@ -78,7 +78,7 @@ test("an answer without its last line is not taken for whole", async (t) => {
 
 test("what was looked for is marked as the server finds it", (t) => {
   page(t, () => told(1, {}))
-  const parts = (text, what) => marked(text, what).map((x) => (typeof x === "string" ? x : `[${x.textContent}]`)).join("")
+  const parts = (text, what) => highlightMatches(text, what).map((x) => (typeof x === "string" ? x : `[${x.textContent}]`)).join("")
   assert.equal(parts("/App/apple", "app"), "/[App]/[app]le")
   assert.equal(parts("É é", "é"), "É [é]")
   assert.equal(parts("none", "x"), "none")

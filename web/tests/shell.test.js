@@ -1,8 +1,8 @@
 import test from "node:test"
 import assert from "node:assert/strict"
 import { makeShell } from "../static/shell.js"
-import { Clock } from "./clock.js"
-import { page } from "./page.js"
+import { Clock } from "./fake-clock.js"
+import { page } from "./fake-app.js"
 
 test("a message that had the focus goes when it has it no more", (t) => {
   const clock = new Clock(t)

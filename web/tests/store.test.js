@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { settle } from "./fake.js"
-import { hold, name, story } from "./story.js"
+import { settle } from "./fake-streams.js"
+import { hold, name, story } from "./fake-tree.js"
 
 test("a directory opens with its first page, and further pages come when they are drawn", async (t) => {
   const { tree, store, told, pass, live } = story(t, 450)
@@ -13,7 +13,7 @@ test("a directory opens with its first page, and further pages come when they ar
   assert.deepEqual([d.status, d.count, d.zxid], ["ready", 450, 451])
   assert.deepEqual(tree.asked, ["/d?limit=200&offset=0&include=stat"])
   assert.deepEqual(told, ["status /d", "shape /d", "rows /d 200"])
-  assert.deepEqual(live.wishes.at(-1), { paths: ["/d"], since: 451 })
+  assert.deepEqual(live.subscriptions.at(-1), { paths: ["/d"], since: 451 })
   assert.equal(d.rowAt(199).name, name(199))
   assert.equal(d.rowAt(0).path, "/d/n00000")
   assert.equal(d.rowAt(0).flash, 0)
@@ -28,7 +28,7 @@ test("a directory opens with its first page, and further pages come when they ar
   assert.equal([...d.loadedRows()].length, 250)
   store.close("/d")
   assert.equal(store.directory("/d"), undefined)
-  assert.deepEqual(live.wishes.at(-1), { paths: [], since: Infinity })
+  assert.deepEqual(live.subscriptions.at(-1), { paths: [], since: Infinity })
 })
 
 test("the place of a row that is not here is asked for", async (t) => {
@@ -68,8 +68,8 @@ test("one changed row is read again alone, keeps its place and flashes", async (
   store.open("/d")
   await pass()
   const d = store.directory("/d")
-  store.visible(["/d/n00001", "/d/n00002"])
-  assert.deepEqual(live.wishes.at(-1), { paths: ["/d", "/d/n00001", "/d/n00002"], since: 6 })
+  store.setVisible(["/d/n00001", "/d/n00002"])
+  assert.deepEqual(live.subscriptions.at(-1), { paths: ["/d", "/d/n00001", "/d/n00002"], since: 6 })
   const [one, two] = [d.rowAt(1), d.rowAt(2)]
   told.length = tree.asked.length = 0
   live.tell(tree.set("/d/n00001", 9))
@@ -89,7 +89,7 @@ test("many changed rows are read by their page, in rounds", async (t) => {
   const { tree, live, store, told, pass } = story(t, 100)
   store.open("/d")
   await pass()
-  store.visible(Array.from({ length: 40 }, (_, i) => `/d/${name(i)}`))
+  store.setVisible(Array.from({ length: 40 }, (_, i) => `/d/${name(i)}`))
   told.length = tree.asked.length = 0
   for (let i = 0; i < 20; i++) live.tell(tree.set(`/d/${name(i)}`))
   await pass()
@@ -112,7 +112,7 @@ test("who comes and goes moves the others, which keep their rows", async (t) => 
   const d = store.directory("/d")
   d.rowAt(449)
   await pass()
-  store.visible(["/d", "/d/n00000", "/d/n00001"])
+  store.setVisible(["/d", "/d/n00000", "/d/n00001"])
   const one = d.rowAt(1)
   told.length = tree.asked.length = 0
   live.tell(tree.create("/d/n00000x"))
@@ -146,7 +146,7 @@ test("an event that overtakes a read makes it be read again", async (t) => {
   go()
   await settle()
   assert.equal(store.directory("/d").rowAt(2).name, "n00002")
-  store.visible(["/d/n00002"])
+  store.setVisible(["/d/n00002"])
   await pass()
   const d = store.directory("/d")
   assert.deepEqual([d.count, d.rowAt(1).stat.version, d.rowAt(2).name], [6, 1, "n00001x"])
@@ -157,7 +157,7 @@ test("an event about a row that is on its way is not lost, whatever else is read
   store.open("/d")
   await pass()
   const d = store.directory("/d")
-  store.visible(["/d/n00001"])
+  store.setVisible(["/d/n00001"])
   const go = hold(tree, (url) => url.search.includes("offset=400"))
   d.rowAt(420)
   await pass(50)
@@ -175,7 +175,7 @@ test("a page that knows of more children makes the others be read again", async 
   store.open("/d")
   await pass()
   const d = store.directory("/d")
-  store.visible(["/d/n00000"])
+  store.setVisible(["/d/n00000"])
   tree.create("/d/n00000x") // its event is late
   d.rowAt(449)
   await pass()
@@ -189,7 +189,7 @@ test("an answer that was overtaken by a newer one brings nothing back", async (t
   const d = store.directory("/d")
   d.rowAt(420)
   await pass()
-  store.visible(["/d/n00001", "/d/n00420"])
+  store.setVisible(["/d/n00001", "/d/n00420"])
   for (let i = 0; i < 9; i++) live.tell(tree.set(`/d/n0000${i}`)) // so many that the page is read
   const go = hold(tree, (url) => url.search.includes("offset=0"))
   await pass(50)
@@ -263,14 +263,14 @@ test("a row that changed before it was seen is followed from when it was read, o
   store.open("/d")
   await pass()
   live.state.zxid = 600
-  store.visible(["/d/n00100"])
-  assert.equal(live.wishes.at(-1).since, 151)
+  store.setVisible(["/d/n00100"])
+  assert.equal(live.subscriptions.at(-1).since, 151)
   live.state.zxid = tree.zxid = 5000
-  live.api.saw(5000)
+  live.api.observeZxid(5000)
   tree.set("/d/n00110")
   tree.asked.length = 0
-  store.visible(["/d/n00110", "/elsewhere"])
-  assert.equal(live.wishes.at(-1).since, Infinity)
+  store.setVisible(["/d/n00110", "/elsewhere"])
+  assert.equal(live.subscriptions.at(-1).since, Infinity)
   await pass()
   assert.deepEqual(tree.asked, ["/d?prefix=n00110&limit=1&include=stat"])
   assert.equal(store.directory("/d").rowAt(110).stat.version, 1)
@@ -281,7 +281,7 @@ test("a row that moved to the next page is followed there when its old page is r
   store.open("/d")
   await pass()
   const d = store.directory("/d")
-  store.visible(["/d", "/d/n00190"])
+  store.setVisible(["/d", "/d/n00190"])
   await pass()
   const go = hold(tree, (url) => url.searchParams.get("offset") === "0")
   live.tell(tree.create("/d/a")) // moves n00199 to the second page
@@ -290,7 +290,7 @@ test("a row that moved to the next page is followed there when its old page is r
   d.rowAt(200) // the second page is scrolled into sight, and is here first
   await pass(400)
   assert.equal(d.rowAt(201).name, name(199))
-  store.visible(["/d", "/d/n00190", "/d/n00198", "/d/n00199"])
+  store.setVisible(["/d", "/d/n00190", "/d/n00198", "/d/n00199"])
   go()
   await pass(4000)
   assert.equal(d.rowAt(199).name, name(197))
@@ -327,25 +327,25 @@ test("a row that comes when its znode is followed already is followed from when 
   const { zxid } = tree
   tree.set("/d/n00001") // of which nobody wishes to hear
   live.tell(tree.create("/x"))
-  store.visible(["/d/n00001"]) // as the znode that is shown beside the tree
+  store.setVisible(["/d/n00001"]) // as the znode that is shown beside the tree
   go()
   await pass()
   assert.equal(store.directory("/d").rowAt(1).zxid, zxid)
-  store.visible(["/d/n00001"])
-  assert.equal(live.wishes.at(-1).since, zxid)
-  store.visible(["/d/n00001"])
-  assert.equal(live.wishes.at(-1).since, Infinity)
+  store.setVisible(["/d/n00001"])
+  assert.equal(live.subscriptions.at(-1).since, zxid)
+  store.setVisible(["/d/n00001"])
+  assert.equal(live.subscriptions.at(-1).since, Infinity)
 })
 
 test("one listener's mistake does not stop a directory", async (t) => {
   const { tree, live, store, pass } = story(t, 5)
-  const mistakes = []
-  t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { mistakes.push(err.message) } })
+  const errors = []
+  t.mock.method(globalThis, "queueMicrotask", (f) => { try { f() } catch (err) { errors.push(err.message) } })
   const stop = store.listen(() => { throw new Error("oops") })
   store.open("/d")
   await pass()
   stop()
-  assert.ok(mistakes.length)
+  assert.ok(errors.length)
   live.tell(tree.create("/d/new"))
   await pass(3000)
   assert.deepEqual([store.directory("/d").status, store.directory("/d").count], ["ready", 6])

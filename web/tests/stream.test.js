@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { parser, Stream } from "../static/stream.js"
-import { settle, Streams } from "./fake.js"
+import { settle, Streams } from "./fake-streams.js"
 
 /** @param {Uint8Array[]} parts */
 function parse(...parts) {

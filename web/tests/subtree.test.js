@@ -1,6 +1,6 @@
 import test from "node:test"
 import assert from "node:assert/strict"
-import { common, compare, creates, keepNumbers, mover, ndjson, parseLines, parted, readTree, topmost, transaction } from "../static/subtree.js"
+import { commonAncestor, previewImport, createOps, restoreCounters, pathMapper, ndjson, parseLines, splitEphemerals, readTree, topmost, copyTransaction } from "../static/subtree.js"
 
 const line = (path, data = "", more = {}) => ({ path, mode: "persistent", ttl_ms: 0, created: 0, data, encoding: "utf8", ...more })
 const text = (...lines) => lines.map((l) => JSON.stringify(l) + "\n").join("")
@@ -18,24 +18,24 @@ test("what is below another goes with it", () => {
 test("what several paths are below", () => {
   for (const [paths, want] of [
     [["/a/b"], "/a/b"], [["/a/b", "/a/c"], "/a"], [["/a", "/a/c"], "/a"], [["/ab", "/a"], "/"], [["/"], "/"],
-  ]) assert.equal(common(paths), want)
+  ]) assert.equal(commonAncestor(paths), want)
 })
 
 test("paths move with what they are below", () => {
   for (const [from, to, path, want] of [
     ["/a", "/x/y", "/a", "/x/y"], ["/a", "/x", "/a/b/c", "/x/b/c"], ["/a", "/", "/a", "/"], ["/a", "/", "/a/b", "/b"],
     ["/", "/x", "/", "/x"], ["/", "/x", "/a/b", "/x/a/b"], ["/", "/", "/", "/"], ["/", "/", "/a", "/a"],
-  ]) assert.equal(mover(from, to)(path), want, `${path} from ${from} to ${to}`)
+  ]) assert.equal(pathMapper(from, to)(path), want, `${path} from ${from} to ${to}`)
 })
 
 test("an export is taken apart, whatever its trees", () => {
   const lines = [line("/a", "1"), line("/a/b", "2", { created: 7 }), line("/a/b/c"), line("/a/d"), line("/x/y")]
   const withStat = lines.map((l) => ({ ...l, stat: { version: 3 } }))
   for (const file of [text(...withStat), text(...withStat).replaceAll("\n", "\r\n\n"), JSON.stringify(withStat), " " + JSON.stringify(withStat, null, 2)]) {
-    assert.deepEqual(parseLines(file), { trees: [lines.slice(0, 4), lines.slice(4)], mistakes: [] })
+    assert.deepEqual(parseLines(file), { trees: [lines.slice(0, 4), lines.slice(4)], errors: [] })
   }
   assert.deepEqual(parseLines(text(line("/"), line("/a"))).trees, [[line("/"), line("/a")]])
-  assert.deepEqual(parseLines("\n \n"), { trees: [], mistakes: [] })
+  assert.deepEqual(parseLines("\n \n"), { trees: [], errors: [] })
 })
 
 test("each mistake has its line", () => {
@@ -47,12 +47,12 @@ test("each mistake has its line", () => {
     [JSON.stringify({ ...line("/a/b"), data: undefined }), /data is missing/], [JSON.stringify(line("/a/b", "", { encoding: "hex" })), /data is missing/],
     [JSON.stringify(line("/a/b/c")), /parent \/a\/b must come first/], [JSON.stringify(line("/a")), /twice/],
   ]) {
-    const { mistakes } = parseLines(text(whole) + bad + "\n" + text(line("/a/z")))
-    assert.equal(mistakes.length, 1, bad)
-    assert.equal(mistakes[0].line, 2, bad)
-    assert.match(mistakes[0].text, told)
+    const { errors } = parseLines(text(whole) + bad + "\n" + text(line("/a/z")))
+    assert.equal(errors.length, 1, bad)
+    assert.equal(errors[0].line, 2, bad)
+    assert.match(errors[0].text, told)
   }
-  assert.equal(parseLines("x\n".repeat(1000)).mistakes.length, 100)
+  assert.equal(parseLines("x\n".repeat(1000)).errors.length, 100)
   assert.throws(() => parseLines('[{"path":'), SyntaxError)
 })
 
@@ -65,30 +65,30 @@ test("a load is foretold", () => {
     line("/f"), line("/f/same", "x"), line("/f/64", "x"), line("/f/other", "y"), line("/f/box"), line("/f/brief", "x", { mode: "persistent_with_ttl", ttl_ms: 6 }),
     line("/f/gone", "", { mode: "ephemeral" }), line("/f/gone/below"), line("/f/new", "é"),
   ]
-  const kinds = (replace) => compare(file, mover("/f", "/t"), there, replace).map((r) => `${r.path} ${r.kind}`)
+  const kinds = (replace) => previewImport(file, pathMapper("/f", "/t"), there, replace).map((r) => `${r.path} ${r.kind}`)
   const want = (other) => ["/t same", "/t/same same", "/t/64 same", `/t/other ${other}`, "/t/box conflict", "/t/brief conflict", "/t/gone skipped", "/t/gone/below skipped", "/t/new new"]
   assert.deepEqual(kinds(false), want("conflict"))
   assert.deepEqual(kinds(true), want("changed"))
-  const [last] = compare(file, mover("/f", "/t"), there, false).slice(-1)
+  const [last] = previewImport(file, pathMapper("/f", "/t"), there, false).slice(-1)
   assert.equal(last.why, "2 bytes")
   // The root is what it is, whatever kind the first line of a file has.
-  assert.equal(compare([line("/f", "", { mode: "container" })], mover("/f", "/"), [line("/")], false)[0].kind, "same")
+  assert.equal(previewImport([line("/f", "", { mode: "container" })], pathMapper("/f", "/"), [line("/")], false)[0].kind, "same")
 })
 
 test("znodes are made with what they were", () => {
-  assert.deepEqual(creates([line("/a", "eA==", { encoding: "base64", mode: "persistent_with_ttl", ttl_ms: 9, created: 3 })], mover("/a", "/b")),
+  assert.deepEqual(createOps([line("/a", "eA==", { encoding: "base64", mode: "persistent_with_ttl", ttl_ms: 9, created: 3 })], pathMapper("/a", "/b")),
     [{ op: "create", path: "/b", mode: "persistent_with_ttl", ttl_ms: 9, data: "eA==", encoding: "base64" }])
-  assert.equal("ttl_ms" in creates([line("/a")], stay)[0], false)
+  assert.equal("ttl_ms" in createOps([line("/a")], stay)[0], false)
 })
 
 test("a move makes all there and deletes all here, children first", () => {
   const stat = (version, czxid) => ({ stat: { version, czxid } })
   const lines = [line("/a", "1", stat(2, 10)), line("/a/b", "2", stat(0, 11)), line("/a/b/c", "", stat(5, 12))]
-  const { ops } = transaction(lines, "/a", "/x/y", true, true)
+  const { ops } = copyTransaction(lines, "/a", "/x/y", true, true)
   assert.deepEqual(ops.map((o) => `${o.op} ${o.path}`), ["create /x/y", "create /x/y/b", "create /x/y/b/c", "delete /a/b/c", "delete /a/b", "delete /a"])
   assert.deepEqual(ops.map((o) => o.parents), [true, undefined, undefined, undefined, undefined, undefined])
   assert.deepEqual(ops[5], { op: "delete", path: "/a", version: 2, czxid: 10 })
-  const copy = transaction(lines, "/a", "/x", false, false).ops
+  const copy = copyTransaction(lines, "/a", "/x", false, false).ops
   assert.deepEqual(copy.slice(3).map((o) => o.op), ["check", "check", "check"])
   assert.equal("parents" in copy[0], false)
 })
@@ -96,8 +96,8 @@ test("a move makes all there and deletes all here, children first", () => {
 test("ephemerals come back for their own session only", () => {
   const of = (owner) => line("/e" + owner, "", { mode: "ephemeral", stat: { ephemeral_owner: owner } })
   const lines = [line("/a"), of("s1"), of("s2")]
-  assert.deepEqual(parted(lines, "s1"), { kept: [lines[0], lines[1]], lost: [lines[2]] })
-  assert.deepEqual(parted(lines, ""), { kept: [lines[0]], lost: lines.slice(1) })
+  assert.deepEqual(splitEphemerals(lines, "s1"), { kept: [lines[0], lines[1]], lost: [lines[2]] })
+  assert.deepEqual(splitEphemerals(lines, ""), { kept: [lines[0]], lost: lines.slice(1) })
 })
 
 /** appOf is an app whose server gives these answers, by method and URL, and notes what it was sent. */
@@ -107,7 +107,7 @@ function appOf(answers, sent = []) {
     return Promise.resolve({ zxid: 9, text: async () => answers[url] })
   }
   return {
-    api: { url: (resource, path) => resource + path, get: async (resource, path) => answers["count " + path], ask: answer, write: answer },
+    api: { url: (resource, path) => resource + path, get: async (resource, path) => answers["count " + path], request: answer, write: answer },
   }
 }
 
@@ -124,10 +124,10 @@ test("a tree that is too much is not read", async () => {
 
 test("numbers are kept where there were any", async () => {
   const sent = []
-  await keepNumbers(appOf({}, sent), [line("/a")], "/b")
+  await restoreCounters(appOf({}, sent), [line("/a")], "/b")
   assert.equal(sent.length, 0)
   const lines = [line("/a", "", { created: 1 }), line("/a/q", "", { created: 8 }), line("/a/r")]
-  await keepNumbers(appOf({}, sent), lines, "/b")
+  await restoreCounters(appOf({}, sent), lines, "/b")
   assert.equal(`${sent[0].method} ${sent[0].url}`, "PUT /v1/tree/b")
   assert.equal(await sent[0].body.text(), await ndjson(lines.slice(0, 2)).text())
 })

@@ -2,7 +2,7 @@ import assert from "node:assert/strict"
 import { test } from "node:test"
 import { gzipSync } from "node:zlib"
 import { detect, check } from "../static/viewers.js"
-import { opened, pack, unpack } from "../static/gzip.js"
+import { toDraft, compress, decompress } from "../static/gzip.js"
 import { hexLines } from "../static/hex.js"
 
 const bytes = (/** @type {string} */ s) => new TextEncoder().encode(s)
@@ -45,15 +45,15 @@ test("eight megabytes of anything do not hang a checker", () => {
 })
 
 test("gzip: what is inside, up to a limit", async () => {
-  const packed = new Uint8Array(gzipSync(Buffer.alloc(1 << 20, 97)))
-  assert.equal((await unpack(packed)).bytes.length, 1 << 20)
-  const some = await unpack(packed, 1000)
-  assert.deepEqual([some.bytes.length, some.whole], [1000, false])
-  assert.equal((await unpack(packed.slice(0, 100))).whole, false)
-  const broken = await opened(packed.slice(0, 100))
-  assert.deepEqual([broken.bytes, broken.packed, broken.text], [packed.slice(0, 100), false, undefined])
-  const again = await opened(await pack(bytes("hello")))
-  assert.deepEqual([again.text, again.packed], ["hello", true])
+  const gzipped = new Uint8Array(gzipSync(Buffer.alloc(1 << 20, 97)))
+  assert.equal((await decompress(gzipped)).bytes.length, 1 << 20)
+  const some = await decompress(gzipped, 1000)
+  assert.deepEqual([some.bytes.length, some.complete], [1000, false])
+  assert.equal((await decompress(gzipped.slice(0, 100))).complete, false)
+  const broken = await toDraft(gzipped.slice(0, 100))
+  assert.deepEqual([broken.bytes, broken.gzipped, broken.text], [gzipped.slice(0, 100), false, undefined])
+  const again = await toDraft(await compress(bytes("hello")))
+  assert.deepEqual([again.text, again.gzipped], ["hello", true])
 })
 
 test("bytes in hexadecimal", () => {

@@ -1,0 +1,104 @@
+// Small controls and request helpers that dialogs and views share.
+
+import { fill, h } from "./dom.js"
+import { ancestors, pathError, percentDecoded, visible } from "./path.js"
+import { link } from "./route.js"
+import { localError } from "./subtree.js"
+import { size } from "./format.js"
+
+// The longest curl command that is shown, in characters. A truncated command would do something else.
+const LINE_LIMIT = 4000
+// The characters at the end of a long name that are always shown: a sequence number and two more.
+const TAIL_LENGTH = 12
+// The maximum number of paths or commands in a list.
+const LIST_LIMIT = 20
+
+/** Reports whether the UI allows changes, and shows a toast if it does not. @param {App} app */
+export function checkWritable(app) {
+  if (app.readOnly()) app.shell.toast("This page is read-only.")
+  return !app.readOnly()
+}
+
+/** Renders a path, with invisible characters escaped. @param {string} path */
+export const pathText = (path) => h("bdi", { class: "mono" }, visible(path))
+
+/** Renders a name on one line. A name that does not fit is elided in the middle, because names usually differ at the
+ * end. Screen readers and the clipboard get the full name.
+ * @param {string} name */
+export function elidedName(name) {
+  const text = visible(name), all = [...text]
+  if (all.length <= TAIL_LENGTH + 4) return h("bdi", { class: "short" }, text)
+  return h("bdi", { class: "short", title: text }, h("span", { class: "spoken" }, text),
+    h("span", { class: "ends", "aria-hidden": "true", "data-head": all.slice(0, -TAIL_LENGTH).join(""), "data-tail": all.slice(-TAIL_LENGTH).join("") }))
+}
+
+/** Shows a success toast. @param {App} app @param {string} text @param {Parameters<Shell["toast"]>[1]} [options] */
+export const toastSuccess = (app, text, options) => app.shell.toast(visible(text), { kind: "good", ...options })
+
+/** Renders a progress message. */
+export const progress = (text = "Loading…") => h("p", { role: "status" }, text)
+
+/** Lists the first LIST_LIMIT paths. @param {string[]} paths */
+export const pathList = (paths) => h("ul", { class: "paths" }, paths.slice(0, LIST_LIMIT).map((p) => h("li", null, pathText(p))),
+  paths.length > LIST_LIMIT && h("li", null, `and ${paths.length - LIST_LIMIT} more`))
+
+/** Creates a small button. @param {string} text @param {() => void} onclick */
+export const button = (text, onclick) => h("button", { type: "button", class: "small", onclick }, text)
+
+/** Creates a text input without spell checking or autocompletion.
+ * @param {string} value @param {Record<string, any>} [options] */
+export const input = (value, options) => h("input", { class: "path", spellcheck: "false", autocomplete: "off", value,
+  oninput: (/** @type {any} */ e) => e.target.removeAttribute("aria-invalid"), ...options })
+
+/** If there is an error message, marks the field as invalid, focuses it and throws.
+ * @param {HTMLElement} e @param {string | false} message */
+export function rejectIf(e, message) {
+  if (!message) return
+  e.setAttribute("aria-invalid", "true")
+  e.focus()
+  throw localError(message)
+}
+
+/** Creates a labelled checkbox. @param {string} text */
+export function checkbox(text) {
+  const box = h("input", { type: "checkbox" })
+  return { box, element: h("div", { class: "field" }, h("label", null, box, " ", text)) }
+}
+
+/** Creates a box for the curl commands that are equivalent to a dialog's action. */
+export function curlBox() {
+  const pre = h("pre", { tabindex: 0 })
+  const say = (/** @type {string[]} */ ...lines) => fill(pre, lines.slice(0, LIST_LIMIT).map((l) => l.length > LINE_LIMIT ? `# ${size(l.length)}: too long to show` : l).join("\n"))
+  return { element: h("details", { open: true }, h("summary", { class: "quiet" }, "The same with curl"), pre), say }
+}
+
+/** Unmarks the znodes that match the predicate. @param {App} app @param {(path: string) => any} matches */
+export const unmark = (app, matches) => app.selection.list().filter(matches).forEach((p) => app.selection.toggle(p))
+
+/** Shows a znode in the tree. @type {OnPath} */
+export const showZnode = (app, path) => app.route.go(link("tree", path, app.route.address.section === "tree" ? app.route.address.query : {}))
+
+/** Fetches the server's limits. @param {App} app @returns {Promise<Record<string, number>>} */
+export const fetchLimits = (app) => app.api.get("/v1/limits")
+
+/** @param {App} app */
+export const txnUrl = (app) => app.api.url("/v1/txn")
+
+/** Applies ops atomically, on behalf of the session if one is given.
+ * @param {App} app @param {any[]} ops @param {string} [session] */
+export const txn = (app, ops, session) => app.api.write("POST", txnUrl(app), { json: { ops }, headers: session ? { "Holt-Session": session } : {}, timeout: 60000 })
+
+/** Runs read-only ops against a single state of the tree. @param {App} app @param {any[]} ops */
+export async function readTxn(app, ops) {
+  const response = await app.api.request("POST", txnUrl(app), { json: { ops } })
+  return { zxid: response.zxid, results: /** @type {any[]} */ ((await response.json()).results) }
+}
+
+/** Finds an existing substitute for a missing path: its percent-decoded form, or else its nearest ancestor. Returns ""
+ * if the lookup fails.
+ * @param {App} app @param {string} path */
+export async function nearestExisting(app, path) {
+  const all = [...ancestors(path), percentDecoded(path)].filter((p) => p !== path && !pathError(p))
+  const { results = [] } = await readTxn(app, all.map((p) => ({ op: "exists", path: p }))).catch(() => ({ results: [] }))
+  return all.filter((_, i) => results[i]?.exists).at(-1) || ""
+}

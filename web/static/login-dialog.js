@@ -1,0 +1,42 @@
+// The dialog for signing in and out. It also shows the identities that the server sees.
+
+import { input, rejectIf } from "./helpers.js"
+import { curl } from "./curl.js"
+import { openDialog } from "./dialog.js"
+import { field, fill, h } from "./dom.js"
+import { basicAuth, signIn, userOf } from "./login.js"
+import { visible } from "./path.js"
+import { asProblem, errorMessage } from "./problems.js"
+
+const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", digest: "User", ip: "Address", x509: "Certificate", world: "Everybody" })
+
+/** Opens the login dialog. @param {App} app */
+export function loginDialog(app) {
+  const user = input(userOf(app.api.login), { autocomplete: "username", autofocus: true })
+  const password = h("input", { type: "password", autocomplete: "current-password" })
+  const identityList = h("div", null, h("p", { role: "status" }, "Loading…"))
+  /** @type {import("./dialog.js").DialogButton[]} */
+  const buttons = [{ label: "Sign in", kind: "main", run: submit }]
+  if (app.api.login) buttons.push({ label: "Sign out", run: () => signIn(app, "") })
+  openDialog({ title: app.api.login ? "You are signed in" : "Sign in", buttons, body: [
+    field("User", user), field("Password", password, "Unless the server has a user list, a mistyped password signs you in as a different identity."),
+    h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login)] : [] }))] })
+  app.api.get("/v1/whoami").then(({ identities }) => {
+    fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
+      h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))))
+  }, (err) => fill(identityList, h("p", { class: "trouble" }, errorMessage(err))))
+
+  async function submit() {
+    rejectIf(user, !user.value && "Enter a user name.")
+    rejectIf(user, user.value.includes(":") && "A user name cannot contain a colon.")
+    const login = basicAuth(user.value, password.value)
+    try {
+      await app.api.get("/v1/whoami", undefined, { headers: { Authorization: login } })
+    } catch (err) {
+      rejectIf(password, asProblem(err).code === "auth_failed" && "Wrong user name or password.")
+      throw err
+    }
+    signIn(app, login)
+    app.shell.toast(`Signed in as ${visible(user.value)}.`, { kind: "good" })
+  }
+}

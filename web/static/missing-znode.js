@@ -1,0 +1,40 @@
+// The actions that are offered for a znode that does not exist or was deleted.
+
+import { nearestExisting } from "./helpers.js"
+import { createDialog } from "./create.js"
+import { openDialog } from "./dialog.js"
+import { fill, h } from "./dom.js"
+import { znodeLink } from "./listing.js"
+import { base, isBelow, parent, visible } from "./path.js"
+import { asProblem } from "./problems.js"
+
+/** Looks up an existing substitute for a missing path and links to it. @param {App} app @param {string} path */
+export function substituteLink(app, path) {
+  const e = h("p")
+  nearestExisting(app, path).then((near) => near && fill(e, isBelow(path, near) ? "Nearest parent: " : "Decoded, it exists: ", znodeLink(near)))
+  return e
+}
+
+/** Recreates a znode as it was last seen. Opens the create dialog if its data is unknown or it was ephemeral.
+ * @param {App} app @param {string} path @param {ZnodeSnapshot | null} snapshot @param {() => void} onCreated */
+export async function recreateZnode(app, path, snapshot, onCreated) {
+  if (!snapshot?.bytes || snapshot.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: snapshot?.znode.mode, parents: true })
+  const { bytes, znode: { mode, ttl_ms } } = snapshot
+  await withParents(path, async (parents) => {
+    const url = app.api.url("/v1/znodes", path, { mode: mode.replace("_sequential", ""), ttl: ttl_ms ? `${ttl_ms}ms` : "", parents })
+    await app.api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })
+    onCreated()
+  }).catch(app.shell.showError)
+}
+
+/** Creates a znode. If its parent is missing, offers to create the parent too.
+ * @param {string} path @param {(parents: boolean) => Promise<void>} create */
+export async function withParents(path, create) {
+  try {
+    await create(false)
+  } catch (err) {
+    if (asProblem(err).code !== "no_node") throw err
+    openDialog({ title: "The parent is missing", body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
+      buttons: [{ label: "Create with parents", kind: "main", run: () => create(true) }] })
+  }
+}

@@ -1,0 +1,51 @@
+// The status indicator in the header, with the Pause and Read-only buttons.
+
+import { h, fill } from "./dom.js"
+import { count, plural } from "./format.js"
+
+const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
+
+/** Describes the state of the live updates. @param {LiveState} s @param {boolean} paused @param {number} waiting */
+export function statusText(s, paused, waiting) {
+  const word = {
+    connecting: "Connecting", live: `Live${s.partial ? " in part" : ""} · zxid ${count(s.zxid)}`, resuming: `Reconnecting`,
+    reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${clock.format(s.lastResponseAt)}`, signed_out: "Signed out",
+  }[s.name]
+  return paused ? `Paused: ${plural(waiting, "change")} waiting${s.name === "live" ? "" : `. ${word}`}` : word
+}
+
+/** @param {App} app @param {HTMLElement} container */
+export function statusIndicator(app, container) {
+  const { live, settings, shell } = app
+  const text = h("span", null)
+  const indicator = h("span", { class: "light" }, h("span", { class: "dot", "aria-hidden": "true" }), text)
+  const pause = h("button", { type: "button", class: "small", onclick: () => (live.paused ? live.resume() : live.pause()) })
+  const readOnlyButton = h("button", { type: "button", class: "small", title: app.config.read_only ? "This server's page is read-only." : "Hides everything that makes changes",
+    "aria-disabled": app.config.read_only, onclick: toggle }, "Read-only")
+  function toggle() {
+    if (app.config.read_only) return
+    settings.set("read_only", app.readOnly() ? "" : "yes")
+    readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))
+    dispatchEvent(new Event("holt-readonly"))
+  }
+  let frame = 0
+  let announced = ""
+  function draw() {
+    frame = 0
+    const s = live.state
+    const name = live.paused ? "paused" : s.name
+    fill(text, statusText(s, live.paused, live.waiting))
+    indicator.dataset.state = name
+    indicator.title = `${text.textContent}. Member ${app.config.member}, ${s.leader === "?" ? "leader not known yet" : s.leader ? `leader ${s.leader}` : "no leader"}.` +
+      (s.partial ? " Too much is open for live updates. Collapse some znodes." : "")
+    if (s.name === "live" && !live.paused) delete document.body.dataset.stale
+    else document.body.dataset.stale = "yes"
+    fill(pause, live.paused ? "Resume" : "Pause")
+    if (announced && announced !== name) shell.announce(text.textContent || "")
+    announced = name
+  }
+  live.listen(() => { frame ||= requestAnimationFrame(draw) })
+  readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))
+  container.append(indicator, pause, readOnlyButton)
+  draw()
+}

@@ -1,0 +1,140 @@
+// Renders one row of the tree, and tracks the marked rows.
+
+import { elidedName } from "./helpers.js"
+import { uniqueId, h } from "./dom.js"
+import { sequence } from "./path.js"
+import { errorMessage } from "./problems.js"
+import { link } from "./route.js"
+import { shortTime, count, size, duration } from "./format.js"
+
+export const ROW = 28 // the row height in px, as in style.css
+export const FLASH = 2500 // ms for which a change is highlighted
+export const SELECT_MAX = 1000 // the maximum number of marked znodes
+const MAX_INDENT = 14 // deeper levels are not indented any further
+
+/** @returns {ZnodeSelection} */
+export function makeSelection() {
+  /** @type {Set<string>} */
+  const marked = new Set()
+  /** @type {Set<() => void>} */
+  const listeners = new Set()
+  const notify = () => listeners.forEach((fn) => fn())
+  return {
+    list: () => [...marked],
+    has: (path) => marked.has(path),
+    toggle(path) {
+      if (!marked.delete(path) && path !== "/" && marked.size < SELECT_MAX) marked.add(path)
+      notify()
+    },
+    clear() {
+      marked.clear()
+      notify()
+    },
+    listen(fn) {
+      listeners.add(fn)
+      return () => listeners.delete(fn)
+    },
+  }
+}
+
+/** Reports whether a row can be expanded. @param {import("./flat-tree.js").Item} item */
+export const isExpandable = (item) => item.open || !!item.row?.stat.num_children
+
+/** Returns the badges of a znode. Whether it is sequential can only be inferred from its name. @param {Row} row */
+function badges({ mode, name, stat, ttl_ms, unreadable }) {
+  return [stat.ephemeral_owner ? "ephemeral of " : sequence(name) >= 0 && "sequential", unreadable && "no access", mode.endsWith("ttl") && "TTL " + duration(ttl_ms), mode === "container" && mode].filter(Boolean)
+}
+
+/** Formatters for the sort keys that a row does not show otherwise.
+ * @type {Partial<Record<Sort["by"], (s: Stat) => string>>} */
+const values = { created: (s) => shortTime(s.ctime), modified: (s) => shortTime(s.mtime), version: (s) => `version ${count(s.version)}`, size: (s) => size(s.data_length) }
+
+/** Sets an attribute if its value differs.
+ * @param {Element} e @param {string} name
+ * @param {string | number | boolean | null} value null removes the attribute */
+function set(e, name, value) {
+  if (value === null) e.removeAttribute(name)
+  else if (e.getAttribute(name) !== String(value)) e.setAttribute(name, String(value))
+}
+
+/** @param {Node} e @param {string} text */
+function write(e, text) {
+  if (e.textContent !== text) e.textContent = text
+}
+
+/** The element of one row. patch touches only the parts that changed. */
+export class TreeRow {
+  constructor() {
+    const part = (/** @type {string} */ cls, hidden = false) => h("span", { class: cls, "aria-hidden": hidden && "true" })
+    this.twisty = part("twisty", true)
+    this.tick = part("tick", true)
+    this.name = part("name")
+    this.shownName = "" // the name currently shown
+    this.value = part("value")
+    this.childCount = part("kids")
+    this.word = part("spoken")
+    this.tags = part("tags")
+    this.changeLabel = part("changed")
+    this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, "…")
+    this.element = h("div", { role: "treeitem", id: uniqueId("row") }, this.twisty, this.tick, this.name, " ", this.childCount, this.word, " ", this.tags, this.changeLabel, " ", this.value, this.more)
+    this.key = ""
+    this.at = 0 // the row index
+    this.top = -1
+    this.flashed = 0
+    this.even = false
+  }
+
+  /** @param {number} px */
+  move(px) {
+    if (this.top !== px) this.element.style.top = (this.top = px) + "px"
+  }
+
+  /** Shows an item and reports whether it has a highlight that will fade.
+   * @param {import("./flat-tree.js").Item} item
+   * @param {{marked: boolean, shown: boolean, active: boolean, now: number, by?: Sort["by"]}} state */
+  patch(item, state) {
+    const { row, note } = item
+    const e = this.element
+    const stat = row?.stat
+    const n = stat?.num_children || 0
+    const flash = row?.flash && state.now - row.flash < FLASH ? row.flash : 0
+    if (flash > this.flashed) this.even = !this.even // alternating the class restarts the animation
+    this.flashed = flash
+    this.key = item.key
+    set(e, "class", `trow${note ? " note" : ""}${flash ? (this.even ? " flash-a" : " flash-b") : ""}`)
+    set(e, "aria-level", item.level)
+    set(e, "aria-posinset", item.pos)
+    set(e, "aria-setsize", item.size)
+    set(e, "aria-expanded", isExpandable(item) ? item.open : null)
+    set(e, "aria-selected", state.marked)
+    set(e, "aria-current", state.shown || null)
+    set(e, "aria-busy", !row && !note || null)
+    set(e, "data-active", state.active || null)
+    set(e, "data-path", row ? row.path : null)
+    const pad = Math.min(item.level - 1, MAX_INDENT) * 16 + 4 + "px"
+    if (e.style.paddingInlineStart !== pad) e.style.paddingInlineStart = pad
+    write(this.twisty, isExpandable(item) ? (item.open ? "▾" : "▸") : "")
+    write(this.tick, state.marked ? "✓" : "")
+    const name = row ? row.name : note ? noteText(note) : "…"
+    if (this.shownName !== name) this.name.replaceChildren(row ? elidedName(name) : name)
+    this.shownName = name
+    write(this.value, (stat && state.by && !row.unreadable && values[state.by]?.(stat)) || "")
+    write(this.childCount, n ? count(n) : "")
+    write(this.word, n ? (n > 1 ? " children" : " child") : "")
+    write(this.changeLabel, flash && stat ? (stat.czxid === Math.max(stat.mzxid, stat.pzxid) ? "● new" : "● changed") : "")
+    set(this.more, "hidden", row ? null : "")
+    const owner = stat?.ephemeral_owner || ""
+    const all = row ? badges(row) : []
+    if (this.tags.dataset.of !== all + owner) {
+      this.tags.dataset.of = all + owner
+      this.tags.replaceChildren(...all.map((text, i) => h("span", { class: "badge", title: text + (i ? "" : owner) }, text, !i && owner && h("a", { href: link("sessions", owner), tabindex: -1 }, owner))))
+    }
+    return !!flash
+  }
+}
+
+/** Returns the text of a directory's placeholder row. @param {Directory} d */
+function noteText(d) {
+  if (d.status === "gone") return "deleted"
+  return d.status === "failed" ? `${errorMessage(d.problem)} Press Enter to try again.` : "loading…"
+}
