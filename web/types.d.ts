@@ -103,6 +103,7 @@ interface LiveState {
   name: "connecting" | "live" | "resuming" | "reset" | "no_leader" | "offline" | "signed_out"
   zxid: number
   leader: string
+  degraded: string // describes the members that are not healthy; "" if all are
   partial: boolean // more paths are open than one stream can watch
   lastResponseAt: number // when the server last responded, in ms since the Unix epoch
 }
@@ -185,11 +186,12 @@ interface Detected { kind: TextKind | "binary" | "gzip" | "empty"; text?: string
 
 // Changing the tree.
 
+type Acl = { scheme: string; id: string; perms: string }[]
 /** A line of /v1/tree{path}. */
-interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: { scheme: string; id: string; perms: string }[] }
+interface TreeLine { path: string; mode: Mode; ttl_ms: number; created: number; stat?: Stat; data: string; encoding: "utf8" | "base64"; acl?: Acl }
 /** The effect of an import on one znode. "conflict" means that a different znode exists and is kept. */
 type ImportOutcome = "new" | "changed" | "same" | "conflict" | "skipped"
-interface ImportPreview { path: string; kind: ImportOutcome; why: string }
+interface ImportPreview { path: string; kind: ImportOutcome; why: string; acl?: "missing" | "replaced" }
 /** The progress of an import. */
 interface ImportCounts { made: number; changed: number; same: number; kept: number; skipped: number; [more: string]: number }
 /** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */
@@ -228,6 +230,7 @@ interface LockEntry {
   data?: string; encoding?: "utf8" | "base64"
 }
 interface SessionDetail extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
+interface OpenStream { paths: string[]; recursive: boolean; owner?: string; address: string; opened: string }
 interface Watch { owner: string; path: string; mode: string }
 /** Creates an element that shows polled data. onError may return a custom error message. */
 type Poll = (ms: number, read: () => Promise<any>, show: (got: any, body: HTMLElement) => void, onError?: (err: any, body: HTMLElement) => any) =>
@@ -241,6 +244,7 @@ interface ListingSpec {
   columns: string[]
   wide?: boolean // on a narrow screen, the cells of a row are stacked
   url(): string // the URL of the current page of the list
+  complete?(body: any): Promise<void> // adds to a response whatever else the rows need
   rows(body: any): any[] // extracts the rows from a response
   key(row: any): string
   make(row: any): HTMLElement

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Everything without a mouse: from the address bar to a znode, to its data changed and deleted.
+// A znode can be reached, edited and deleted without a mouse.
 func TestAllByKeyboard(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -47,10 +47,10 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Gone("dialog", "Create a znode")
 	p.Focused("treeitem", "child")
 	p.Press("ContextMenu")
-	p.Find("menu", "Actions of /app/config/motd/child")
+	p.Find("menu", "Actions for /app/config/motd/child")
 	p.AxeInBoth("a menu")
 	p.Press("ArrowDown", "ArrowUp", "Escape")
-	p.Gone("menu", "Actions of /app/config/motd/child")
+	p.Gone("menu", "Actions for /app/config/motd/child")
 	p.Press("Delete")
 	p.Within("dialog", "Delete a znode").See("1 znode")
 	tabTo(p, "the button that deletes", `document.activeElement.textContent == "Delete"`)
@@ -65,7 +65,8 @@ func TestAllByKeyboard(t *testing.T) {
 	p.Until("g, s leads to the sessions", `location.hash.startsWith("#/sessions")`)
 }
 
-// tabTo presses Tab until a script says that the focus is there. Each stop on the way has a name and can be seen.
+// tabTo presses Tab until the script reports that the focus has arrived. Every stop on the way must be visible and have
+// a name.
 func tabTo(p *Page, what, there string) {
 	p.t.Helper()
 	const stops = 60
@@ -85,7 +86,7 @@ func tabTo(p *Page, what, there string) {
 	p.t.Fatalf("%d times Tab do not lead to %s: %s", stops, what, strings.Join(way, " → "))
 }
 
-// On a phone: one pane at a time, nothing wider than the window, everything within reach.
+// On a phone the UI shows one pane at a time, fits the window, and keeps every control reachable.
 func TestANarrowScreen(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -106,9 +107,9 @@ func TestANarrowScreen(t *testing.T) {
 		{"the stat", "#/tree/app/config/database?tab=stat", "Its data was never modified."},
 		{"sessions", "#/sessions", "4 sessions"},
 		{"a session", "#/sessions/" + s.Owner, "1 ephemeral znode"},
-		{"watches", "#/watches", "No watch"},
+		{"watches", "#/watches", "No session watch"},
 		{"events", "#/events", "Following /"},
-		{"the cluster", "#/cluster", "leads in term"},
+		{"the cluster", "#/cluster", "is the leader in term"},
 	} {
 		p.Go(m.URL + "/ui/" + view.place)
 		p.See(view.see)
@@ -134,7 +135,7 @@ func TestANarrowScreen(t *testing.T) {
 	p.Press("Escape")
 }
 
-// Zoomed in to four times, as WCAG 1.4.10 has it, a window of 1280 is one of 320.
+// At 400 % zoom (WCAG 1.4.10), a window of 1280 px is 320 px wide.
 func TestZoomedIn(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -145,7 +146,7 @@ func TestZoomedIn(t *testing.T) {
 	}
 }
 
-// What changes is said to who cannot see it.
+// Changes are announced to screen readers.
 func TestChangesAreAnnounced(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -159,7 +160,7 @@ func TestChangesAreAnnounced(t *testing.T) {
 	p.Until("the pause is spoken", spoken+`.includes("Paused")`)
 }
 
-// One may switch writing off for oneself, and it stays so.
+// The user can turn on read-only mode, and the choice is remembered.
 func TestReadOnlyByChoice(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

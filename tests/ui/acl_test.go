@@ -11,8 +11,8 @@ import (
 	"holt/tests/harness"
 )
 
-// One signs in, sees what one may read, is told what one may not do, and says who may do what.
-func TestWhoMay(t *testing.T) {
+// A user signs in, sees the readable znodes and the missing permissions, and edits an ACL.
+func TestSignInAndEditACL(t *testing.T) {
 	t.Parallel()
 	root := sha256.Sum256([]byte("root:secret"))
 	m := serve(t, harness.Env{"HOLT_SUPER": "root:" + base64.StdEncoding.EncodeToString(root[:])})
@@ -30,11 +30,11 @@ func TestWhoMay(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/open?open=/app", Options{})
 	p.See("for all", "Live · zxid")
 	p.Click("treeitem", "vault no access")
-	p.See("You may not read this znode.")
+	p.See("You have no permission to read this znode.")
 	p.AxeInBoth("what one may not read")
 	p.Within("region", "Znode").Click("button", "Sign in")
 	d := p.Within("dialog", "Sign in")
-	d.See("Everybody", "Address 127.")
+	d.See("Everyone", "Address 127.")
 	p.AxeInBoth("signing in")
 	d.Fill("User", "root")
 	d.Fill("Password", "wrong")
@@ -55,7 +55,7 @@ func TestWhoMay(t *testing.T) {
 	}
 	put("new")
 	p.See("new") // which its stream tells ann alone
-	p.Click("link", "Download raw")
+	moreAction(p, "Download raw")
 	if got := string(p.Downloaded("vault")); got != "new" {
 		t.Errorf("downloaded %q", got)
 	}
@@ -67,12 +67,12 @@ func TestWhoMay(t *testing.T) {
 	p.AxeInBoth("ACL")
 	d.Click("button", "Add")
 	d.Click("button", "Save")
-	p.Within("table", "ACL").See("Everybody")
+	p.Within("table", "ACL").See("Everyone")
 	p.AxeInBoth("the list of who may")
 
 	p.Click("button", "ann")
 	p.Click("button", "Sign out")
-	p.See("You may not edit its data, create children, delete children, edit its ACL.", "You may not edit this ACL.")
+	p.See("You have no permission to edit its data, create children, delete children, or edit its ACL.", "You have no permission to edit this ACL.")
 	if p.Has("button", "Edit") {
 		t.Error("what one may not do is offered")
 	}

@@ -8,7 +8,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// A znode of each kind is created, the line that does the same beside it.
+// A znode of each mode is created, and the dialog shows the equivalent curl command.
 func TestZnodesAreCreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -73,7 +73,7 @@ func TestZnodesAreCreated(t *testing.T) {
 	p.Gone("treeitem", "alive")
 }
 
-// What goes is counted and named before it goes, and can be taken back.
+// The delete dialog counts and names the znodes, and the delete can be undone.
 func TestZnodesAreDeleted(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -87,7 +87,7 @@ func TestZnodesAreDeleted(t *testing.T) {
 	p.Gone("treeitem", "motd")
 	p.Until("its parent is shown", `location.hash.startsWith("#/tree/app/config?") || location.hash == "#/tree/app/config"`)
 	p.Within("log", "Messages").Click("button", "Undo")
-	p.See("1 znode restored.")
+	p.See("1 znode restored")
 	p.Find("treeitem", "motd")
 
 	// With all below it: only after the name was typed.
@@ -98,19 +98,19 @@ func TestZnodesAreDeleted(t *testing.T) {
 	d.See("Type config to confirm.")
 	d.Fill("Type config to delete", "config")
 	d.Click("button", "Delete")
-	p.See("/app/config and all below deleted.")
+	p.See("/app/config and all descendants deleted.")
 	p.Gone("treeitem", "config")
 	p.Click("button", "Undo…")
 	p.Within("dialog", "Undo a delete").Click("button", "Undo")
-	p.See("8 znodes restored.")
-	p.NotSee("/app/config and all below deleted.") // nothing is offered twice
+	p.See("8 znodes restored")
+	p.NotSee("/app/config and all descendants deleted.") // nothing is offered twice
 	p.Find("treeitem", "config 7 children")
 	if s := m.Status("/v1/znodes/app/config/key"); s != 200 {
 		t.Errorf("what was below is not there: %d", s)
 	}
 }
 
-// Somebody changed it since: the delete is refused, told, and can be decided anew.
+// A delete is rejected if the znode changed in the meantime, and can then be confirmed again.
 func TestADeleteOfWhatChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -126,7 +126,7 @@ func TestADeleteOfWhatChanged(t *testing.T) {
 	p.See("/one deleted.")
 }
 
-// Several are marked, deleted in one transaction, exported in one file.
+// Marked znodes are exported to one file and deleted in one transaction.
 func TestSeveralAreMarked(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -151,12 +151,12 @@ func TestSeveralAreMarked(t *testing.T) {
 	p.Gone("group", "Marked znodes")
 }
 
-// A tree is moved in one transaction, and copied.
+// A subtree is moved in one transaction, and duplicated.
 func TestATreeIsMovedAndCopied(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?open=/app", Options{})
-	p.Click("button", "Move")
+	moreAction(p, "Move")
 	d := p.Within("dialog", "Move a znode")
 	d.See("8 znodes with")
 	p.AxeInBoth("moving")
@@ -165,15 +165,15 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	d.See("Enter a different path. A znode cannot move below itself.")
 	d.Fill("New path", "/app/settings")
 	d.Click("button", "Move")
-	p.See("/app/config is moved to /app/settings.")
+	p.See("/app/config was moved to /app/settings.")
 	p.Find("treeitem", "settings 7 children")
 	p.Gone("treeitem", "config")
-	p.Click("button", "Duplicate")
+	moreAction(p, "Duplicate")
 	d = p.Within("dialog", "Duplicate a znode")
 	p.Value("New path", "/app/settings-copy")
 	d.See("8 znodes with")
 	d.Click("button", "Duplicate")
-	p.See("/app/settings is copied to /app/settings-copy.")
+	p.See("/app/settings was copied to /app/settings-copy.")
 	for _, path := range []string{"/app/settings/motd", "/app/settings-copy/motd"} {
 		if s := m.Status("/v1/znodes" + path); s != 200 {
 			t.Errorf("%s: %d", path, s)
@@ -181,16 +181,16 @@ func TestATreeIsMovedAndCopied(t *testing.T) {
 	}
 	// Ephemerals cannot be moved, and it says why.
 	p.Go(m.URL + "/ui/#/tree/app/election")
-	p.Click("button", "Move")
+	moreAction(p, "Move")
 	p.Within("dialog", "Move a znode").See("Ephemerals of other sessions cannot be moved")
 }
 
-// A file is looked at before it is loaded: what is new, changed, in conflict, skipped, the same.
+// An import previews which znodes are new, changed, conflicting, skipped or unchanged.
 func TestAnExportIsImported(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app?open=/app", Options{})
-	p.Click("link", "Export")
+	moreAction(p, "Export")
 	exported := p.Downloaded(".ndjson")
 	c := m.Client()
 	if _, err := c.Delete(context.Background(), "/app/config/motd", client.Any()); err != nil {
@@ -202,12 +202,12 @@ func TestAnExportIsImported(t *testing.T) {
 	d.Click("button", "Import")
 	d.See("Choose a valid export file first.")
 	choose(p, "dialog", "app.ndjson", string(exported))
-	d.See("1 new", "0 changed", "1 conflicting", "6 skipped", "the same", "/app/config/motd")
+	d.See("1 new", "0 changed", "1 conflicting", "6 skipped", "unchanged", "/app/config/motd")
 	p.AxeInBoth("the preview of an import")
-	d.Click("checkbox", "Replace data that differs")
+	d.Click("checkbox", "Replace data and ACLs that differ")
 	d.See("1 changed", "0 conflicting")
 	d.Click("button", "Import")
-	p.Within("dialog", "Imported").See("1 made, 1 changed", "6 skipped")
+	p.Within("dialog", "Imported").See("1 created, 1 changed", "6 skipped")
 	p.Press("Escape")
 	if _, _, body := m.Get("/v1/znodes/app/config/features"); !strings.Contains(body, "who sees what") {
 		t.Errorf("it holds %q", body)
@@ -219,16 +219,21 @@ func TestAnExportIsImported(t *testing.T) {
 	d.See("Line 2: Not a JSON object with a path.")
 }
 
-// Where the page is read-only nothing that writes is offered.
+// A read-only UI offers no action that writes.
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
 	m := serve(t, map[string]string{"HOLT_UI_READ_ONLY": "true"})
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
 	p.See("data", "This page is read-only.")
-	for _, name := range []string{"Edit", "Create child", "Create", "Import", "Delete", "Move", "Duplicate"} {
+	for _, name := range []string{"Edit", "Create child", "Create", "Import", "Delete"} {
 		p.Gone("button", name)
 	}
+	p.Click("button", "More actions")
+	p.Find("menuitem", "Export")
+	p.Gone("menuitem", "Move")
+	p.Gone("menuitem", "Duplicate")
+	p.Press("Escape")
 	p.Click("treeitem", "one")
 	p.Press("Delete")
 	p.Press("Alt+n")

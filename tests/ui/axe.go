@@ -9,10 +9,10 @@ import (
 	"holt/tests/needs"
 )
 
-// axeFile is axe-core below the root of the repository; tests/install puts it there.
+// axeFile is the path of axe-core relative to the repository root. tests/install installs it.
 const axeFile = "tests/npm/node_modules/axe-core/axe.min.js"
 
-// violation is a rule of axe-core that the page breaks, with the elements that do.
+// violation is an axe-core rule that the page violates, with the offending elements.
 type violation struct {
 	ID, Help string
 	Nodes    []struct {
@@ -22,7 +22,7 @@ type violation struct {
 	}
 }
 
-// Axe checks what is in the window with axe-core: every violation fails the test, and the test goes on.
+// Axe checks the current view with axe-core. Each violation fails the test without stopping it.
 func (p *Page) Axe(view string) {
 	p.t.Helper()
 	p.axe(view, `{resultTypes: ["violations"]}`)
@@ -46,7 +46,7 @@ func (p *Page) axe(view, options string) {
 	}
 }
 
-// AxeInBoth checks in the light colour scheme, and in the dark one what depends on it: the contrasts.
+// AxeInBoth runs all checks in the light colour scheme, and the contrast checks in the dark one.
 func (p *Page) AxeInBoth(view string) {
 	p.t.Helper()
 	p.Axe(view + ", light")
@@ -56,7 +56,7 @@ func (p *Page) AxeInBoth(view string) {
 	p.Dark(false)
 }
 
-// root is the nearest folder upwards with a go.mod.
+// root returns the nearest ancestor of the working directory that contains a go.mod.
 func root(p *Page) string {
 	p.t.Helper()
 	dir, err := os.Getwd()
@@ -68,7 +68,7 @@ func root(p *Page) string {
 			return dir
 		}
 		if filepath.Dir(dir) == dir {
-			p.t.Fatal("no go.mod above the working folder")
+			p.t.Fatal("no go.mod above the working directory")
 		}
 		dir = filepath.Dir(dir)
 	}

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// Whatever stands in the URL: the page starts, shows something, and reaches nothing but znodes. web/tests/route.test.js has what is made
-// of many more.
-func TestHashesThatAreNoPlaces(t *testing.T) {
+// With any URL fragment, the UI starts, shows a view and requests only znodes. web/tests/route.test.js covers more
+// fragments.
+func TestInvalidURLFragments(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "data")
@@ -33,7 +33,7 @@ func TestHashesThatAreNoPlaces(t *testing.T) {
 				text, err := evaluate[string](p, `document.querySelector("main").innerText`)
 				return err == nil && len(text) > 20, text
 			})
-			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "went wrong in this page") {
+			if text, _ := p.Text(); strings.Contains(text, "go_goroutines") || strings.Contains(text, "openapi:") || strings.Contains(text, "had an internal error") {
 				t.Errorf("%.80s shows %.300s", hash, text)
 			}
 			unharmed(p)
@@ -43,8 +43,8 @@ func TestHashesThatAreNoPlaces(t *testing.T) {
 	p.See("data", "Live · zxid")
 }
 
-// What a view notes in the URL while one is on the way to another does not keep one there.
-func TestAPlaceIsNotLost(t *testing.T) {
+// A view that updates the URL does not cancel a pending navigation.
+func TestAPendingNavigationIsKept(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
@@ -55,7 +55,7 @@ func TestAPlaceIsNotLost(t *testing.T) {
 	p.Until("the URL is that of the cluster", `location.hash == "#/cluster"`)
 }
 
-// Whatever the browser kept: the page starts.
+// The UI starts with any values in the browser's storage.
 func TestSettingsThatAreGarbage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

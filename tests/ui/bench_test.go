@@ -15,12 +15,12 @@ import (
 	"holt/tests/harness"
 )
 
-// quantile is that of some times.
+// quantile returns a quantile of the durations.
 func quantile(times []float64, q float64) float64 {
 	return slices.Sorted(slices.Values(times))[int(q*float64(len(times)-1))]
 }
 
-// million is a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
+// million starts a member with 1,000 directories of 1,000 znodes, each with about 100 bytes of JSON.
 func million(b *testing.B) *harness.Member {
 	m := bin.NewMember(b, "a").Start().Ready()
 	c := m.Client()
@@ -37,7 +37,7 @@ func million(b *testing.B) *harness.Member {
 	return m
 }
 
-// timedSearch gives the ms from the last key to the first match in the page, and to the end of the search.
+// timedSearch returns the ms from the last keystroke to the first match, and to the end of the search.
 const timedSearch = `(text) => new Promise((done) => {
 	const dialog = document.querySelector("dialog"), input = dialog.querySelector("input"), began = performance.now()
 	let first = 0
@@ -49,11 +49,11 @@ const timedSearch = `(text) => new Promise((done) => {
 	input.dispatchEvent(new InputEvent("input", { inputType: "insertText" }))
 })`
 
-// A search among a million znodes as it is seen in the page, and what it costs one who writes meanwhile.
+// Measures a search of a million znodes in the UI, and its effect on concurrent writes.
 func BenchmarkSearch(b *testing.B) {
 	m := million(b)
 	p := chromium.Open(b, m.URL+"/ui/", Options{})
-	isWhole(p)
+	awaitPreload(p)
 	search(p, "")
 	p.Find("option", "d000")
 	look := func(text string) [2]float64 { return Eval[[2]float64](p, "("+timedSearch+")("+quote(text)+")") }
@@ -83,7 +83,7 @@ func BenchmarkSearch(b *testing.B) {
 	})
 }
 
-// writesWhile gives the ms that each write took while f ran.
+// writesWhile returns the latency in ms of each write made while f ran.
 func writesWhile(b *testing.B, c *client.Client, f func()) (times []float64) {
 	done := make(chan struct{})
 	go func() { defer close(done); f() }()
@@ -101,7 +101,7 @@ func writesWhile(b *testing.B, c *client.Client, f func()) (times []float64) {
 	}
 }
 
-// What the page's thread works for one key in the editor, in 1 kB of JSON and in 900 kB.
+// Measures the main thread's work per keystroke in the editor, for 1 kB and 900 kB of JSON.
 func BenchmarkAKey(b *testing.B) {
 	m := bin.NewMember(b, "a").Start().Ready()
 	const line = `  {"host": "node.internal", "port": 8080, "n": 1},` + "\n"
@@ -111,7 +111,7 @@ func BenchmarkAKey(b *testing.B) {
 				b.Fatal(err)
 			}
 			p := chromium.Open(b, m.URL+"/ui/#/tree/big", Options{})
-			isWhole(p)
+			awaitPreload(p)
 			p.Click("button", "Edit")
 			p.Focused("textbox", "Data of /big")
 			before := p.Metric("TaskDuration")

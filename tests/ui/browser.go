@@ -14,13 +14,14 @@ type Browser struct {
 	stop func()
 }
 
-// headlessShell is Chromium without the windows around its pages, in Debian a package of its own: a story costs half as much in it.
+// headlessShell is Chromium without its window system, which Debian packages separately. It halves the cost of a test.
 const headlessShell = "chromium-headless-shell"
 
-// PlainHost is 127.0.0.1 by a name, which a browser does not trust as it does its own machine: a page there has no clipboard.
+// PlainHost is a host name that resolves to 127.0.0.1. Unlike localhost it is not a secure context, so a page loaded
+// from it has no Clipboard API.
 const PlainHost = "plain.test"
 
-// Program is the option for the shell, if there is one.
+// Program returns the option that selects the headless shell, or nil if it is not installed.
 func Program() []chromedp.ExecAllocatorOption {
 	path, err := exec.LookPath(headlessShell)
 	if err != nil {
@@ -29,8 +30,8 @@ func Program() []chromedp.ExecAllocatorOption {
 	return []chromedp.ExecAllocatorOption{chromedp.ExecPath(path)}
 }
 
-// Start starts a browser with a profile of its own that is thrown away by Close: the shell, or Chromium where there is none.
-// tests/install installs one.
+// Start starts the headless shell, or Chromium if the shell is not installed, with a temporary profile that Close
+// removes. tests/install installs a browser.
 func Start() (*Browser, error) {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.DisableGPU,
@@ -39,11 +40,11 @@ func Start() (*Browser, error) {
 		chromedp.Flag("host-resolver-rules", "MAP "+PlainHost+" 127.0.0.1"),
 		chromedp.Flag("disable-component-update", true),
 		chromedp.Flag("enable-precise-memory-info", true),
-		chromedp.Flag("blink-settings", "primaryHoverType=2,availableHoverTypes=2,primaryPointerType=4,availablePointerTypes=4"), // a mouse is at hand
+		chromedp.Flag("blink-settings", "primaryHoverType=2,availableHoverTypes=2,primaryPointerType=4,availablePointerTypes=4"), // emulate a mouse
 	)
 	options = append(options, Program()...)
 	if os.Geteuid() == 0 {
-		options = append(options, chromedp.NoSandbox) // it refuses to run as root with it
+		options = append(options, chromedp.NoSandbox) // Chromium refuses to run as root with the sandbox
 	}
 	ctx, release := chromedp.NewExecAllocator(context.Background(), options...)
 	ctx, leave := chromedp.NewContext(ctx)
@@ -55,5 +56,5 @@ func Start() (*Browser, error) {
 	return b, nil
 }
 
-// Close ends it with all of its pages.
+// Close stops the browser and closes all of its pages.
 func (b *Browser) Close() { b.stop() }

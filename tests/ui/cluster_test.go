@@ -7,40 +7,40 @@ import (
 	"holt/tests/harness"
 )
 
-// Who the members are, what this one does, and what a loss means.
+// The Cluster view shows the members, this member's load, and the effect of failures.
 func TestTheClusterIsSeen(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	leader, followers := c.Leader(), c.Followers()
 	p := chromium.Open(t, followers[0].URL+"/ui/#/cluster", Options{})
-	p.See("leads in term", "3 voters: the cluster survives the loss of 1.", "(this one)", "follower", "ready")
+	p.See("is the leader in term", "with 3 voters. The cluster tolerates 1 failure.", "(this member)", "follower", "ready")
 	p.Find("table", "Members")
-	p.See("Yes: it takes requests.", "Requests", "Latency", "Transactions")
+	p.See("The member is ready to serve requests.", "Requests", "Latency", "Transactions")
 	p.Click("Summary DisclosureTriangle button", "Limits")
 	p.See("txn_ops", "1,024")
 	p.AxeInBoth("the cluster")
 	p.See("curl '" + followers[0].URL + "/v1/cluster?verbose=true'")
 
 	followers[1].Kill()
-	p.See("cannot be reached", "1 cannot be reached now")
+	p.See("unreachable", "One more failure will lose quorum.")
 	leader.Kill()
 	p.See("There is no leader.", "Writes fail")
 	p.AxeInBoth("a cluster without a leader")
 	followers[1].Start()
-	p.See("leads in term")
+	p.See("is the leader in term")
 }
 
-// From one member to another.
+// The Cluster view links to the other members.
 func TestAnotherMemberIsALink(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
 	p := chromium.Open(t, c.Members[0].URL+"/ui/#/cluster", Options{})
 	p.Within("table", "Members").Click("link", c.Members[1].URL)
 	p.Until("it is the page of b", `location.host == `+quote(strings.TrimPrefix(c.Members[1].URL, "http://")))
-	p.See("holt b", "leads in term")
+	p.See("holt b", "is the leader in term")
 }
 
-// The log of what happens: followed, chosen from, paused, exported.
+// The event log can be followed, filtered, paused and exported.
 func TestTheEventLog(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -89,7 +89,7 @@ func TestTheEventLog(t *testing.T) {
 	p.See("0 lines")
 }
 
-// On a page without a leader reads go on, and what is written says why not.
+// Without a leader, the UI still reads and says that it is read-only.
 func TestWithoutALeaderThePageReads(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

@@ -18,7 +18,7 @@ import (
 	"holt/tests/harness"
 )
 
-// differ makes /copy, which differs from /app in each way.
+// differ creates /copy, which differs from /app in every possible way.
 func differ(t *testing.T, m *harness.Member) {
 	t.Helper()
 	for _, path := range []string{"/copy/config/motd", "/copy/config/features", "/copy/only/here/\uff21", "/copy/only/here/\U0001f600"} {
@@ -30,7 +30,7 @@ func differ(t *testing.T, m *harness.Member) {
 	}
 }
 
-// What the page tells of two trees is what the command tells.
+// The UI reports the same differences as holt diff.
 func TestThePageComparesAsTheCommand(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -55,11 +55,11 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 	p.ClickWith("Control", "treeitem", "copy")
 	p.Within("group", "Marked znodes").Click("button", "Compare")
 	p.Find("list", "Differences")
-	got := Eval[[]string](p, `import("./comparison.js").then(async ({ Comparison, Live }) => {
+	got := Eval[[]string](p, `import("./comparison.js").then(async ({ Comparison, ClusterSource }) => {
 		const { Api } = await import("./api.js"), app = { api: new Api() }
-		const c = new Comparison(new Live(app, "/app"), new Live(app, "/copy"), { ephemerals: true, counters: false })
+		const c = new Comparison(new ClusterSource(app, "/app"), new ClusterSource(app, "/copy"), { ephemerals: true, counters: false })
 		await c.run(new AbortController().signal, () => {})
-		return c.found.map((d) => [d.change, "/copy" + d.at, ...d.what].join(" "))
+		return c.differences.map((d) => [d.change, "/copy" + d.at, ...d.what].join(" "))
 	})`)
 	if len(want) < 20 || !slices.Equal(got, want) {
 		t.Errorf("the page tells\n%s\nholt diff\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))
@@ -69,10 +69,10 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 	p.Click("button", "4 only in B")
 	p.Gone("button", "changed config/database")
 	p.See("and 3 below")
-	p.Fill("Part of a path", "HERE")
+	p.Fill("Filter by path", "HERE")
 	p.Find("button", "only in B only/here")
 	p.Gone("button", "only in B only")
-	p.Fill("Part of a path", "")
+	p.Fill("Filter by path", "")
 	p.Click("button", "4 only in B")
 	p.Click("button", "changed config/features")
 	p.AxeInBoth("a comparison")
@@ -80,7 +80,7 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 	p.AxeInBoth("a comparison on a phone")
 }
 
-// A znode is compared from its menu, and what differs is copied: one difference or all, unless it changed meanwhile.
+// A comparison is started from a znode's menu. One or all differences are copied, unless they changed in the meantime.
 func TestDifferencesAreCopied(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -96,7 +96,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Click("treeitem", "app")
 	p.Press("ContextMenu")
-	p.Within("menu", "Actions of /app").Click("menuitem", "Compare with…")
+	p.Within("menu", "Actions for /app").Click("menuitem", "Compare with…")
 	p.Focused("combobox", "B: path")
 	p.Value("A: path", "/app")
 	p.Press("Enter")
@@ -124,7 +124,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 
 	p.Click("button", "Copy all to B…")
 	d := p.Within("dialog", "Copy all listed differences to B")
-	d.See("25 znodes created", "4 znodes changed", "4 znodes deleted", "6 ephemerals left out")
+	d.See("25 znodes created", "4 znodes changed", "4 znodes deleted", "6 ephemerals will not be copied")
 	p.AxeInBoth("copying all")
 	d.Click("button", "Copy and delete")
 	p.See("differences copied.")
@@ -134,7 +134,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	}
 	p.Click("checkbox", "Skip ephemerals")
 	p.Click("button", "Compare")
-	p.See("They are equal: ")
+	p.See("No differences in ")
 	p.Click("button", "Undo…")
 	p.Within("dialog", "Undo a delete").Click("button", "Undo")
 	p.Gone("dialog", "Undo a delete") // the message may still be that of the undo before
@@ -156,7 +156,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 	p.Gone("button", "Copy all to B…")
 }
 
-// A branch is compared with an export of it; and one that is large, as long as one wants.
+// A subtree is compared with its export, and the comparison of a large subtree can be stopped.
 func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	t.Parallel()
 	const most = 30000
@@ -166,9 +166,9 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/compare?a=/left&b=/right", Options{})
-	p.See("They are equal: 30,001 znodes.")
+	p.See("No differences in 30,001 znodes.")
 
 	_, _, export := m.Get("/v1/tree/left?include=data,acl")
 	file := filepath.Join(t.TempDir(), "left.ndjson")
@@ -204,7 +204,7 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	p.See("Stopped. Only ")
 }
 
-// From a comparison to the editor, on any screen.
+// A copied difference can be edited, on any screen.
 func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

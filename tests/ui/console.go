@@ -12,25 +12,25 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// witness makes a violation of the policy an error of the console.
-const witness = `addEventListener("securitypolicyviolation", e =>
+// reportViolations is a script that logs each Content Security Policy violation as a console error.
+const reportViolations = `addEventListener("securitypolicyviolation", e =>
 	console.error("policy violation: " + e.effectiveDirective + " by " + (e.blockedURI || e.sourceFile) + " " + e.sample))`
 
 const (
-	// maxFaults bounds what is kept of a page that goes on complaining.
+	// maxFaults limits the messages that are kept for a page that keeps logging errors.
 	maxFaults = 50
-	// maxDialogs bounds the dialogs that wait for their answer; a page shows one at a time.
+	// maxDialogs limits the dialogs that wait to be answered. A page shows only one at a time.
 	maxDialogs = 8
 )
 
-// faults is what a page was not to say.
+// faults collects the unexpected errors and warnings of a page.
 type faults struct {
 	mu       sync.Mutex // guards said and expected
-	said     []string
+	messages []string
 	expected []string
 }
 
-// Expect announces faults that contain a text: they do not fail the test, whether they come or not.
+// Expect allows errors and warnings that contain the text. The test passes whether or not they occur.
 func (p *Page) Expect(text string) {
 	p.faults.mu.Lock()
 	defer p.faults.mu.Unlock()
@@ -45,8 +45,8 @@ func (f *faults) add(text string) {
 			return
 		}
 	}
-	if len(f.said) < maxFaults {
-		f.said = append(f.said, text)
+	if len(f.messages) < maxFaults {
+		f.messages = append(f.messages, text)
 	}
 }
 
@@ -54,19 +54,19 @@ func (f *faults) report(t testing.TB) {
 	t.Helper()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, text := range f.said {
-		t.Errorf("the page said: %s", text)
+	for _, text := range f.messages {
+		t.Errorf("the page logged: %s", text)
 	}
 }
 
-// hear takes note of the console, of exceptions and of the browser's own log. That an answer was a refusal is in there too
-// and left out, but for files of the page that are not there: the page is to make something of it.
-func (f *faults) hear(event any) {
+// record collects console messages, exceptions and entries of the browser's own log. It ignores failed requests, which
+// the UI is expected to handle, except for missing files of the UI itself.
+func (f *faults) record(event any) {
 	switch e := event.(type) {
 	case *runtime.EventConsoleAPICalled:
 		switch e.Type {
 		case runtime.ConsoleAPICalledTypeError, runtime.ConsoleAPICalledTypeWarning, runtime.ConsoleAPICalledTypeAssert:
-			f.add("console." + string(e.Type) + ": " + told(e.Args))
+			f.add("console." + string(e.Type) + ": " + formatArgs(e.Args))
 		}
 	case *runtime.EventExceptionThrown:
 		text := e.ExceptionDetails.Text
@@ -82,7 +82,7 @@ func (f *faults) hear(event any) {
 	}
 }
 
-func told(args []*runtime.RemoteObject) string {
+func formatArgs(args []*runtime.RemoteObject) string {
 	var words []string
 	for _, a := range args {
 		if a.Description != "" {
@@ -94,55 +94,57 @@ func told(args []*runtime.RemoteObject) string {
 	return strings.Join(words, " ")
 }
 
-// askWorkers hears what the shared workers of the page have said so far: a browser keeps it for who asks.
-func (b *tab) askWorkers() {
+// collectWorkerLogs records the messages that the page's shared workers have logged so far. The browser buffers them
+// until a client attaches.
+func (b *tab) collectWorkerLogs() {
 	ctx, cancel := context.WithTimeout(b.ctx, Patience)
 	defer cancel()
 	targets, err := chromedp.Targets(ctx)
 	if err != nil {
-		return // there is no page any more
+		return // the page is already closed
 	}
 	for _, target := range targets {
 		if target.Type != "shared_worker" || target.BrowserContextID != chromedp.FromContext(b.ctx).BrowserContextID {
 			continue
 		}
-		worker, leave := chromedp.NewContext(ctx, chromedp.WithTargetID(target.TargetID), chromedp.WithListener(b.faults.hear), chromedp.WithDetachOnCancel())
-		_, _ = chromedp.Run(worker, chromedp.Evaluate[bool]("true")) // it may have ended; all it said is heard before the answer
+		worker, leave := chromedp.NewContext(ctx, chromedp.WithTargetID(target.TargetID), chromedp.WithListener(b.faults.record), chromedp.WithDetachOnCancel())
+		_, _ = chromedp.Run(worker, chromedp.Evaluate[bool]("true")) // the worker may have exited; its buffered messages arrive before the result
 		leave()
 	}
 }
 
-// dialogs answers the browser's own dialogs, which stop the page until they are answered.
+// dialogs answers the browser's native dialogs, which block the page until they are answered.
 type dialogs struct {
 	faults *faults
 	opened chan *page.EventJavascriptDialogOpening
 
-	mu      sync.Mutex // guards all below
-	answers []bool
-	said    []string
+	mu       sync.Mutex // guards the fields below
+	answers  []bool
+	messages []string
 }
 
-// Answer announces a dialog of the browser, such as the one before unsaved changes are lost, and what will be said to it.
+// Answer declares that a native dialog will open, such as the confirmation before discarding changes, and how to answer
+// it.
 func (p *Page) Answer(yes bool) {
 	p.dialogs.mu.Lock()
 	defer p.dialogs.mu.Unlock()
 	p.dialogs.answers = append(p.dialogs.answers, yes)
 }
 
-// Asked waits until that many dialogs were answered and gives what they said.
+// Asked waits until n dialogs have been answered and returns their messages.
 func (p *Page) Asked(n int) []string {
 	p.t.Helper()
 	var said []string
 	p.until("the browser has asked", func() (bool, string) {
 		p.dialogs.mu.Lock()
 		defer p.dialogs.mu.Unlock()
-		said = append([]string(nil), p.dialogs.said...)
+		said = append([]string(nil), p.dialogs.messages...)
 		return len(said) >= n, strings.Join(said, "\n")
 	})
 	return said
 }
 
-func (d *dialogs) hear(event any) {
+func (d *dialogs) record(event any) {
 	if e, ok := event.(*page.EventJavascriptDialogOpening); ok {
 		select {
 		case d.opened <- e:
@@ -168,9 +170,9 @@ func (d *dialogs) answer(ctx context.Context) {
 func (d *dialogs) next(e *page.EventJavascriptDialogOpening) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.said = append(d.said, e.Message)
+	d.messages = append(d.messages, e.Message)
 	if len(d.answers) == 0 {
-		d.faults.add("a dialog that nobody expected: " + string(e.Type) + " " + e.Message)
+		d.faults.add("unexpected dialog: " + string(e.Type) + " " + e.Message)
 		return true
 	}
 	yes := d.answers[0]

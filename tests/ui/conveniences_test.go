@@ -23,13 +23,13 @@ func TestBookmarksAndNotifications(t *testing.T) {
 		put(t, m, "/my_app/flag", "off")
 		p := chromium.Open(t, m.URL+"/ui/#/tree/my_app/flag", o)
 		p.See("Up to date.")
-		p.Click("button", "Bookmark")
+		moreAction(p, "Bookmark")
 		p.Go(m.URL + "/ui/")
 		p.Find("treeitem", "my_app")
 		search(p, "")
 		p.Click("option", "/my_app/flag bookmark")
 		p.See("Text, 3 bytes")
-		p.Click("button", "Notify me")
+		moreAction(p, "Notify me")
 		looksRight(p, "a bookmark")
 		p.Click("link", "Sessions")
 		p.See("No sessions")
@@ -39,14 +39,14 @@ func TestBookmarksAndNotifications(t *testing.T) {
 		p.Until("who is away is called", `document.title.startsWith("● ") && called.startsWith("/my_app/flag changed")`)
 		p.Click("button", "Show")
 		p.See("Version 1, modified ")
-		p.Click("button", "Notify me")
-		p.Click("button", "Bookmark")
+		moreAction(p, "Notify me")
+		moreAction(p, "Bookmark")
 		search(p, "")
 		p.Find("option", "/my_app/flag recent")
 	})
 }
 
-// Letters only look for names; rows show what they are sorted by; images are seen.
+// Letters only search for names, rows show their sort key, and images are displayed.
 func TestLettersValuesAndImages(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

@@ -13,7 +13,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// tries is a page that reads and changes what it can of a server, in each way that a browser offers a page, and writes what came of it.
+// tries is a page that attempts to read and change a server in every way that a browser offers, and prints the results.
 const tries = `<!doctype html><title>t</title><iframe name="hole"></iframe><pre id="out"></pre><script>
 	const at = %q, out = document.getElementById("out")
 	const read = (url, ask) => fetch(at + url, ask).then(async r => r.type + " " + r.status + " " + (await r.text()).slice(0, 200), () => "refused")
@@ -29,9 +29,9 @@ const tries = `<!doctype html><title>t</title><iframe name="hole"></iframe><pre 
 	;(async () => { for (const [name, way] of Object.entries(ways)) out.append(name + ": " + await way() + "\n"); out.append("all tried") })()
 </script>`
 
-// Neither a page of another origin nor one whose name leads to the server all of a sudden (DNS rebinding) reads or changes anything, though the
-// browser reaches it.
-func TestPagesOfOthersGetNowhere(t *testing.T) {
+// Neither a page from another origin nor one that uses DNS rebinding can read or change anything, although the browser
+// can reach the server.
+func TestOtherOriginsAreRejected(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/secret", "ours alone")

@@ -15,7 +15,8 @@ import (
 	"holt/tests/harness"
 )
 
-// lines are the curl lines that can be read now, those of a dialog where one is open, once they are others than before.
+// lines waits until the curl commands have changed and returns them. If a dialog is open, it returns those of the
+// dialog.
 func lines(p *Page, before ...string) []string {
 	p.t.Helper()
 	var out []string
@@ -27,7 +28,7 @@ func lines(p *Page, before ...string) []string {
 	return out
 }
 
-// shell runs a line as a person would who copied it, and gives the status and the body.
+// shell runs a command as a user who copied it would, and returns the status and the body.
 func shell(t *testing.T, line string) (status, body string) {
 	t.Helper()
 	rest, ok := strings.CutPrefix(line, "curl ")
@@ -47,7 +48,7 @@ func shell(t *testing.T, line string) (status, body string) {
 	return string(out[i+len("status "):])[:3], string(out[:i])
 }
 
-// follow is the status of a line that goes on until it is stopped, which it is when the first event is there.
+// follow runs a streaming command until its first event and returns the status.
 func follow(ctx context.Context, t *testing.T, arguments string) string {
 	t.Helper()
 	curl := exec.CommandContext(ctx, "bash", "-c", "exec curl -sS -i "+arguments)
@@ -75,8 +76,8 @@ func follow(ctx context.Context, t *testing.T, arguments string) string {
 	return status
 }
 
-// Every view shows the line that does the same, and it does. That a shell takes any name for what it is, web/tests/curl.test.js shows.
-func TestTheLinesOfTheViewsWork(t *testing.T) {
+// The curl commands of every view work. web/tests/curl.test.js checks that unusual names are quoted correctly.
+func TestCurlCommandsOfViews(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	s := hold(t, m, "/up/one")
@@ -105,8 +106,8 @@ func TestTheLinesOfTheViewsWork(t *testing.T) {
 	}
 }
 
-// So do the lines of what is done.
-func TestTheLinesOfTheDialogsWork(t *testing.T) {
+// The curl commands of the dialogs work too.
+func TestCurlCommandsOfDialogs(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config?open=/app/config", Options{})
@@ -138,7 +139,7 @@ func TestTheLinesOfTheDialogsWork(t *testing.T) {
 
 	p.Go("about:blank")
 	p.Go(m.URL + "/ui/#/tree/app/config")
-	p.Click("button", "Move")
+	moreAction(p, "Move")
 	p.Within("dialog", "Move a znode").See("znodes with")
 	p.Fill("New path", "/app/moved")
 	run(lines(p)[0], "200")

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// What changed since the preview is not replaced unseen.
+// An import does not replace data that changed after the preview.
 func TestAnImportOverWhatChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -20,7 +20,7 @@ func TestAnImportOverWhatChanged(t *testing.T) {
 	d := p.Within("dialog", "Import")
 	choose(p, "dialog", "app.ndjson", lines)
 	d.See("1 conflicting")
-	d.Click("checkbox", "Replace data that differs")
+	d.Click("checkbox", "Replace data and ACLs that differ")
 	d.See("1 changed")
 	put(t, m, "/app/one", "two")
 	d.Click("button", "Import")
@@ -29,10 +29,10 @@ func TestAnImportOverWhatChanged(t *testing.T) {
 		t.Errorf("it holds %q", body)
 	}
 	d.Click("button", "Import")
-	p.Within("dialog", "Imported").See("0 made, 1 changed")
+	p.Within("dialog", "Imported").See("0 created, 1 changed")
 }
 
-// What was typed into a dialog is asked about, however often one presses Escape.
+// Closing a dialog with typed data asks for confirmation, however often Escape is pressed.
 func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -65,7 +65,7 @@ func TestEscapeDoesNotLoseWhatWasTyped(t *testing.T) {
 	p.Value("Data of /app", "mine")
 }
 
-// Text that is not saved is asked about whichever way one goes.
+// Every way of leaving unsaved text asks for confirmation.
 func TestEveryWayOutIsGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -112,7 +112,7 @@ func TestEveryWayOutIsGuarded(t *testing.T) {
 	}
 }
 
-// What is too large is refused before it costs anything, and is still there to be made smaller.
+// Data that is too large is rejected before it is sent, and stays in the editor.
 func TestTooLargeForAZnode(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -125,7 +125,7 @@ func TestTooLargeForAZnode(t *testing.T) {
 	p.Click("button", "Save…")
 	d := p.Within("dialog", "Save changes?")
 	d.Click("button", "Save")
-	d.See("That is too large.")
+	d.See("The request is too large.")
 	if _, _, body := m.Get("/v1/znodes/big"); body != "old" {
 		t.Errorf("it holds %d bytes", len(body))
 	}
@@ -134,7 +134,7 @@ func TestTooLargeForAZnode(t *testing.T) {
 	p.Click("button", "Stop editing")
 }
 
-// Somebody kills the session of the page: it is told, and the next ephemeral is of a new one.
+// If the UI's session is killed, the UI says so and opens a new session for the next ephemeral.
 func TestThePagesSessionIsKilled(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -159,12 +159,12 @@ func TestThePagesSessionIsKilled(t *testing.T) {
 	p.See("This page's session " + owner + " has ended")
 }
 
-// A reading from before a save that arrives after it is not taken for a change by somebody else.
+// A read that was sent before a save and arrives after it is not mistaken for someone else's change.
 func TestAReadingFromBeforeTheSave(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/config", "old")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
 	p.See("old", "Live · zxid")
 	p.Click("button", "Edit")
@@ -200,7 +200,7 @@ func TestAReadingFromBeforeTheSave(t *testing.T) {
 	}
 }
 
-// A file that is dropped beside its field does not take the place of the page.
+// A file that is dropped outside a file input does not replace the page.
 func TestAFileThatMissesItsField(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

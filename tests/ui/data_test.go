@@ -10,7 +10,7 @@ import (
 	"holt/tests/harness"
 )
 
-// put makes a znode with parents, or sets its data.
+// put creates a znode with its parents, or sets its data.
 func put(t *testing.T, m *harness.Member, path, data string) {
 	t.Helper()
 	if _, err := m.Client().PutAs(context.Background(), path, []byte(data), client.Any(), client.Making{Parents: true}); err != nil {
@@ -18,7 +18,7 @@ func put(t *testing.T, m *harness.Member, path, data string) {
 	}
 }
 
-// Each kind of data is recognised and shown as what it is.
+// Each kind of data is detected and shown in its own viewer.
 func TestViewers(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -50,7 +50,7 @@ func TestViewers(t *testing.T) {
 		{"/app/config/logging", []string{"XML", "Formatted", "<pattern>%d %m</pattern>"}},
 		{"/app/config/motd", []string{"Text", "Welcome."}},
 		{"/app/config/key", []string{"Binary", "00000000 00 01 02 7f 80 fe ff de"}},
-		{"/app/config/empty", []string{"No data: 0 bytes."}},
+		{"/app/config/empty", []string{"No data."}},
 	} {
 		p.Go(m.URL + "/ui/#/tree" + c.path)
 		p.See(c.see...)
@@ -62,7 +62,7 @@ func TestViewers(t *testing.T) {
 	p.AxeInBoth("gzip")
 }
 
-// copied is what comes of selecting all that an element shows and copying it.
+// copied selects and copies the content of an element and returns the copied text.
 func copied(p *Page, element string) string {
 	p.t.Helper()
 	return Eval[string](p, `(e => {
@@ -73,7 +73,7 @@ func copied(p *Page, element string) string {
 	})(document.querySelector(`+quote(element)+`))`)
 }
 
-// What is copied is what is stored, by a button, where the browser has no clipboard for pages as without HTTPS, and by hand.
+// Copying yields the stored text, whether by the button, without the Clipboard API, or from a selection.
 func TestWhatIsCopiedIsTrue(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -106,7 +106,7 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 	p.Until("a drag that ends below the data gives JSON, too", `JSON.parse(window.given).a[2].b === "x"`)
 }
 
-// Damaged JSON says where, and is shown all the same.
+// Invalid JSON is shown together with the position of the error.
 func TestDamagedDataSaysWhere(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -116,7 +116,7 @@ func TestDamagedDataSaysWhere(t *testing.T) {
 	p.AxeInBoth("damaged JSON")
 }
 
-// What is large is not loaded before one says so; raw bytes can be had.
+// Large data is loaded only on request, and raw data can be downloaded.
 func TestLargeAndRawData(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -126,13 +126,13 @@ func TestLargeAndRawData(t *testing.T) {
 	p.See("The data is large: 1")
 	p.Click("button", "Load it anyway")
 	p.See("0123456789abcdef0123456789abcdef", "Show more")
-	p.Click("link", "Download raw")
+	moreAction(p, "Download raw")
 	if got := p.Downloaded("large"); !bytes.Equal(got, []byte(large)) {
 		t.Errorf("%d bytes came, want %d", len(got), len(large))
 	}
 }
 
-// The stat in words, and who watches this.
+// The Stat and Watches tabs describe a znode.
 func TestStatAndWatchersOfAZnode(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -152,13 +152,13 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 	p.Back()
 	p.Within("navigation", "Path").Click("link", "up")
 	p.Click("tab", "Watches")
-	p.See("1 watch", "on every change to it or its list of children")
+	p.See("1 session watch", "on every change to it or its list of children")
 	p.AxeInBoth("the watches of a znode")
 	p.Press("Home")
 	p.Until("tabs are moved among by keys", `document.querySelector("[role=tab][aria-selected=true]").textContent == "Data"`)
 }
 
-// A znode that goes while it is looked at stays as past, and can be made again.
+// A znode that is deleted while it is shown keeps its last value and can be recreated.
 func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

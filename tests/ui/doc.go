@@ -1,25 +1,26 @@
-// Package ui walks the page of /ui/ as a person would: the built program, a real Chromium, clicks and keys.
+// Package ui tests the web UI as a user would: with the built binary, a real Chromium, clicks and keys.
 //
-// A Browser is a running Chromium; each Page opened in it is a tab with storage, connections and shared worker of its own,
-// as if it were another person's browser. Page.Tab opens a second tab of the same person.
+// A Browser is a running Chromium. Each Page opened in it is a tab with its own storage, connections and shared worker,
+// as if it were in another user's browser. Page.Tab opens a second tab for the same user.
 //
-//	m := serve(t, nil)                       // a member with nothing in it; sample(t, m) fills it
+//	m := serve(t, nil)                       // starts an empty member; full(t, nil) adds sample data
 //	p := chromium.Open(t, m.URL+"/ui/", ui.Options{})
-//	p.See("Create your first znode")         // until that can be read, or the test fails
-//	p.Click("button", "Create")              // by role and accessible name, as a screen reader has them
+//	p.See("The tree is empty")               // waits for the text, or fails the test
+//	p.Click("button", "Create child")        // finds an element by role and accessible name
 //	p.Within("dialog", "Create").Fill("Name", "app")
 //	p.Press("Enter")
-//	p.NotSee("Create your first znode")
-//	p.Axe("the tree")                        // no violation of axe-core
+//	p.Find("treeitem", "app")
+//	p.Axe("the tree")                        // checks accessibility with axe-core
 //
-// Things are found by role and by the accessible name that the browser itself computed: what cannot be found that way, a
-// person with a screen reader cannot find either. A name is met exactly, or else by the only one that begins with it as a word,
-// or else by the only one that contains it. Every method waits for what it needs, for Patience at most, and ends the test
-// where it does not come; none sleeps.
+// Elements are found by their role and by the accessible name that the browser computed, so an element that a test
+// cannot find is also inaccessible to a screen reader. A name matches exactly, or else as the leading words of exactly
+// one name, or else as a substring of exactly one name. Every method waits for its precondition for up to Patience and
+// then fails the test. No method sleeps for a fixed time.
 //
-// A page that logs an error or a warning, throws, leaves a promise rejected, violates its policy, or opens a dialog of the
-// browser fails its test at the end. What a story provokes on purpose it announces: Expect, Answer. A refusal of the server
-// that the page makes something of is no fault.
+// A test also fails if the page logs an error or a warning, throws an exception, leaves a rejected promise unhandled,
+// violates its Content Security Policy, or opens a native dialog. A test that provokes one of these on purpose declares
+// it with Expect or Answer. Error responses from the server do not fail a test, because the UI is expected to handle
+// them.
 //
-// The stories are in the tests, a subject a file; the folder screenshots holds the command that takes pictures.
+// Each test file covers one topic. The directory screenshots contains the command that takes screenshots.
 package ui

@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// show serves one HTML page under the policy that holt's own has.
+// show serves one HTML page with holt's Content Security Policy.
 func show(t *testing.T, body string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -25,7 +25,7 @@ func show(t *testing.T, body string) string {
 	return s.URL
 }
 
-// listener is a test that only takes down what is said of it.
+// listener is a testing.TB that only records its failures.
 type listener struct {
 	testing.TB
 	said []string
@@ -44,7 +44,7 @@ func (l *listener) end() string {
 	return strings.Join(l.said, "\n")
 }
 
-// What a page must not do does not go unnoticed.
+// Errors in a page fail its test.
 func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, script, said string }{
@@ -55,7 +55,7 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 		{"a violation", `fetch("http://127.0.0.1:1/").catch(() => 0)`, "policy violation: connect-src by http://127.0.0.1:1/"},
 		{"an untrusted type", `try { document.body.innerHTML = "x" } catch {}`, "policy violation: require-trusted-types-for"},
 		{"a worker", `new SharedWorker(trustedTypes.createPolicy("w", {createScriptURL: s => s}).createScriptURL("/worker.js")).port.onmessage = () => up()`, "Error: in the worker"},
-		{"a dialog", `setTimeout(() => alert("hello"))`, "a dialog that nobody expected: alert hello"},
+		{"a dialog", `setTimeout(() => alert("hello"))`, "unexpected dialog: alert hello"},
 		{"nothing", ``, ""},
 		{"a refusal", `fetch("/", {method: "PUT"})`, ""},
 	} {
@@ -90,7 +90,7 @@ func TestExpectedFaultsDoNot(t *testing.T) {
 	}
 }
 
-func TestAPersonsHands(t *testing.T) {
+func TestInputHelpers(t *testing.T) {
 	t.Parallel()
 	p := chromium.Open(t, show(t, `
 		<label>Name <input id="name"></label> <label>Kind <select id="kind"><option>one<option>two</select></label>

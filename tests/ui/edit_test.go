@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// To edit is a decision, mistakes are shown before saving, and so is what differs.
+// Editing starts on request, and syntax errors and the diff are shown before saving.
 func TestDataIsEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -40,7 +40,7 @@ func TestDataIsEdited(t *testing.T) {
 	}
 }
 
-// Unsaved changes are not lost without a question.
+// Unsaved changes are not discarded without confirmation.
 func TestUnsavedChangesAreGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -66,7 +66,7 @@ func TestUnsavedChangesAreGuarded(t *testing.T) {
 	}
 }
 
-// Two people edit the same znode: the second sees all three versions, and neither loses a change.
+// When two users edit the same znode, the second sees all three versions and no change is lost.
 func TestTwoPeopleEditTheSame(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -97,7 +97,7 @@ func TestTwoPeopleEditTheSame(t *testing.T) {
 	ann.See("FIVE")
 }
 
-// Both change the same line: it is decided line by line, after the server refused.
+// When both change the same line, the server rejects the second save and the conflict is resolved line by line.
 func TestAConflictIsDecided(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -136,7 +136,7 @@ func TestAConflictIsDecided(t *testing.T) {
 	p.Find("button", "Edit")
 }
 
-// A znode that is deleted while it is edited can be made again with the text.
+// A znode that is deleted during editing can be recreated with the edited text.
 func TestDeletedWhileEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -155,7 +155,7 @@ func TestDeletedWhileEdited(t *testing.T) {
 	}
 }
 
-// What was there with a TTL is made again with it, and what is written while that is done is not lost.
+// A znode is recreated with its TTL, and text typed during the request is kept.
 func TestMadeAgainAsItWas(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -163,7 +163,7 @@ func TestMadeAgainAsItWas(t *testing.T) {
 	if _, err := c.CreateAs(t.Context(), "/lease", []byte("old"), client.Making{Mode: client.PersistentWithTTL, TTL: time.Hour}); err != nil {
 		t.Fatal(err)
 	}
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/lease", Options{})
 	p.Click("button", "Edit")
 	p.Fill("Data of /lease", "new")
@@ -183,7 +183,7 @@ func TestMadeAgainAsItWas(t *testing.T) {
 	p.Within("dialog", "Save changes?").See("Replaces version 0", "new", "newer")
 }
 
-// What a text field would change stays as it is stored: line ends, a mark at the beginning, what does not show.
+// The editor preserves line endings, a byte order mark and invisible characters.
 func TestBytesStayAsTheyAre(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The text of a znode is written as in an editor for code: by mouse, by keyboard, on any screen.
+// The code editor works with the mouse and the keyboard, on any screen.
 func TestAnEditorForCode(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -68,7 +68,7 @@ func TestAnEditorForCode(t *testing.T) {
 	}
 }
 
-// Where the editor cannot be loaded, a plain text field does.
+// If the code editor cannot be loaded, a plain text area is used.
 func TestTheEditorIsNotLoaded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -9,7 +9,7 @@ import (
 	"holt/tests/harness"
 )
 
-// block lets requests that match a pattern fail, as a proxy in the way does.
+// block makes the requests that match a pattern fail, as a proxy might.
 func block(p *Page, patterns ...string) {
 	p.t.Helper()
 	blocked := network.SetBlockedURLsParams{}
@@ -20,7 +20,8 @@ func block(p *Page, patterns ...string) {
 	do(p, network.SetBlockedURLs, blocked)
 }
 
-// endRetries takes the timer away by which the page tries again every so many ms: the button alone does it then, and stays until it is clicked.
+// endRetries disables the UI's retry timer with the given interval, so that only the button retries and it stays until
+// it is clicked.
 func endRetries(p *Page, every int) {
 	p.t.Helper()
 	Eval[bool](p, `{
@@ -30,14 +31,14 @@ func endRetries(p *Page, every int) {
 	p.Until("it has tried for the last time", "window.ended === true")
 }
 
-// A page that cannot start says so; it is never blank.
+// A UI that cannot start shows an error instead of a blank page.
 func TestThePageIsNeverBlank(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	p := chromium.Open(t, m.URL+"/livez", Options{})
 	block(p, "*://*:*/ui/config.json")
 	p.Go(m.URL + "/ui/")
-	p.See("The server does not answer.", "Try again")
+	p.See("The server is not responding.", "Try again")
 	p.Axe("a page that could not start")
 	endRetries(p, 3000)
 	block(p)
@@ -59,7 +60,7 @@ func TestThePageIsNeverBlank(t *testing.T) {
 	})
 }
 
-// A view that makes a mistake shows it as a sentence, and the others go on.
+// An error in one view is shown as a message, and the other views keep working.
 func TestProblemsAreSentences(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -68,7 +69,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	p.See("data", "Live · zxid")
 	block(p, "*://*:*/v1/sessions*")
 	p.Click("link", "Sessions")
-	p.See("The server does not answer.")
+	p.See("The server is not responding.")
 	endRetries(p, 5000)
 	block(p)
 	p.Click("button", "Try again")
@@ -89,7 +90,7 @@ func TestProblemsAreSentences(t *testing.T) {
 	p.See("data")
 }
 
-// A write that is refused for now is sent again, and done once.
+// A write that fails with a transient error is retried and applied once.
 func TestAWriteWithoutALeaderIsSentAgain(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

@@ -12,46 +12,46 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 )
 
-// query is a role and an accessible name. A role of several words is any of them.
+// query is a role and an accessible name. A role with several words matches any of them.
 type query struct{ role, name string }
 
 func (q query) String() string { return fmt.Sprintf("%s %q", q.role, q.name) }
 
-// fields are the roles of what is written into.
+// fields lists the roles of text inputs.
 const fields = "textbox searchbox combobox spinbutton"
 
-// maxNamed bounds the names listed where the wanted one is not among them.
+// maxNamed limits the names that are listed when an element is not found.
 const maxNamed = 40
 
-// handles is the group of the objects that were taken hold of: while they are, nothing of them is thrown away.
+// handles is the object group of all remote objects. The browser cannot collect them until the group is released.
 const handles = "handles"
 
-// element is something in the accessibility tree.
+// element is a node of the accessibility tree.
 type element struct {
 	role, name string
 	id         cdp.BackendNodeID
 	disabled   bool
 }
 
-// Within is the part of the page inside of what has this role and name.
+// Within returns a Page that is restricted to the element with the role and name.
 func (p *Page) Within(role, name string) *Page {
 	return &Page{tab: p.tab, scope: append(slices.Clone(p.scope), query{role, name})}
 }
 
-// Has says whether there is something of this role and name now.
+// Has reports whether an element with the role and name exists now.
 func (p *Page) Has(role, name string) bool {
 	_, err := p.find(query{role, name})
 	return err == nil
 }
 
-// Names are the accessible names of all that has a role now, in the order of the document.
+// Names returns the accessible names of all current elements with the role, in document order.
 func (p *Page) Names(role string) []string {
 	p.t.Helper()
 	root, err := p.root()
 	if err != nil {
 		return nil
 	}
-	all, err := p.of(root, role)
+	all, err := p.withRole(root, role)
 	if err != nil {
 		return nil
 	}
@@ -62,7 +62,7 @@ func (p *Page) Names(role string) []string {
 	return names
 }
 
-// find gives the element, or says what there is instead.
+// find returns the element, or an error that lists the existing names.
 func (p *Page) find(q query) (element, error) {
 	root, err := p.root()
 	if err != nil {
@@ -71,7 +71,7 @@ func (p *Page) find(q query) (element, error) {
 	return p.findIn(root, q)
 }
 
-// root is the object of the innermost part.
+// root returns the remote object of the innermost scope.
 func (p *Page) root() (runtime.RemoteObjectID, error) {
 	r, err := try(p, runtime.Evaluate, runtime.EvaluateParams{Expression: "document", ObjectGroup: handles})
 	if err != nil {
@@ -99,7 +99,7 @@ func (p *Page) object(e element) (runtime.RemoteObjectID, error) {
 }
 
 func (p *Page) findIn(root runtime.RemoteObjectID, q query) (element, error) {
-	all, err := p.of(root, q.role)
+	all, err := p.withRole(root, q.role)
 	if err != nil {
 		return element{}, err
 	}
@@ -120,8 +120,8 @@ func (p *Page) findIn(root runtime.RemoteObjectID, q query) (element, error) {
 	return element{}, fmt.Errorf("of %d %s, none or several are %q: %s", len(all), q.role, q.name, strings.Join(names, ", "))
 }
 
-// of is all of these roles below an object that a screen reader would come to.
-func (p *Page) of(root runtime.RemoteObjectID, roles string) ([]element, error) {
+// withRole returns the elements below root that have one of the roles and are exposed to screen readers.
+func (p *Page) withRole(root runtime.RemoteObjectID, roles string) ([]element, error) {
 	ask := accessibility.QueryAXTreeParams{ObjectID: root}
 	wanted := strings.Fields(roles)
 	if len(wanted) == 1 {
@@ -133,7 +133,7 @@ func (p *Page) of(root runtime.RemoteObjectID, roles string) ([]element, error) 
 	}
 	var out []element
 	for _, n := range r.Nodes {
-		e := element{role: word(n.Role), name: word(n.Name), id: n.BackendDOMNodeID}
+		e := element{role: axString(n.Role), name: axString(n.Name), id: n.BackendDOMNodeID}
 		if n.Ignored || !slices.Contains(wanted, e.role) {
 			continue
 		}
@@ -147,7 +147,7 @@ func (p *Page) of(root runtime.RemoteObjectID, roles string) ([]element, error) 
 	return out, nil
 }
 
-func word(v *accessibility.Value) string {
+func axString(v *accessibility.Value) string {
 	var s string
 	if v != nil && json.Unmarshal([]byte(v.Value), &s) != nil {
 		return string(v.Value)
@@ -181,7 +181,7 @@ func call[T any](p *Page, e element, function string, args ...any) (T, error) {
 
 func yes() *bool { b := true; return &b }
 
-// Of calls a JavaScript function on what has a role and a name, which is this in there.
+// Of calls a JavaScript function with the element that has the role and name as this, and returns its result.
 func Of[T any](p *Page, role, name, function string) T {
 	p.t.Helper()
 	var v T

@@ -12,7 +12,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// Click clicks, once it is there, enabled and not covered.
+// Click clicks an element once it exists, is enabled and is not covered.
 func (p *Page) Click(role, name string) {
 	p.t.Helper()
 	if p.keyboard {
@@ -23,13 +23,13 @@ func (p *Page) Click(role, name string) {
 	p.clicks(query{role, name}, input.MouseButtonLeft, 1, 0)
 }
 
-// DoubleClick clicks twice.
+// DoubleClick double-clicks an element.
 func (p *Page) DoubleClick(role, name string) {
 	p.t.Helper()
 	p.clicks(query{role, name}, input.MouseButtonLeft, 2, 0)
 }
 
-// ClickWith clicks while Control or Shift is held.
+// ClickWith clicks an element while a modifier, such as Control or Shift, is held.
 func (p *Page) ClickWith(modifier, role, name string) {
 	p.t.Helper()
 	p.clicks(query{role, name}, input.MouseButtonLeft, 1, modifiers[modifier])
@@ -45,7 +45,7 @@ func (p *Page) clicks(q query, button input.MouseButton, count int64, held kb.Mo
 		if e.disabled {
 			return false, "it is disabled"
 		}
-		x, y, err := p.place(e)
+		x, y, err := p.clickPoint(e)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -58,15 +58,16 @@ func (p *Page) clicks(q query, button input.MouseButton, count int64, held kb.Mo
 				_, err = try(p, input.DispatchMouseEvent, event)
 			}
 		}
-		if err != nil { // half a click is not to be repeated
+		if err != nil { // a partial click must not be retried
 			p.t.Fatalf("clicking %v: %v", q, err)
 		}
 		return true, ""
 	})
 }
 
-// seen is the middle of the part of a box that is not scrolled away within what holds it: the text of an editor is higher than its place.
-const seen = `function(left, top, right, bottom) {
+// visibleCenter returns the centre of the part of a box that its scrolling ancestors do not clip. The text of an
+// editor, for example, is taller than its container.
+const visibleCenter = `function(left, top, right, bottom) {
 	for (let e = this.parentElement; e; e = e.parentElement) {
 		if (getComputedStyle(e).overflowY == "visible") continue;
 		let r = e.getBoundingClientRect();
@@ -75,31 +76,31 @@ const seen = `function(left, top, right, bottom) {
 	return [(left + right) / 2, (top + bottom) / 2];
 }`
 
-// topmost gives "" where a click at x, y comes to the element, else what lies above it. A click on the label of a field
-// counts as one on the field.
-const topmost = `function(x, y) {
+// hitTest returns "" if a click at x, y reaches the element, and otherwise describes the obstacle. A click on the label
+// of a field counts as a click on the field.
+const hitTest = `function(x, y) {
 	let at = document.elementFromPoint(x, y);
 	if (!at) return "it is out of the window";
 	if (at === this || this.contains(at) || [...(this.labels || [])].some(l => l.contains(at))) return "";
 	return "it is covered by " + at.tagName + " " + at.className + " " + (at.textContent || "").slice(0, 80);
 }`
 
-// still waits for two frames, or as long as they take where none are drawn, and says whether the element is where it was: what moves
-// would be missed.
-const still = `async function() {
+// isAtRest waits for two frames, or for a timeout if none are drawn, and reports whether the element stayed in place. A
+// click would miss a moving element.
+const isAtRest = `async function() {
 	let place = () => JSON.stringify(this.getBoundingClientRect());
 	let before = place();
 	await Promise.race([new Promise(r => requestAnimationFrame(() => requestAnimationFrame(r))), new Promise(r => setTimeout(r, 100))]);
 	return this.isConnected && place() == before;
 }`
 
-// place is the middle of the element after it was scrolled into view and has come to rest.
-func (p *Page) place(e element) (x, y float64, err error) {
+// clickPoint scrolls the element into view and returns its centre. It fails if the element is moving or covered.
+func (p *Page) clickPoint(e element) (x, y float64, err error) {
 	if _, err = try(p, dom.ScrollIntoViewIfNeeded, dom.ScrollIntoViewIfNeededParams{BackendNodeID: e.id}); err != nil {
 		return 0, 0, err
 	}
-	if p.scripts { // which alone move things
-		if rests, err := call[bool](p, e, still); err != nil {
+	if p.scripts { // without scripts, nothing moves
+		if rests, err := call[bool](p, e, isAtRest); err != nil {
 			return 0, 0, err
 		} else if !rests {
 			return 0, 0, errors.New("it moves")
@@ -113,19 +114,19 @@ func (p *Page) place(e element) (x, y float64, err error) {
 		return 0, 0, errors.New("it has no place in the window")
 	}
 	q := r.Quads[0]
-	middle, err := call[[2]float64](p, e, seen, min(q[0], q[4]), min(q[1], q[5]), max(q[0], q[4]), max(q[1], q[5]))
+	middle, err := call[[2]float64](p, e, visibleCenter, min(q[0], q[4]), min(q[1], q[5]), max(q[0], q[4]), max(q[1], q[5]))
 	if err != nil {
 		return 0, 0, err
 	}
 	x, y = middle[0], middle[1]
-	above, err := call[string](p, e, topmost, x, y)
+	above, err := call[string](p, e, hitTest, x, y)
 	if err == nil && above != "" {
 		err = errors.New(above)
 	}
 	return x, y, err
 }
 
-// Fill replaces what a field holds, at once, as pasting does.
+// Fill replaces the content of a field in one step, as pasting does.
 func (p *Page) Fill(name, text string) {
 	p.t.Helper()
 	if p.keyboard {
@@ -141,26 +142,27 @@ func (p *Page) Fill(name, text string) {
 	p.Paste(text)
 }
 
-// Paste puts text where the focus is.
+// Paste inserts text at the focus.
 func (p *Page) Paste(text string) {
 	p.t.Helper()
 	do(p, input.InsertText, input.InsertTextParams{Text: text})
 }
 
-// Type types text where the focus is, key by key, as fast as one who types fast, however slow this machine is.
+// Type types text at the focus, key by key. The events carry the timestamps of a fast typist, however slow the machine
+// is.
 func (p *Page) Type(text string) {
 	p.t.Helper()
 	at := time.Now()
 	for i, r := range []rune(text) {
-		p.key(r, kb.ModifierNone, at.Add(time.Duration(i)*stroke))
+		p.key(r, kb.ModifierNone, at.Add(time.Duration(i)*keyInterval))
 	}
 }
 
-// stroke is the time between two keys of one call, as the page is told.
-const stroke = time.Millisecond
+// keyInterval is the difference between the timestamps of two keys in one call.
+const keyInterval = time.Millisecond
 
-// key presses a key and lets it go. Unlike chromedp's own events, the text comes with the key going down: a page that takes
-// the key for itself keeps it from being typed.
+// key presses and releases a key. Unlike in chromedp's own events, the text is part of the keydown event, so that a
+// page that handles the key can prevent it from being typed.
 func (p *Page) key(r rune, held kb.Modifier, at time.Time) {
 	p.t.Helper()
 	events := kb.Encode(r)
@@ -183,7 +185,7 @@ func (p *Page) key(r rune, held kb.Modifier, at time.Time) {
 	}
 }
 
-// Choose chooses an option of a select element by what can be read on it.
+// Choose selects an option of a select element by its label or value.
 func (p *Page) Choose(name, option string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("%q of %q is chosen", option, name), func() (bool, string) {
@@ -204,7 +206,7 @@ func (p *Page) Choose(name, option string) {
 	})
 }
 
-// Give gives a file chooser the files at these paths. It is found by a CSS selector, as it may be hidden behind a button.
+// Give sets the files of a file input. The input is found by a CSS selector, because it may be hidden behind a button.
 func (p *Page) Give(selector string, files ...string) {
 	p.t.Helper()
 	p.until("there is "+selector, func() (bool, string) {
@@ -228,8 +230,8 @@ var (
 	}
 )
 
-// Press presses keys one after another: "Enter", "ArrowDown", "Control+k", "Shift+Tab", "?". They follow each other as
-// fast as those of Type.
+// Press presses keys in sequence, such as "Enter", "ArrowDown", "Control+k", "Shift+Tab" or "?". Their timestamps are
+// spaced as in Type.
 func (p *Page) Press(chords ...string) {
 	p.t.Helper()
 	at := time.Now()
@@ -243,15 +245,15 @@ func (p *Page) Press(chords ...string) {
 			}
 			m, ok := modifiers[name]
 			if !ok {
-				p.t.Fatalf("%s: no such modifier as %s", chord, name)
+				p.t.Fatalf("%s: unknown modifier %s", chord, name)
 			}
 			held, key = held|m, rest
 		}
 		if named, ok := keys[key]; ok {
 			key = named
 		} else if len([]rune(key)) != 1 {
-			p.t.Fatalf("%s: no such key as %s", chord, key)
+			p.t.Fatalf("%s: unknown key %s", chord, key)
 		}
-		p.key([]rune(key)[0], held, at.Add(time.Duration(i)*stroke))
+		p.key([]rune(key)[0], held, at.Add(time.Duration(i)*keyInterval))
 	}
 }

@@ -9,10 +9,11 @@ import (
 
 var plainHostAllowed = harness.Env{"HOLT_ALLOWED_HOSTS": PlainHost}
 
-// openPlain opens a place as on a real cluster without HTTPS, by a name that is no member's URL. What is copied there is in window.given.
+// openPlain opens a view without HTTPS, by a host name that is not a member's URL. Copied text is stored in
+// window.given.
 func openPlain(t *testing.T, m *harness.Member, place string, o Options) *Page {
 	t.Helper()
-	server := strings.Replace(stand(t, m).URL, "127.0.0.1", PlainHost, 1)
+	server := strings.Replace(startProxy(t, m).URL, "127.0.0.1", PlainHost, 1)
 	p := chromium.Open(t, server+"/livez", o)
 	p.Expect("Cross-Origin-Opener-Policy header has been ignored")
 	p.Go(server + "/ui/" + place)
@@ -22,7 +23,7 @@ func openPlain(t *testing.T, m *harness.Member, place string, o Options) *Page {
 	return p
 }
 
-// Without HTTPS data is copied; and where the other members do not answer the page, one click leads to them.
+// Copying works without HTTPS. If the other members reject the UI's origin, it links to them instead of failing over.
 func TestThePageByAnotherName(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		const data = "{\"a\":1,\r\n\t\"b\":2.50}"
@@ -37,9 +38,9 @@ func TestThePageByAnotherName(t *testing.T) {
 
 		p.Click("button", "Edit")
 		p.Fill("Data of /one", `{"unsaved": true}`)
-		knowsMembers(p)
+		awaitMembers(p)
 		c.Members[0].Kill()
-		p.See("Member a does not answer.")
+		p.See("Member a is not responding.")
 		looksRight(p, "other members")
 		Eval[bool](p, `addEventListener("click", e => { e.preventDefault(); window.opens = e.target.href }), true`) // the story opens the tab, to be in it
 		p.Click("link", "Continue on b")

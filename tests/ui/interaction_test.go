@@ -4,7 +4,7 @@ import (
 	"testing"
 )
 
-// Whoever acts by keyboard is never left without a place: where the button goes, the focus is on what is shown now.
+// When the focused button disappears, the focus moves to the content that replaces it.
 func TestTheFocusAfterActing(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -29,7 +29,7 @@ func TestTheFocusAfterActing(t *testing.T) {
 	p.Focused("button", "Edit")
 }
 
-// What keys do, a hand does too: go to a path, mark a row.
+// Going to a path and marking a row also work with the mouse.
 func TestAllByMouse(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -54,7 +54,7 @@ func TestAllByMouse(t *testing.T) {
 	p.NotSee("1 marked")
 }
 
-// Messages lie on the view, not on the curl line.
+// Toasts do not cover the curl commands.
 func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -72,7 +72,7 @@ func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 	}
 }
 
-// An export of a znode that is loaded from within goes where it came from, not below itself.
+// An export that is imported from inside its own subtree goes to its original path, not below itself.
 func TestAnImportFromWithin(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -83,7 +83,7 @@ func TestAnImportFromWithin(t *testing.T) {
 	p.Within("dialog", "Import").Value("To", "/app/config")
 }
 
-// The state is a shape and a word, not a colour alone.
+// The status is conveyed by a shape and a word, not only by a colour.
 func TestTheStateLightHasAShape(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -105,7 +105,7 @@ func TestTheStateLightHasAShape(t *testing.T) {
 	}
 }
 
-// What the state light says has many lengths. Nothing below it moves, so that a click finds what it was meant for.
+// The length of the status text does not move the content below it, so clicks do not miss their targets.
 func TestTheStateMovesNothing(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -136,7 +136,7 @@ func TestTheStateMovesNothing(t *testing.T) {
 	still("with one short word")
 }
 
-// A phone shows one pane: on an empty tree it is the one that teaches.
+// A phone shows one pane. On an empty tree, that is the tour.
 func TestTheFirstStepsOnAPhone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -149,7 +149,7 @@ func TestTheFirstStepsOnAPhone(t *testing.T) {
 	p.Find("treeitem", "hello")
 }
 
-// An ephemeral may belong to a session that a program holds, by its id, which the page forgets.
+// An ephemeral can be created for another program's session by its ID, which the UI does not keep.
 func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -160,14 +160,14 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	d.Fill("Name", "also-up")
 	d.Choose("Mode", "ephemeral")
 	d.Choose("Session", "Another session")
-	d.Fill("Session id", "too short")
+	d.Fill("Session ID", "too short")
 	d.Click("button", "Create")
-	d.See("A session id has 32 characters.")
-	d.Fill("Session id", string(s.ID))
+	d.See("A session ID has 32 characters.")
+	d.Fill("Session ID", string(s.ID))
 	d.NotSee(string(s.ID)) // nor in the curl line
 	d.Click("button", "Create")
 	p.See("/also-up created.")
-	p.Find("treeitem", "also-up ephemeral of "+s.Owner)
+	p.Find("treeitem", "also-up ephemeral, owner "+s.Owner)
 	p.Within("tree", "Znodes").Click("link", s.Owner)
 	p.See("2 ephemeral znodes", "/also-up")
 }

@@ -2,11 +2,11 @@ package ui
 
 import "fmt"
 
-// maxSteps bounds the keys that lead to an element, before it is looked for again.
+// maxSteps limits the key presses on the way to an element before the element is looked up again.
 const maxSteps = 60
 
-// nextKeys are those that take the focus a step towards the element; none when it is there. Tab leads to a tree, a list,
-// a menu or a row of tabs, and arrows lead on within.
+// nextKeys returns the keys that move the focus one step towards the element, or none if it has the focus. Tab moves to
+// a tree, list box, menu or tab list, and the arrow keys move within it.
 const nextKeys = `function() {
 	if (!this.isConnected) throw new Error("it is gone");
 	const focus = document.activeElement, at = document.getElementById(focus.getAttribute("aria-activedescendant")) || focus;
@@ -19,7 +19,7 @@ const nextKeys = `function() {
 	return focus.isContentEditable ? ["Escape", tab] : [tab];
 }`
 
-// reach takes the focus to an element by keys alone.
+// reach moves the focus to an element using only the keyboard.
 func (p *Page) reach(q query) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("keys lead to %v", q), func() (bool, string) {
@@ -34,6 +34,6 @@ func (p *Page) reach(q query) {
 			}
 			p.Press(keys...)
 		}
-		return false, "they pass it by"
+		return false, "the focus never reaches it"
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"holt/tests/harness"
 )
 
-// What somebody else does is seen at once, and said to be new.
+// Changes by other clients appear immediately and are highlighted.
 func TestChangesOfOthersAreSeen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -23,19 +23,19 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 	ann.See("old", "Live · zxid", "Up to date.")
 	bob.Find("treeitem", "one")
 
-	hearRows(ann)
-	hearRows(bob)
+	recordRowLabels(ann)
+	recordRowLabels(bob)
 	put(t, m, "/app/one", "new")
 	ann.See("new")
-	heardRow(ann, "/app/one ● changed")
-	heardRow(bob, "/app/one ● changed")
+	awaitRowLabel(ann, "/app/one ● changed")
+	awaitRowLabel(bob, "/app/one ● changed")
 
 	// One of them does it in the page.
 	bob.Click("button", "Create child")
 	d := bob.Within("dialog", "Create a znode")
 	d.Fill("Name", "two")
 	d.Click("button", "Create")
-	heardRow(ann, "/app/two ● new")
+	awaitRowLabel(ann, "/app/two ● new")
 	ann.Find("treeitem", "app 2 children")
 	if _, err := m.Client().DeleteTree(context.Background(), "/app", client.Any()); err != nil {
 		t.Fatal(err)
@@ -44,7 +44,7 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 	ann.See("Its last known value is shown")
 }
 
-// While paused nothing moves, and what waits is counted; then it comes in order.
+// While paused, the view does not change and events are counted. Resuming applies them in order.
 func TestTheLiveViewIsPaused(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -60,13 +60,13 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 	if p.Has("treeitem", "two") {
 		t.Error("what happened during the pause is shown")
 	}
-	hearRows(p)
+	recordRowLabels(p)
 	p.Press("p") // by key as by button
 	p.See("Live · zxid")
-	heardRow(p, "/app/two ● new")
+	awaitRowLabel(p, "/app/two ● new")
 }
 
-// All tabs of a person share one connection; closing one leaves the others theirs.
+// All tabs of a browser share one stream, and closing one tab does not affect the others.
 func TestTabsShareOneStream(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -97,20 +97,20 @@ func TestTabsShareOneStream(t *testing.T) {
 	harness.Eventually(t, Patience, "the stream ends with the last tab", func() bool { return streams() == 0 })
 }
 
-// knowsMembers waits until the page has asked who could take over.
-func knowsMembers(p *Page) {
+// awaitMembers waits until the UI has fetched the members to which it can fail over.
+func awaitMembers(p *Page) {
 	p.t.Helper()
-	p.Until("the page knows the members", `performance.getEntriesByType("resource").some(r => r.name.endsWith("/v1/cluster") && r.responseEnd > 0)`)
+	p.Until("the page knows the members", `performance.getEntriesByType("resource").some(r => r.name.includes("/v1/cluster") && r.responseEnd > 0)`)
 }
 
-// goesOnWith waits until another member than the one that served the page answers it.
-func goesOnWith(p *Page, gone string) {
+// awaitFailover waits until the UI has failed over to another member.
+func awaitFailover(p *Page, gone string) {
 	p.t.Helper()
 	p.Until("another member than "+gone+" answers", `document.querySelector("header .member").textContent !== `+quote(gone))
 	p.See("Live · zxid")
 }
 
-// The member that served the page is killed: another takes over, in the same view, with what was typed, and nothing is missed.
+// When its member is killed, the UI fails over, keeps the view and the typed text, and misses no change.
 func TestAnotherMemberTakesOver(t *testing.T) { eachWay(t, anotherMemberTakesOver) }
 
 func anotherMemberTakesOver(t *testing.T, o Options) {
@@ -121,11 +121,11 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	p.See("before", "Live · zxid")
 	p.Click("button", "Edit")
 	p.Fill("Data of /app/one", "typed before it died")
-	knowsMembers(p)
-	isWhole(p)
+	awaitMembers(p)
+	awaitPreload(p)
 	at.Kill()
 	put(t, other, "/app/during", "")
-	goesOnWith(p, "a")
+	awaitFailover(p, "a")
 	looksRight(p, "after another took over")
 	p.Value("Data of /app/one", "typed before it died")
 	p.Press("Control+s")
@@ -140,26 +140,26 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 	p.See("No sessions")
 }
 
-// A member that stays away: the page says since when, and that writes do not get through.
+// When its only member stays down, the UI shows since when, and that writes fail.
 func TestTheMemberIsGone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/one", Options{})
 	p.See("data", "Live · zxid")
-	isWhole(p)
+	awaitPreload(p)
 	m.Kill()
 	p.See("Offline: as of")
 	p.AxeInBoth("offline")
 	p.See("data", "No live updates")
 	p.Click("link", "Sessions")
-	p.See("The server does not answer.")
+	p.See("The server is not responding.")
 	p.AxeInBoth("a view that cannot be read")
 	m.Start().Ready()
 	p.See("Live · zxid", "No sessions, as of")
 }
 
-// Where the servers no longer know all that happened, the page reads again and does not pretend.
+// If the server's event history does not go back far enough, the UI reads everything again.
 func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -182,7 +182,7 @@ func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	p.Gone("treeitem", "two")
 }
 
-// count sets a znode's data so many times.
+// count sets a znode's data the given number of times.
 func count(t *testing.T, m *harness.Member, path string, n int) {
 	t.Helper()
 	line := m.Client().Pipeline(context.Background())
@@ -203,7 +203,7 @@ func count(t *testing.T, m *harness.Member, path string, n int) {
 	}
 }
 
-// Hundreds of changes a second: the page follows, and ends up right.
+// The UI keeps up with hundreds of changes per second and ends in the right state.
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -229,7 +229,7 @@ func TestManyChanges(t *testing.T) {
 	p.Find("treeitem", "busy 499 children")
 }
 
-// Another cluster stands at the address: what was seen is no more, and the page does not hold on to it.
+// When a different cluster appears at the same address, the UI discards the old state.
 func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -251,7 +251,7 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	p.See("of the second")
 }
 
-// The page is left with changes unsaved, or a reload is asked for: the browser asks first.
+// Leaving or reloading the page with unsaved changes asks for confirmation.
 func TestAReloadIsGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -270,7 +270,7 @@ func TestAReloadIsGuarded(t *testing.T) {
 	p.See("old")
 }
 
-// A session of the page holds ephemeral znodes while the page is open, and can be looked at and closed.
+// The UI's own session holds ephemeral znodes while the page is open, and can be inspected and closed.
 func TestThePagesOwnSession(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -284,7 +284,7 @@ func TestThePagesOwnSession(t *testing.T) {
 	p.Find("treeitem", "me ephemeral")
 	p.Click("button", "Session s")
 	p.AxeInBoth("the page's own session")
-	p.Within("dialog", "Session s").Click("link", "What it holds")
+	p.Within("dialog", "Session s").Click("link", "Show the session")
 	p.See("1 ephemeral znode", "/app/me")
 	p.Click("button", "Session s")
 	p.Within("dialog", "Session s").Click("button", "Close the session")

@@ -10,8 +10,8 @@ import (
 	"holt/tests/harness"
 )
 
-// inLine opens a session with a name, which takes a place in the queue of a lock as any client of ZooKeeper's would.
-func inLine(t *testing.T, m *harness.Member, name, place string) *client.Session {
+// joinLockQueue opens a named session that joins the queue of a lock, as a ZooKeeper client would.
+func joinLockQueue(t *testing.T, m *harness.Member, name, place string) *client.Session {
 	t.Helper()
 	s, err := m.Client().OpenNamedSession(t.Context(), name, 5*time.Minute)
 	if err != nil {
@@ -24,7 +24,7 @@ func inLine(t *testing.T, m *harness.Member, name, place string) *client.Session
 	return s
 }
 
-// awaitTable waits until the rows of the table begin with these words.
+// awaitTable waits until the rows of the table start with the given texts.
 func awaitTable(p *Page, want ...string) {
 	p.t.Helper()
 	p.until("the rows begin with "+strings.Join(want, "; "), func() (bool, string) {
@@ -33,16 +33,16 @@ func awaitTable(p *Page, want ...string) {
 	})
 }
 
-// Who holds a lock, who is next, and whose those sessions are.
+// The UI shows the holder and the waiters of a lock, and their sessions.
 func TestLocksAndSessionsAreRead(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		const id = "7c9e6679-7425-40de-944b-e07fc1f90ae7-lock-"
 		m := serve(t, nil)
-		holder := inLine(t, m, "web-2", "/deploy/z"+id)
-		inLine(t, m, "billing-in-a-pod-with-a-long-name-6d4cf56db6-x7k2p", "/deploy/m"+id)
-		inLine(t, m, "web-1", "/deploy/a"+id)
+		holder := joinLockQueue(t, m, "web-2", "/deploy/z"+id)
+		joinLockQueue(t, m, "billing-in-a-pod-with-a-long-name-6d4cf56db6-x7k2p", "/deploy/m"+id)
+		joinLockQueue(t, m, "web-1", "/deploy/a"+id)
 		p := chromium.Open(t, m.URL+"/ui/#/tree?open=/deploy", o)
-		awaitRows(p, "/ 1 child", "deploy 3 children", "z"+id+"0000000000 ephemeral of s1", "m"+id+"0000000001 ephemeral of s3", "a"+id+"0000000002 ephemeral of s5")
+		awaitRows(p, "/ 1 child", "deploy 3 children", "z"+id+"0000000000 ephemeral, owner s1", "m"+id+"0000000001 ephemeral, owner s3", "a"+id+"0000000002 ephemeral, owner s5")
 		p.Until("the end of a name and all of its owner are seen", `{
 			const ends = document.querySelector(".trow .ends"), row = ends.closest(".trow")
 			ends.scrollWidth <= ends.clientWidth + 1 && row.querySelector(".badge a").getBoundingClientRect().right < row.getBoundingClientRect().right
@@ -59,7 +59,7 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 		}
 		awaitTable(p, "Holder s3", "Next s5")
 
-		inLine(t, m, "api", "/backup/-lock-")
+		joinLockQueue(t, m, "api", "/backup/-lock-")
 		p.Within("table", "Lock queue").Click("link", "s5")
 		p.See("Session s5", " from 127.", "1 ephemeral znode")
 		p.Click("button", "Hide")

@@ -13,7 +13,7 @@ import (
 	"github.com/chromedp/cdproto/runtime"
 )
 
-// held is what the page holds after all that nobody needs was thrown away.
+// held returns the memory that the page retains after garbage collection.
 func held(p *Page) (nodes, listeners, heap float64) {
 	p.t.Helper()
 	do(p, runtime.ReleaseObjectGroup, runtime.ReleaseObjectGroupParams{ObjectGroup: handles})
@@ -23,13 +23,13 @@ func held(p *Page) (nodes, listeners, heap float64) {
 	return p.Metric("Nodes"), p.Metric("JSEventListeners"), p.Metric("JSHeapUsedSize") / (1 << 20)
 }
 
-// A page that is open all day does not grow: not by looking around, not by dialogs, not by what others do.
+// The memory of a long-lived page does not grow with navigation, dialogs or other clients' changes.
 func TestThePageDoesNotGrow(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	s := hold(t, m, "/up/one")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
-	isWhole(p) // else what is loaded later would count as growth
+	awaitPreload(p) // else what is loaded later would count as growth
 	around := func() {
 		for _, place := range []string{"#/tree/app/config/database?open=/app/config", "#/tree/app/config/database?tab=stat", "#/tree/up?tab=watches",
 			"#/sessions", "#/sessions/" + s.Owner, "#/watches", "#/events", "#/cluster", "#/tree/app/config/features?open=/app/queue"} {
@@ -60,7 +60,7 @@ func TestThePageDoesNotGrow(t *testing.T) {
 	})
 }
 
-// Through a large directory from end to end: what was passed is given back.
+// Scrolling through a large directory releases the rows that were passed.
 func TestScrollingDoesNotFillThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -80,14 +80,14 @@ func TestScrollingDoesNotFillThePage(t *testing.T) {
 	}
 }
 
-// What is packed is edited unpacked and packed again; a file takes the place of the data.
+// gzip data is edited decompressed and saved compressed, and a file can replace the data.
 func TestPackedDataAndFiles(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/config/bundle", Options{})
 	p.See("gzip", `"compressed"`)
 	p.Click("button", "Edit")
-	p.See("unpacked; saving packs it with gzip again")
+	p.See("decompressed; it is compressed with gzip again")
 	p.Fill("Data of /app/config/bundle", "{\"compressed\": \"still\"}\n")
 	p.Press("Control+s")
 	d := p.Within("dialog", "Save changes?")
@@ -120,7 +120,7 @@ func TestPackedDataAndFiles(t *testing.T) {
 	p.See("/app/config/motd/logo created.", "Binary, 400 bytes")
 }
 
-// More than one delete takes: the page says so, and what does it.
+// If a subtree is too large for an action, the UI says so and names the alternative.
 func TestWhatIsTooMuchForThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -132,7 +132,7 @@ func TestWhatIsTooMuchForThePage(t *testing.T) {
 	p.Within("dialog", "Delete a znode").See("holt rm -r --batch /huge")
 	p.AxeInBoth("too much to delete")
 	p.Press("Escape")
-	p.Click("button", "Move")
+	moreAction(p, "Move")
 	p.Within("dialog", "Move a znode").See("12,001 znodes")
 	p.Press("Escape")
 	p.Click("button", "Copy path")

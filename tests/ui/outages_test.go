@@ -15,7 +15,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// A member that hangs is not taken for a quiet one: another takes over.
+// A hung member is not mistaken for an idle one, and the UI fails over.
 func TestAMemberThatHangs(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -23,15 +23,15 @@ func TestAMemberThatHangs(t *testing.T) {
 	put(t, at, "/app/one", "before")
 	p := chromium.Open(t, at.URL+"/ui/#/tree/app/one?open=/app", Options{})
 	p.See("before", "Live · zxid")
-	knowsMembers(p)
+	awaitMembers(p)
 	at.Signal(syscall.SIGSTOP)
 	put(t, c.Leader(), "/app/one", "after")
-	goesOnWith(p, at.Name)
+	awaitFailover(p, at.Name)
 	p.See("after")
 	at.Signal(syscall.SIGCONT)
 }
 
-// Without a quorum the page says that it only reads, and what was written before is there.
+// Without a quorum, the UI says that it is read-only and still shows earlier writes.
 func TestAQuorumIsLost(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -48,11 +48,11 @@ func TestAQuorumIsLost(t *testing.T) {
 	p.AxeInBoth("no leader")
 	p.Click("button", "Delete")
 	d := p.Within("dialog", "Delete a znode")
-	d.See("The cluster has no leader just now, so nothing can be written.")
+	d.See("The cluster has no leader, so writes are unavailable.")
 }
 
-// A great directory is emptied, deleted and made again while it is open and scrolled.
-func TestAGreatDirectoryIsMadeAgain(t *testing.T) {
+// A large directory is emptied, deleted and recreated while it is expanded and scrolled.
+func TestALargeDirectoryIsRecreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	const n = 20_000
@@ -91,8 +91,9 @@ func TestAGreatDirectoryIsMadeAgain(t *testing.T) {
 	}
 }
 
-// A thousand changes a second where everything is open: the page stays at hand, within bounds, and ends up right.
-func TestAStorm(t *testing.T) {
+// With a thousand changes per second in expanded directories, the UI stays responsive and bounded, and ends in the
+// right state.
+func TestAThousandChangesPerSecond(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/storm", "")
@@ -159,7 +160,7 @@ func TestAStorm(t *testing.T) {
 	p.See(body)
 }
 
-// The worker that all tabs share dies: no page goes on saying that it is live, and each goes on by itself.
+// When the shared worker dies, no tab keeps claiming to be live, and each continues with its own stream.
 func TestTheWorkerDies(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

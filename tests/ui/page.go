@@ -21,55 +21,54 @@ import (
 )
 
 const (
-	// Patience is how long a page may take for anything. Generous, as machines are slow at times; and longer than the 20 s for
-	// which a request of Chromium waits behind another one for the same place in its cache.
+	// Patience is the timeout of every wait. It is generous because test machines can be slow, and it exceeds the 20 s
+	// for which Chromium lets a request wait for another request's cache entry.
 	Patience = time.Minute
-	// look is the pause between the first two looks at a condition, and seldom that between two later ones: to look costs the page
-	// something, too.
-	look, seldom = 15 * time.Millisecond, 120 * time.Millisecond
+	// A condition is polled at intervals that grow from minPoll to maxPoll, because polling slows the page down.
+	minPoll, maxPoll = 15 * time.Millisecond, 120 * time.Millisecond
 )
 
-// Size of a window, in CSS pixels.
+// Size is the size of a window in CSS pixels.
 type Size struct{ Width, Height int64 }
 
-// The windows the page is walked in.
+// The window sizes in which the UI is tested.
 var (
 	Desktop = Size{1280, 800}
 	Phone   = Size{390, 844}
 	Zoomed  = Size{640, 400} // Desktop at 200 %
 )
 
-// Options of a page.
+// Options configures a page.
 type Options struct {
-	Size     Size // Desktop if not told
-	Dark     bool // the preferred colour scheme
-	NoScript bool // scripts are switched off
-	Keyboard bool // Click and Fill go by Tab, arrows and Enter, without a mouse
+	Size     Size // the default is Desktop
+	Dark     bool // prefer the dark colour scheme
+	NoScript bool // disable JavaScript
+	Keyboard bool // Click and Fill use Tab, the arrow keys and Enter instead of the mouse
 }
 
-// Page is a tab, or with Within a part of one.
+// Page is a browser tab, or a part of one if it was returned by Within.
 type Page struct {
 	*tab
-	scope []query // each within the one before
+	scope []query // nested scopes, outermost first
 }
 
 type tab struct {
-	t        testing.TB
-	ctx      context.Context
-	faults   *faults
-	dialogs  *dialogs
-	folder   string // of what it downloaded
-	scripts  bool   // whether they run
-	keyboard bool
+	t           testing.TB
+	ctx         context.Context
+	faults      *faults
+	dialogs     *dialogs
+	downloadDir string // receives the downloads
+	scripts     bool   // whether JavaScript is enabled
+	keyboard    bool
 }
 
-// Open opens a URL as a person who was never here. The page is closed with the test.
+// Open opens a URL in a new browser context. The page is closed when the test ends.
 func (b *Browser) Open(t testing.TB, url string, o Options) *Page {
 	t.Helper()
 	return open(t, b.ctx, url, o, chromedp.WithNewBrowserContext())
 }
 
-// Tab opens a URL in another tab of the same person.
+// Tab opens a URL in another tab of the same browser context.
 func (p *Page) Tab(url string, o Options) *Page {
 	p.t.Helper()
 	return open(p.t, p.ctx, url, o)
@@ -77,13 +76,13 @@ func (p *Page) Tab(url string, o Options) *Page {
 
 func open(t testing.TB, parent context.Context, url string, o Options, more ...chromedp.ContextOption) *Page {
 	t.Helper()
-	b := &tab{t: t, faults: &faults{}, folder: t.TempDir(), scripts: !o.NoScript, keyboard: o.Keyboard}
+	b := &tab{t: t, faults: &faults{}, downloadDir: t.TempDir(), scripts: !o.NoScript, keyboard: o.Keyboard}
 	b.dialogs = &dialogs{faults: b.faults, opened: make(chan *page.EventJavascriptDialogOpening, maxDialogs)}
-	ctx, leave := chromedp.NewContext(parent, append(more, chromedp.WithListener(b.faults.hear), chromedp.WithListener(b.dialogs.hear))...)
+	ctx, leave := chromedp.NewContext(parent, append(more, chromedp.WithListener(b.faults.record), chromedp.WithListener(b.dialogs.record))...)
 	b.ctx = ctx
 	answered := make(chan struct{})
 	t.Cleanup(func() {
-		b.askWorkers()
+		b.collectWorkerLogs()
 		leave()
 		<-answered
 		b.faults.report(t)
@@ -97,22 +96,22 @@ func open(t testing.TB, parent context.Context, url string, o Options, more ...c
 		b.dialogs.answer(ctx)
 	}()
 	p := &Page{tab: b}
-	do(p, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: witness})
+	do(p, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{Source: reportViolations})
 	do(p, performance.Enable, performance.EnableParams{})
-	// chromedp follows the nodes of each document, and waits without end for those of one that was left meanwhile. Nothing here
-	// needs them.
+	// chromedp tracks the nodes of each document, and waits forever for those of a document that the tab has already
+	// left. This package does not need them.
 	do(p, css.Disable, cdp.Empty{})
 	do(p, dom.Disable, cdp.Empty{})
-	do(p, network.Disable, cdp.Empty{}) // nor the events of each request
+	do(p, network.Disable, cdp.Empty{}) // the events of each request are not needed either
 	if !b.scripts {
 		do(p, emulation.SetScriptExecutionDisabled, emulation.SetScriptExecutionDisabledParams{Value: true})
 	}
-	allow := browser.SetDownloadBehaviorParams{Behavior: browser.SetDownloadBehaviorBehaviorAllow, DownloadPath: b.folder,
+	allow := browser.SetDownloadBehaviorParams{Behavior: browser.SetDownloadBehaviorBehaviorAllow, DownloadPath: b.downloadDir,
 		BrowserContextID: chromedp.FromContext(ctx).BrowserContextID}
 	if _, err := chromedp.CallBrowser(ctx, browser.SetDownloadBehavior, allow); err != nil {
 		t.Fatalf("allowing downloads: %v", err)
 	}
-	// A browser with windows allows it to the page that is in use; the shell would ask, and has nobody to ask.
+	// A regular browser lets the active page write to the clipboard. The headless shell would have to prompt.
 	copying := browser.SetPermissionParams{Permission: &browser.PermissionDescriptor{Name: "clipboard-write"}, Setting: browser.PermissionSettingGranted,
 		BrowserContextID: chromedp.FromContext(ctx).BrowserContextID}
 	if _, err := chromedp.CallBrowser(ctx, browser.SetPermission, copying); err != nil {
@@ -121,7 +120,7 @@ func open(t testing.TB, parent context.Context, url string, o Options, more ...c
 	if o.Size == (Size{}) {
 		o.Size = Desktop
 	}
-	do(p, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}) // as if its window were the one in use
+	do(p, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}) // as if the window were active
 	p.Resize(o.Size)
 	p.Dark(o.Dark)
 	p.Go(url)
@@ -136,7 +135,7 @@ func (p *Page) Go(url string) {
 	if r.ErrorText != "" {
 		p.t.Fatalf("going to %s: %s", url, r.ErrorText)
 	}
-	if r.LoaderID != "" { // else it is a place within the document that is there
+	if r.LoaderID != "" { // otherwise the navigation stayed within the current document
 		p.loaded(fmt.Sprintf("%.200s is loaded", url), left)
 	}
 }
@@ -149,14 +148,13 @@ func (p *Page) Reload() {
 	p.loaded("it is loaded again", left)
 }
 
-// document tells the documents of a tab apart: by when each began.
+// document identifies the current document of the tab by the time at which it was created.
 func (p *Page) document() float64 {
 	p.t.Helper()
 	return Eval[float64](p, "performance.timeOrigin")
 }
 
-// loaded waits until another document than the one that was left is loaded. The page is asked, as of the events that tell of
-// it none must be missed.
+// loaded waits until a document other than left has loaded. It polls the page, because load events can be missed.
 func (p *Page) loaded(what string, left float64) {
 	p.t.Helper()
 	p.until(what, func() (bool, string) {
@@ -168,19 +166,19 @@ func (p *Page) loaded(what string, left float64) {
 	})
 }
 
-// Back goes back in the tab's history, which may stay within the page.
+// Back goes back in the tab's history, possibly within the same document.
 func (p *Page) Back() {
 	p.t.Helper()
 	Eval[bool](p, "history.back(), true")
 }
 
-// URL of the tab.
+// URL returns the URL of the tab.
 func (p *Page) URL() string {
 	p.t.Helper()
 	return Eval[string](p, "location.href")
 }
 
-// Dark prefers the dark colour scheme, or the light one.
+// Dark sets whether the dark colour scheme is preferred.
 func (p *Page) Dark(dark bool) {
 	p.t.Helper()
 	scheme := "light"
@@ -192,13 +190,13 @@ func (p *Page) Dark(dark bool) {
 	}})
 }
 
-// Resize gives the window another size.
+// Resize changes the size of the window.
 func (p *Page) Resize(s Size) {
 	p.t.Helper()
 	p.step("another size", chromedp.EmulateViewport(s.Width, s.Height))
 }
 
-// Picture writes what is in the window to a PNG file.
+// Picture saves a screenshot of the window as a PNG file.
 func (p *Page) Picture(file string) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, Patience)
@@ -212,16 +210,17 @@ func (p *Page) Picture(file string) {
 	}
 }
 
-// Downloaded waits until a file whose name ends like this was downloaded whole, and gives its content, which must not be empty.
+// Downloaded waits until a file with the name suffix is completely downloaded and returns its content, which must not
+// be empty.
 func (p *Page) Downloaded(ending string) []byte {
 	p.t.Helper()
 	var content []byte
 	p.until("downloaded: "+ending, func() (bool, string) {
-		names, err := filepath.Glob(filepath.Join(p.folder, "*"))
+		names, err := filepath.Glob(filepath.Join(p.downloadDir, "*"))
 		for _, name := range names {
-			if strings.HasSuffix(name, ending) { // while it is written it ends differently
+			if strings.HasSuffix(name, ending) { // an incomplete download has a different suffix
 				content, err = os.ReadFile(name)
-				return err == nil && len(content) > 0, "it is empty or cannot be read" // Chromium makes an empty one, then moves the file there
+				return err == nil && len(content) > 0, "it is empty or cannot be read" // Chromium creates an empty file and then renames the download over it
 			}
 		}
 		return err != nil, "there is " + strings.Join(names, ", ")
@@ -229,7 +228,8 @@ func (p *Page) Downloaded(ending string) []byte {
 	return content
 }
 
-// Metric is one of Chromium's metrics of the page since it was opened: ScriptDuration, in seconds, JSHeapUsedSize, in bytes.
+// Metric returns one of Chromium's performance metrics for the page, such as ScriptDuration in seconds or
+// JSHeapUsedSize in bytes.
 func (p *Page) Metric(name string) float64 {
 	p.t.Helper()
 	for _, m := range do(p, performance.GetMetrics, cdp.Empty{}).Metrics {

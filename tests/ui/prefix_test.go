@@ -6,12 +6,12 @@ import (
 	"testing"
 )
 
-// A proxy serves a member below a path, which it takes off: the page asks for nothing outside of it.
+// Behind a proxy that strips a path prefix, the UI requests nothing outside of that prefix.
 func TestThePageBelowAPath(t *testing.T) {
 	t.Parallel()
 	const prefix = "/coordination"
 	m := bin.NewMember(t, "a")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if !strings.HasPrefix(r.URL.Path, prefix+"/") {
 			t.Errorf("asked for %s", r.URL)
@@ -38,25 +38,25 @@ func TestThePageBelowAPath(t *testing.T) {
 	p.See("Saved: version 1.")
 	put(t, m, "/hello", "theirs")
 	p.See("theirs")
-	p.Click("link", "Export")
+	moreAction(p, "Export")
 	if got := string(p.Downloaded(".ndjson")); !strings.Contains(got, `"data":"theirs"`) {
 		t.Errorf("exported %s", got)
 	}
 	p.Go(at + "/ui/#/cluster")
-	p.See("leads in term", "Yes: it takes requests.")
+	p.See("is the leader in term", "The member is ready to serve requests.")
 	p.Find("table", "This member")
 	if to := Of[string](p.Within("table", "Members"), "link", at, "function() { return this.href }"); to != at+"/ui/#/cluster" {
 		t.Errorf("the page of the member at %s is said to be %s", at, to)
 	}
 
 	p = chromium.Open(t, at+"/ui/", Options{NoScript: true})
-	p.Click("link", "What the API offers")
+	p.Click("link", "API reference")
 	if got := string(p.Downloaded("openapi.yaml")); !strings.Contains(got, "/v1/znodes") {
 		t.Errorf("the API offers %s", got)
 	}
-	p.Click("link", "The children of the root")
+	p.Click("link", "Children of the root")
 	p.See(`"children":["hello"]`)
 	p.Go(at + "/ui/")
-	p.Click("link", "The cluster")
+	p.Click("link", "Cluster status")
 	p.See(`"leader":"a"`)
 }

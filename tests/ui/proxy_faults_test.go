@@ -19,17 +19,17 @@ import (
 	"holt/tests/harness"
 )
 
-// meddle answers a request in place of the server, or lets it through to next; it gives false for what it does not care for.
-type meddle func(w http.ResponseWriter, r *http.Request, next http.Handler) bool
+// interceptor responds to a request itself or passes it to next. It returns false for requests that it ignores.
+type interceptor func(w http.ResponseWriter, r *http.Request, next http.Handler) bool
 
-// between is something between the page and a member, as a proxy is.
-type between struct {
+// proxy is a proxy between the UI and a member.
+type proxy struct {
 	*httptest.Server
-	rule atomic.Pointer[meddle]
+	rule atomic.Pointer[interceptor]
 }
 
-// stand puts one before a member. It lets everything through until it is told otherwise.
-func stand(t *testing.T, m *harness.Member) *between {
+// startProxy starts a proxy for a member. It forwards every request until a meddle is set.
+func startProxy(t *testing.T, m *harness.Member) *proxy {
 	t.Helper()
 	to, err := url.Parse(m.URL)
 	if err != nil {
@@ -37,7 +37,7 @@ func stand(t *testing.T, m *harness.Member) *between {
 	}
 	next := &httputil.ReverseProxy{FlushInterval: -1, ErrorHandler: func(w http.ResponseWriter, _ *http.Request, _ error) { w.WriteHeader(http.StatusBadGateway) },
 		Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(to); r.Out.Host = r.In.Host }}
-	b := &between{}
+	b := &proxy{}
 	b.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if rule := b.rule.Load(); rule == nil || !(*rule)(w, r, next) {
 			next.ServeHTTP(w, r)
@@ -54,25 +54,25 @@ func stand(t *testing.T, m *harness.Member) *between {
 	return b
 }
 
-func (b *between) do(rule meddle) { b.rule.Store(&rule) }
+func (b *proxy) do(rule interceptor) { b.rule.Store(&rule) }
 
-func (b *between) nothing() { b.rule.Store(nil) }
+func (b *proxy) nothing() { b.rule.Store(nil) }
 
-// lose carries a request out and lets its answer get lost.
+// lose forwards a request and drops its response.
 func lose(w http.ResponseWriter, r *http.Request, next http.Handler) {
 	next.ServeHTTP(httptest.NewRecorder(), r)
 	panic(http.ErrAbortHandler)
 }
 
-// signIn answers as a sign-in page does.
+// signIn responds like a proxy's sign-in page.
 func signIn(w http.ResponseWriter, status int) {
 	w.Header().Set("Content-Type", "text/html")
 	w.WriteHeader(status)
 	_, _ = fmt.Fprint(w, "<!doctype html><title>Sign in</title><script>window.attacked=1</script>") // a page that left needs none
 }
 
-// holdWrite lets the next write wait between page and member: come is closed when it is there, and leave is to be closed for it to go on.
-func (b *between) holdWrite() (come, leave chan struct{}) {
+// holdWrite delays the next write in the proxy. come is closed when it arrives, and closing leave releases it.
+func (b *proxy) holdWrite() (come, leave chan struct{}) {
 	come, leave = make(chan struct{}), make(chan struct{})
 	b.do(func(_ http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if writes(r) {
@@ -84,7 +84,7 @@ func (b *between) holdWrite() (come, leave chan struct{}) {
 	return come, leave
 }
 
-// choose writes a file and gives it to the file field within scope, as a person who picks one.
+// choose writes a file and selects it in the file input within scope.
 func choose(p *Page, scope, name, content string) {
 	p.t.Helper()
 	file := filepath.Join(p.t.TempDir(), name)
@@ -96,8 +96,8 @@ func choose(p *Page, scope, name, content string) {
 
 func writes(r *http.Request) bool { return r.Method != http.MethodGet && r.Method != http.MethodHead }
 
-// loseWrites lets every write be done and its answer be lost, and tells of it.
-func (b *between) loseWrites() <-chan struct{} {
+// loseWrites forwards every write, drops its response, and signals the returned channel.
+func (b *proxy) loseWrites() <-chan struct{} {
 	lost := make(chan struct{}, 1)
 	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if !writes(r) || strings.HasSuffix(r.URL.Path, "/txn") { // which reads are sent by, too
@@ -113,7 +113,7 @@ func (b *between) loseWrites() <-chan struct{} {
 	return lost
 }
 
-// giveUp sets the page's clock forward once something is lost, so that it does not try for long.
+// giveUp advances the page's clock after a response is lost, so that the UI stops retrying soon.
 func giveUp(p *Page, lost <-chan struct{}) {
 	p.t.Helper()
 	select {
@@ -124,7 +124,7 @@ func giveUp(p *Page, lost <-chan struct{}) {
 	Eval[bool](p, `{ let now = Date.now; Date.now = () => now() + 60000 } true`)
 }
 
-// packed is text as gzip packs it.
+// packed compresses text with gzip.
 func packed(text string) string {
 	var b bytes.Buffer
 	z := gzip.NewWriter(&b)
@@ -133,12 +133,12 @@ func packed(text string) string {
 	return b.String()
 }
 
-// A save whose answers get lost is sent again, by whatever else answers in between, and done once.
+// A save whose responses are lost or replaced by a proxy's is retried and applied once.
 func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/config", "old")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
 	p.See("old", "Live · zxid")
 	var n atomic.Int64
@@ -170,14 +170,14 @@ func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	unharmed(p)
 }
 
-// Whether a save was done is not known; what the page sees later tells, and nobody else is blamed for it.
+// If the outcome of a save is unknown, a later read reveals it, and the change is not attributed to someone else.
 func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, old, mine string }{{"text", "old", "new"}, {"gzip", packed("old"), "new"}} {
 		t.Run(c.name, func(t *testing.T) {
 			m := serve(t, nil)
 			put(t, m, "/config", c.old)
-			b := stand(t, m)
+			b := startProxy(t, m)
 			p := chromium.Open(t, b.URL+"/ui/#/tree/config", Options{})
 			p.See("Live · zxid")
 			p.Click("button", "Edit")
@@ -197,12 +197,12 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 	}
 }
 
-// Whether something was deleted is not known: the copy is kept, and can be put back if it was.
+// If the outcome of a delete is unknown, the undo copy is kept and can be restored.
 func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "precious")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
 	p.See("precious")
 	p.Click("button", "Delete")
@@ -214,20 +214,20 @@ func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	d.See("this may or may not have been saved", "Already deleted.")
 	b.nothing()
 	d.Click("button", "Cancel")
-	p.See("No answer came, so /one may or may not have been deleted.")
+	p.See("No response was received, so /one may or may not have been deleted.")
 	p.Within("log", "Messages").Click("button", "Undo")
-	p.See("1 znode restored.")
+	p.See("1 znode restored")
 	if _, _, body := m.Get("/v1/znodes/one"); body != "precious" {
 		t.Errorf("it holds %q", body)
 	}
 }
 
-// Who closes a dialog while it works is told what came of it.
+// A user who closes a dialog during its request is still shown the result.
 func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
 	p.Click("button", "Create child")
 	d := p.Within("dialog", "Create a znode")
@@ -242,13 +242,12 @@ func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	p.Within("dialog", "Create a znode").See("A znode with that name already exists.")
 }
 
-// Something in between answers in place of the server: what it says is not taken for the server's word. web/tests/api.test.js has it
-// with other statuses.
+// A proxy's response is not mistaken for the server's. web/tests/api.test.js covers other statuses.
 func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app/one", "before")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app/one?open=/app", Options{})
 	p.See("before", "Live · zxid")
 	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
@@ -263,18 +262,18 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	p.See("before", "Reconnecting", "No live updates")
 	p.Find("treeitem", "one")
 	p.Click("button", "Refresh")
-	p.See("The server does not answer.")
+	p.See("The server is not responding.")
 	b.nothing()
 	p.See("after", "Live · zxid")
 	unharmed(p)
 }
 
-// A proxy that holds the stream back: the page does not say that it is live.
+// If a proxy buffers the stream, the UI does not claim to be live.
 func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "data")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool {
 		if r.URL.Path != "/v1/watch" {
 			return false
@@ -291,7 +290,7 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	p.See("Live · zxid", "Up to date.")
 }
 
-// A tag is of one znode and no other: one made again under the same path, with the same version, is another.
+// An ETag identifies one znode. A znode that is recreated with the same path and version is a different one.
 func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -313,12 +312,12 @@ func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 	}
 }
 
-// What cannot be read is tried again now and then, not with every change anywhere.
+// A failed read is retried periodically, not after every unrelated change.
 func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/busy", "")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	var asked atomic.Int64
 	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
 		if r.URL.Path != "/v1/znodes/busy" {
@@ -346,12 +345,12 @@ func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
 	p.See("at last", "Up to date.")
 }
 
-// Who leaves an import while it is under way is told what is known of it, and that it may not be all.
+// A user who cancels a running import is shown its known progress, and that it may be incomplete.
 func TestAnImportIsLeft(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/app", "")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/app", Options{})
 	p.Click("button", "Import")
 	d := p.Within("dialog", "Import")
@@ -371,7 +370,7 @@ func TestAnImportIsLeft(t *testing.T) {
 	<-come
 	p.Answer(true)
 	d.Click("button", "Cancel")
-	d.See("this may or may not have been saved", "Imported so far: 0 made", "Import again to continue")
+	d.See("this may or may not have been saved", "Imported so far: 0 created", "Import again to continue")
 	b.nothing()
 	close(leave)
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "new" {

@@ -6,7 +6,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// What is moved is what was looked at: a change, or a child, that came meanwhile stops it whole.
+// A move is rejected as a whole if a znode changed or gained a child after the dialog read it.
 func TestAMoveOfWhatChanged(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -14,7 +14,7 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 		put(t, m, path, "old")
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
-	p.Click("button", "Move")
+	moreAction(p, "Move")
 	d := p.Within("dialog", "Move a znode")
 	d.See("3 znodes with")
 	d.Fill("New path", "/moved")
@@ -30,7 +30,7 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 		t.Errorf("a part of it was moved: %d", s)
 	}
 	d.Click("button", "Move")
-	p.See("/app is moved to /moved.")
+	p.See("/app was moved to /moved.")
 	if _, _, body := m.Get("/v1/znodes/moved/two"); body != "new" {
 		t.Errorf("it holds %q", body)
 	}
@@ -39,7 +39,7 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	}
 
 	// A copy is of one state, too.
-	p.Click("button", "Duplicate")
+	moreAction(p, "Duplicate")
 	d = p.Within("dialog", "Duplicate a znode")
 	d.See("4 znodes with")
 	put(t, m, "/moved/one", "newer")
@@ -54,7 +54,7 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 	}
 }
 
-// What was put in the place of what was deleted stays, and the copy is kept.
+// An undo does not overwrite a new znode at the same path, and the undo copy is kept.
 func TestAnUndoWhereAnotherIs(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -79,7 +79,7 @@ func TestAnUndoWhereAnotherIs(t *testing.T) {
 	d.See("There is no such znode.") // its parent
 	put(t, m, "/app", "")
 	d.Click("button", "Undo")
-	p.See("1 znode restored.")
+	p.See("1 znode restored")
 	if _, _, body := m.Get("/v1/znodes/app/one"); body != "precious" {
 		t.Errorf("it holds %q", body)
 	}

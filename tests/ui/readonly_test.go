@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// What was offered before the page became read-only does nothing any more, and says why: what is left of it, too.
+// Controls that remain from before read-only mode was turned on write nothing, and say why.
 func TestReadOnlyWritesNothing(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -50,7 +50,7 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 		}
 	}
 	p.Press("ContextMenu")
-	for _, item := range p.Within("menu", "Actions of /two").Names("menuitem") {
+	for _, item := range p.Within("menu", "Actions for /two").Names("menuitem") {
 		if !slices.Contains([]string{"Search below", "Compare with…", "Export", "Mark", "Copy path", "Copy curl"}, item) {
 			t.Errorf("the menu offers %s", item)
 		}
@@ -59,7 +59,7 @@ func TestReadOnlyWritesNothing(t *testing.T) {
 	p.Press("Control+k")
 	p.Focused("combobox", "Path")
 	p.Paste("/three")
-	p.See("There is nothing at /three.")
+	p.See("There is no znode at /three.")
 	p.NotSee("Create /three")
 	if s := m.Status("/v1/znodes/one"); s != 404 {
 		t.Errorf("it was put back: %d", s)

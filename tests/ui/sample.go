@@ -12,8 +12,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Sample puts into an empty tree what people keep in one: configuration in several formats, services that are up, a queue,
-// leases. The sessions of the services are renewed as long as this process lives.
+// Sample fills an empty tree with typical content: configuration in several formats, registered services, a queue and a
+// znode with a TTL. The sessions of the services are renewed for as long as this process runs.
 func Sample(ctx context.Context, c *client.Client) error {
 	for _, z := range sampled() {
 		if _, err := c.CreateAs(ctx, z.path, []byte(z.data), client.Making{Mode: z.mode, TTL: z.ttl, Parents: true}); err != nil {
@@ -50,7 +50,7 @@ type sampleZnode struct {
 func sampled() []sampleZnode {
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)
-	_, _ = z.Write([]byte(strings.Repeat("{\"compressed\": true, \"lines\": 64}\n", 64))) // a buffer takes it all
+	_, _ = z.Write([]byte(strings.Repeat("{\"compressed\": true, \"lines\": 64}\n", 64))) // writing to a bytes.Buffer cannot fail
 	_ = z.Close()
 	return []sampleZnode{
 		{"/app/config/database", `{"host":"db.internal","port":5432,"pool":{"min":4,"max":32,"idle":"30s"},"replicas":["db-1","db-2"],"tls":true,"note":null}`, client.Persistent, 0},
@@ -69,9 +69,9 @@ func sampled() []sampleZnode {
 	}
 }
 
-// Children makes n children of a znode that has none, named by their numbers: c000000 and so on.
+// Children creates n children named c000000, c000001 and so on below a znode that has none.
 func Children(ctx context.Context, c *client.Client, path string, n int) error {
-	const each = 1000 // ops of a transaction
+	const each = 1000 // ops per transaction
 	data := "x"
 	for first := 0; first < n; first += each {
 		ops := make([]wire.Op, 0, each)

@@ -10,7 +10,7 @@ import (
 	"github.com/chromedp/chromedp"
 )
 
-// Eval runs a script and gives its value. The policy of the page does not hold for it.
+// Eval runs a script and returns its value. The page's Content Security Policy does not apply to it.
 func Eval[T any](p *Page, script string) T {
 	p.t.Helper()
 	v, err := evaluate[T](p, script)
@@ -26,16 +26,16 @@ func evaluate[T any](p *Page, script string) (T, error) {
 	return chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 }
 
-// quote is a JavaScript literal.
+// quote returns v as a JavaScript literal.
 func quote(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
-		panic(err) // strings and numbers of the tests alone
+		panic(err) // tests pass only strings and numbers
 	}
 	return string(b)
 }
 
-// Until waits until a script gives true.
+// Until waits until a script returns true.
 func (p *Page) Until(what, script string) {
 	p.t.Helper()
 	p.until(what, func() (bool, string) {
@@ -47,23 +47,23 @@ func (p *Page) Until(what, script string) {
 	})
 }
 
-// until waits for f, which says beside what there is instead.
+// until waits until f returns true. The second result of f describes the actual state for the failure message.
 func (p *Page) until(what string, f func() (ok bool, instead string)) {
 	p.t.Helper()
 	deadline := time.Now().Add(Patience)
-	for pause := look; ; pause = min(pause*5/4, seldom) {
+	for pause := minPoll; ; pause = min(pause*5/4, maxPoll) {
 		ok, instead := f()
 		if ok {
 			return
 		}
 		if p.ctx.Err() != nil || time.Now().After(deadline) {
-			p.t.Fatalf("after %v still not: %s\n%s", Patience, what, instead)
+			p.t.Fatalf("timed out after %v waiting until %s\n%s", Patience, what, instead)
 		}
 		<-time.After(pause)
 	}
 }
 
-// do runs a command of the protocol.
+// do runs a DevTools protocol command and fails the test on an error.
 func do[P, R any](p *Page, command cdp.Command[P, R], params P) R {
 	p.t.Helper()
 	r, err := try(p, command, params)
@@ -83,7 +83,7 @@ func try[P, R any](p *Page, command cdp.Command[P, R], params P) (R, error) {
 	return r, nil
 }
 
-// step runs an action of chromedp.
+// step runs a chromedp action.
 func (p *Page) step(what string, a chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, Patience)

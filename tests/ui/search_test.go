@@ -9,13 +9,13 @@ import (
 	"time"
 )
 
-// What is found is shown while the search goes on, and stays when it is stopped.
+// Matches are shown during a search and remain after it is stopped.
 func TestASearchIsStopped(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)
 		put(t, m, "/app/my-database", "")
 		put(t, m, "/app/web", "uses the Database at 10.0.0.5")
-		b := stand(t, m)
+		b := startProxy(t, m)
 		left := make(chan struct{})
 		b.do(func(w http.ResponseWriter, r *http.Request, next http.Handler) bool { // its end never comes
 			if !strings.HasPrefix(r.URL.Path, "/v1/find") {

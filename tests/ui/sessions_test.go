@@ -9,7 +9,7 @@ import (
 	"holt/tests/harness"
 )
 
-// hold opens a session with ephemeral znodes at these paths, renewed until the test ends or somebody kills it.
+// hold opens a session with ephemeral znodes at the paths. It is renewed until the test ends or it is killed.
 func hold(t *testing.T, m *harness.Member, paths ...string) *client.Session {
 	t.Helper()
 	s, err := m.Client().OpenSession(context.Background(), 30*time.Second)
@@ -25,7 +25,7 @@ func hold(t *testing.T, m *harness.Member, paths ...string) *client.Session {
 	return s
 }
 
-// From the list to a session, to its ephemeral znodes, and its end.
+// The user goes from the list to a session and its ephemeral znodes, and kills it.
 func TestSessionsAreSeenAndKilled(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -67,7 +67,7 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 	}
 }
 
-// A session that ends while it is looked at.
+// A session ends while it is shown.
 func TestASessionEndsUnderThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -82,7 +82,7 @@ func TestASessionEndsUnderThePage(t *testing.T) {
 	p.Gone("button", "Kill…")
 }
 
-// What could not be read again is not shown as if it were so now.
+// Data that could not be refreshed is not presented as current.
 func TestSessionsOfAMemberThatIsGone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -92,7 +92,7 @@ func TestSessionsOfAMemberThatIsGone(t *testing.T) {
 	p.See("Live · zxid") // its worker is here, too
 	m.Kill()
 	p.Click("button", "Refresh")
-	p.See("Not refreshed since", "The server does not answer.", "unknown")
+	p.See("Not refreshed since", "The server is not responding.", "unknown")
 	m.Start().Ready()
 	p.NotSee("Not refreshed since", "unknown")
 }

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"holt/tests/harness"
-	"holt/web"
 )
 
-// What stands around every view: whose page it is, the sections, the keys, the colours.
-func TestTheFrame(t *testing.T) {
+// maxDownload limits the compressed bytes that a browser downloads for the initial view. It equals web.MaxFirstBytes.
+const maxDownload = 140 << 10
+
+// The shell shows the member, the banner, the navigation and the keyboard help.
+func TestTheShell(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "orange:Staging, Europe"})
 	p := chromium.Open(t, m.URL+"/", Options{}) // whoever knows the server's name only
@@ -41,7 +43,7 @@ func TestTheFrame(t *testing.T) {
 	p.Until("g, s goes to the sessions", `location.hash.startsWith("#/sessions")`)
 }
 
-// The colours are those the system prefers, until one chooses; the choice is remembered.
+// The colour scheme follows the system until the user chooses one, and the choice is remembered.
 func TestTheColoursCanBeChosen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -58,7 +60,7 @@ func TestTheColoursCanBeChosen(t *testing.T) {
 	p.Until("still light", scheme+" == "+quote(light))
 }
 
-// The page is small, asks nothing of anybody else, and works without what it cannot have.
+// The initial download is small and comes only from the member.
 func TestWhatIsDownloaded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -79,8 +81,8 @@ func TestWhatIsDownloaded(t *testing.T) {
 			total += f.EncodedBodySize
 		}
 	}
-	if total == 0 || total > web.MaxFirstBytes {
-		t.Errorf("%d bytes in %d files, want some and no more than %d", total, len(files), web.MaxFirstBytes)
+	if total == 0 || total > maxDownload {
+		t.Errorf("%d bytes in %d files, want some and no more than %d", total, len(files), maxDownload)
 	}
 	t.Logf("%d bytes in %d files", total, len(files))
 }
@@ -89,7 +91,7 @@ func TestWithoutScripts(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	p := chromium.Open(t, m.URL+"/ui/", Options{NoScript: true})
-	p.See("JavaScript, which is off", "curl localhost:7070/v1/children/")
-	p.Click("link", "The children of the root")
+	p.See("JavaScript, which is disabled", "curl localhost:7070/v1/children/")
+	p.Click("link", "Children of the root")
 	p.See(`"children":[]`)
 }

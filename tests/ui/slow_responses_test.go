@@ -16,11 +16,11 @@ import (
 	"holt/tests/harness"
 )
 
-// Answers that come late.
+// These tests delay responses.
 
-// holdAnswer lets the member answer the next request of this kind at once, and the answer wait on its way: come is closed when it is
-// there, and leave is to be closed for it to go on.
-func (b *between) holdAnswer(which func(r *http.Request) bool) (come, leave chan struct{}) {
+// holdAnswer forwards the next matching request immediately and delays its response. come is closed when the response
+// arrives, and closing leave releases it.
+func (b *proxy) holdAnswer(which func(r *http.Request) bool) (come, leave chan struct{}) {
 	come, leave = make(chan struct{}), make(chan struct{})
 	turn := make(chan struct{}, 1)
 	turn <- struct{}{}
@@ -49,7 +49,7 @@ func answerLate(w http.ResponseWriter, r *http.Request, next http.Handler, come 
 	_, _ = w.Write(answer.Body.Bytes()) // a page that left needs none
 }
 
-// What was listed of one path is not shown under the name of another whose list is not here yet.
+// The list for one path is not shown under another path whose list is still loading.
 func TestAListOfAnotherPath(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -57,21 +57,21 @@ func TestAListOfAnotherPath(t *testing.T) {
 	if _, err := s.SetWatch(context.Background(), "/app/one", client.WatchData); err != nil {
 		t.Fatal(err)
 	}
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/watches?path=/app/one", Options{})
-	p.See("1 watch, as of")
+	p.See("1 session watch, as of")
 	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Query().Get("path") == "/app/two" })
 	Eval[bool](p, `location.hash = "#/watches?path=/app/two", true`)
 	<-come
 	p.Value("Only watches at this path", "/app/two")
-	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "1 watch, as of") || strings.Contains(shown, "/app/one") {
+	if shown := Eval[string](p, "document.body.innerText"); strings.Contains(shown, "1 session watch, as of") || strings.Contains(shown, "/app/one") {
 		t.Errorf("under the other path stands %q", shown)
 	}
 	close(leave)
-	p.See("No watches, as of")
+	p.See("No session watches, as of")
 }
 
-// Who looks at packed data in hexadecimal before it is unpacked goes on to do so.
+// A user who switches to the hex view during decompression stays in the hex view.
 func TestWhatIsUnpackedLate(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -97,16 +97,16 @@ func TestWhatIsUnpackedLate(t *testing.T) {
 	if !strings.Contains(shown, "1f 8b 08") || strings.Contains(shown, "what is inside") {
 		t.Errorf("in place of the bytes stands %q", shown)
 	}
-	p.Click("button", "Unpacked")
+	p.Click("button", "Decompressed")
 	p.See("what is inside")
 }
 
-// A znode that the page was told of is not called current before it is read again.
+// A changed znode is not described as up to date until it has been read again.
 func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/one", "old")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/one", Options{})
 	p.See("old", "Live · zxid 1", "Up to date.")
 	come, leave := b.holdAnswer(func(r *http.Request) bool { return r.URL.Path == "/v1/znodes/one" })
@@ -120,7 +120,7 @@ func TestAChangeWhoseReadingTakesLong(t *testing.T) {
 	p.See("new", "Up to date.")
 }
 
-// Who does not leave what is being edited for another znode does not edit that one when it is looked at later.
+// If the user cancels leaving the editor to edit another znode, visiting that znode later does not start editing it.
 func TestAnEditThatWasNotGoneTo(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -142,12 +142,12 @@ func TestAnEditThatWasNotGoneTo(t *testing.T) {
 	p.Find("button", "Edit")
 }
 
-// What is made while the page hears that it is not there is shown all the same.
+// A znode that is created while a response says that it is missing is still shown.
 func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/before", "")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	come, leave := make(chan struct{}), make(chan struct{})
 	var one sync.Once
 	var followed, others atomic.Int64 // streams that tell of it, and that do not
@@ -187,13 +187,13 @@ func TestAZnodeIsMadeWhileItIsSaidToBeMissing(t *testing.T) {
 	}
 }
 
-// A member that refuses a read for a while refuses it for a while only, whatever else happens.
+// A read that fails with a transient error is retried, regardless of other events.
 func TestAReadThatIsRefusedIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/before", "")
 	put(t, m, "/one", "it is there")
-	b := stand(t, m)
+	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/before", Options{})
 	p.See("Live · zxid 2")
 	b.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {

@@ -13,7 +13,7 @@ import (
 	"holt/tests/harness"
 )
 
-// full is a member with the sample in it.
+// full starts a member with the sample data.
 func full(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
 	m := serve(t, more)
@@ -23,27 +23,27 @@ func full(t *testing.T, more harness.Env) *harness.Member {
 	return m
 }
 
-// rows are the names of the rows of the tree that are in the document, from the top.
+// rows returns the names of the rendered rows of the tree, from the top.
 func rows(p *Page) []string {
 	p.t.Helper()
 	return p.Names("treeitem")
 }
 
-// hearRows writes down from now on what the rows of the tree say to be new: they do for a moment only.
-func hearRows(p *Page) {
+// recordRowLabels starts recording the change labels of the rows, which are shown only briefly.
+func recordRowLabels(p *Page) {
 	p.t.Helper()
 	Eval[bool](p, `window.news = new Set(), window.hearing ||= new MutationObserver(() => {
 		for (const row of document.querySelectorAll("[role=treeitem]")) news.add(row.dataset.path + " " + row.textContent.match(/● \w+|$/)[0])
 	}), hearing.observe(document.querySelector("[role=tree]"), { subtree: true, childList: true, characterData: true }), true`)
 }
 
-// heardRow waits until a row has said so: heardRow(p, "/app/one ● changed").
-func heardRow(p *Page, news string) {
+// awaitRowLabel waits until a change label was recorded, as in heardRow(p, "/app/one ● changed").
+func awaitRowLabel(p *Page, news string) {
 	p.t.Helper()
 	p.Until("the tree has said "+news, "news.has("+quote(news)+")")
 }
 
-// awaitRows waits until the rows are these.
+// awaitRows waits until the tree has the given rows.
 func awaitRows(p *Page, want ...string) {
 	p.t.Helper()
 	p.until("the rows are "+strings.Join(want, "; "), func() (bool, string) {
@@ -52,7 +52,7 @@ func awaitRows(p *Page, want ...string) {
 	})
 }
 
-// The tree by keyboard, as the pattern for trees has it.
+// The tree follows the WAI-ARIA keyboard pattern.
 func TestTheTreeByKeyboard(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -94,7 +94,7 @@ func TestTheTreeByKeyboard(t *testing.T) {
 	awaitRows(p, "/ 1 child", "app 6 children")
 }
 
-// What is open and what is shown is in the URL: every view is a link.
+// The URL contains the expanded directories and the selected znode, so every view has a link.
 func TestAViewOfTheTreeIsALink(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -120,7 +120,7 @@ func TestAViewOfTheTreeIsALink(t *testing.T) {
 	awaitRows(other, before...)
 }
 
-// Badges are words: what a znode is can be read, not guessed from a colour.
+// Badges describe a znode in words, not only by colour.
 func TestBadgesSayWhatAZnodeIs(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -131,7 +131,7 @@ func TestBadgesSayWhatAZnodeIs(t *testing.T) {
 	p.until("an ephemeral says whose it is", func() (bool, string) {
 		names := p.Names("treeitem")
 		return slices.ContainsFunc(names, func(n string) bool {
-			return strings.HasPrefix(n, "candidate-0000000000 ephemeral of s")
+			return strings.HasPrefix(n, "candidate-0000000000 ephemeral, owner s")
 		}), strings.Join(names, "; ")
 	})
 	p.AxeInBoth("the tree")
@@ -176,7 +176,7 @@ func TestTheTreeIsSorted(t *testing.T) {
 	awaitRows(p, "/ 3 children", "a 20 bytes", "b 5 bytes", "c 1 byte")
 }
 
-// Ctrl+K goes to any path, completing names.
+// Ctrl+K goes to any path and completes names.
 func TestAPathIsTyped(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -200,9 +200,9 @@ func TestAPathIsTyped(t *testing.T) {
 
 	p.Press("Control+k")
 	p.Type("/app/nothing")
-	box.See("There is nothing at /app/nothing.")
+	box.See("There is no znode at /app/nothing.")
 	p.Press("Enter")
-	box.See("There is nothing there.")
+	box.See("There is no znode at this path.")
 	p.Press("Escape")
 	p.Press("Control+k")
 	box.Find("option", "/app/config/motd") // where one was lately
@@ -225,7 +225,7 @@ func TestAPathIsTyped(t *testing.T) {
 	p.Find("heading", "motd")
 }
 
-// An empty tree teaches by doing; a step is done when the page sees it happen, whoever did it.
+// An empty tree shows the tour. A step is complete when its event arrives, regardless of the client that caused it.
 func TestTheFirstRun(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -248,7 +248,7 @@ func TestTheFirstRun(t *testing.T) {
 	p.NotSee("hello-alive") // it went with the page
 }
 
-// One looks at a directory of 100,000 children as at one of ten.
+// A directory of 100,000 children is as usable as one of ten.
 func TestALargeDirectory(t *testing.T) {
 	t.Parallel()
 	const n = 100_000
@@ -287,8 +287,8 @@ func TestALargeDirectory(t *testing.T) {
 	}
 }
 
-// firstView opens the large directory: it takes about as much scripting as a small one. Both are opened again where it seems to take more,
-// as what a machine does beside is in the times, too.
+// firstView checks that opening the large directory takes about as much script time as opening a small one. It repeats
+// the measurement if not, because other load on the machine affects the times.
 func firstView(t *testing.T, large, small string) *Page {
 	t.Helper()
 	const views, most, heapMax = 8, 2, 50 << 20
@@ -317,7 +317,7 @@ func firstView(t *testing.T, large, small string) *Page {
 	return nil
 }
 
-// A change to one znode touches its row and no other.
+// A change to one znode updates only its own row.
 func TestAChangeTouchesItsRowAlone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -336,12 +336,12 @@ func TestAChangeTouchesItsRowAlone(t *testing.T) {
 		})).observe(document.querySelector("[role=tree]"), {subtree: true, childList: true, attributes: true, characterData: true});
 		return true;
 	})()`)
-	hearRows(p)
+	recordRowLabels(p)
 	for i := range 3 {
 		if _, err := c.Put(context.Background(), "/large/c000005", fmt.Appendf(nil, "%d", i), client.Any()); err != nil {
 			t.Fatal(err)
 		}
-		heardRow(p, "/large/c000005 ● changed")
+		awaitRowLabel(p, "/large/c000005 ● changed")
 	}
 	if touched := Eval[[]string](p, `[...touched]`); !slices.Equal(touched, []string{"/large/c000005"}) {
 		t.Errorf("touched: %q", touched)

@@ -13,13 +13,13 @@ import (
 	"holt/tests/needs"
 )
 
-// What all stories share: the program under test, built once, and a browser.
+// The binary under test, which is built once, and the browser that all tests share.
 var (
 	bin      *harness.Binary
 	chromium *Browser
 )
 
-// atOnce is how many stories run side by side, if -parallel does not say otherwise: most of them wait most of the time.
+// atOnce is the default for -parallel. It exceeds the number of CPUs because the tests mostly wait.
 const atOnce = "4"
 
 func TestMain(m *testing.M) { os.Exit(run(m)) }
@@ -49,7 +49,7 @@ func run(m *testing.M) (code int) {
 	return needs.Main(m)
 }
 
-// amount is how often something is done: few times, or as often as a variable says.
+// amount returns the number in an environment variable, or few if the variable is not set.
 func amount(t *testing.T, variable string, few int) int {
 	t.Helper()
 	s := os.Getenv(variable)
@@ -63,7 +63,7 @@ func amount(t *testing.T, variable string, few int) int {
 	return n
 }
 
-// serve is a member that is ready, and whose page can be asked for.
+// serve starts a member and waits until it is ready.
 func serve(t *testing.T, more harness.Env) *harness.Member {
 	t.Helper()
 	m := bin.NewMember(t, "a")

@@ -13,10 +13,10 @@ import (
 	"holt/tests/harness"
 )
 
-// attack is what would set window.attacked, were it ever run.
+// attack is markup that would set window.attacked if it were ever executed.
 const attack = `<img src=x onerror="window.attacked=1"><script>window.attacked=1<` + `/script><svg onload=window.attacked=1>`
 
-// unharmed fails the test if anything that was stored was run.
+// unharmed fails the test if any stored content was executed.
 func unharmed(p *Page) {
 	p.t.Helper()
 	if Eval[bool](p, `"attacked" in window || !!document.querySelector("img[src], iframe, object, embed, script:not([src]), [onerror], [onload]")`) {
@@ -24,7 +24,7 @@ func unharmed(p *Page) {
 	}
 }
 
-// names that are not to be taken for anything else, and what can be read of them.
+// Names that could be mistaken for something else, and how they are displayed.
 func hostileNames() map[string]string {
 	return map[string]string{
 		`<img src=x onerror="window.attacked=1">`:            `<img src=x onerror="window.attacked=1">`,
@@ -52,7 +52,7 @@ func hostileNames() map[string]string {
 	}
 }
 
-// Whatever a znode is called: it is shown as text, what hides in it spelled out, and it can be gone to, read and deleted.
+// Any name is shown as text with invisible characters escaped, and its znode can be opened, read and deleted.
 func TestHostileNames(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "red:" + attack})
@@ -100,7 +100,7 @@ func TestHostileNames(t *testing.T) {
 	unharmed(p)
 }
 
-// short40 is the beginning of what can be read, where that is long.
+// short40 returns the beginning of a long displayed name.
 func short40(s string) string {
 	if len(s) > 40 && strings.HasPrefix(s, "long") {
 		return s[:8]
@@ -108,7 +108,7 @@ func short40(s string) string {
 	return s
 }
 
-// Whatever a znode holds: it is shown as text, within limits, and the page stays at hand.
+// Any data is shown as text within limits, and the UI stays responsive.
 func TestHostileData(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -157,7 +157,7 @@ func TestHostileData(t *testing.T) {
 	}
 }
 
-// A line of 1 MiB is shown in parts, and edited.
+// A line of 1 MiB is shown in parts and can be edited.
 func TestALongLine(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -178,20 +178,20 @@ func TestALongLine(t *testing.T) {
 	unharmed(p)
 }
 
-// The raw bytes of a znode are no page, whoever asks for them.
+// The raw data of a znode is never rendered as a page.
 func TestRawBytesAreNoPage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
 	put(t, m, "/page", "<!doctype html><title>x</title><script>document.title='attacked'</script>"+attack)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/page", Options{})
-	p.Click("link", "Download raw")
+	moreAction(p, "Download raw")
 	if got := p.Downloaded("page"); !bytes.Contains(got, []byte("doctype")) {
 		t.Errorf("downloaded %q", got)
 	}
 	unharmed(p)
 }
 
-// Tens of thousands of events cost the page no memory to speak of.
+// Tens of thousands of events take little memory in the page.
 func TestAFloodDoesNotFillThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// eachWay tells a story by mouse in light on a phone, and by keyboard in the dark at 200 %. HOLT_TEST_WAYS asks for
-// more of the twelve ways that there are.
+// eachWay runs a scenario with the mouse in light mode on a phone, and with the keyboard in dark mode at 200 % zoom.
+// HOLT_TEST_WAYS selects more of the twelve combinations.
 func eachWay(t *testing.T, story func(t *testing.T, o Options)) {
 	t.Parallel()
 	const all = 12
@@ -23,7 +23,8 @@ func eachWay(t *testing.T, story func(t *testing.T, o Options)) {
 	}
 }
 
-// looksRight holds a view to axe-core and to the width of its window. With HOLT_TEST_PICTURES it leaves a picture in that folder.
+// looksRight checks a view with axe-core and checks that it fits the window's width. If HOLT_TEST_PICTURES names a
+// directory, it saves a screenshot there.
 func looksRight(p *Page, view string) {
 	p.t.Helper()
 	if folder := os.Getenv("HOLT_TEST_PICTURES"); folder != "" {
@@ -36,7 +37,7 @@ func looksRight(p *Page, view string) {
 	}
 }
 
-// toTree shows the tree, where the window has room for one pane only.
+// toTree switches to the tree if the window is too narrow for both panes.
 func toTree(p *Page) {
 	p.t.Helper()
 	p.Until("the section is the tree", `!!document.querySelector(".treeview")`)
@@ -45,7 +46,7 @@ func toTree(p *Page) {
 	}
 }
 
-// search opens the dialog for that, and gives it a text.
+// search opens the search dialog and enters a text.
 func search(p *Page, text string) {
 	p.t.Helper()
 	if p.keyboard {
@@ -58,8 +59,8 @@ func search(p *Page, text string) {
 	p.Paste(text)
 }
 
-// isWhole waits until the page has what its first view did without, so that it does not need its server for it.
-func isWhole(p *Page) {
+// awaitPreload waits until the UI has preloaded all views, so that it no longer needs the server for them.
+func awaitPreload(p *Page) {
 	p.t.Helper()
 	p.Until("all sections are loaded", `performance.getEntriesByName("whole").length > 0`)
 }

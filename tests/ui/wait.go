@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// shownText is how much of a page's text is printed where something was not found in it.
+// shownText limits how much of a page's text is printed when an expected text is missing.
 const shownText = 3000
 
-// Text is all that can be read on the page, or in the part, now; spaces and line ends as one space each.
+// Text returns the visible text of the page or scope, with each run of whitespace replaced by one space.
 func (p *Page) Text() (string, error) {
 	if len(p.scope) == 0 {
 		v, err := evaluate[string](p, "document.body.innerText")
@@ -23,7 +23,7 @@ func (p *Page) Text() (string, error) {
 	return strings.Join(strings.Fields(v), " "), err
 }
 
-// See waits until each of the texts can be read.
+// See waits until each of the texts is visible.
 func (p *Page) See(texts ...string) {
 	p.t.Helper()
 	for _, wanted := range texts {
@@ -34,7 +34,7 @@ func (p *Page) See(texts ...string) {
 	}
 }
 
-// NotSee waits until none of the texts can be read. It says nothing about later.
+// NotSee waits until each of the texts is not visible. The text may still appear later.
 func (p *Page) NotSee(texts ...string) {
 	p.t.Helper()
 	for _, unwanted := range texts {
@@ -45,7 +45,7 @@ func (p *Page) NotSee(texts ...string) {
 	}
 }
 
-// Find waits until there is something of this role and name.
+// Find waits until an element with the role and name exists.
 func (p *Page) Find(role, name string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("there is %v", query{role, name}), func() (bool, string) {
@@ -54,15 +54,15 @@ func (p *Page) Find(role, name string) {
 	})
 }
 
-// Gone waits until there is nothing of this role and name.
+// Gone waits until no element has the role and name.
 func (p *Page) Gone(role, name string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("there is no %v", query{role, name}), func() (bool, string) {
 		root, err := p.root()
 		if err != nil {
-			return len(p.scope) > 0, err.Error() // where the part is gone, so is what was in it
+			return len(p.scope) > 0, err.Error() // if the scope is gone, so is its content
 		}
-		all, err := p.of(root, role)
+		all, err := p.withRole(root, role)
 		if err != nil {
 			return false, err.Error()
 		}
@@ -75,14 +75,15 @@ func (p *Page) Gone(role, name string) {
 	})
 }
 
-// contents is what a field holds. That for code shows no more of a long text than there is room for: its library knows the rest.
+// contents returns the value of a field. The code editor renders only the visible part of a long text, so its value
+// comes from CodeMirror.
 const contents = `async function() {
 	if ("value" in this) return this.value;
 	const { EditorView } = await import(new URL("codemirror.js", document.baseURI));
 	return EditorView.findFromDOM(this).state.doc.toString();
 }`
 
-// Value waits until a field holds a value.
+// Value waits until a field has the value.
 func (p *Page) Value(name, value string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("%q holds %q", name, value), func() (bool, string) {
@@ -95,7 +96,7 @@ func (p *Page) Value(name, value string) {
 	})
 }
 
-// Focused waits until the focus is on what has this role and name.
+// Focused waits until the element with the role and name has the focus.
 func (p *Page) Focused(role, name string) {
 	p.t.Helper()
 	p.until(fmt.Sprintf("the focus is on %v", query{role, name}), func() (bool, string) {

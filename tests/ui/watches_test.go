@@ -7,7 +7,7 @@ import (
 	"holt/httpapi/client"
 )
 
-// Who watches what, and who watches this.
+// The Watches view lists all watches, or those on one path.
 func TestWatchesAreSeen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -20,8 +20,8 @@ func TestWatchesAreSeen(t *testing.T) {
 		}
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/watches", Options{})
-	p.See("3 watches", "on every change at or below it", "once, when it is modified or deleted",
-		"Member a serves ", "including this page's", "curl '"+m.URL+"/v1/watches?limit=200'")
+	p.See("3 session watches", "on every change at or below it", "once, when it is modified or deleted",
+		"curl '"+m.URL+"/v1/watches?limit=200'")
 	p.AxeInBoth("watches")
 
 	p.Fill("Only watches at this path", "app")
@@ -29,7 +29,7 @@ func TestWatchesAreSeen(t *testing.T) {
 	p.See("A path must start with /.")
 	p.Fill("Only watches at this path", "/app/one")
 	p.Click("button", "Show")
-	p.See("1 watch", "curl '"+m.URL+"/v1/watches?path=/app/one&limit=200'")
+	p.See("1 session watch", "curl '"+m.URL+"/v1/watches?path=/app/one&limit=200'")
 	p.Gone("link", "/app/none")
 	p.Until("it is in the URL", `location.hash == "#/watches?path=/app/one"`)
 	p.Click("link", s.Owner)
@@ -43,6 +43,6 @@ func TestWatchesAreSeen(t *testing.T) {
 		t.Fatal(err)
 	}
 	p.Click("button", "Refresh")
-	p.See("2 watches")
+	p.See("2 session watches")
 	p.Gone("link", "/app/one")
 }

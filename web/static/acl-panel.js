@@ -6,28 +6,29 @@ import { fill, h } from "./dom.js"
 import { visible } from "./path.js"
 import { asProblem, problemBox } from "./problems.js"
 
-/** @typedef {{scheme: string, id: string, perms: string}} Entry */
+/** @typedef {Acl[number]} Entry */
 
 const perms = /** @type {[string, string][]} */ ([["r", "Read"], ["w", "Edit data"], ["c", "Create children"], ["d", "Delete children"], ["a", "Edit ACL"]])
-const kinds = /** @type {[string, string, string][]} */ ([["world", "Everybody", ""], ["auth", "Me (the signed-in user)", ""], ["ip", "IP address or range", "10.0.0.0/8"],
-  ["digest", "User and password hash", "user:hash, as holt acl get and whoami show it"], ["x509", "A certificate", "CN=name"]])
+const kinds = /** @type {[string, string, string][]} */ ([["world", "Everyone", ""], ["auth", "Me (the signed-in user)", ""], ["ip", "IP address or range", "10.0.0.0/8"],
+  ["digest", "User and password hash", "user:hash, as printed by holt digest"], ["x509", "Client certificate", "CN=name"]])
 
 /** Describes the identity that an ACL entry applies to. @param {Entry} e */
 export function identityLabel({ scheme, id }) {
-  if (scheme === "world") return "Everybody"
+  if (scheme === "world") return "Everyone"
   if (scheme === "digest") return `User ${id.replace(/:.*/s, "")}`
   return `${{ ip: "Address", x509: "Certificate", auth: "Me" }[scheme] || scheme} ${id}`.trim()
 }
 
-/** Shows the ACL of a znode, with an edit button if the caller may change it. @param {App} app @param {string} path */
-export function aclPanel(app, path) {
+/** Shows the ACL of a znode, with an edit button if the caller may change it.
+ * @param {App} app @param {string} path @param {() => void} onChange */
+export function aclPanel(app, path, onChange) {
   const element = h("div", null, h("p", { role: "status" }, "Loading…"))
   async function read() {
     try {
       const response = await app.api.request("GET", app.api.url("/v1/acl", path))
       const { acl, may } = await response.json()
       fill(element, table(acl), h("p", { class: "quiet" }, "This ACL applies to this znode only. Children have their own."),
-        !app.readOnly() && (may.includes("a") ? button("Edit ACL", () => edit(app, path, acl, response.etag, read)) : h("p", { class: "notice" }, "You may not edit this ACL.")))
+        !app.readOnly() && (may.includes("a") ? button("Edit ACL", () => edit(app, path, acl, response.etag, () => { onChange(); void read() })) : h("p", { class: "notice" }, "You have no permission to edit this ACL.")))
     } catch (err) {
       fill(element, problemBox(err, read))
     }
@@ -37,7 +38,7 @@ export function aclPanel(app, path) {
 }
 
 /** @param {Entry[]} acl */
-const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": "ACL" }, h("thead", null, h("tr", null, h("th", null, "Who"), perms.map(([, text]) => h("th", null, text)))),
+const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": "ACL" }, h("thead", null, h("tr", null, h("th", null, "Identity"), perms.map(([, text]) => h("th", null, text)))),
   h("tbody", null, acl.map((e) => h("tr", null, h("th", { scope: "row", title: `${e.scheme}:${e.id}` }, h("bdi", null, visible(identityLabel(e)))), perms.map(([p]) => h("td", null, e.perms.includes(p) ? "yes" : "no")))))))
 
 /** Opens the dialog for editing an ACL.
@@ -45,8 +46,8 @@ const table = (acl) => h("div", { class: "scroll" }, h("table", { "aria-label": 
 function edit(app, path, acl, etag, changed) {
   if (!checkWritable(app)) return
   let list = acl.map((e) => ({ ...e }))
-  const body = h("div"), id = input("", { "aria-label": "Which" })
-  const kind = h("select", { "aria-label": "Who", onchange: hint }, kinds.map(([value, text]) => h("option", { value }, text)))
+  const body = h("div"), id = input("", { "aria-label": "Identity ID" })
+  const kind = h("select", { "aria-label": "Identity", onchange: hint }, kinds.map(([value, text]) => h("option", { value }, text)))
   kind.value = "world"
   function hint() {
     const example = kinds.find(([k]) => k === kind.value)?.[2]
@@ -68,7 +69,7 @@ function edit(app, path, acl, etag, changed) {
   async function save() {
     rejectIf(kind, !list.length && "Add at least one entry.")
     rejectIf(body, list.some((e) => !e.perms) && "Give each entry a permission, or remove it.")
-    rejectIf(body, !list.some((e) => e.perms.includes("a")) && !confirm("Nobody will be able to edit this ACL again. Save it anyway?") && "Not saved: nobody could edit this ACL again.")
+    rejectIf(body, !list.some((e) => e.perms.includes("a")) && !confirm("No entry grants admin permission, so only the superuser will be able to edit this ACL. Save it anyway?") && "Not saved: no entry grants admin permission.")
     try {
       await app.api.write("PUT", app.api.url("/v1/acl", path), { json: { acl: list }, headers: { "If-Match": etag } })
     } catch (err) {

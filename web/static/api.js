@@ -137,7 +137,7 @@ async function readBody(body) {
  * @param {Response} r @param {string} method */
 function proxyProblem({ status }, method) {
   const code = method === "GET" || method === "HEAD" ? "unreachable" : status >= 400 && status < 500 ? "not_holt" : "outcome_unknown"
-  return new Problem({ code, detail: `Something else answered, with status ${status}.` })
+  return new Problem({ code, detail: `The response, with status ${status}, did not come from holt.` })
 }
 
 /** Parses an error response. @param {Response} r @param {string} method */

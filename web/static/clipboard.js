@@ -16,7 +16,7 @@ export async function copyText(text) {
  * @param {string} text */
 function copyWithCommand(text) {
   const focus = /** @type {HTMLElement | null} */ (document.activeElement)
-  const selected = h("textarea", { class: "spoken", tabindex: -1, "aria-hidden": "true", value: "x" })
+  const selected = h("textarea", { class: "sr-only", tabindex: -1, "aria-hidden": "true", value: "x" })
   let copied = false
   const onCopy = (/** @type {ClipboardEvent} */ e) => {
     setClipboard(e, text)

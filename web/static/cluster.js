@@ -8,21 +8,13 @@ import { localTime, count, plural, size, duration } from "./format.js"
 import { moment } from "./stat.js"
 import { poll } from "./poll.js"
 import { cell, POLL_MS, tableHead, quiet } from "./listing.js"
+import { faultTolerance } from "./health.js"
 import { chart } from "./chart.js"
 import { metrics, quantile, since, sum } from "./metrics.js"
 
 // Polling intervals in ms.
 const METRICS_EVERY = 2000
 const LIMITS_EVERY = 60000
-
-/** quorum says what the cluster survives. @param {Pick<Member, "voter" | "reachable">[]} members */
-export function quorum(members) {
-  const voters = members.filter((m) => m.voter)
-  const spare = Math.ceil(voters.length / 2) - 1
-  const away = voters.filter((m) => !m.reachable).length
-  const now = spare < away ? "that is too many" : `it survives the loss of ${spare - away || "no other"}`
-  return `${plural(voters.length, "voter")}: the cluster survives the loss of ${spare || "none"}.` + (away ? ` ${away} cannot be reached now: ${now}.` : "")
-}
 
 /** Creates a card that polls on its own, so that its errors do not affect the other cards.
  * @template T @param {string} title @param {number} ms @param {() => Promise<T>} read
@@ -43,13 +35,13 @@ const bad = (text) => h("strong", { class: "bad" }, text)
 
 /** @param {Cluster} c */
 function members(c) {
-  const rows = c.members.map((m) => [[h("bdi", null, visible(m.id)), m.id === c.name && " (this one)"], m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter",
-    [/^https?:/.test(m.url) && h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br"), `raft ${visible(m.raft_addr)}`],
+  const rows = c.members.map((m) => [[h("bdi", null, visible(m.id)), m.id === c.name && " (this member)"], m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter",
+    [/^https?:/.test(m.url) && h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br"), `Raft ${visible(m.raft_addr)}`],
     ...(m.reachable ? [m.ready ? "ready" : bad("catching up"), count(m.zxid) + (m.lag ? `, ${count(m.lag)} behind` : ""), [size(m.disk_free_bytes), m.disk_full && bad(" full")],
-      m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${duration(m.uptime_ms)}`] : [bad("cannot be reached"), "", "", "", ""])])
+      m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${duration(m.uptime_ms)}`] : [bad("unreachable"), "", "", "", ""])])
   return [
-    c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` leads in term ${count(c.term)}. `, quorum(c.members))
-      : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale. Check that most voters are running and can reach the raft addresses below."),
+    c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}. `, faultTolerance(c.members))
+      : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale. Check that most voters are running and can reach the Raft addresses below."),
     table("Members", rows, ["Member", "Role", "Address", "State", "zxid", "Disk free", "Last snapshot", "Version, uptime"]),
     quiet(`Reported by member ${visible(c.name)}, ${localTime(Date.now())}.`),
   ]
@@ -104,16 +96,16 @@ export function clusterView(app) {
   app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits")].map((url) => curl("GET", url)))
   return {
     element: h("section", { class: "page" }, h("h2", null, "Cluster"), card("Members", POLL_MS, () => api.get("/v1/cluster", undefined, verbose), members), charts.element,
-      quiet(`Only ${name}, every two seconds. Streams and these measurements are not counted.`),
+      quiet(`The charts cover only ${name} and are updated every two seconds. Latency excludes streams, long polls and lock waits.`),
       h("div", { class: "pair" }, card(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
         charts.add(samples)
         return facts(samples)
-      }), card(`Is ${name} ready?`, POLL_MS, () => api.get("/readyz", undefined, verbose).catch((err) => {
+      }), card(`Readiness of ${name}`, POLL_MS, () => api.get("/readyz", undefined, verbose).catch((err) => {
         if (err.body?.checks) return err.body
         throw err
       }), (readiness) => [
-        h("p", null, readiness.ok ? "Yes: it takes requests." : bad("No: do not send it requests.")),
-        table("Checks", readiness.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "good" : bad("fails"), visible(c.detail)])),
+        h("p", null, readiness.ok ? "The member is ready to serve requests." : bad("The member is not ready to serve requests.")),
+        table("Checks", readiness.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "passing" : bad("failing"), visible(c.detail)])),
       ])), folded),
     update() {},
     close() {},

@@ -1,6 +1,7 @@
 // Copies differences from one side of a comparison to the other in one transaction, provided that nothing changed after
 // the comparison.
 
+import { isMasked } from "./acl.js"
 import { fetchLimits, txn } from "./helpers.js"
 import { asProblem, Problem } from "./problems.js"
 import { dataSize, createOps, restoreCounters, pathMapper, ndjson, splitEphemerals, localError } from "./subtree.js"
@@ -29,10 +30,10 @@ export const other = (which) => which === "a" ? "b" : "a"
 export function copyObstacle(c, d, to) {
   const target = d[to], source = d[other(to)]
   if (target?.mode === "ephemeral" || source?.mode === "ephemeral") return "An ephemeral belongs to its session, so it is not copied."
-  if (source && !target && c.isNested(d)) return "It is copied with the znode above it."
-  if (!source && c.subtree(d).some((one) => one[to]?.mode === "ephemeral")) return "Ephemerals below it belong to their sessions, so it is not deleted."
+  if (source && !target && c.isNested(d)) return "This znode is copied together with its parent."
+  if (!source && c.subtree(d).some((one) => one[to]?.mode === "ephemeral")) return "This subtree cannot be deleted here, because it contains ephemeral znodes."
   if (String(d.what) === "counter") return "Counters are not copied."
-  if (target && source && needsRecreate(d) && (target.children || !d.at)) return "A znode with children keeps its mode and TTL."
+  if (target && source && needsRecreate(d) && (target.children || !d.at)) return "The mode and TTL of a znode with children cannot be changed."
   return ""
 }
 
@@ -47,13 +48,13 @@ export async function copyDifferences(context, all) {
   const n = all.reduce((sum, one) => sum + (one.change === "changed" ? 2 : c.subtree(one).length), 0), large = n > limits.txn_ops
   try {
     if (all.length > 1) {
-      if (large) throw localError(`That is too much at once: one transaction takes ${count(limits.txn_ops)} changes. Filter the list, or copy one branch at a time.`)
+      if (large) throw localError(`A transaction is limited to ${count(limits.txn_ops)} changes. Filter the list, or copy one subtree at a time.`)
       const source = await c.readSeveral(other(to), all, limits.txn_bytes / 2, signal), target = await c.readSeveral(to, all, limits.txn_bytes / 2, signal)
       await applySteps(context, all.map((one, i) => step(context, one, source[i], target[i])), `${plural(all.length, "difference")} copied.`)
       return true
     }
     const alone = d.change === "changed"
-    if (large && !d[other(to)]) throw localError(`This branch has ${plural(n, "znode")}; the limit here is ${count(limits.txn_ops)}. Delete it in the tree.`)
+    if (large && !d[other(to)]) throw localError(`This subtree has ${plural(n, "znode")}, and the limit for this action is ${count(limits.txn_ops)}. Delete it in the Tree view.`)
     const one = step(context, d, await c.lines(other(to), d, alone, signal), await c.lines(to, d, alone, signal))
     if (one.created.length && (large || dataSize(one.created) > limits.txn_bytes / 2)) await load(context, one)
     else await applySteps(context, [one], describeStep(one))
@@ -71,16 +72,13 @@ function describeStep({ path, deleted, created }) {
   return `${path} ${deleted.length ? "deleted" : created.length ? "created" : "changed"}${n > 0 ? `, with ${plural(n, "znode")} below` : ""}.`
 }
 
-/** hidden says whether a znode's ACL came without the hashes of its users, as to all who may not change it. @param {TreeLine} z */
-const hidden = (z) => !!z.acl?.some((e) => e.scheme === "digest" && e.id.endsWith(":x"))
-
 /** Builds the step that makes the target znodes match the source znodes.
  * @param {CopyContext} k @param {Difference} d @param {TreeLine[]} source @param {TreeLine[]} target @returns {Step} */
 function step({ c, to }, d, source, target) {
   const path = absolutePath(c.sides[to].root, d.at)
   if (!source.length) return { path, ops: target.map((l) => ({ op: "delete", path: l.path, version: l.stat?.version, czxid: l.stat?.czxid })).reverse(), reverse: () => [], deleted: target, created: [] }
-  const secret = [...source, ...(needsRecreate(d) ? target : [])].find(hidden)
-  if (secret) throw localError(`To copy ${secret.path}, sign in as a user who may edit its ACL.`)
+  const masked = [...source, ...(needsRecreate(d) ? target : [])].find((z) => isMasked(z.acl))
+  if (masked) throw localError(`To copy ${masked.path}, sign in as a user who may edit its ACL.`)
   if (!target.length) {
     const created = splitEphemerals(source, "").kept, ops = createOps(created, pathMapper(created[0].path, path))
     return { path, ops, reverse: (stats) => ops.map((o, i) => ({ op: "delete", path: o.path, version: stats[i].version, czxid: stats[i].czxid })).reverse(), deleted: [], created }
@@ -99,13 +97,13 @@ function step({ c, to }, d, source, target) {
  * @param {string} text the success message */
 async function applySteps({ app, undone }, steps, text) {
   const trees = steps.map((s) => s.deleted).filter((g) => g.length), deleted = trees.flat()
-  const small = deleted.length <= UNDO_LIMITS.znodes && dataSize(deleted) <= UNDO_LIMITS.bytes && !deleted.some(hidden)
+  const small = deleted.length <= UNDO_LIMITS.znodes && dataSize(deleted) <= UNDO_LIMITS.bytes && !deleted.some((z) => isMasked(z.acl))
   const copy = /** @type {UndoEntry} */ ({ trees, ops: [], zxid: app.api.zxid, at: Date.now(), undone })
   let stats = /** @type {Stat[]} */ ([])
   try {
     stats = (await (await txn(app, steps.flatMap((s) => s.ops))).json()).results.map((/** @type {any} */ r) => r.stat)
   } catch (err) {
-    if (asProblem(err).code === "outcome_unknown" && deleted.length && small) offerUndo(app, copy, `No answer came, so ${trees.length > 1 ? plural(deleted.length, "znode") : deleted[0].path} may or may not have been deleted.`, true)
+    if (asProblem(err).code === "outcome_unknown" && deleted.length && small) offerUndo(app, copy, `No response was received, so ${trees.length > 1 ? plural(deleted.length, "znode") : deleted[0].path} may or may not have been deleted.`, true)
     throw err
   }
   let n = 0

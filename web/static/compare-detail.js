@@ -20,7 +20,7 @@ const HEX_MAX = 64 << 10 // the maximum number of bytes of binary data that are 
 /** Makes data readable by decompressing it and showing binary data in hexadecimal. @param {TreeLine} line */
 async function readable(line) {
   const { text, bytes, gzipped: gzipped } = await toDraft(bytesOf(line))
-  return { text: text ?? hexLines(bytes, 0, HEX_MAX), note: text === undefined ? `Binary data, the first ${size(HEX_MAX)} at most. ` : gzipped ? "Unpacked from gzip. " : "" }
+  return { text: text ?? hexLines(bytes, 0, HEX_MAX), note: text === undefined ? `Binary data; at most the first ${size(HEX_MAX)} are shown. ` : gzipped ? "Decompressed from gzip. " : "" }
 }
 
 /** Formats JSON texts with one member per line, so that the diff shows which member differs. Returns the original texts
@@ -68,6 +68,6 @@ async function dataView(d, lines) {
   const read = await Promise.all(lines.map(readable)), { texts, note } = formatted(read.map((r) => r.text))
   const notes = [...new Set(read.map((r) => r.note))].join("") + note
   const [one, two] = texts
-  const view = two !== undefined ? diffView(one, two) : one ? hunksView("Data", [{ same: false, sides: [{ sign: d.a ? "-" : "+", lines: one.split("\n"), at: 0 }] }]) : h("p", { class: "quiet" }, "It has no data.")
+  const view = two !== undefined ? diffView(one, two) : one ? hunksView("Data", [{ same: false, sides: [{ sign: d.a ? "-" : "+", lines: one.split("\n"), at: 0 }] }]) : h("p", { class: "quiet" }, "The znode has no data.")
   return [notes && h("p", { class: "quiet" }, notes), view]
 }

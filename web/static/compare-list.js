@@ -30,7 +30,7 @@ const nameOf = (d) => d.at.slice(1) || "the znode itself"
  * @param {() => void} compareAgain repeats the whole comparison */
 export function differenceList(app, c, onChange, compareAgain) {
   const stop = new AbortController(), { signal } = stop
-  const filter = input("", { "aria-label": "Part of a path", placeholder: "Part of a path", type: "search" }), body = h("div")
+  const filter = input("", { "aria-label": "Filter by path", placeholder: "Filter by path", type: "search" }), body = h("div")
   const chips = kinds.map((k) => button("", () => { kind = kind === k ? "" : k; draw() })), same = h("span", { class: "quiet" }), bulkActions = h("span", { class: "row push" })
   const element = h("div", { hidden: true, onkeydown: move }, h("div", { class: "row", role: "group", "aria-label": "Show" }, chips, same, filter, bulkActions), body)
   let kind = /** @type {Difference["change"] | ""} */ (""), busy = false, all = rowsOf(null)
@@ -68,7 +68,7 @@ export function differenceList(app, c, onChange, compareAgain) {
   function row(d, deep) {
     const inside = h("div", { class: "inside", hidden: true }), below = h("small"), tools = h("span", { class: "row push" })
     const fold = h("button", { type: "button", class: "fold", "aria-expanded": "false", onclick: toggle },
-      h("span", { class: `sign ${d.change}`, "aria-hidden": "true" }, signs[d.change]), h("span", { class: "spoken" }, names[d.change]), " ", pathText(nameOf(d)))
+      h("span", { class: `sign ${d.change}`, "aria-hidden": "true" }, signs[d.change]), h("span", { class: "sr-only" }, names[d.change]), " ", pathText(nameOf(d)))
     const e = h("li", { onrecount: recount }, h("div", { class: "row" }, fold, d.what.length > 0 && h("small", null, d.what.map((w) => attributeLabels[w] || w).join(", ")),
       (d.a || d.b)?.mode === "ephemeral" && h("span", { class: "badge ephemeral" }, "ephemeral"), below, tools), inside)
     function toggle() {
@@ -122,10 +122,10 @@ export function differenceList(app, c, onChange, compareAgain) {
     const ephemerals = n((d) => !d[to] && d[other(to)]?.mode === "ephemeral")
     openDialog({ title: `Copy all listed differences to ${to.toUpperCase()}`, buttons: ds.length ? [{ label: gone ? "Copy and delete" : "Copy", kind: gone ? "danger" : "main", run }] : [],
       body: [h("p", null, "In ", pathText(c.sides[to].root), ds.length ? ":" : " nothing would change."), h("ul", null, effects.map(([k, what]) => k > 0 && h("li", null, `${plural(k, "znode")} ${what}`))),
-        ephemerals > 0 && h("p", { class: "notice" }, `${plural(ephemerals, "ephemeral")} left out: they belong to their sessions.`), skipped > 0 && h("p", { class: "notice" }, `${plural(skipped, "difference")} left as ${skipped > 1 ? "they are" : "it is"}. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
+        ephemerals > 0 && h("p", { class: "notice" }, `${plural(ephemerals, "ephemeral")} will not be copied, because ephemerals belong to their sessions.`), skipped > 0 && h("p", { class: "notice" }, `${plural(skipped, "difference")} will be skipped. ${[...new Set(why.filter(Boolean))].join(" ")}`)] })
     async function run() {
       try {
-        if (!(await copyDifferences({ app, c, to, signal, undone: compareAgain }, ds))) app.shell.toast("Some of them changed since they were compared, so nothing was done. The list shows how they differ now.", { kind: "bad" })
+        if (!(await copyDifferences({ app, c, to, signal, undone: compareAgain }, ds))) app.shell.toast("Some znodes changed since they were compared, so nothing was done. The list shows how they differ now.", { kind: "bad" })
       } catch (err) {
         if (asProblem(err).code === "not_here") throw err
         app.shell.showError(err)
@@ -140,7 +140,7 @@ export function differenceList(app, c, onChange, compareAgain) {
   function copy(d, to, e) {
     const n = size(d), path = absolutePath(c.sides[to].root, d.at)
     if (d[other(to)] || n === 1) return void run()
-    openDialog({ title: "Delete a branch", body: [h("p", null, pathText(path), ` and ${plural(n - 1, "znode")} below.`)], buttons: [{ label: "Delete", kind: "danger", run }] })
+    openDialog({ title: "Delete a subtree", body: [h("p", null, pathText(path), ` and ${plural(n - 1, "znode")} below.`)], buttons: [{ label: "Delete", kind: "danger", run }] })
     async function run() {
       if (busy) return
       busy = true
@@ -190,7 +190,7 @@ export function differenceList(app, c, onChange, compareAgain) {
       fill(chips[i], h("span", { class: `sign ${k}`, "aria-hidden": "true" }, signs[k]), ` ${count(c.counts[k])} ${names[k]}`)
       chips[i].setAttribute("aria-pressed", String(kind === k))
     })
-    same.textContent = `${count(c.counts.same)} the same`
+    same.textContent = `${count(c.counts.same)} identical`
     element.hidden = !c.differences.length && !c.refreshedSame.size
     if (!bulkActions.contains(document.activeElement)) fill(bulkActions, !app.readOnly() && !c.running && c.differences.length > 1 && targets().map((w) => button(`Copy all to ${w.toUpperCase()}…`, () => copyAll(w))))
   }

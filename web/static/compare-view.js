@@ -43,7 +43,7 @@ export function compareView(app, address) {
   const a = pathInput(app, () => {}), b = pathInput(app, () => { file.value = "" })
   const file = h("input", { type: "file", onchange: () => { if (file.files?.length) b.e.value = "" } })
   const ephemerals = checkbox("Skip ephemerals"), counters = checkbox("Compare sequence counters")
-  const error = h("p", { class: "trouble", role: "alert" }), status = h("p", { role: "status" }), body = h("div"), notices = h("div")
+  const error = h("p", { class: "error", role: "alert" }), status = h("p", { role: "status" }), body = h("div"), notices = h("div")
   const stop = button("Stop", () => running.abort())
   let running = new AbortController(), shownFor = ""
   let c = /** @type {Comparison | null} */ (null), list = /** @type {ReturnType<typeof differenceList> | null} */ (null)
@@ -103,8 +103,9 @@ export function compareView(app, address) {
   function showResult() {
     if (!c) return
     const n = c.counts, differ = n.added + n.removed + n.changed
-    status.textContent = !c.complete ? `Stopped. Only ${plural(total(c), "znode")} were compared.` : differ ? "" : `They are equal: ${plural(n.same, "znode")}.`
-    fill(notices, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unreadable > 0 && h("p", { class: "notice" }, `You may not read ${plural(c.unreadable, "znode")}, or anything below. Znodes listed on one side only may exist on both.`),
+    status.textContent = !c.complete ? `Stopped. Only ${plural(total(c), "znode")} were compared.` : differ ? "" : `No differences in ${plural(n.same, "znode")}.`
+    fill(notices, differ > 0 && app.readOnly() && h("p", { class: "notice" }, "This page is read-only, so nothing can be copied."), c.unreadable > 0 && h("p", { class: "notice" }, `You have no permission to read ${plural(c.unreadable, "znode")} or any descendants. Znodes listed on one side only may exist on both.`),
+      differ > 0 && c.lacksAcls && h("p", { class: "notice" }, "The file does not contain ACLs. Everyone will be able to read and change znodes that you create from it."),
       differ > MAX_DIFFERENCES && h("p", { class: "notice" }, `The first ${count(MAX_DIFFERENCES)} differences are listed. Compare a part of the trees to see the others.`),
       c.complete && c.isStale() && h("p", { class: "notice row" }, "The znodes changed since they were compared.", button("Compare again", compare)))
   }

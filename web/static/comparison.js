@@ -120,6 +120,7 @@ export class Comparison {
     this.unreadable = 0 // znodes that the caller may not read
     this.complete = false // whether the comparison ran to the end
     this.running = false
+    this.lacksAcls = false // whether the file has znodes without an ACL
     this.missedEvents = false // whether events may have been missed
     // The zxid at which each part was read.
     this.readAt = /** @type {{which: SideName, path: string, alone: boolean, zxid: number}[]} */ ([])
@@ -157,6 +158,7 @@ export class Comparison {
       await Promise.allSettled([x.stop(), y.stop()])
     }
     ;[a.root, b.root] = [x.root, y.root]
+    this.lacksAcls ||= x.lacksAcls || y.lacksAcls
     if (!part) this.unreadable = x.unreadable + y.unreadable
     for (const [i, which] of /** @type {SideName[]} */ (["a", "b"]).entries()) this.readAt.push({ which, path: absolutePath(this.sides[which].root, part?.at || ""), alone: !!part?.alone, zxid: opened[i].zxid })
   }

@@ -24,7 +24,7 @@ export function conflictDialog(c) {
   }
   const chooser = () => {
     const i = choices.push(undefined) - 1
-    return h("fieldset", { class: "row" }, h("legend", null, `Conflict ${i + 1}: take`), /** @type {[Side, string][]} */ ([["mine", "Mine"], ["theirs", "Theirs"], ["both", "Both, mine first"]]).slice(0, c.binary ? 2 : 3).map(([id, text]) =>
+    return h("fieldset", { class: "row" }, h("legend", null, `Conflict ${i + 1}: keep`), /** @type {[Side, string][]} */ ([["mine", "Mine"], ["theirs", "Theirs"], ["both", "Both, mine first"]]).slice(0, c.binary ? 2 : 3).map(([id, text]) =>
       h("label", null, h("input", { type: "radio", name: `conflict-${i}`, onchange: () => { choices[i] = id; showStatus() } }), " ", text)))
   }
   let at = [0, 0, 0]
@@ -38,7 +38,7 @@ export function conflictDialog(c) {
   showStatus()
   const d = openDialog({
     title: "Changed by someone else", wide: true, closed: c.closed,
-    body: [h("p", null, c.about), state, h("div", { class: "sides heads" }, ["Base: what you started from", "M, mine: what you wrote", "T, theirs: what is there now"].map((t) => h("h3", null, t))),
+    body: [h("p", null, c.about), state, h("div", { class: "sides heads" }, ["Base: the version you started from", "Mine (M): your version", "Theirs (T): the current version"].map((t) => h("h3", null, t))),
       hunksView("Base, mine and theirs", shown)],
     buttons: [{ label: "Merge", kind: "main", run() {
       const decided = choices.flatMap((x) => x || [])

@@ -28,7 +28,7 @@ export function createDialog(app, parentPath, preset = {}) {
   const unit = h("select", { "aria-label": "Unit" }, Object.entries(UNITS).map(([label, ms]) => h("option", { value: ms }, label)))
   const time = h("div", { class: "row" }, field("TTL", ttl), unit)
   const sessionChoice = h("select", null, h("option", { value: "" }, `This page's session ${own.owner}`), h("option", { value: "id" }, "Another session"))
-  const id = input("", { type: "password" }), other = field("Session id", id, "It is not stored.")
+  const id = input("", { type: "password" }), other = field("Session ID", id, "The ID is used for this request only and is not stored.")
   const session = h("div", null, field("Session", sessionChoice, "Closing or reloading this page ends its session and deletes the znode."), other)
   const data = h("textarea", { rows: 3, spellcheck: "false", value: preset.data || "" }), file = h("input", { type: "file" })
   const modeHas = (/** @type {string} */ what) => mode.value.includes(what)
@@ -40,7 +40,7 @@ export function createDialog(app, parentPath, preset = {}) {
   function draw() {
     const { path, url, body } = readForm(), sequential = modeHas("sequential")
     fill(meaning, modeHas("ttl") ? "Deleted when it has no children and was not modified within the TTL." : modeHas("eph") ? "Deleted when its session ends. It cannot have children."
-      : modeHas("con") ? "Deleted shortly after its last child. For locks and queues." : "It stays until it is deleted.",
+      : modeHas("con") ? "Deleted shortly after its last child. For locks and queues." : "Kept until it is deleted.",
     sequential && " The server appends an increasing number to the name.")
     time.hidden = !modeHas("ttl")
     session.hidden = !modeHas("ephemeral")
@@ -54,9 +54,9 @@ export function createDialog(app, parentPath, preset = {}) {
     rejectIf(name, !name.value && !sequential && "Enter a name.")
     rejectIf(pathError(dir.value) && !name.value.startsWith("/") ? dir : name, pathError(sequential ? path + "0" : path))
     rejectIf(ttl, modeHas("ttl") && !(ms > 0) && "The TTL must be greater than 0.")
-    rejectIf(id, modeHas("ephemeral") && sessionChoice.value && !/^\s*\S{32}\s*$/.test(id.value) && "A session id has 32 characters.")
+    rejectIf(id, modeHas("ephemeral") && sessionChoice.value && !/^\s*\S{32}\s*$/.test(id.value) && "A session ID has 32 characters.")
     const bytes = new Blob([body]).size, maxBytes = (await fetchLimits(app)).data_bytes
-    rejectIf(data, bytes > maxBytes && `The data has ${size(bytes)}; the limit is ${size(maxBytes)}.`)
+    rejectIf(data, bytes > maxBytes && `The data is ${size(bytes)}; the limit is ${size(maxBytes)}.`)
     /** @type {Record<string, string>} */
     const headers = { "Content-Type": "application/octet-stream" }
     if (modeHas("ephemeral")) headers["Holt-Session"] = sessionChoice.value ? id.value.trim() : await own.open()
@@ -68,7 +68,8 @@ export function createDialog(app, parentPath, preset = {}) {
     title: "Create a znode", buttons: [{ label: "Create", kind: "main", run: create }],
     guard: () => (data.value === (preset.data || "") ? "" : "The data you typed is not saved."),
     body: [h("div", { oninput: draw }, field("Parent", dir), field("Name", name, "Or a full path, starting with /"), preview, parents.element,
-      field("Mode", mode), meaning, time, session, field("Data", data), field("Or a file", file)), box.element],
+      field("Mode", mode), meaning, time, session, field("Data", data), field("Or a file", file),
+      h("p", { class: "quiet" }, "ACLs are not inherited: everyone can read and change the new znode until you edit its ACL.")), box.element],
   })
   draw()
 }

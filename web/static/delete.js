@@ -8,7 +8,7 @@ import { base, isBelow, parent, visible } from "./path.js"
 import { asProblem, problemBox, errorMessage } from "./problems.js"
 import { subtreeSize, localError, topmost } from "./subtree.js"
 import { count, plural, size } from "./format.js"
-import { offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
+import { checkUndoEntry, offerUndo, readUndoEntry, UNDO_LIMITS } from "./undo.js"
 
 // The longest name that the user is asked to type as confirmation.
 const NAME_LIMIT = 40
@@ -79,10 +79,10 @@ export function deleteDialog(app, paths) {
     word = n === items.length ? "" : items.length === 1 && name === visible(name) && name.length <= NAME_LIMIT ? name : String(n)
     confirmation.value = ""
     const notes = [
-      owned.length > 0 && `Ephemeral, of session ${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and others" : ""}, which may not expect this.`,
+      owned.length > 0 && `This deletes ${plural(owned.length, "ephemeral znode")} of a live session (${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and possibly others" : ""}). Its client may not expect that.`,
       word && "Znodes added or changed below it in the meantime are deleted too.",
-      !undoable && "Too large to undo.",
-      !fits && !huge && "Too large for one transaction: they are deleted one by one.",
+      !undoable && "This delete is too large to undo.",
+      !fits && !huge && "The znodes do not fit in one transaction, so they are deleted one by one.",
     ]
     fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),
       pathList(items.map((x) => x.path + (x.descendants ? ` and ${count(x.descendants)} below` : ""))), notes.map((t) => t && h("p", { class: "notice" }, t)),
@@ -94,16 +94,21 @@ export function deleteDialog(app, paths) {
   }
 
   async function run() {
-    if (!items.length) throw localError("Cannot delete: see above.")
+    if (!items.length) throw localError("Cannot delete: see the message above.")
     rejectIf(confirmation, confirmation.value !== word && `Type ${word} to confirm.`)
     const all = items
-    const copy = undoable ? await readUndoEntry(app, all).catch(async (err) => { await refresh(); throw err }) : null
+    let copy = undoable ? await readUndoEntry(app, all).catch(async (err) => { await refresh(); throw err }) : null
+    if (copy) {
+      const { usable, warning } = checkUndoEntry(copy)
+      if (warning && !confirm(`${visible(warning)}\n\nDelete anyway?`)) throw localError("Nothing was deleted.")
+      if (!usable) copy = null
+    }
     const { deleted, unknown, failures } = await deleteAll(app, fits ? [all] : all.map((i) => [i]), d)
     const undoFor = (/** @type {DeleteTarget[]} */ batch) => copy && { ...copy, trees: copy.trees.filter((t) => batch.find((i) => i.path === t[0].path)) }
     const deletedAncestor = (/** @type {string} */ p) => deleted.find((i) => isBelow(p, i.path))
     unmark(app, deletedAncestor)
-    if (unknown.length) offerUndo(app, undoFor(unknown), `No answer came, so ${unknown.length === 1 ? unknown[0].path : plural(unknown.length, "znode")} may or may not have been deleted.`, true)
-    if (deleted.length) offerUndo(app, undoFor(deleted), `${deleted.length === 1 ? deleted[0].path : plural(deleted.length, "znode")}${total(deleted) > deleted.length ? " and all below" : ""} deleted.`)
+    if (unknown.length) offerUndo(app, undoFor(unknown), `No response was received, so ${unknown.length === 1 ? unknown[0].path : plural(unknown.length, "znode")} may or may not have been deleted.`, true)
+    if (deleted.length) offerUndo(app, undoFor(deleted), `${deleted.length === 1 ? deleted[0].path : plural(deleted.length, "znode")}${total(deleted) > deleted.length ? " and all descendants" : ""} deleted.`)
     const here = app.route.address.section === "tree" && deletedAncestor(app.route.address.path)
     if (here) showZnode(app, parent(here.path))
     if (!failures.length) return

@@ -14,7 +14,7 @@ import { asProblem, problemBox, errorMessage } from "./problems.js"
  * dialog would lose, or returns "".
  * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void}} d */
 export function openDialog(d) {
-  const error = h("p", { class: "trouble", role: "alert" })
+  const error = h("p", { class: "error", role: "alert" })
   const heading = h("h2", { id: uniqueId("dialog") }, d.title)
   /** @type {HTMLButtonElement[]} */
   const buttons = []

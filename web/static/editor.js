@@ -1,6 +1,7 @@
 // The editor for the data of a znode. It shows a diff before saving, and only overwrites the version that it read.
 
 import { fill, h } from "./dom.js"
+import { aclForRecreate } from "./acl.js"
 import { checkWritable } from "./helpers.js"
 import { bytesOf } from "./api.js"
 import { curl } from "./curl.js"
@@ -28,8 +29,10 @@ const LOAD_TIMEOUT = 15000
 
 export class Editor {
   /** @param {App} app @param {string} path @param {() => void} close
-   * @param {() => void} saved called when a read in flight may be out of date and must be repeated */
-  constructor(app, path, close, saved) {
+   * @param {() => void} saved called when a read in flight may be out of date and must be repeated
+   * @param {() => Acl | undefined} [lastAcl] returns the ACL that the znode was last seen with */
+  constructor(app, path, close, saved, lastAcl = () => undefined) {
+    this.lastAcl = lastAcl
     this.app = app
     this.close = close
     this.saved = saved
@@ -112,7 +115,7 @@ export class Editor {
     this.kinds.value = detect(bytes).kind
     this.kind = this.kinds.value ||= "text"
     const end = lineEnd(text || "")
-    this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", unpacked; saving packs it with gzip again" : ""}. ` +
+    this.title.textContent = `Editing version ${count(base.version)}${base.gzipped ? ", decompressed; it is compressed with gzip again when you save" : ""}. ` +
       (end === "\n" ? "" : end ? "CR LF line endings are kept." : `Mixed line endings ${this.area.keepsLineEndings ? "are kept." : "become uniform if you edit."}`)
     this.check()
   }
@@ -159,7 +162,7 @@ export class Editor {
     this.escaped = !this.escaped && this.area.keepsLineEndings && this.areaBox.contains(/** @type {Node} */ (e.target))
     if (!this.escaped) return this.leave()
     this.area.releaseTab()
-    this.app.shell.toast("Tab leaves the text now. Escape again stops editing.", { ms: HINT_MS })
+    this.app.shell.toast("Tab now moves the focus. Press Escape again to stop editing.", { ms: HINT_MS })
   }
 
   leave() {
@@ -185,7 +188,7 @@ export class Editor {
 
   async replace() {
     const file = this.fileInput.files?.[0]
-    if (file && file.size > FILE_LIMIT) this.app.shell.toast(`${visible(file.name)} has ${size(file.size)}: too large for a znode.`, { kind: "bad" })
+    if (file && file.size > FILE_LIMIT) this.app.shell.toast(`${visible(file.name)} is ${size(file.size)}, which is too large for a znode.`, { kind: "bad" })
     else if (file) {
       try {
         const bytes = new Uint8Array(await file.arrayBuffer())
@@ -228,14 +231,13 @@ export class Editor {
 
   /** Writes the data.
    * @param {boolean} keepEditing whether to continue editing
-   * @param {boolean} [recreate] whether to recreate the deleted znode
-   * @param {boolean} [parents] whether to create missing parents too */
-  async save(keepEditing, recreate, parents) {
+   * @param {{acl: string, parents: boolean}} [recreate] the query parameters for recreating the deleted znode */
+  async save(keepEditing, recreate) {
     const mine = this.mine()
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
       const { mode = "persistent", ttl_ms = 0 } = (recreate && this.lastRead) || {}
-      const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", parents } : {})
+      const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", ...recreate } : {})
       const response = await this.app.api.write("PUT", url, { body, headers: recreate ? { "If-None-Match": "*" } : { "If-Match": this.base.etag } })
       const { stat } = await response.json()
       this.base = { ...mine, etag: response.etag, version: stat.version }
@@ -260,11 +262,12 @@ export class Editor {
     }
   }
 
-  /** Recreates the deleted znode with the edited data. */
+  /** Recreates the deleted znode with the edited data and its previous ACL. */
   recreate() {
-    if (this.busy) return
+    const acl = this.busy ? null : aclForRecreate(this.lastAcl())
+    if (acl === null) return
     this.busy = true
-    withParents(this.path, (parents) => this.save(false, true, parents)).catch(this.app.shell.showError).finally(() => this.dialogClosed())
+    withParents(this.path, (parents) => this.save(false, { acl, parents })).catch(this.app.shell.showError).finally(() => this.dialogClosed())
   }
 
   /** Called with each read of the znode, and with null when it is deleted. @param {ZnodeSnapshot | null} snapshot */

@@ -2,6 +2,7 @@
 
 import { h } from "./dom.js"
 import { isBelow, visible } from "./path.js"
+import { saveBlob } from "./download.js"
 import { curl } from "./curl.js"
 import { localTime, count, plural } from "./format.js"
 import { reconcile } from "./poll.js"
@@ -111,11 +112,7 @@ export function eventsView(app, address) {
   const more = button(`Show ${PAGE} more`, () => { limit += PAGE; show() })
 
   const filtered = () => log.select(type.value, text.value)
-  function save() {
-    const a = h("a", { href: URL.createObjectURL(new Blob([ndjson(filtered())], { type: "application/x-ndjson" })), download: "events.ndjson" })
-    a.click()
-    setTimeout(() => URL.revokeObjectURL(a.href), 60000)
-  }
+  const save = () => saveBlob(new Blob([ndjson(filtered())], { type: "application/x-ndjson" }), "events.ndjson")
   function show() {
     timer = 0
     const all = filtered()
@@ -126,7 +123,7 @@ export function eventsView(app, address) {
     more.hidden = all.length <= limit
     stop.hidden = !log.path
     state.textContent = [
-      log.path ? `Following ${visible(log.path)} and below since ${localTime(log.since)}. This continues in other sections.` : "Not following any path.",
+      log.path ? `Following ${visible(log.path)} and below since ${localTime(log.since)}. Recording continues while you use other views.` : "Not following any path.",
       log.path && /^(conn|resu|off)/.test(live.state.name) && "Disconnected. Events will appear after reconnecting.",
       live.paused && `Paused; ${plural(live.waiting, "change")} waiting.`,
       `${plural(log.lines.length, "line")} of at most ${count(LOG_MAX)}${all.length < log.lines.length ? `, ${count(all.length)} matching` : ""}.`,

@@ -9,7 +9,7 @@ export const viewUrlAt = (url) => url.replace(/\/*$/, "/ui/") + location.hash
 
 /** Creates the notice that links to the other members while the current member is offline. @param {App} app */
 export function failoverNotice(app) {
-  const element = h("div", { class: "notice elsewhere", role: "group", "aria-label": "Other members", hidden: true })
+  const element = h("div", { class: "notice failover", role: "group", "aria-label": "Other members", hidden: true })
   /** Creates the link to one member. Unsaved text is passed through the clipboard. In the URL it would remain in the
    * browser's history, and any link could then fill the editor.
    * @param {{id: string, url: string}} member */
@@ -27,7 +27,7 @@ export function failoverNotice(app) {
     const others = app.live.state.name === "offline" ? app.live.members.filter((m) => m.id !== app.config.member && /^https?:/.test(m.url)) : []
     if (element.hidden === !others.length) return
     element.hidden = !others.length
-    fill(element, h("p", { class: "row" }, `Member ${visible(app.config.member)} does not answer.`, others.map(memberLink)),
+    fill(element, h("p", { class: "row" }, `Member ${visible(app.config.member)} is not responding.`, others.map(memberLink)),
       h("small", null, "Opens this view in a new tab. Unsaved text stays here, and is copied for you to paste."))
   })
   return element

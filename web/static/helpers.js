@@ -28,7 +28,7 @@ export const pathText = (path) => h("bdi", { class: "mono" }, visible(path))
 export function elidedName(name) {
   const text = visible(name), all = [...text]
   if (all.length <= TAIL_LENGTH + 4) return h("bdi", { class: "short" }, text)
-  return h("bdi", { class: "short", title: text }, h("span", { class: "spoken" }, text),
+  return h("bdi", { class: "short", title: text }, h("span", { class: "sr-only" }, text),
     h("span", { class: "ends", "aria-hidden": "true", "data-head": all.slice(0, -TAIL_LENGTH).join(""), "data-tail": all.slice(-TAIL_LENGTH).join("") }))
 }
 
@@ -69,7 +69,7 @@ export function checkbox(text) {
 export function curlBox() {
   const pre = h("pre", { tabindex: 0 })
   const say = (/** @type {string[]} */ ...lines) => fill(pre, lines.slice(0, LIST_LIMIT).map((l) => l.length > LINE_LIMIT ? `# ${size(l.length)}: too long to show` : l).join("\n"))
-  return { element: h("details", { open: true }, h("summary", { class: "quiet" }, "The same with curl"), pre), say }
+  return { element: h("details", { open: true }, h("summary", { class: "quiet" }, "Equivalent curl commands"), pre), say }
 }
 
 /** Unmarks the znodes that match the predicate. @param {App} app @param {(path: string) => any} matches */

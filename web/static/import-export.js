@@ -1,10 +1,13 @@
 // Exports subtrees to files, and imports files after showing a preview.
 
+import { Withheld } from "./acl.js"
 import { button, checkbox, curlBox, toastSuccess, input, checkWritable, rejectIf, pathList, pathText, progress } from "./helpers.js"
 import { curl, quote } from "./curl.js"
 import { field, fill, h } from "./dom.js"
 import { openDialog } from "./dialog.js"
-import { base, isBelow, join, pathError } from "./path.js"
+import { download, saveBlob } from "./download.js"
+import { linesOf } from "./search.js"
+import { base, isBelow, join, pathError, visible } from "./path.js"
 import { Problem, problemBox, errorMessage } from "./problems.js"
 import { subtreeSize, BYTES_LIMIT, commonAncestor, previewImport, pathMapper, ndjson, parseLines, readTree, localError, topmost, ZNODES_LIMIT } from "./subtree.js"
 import { count, plural, size } from "./format.js"
@@ -12,36 +15,54 @@ import { count, plural, size } from "./format.js"
 // Rows per page of the preview.
 const PAGE = 200
 const PROGRESS_MS = 1500
-// How long a blob URL stays valid for the browser to save it.
-const SAVE_MS = 60000
-// The timeout for importing one subtree.
+// How long the warning about an incomplete export is shown.
+const WARNING_MS = 60000
+// The timeout for importing or checking one subtree.
 const LOAD_MS = 600000
 /** @type {Record<ImportOutcome, string>} */
-const KINDS = { new: "new", changed: "changed", conflict: "conflicting, kept", skipped: "skipped", same: "the same" }
+const KINDS = { new: "new", changed: "changed", conflict: "conflicting, kept", skipped: "skipped", same: "unchanged" }
+/** The labels of the server's counts, where they differ from the field names. @type {Record<string, string>} */
+const COUNT_LABELS = { made: "created", same: "unchanged" }
 
-/** Returns the URL that downloads a subtree of any size, with its ACLs. @param {App} app @param {string} path */
-export const exportLink = (app, path) => app.api.url("/v1/tree", path, { include: "data" })
+/** Warns if an export lacks znodes or ACLs. @param {App} app @param {Withheld[]} subtrees */
+function warnIfIncomplete(app, subtrees) {
+  const maskedPath = subtrees.find((w) => w.maskedPath)?.maskedPath, unreadable = subtrees.reduce((n, w) => n + w.unreadable, 0)
+  const warnings = [
+    unreadable > 0 && `It lacks ${plural(unreadable, "znode")} that you have no permission to read, and any descendants.`,
+    maskedPath && `It cannot be imported, because you have no admin permission on ${maskedPath} and therefore cannot export its ACL.`,
+  ].filter(Boolean)
+  if (warnings.length) app.shell.toast(visible(`The export is incomplete. ${warnings.join(" ")}`), { kind: "bad", ms: WARNING_MS })
+}
 
-/** @param {string} href @param {string} name */
-const save = (href, name) => h("a", { href, download: name + ".ndjson" }).click()
+/** Exports one subtree of any size. The browser saves the file without showing it to the UI, so a second request
+ * without the data checks whether it is complete.
+ * @param {App} app @param {string} path */
+async function exportSubtree(app, path) {
+  await download(app, app.api.url("/v1/tree", path, { include: "data,acl" }), base(path).replace("/", "root") + ".ndjson")
+  const response = await app.api.request("GET", app.api.url("/v1/tree", path, { include: "acl" }), { timeout: LOAD_MS })
+  const withheld = new Withheld()
+  for await (const line of linesOf(response.body, new AbortController().signal)) withheld.add(JSON.parse(line))
+  warnIfIncomplete(app, [withheld])
+}
 
-/** Exports the subtrees at the paths into one file. @type {OnPaths} */
+/** Exports the subtrees at the paths, with their ACLs, into one file. @type {OnPaths} */
 export function exportSelection(app, paths) {
   const tops = topmost(paths).sort()
-  if (tops.length === 1) return save(exportLink(app, tops[0]), base(tops[0]).replace("/", "root"))
-  const stop = new AbortController(), status = progress("Includes everything below them. Each branch is read separately.")
+  if (tops.length === 1) return void exportSubtree(app, tops[0]).catch(app.shell.showError)
+  const stop = new AbortController(), status = progress("The export includes all descendants. Each subtree is read separately.")
   async function run() {
     let all = new Blob(), znodes = 0
+    const withheld = []
     for (const path of tops) {
-      fill(status, `${plural(znodes, "znode")}, ${size(all.size)}, now `, pathText(path))
+      fill(status, `${plural(znodes, "znode")} and ${size(all.size)} so far. Reading `, pathText(path))
       const { lines } = await readTree(app, path, { bytes: BYTES_LIMIT - all.size, signal: stop.signal })
       all = new Blob([all, ndjson(lines)], { type: "application/x-ndjson" })
       znodes += lines.length
+      withheld.push(Withheld.of(lines))
     }
-    const url = URL.createObjectURL(all)
-    save(url, "marked")
-    setTimeout(() => URL.revokeObjectURL(url), SAVE_MS)
+    saveBlob(all, "marked.ndjson")
     toastSuccess(app, `${plural(znodes, "znode")} exported.`)
+    warnIfIncomplete(app, withheld)
   }
   openDialog({
     title: `Export ${plural(tops.length, "znode")}`, buttons: [{ label: "Export", kind: "main", run }], closed: () => stop.abort(),
@@ -51,7 +72,7 @@ export function exportSelection(app, paths) {
 
 /** Reads and parses an export file. @param {File} file */
 async function readFile(file) {
-  const tooLarge = "Too large for the browser. Use holt import."
+  const tooLarge = "The file is too large for the browser. Use holt import."
   if (file.size > BYTES_LIMIT) throw localError(tooLarge)
   const { trees, errors } = parseLines(new TextDecoder("utf-8", { fatal: true }).decode(await file.arrayBuffer()))
   const n = trees.flat().length
@@ -71,7 +92,7 @@ async function buildPreview(app, trees, move, replace, signal) {
     })
     all.push(previewImport(t, move, existing.lines, replace))
     const paths = new Set(t.map((l) => move(l.path)))
-    state.push(existing.lines.filter((l) => paths.has(l.path)).map((l) => [l.path, l.stat?.czxid, l.stat?.version]))
+    state.push(existing.lines.filter((l) => paths.has(l.path)).map((l) => [l.path, l.stat?.czxid, l.stat?.version, l.stat?.aversion]))
   }
   return { rows: list(all.flat()), state: JSON.stringify([replace, state]) }
 }
@@ -82,9 +103,9 @@ async function buildPreview(app, trees, move, replace, signal) {
 async function load(app, plan, onProgress, signal) {
   const sum = /** @type {ImportCounts} */ ({ made: 0, changed: 0, same: 0, kept: 0, skipped: 0 })
   const add = (/** @type {any} */ counts) => { for (const k in sum) sum[k] += counts?.[k] || 0 }
-  const summary = () => Object.entries(sum).map(([name, n]) => `${count(n)} ${name}`).join(", ") + ". "
+  const summary = () => Object.entries(sum).map(([name, n]) => `${count(n)} ${COUNT_LABELS[name] || name}`).join(", ") + ". "
   let at = "/"
-  const timer = setInterval(() => subtreeSize(app, at).then((n) => onProgress(`Loading. At ${at} ${plural(n.znodes, "znode")} so far…`), () => {}), PROGRESS_MS)
+  const timer = setInterval(() => subtreeSize(app, at).then((n) => onProgress(`Importing… ${at} has ${plural(n.znodes, "znode")} so far.`), () => {}), PROGRESS_MS)
   try {
     onProgress("Loading…")
     for (const { tree, path, url } of plan) {
@@ -104,7 +125,7 @@ async function load(app, plan, onProgress, signal) {
 export function importDialog(app, path) {
   if (!checkWritable(app)) return
   const box = curlBox(), view = h("div", null), stop = new AbortController()
-  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data that differs")
+  const file = h("input", { type: "file", onchange: choose }), to = input(path), replace = checkbox("Replace data and ACLs that differ")
   let trees = /** @type {TreeLine[][]} */ ([]), from = "/", latest = 0, loading = false
   // The state that the visible preview is based on, or "" if there is no preview.
   let previewState = ""
@@ -137,7 +158,7 @@ export function importDialog(app, path) {
     if (!trees.length) return
     const id = ++latest
     previewState = ""
-    box.say(...trees.flatMap((t) => [...(trees[1] ? [`# of the file only the lines of ${quote(t[0].path)}:`] : []),
+    box.say(...trees.flatMap((t) => [...(trees[1] ? [`# send only the lines for ${quote(t[0].path)}:`] : []),
       curl("PUT", url(t), { headers: { "Content-Type": "application/x-ndjson" }, file: file.files?.[0].name })]))
     fill(view, progress())
     const { rows, state } = pathError(to.value) ? { rows: pathError(to.value), state: "" } : await loadPreview()
@@ -158,7 +179,7 @@ export function importDialog(app, path) {
     loading = true
     try {
       result = [h("p", null, await load(app, plan, (t) => { if (loading) d.showError(t) }, stop.signal))]
-      result.push(h("p", null, "The file and the tree now:"), (await loadPreview()).rows)
+      result.push(h("p", null, "The file compared with the current tree:"), (await loadPreview()).rows)
     } catch (err) {
       await preview()
       throw err
@@ -174,7 +195,7 @@ export function importDialog(app, path) {
       if (result) openDialog({ title: "Imported", wide: true, buttons: [], body: result })
     },
     body: [field("File", file, "Choose an export file, or drop it here."),
-      h("div", { onchange: preview }, field("To", to, "Path for the file's top znode. If it has several, their parent."), replace.element), view, box.element],
+      h("div", { onchange: preview }, field("To", to, "The path for the top znode of the file, or for the common parent if there are several."), replace.element), view, box.element],
   })
 }
 
@@ -188,8 +209,12 @@ function list(rows) {
     buttons.forEach((b, i) => b.setAttribute("aria-pressed", String(kinds[i] === kind)))
     const pageButton = (/** @type {string} */ label, /** @type {number} */ to) => some[to] && button(label, () => draw(kind, to))
     fill(body, h("ul", { class: "paths", tabindex: 0, "aria-label": KINDS[kind] }, some.slice(at, at + PAGE).map((r) => h("li", null, pathText(r.path), " ", h("small", null, r.why)))),
-      some.length > PAGE && h("div", { class: "row" }, pageButton("Earlier", at - PAGE), `from ${count(at + 1)} of ${count(some.length)}`, pageButton("Later", at + PAGE)))
+      some.length > PAGE && h("div", { class: "row" }, pageButton("Previous", at - PAGE), `${count(at + 1)} to ${count(Math.min(at + PAGE, some.length))} of ${count(some.length)}`, pageButton("Next", at + PAGE)))
   }
   draw(kinds.find((k) => of(k).length) || "new", 0)
-  return h("div", null, h("div", { class: "row" }, buttons), body)
+  const [missing, replaced] = ["missing", "replaced"].map((acl) => rows.filter((r) => r.acl === acl).length)
+  return h("div", null,
+    missing > 0 && h("p", { class: "notice" }, `The file has no ACL for ${plural(missing, "new znode")}. Everyone will be able to read and change ${missing === 1 ? "it" : "them"}.`),
+    replaced > 0 && h("p", { class: "notice" }, `The import will replace the ACL of ${plural(replaced, "existing znode")} with the ACL in the file.`),
+    h("div", { class: "row" }, buttons), body)
 }

@@ -31,7 +31,7 @@ function token(text, i) {
 
 /** Describes the expected token in each parser state. */
 const expected = /** @type {Record<string, string>} */ ({
-  value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "nothing more" })
+  value: "a value", first: "a value or ]", key: 'a key in "…"', firstKey: 'a key in "…" or }', colon: "a colon", after: "a comma or a closing bracket", end: "the end of the text" })
 
 /** Returns the duplicate keys and the first syntax error in a JSON text. @param {string} text */
 export function jsonErrors(text) {

@@ -40,7 +40,7 @@ export function labelled(columns, row) {
  * @param {(path: string) => void} go @param {...any} more */
 export function pathForm(label, name, go, ...more) {
   const field = input("", { placeholder: "/", id: uniqueId("path") })
-  const error = h("p", { class: "trouble", role: "alert" })
+  const error = h("p", { class: "error", role: "alert" })
   const element = h("form", { class: "row", onsubmit: (/** @type {Event} */ e) => {
     e.preventDefault()
     field.value = extractPath(field.value) || field.value
@@ -57,7 +57,12 @@ export function listing(app, l) {
   const rows = h("tbody")
   const table = h("table", { class: l.wide && "wide", "aria-label": l.label }, tableHead(l.columns), rows)
   const pages = h("p", { class: "row" })
-  const { element, now } = poll(POLL_MS, async () => (await app.api.request("GET", l.url())).json(), (result, body) => {
+  async function read() {
+    const body = await (await app.api.request("GET", l.url())).json()
+    await l.complete?.(body)
+    return body
+  }
+  const { element, now } = poll(POLL_MS, read, (result, body) => {
     const list = l.rows(result)
     const after = l.after()
     if (!table.isConnected) fill(body, table, pages)

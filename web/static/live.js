@@ -1,5 +1,6 @@
 // Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
+import { degradation } from "./health.js"
 import { isBelow, parent } from "./path.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
@@ -27,7 +28,7 @@ export class Live {
     this.api = api
     this.paused = false
     this.waiting = 0
-    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", partial: false, lastResponseAt: Date.now() })
+    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", degraded: "", partial: false, lastResponseAt: Date.now() })
     this.subscriptions = /** @type {Map<string, Subscription>} */ (new Map())
     this.listeners = /** @type {Set<(m: LiveMessage) => void>} */ (new Set())
     this.paths = new Set()
@@ -283,11 +284,13 @@ export class Live {
     this.setState()
   }
 
+  /** Fetches the leader, the members and their health. */
   async poll() {
     try {
       const was = this.state.leader
-      const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { timeout: POLL_TIMEOUT, headers: { "Holt-Zxid": "0" } })
+      const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers: { "Holt-Zxid": "0" } })
       this.members = members
+      this.setState({ degraded: degradation(members, !!leader) })
       if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
     } catch {
       // The API client has already reported the failure.
@@ -302,7 +305,7 @@ export class Live {
     const { server } = this.api
     const probe = async (/** @type {string} */ url) => {
       const r = await fetch(url + "/v1/cluster", { signal: AbortSignal.timeout(POLL_TIMEOUT), cache: "no-store" })
-      if (!r.headers.has("Holt-Zxid")) throw new Error("something else answered, as a proxy does")
+      if (!r.headers.has("Holt-Zxid")) throw new Error("the response did not come from holt")
       return { url, name: String((await r.json()).name) }
     }
     try {
@@ -328,7 +331,7 @@ export class Live {
   setState(changes) {
     const s = (this.state = { ...this.state, ...changes })
     s.name = this.stateName(s)
-    const key = JSON.stringify([s.name, s.zxid, s.leader, s.partial, this.paused, this.waiting])
+    const key = JSON.stringify([s.name, s.zxid, s.leader, s.degraded, s.partial, this.paused, this.waiting])
     if (key === this.reportedState) return
     this.reportedState = key
     this.notify({ kind: "state", state: s })

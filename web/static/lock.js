@@ -39,7 +39,7 @@ export function lockQueue(app, path) {
     const all = [...holders.map((p) => ({ ...p, position: "Holder" })), ...waiting.map((p, i) => ({ ...p, position: i ? `Waiting, no. ${i + 1}` : "Next" }))]
     if (!table.isConnected) fill(body, summary, table)
     table.hidden = !places
-    fill(summary, !places ? "Nobody holds a lock here." : places > all.length ? `The first ${all.length} of ${count(places)} in the queue.` : `${holders.length} holding, ${waiting.length} waiting.`)
+    fill(summary, !places ? "This znode has no lock holders or waiters." : places > all.length ? `Showing the first ${all.length} of ${count(places)} queue entries.` : `${holders.length} holding, ${waiting.length} waiting.`)
     reconcile(rows, all, (p) => p.fencing_token + p.path, (p) => updateRow(labelled(columns, row(p)), p), updateRow)
   })
 }

@@ -8,7 +8,7 @@ import { basicAuth, signIn, userOf } from "./login.js"
 import { visible } from "./path.js"
 import { asProblem, errorMessage } from "./problems.js"
 
-const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", digest: "User", ip: "Address", x509: "Certificate", world: "Everybody" })
+const schemes = /** @type {Record<string, string>} */ ({ super: "Superuser", digest: "User", ip: "Address", x509: "Certificate", world: "Everyone" })
 
 /** Opens the login dialog. @param {App} app */
 export function loginDialog(app) {
@@ -19,12 +19,12 @@ export function loginDialog(app) {
   const buttons = [{ label: "Sign in", kind: "main", run: submit }]
   if (app.api.login) buttons.push({ label: "Sign out", run: () => signIn(app, "") })
   openDialog({ title: app.api.login ? "You are signed in" : "Sign in", buttons, body: [
-    field("User", user), field("Password", password, "Unless the server has a user list, a mistyped password signs you in as a different identity."),
+    field("User", user), field("Password", password, "Unless the server has a users file, a mistyped password signs you in as a different identity."),
     h("h3", null, "Your identities"), identityList, h("pre", null, curl("GET", app.api.url("/v1/whoami"), { flags: app.api.login ? ["-u", userOf(app.api.login)] : [] }))] })
   app.api.get("/v1/whoami").then(({ identities }) => {
     fill(identityList, h("ul", { class: "paths" }, identities.map((/** @type {{scheme: string, id: string}} */ { scheme, id }) =>
       h("li", null, schemes[scheme] || scheme, id && id !== "anyone" && [" ", h("bdi", { class: "mono" }, visible(id))]))))
-  }, (err) => fill(identityList, h("p", { class: "trouble" }, errorMessage(err))))
+  }, (err) => fill(identityList, h("p", { class: "error" }, errorMessage(err))))
 
   async function submit() {
     rejectIf(user, !user.value && "Enter a user name.")

@@ -28,7 +28,6 @@ const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Ev
 
 const RETRY_MS = 3000 // ms before a failed start is retried
 const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
-const DOWNLOAD_TIMEOUT = 300000 // the timeout of a download in ms
 const PRELOAD_DELAY = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
 
 /** @param {unknown} err @param {() => void} retry */
@@ -85,7 +84,7 @@ async function start() {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
   live.onFailover = (name) => {
-    shell.toast(visible(`Member ${config.member} does not answer. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
+    shell.toast(visible(`Member ${config.member} is not responding. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
     shell.member(visible(name))
     app.route.onChange(app.route.address)
   }
@@ -93,7 +92,6 @@ async function start() {
   shell.tools.append(loginButton(app))
   shell.footer.prepend(failoverNotice(app))
   addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(viewUrlAt(api.server))))
-  addEventListener("click", (e) => download(app, e))
 
   /** @type {View | null} */
   let view = null
@@ -126,23 +124,6 @@ function preloadModules(app) {
   if (!["live", "no_leader"].includes(app.live.state.name)) return void setTimeout(preloadModules, PRELOAD_DELAY, app)
   performance.mark("rest")
   Promise.all(lazyModules.map((get) => get())).then(() => performance.mark("whole"), () => {})
-}
-
-/** Downloads a link through the API client when the browser would otherwise send an anonymous request, or send it to a
- * member that has failed.
- * @param {App} app @param {MouseEvent} e */
-async function download(app, e) {
-  const a = /** @type {HTMLAnchorElement | null} */ (/** @type {Element} */ (e.target).closest("a[download]"))
-  if (!a || !a.href.includes("/v1/") || (!app.api.login && !app.api.previousServers.length)) return
-  e.preventDefault()
-  try {
-    const response = await app.api.request("GET", a.href, { timeout: DOWNLOAD_TIMEOUT })
-    const url = URL.createObjectURL(new Blob([await response.bytes()], { type: "application/octet-stream" }))
-    h("a", { href: url, download: a.download }).click()
-    setTimeout(() => URL.revokeObjectURL(url), DOWNLOAD_TIMEOUT)
-  } catch (err) {
-    app.shell.showError(err)
-  }
 }
 
 /** Installs the global keyboard shortcuts. Except for Ctrl+K, they are inactive in text fields and dialogs.

@@ -26,7 +26,7 @@ export function parse(text) {
 /** Scrapes the metrics of this member. @param {App} app */
 export async function metrics(app) {
   const samples = parse(await (await app.api.request("GET", app.api.url("/metrics"))).text())
-  if (!samples.length) throw new Problem({ code: "unreachable", detail: "Something else answered." })
+  if (!samples.length) throw new Problem({ code: "unreachable", detail: "The response did not come from holt." })
   return samples
 }
 

@@ -1,5 +1,6 @@
 // The actions that are offered for a znode that does not exist or was deleted.
 
+import { aclForRecreate } from "./acl.js"
 import { nearestExisting } from "./helpers.js"
 import { createDialog } from "./create.js"
 import { openDialog } from "./dialog.js"
@@ -11,17 +12,21 @@ import { asProblem } from "./problems.js"
 /** Looks up an existing substitute for a missing path and links to it. @param {App} app @param {string} path */
 export function substituteLink(app, path) {
   const e = h("p")
-  nearestExisting(app, path).then((near) => near && fill(e, isBelow(path, near) ? "Nearest parent: " : "Decoded, it exists: ", znodeLink(near)))
+  nearestExisting(app, path).then((near) => near && fill(e, isBelow(path, near) ? "Nearest parent: " : "The percent-decoded path exists: ", znodeLink(near)))
   return e
 }
 
-/** Recreates a znode as it was last seen. Opens the create dialog if its data is unknown or it was ephemeral.
- * @param {App} app @param {string} path @param {ZnodeSnapshot | null} snapshot @param {() => void} onCreated */
-export async function recreateZnode(app, path, snapshot, onCreated) {
+/** Recreates a znode with the data and ACL that were last seen. Opens the create dialog if its data is unknown or it
+ * was ephemeral.
+ * @param {App} app @param {string} path @param {ZnodeSnapshot | null} snapshot @param {Acl | undefined} lastAcl
+ * @param {() => void} onCreated */
+export async function recreateZnode(app, path, snapshot, lastAcl, onCreated) {
   if (!snapshot?.bytes || snapshot.znode.stat.ephemeral_owner) return createDialog(app, parent(path), { name: base(path), mode: snapshot?.znode.mode, parents: true })
   const { bytes, znode: { mode, ttl_ms } } = snapshot
+  const acl = aclForRecreate(lastAcl)
+  if (acl === null) return
   await withParents(path, async (parents) => {
-    const url = app.api.url("/v1/znodes", path, { mode: mode.replace("_sequential", ""), ttl: ttl_ms ? `${ttl_ms}ms` : "", parents })
+    const url = app.api.url("/v1/znodes", path, { mode: mode.replace("_sequential", ""), ttl: ttl_ms ? `${ttl_ms}ms` : "", parents, acl })
     await app.api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })
     onCreated()
   }).catch(app.shell.showError)

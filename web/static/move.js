@@ -1,5 +1,6 @@
 // Moves or duplicates a subtree in one transaction.
 
+import { sameAcl, Withheld } from "./acl.js"
 import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, txn, txnUrl, unmark, showZnode, progress } from "./helpers.js"
 import { curl } from "./curl.js"
 import { field, fill, h } from "./dom.js"
@@ -30,15 +31,27 @@ function copyDialog(app, path, moves) {
     fill(notes, progress()) // the previous summary is out of date
     reading = read().catch((err) => fill(notes, problemBox(err, refresh)))
   }
+  async function readSource() {
+    const limits = await fetchLimits(app)
+    return readTree(app, path, { znodes: limits.txn_ops / 2, bytes: limits.txn_bytes })
+  }
+  /** A transaction can check the version of the data but not that of the ACL, so the ACLs are compared just before it. */
+  async function checkAcls() {
+    const current = new Map((await readSource()).lines.map((l) => [l.path, l.acl]))
+    const changed = lines.find((l) => !sameAcl(l.acl, current.get(l.path)))
+    if (changed) throw localError(`The ACL of ${changed.path} changed while this dialog was open, so nothing was done. Try again to use the new ACL.`)
+  }
   async function read() {
     lines = []
-    const limits = await fetchLimits(app)
-    const tree = await readTree(app, path, { znodes: limits.txn_ops / 2, bytes: limits.txn_bytes })
+    const tree = await readSource(), { maskedPath, unreadable } = Withheld.of(tree.lines)
+    if (maskedPath) throw localError(`The ACL of ${maskedPath} cannot be copied, because you have no admin permission on it. Sign in as a user who may edit that ACL.`)
+    if (unreadable && moves) throw localError(`${path} cannot be moved, because you have no read permission on ${plural(unreadable, "znode")} below it.`)
     const { kept, lost } = splitEphemerals(tree.lines, own.owner)
     if (lost.length && (moves || !kept.length)) throw localError(`Ephemerals of other sessions cannot be moved: ${samplePaths(lost)}`)
     lines = kept
-    fill(notes, h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. If any of them changes first, nothing is done. Versions and timestamps are reset.`),
-      lost.length > 0 && h("p", { class: "notice" }, `${plural(lost.length, "ephemeral")} of other sessions left out.`),
+    fill(notes, h("p", null, `${plural(kept.length, "znode")} with ${size(dataSize(kept))} of data. ACLs are kept; versions and timestamps are reset. If any znode changes in the meantime, nothing is done.`),
+      unreadable > 0 && h("p", { class: "notice" }, `${plural(unreadable, "znode")} and any descendants will not be copied, because you have no read permission.`),
+      lost.length > 0 && h("p", { class: "notice" }, `${plural(lost.length, "ephemeral")} of other sessions will not be copied.`),
       kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names and their counters are kept."))
     draw()
   }
@@ -49,18 +62,19 @@ function copyDialog(app, path, moves) {
   }
   async function run() {
     await reading
-    if (!lines.length) throw localError("Not possible: see above.")
+    if (!lines.length) throw localError(`Cannot ${label.toLowerCase()}: see the error above.`)
     rejectIf(to, pathError(to.value))
     rejectIf(to, (to.value === path || moves && isBelow(to.value, path)) && "Enter a different path. A znode cannot move below itself.")
-    const target = to.value // the input may change during the request
+    const target = to.value, { ops } = json() // the inputs may change during the requests
     try {
-      await txn(app, json().ops, ephemeral() ? own.id : "")
+      await checkAcls()
+      await txn(app, ops, ephemeral() ? own.id : "")
     } catch (err) {
       refresh()
       throw err
     }
     await restoreCounters(app, lines, target).catch(app.shell.showError)
-    toastSuccess(app, `${path} is ${moves ? "moved" : "copied"} to ${target}.`)
+    toastSuccess(app, `${path} was ${moves ? "moved" : "copied"} to ${target}.`)
     if (moves) unmark(app, (p) => isBelow(p, path))
     showZnode(app, target)
   }

@@ -75,7 +75,7 @@ function make(app) {
     }
     const d = openDialog({
       title: `Session ${owner}`, buttons: app.readOnly() ? [] : [{ label: "Close the session", kind: "danger", run: close }],
-      body: [h("p", null, "Closing or reloading the page ends it and deletes its ephemeral znodes. ", h("a", { href: link("sessions", owner), onclick: () => d.close() }, "What it holds"))],
+      body: [h("p", null, "Closing or reloading the page ends it and deletes its ephemeral znodes. ", h("a", { href: link("sessions", owner), onclick: () => d.close() }, "Show the session"))],
     })
   }
   addEventListener("pagehide", () => {

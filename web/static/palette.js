@@ -72,10 +72,10 @@ export function openPalette(app, below = "/") {
         found.push({ path, text: visible(name), note: n ? `${count(n)} below` : "", next: n ? path + "/" : path })
       }
       if (prefix && children[0]?.name !== prefix) missing = text
-      message = next ? `Showing the first ${MAX_SUGGESTIONS}.` : missing && !children.length ? `There is nothing at ${text}.` : ""
+      message = next ? `Showing the first ${MAX_SUGGESTIONS}.` : missing && !children.length ? `There is no znode at ${text}.` : ""
     } catch (err) {
       if (asProblem(err).code === "no_node") missing = text
-      message = missing ? `There is nothing at ${dir}.` : errorMessage(err)
+      message = missing ? `There is no znode at ${dir}.` : errorMessage(err)
     }
     const near = missing && !found.length ? await nearestExisting(app, missing) : ""
     if (signal.aborted) return
@@ -149,7 +149,7 @@ export function openPalette(app, below = "/") {
   function enter() {
     const suggestion = suggestions[selected] || (typedPath() ? undefined : suggestions[0])
     const path = suggestion?.path || typedPath().replace(/(.)\/+$/, "$1")
-    const error = !path ? "No matches yet." : pathError(path) || (path === absent && !suggestion ? "There is nothing there." : "")
+    const error = !path ? "No matches yet." : pathError(path) || (path === absent && !suggestion ? "There is no znode at this path." : "")
     dialog.showError(error)
     if (path === absent) lookUp(0) // it may have been created since
     if (suggestion?.create) setTimeout(createDialog, 0, app, parent(path), { name: base(path), parents: true })

@@ -90,5 +90,8 @@ export function sequence(name) {
   return m ? Number(m[1]) : -1
 }
 
-/** Reports whether a znode is named like a lock queue entry of holt, Curator or kazoo. @param {Znode} z */
-export const isLockEntry = (z) => !!z.stat.ephemeral_owner && /(lock|latch)[-_]+\d{10,}$/.test(z.path)
+/** Reports whether a path is named like a lock queue entry of holt, Curator or kazoo. @param {string} path */
+export const isLockEntryName = (path) => /(lock|latch)[-_]+\d{10,}$/.test(path)
+
+/** Reports whether a znode is an entry in a lock queue. @param {Znode} z */
+export const isLockEntry = (z) => !!z.stat.ephemeral_owner && isLockEntryName(z.path)

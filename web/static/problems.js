@@ -26,27 +26,27 @@ const explanations = /** @type {Record<string, [string, string]>} */ ({
   wrong_host: ["The server does not accept requests for this host name.", "Use its own name, or add this one to HOLT_ALLOWED_HOSTS."],
   no_node: ["There is no such znode.", "It may have been deleted since you saw it."],
   no_watch: ["There is no such watch.", "It may have fired already."],
-  no_route: ["The server has nothing at that address.", "It may be older than this page: reload."],
-  method_not_allowed: ["The server does not do that here.", "It may be older than this page: reload."],
+  no_route: ["The server does not have this route.", "It may run an older version than this page. Reload the page."],
+  method_not_allowed: ["The server does not support this method on this route.", "It may run an older version than this page. Reload the page."],
   node_exists: ["A znode with that name already exists.", "Choose another name, or open that one."],
   not_empty: ["The znode has children.", "Delete it with everything below it, or delete the children first."],
   no_children_for_ephemerals: ["An ephemeral znode cannot have children.", "Choose another parent."],
   session_expired: ["The session has ended, and its ephemeral znodes are gone.", "Open a new one."],
   bad_version: ["Someone else changed it in the meantime.", "Check the new value and try again."],
-  too_large: ["That is too large.", "Make it smaller, or split it."],
+  too_large: ["The request is too large.", "Make it smaller, or split it."],
   idempotency_mismatch: ["The idempotency key was used for a different request.", "Try again."],
   precondition_required: ["The server accepts only changes that name the version they replace.", "Read the znode, then change it."],
   throttled: ["The server is busy.", "Wait a moment and try again."],
-  internal: ["Something went wrong in the server.", "Check its log, and try again."],
-  not_implemented: ["The server cannot do that yet.", "A newer version may."],
-  no_leader: ["The cluster has no leader just now, so nothing can be written.", "It elects one by itself while a majority of its members is up. Try again in a moment."],
+  internal: ["The server had an internal error.", "Check its log, and try again."],
+  not_implemented: ["The server does not support this feature.", "It may require a newer version of holt."],
+  no_leader: ["The cluster has no leader, so writes are unavailable.", "A leader is elected automatically once a quorum of members is up. Try again in a moment."],
   behind: ["This member is still catching up.", "Try again in a moment."],
   shutting_down: ["This member is shutting down.", "Reload the page, or open another member."],
-  outcome_unknown: ["No answer came, so this may or may not have been saved.", "Check the value before saving again."],
-  quota_exceeded: ["A quota is used up.", "Delete something first."],
-  disk_full: ["The cluster's disk is full. Only deletes work.", "Delete something, or make room."],
-  unreachable: ["The server does not answer.", "Check that it runs and that you can reach it. The page keeps trying."],
-  not_holt: ["Something between this page and the server, such as a proxy, refused that.", "It may want you to sign in first."],
+  outcome_unknown: ["No response was received, so this may or may not have been saved.", "Check the value before saving again."],
+  quota_exceeded: ["A quota has been exceeded.", "Delete some znodes first."],
+  disk_full: ["The cluster's disk is full. Only deletes work.", "Delete some znodes, or free disk space on the members."],
+  unreachable: ["The server is not responding.", "Check that it is running and that you can reach it. The page keeps trying."],
+  not_holt: ["A proxy or another intermediary rejected the request.", "You may need to sign in to it first."],
   cancelled: ["Stopped.", ""],
 })
 
@@ -54,7 +54,7 @@ const explanations = /** @type {Record<string, [string, string]>} */ ({
 export function asProblem(err) {
   if (err instanceof Problem) return err
   console.warn("holt: ", err)
-  return new Problem({ code: "page", detail: "Something went wrong in this page. Reload it, and report it if it happens again.", title: String(err) })
+  return new Problem({ code: "page", detail: "The web UI had an internal error. Reload the page, and report the error if it happens again.", title: String(err) })
 }
 
 /** Describes an error in one line. @param {unknown} err */

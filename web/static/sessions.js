@@ -9,13 +9,15 @@ import { input, pathList, elidedName, pathText } from "./helpers.js"
 import { age, moment } from "./stat.js"
 import { reconcile, poll } from "./poll.js"
 import { cell, POLL_MS, listing, PAGE, quiet, shortZnodeLink, znodeLink } from "./listing.js"
+import { lockRoles } from "./lock-roles.js"
+import { parent } from "./path.js"
 import { pageSession } from "./page-session.js"
 
 const DEBOUNCE = 250 // ms after a keystroke in the filter
 const FILTER_MAX = 256 // characters
 
 /** The sort orders, keyed by the server's parameter values. */
-const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most held", timeout: "Shortest timeout" }
+const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most ephemerals", timeout: "Shortest timeout" }
 
 const endReasons = /** @type {Record<string, string>} */ ({
   expired: "It was not renewed in time.",
@@ -71,6 +73,8 @@ function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
   const left = h("strong")
   const facts = h("p")
+  const held = pathSection("held lock", "held locks")
+  const awaited = pathSection("awaited lock", "awaited locks")
   const ephemerals = pathSection("ephemeral znode", "ephemeral znodes")
   const watches = pathSection("watch", "watches")
   let last = /** @type {SessionDetail | null} */ (null)
@@ -84,12 +88,21 @@ function detail(app, owner, ended, close) {
       now()
     } }],
   }) }, "Kill…")
-  const { element, now } = poll(POLL_MS, async () => (await app.api.request("GET", url)).json(), (/** @type {SessionDetail} */ s, body) => {
-    if (!last) fill(body, facts, h("div", { class: "pair" }, ephemerals.element, watches.element))
+  async function read() {
+    const s = await (await app.api.request("GET", url)).json()
+    return { ...s, roleOf: await lockRoles(app.api, s.ephemerals) }
+  }
+  const { element, now } = poll(POLL_MS, read, (/** @type {SessionDetail & SessionRow} */ s, body) => {
+    if (!last) fill(body, facts, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
     fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
+    for (const [section, role] of /** @type {const} */ ([[held, "held"], [awaited, "waiting"]])) {
+      const locks = new Set(s.ephemerals.filter((path) => s.roleOf(path) === role).map(parent))
+      section.show([...locks].map((path) => ({ path })))
+      section.element.hidden = !locks.size
+    }
     ephemerals.show(s.ephemerals.map((path) => ({ path })))
     watches.show(s.watches)
   }, (err, body) => {
@@ -104,16 +117,25 @@ function detail(app, owner, ended, close) {
   return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", pathText(owner)), ownBadge(app, owner), h("span", { class: "push" }), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")), element)
 }
 
-/** held names the first ephemerals of a session. @param {Element} td @param {Session} s */
-function held(td, { holds: { ephemerals, first } = { ephemerals: 0, first: [] } }) {
-  const more = ephemerals > first.length ? [`and ${count(ephemerals - first.length)} more`] : []
-  reconcile(td, [...first, ...more], String, (text) => h("div", null, text[0] === "/" ? shortZnodeLink(text) : text))
+/** A session with the lock role of each of its first ephemerals.
+ * @typedef {Session & {roleOf: Awaited<ReturnType<typeof lockRoles>>}} SessionRow */
+
+/** Adds roleOf to each session of a listing. @param {App} app @param {SessionRow[]} sessions */
+async function addLockRoles(app, sessions) {
+  const roleOf = await lockRoles(app.api, sessions.flatMap((s) => s.holds?.first || []))
+  for (const s of sessions) s.roleOf = roleOf
 }
 
-/** @param {HTMLElement} row @param {Session} s */
-function updateRow(row, s) {
-  held(row.children[3], s)
-  countdown(/** @type {HTMLElement} */ (row.children[6]), s.expires_in_ms)
+/** Fills the cells that can change while a session exists. @param {HTMLElement} row @param {SessionRow} s */
+function updateRow(row, { holds: { ephemerals, first } = { ephemerals: 0, first: [] }, roleOf, expires_in_ms }) {
+  const [, , , holdsCell, waitsCell, , , expiresCell] = /** @type {HTMLElement[]} */ ([...row.children])
+  const more = ephemerals > first.length ? [`${count(ephemerals - first.length)} more held or awaited`] : []
+  const key = (/** @type {string} */ path) => `${roleOf(path)} ${path}`
+  const line = (/** @type {string} */ text) => text[0] !== "/" ? h("div", { class: "quiet" }, text)
+    : h("div", null, shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
+  reconcile(holdsCell, [...first.filter((path) => roleOf(path) !== "waiting"), ...more], key, line)
+  reconcile(waitsCell, first.filter((path) => roleOf(path) === "waiting"), key, line)
+  countdown(expiresCell, expires_in_ms)
   return row
 }
 
@@ -127,10 +149,11 @@ export function sessionsView(app, address) {
   } })
   const sort = h("select", { onchange: applyFilter }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
   const make = () => listing(app, {
-    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns, updateRow: updateRow,
+    label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Waits for", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns, updateRow,
+    complete: (body) => addLockRoles(app, body.sessions),
     after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", address.path, { ...query(), after }),
-    make: (/** @type {Session} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
-      cell(s.name && elidedName(s.name)), cell(s.from), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
+    make: (/** @type {SessionRow} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
+      cell(s.name && elidedName(s.name)), cell(s.from), cell(), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
   })
   let list = make(), typing = 0
   const chosen = h("div"), page = h("div", null, list.element)

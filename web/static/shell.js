@@ -15,11 +15,11 @@ const sections = /** @type {[ViewAddress["section"], string][]} */ ([
 
 /** The keyboard shortcuts that the help lists. */
 const keys = [
-  ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s w e c", "Outside the tree: tree, sessions, watches, events, cluster"], ["p", "Outside the tree: pause or resume the live view"],
+  ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s w e c", "Outside the tree: go to Tree, Sessions, Watches, Events or Cluster"], ["p", "Outside the tree: pause or resume the live view"],
   ["↑ ↓", "Move in the tree"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
-  ["letters", "Jump to a name by typing it"], ["/", "Search below the znode"], ["*", "Expand all on this level"], ["Enter", "Show the znode"],
-  ["Space", "Mark, to change several at once"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],
-  ["Ctrl+F", "In the editor: find and replace"], ["Escape", "In the editor: let Tab leave it; twice: stop editing"],
+  ["letters", "Jump to a name by typing it"], ["/", "Search below the znode"], ["*", "Expand all siblings"], ["Enter", "Show the znode"],
+  ["Space", "Mark the znode for a bulk action"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],
+  ["Ctrl+F", "In the editor: find and replace"], ["Escape", "In the editor: make Tab move the focus; press twice to stop editing"],
 ]
 
 /** Builds the frame and inserts it into the document.
@@ -29,11 +29,11 @@ export function makeShell(config, settings) {
   const tools = h("div", { class: "tools" })
   const member = h("span", { class: "member", title: `holt ${config.version}` }, config.member)
   const links = sections.map(([id, text]) => h("a", { href: link(id), "data-section": id }, text))
-  const liveRegion = h("div", { class: "spoken", "aria-live": "polite", role: "status" })
+  const liveRegion = h("div", { class: "sr-only", "aria-live": "polite", role: "status" })
   const toasts = h("div", { class: "toasts", role: "log", "aria-label": "Messages", "aria-live": "polite" })
-  const lines = h("div", { class: "lines-of-curl", tabindex: 0, role: "region", "aria-label": "The same with curl" })
+  const lines = h("div", { class: "lines-of-curl", tabindex: 0, role: "region", "aria-label": "Equivalent curl commands" })
   const curls = h("details", { class: "curl", open: settings.get("curl", innerWidth > 720 ? "open" : "") === "open", ontoggle: () => settings.set("curl", curls.open ? "open" : "closed") },
-    h("summary", null, "The same with curl"), lines)
+    h("summary", null, "Equivalent curl commands"), lines)
   const footer = h("footer", null, curls)
   const banner = config.banner ? h("aside", { class: `banner ${config.banner_colour}`, "aria-label": "This cluster" }, config.banner) : null
 

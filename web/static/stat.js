@@ -24,11 +24,11 @@ const times = (n) => n === 1 ? "once" : `${count(n)} times`
 /** @param {number} n */
 const set = (n) => (n ? `modified ${times(n)}` : "never modified")
 /** @param {number} ms */
-const when = (ms) => ms ? moment(ms) : "With the cluster."
+const when = (ms) => ms ? moment(ms) : "When the cluster was created."
 
 /** @param {Mode} mode */
 const meaning = (mode) => (mode.startsWith("eph") ? "Deleted when its session ends." : mode === "container" ? "Deleted shortly after its last child."
-  : mode.endsWith("ttl") ? "Deleted when not modified within its TTL." : "It stays until it is deleted.") + (mode.includes("seq") ? " The server numbered it." : "")
+  : mode.endsWith("ttl") ? "Deleted when not modified within its TTL." : "Kept until it is deleted.") + (mode.includes("seq") ? " The server appended a sequence number to its name." : "")
 
 /** @param {Znode} z */
 function expiry(z) {

@@ -58,12 +58,12 @@ export class Store {
   /** Sorts a directory. Returns the reason if it cannot be sorted, or "". @param {string} path @param {Sort} sort */
   sortBy(path, sort) {
     const d = this.dirs.get(path)
-    if (!d) return "It is not open."
+    if (!d) return "The directory is not expanded."
     if (sort.by !== "name") {
       if (d.count > SORT_MAX) return `More than ${SORT_MAX} children can only be sorted by name.`
       let all = d.count
       for (const o of this.dirs.values()) if (o !== d && o.pageSize !== PAGE) all += o.count
-      if (all > SORTED_MAX) return "Too many rows are sorted already: close something, or sort by name."
+      if (all > SORTED_MAX) return "Too many rows are already sorted. Collapse some znodes, or sort by name."
     }
     d.resort(sort)
     return ""

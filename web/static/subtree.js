@@ -1,5 +1,6 @@
 // Reads, validates and compares subtrees in the line format of /v1/tree, and converts them to transaction ops.
 
+import { isMasked, isOpen, sameAcl } from "./acl.js"
 import { bytesOf } from "./api.js"
 import { isBelow, pathError, parent } from "./path.js"
 import { Problem } from "./problems.js"
@@ -12,7 +13,7 @@ export const ZNODES_LIMIT = 100000
 const MAX_ERRORS = 100
 // The maximum number of paths named in a message.
 const SAMPLE_SIZE = 5
-const OPEN = '[{"scheme":"world","id":"anyone","perms":"cdrwa"}]' // the default ACL
+const MASKED = "The ACL lacks its password hashes. Export it again as a user with admin permission on this znode."
 const NO_OBJECT = "Not a JSON object with a path."
 
 /** Creates the error for a request that the UI itself rejects. @type {Subtree["localError"]} */
@@ -28,9 +29,9 @@ export async function subtreeSize(app, path, signal) {
 export async function readTree(app, path, { znodes = ZNODES_LIMIT, bytes = BYTES_LIMIT, signal } = {}) {
   const actual = await subtreeSize(app, path, signal)
   if (actual.znodes > znodes || actual.bytes > bytes) {
-    throw localError(`${path} is ${plural(actual.znodes, "znode")} of ${size(actual.bytes)}. The limit here is ${plural(znodes, "znode")} of ${size(bytes)}. Exporting a single branch has no limit.`)
+    throw localError(`${path} contains ${plural(actual.znodes, "znode")} with ${size(actual.bytes)} of data. The limit for this action is ${plural(znodes, "znode")} and ${size(bytes)}. Exporting a single subtree has no limit.`)
   }
-  const response = await app.api.request("GET", app.api.url("/v1/tree", path, { include: "data" }), { signal, timeout: 300000 })
+  const response = await app.api.request("GET", app.api.url("/v1/tree", path, { include: "data,acl" }), { signal, timeout: 300000 })
   return { lines: (await response.text()).split("\n").filter(Boolean).map((l) => JSON.parse(l)), zxid: response.zxid }
 }
 
@@ -69,7 +70,7 @@ export function parseLines(text) {
     let v = one, error
     try {
       if (typeof one === "string") v = JSON.parse(one)
-      error = validateLine(v, above)
+      error = validateLine(v, above) || (isMasked(v.acl) ? MASKED : "")
     } catch (err) {
       error = err instanceof SyntaxError ? NO_OBJECT : "The data is not valid base64."
     }
@@ -77,10 +78,13 @@ export function parseLines(text) {
     if (error) continue
     if (!above.length) trees.push([])
     above.push(v.path)
-    trees[trees.length - 1].push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding })
+    trees[trees.length - 1].push({ path: v.path, mode: v.mode, ttl_ms: v.ttl_ms || 0, created: v.created || 0, data: v.data, encoding: v.encoding, ...(v.acl && { acl: v.acl }) })
   }
   return { trees, errors }
 }
+
+/** @param {any} v */
+const isAcl = (v) => Array.isArray(v) && v.length > 0 && v.every((e) => [e?.scheme, e?.id, e?.perms].every((s) => typeof s === "string"))
 
 /** Validates one line and returns the error, or "". above holds the previous line's path and its ancestors, and is
  * trimmed to this line's ancestors. Throws if the data is invalid base64.
@@ -92,11 +96,15 @@ export function validateLine(v, above) {
   if (v.ttl_ms !== undefined && !Number.isInteger(v.ttl_ms)) return "ttl_ms must be a whole number."
   if (typeof v.data !== "string" || !["utf8", "base64"].includes(v.encoding)) return "The data is missing. Export with include=data."
   if (v.encoding === "base64") bytesOf(v)
+  if (v.acl !== undefined && !isAcl(v.acl)) return "acl must be a list of entries with scheme, id and perms."
   while (above.length && !isBelow(v.path, above[above.length - 1])) above.pop()
   const top = above[above.length - 1]
   if (top === v.path) return `${top} appears twice.`
   return top && parent(v.path) !== top ? `Its parent ${parent(v.path)} must come first.` : ""
 }
+
+/** @param {TreeLine} a @param {TreeLine} b */
+export const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data : String(bytesOf(a)) === String(bytesOf(b))
 
 /** Predicts the effect of an import on each znode. @type {Subtree["previewImport"]} */
 export function previewImport(lines, move, existing, replace) {
@@ -108,16 +116,18 @@ export function previewImport(lines, move, existing, replace) {
     const outcome = (/** @type {ImportOutcome} */ kind, why = "") => ({ path, kind, why })
     if (l.mode === "ephemeral") skipped = path
     if (skipped && isBelow(path, skipped)) return outcome("skipped", "ephemerals are not imported")
-    if (!current) return outcome("new", size(dataSize([l])))
+    if (!current) return { ...outcome("new", size(dataSize([l]))), ...(!l.acl && { acl: "missing" }) }
     if (path !== "/" && (l.mode !== current.mode || l.ttl_ms !== current.ttl_ms)) return outcome("conflict", "exists with a different mode or TTL")
-    if (l.encoding === current.encoding ? l.data === current.data : String(bytesOf(l)) === String(bytesOf(current))) return outcome("same")
-    return outcome(replace ? "changed" : "conflict", `${size(dataSize([current]))} there, ${size(dataSize([l]))} in the file`)
+    const dataDiffers = !sameData(l, current), aclDiffers = !sameAcl(l.acl, current.acl)
+    if (!dataDiffers && !aclDiffers) return outcome("same")
+    const why = [dataDiffers && `${size(dataSize([current]))} now, ${size(dataSize([l]))} in the file`, aclDiffers && "the ACL differs"].filter(Boolean).join("; ")
+    return { ...outcome(replace ? "changed" : "conflict", why), ...(replace && aclDiffers && { acl: "replaced" }) }
   })
 }
 
-/** Returns the ops that create the znodes, parents first. @type {Subtree["createOps"]} */
+/** Returns the ops that create the znodes with their ACLs, parents first. @type {Subtree["createOps"]} */
 export const createOps = (lines, move) => lines.map(({ path, mode, ttl_ms, data, encoding, acl }) =>
-  ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(acl && JSON.stringify(acl) !== OPEN && { acl }) }))
+  ({ op: "create", path: move(path), mode, ...(ttl_ms && { ttl_ms }), data, encoding, ...(acl && !isOpen(acl) && { acl }) }))
 
 /** Builds the transaction that creates the znodes at a new path. It then deletes the originals, children first, or
  * checks that they are unchanged. A child that was created in the meantime makes its parent's delete fail.
@@ -142,6 +152,6 @@ export function splitEphemerals(lines, owner) {
  * otherwise.
  * @type {Subtree["restoreCounters"]} */
 export async function restoreCounters(app, lines, to) {
-  const dirs = lines.filter((l) => l.created > 0)
+  const dirs = lines.filter((l) => l.created > 0).map((l) => ({ ...l, acl: l.acl && !isOpen(l.acl) ? l.acl : undefined }))
   if (dirs.length) await app.api.write("PUT", app.api.url("/v1/tree", to), { body: ndjson(dirs) })
 }

@@ -87,7 +87,7 @@ export function hunksView(label, hunks) {
     left -= same ? Math.min(max, 2 * CONTEXT) : max
     const [first, last] = [i ? CONTEXT : 0, i < hunks.length - 1 ? CONTEXT : 0]
     if (!same || max <= first + last + 1) return [head, block(0, left + max)]
-    return [first > 0 && block(0, first), h("p", { class: "quiet" }, `… ${plural(max - first - last, "equal line")}`), last > 0 && block(max - last, max)]
+    return [first > 0 && block(0, first), h("p", { class: "quiet" }, `… ${plural(max - first - last, "unchanged line")}`), last > 0 && block(max - last, max)]
   })
   return h("div", { class: "diff", tabindex: 0, role: "region", "aria-label": label }, rows, left <= 0 && h("p", { class: "quiet" }, "… The rest is not shown."))
 }
@@ -106,5 +106,5 @@ export function diffView(before, after) {
     if (c.aEnd || c.bEnd) hunks.push({ same: false, sides: [{ sign: "-", lines: as.slice(c.a, c.aEnd), at: c.a }, { sign: "+", lines: bs.slice(c.b, c.bEnd), at: c.b }] })
     ;[a, b] = [c.aEnd, c.bEnd]
   }
-  return hunksView("What changes", hunks)
+  return hunksView("Changes", hunks)
 }

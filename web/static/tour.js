@@ -27,7 +27,7 @@ export function createTour(app, leave) {
   const unseen = new Set() // steps that were completed without their event being seen
   const { api, shell } = app
   const list = h("ol", { class: "steps" }), title = h("h2")
-  const element = h("section", { class: "firstrun", "aria-label": "First steps" }, title, h("p", null, "Four steps show what holt is for. Use the buttons, or run the commands."), list,
+  const element = h("section", { class: "tour", "aria-label": "First steps" }, title, h("p", null, "Four steps show what holt is for. Use the buttons, or run the commands."), list,
     h("button", { type: "button", onclick: leave }, "Close the tour"))
   /** @param {Step} s */
   const url = ([, , , path]) => api.url("/v1/znodes", path, path === ALIVE ? { mode: "ephemeral" } : {})

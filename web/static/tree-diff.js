@@ -1,8 +1,8 @@
 // Compares two trees as holt diff does. Both are streamed line by line in export order, and neither is held in memory.
 
-import { bytesOf } from "./api.js"
+import { sameAcl } from "./acl.js"
 import { isBelow } from "./path.js"
-import { validateLine, localError } from "./subtree.js"
+import { sameData, validateLine, localError } from "./subtree.js"
 
 /** The summary of a differing znode: enough to find it again and to detect later changes. An export file may lack
  * versions.
@@ -12,7 +12,6 @@ import { validateLine, localError } from "./subtree.js"
  * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: ZnodeSummary | null, b: ZnodeSummary | null}} Difference */
 /** A single znode or its whole subtree. @typedef {{at: string, alone: boolean}} Part */
 /** Whether to compare ephemerals and sequence counters. @typedef {{ephemerals: boolean, counters: boolean}} CompareOptions */
-/** @typedef {{scheme: string, id: string, perms: string}[]} Acl */
 
 /** Joins a root and a relative path. @param {string} root @param {string} at */
 export const absolutePath = (root, at) => (root === "/" ? "" : root) + at || "/"
@@ -46,6 +45,7 @@ export class Side {
     this.part = part
     this.node = /** @type {any} */ (null) // the current znode; null after the last one
     this.at = ""
+    this.lacksAcls = false // whether a line had no ACL, as in an export made without include=acl
     this.unreadable = 0 // znodes that were omitted because the caller may not read them
     // The current znode and its ancestors, each with the number of children still expected.
     this.open = /** @type {{at: string, left: number}[]} */ ([])
@@ -78,7 +78,7 @@ export class Side {
 
   /** @param {string} text */
   parse(text) {
-    let v, error = "Not a line of an export: expected one JSON object a line."
+    let v, error = "Not a line of an export: expected one JSON object per line."
     try {
       v = JSON.parse(text)
       if (v?.data !== undefined) v.encoding ??= "utf8"
@@ -98,6 +98,7 @@ export class Side {
     const at = n.path === this.root ? "" : n.path.slice(this.root === "/" ? 0 : this.root.length)
     if (!first && !precedes(this.at, at)) throw this.lineError(`${n.path} is out of order: it belongs before ${absolutePath(this.root, this.at)}.`)
     this.node = n
+    this.lacksAcls ||= !n.acl
     this.at = at
     if (!this.live) return
     this.close(at)
@@ -158,20 +159,4 @@ function differingAttributes(a, b, options) {
   if (!sameAcl(a.acl, b.acl)) what.push("acl")
   if (options.counters && (a.created || 0) !== (b.created || 0)) what.push("counter")
   return what
-}
-
-/** @param {TreeLine} a @param {TreeLine} b */
-const sameData = (a, b) => a.encoding === b.encoding ? a.data === b.data : String(bytesOf(a)) === String(bytesOf(b))
-
-/** Reports whether two ACLs are equal or one of them is unknown. A caller without admin permission sees x instead of
- * each password hash.
- * @param {Acl | undefined} a @param {Acl | undefined} b */
-export function sameAcl(a, b) {
-  if (!a || !b) return true
-  return a.length === b.length && a.every((x, i) => {
-    const y = b[i]
-    const [[user, hash], [other, sum]] = [x, y].map((e) => e.id.split(":"))
-    const masked = x.scheme === "digest" && y.scheme === "digest" && user === other && (hash === "x" || sum === "x")
-    return x.perms === y.perms && (masked || (x.scheme === y.scheme && x.id === y.id))
-  })
 }

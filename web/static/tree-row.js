@@ -42,7 +42,7 @@ export const isExpandable = (item) => item.open || !!item.row?.stat.num_children
 
 /** Returns the badges of a znode. Whether it is sequential can only be inferred from its name. @param {Row} row */
 function badges({ mode, name, stat, ttl_ms, unreadable }) {
-  return [stat.ephemeral_owner ? "ephemeral of " : sequence(name) >= 0 && "sequential", unreadable && "no access", mode.endsWith("ttl") && "TTL " + duration(ttl_ms), mode === "container" && mode].filter(Boolean)
+  return [stat.ephemeral_owner ? "ephemeral, owner " : sequence(name) >= 0 && "sequential", unreadable && "no access", mode.endsWith("ttl") && "TTL " + duration(ttl_ms), mode === "container" && mode].filter(Boolean)
 }
 
 /** Formatters for the sort keys that a row does not show otherwise.
@@ -72,7 +72,7 @@ export class TreeRow {
     this.shownName = "" // the name currently shown
     this.value = part("value")
     this.childCount = part("kids")
-    this.word = part("spoken")
+    this.word = part("sr-only")
     this.tags = part("tags")
     this.changeLabel = part("changed")
     this.more = h("button", { type: "button", class: "bare more", tabindex: -1, "aria-hidden": "true", title: "Actions" }, "…")

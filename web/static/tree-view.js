@@ -8,6 +8,7 @@ import { deleteDialog } from "./delete.js"
 import { exportSelection, importDialog } from "./import-export.js"
 import { fill, uniqueId, h } from "./dom.js"
 import { createTour } from "./tour.js"
+import { openMenu } from "./menu.js"
 import { openPalette } from "./palette.js"
 import { ancestors, isLockEntry, parent, visible } from "./path.js"
 import { remember } from "./recent.js"
@@ -55,7 +56,7 @@ export function treeView(app, address) {
   const refresh = button("↻", () => tree.flat.paths().forEach((p) => store.refresh(p))), goTo = button("Search", () => openPalette(app))
   refresh.ariaLabel = refresh.title = "Refresh"
   goTo.title = "Go to a path, or search: Ctrl+K or ⌘K"
-  const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "spoken" }, "Tree"),
+  const left = h("section", { class: "treepane", id: uniqueId("tree"), "aria-label": "Tree" }, h("h2", { class: "sr-only" }, "Tree"),
     h("div", { class: "bar" }, by, direction, writes, refresh, goTo), marks, tree.element, status)
   const back = button("Back to the tree", () => { element.dataset.pane = "tree"; tree.element.focus() })
   const right = h("div", { class: "znodepane" }, h("div", { class: "back" }, back), pane.element)
@@ -151,7 +152,7 @@ export function treeView(app, address) {
       ["m", "Move", () => moveDialog(app, p)], ["Delete", "Delete", () => deleteDialog(app, key === "Delete" && selection.list().length ? selection.list() : [p])],
       ["/", "Search below", () => openPalette(app, p)], ["x", "Compare with…", () => route.go(link("compare", "", { a: p }))], ["x", "Export", () => exportSelection(app, [p])], ["x", selection.has(p) ? "Unmark" : "Mark", () => tree.mark(p)], ["x", "Copy path", () => shell.copy(p)], ["x", "Copy curl", () => shell.copy(curl("GET", app.api.url("/v1/znodes", p)))],
     ]).filter(([k], i) => k === "x" || k === "/" || (!app.readOnly() && (i < 2 || p !== "/")))
-    if (key === "menu") menu(tree, all)
+    if (key === "menu") openMenu("Actions for " + visible(p), all.map(([, label, run]) => ({ label, run })), tree.element, tree.active() || tree.element)
     else all.find(([k]) => k === key)?.[2]()
   }
   /** @param {ViewAddress} to */
@@ -242,25 +243,4 @@ function separator(settings, pane) {
   }
   size(Number(settings.get("tree_width")) || Math.min(440, innerWidth * 0.4))
   return bar
-}
-
-/** menu offers what can be done with the cursor's row. @param {Tree} tree @param {[string, string, () => void][]} items */
-function menu(tree, items) {
-  const buttons = items.map(([, text, run]) => h("button", { type: "button", role: "menuitem", tabindex: -1, onclick: () => { box.hidePopover(); run() } }, text))
-  const box = h("div", { role: "menu", class: "menu", popover: "auto", "aria-label": "Actions of " + visible(tree.cursor.path),
-    ontoggle: (/** @type {ToggleEvent} */ e) => { if (e.newState === "closed") box.remove() },
-    onkeydown: (/** @type {KeyboardEvent} */ e) => {
-      const at = buttons.findIndex((b) => b === document.activeElement)
-      const to = { ArrowDown: at + 1, ArrowUp: at - 1, Home: 0, End: -1 }[e.key]
-      if (to !== undefined) buttons.at(to % buttons.length)?.focus()
-      else if (e.key === "Tab") box.hidePopover()
-      else return
-      e.preventDefault()
-    } }, buttons)
-  tree.element.after(box)
-  box.showPopover()
-  const near = (tree.active() || tree.element).getBoundingClientRect()
-  box.style.left = Math.max(4, near.right - box.offsetWidth) + "px"
-  box.style.top = Math.max(4, Math.min(near.bottom, innerHeight - box.offsetHeight - 4)) + "px"
-  buttons[0].focus()
 }

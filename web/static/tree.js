@@ -162,7 +162,7 @@ export class Tree {
 
   /** Expands directories, which must be listed ancestors first. @param {string[]} paths */
   open(paths) {
-    if (!paths.every((p) => this.flat.open(p))) this.app.shell.toast(`Only ${OPEN_MAX} znodes can be open at once. Close some.`)
+    if (!paths.every((p) => this.flat.open(p))) this.app.shell.toast(`Only ${OPEN_MAX} znodes can be expanded at once. Collapse some of them.`)
     this.draw()
     this.callbacks.expansionChanged()
   }
@@ -201,7 +201,7 @@ export class Tree {
   mark(path) {
     const { selection, shell } = this.app
     if (!path) return
-    if (!selection.has(path) && selection.list().length >= SELECT_MAX) shell.toast(`Only ${SELECT_MAX} can be marked at once.`)
+    if (!selection.has(path) && selection.list().length >= SELECT_MAX) shell.toast(`Only ${SELECT_MAX} znodes can be marked at once.`)
     selection.toggle(path)
     shell.announce(`${plural(selection.list().length, "znode")} marked`)
   }
@@ -245,7 +245,7 @@ export class Tree {
   expandChildren(dir) {
     const rows = [...(this.app.store.directory(dir)?.loadedRows() || [])].filter((r) => r.stat.num_children)
     this.open(rows.slice(0, LEVEL_MAX).map((r) => r.path))
-    if (rows.length > LEVEL_MAX) this.app.shell.toast(`The first ${LEVEL_MAX} were opened.`)
+    if (rows.length > LEVEL_MAX) this.app.shell.toast(`Only the first ${LEVEL_MAX} znodes were expanded.`)
   }
 
   /** Moves to the next loaded row whose name starts with the word. @param {string} word @param {number} at */

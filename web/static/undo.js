@@ -1,5 +1,6 @@
 // Undoes deletes, using copies that are kept in memory while the tab is open.
 
+import { Withheld } from "./acl.js"
 import { button, toastSuccess, pathList, readTxn, txn } from "./helpers.js"
 import { h } from "./dom.js"
 import { openDialog } from "./dialog.js"
@@ -13,11 +14,13 @@ const UNDO_MAX = 10
 export const UNDO_LIMITS = { znodes: 1000, bytes: 1 << 20 }
 // How long a toast offers the undo.
 const UNDO_MS = 30000
+// The number of ACLs that are read concurrently.
+const ACL_READS = 6
 
 /** @type {WeakMap<App, {copies: UndoEntry[], chip: HTMLElement}>} */
 const all = new WeakMap()
 
-/** Reads the subtrees that are about to be deleted. @param {App} app @param {DeleteTarget[]} items */
+/** Reads the subtrees that are about to be deleted, with their ACLs. @param {App} app @param {DeleteTarget[]} items */
 export async function readUndoEntry(app, items) {
   const entry = /** @type {UndoEntry} */ ({ trees: [], zxid: 0, at: Date.now() })
   for (const i of items) {
@@ -30,8 +33,22 @@ export async function readUndoEntry(app, items) {
   if (!ops.length) return entry
   const { zxid, results } = await readTxn(app, ops)
   entry.zxid = zxid
-  for (const z of results) entry.trees.push([{ ...z, op: undefined, created: (z.stat.cversion + z.stat.num_children) / 2 }])
+  // A transaction cannot read ACLs, so each takes a request of its own.
+  for (let i = 0; i < results.length; i += ACL_READS) {
+    entry.trees.push(...await Promise.all(results.slice(i, i + ACL_READS).map(async (z) =>
+      [{ ...z, op: undefined, created: (z.stat.cversion + z.stat.num_children) / 2, acl: (await app.api.get("/v1/acl", z.path)).acl }])))
+  }
   return entry
+}
+
+/** Checks whether an entry can restore everything, including the ACLs. If not, the warning says why, and usable says
+ * whether it is safe to restore the rest.
+ * @param {UndoEntry} entry */
+export function checkUndoEntry({ trees }) {
+  const withheld = trees.map(Withheld.of)
+  const maskedPath = withheld.find((w) => w.maskedPath)?.maskedPath, unreadable = withheld.reduce((n, w) => n + w.unreadable, 0)
+  if (maskedPath) return { usable: false, warning: `This delete cannot be undone: restoring the ACL of ${maskedPath} requires admin permission on it.` }
+  return { usable: true, warning: unreadable ? `Undo will not restore ${plural(unreadable, "znode")} that you have no permission to read.` : "" }
 }
 
 /** Stores a copy and reports the change.
@@ -60,7 +77,7 @@ async function undo(app, entry) {
   const state = all.get(app)
   if (state && !(state.copies = state.copies.filter((c) => c !== entry)).length) state.chip.remove()
   entry.undone?.()
-  toastSuccess(app, entry.ops?.length ? "Undone." : `${plural(kept.length, "znode")} restored. Versions and timestamps are reset.` +
+  toastSuccess(app, entry.ops?.length ? "Undone." : `${plural(kept.length, "znode")} restored with ${kept.length === 1 ? "its ACL" : "their ACLs"}. Versions and timestamps are reset.` +
     (lost.length ? ` Ephemerals cannot be restored: ${samplePaths(lost)}` : ""))
   for (const tree of entry.trees) await restoreCounters(app, tree, tree[0].path)
 }
@@ -70,7 +87,7 @@ export function undoDialog(app) {
   const copies = all.get(app)?.copies || []
   const d = openDialog({
     title: "Undo a delete", buttons: [],
-    body: [h("p", null, "Kept while the page is open."),
+    body: [h("p", null, "Deletes can be undone until you close or reload this tab."),
       copies.map((c) => h("div", { class: "card" }, h("p", null, `${plural(c.trees.flat().length, "znode")}, deleted ${ago(c.at)}`), pathList(c.trees.map((t) => t[0].path)),
         button("Undo", () => undo(app, c).then(d.close, (err) => d.showError(errorMessage(err))))))],
   })

@@ -67,7 +67,7 @@ export function viewer(app, bytes, decompressed) {
   if (kind === "empty") return h("p", { class: "quiet" }, "No data: 0 bytes.")
   const { found, format } = check(kind, text || "")
   const image = imageType(bytes), setting = "view." + (image ? "image" : kind)
-  const modes = [image ? "Image" : "", kind === "gzip" && !decompressed ? "Unpacked" : "", format ? "Pretty" : "", text === undefined ? "" : "As stored", "Hex"].filter(Boolean)
+  const modes = [image ? "Image" : "", kind === "gzip" && !decompressed ? "Decompressed" : "", format ? "Pretty" : "", text === undefined ? "" : "As stored", "Hex"].filter(Boolean)
   const body = h("div")
   const note = h("p", { class: "quiet" })
   const buttons = modes.map((w) => h("button", { type: "button", class: "small", onclick: () => { app.settings.set(setting, w); show(w) } }, w))
@@ -78,8 +78,8 @@ export function viewer(app, bytes, decompressed) {
     note.textContent = (mode === "Pretty" ? "Formatted for reading. " : "") + displayNotes(shown || "")
     // Decompression gets its own element, because it may finish after the user has switched to another presentation.
     const container = h("div")
-    if (mode === "Unpacked") showDecompressed(app, bytes, container)
-    fill(body, mode === "Unpacked" ? container : mode === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : mode === "As stored" ? textView(shown, kind === "yaml" ? highlightYaml : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
+    if (mode === "Decompressed") showDecompressed(app, bytes, container)
+    fill(body, mode === "Decompressed" ? container : mode === "Image" ? imageView(bytes) : shown === undefined ? hexView(bytes) : mode === "As stored" ? textView(shown, kind === "yaml" ? highlightYaml : undefined) : kind === "json" ? jsonView(shown) : textView(format ? format(shown) : shown))
   }
   const chosen = app.settings.get(setting)
   show(modes.includes(chosen) ? chosen : modes[0])
@@ -91,8 +91,8 @@ export function viewer(app, bytes, decompressed) {
 /** Decompresses gzip data and shows it. @param {App} app @param {Bytes} bytes @param {HTMLElement} into */
 async function showDecompressed(app, bytes, into) {
   const { bytes: all, complete } = await decompress(bytes)
-  if (all.length) fill(into, h("p", { class: "quiet" }, complete ? "Unpacked from gzip." : `Unpacked: the first ${size(all.length)}; then it is too long, or damaged.`), viewer(app, all, true))
-  else fill(into, h("p", { class: "notice" }, "This looks like gzip, but cannot be unpacked: it is damaged or incomplete."), hexView(bytes))
+  if (all.length) fill(into, h("p", { class: "quiet" }, complete ? "Decompressed from gzip." : `Only the first ${size(all.length)} were decompressed, because the data is too large or corrupt.`), viewer(app, all, true))
+  else fill(into, h("p", { class: "notice" }, "This looks like gzip, but cannot be decompressed: it is corrupt or incomplete."), hexView(bytes))
 }
 
 /** Lists errors, and calls go with the one that the user clicks.

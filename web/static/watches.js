@@ -1,16 +1,16 @@
 // The Watches view: the watches of sessions, and the open event streams.
 
 import { h, fill } from "./dom.js"
-import { visible } from "./path.js"
+import { isBelow, visible } from "./path.js"
 import { link } from "./route.js"
 import { curl } from "./curl.js"
-import { plural } from "./format.js"
-import { pathForm, cell, listing, PAGE, quiet, znodeLink } from "./listing.js"
-import { metrics, sum } from "./metrics.js"
-import { poll } from "./poll.js"
+import { count, plural } from "./format.js"
+import { pathForm, cell, labelled, listing, PAGE, POLL_MS, quiet, shortZnodeLink, tableHead, znodeLink } from "./listing.js"
+import { poll, reconcile } from "./poll.js"
+import { age } from "./stat.js"
 
-// ms between two looks at how many streams there are.
-const STREAMS_EVERY = 15000
+const PATHS_SHOWN = 3 // per stream
+const streamColumns = ["Client", "Watches", "Opened"]
 
 const modes = /** @type {Record<string, string>} */ ({
   data: "once, when it is modified or deleted",
@@ -27,7 +27,7 @@ const urlOf = (app, path, after) => app.api.url("/v1/watches", undefined, { path
 
 /** @param {App} app @param {() => string} path @param {() => string | undefined} after */
 const table = (app, path, after) => listing(app, {
-  label: "Watches", noun: ["watch", "watches"], columns: ["Session", "Znode", "Fires"], after,
+  label: "Watches", noun: ["session watch", "session watches"], columns: ["Session", "Znode", "Fires"], after,
   url: () => urlOf(app, path(), after()), link: (after) => link("watches", "", { path: path(), after }),
   rows: (body) => body.watches, key: (w) => [w.owner, w.mode, w.path].join(),
   make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(znodeLink(w.path)), cell(h("code", null, w.mode), ", ", modes[w.mode])),
@@ -38,24 +38,51 @@ const table = (app, path, after) => listing(app, {
 export const znodeWatches = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
   quiet("Session watches on this exact path. Streams and recursive watches on parents are not listed."))
 
+/** @param {App} app */
+const streamsUrl = (app) => app.api.url("/v1/streams", undefined, { limit: PAGE })
+
+/** @param {OpenStream} s */
+function streamRow({ paths, recursive, owner, address, opened }) {
+  const watched = owner ? ["The watches of session ", h("a", { href: link("sessions", owner) }, owner)] : [
+    paths.slice(0, PATHS_SHOWN).map((path) => h("div", null, shortZnodeLink(path), recursive && h("small", null, " recursive"))),
+    paths.length > PATHS_SHOWN && h("small", null, `and ${count(paths.length - PATHS_SHOWN)} more`)]
+  return labelled(streamColumns, h("tr", null, h("th", { scope: "row" }, visible(address || "unknown")), cell(watched), cell(age(Date.parse(opened)))))
+}
+
+/** Lists the open streams of this member, or only those that cover a path. @param {App} app @param {string} path */
+function streamList(app, path) {
+  const summary = quiet(), rows = h("tbody")
+  const table = h("table", { class: "wide", "aria-label": "Streams" }, tableHead(streamColumns), rows)
+  const covers = (/** @type {OpenStream} */ s) => !path || s.paths?.some((p) => (s.recursive ? isBelow(path, p) : p === path))
+  return poll(POLL_MS, async () => (await app.api.request("GET", streamsUrl(app))).json(), (result, body) => {
+    const all = /** @type {OpenStream[]} */ (result.streams)
+    // Streams have no ID, so identical ones are told apart by their position.
+    const streams = all.filter(covers).map((s, i) => ({ ...s, key: JSON.stringify([i, s]) }))
+    if (!table.isConnected) fill(body, summary, table)
+    reconcile(rows, streams, (s) => s.key, streamRow)
+    table.hidden = !streams.length
+    fill(summary, `Member ${visible(result.member)} serves ${plural(result.count, "stream")}, including the web UI's. Other members have their own. `,
+      result.count > all.length && `Only ${all.length} were fetched. `, path && `${plural(streams.length, "stream covers", "streams cover")} this path.`)
+  })
+}
+
 /** @param {App} app @param {ViewAddress} address @returns {View} */
 export function watchesView(app, address) {
   const path = () => address.query.get("path") || ""
   const after = () => address.query.get("after") || undefined
   const all = h("a", { href: link("watches") }, "Show all")
   const form = pathForm("Only watches at this path", "Show", (path) => app.route.go(link("watches", "", { path })), all)
-  const list = h("div")
-  const streams = poll(STREAMS_EVERY, () => metrics(app), (samples, body) => fill(body,
-    quiet(`Streams are not listed. Member ${visible(app.config.member)} serves ${plural(sum(samples, "holt_streams"), "stream or long poll", "streams and long polls")}, including this page's.`)))
+  const list = h("div", { class: "watches" })
   function render() {
     form.field.value = path()
     all.hidden = !path()
-    fill(list, table(app, path, after).element) // the visible rows belong to a different query
-    app.shell.curl([curl("GET", urlOf(app, path(), after()))])
+    // The visible rows belong to a different query, so both lists are replaced.
+    fill(list, h("h3", null, "Streams"), streamList(app, path()).element, h("h3", null, "Session watches"), table(app, path, after).element)
+    app.shell.curl([curl("GET", urlOf(app, path(), after())), curl("GET", streamsUrl(app))])
   }
   render()
   return {
-    element: h("section", { class: "page" }, h("h2", null, "Watches"), form.element, list, streams.element),
+    element: h("section", { class: "page" }, h("h2", null, "Watches"), form.element, list),
     update(to) {
       address = to
       render()

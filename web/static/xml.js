@@ -27,7 +27,7 @@ export function xmlTokens(text) {
   function tokenError({ kind, name, start }, raw) {
     if (kind === "close") {
       const last = open.pop()
-      return !last ? `</${name}> closes nothing.` : last.name !== name ? `</${name}> closes <${last.name}> of line ${errorAt(text, last.start, "").line}.` : ""
+      return !last ? `</${name}> has no matching start tag.` : last.name !== name ? `</${name}> does not match <${last.name}> on line ${errorAt(text, last.start, "").line}.` : ""
     }
     if (raw.startsWith("<!--") && raw.slice(4, -3).includes("--")) return "A comment cannot contain --."
     declared ||= raw.startsWith("<!D")
@@ -49,7 +49,7 @@ export function xmlTokens(text) {
     if (error) return { tokens, problems: [...problems, errorAt(text, token.start, error)] }
     if (kind === "open") open.push(token)
     for (const r of (g.open || g.text) && raw.includes("&") ? raw.matchAll(reference) : []) {
-      if (!(declared && r[1]) && problems.length < MAX_ERRORS) problems.push(errorAt(text, token.start + r.index, r[1] ? `${r[0]} is not known.` : "Write & as &amp;."))
+      if (!(declared && r[1]) && problems.length < MAX_ERRORS) problems.push(errorAt(text, token.start + r.index, r[1] ? `The entity ${r[0]} is not defined.` : "Write & as &amp;."))
     }
     tokens.push(token)
   }

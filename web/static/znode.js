@@ -13,12 +13,8 @@ import { viewer } from "./viewers.js"
 import { Editor } from "./editor.js"
 import { statTable } from "./stat.js"
 import { recreateZnode, substituteLink } from "./missing-znode.js"
-import { notified, toggleNotify } from "./notify.js"
-import { bookmarks, toggleBookmark } from "./recent.js"
-import { createDialog } from "./create.js"
-import { duplicateDialog, moveDialog } from "./move.js"
-import { deleteDialog } from "./delete.js"
-import { exportLink } from "./import-export.js"
+import { childrenTable } from "./children.js"
+import { znodeActions } from "./znode-actions.js"
 
 // Data larger than this many bytes is loaded only on request.
 const MAX_AUTO_LOAD = 256 << 10
@@ -32,9 +28,6 @@ const RETRY_MS = 3000
 const FLASH = 1600
 
 const tabList = [{ id: "data", text: "Data" }, { id: "stat", text: "Stat" }, { id: "lock", text: "Lock" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }]
-
-/** Describes the action that each permission allows. */
-const denied = /** @type {[string, string][]} */ ([["w", "edit its data"], ["c", "create children"], ["d", "delete children"], ["a", "edit its ACL"]])
 
 /** Creates the pane. @param {App} app */
 export function znodePane(app) {
@@ -68,6 +61,9 @@ class Pane {
     // The caller's permissions, and the ACL version and login that they apply to.
     this.permissions = "cdrwa"
     this.permissionsKey = ""
+    /** The ACL that belongs to the snapshot, once it has been read. @type {Acl | undefined} */
+    this.acl = undefined
+    this.children = /** @type {ReturnType<typeof childrenTable> | null} */ (null)
     // The inputs from which the header was last rendered.
     this.headKey = ""
     this.editing = /** @type {Editor | null} */ (null)
@@ -80,7 +76,7 @@ class Pane {
     this.actions = h("div", { class: "row", role: "group", "aria-label": "Actions" })
     this.note = h("div", { role: "status" })
     this.asOf = h("p", { class: "quiet" })
-    this.tabs = tabs("The znode", tabList, "data", (id) => this.pick(id))
+    this.tabs = tabs("Znode details", tabList, "data", (id) => this.pick(id))
     this.content = h("div", null, this.tabs.bar, this.tabs.panel)
     this.element = h("section", { class: "znode", "aria-label": "Znode" }, h("nav", { "aria-label": "Path", class: "crumbs" }, this.crumbs),
       this.heading, this.badges, this.actions, this.note, this.content, this.asOf)
@@ -99,7 +95,7 @@ class Pane {
     const focused = this.path && (document.activeElement === document.body || this.element.contains(document.activeElement))
     this.close()
     this.tabs.panel.classList.remove("flash")
-    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "" })
+    Object.assign(this, { path, snapshot: null, status: "loading", eventZxid: 0, problem: null, loadLarge: false, readAgain: false, editWhenLoaded: false, panels: {}, permissions: "cdrwa", permissionsKey: "", acl: undefined })
     fill(this.crumbs, [...ancestors(path), path].map((p) => h("li", null, h("a", {
       href: link("tree", p), "aria-current": p === path ? "page" : null,
       onclick: (/** @type {MouseEvent} */ e) => {
@@ -130,6 +126,7 @@ class Pane {
     for (const stop of this.cleanups.splice(0)) stop()
     this.stopReading()
     this.stopEditing()
+    this.showChildren(false)
     this.path = ""
   }
 
@@ -218,14 +215,18 @@ class Pane {
     this.app.shell.announce(`${visible(this.path)} changed, version ${now.znode.stat.version}`)
   }
 
-  /** Fetches the caller's permissions on the znode. @param {ZnodeSnapshot} seen */
+  /** Fetches the znode's ACL and the caller's permissions. @param {ZnodeSnapshot} seen */
   async fetchPermissions({ znode: { stat } }) {
     const { path } = this
     const key = [path, stat.czxid, stat.aversion, this.app.api.login].join()
     if (key === this.permissionsKey) return
     this.permissionsKey = key
+    this.acl = undefined
     // On failure, offer everything and let the server reject it.
-    const { may = "cdrwa" } = await this.app.api.get("/v1/acl", path).catch(() => { this.permissionsKey = ""; return {} })
+    const { may = "cdrwa", acl } = await this.app.api.get("/v1/acl", path).catch(() => ({}))
+    if (key !== this.permissionsKey) return
+    if (!acl) this.permissionsKey = ""
+    this.acl = acl
     if (this.path !== path || this.permissions === may) return
     this.permissions = may
     this.render()
@@ -250,7 +251,7 @@ class Pane {
   async edit() {
     const { path, app, snapshot } = this
     if (this.editing || app.readOnly()) return
-    if (!this.permissions.includes("w")) return app.shell.toast("You may not edit this znode.")
+    if (!this.permissions.includes("w")) return app.shell.toast("You have no permission to edit this znode.")
     this.editWhenLoaded = !snapshot?.bytes
     this.loadLarge = true
     if (!snapshot?.bytes) return this.read()
@@ -264,7 +265,7 @@ class Pane {
       // A read in flight may predate the save.
       this.stopReading()
       this.read()
-    }))
+    }, () => this.acl))
     await editing.start(snapshot)
     if (this.editing !== editing) return
     this.panels.data = editing.element
@@ -285,9 +286,18 @@ class Pane {
     this.content.hidden = !this.snapshot
     this.content.classList.toggle("past", this.status === "deleted")
     this.app.shell.curl(this.curl())
+    this.showChildren(this.tab === "data" && this.status === "ready" && !this.editing && !!this.snapshot?.znode.stat.num_children)
     if (!this.snapshot) return
     const element = (this.panels[this.tab] ||= this.createPanel(this.snapshot))
     if (this.tabs.panel.firstChild !== element) fill(this.tabs.panel, element)
+  }
+
+  /** @param {boolean} shown */
+  showChildren(shown) {
+    if (shown === !!this.children) return
+    this.children?.close()
+    this.children = shown ? childrenTable(this.app, this.path) : null
+    if (this.children) this.content.append(this.children.element)
   }
 
   renderHead() {
@@ -299,20 +309,10 @@ class Pane {
     // Do not render the same header again, because that would lose the focus.
     if (key === this.headKey) return
     this.headKey = key
-    fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `of session ${owner}`),
+    fill(this.badges, z && [h("span", { class: "badge" }, z.mode.replaceAll("_", " ")), owner && h("a", { class: "badge", href: link("sessions", owner) }, `owned by session ${owner}`),
       isLockEntry(z) && h("a", { class: "badge", href: link("tree", parent(path), { tab: "lock" }) }, "lock queue"), z.ttl_ms > 0 && h("span", { class: "badge" }, `TTL ${duration(z.ttl_ms)}`)])
-    const writes = ready && !app.readOnly()
-    /** @param {string} text @param {() => void} onclick @param {boolean} [is] */
-    const button = (text, onclick, is = writes && path !== "/") => is && h("button", { type: "button", class: text === "Delete" ? "danger" : "plain", onclick }, text)
-    const file = base(path).replace("/", "root")
     const focused = this.actions.contains(document.activeElement)
-    const forbidden = denied.filter(([p]) => !this.permissions.includes(p)).map(([, text]) => text)
-    fill(this.actions, button("Edit", () => this.edit(), writes && !this.editing && this.permissions.includes("w")), button("Create child", () => createDialog(app, path), writes && !owner && this.permissions.includes("c")),
-      button("Duplicate", () => duplicateDialog(app, path)), button("Move", () => moveDialog(app, path)), button("Delete", () => deleteDialog(app, [path])),
-      ready && [h("a", { class: "button", href: exportLink(app, path), download: file + ".ndjson" }, "Export"),
-        h("a", { class: "button", href: app.api.url("/v1/znodes", path), download: file }, "Download raw")],
-      button("Copy path", () => app.shell.copy(this.path), true), toggle("Bookmark", () => bookmarks(app).includes(path), () => toggleBookmark(app, path)),
-      toggle("Notify me", () => notified.has(path), () => toggleNotify(app, path)), app.readOnly() ? h("span", { class: "quiet" }, "This page is read-only.") : ready && forbidden.length > 0 && h("span", { class: "quiet" }, `You may not ${forbidden.join(", ")}.`))
+    fill(this.actions, znodeActions(app, path, { exists: ready, ephemeral: !!owner, permissions: this.permissions, edit: this.editing ? null : () => this.edit() }))
     if (focused) this.heading.focus()
   }
 
@@ -320,11 +320,11 @@ class Pane {
     /** @param {string} text @param {string} label @param {() => void} onclick */
     const showNotice = (text, label, onclick) => fill(this.note, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
     const retry = () => this.read()
-    const make = () => recreateZnode(this.app, this.path, this.snapshot, () => this.path && this.read())
+    const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.path && this.read())
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
     if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
     else if (this.status === "missing") showNotice("There is no znode at this path.", create, make)
-    else if (this.problem instanceof Problem && this.problem.code === "no_auth") showNotice("You may not read this znode.", "Sign in", () => openLogin(this.app))
+    else if (this.problem instanceof Problem && this.problem.code === "no_auth") showNotice("You have no permission to read this znode.", "Sign in", () => openLogin(this.app))
     else if (this.status === "failed") fill(this.note, problemBox(this.problem, retry))
     else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
     else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
@@ -342,10 +342,12 @@ class Pane {
   createPanel({ znode, bytes }) {
     const { app, path } = this, { version, mtime, data_length } = znode.stat
     if (this.tab === "watches") return lazyPanel(import("./watches.js"), (m) => m.znodeWatches(app, path))
-    if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path))
+    if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path, () => this.read()))
     if (this.tab === "lock") return lazyPanel(import("./lock.js"), (m) => (this.queue = m.lockQueue(app, path)).element)
     if (this.tab === "stat") return statTable(app, znode)
-    return h("div", null, h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)]),
+    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], !data_length && ". No data.")
+    if (!data_length) return summary
+    return h("div", null, summary,
       bytes ? viewer(app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
         h("button", { type: "button", onclick: () => { this.loadLarge = true; this.read() } }, "Load it anyway")))
   }
@@ -357,12 +359,6 @@ class Pane {
     if (this.tab === "watches") return [curl("GET", api.url("/v1/watches", undefined, { path: this.path }))]
     return this.editing && this.tab === "data" ? this.editing.curl() : [curl(this.tab === "stat" ? "HEAD" : "GET", api.url("/v1/znodes", this.path))]
   }
-}
-
-/** toggle is a button that stays pressed. @param {string} text @param {() => boolean} is @param {() => void} flip */
-function toggle(text, is, flip) {
-  const b = h("button", { type: "button", "aria-pressed": String(is()), onclick: () => { flip(); b.setAttribute("aria-pressed", String(is())) } }, text)
-  return b
 }
 
 /** Returns an element that is filled once a module has loaded.

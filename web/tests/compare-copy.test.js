@@ -62,7 +62,7 @@ async function undo({ toasts, writes }) {
 
 const sample = { "/a": "", "/a/changed": "x", "/a/gone": "1", "/a/gone/below": "2", "/b": "", "/b/changed": "y", "/b/new": "3", "/b/new/below": "4" }
 
-test("each difference is copied to either side, and taken back", async (t) => {
+test("each difference was copied to either side, and taken back", async (t) => {
   const w = await world(t, sample), was = w.data()
   for (const [to, path, want] of [
     ["a", "/changed", { "/a/changed": "y" }], ["b", "/changed", { "/b/changed": "x" }], ["b", "/gone", { "/b/gone": "1", "/b/gone/below": "2" }],
@@ -109,7 +109,7 @@ test("an outcome that is not known is no failure, and a delete can be taken back
   await assert.rejects(w.copy("b", "/changed"), { code: "outcome_unknown" })
   assert.deepEqual(w.toasts, [])
   await assert.rejects(w.copy("b", "/new"), { code: "outcome_unknown" })
-  assert.match(w.toasts[0].text, /No answer came, so \/b\/new may or may not/)
+  assert.match(w.toasts[0].text, /No response was received, so \/b\/new may or may not/)
   assert.equal(w.toasts[0].action.label, "Undo")
 })
 
@@ -134,15 +134,15 @@ test("what cannot be copied says why", async (t) => {
     "/b": "", "/b/kind": { mode: "container" }, "/b/new": "", "/b/new/below": "" })
   const why = (path, to) => copyObstacle(w.c, w.at(path), to)
   assert.match(why("/e", "b"), /belongs to its session/)
-  assert.match(why("/old", "a"), /Ephemerals below/)
-  assert.match(why("/kind", "a"), /keeps its mode/)
-  assert.match(why("/new/below", "a"), /with the znode above/)
+  assert.match(why("/old", "a"), /contains ephemeral znodes/)
+  assert.match(why("/kind", "a"), /mode and TTL of a znode with children/)
+  assert.match(why("/new/below", "a"), /together with its parent/)
   assert.deepEqual([why("/old", "b"), why("/kind", "b"), why("/new", "a"), why("/new/below", "b")], ["", "", "", ""])
 })
 
 test("too much at once is refused before anything is written", async (t) => {
   const many = Object.fromEntries(Array.from({ length: 30 }, (_, i) => [`/a/${10 + i}`, "x"]))
   const w = await world(t, { "/a": "", ...many, "/b": "" })
-  await assert.rejects(w.copy("b", ...w.c.differences.map((d) => d.at)), { detail: /one transaction takes 20 changes/ })
+  await assert.rejects(w.copy("b", ...w.c.differences.map((d) => d.at)), { detail: /limited to 20 changes/ })
   assert.deepEqual(w.writes, [])
 })

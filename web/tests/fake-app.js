@@ -66,7 +66,7 @@ class Element {
   querySelector() {
     return null
   }
-  /** Knows [data-…] alone. */
+  /** Supports only [data-…] selectors. */
   querySelectorAll(selector) {
     return this.all().filter((e) => selector.slice(6, -1) in e.dataset)
   }
@@ -78,12 +78,12 @@ class Element {
   close() {}
 }
 
-/** settle lets everything happen that waits for nothing but its turn. */
+/** Runs all pending callbacks that do not wait for a timer. */
 export async function settle() {
   for (let i = 0; i < 50; i++) await new Promise((done) => setImmediate(done))
 }
 
-/** page is an app whose requests answer(method, url, request) answers. @param {import("node:test").TestContext} t */
+/** Creates a fake app whose requests are handled by answer(method, url, request). @param {import("node:test").TestContext} t */
 export function page(t, answer) {
   const body = new Element("body")
   Object.assign(globalThis, { window: globalThis, document: { body, hidden: false, createElement: (tag) => new Element(tag), createElementNS: (_, tag) => new Element(tag), querySelector: () => null }, location: new URL("http://x/ui/"), addEventListener() {}, removeEventListener() {}, dispatchEvent() {}, confirm: () => true })
@@ -99,27 +99,27 @@ export function page(t, answer) {
   const named = (name, within = body) => within.all().filter((e) => ["button", "a", "li"].includes(e.tag) && e.textContent.trim() === name)
   return {
     app, said, gone, body,
-    /** click presses what has a name, last in the page. */
+    /** Clicks the last element with the name. */
     click(name, within) {
       const e = named(name, within).at(-1)
       if (!e) throw new Error(`there is no ${name} in: ${body.textContent}`)
       e.attributes.type === "submit" ? e.parent.parent.fire("submit") : e.fire("click")
     },
     has: (name, within) => named(name, within).length > 0,
-    /** control is a control by its label. */
+    /** Finds a control by its label. */
     control: (label) => body.all().find((e) => e.tag === "label" && e.textContent.trim() === label && e.attributes.for)?.parent.children[1] ||
       body.all().find((e) => e.tag === "label" && e.textContent.trim() === label).children[0],
     text: () => body.textContent,
   }
 }
 
-/** told is an answer of the server. */
+/** Creates a response of the server. */
 export const told = (zxid, body, more = {}) => new Response(typeof body === "string" ? body : JSON.stringify(body), { ...more, headers: { "Holt-Zxid": String(zxid), ...more.headers } })
 
-/** refused is one with a code. */
+/** Creates an error response. */
 export const refused = (zxid, status, code) => told(zxid, { status, code, zxid }, { status })
 
-/** gate is what holds an answer: await it.held; it.open lets it go, with an answer if there is one. */
+/** Delays a response: held is a promise that open resolves, optionally with the response. */
 export function gate() {
   let open = () => {}
   const held = new Promise((done) => { open = done })

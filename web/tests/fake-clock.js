@@ -1,6 +1,6 @@
-// The time of a test, which passes when the test says so. The timers that node:test has differ between the releases of Node.js.
+// Virtual time for tests. The mock timers of node:test are not used, because they differ between Node.js releases.
 
-/** Clock takes the place of setTimeout, setInterval and Date.now until the test ends. */
+/** Replaces setTimeout, setInterval and Date.now until the test ends. */
 export class Clock {
   /** @param {import("node:test").TestContext} t */
   constructor(t) {
@@ -17,7 +17,7 @@ export class Clock {
     this.timers.set(++this.last, { at: this.now + Math.max(1, ms || 0), every, run })
     return this.last
   }
-  /** pass lets time pass; what becomes due runs in its order, at its time. @param {number} ms */
+  /** Advances the time, and runs each timer in order when it is due. @param {number} ms */
   pass(ms) {
     const until = this.now + ms
     for (;;) {

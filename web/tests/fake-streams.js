@@ -1,13 +1,13 @@
-// A server of streams and children for tests, in place of fetch.
+// A fake server of event streams that replaces fetch in tests.
 
 import { Clock } from "./fake-clock.js"
 
-/** settle lets everything happen that is due without time passing. */
+/** Runs all pending callbacks without advancing the time. */
 export async function settle() {
   for (let i = 0; i < 20; i++) await new Promise((done) => setImmediate(done))
 }
 
-/** cluster is an answer to /v1/cluster. @param {string} leader */
+/** Creates a response to /v1/cluster. @param {string} leader */
 export function cluster(leader) {
   return Response.json({ leader }, { headers: { "Holt-Zxid": "0" } })
 }
@@ -39,7 +39,7 @@ class Connection {
   }
 }
 
-/** Streams answers requests for /v1/watch; others go to answer. Time passes with advance. */
+/** Handles requests for /v1/watch and passes all others to answer. advance moves the virtual time. */
 export class Streams {
   /** @param {import("node:test").TestContext} t */
   constructor(t) {

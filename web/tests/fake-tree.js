@@ -1,10 +1,10 @@
-// A tree, the live view and a store over them, in the time of a test.
+// A fake tree and fake live updates with a real Store on top, in virtual time.
 
 import { Api } from "../static/api.js"
 import { Store } from "../static/store.js"
 import { Streams } from "./fake-streams.js"
 
-/** A tree of one level or two that answers as the server does, of the state it is in. */
+/** A tree of one or two levels that responds to requests as the server would. */
 export class Tree {
   constructor() {
     this.zxid = 0
@@ -56,7 +56,7 @@ export class Tree {
     this.asked.push(decodeURIComponent(url.pathname.replace("/v1/children", "") || "/") + url.search)
     if (this.failing) throw new Error("down")
     const response = this.children(decodeURIComponent(url.pathname.replace("/v1/children", "")), url.searchParams)
-    await this.held(url) // what was read, is, but its answer may take its time
+    await this.held(url) // the state has been read, but the response may be delayed
     return response
   }
   children(path, query) {
@@ -72,7 +72,7 @@ export class Tree {
   }
 }
 
-/** Live, as the store sees it. */
+/** The part of Live that the store uses. */
 export class FakeLive {
   constructor(api) {
     this.api = api
@@ -116,7 +116,7 @@ export function story(t, n = 0) {
   return { clock, tree, live, store, told, names, pass: (ms = 1000) => clock.advance(ms) }
 }
 
-/** hold lets answers wait that are asked for from now on; go lets them go. @param {Tree} tree */
+/** Delays the responses to all further requests until go is called. @param {Tree} tree */
 export function hold(tree, which = () => true) {
   let go = () => {}
   const held = new Promise((done) => { go = () => done(undefined) })
@@ -127,5 +127,5 @@ export function hold(tree, which = () => true) {
   }
 }
 
-/** name is that of a child. @param {number} i */
+/** Returns the name of a child. @param {number} i */
 export const name = (i) => `n${String(i).padStart(5, "0")}`

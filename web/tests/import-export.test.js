@@ -31,7 +31,7 @@ test("an import goes where it was to go when it began", async (t) => {
   p.click("Import")
   await settle()
   p.control("To").value = "/elsewhere"
-  p.control("Replace data that differs").checked = true
+  p.control("Replace data and ACLs that differ").checked = true
   open(told(6, { made: 1 }))
   await settle()
   assert.deepEqual(wrote, ["/v1/tree/to/one?parents=true", "/v1/tree/to/two?parents=true"])
@@ -45,7 +45,7 @@ test("nothing is replaced that could not be looked at", async (t) => {
     return told(6, { changed: 1 })
   })
   await choosing(p, line("/at"))
-  p.control("Replace data that differs").checked = true
+  p.control("Replace data and ACLs that differ").checked = true
   p.click("Import")
   await settle()
   assert.deepEqual(wrote, [])
@@ -88,5 +88,5 @@ test("who leaves an import when it is done is told what it did", async (t) => {
   p.click("Cancel")
   await settle()
   open()
-  assert.match(p.text() + p.said, /1 made/)
+  assert.match(p.text() + p.said, /1 created/)
 })

@@ -315,7 +315,7 @@ test("a page that slept does not trust its connection", async (t) => {
   assert.match(server.urls[1], /since=3$/)
 })
 
-test("a hub that does not answer is left for one of the page's own", async (t) => {
+test("a hub that is not responding is left for one of the page's own", async (t) => {
   const { server, live, port1 } = story(t)
   live.subscribe("x", { paths: ["/a"] })
   await server.advance(200)

@@ -3,12 +3,13 @@ import assert from "node:assert/strict"
 import { readFileSync } from "node:fs"
 import { statusText } from "../static/status-indicator.js"
 
-test("the manual tells of each state of the light, in its words", () => {
+test("the manual lists each state of the status indicator", () => {
   const page = readFileSync(new URL("../../docs/ui.md", import.meta.url), "utf8")
-  const rows = page.split("| it says | meaning |")[1].split("\n\n")[0].split("\n").slice(2).map((row) => row.split("|")[1].trim())
+  const rows = page.split("| status | meaning |")[1].split("\n\n")[0].split("\n").slice(2).map((row) => row.split("|")[1].trim())
   const state = { zxid: 0, leader: "a", partial: false, lastResponseAt: 0 }
   const names = ["connecting", "live", "resuming", "reset", "no_leader", "offline"]
   const said = [...names.map((name) => statusText(/** @type {any} */ ({ ...state, name }), false, 0)), statusText(/** @type {any} */ ({ ...state, name: "live" }), true, 0)]
+  said.splice(2, 0, statusText(/** @type {any} */ ({ ...state, name: "live", degraded: "m2 is unreachable." }), false, 0))
   const plain = (text) => text.replace(/ · .*/, "").replace(/\d[\d:,]*( [AP]M)?|\bN\b/, "#")
   assert.deepEqual(rows.map(plain), said.map(plain))
 })

@@ -27,7 +27,7 @@ test("a move is told as it was done, whatever is typed meanwhile", async (t) => 
   p.control("New path").value = "/bc"
   open(told(6, { results: [] }))
   await settle()
-  assert.deepEqual([wrote, p.said, p.gone], [["/v1/txn", "/v1/tree/b"], ["/a is moved to /b."], ["#/tree/b"]])
+  assert.deepEqual([wrote, p.said, p.gone], [["/v1/txn", "/v1/tree/b"], ["/a was moved to /b."], ["#/tree/b"]])
 })
 
 test("what could not be looked at may be looked at again", async (t) => {

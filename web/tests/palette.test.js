@@ -36,7 +36,7 @@ test("what was missing may have been made since", async (t) => {
   there = true
   p.click("Go")
   await settle()
-  assert.match(p.text(), /There is nothing there/)
+  assert.match(p.text(), /There is no znode at this path/)
   clock.pass(200)
   await settle()
   assert.doesNotMatch(p.text(), /There is nothing/)

@@ -1,4 +1,4 @@
-// What every browser has and Node.js 18 has not.
+// Browser APIs that Node.js 18 lacks.
 
 import { File } from "node:buffer"
 import { webcrypto } from "node:crypto"

@@ -4,7 +4,6 @@ import { Api } from "../static/api.js"
 import { curl } from "../static/curl.js"
 import { serverUrl } from "../static/path.js"
 import { Stream } from "../static/stream.js"
-import { exportLink } from "../static/import-export.js"
 import "./polyfills.js"
 
 /** at is the page, or a worker of it, at a URL. @param {import("node:test").TestContext} t @param {string} url */
@@ -37,6 +36,6 @@ test("behind a prefix requests, the stream, links and lines for curl begin with 
   stream.follow(["/a"], false, 3)
   stream.stop()
   assert.deepEqual(asked, ["/ui/config.json", "/v1/znodes/a", "/v1/watch?path=/a&since=3"].map((path) => "https://h/v1/holt" + path))
-  assert.equal(exportLink(/** @type {any} */ ({ api }), "/a b"), "https://h/v1/holt/v1/tree/a%20b?include=data")
+  assert.equal(api.url("/v1/tree", "/a b", { include: "data" }), "https://h/v1/holt/v1/tree/a%20b?include=data")
   assert.equal(curl("GET", api.url("/v1/znodes", "/a")), "curl https://h/v1/holt/v1/znodes/a")
 })

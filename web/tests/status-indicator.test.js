@@ -8,5 +8,5 @@ test("a pause hides no trouble", () => {
   assert.equal(statusText(state("live"), true, 1), "Paused: 1 change waiting")
   assert.match(statusText(state("offline"), true, 2), /^Paused: 2 changes waiting\. Offline: as of /)
   assert.equal(statusText(state("signed_out"), true, 0), "Paused: 0 changes waiting. Signed out")
-  assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live in part · zxid 1,234")
+  assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live (partial) · zxid 1,234")
 })

@@ -23,7 +23,7 @@ test("what has errors is not formatted, but for repeated keys", () => {
   assert.equal(check("json", "{bad").format, undefined)
   assert.equal(check("xml", "<a>").format, undefined)
   assert.equal(check("json", '{"a":1,"a":2}').format?.('{"a":1,"a":2}'), '{\n  "a": 1,\n  "a": 2\n}')
-  assert.deepEqual(check("text", "{"), { found: [], checks: "", format: undefined })
+  assert.deepEqual(check("text", "{"), { found: [], validMessage: "", format: undefined })
   assert.equal(check("json", " ").found.length, 0)
 })
 

@@ -12,7 +12,7 @@ test("what is well-formed has no problems", () => {
 
 test("errors are found, with line and column", () => {
   for (const [text, line, column, says] of /** @type {[string, number, number, RegExp][]} */ ([
-    ["<a>\n<b></a>", 2, 4, /<\/a> closes <b> of line 2/], ["<a>", 1, 1, /not closed/], ["</a>", 1, 1, /closes nothing/], ["<a/><b/>", 1, 5, /one root/],
+    ["<a>\n<b></a>", 2, 4, /<\/a> does not match <b> on line 2/], ["<a>", 1, 1, /not closed/], ["</a>", 1, 1, /has no matching start tag/], ["<a/><b/>", 1, 5, /one root/],
     ["<a b=1/>", 1, 1, /Invalid/], ["<a b='1' b='2'/>", 1, 1, /twice/], ["<a b='<'/>", 1, 1, /&lt;/], ["<a>&x;</a>", 1, 4, /&x;/], ["<a>x & y</a>", 1, 6, /&amp;/],
     ["<a>1 < 2</a>", 1, 6, /Invalid/], ["<a><!-- -- --></a>", 1, 4, /--/], ["<a><!-- </a>", 1, 4, /unclosed/], ["x<a/>", 1, 1, /inside/], ["<a/>x", 1, 5, /inside/],
     ["", 1, 1, /root element is missing/], ["<a b='1'c='2'/>", 1, 1, /attributes/], ["\n\n<?xml version='1.0'?><a/>", 3, 1, /come first/], ["<a><![CDATA[x</a>", 1, 4, /unclosed/]])) {

@@ -1,9 +1,10 @@
-// Screenshots takes a picture of each view of the page, light and dark, from a cluster with content as people have it:
+// Screenshots takes a screenshot of each view of the web UI, in light and dark mode, from a cluster with realistic
+// content:
 //
-//	go run ./tests/ui/screenshots [folder [name ...]]
+//	go run ./tests/ui/screenshots [directory [name ...]]
 //
-// The folder is .cache/screenshots if none is named; names, such as tree or tree-light, choose some of the pictures. A page that
-// is not as a view should be ends it with a message.
+// The default directory is .cache/screenshots. Names such as tree or tree-light select some of the screenshots. The
+// command fails if a view does not show the expected content.
 package main
 
 import (
@@ -23,34 +24,34 @@ func main() {
 	if len(os.Args) > 1 {
 		folder, names = os.Args[1], os.Args[2:]
 	}
-	s := &stage{}
-	err := s.play(func() { take(s, folder, names) })
+	s := &runner{}
+	err := s.run(func() { take(s, folder, names) })
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
 }
 
-// shot is a picture: where it is taken, and what is done before.
+// shot describes a screenshot: its URL and the actions that precede it.
 type shot struct {
 	name  string
-	place string // behind /ui/
-	act   func(*set, *ui.Page)
+	url   string // relative to /ui/
+	act   func(*fixture, *ui.Page)
 	size  ui.Size
-	from  int  // the member that is asked
-	empty bool // of a tree with nothing in it
-	slow  bool // it takes time to look right: opened before all others, taken after them
+	from  int  // the index of the member that serves the UI
+	empty bool // use the member with an empty tree
+	slow  bool // the view needs time to fill, so it is opened early and captured last
 }
 
-// set is what is in the pictures.
-type set struct {
-	*stage
+// fixture holds the servers and data that the screenshots show.
+type fixture struct {
+	*runner
 	cluster *harness.Cluster
 	bare    *harness.Member
-	scenery *scenery
+	sample  *sampleData
 }
 
-func take(s *stage, folder string, names []string) {
+func take(s *runner, folder string, names []string) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		s.Fatal(err)
 	}
@@ -58,24 +59,24 @@ func take(s *stage, folder string, names []string) {
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.Cleanup(func() { _ = bin.Close() }) // a folder of the system's temporary ones
+	s.Cleanup(func() { _ = bin.Close() }) // only removes a temporary directory
 	chromium, err := ui.Start()
 	if err != nil {
 		s.Fatal("no browser; tests/install installs one: ", err)
 	}
 	s.Cleanup(chromium.Close)
 
-	it := &set{stage: s, cluster: bin.NewCluster(s, 3, nil), bare: bin.NewMember(s, "first").Start().Ready()}
+	it := &fixture{runner: s, cluster: bin.NewCluster(s, 3, nil), bare: bin.NewMember(s, "first").Start().Ready()}
 	it.cluster.Members[2].Env["HOLT_UI_BANNER"] = "red:Production, Frankfurt"
 	it.cluster.Start()
 	ctx, cancel := context.WithCancel(context.Background())
-	if it.scenery, err = build(ctx, it.cluster.Client(0)); err != nil {
+	if it.sample, err = build(ctx, it.cluster.Client(0)); err != nil {
 		s.Fatal(err)
 	}
 	worked := make(chan struct{})
 	go func() {
 		defer close(worked)
-		it.scenery.work(ctx)
+		it.sample.work(ctx)
 	}()
 	s.Cleanup(func() { cancel(); <-worked })
 
@@ -90,7 +91,7 @@ func take(s *stage, folder string, names []string) {
 			if shot.empty {
 				at = it.bare.URL
 			}
-			p := chromium.Open(s, at+"/ui/"+shot.place, ui.Options{Dark: scheme == "dark", Size: shot.size})
+			p := chromium.Open(s, at+"/ui/"+shot.url, ui.Options{Dark: scheme == "dark", Size: shot.size})
 			file := filepath.Join(folder, name+".png")
 			picture := func() {
 				if shot.act != nil {

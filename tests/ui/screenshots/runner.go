@@ -7,22 +7,22 @@ import (
 	"testing"
 )
 
-// stage is what a test is to the harness, where there is none: a failure ends it.
-type stage struct {
+// runner implements testing.TB, so that the test harness can be used outside of a test.
+type runner struct {
 	testing.TB
-	ends []func()
-	err  error
+	cleanups []func()
+	err      error
 }
 
-// fallen is thrown by a failure and caught by play.
-type fallen struct{}
+// aborted is the panic value with which Fatal returns to run.
+type aborted struct{}
 
-func (s *stage) play(f func()) (err error) {
+func (s *runner) run(f func()) (err error) {
 	defer func() {
-		if r := recover(); r != nil && r != (fallen{}) {
+		if r := recover(); r != nil && r != (aborted{}) {
 			panic(r)
 		}
-		for _, end := range slices.Backward(s.ends) {
+		for _, end := range slices.Backward(s.cleanups) {
 			end()
 		}
 		err = s.err
@@ -31,18 +31,18 @@ func (s *stage) play(f func()) (err error) {
 	return s.err
 }
 
-func (s *stage) Helper()          {}
-func (s *stage) Cleanup(f func()) { s.ends = append(s.ends, f) }
-func (s *stage) Failed() bool     { return s.err != nil }
-func (s *stage) Log(a ...any)     { fmt.Fprintln(os.Stderr, a...) }
-func (s *stage) Error(a ...any)   { s.fail(fmt.Sprint(a...)) }
-func (s *stage) Fatal(a ...any)   { s.fail(fmt.Sprint(a...)); panic(fallen{}) }
+func (s *runner) Helper()          {}
+func (s *runner) Cleanup(f func()) { s.cleanups = append(s.cleanups, f) }
+func (s *runner) Failed() bool     { return s.err != nil }
+func (s *runner) Log(a ...any)     { fmt.Fprintln(os.Stderr, a...) }
+func (s *runner) Error(a ...any)   { s.fail(fmt.Sprint(a...)) }
+func (s *runner) Fatal(a ...any)   { s.fail(fmt.Sprint(a...)); panic(aborted{}) }
 
-func (s *stage) Logf(f string, a ...any)   { fmt.Fprintf(os.Stderr, f+"\n", a...) }
-func (s *stage) Errorf(f string, a ...any) { s.fail(fmt.Sprintf(f, a...)) }
-func (s *stage) Fatalf(f string, a ...any) { s.fail(fmt.Sprintf(f, a...)); panic(fallen{}) }
+func (s *runner) Logf(f string, a ...any)   { fmt.Fprintf(os.Stderr, f+"\n", a...) }
+func (s *runner) Errorf(f string, a ...any) { s.fail(fmt.Sprintf(f, a...)) }
+func (s *runner) Fatalf(f string, a ...any) { s.fail(fmt.Sprintf(f, a...)); panic(aborted{}) }
 
-func (s *stage) fail(what string) {
+func (s *runner) fail(what string) {
 	if s.err == nil {
 		s.err = fmt.Errorf("%s", what)
 	} else {
@@ -50,11 +50,11 @@ func (s *stage) fail(what string) {
 	}
 }
 
-func (s *stage) TempDir() string {
+func (s *runner) TempDir() string {
 	dir, err := os.MkdirTemp("", "holt-screenshots-")
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.Cleanup(func() { _ = os.RemoveAll(dir) }) // a folder of the system's temporary ones
+	s.Cleanup(func() { _ = os.RemoveAll(dir) }) // only removes a temporary directory
 	return dir
 }

@@ -10,13 +10,13 @@ import (
 	"holt/httpapi/client"
 )
 
-// scenery is what stands in the tree, and what goes on in it.
-type scenery struct {
+// sampleData is the content of the tree and the load that runs against it.
+type sampleData struct {
 	c        *client.Client
 	sessions []*client.Session
 }
 
-// tick is the pause of each worker between two requests, when there is little to do.
+// tick is the pause between two rounds of requests of each worker.
 const (
 	tick    = 25 * time.Millisecond
 	workers = 4
@@ -34,8 +34,8 @@ const checkout = `{
 }
 `
 
-// standing is what is there from the start. A path that ends in - or / gets a number.
-var standing = []struct {
+// initialZnodes lists the znodes that exist from the start.
+var initialZnodes = []struct {
 	path, data string
 	mode       client.Mode
 	ttl        time.Duration
@@ -55,15 +55,15 @@ var standing = []struct {
 	{"/carts", "", client.Persistent, 0},
 }
 
-// ephemeral is what each of three services holds.
+// ephemeral lists the sequential ephemerals that each of the three services creates.
 var ephemeral = []string{"/shop/services/web/", "/shop/services/search/", "/shop/leader/candidate-", "/shop/locks/nightly-report/lock-"}
 
 const carts = 50
 
-// build puts it into an empty tree. The sessions are renewed as long as this process lives.
-func build(ctx context.Context, c *client.Client) (*scenery, error) {
-	s := &scenery{c: c}
-	for _, z := range standing {
+// build fills an empty tree. The sessions are renewed for as long as this process runs.
+func build(ctx context.Context, c *client.Client) (*sampleData, error) {
+	s := &sampleData{c: c}
+	for _, z := range initialZnodes {
 		if _, err := c.CreateAs(ctx, z.path, []byte(z.data), client.Making{Mode: z.mode, TTL: z.ttl, Parents: true}); err != nil {
 			return nil, fmt.Errorf("%s: %w", z.path, err)
 		}
@@ -91,7 +91,7 @@ func build(ctx context.Context, c *client.Client) (*scenery, error) {
 			}
 		}
 	}
-	for _, session := range s.sessions { // when nothing changes any more that would let them fire
+	for _, session := range s.sessions { // set the watches last, so that the writes above do not fire them
 		for _, watch := range []struct {
 			path string
 			mode client.WatchMode
@@ -104,8 +104,8 @@ func build(ctx context.Context, c *client.Client) (*scenery, error) {
 	return s, nil
 }
 
-// work lets people shop, more and less of them, until the context ends. What fails then is not looked at.
-func (s *scenery) work(ctx context.Context) {
+// work generates a varying load until the context is cancelled. It ignores errors.
+func (s *sampleData) work(ctx context.Context) {
 	began := time.Now()
 	var all sync.WaitGroup
 	for w := range workers {

@@ -12,57 +12,60 @@ import (
 	"holt/tests/ui"
 )
 
-// open is the part of a link that has the folders of the scenery open.
+// open is the query that expands the directories of the sample.
 const open = "open=/shop&open=/shop/config&open=/shop/services&open=/shop/services/web&open=/shop/tokens"
 
 const config = "/shop/config/checkout"
 
-// shots are all that are taken.
+// shots lists all screenshots.
 func shots() []shot {
 	tree := "#/tree" + config + "?" + open
 	return []shot{
 		{name: "first", empty: true, act: live},
-		{name: "tree", place: tree, act: changes},
-		{name: "tree-narrow", place: tree, size: ui.Phone, act: live},
-		{name: "banner", place: "#/tree/shop/services/web?" + open + "&tab=stat", from: 2, act: live},
-		{name: "edit", place: tree, act: edits},
-		{name: "difference", place: tree, act: differs},
-		{name: "conflict", place: tree, act: conflicts},
-		{name: "create", place: tree, act: creates},
-		{name: "delete", place: "#/tree/shop?" + open, act: deletes},
-		{name: "import", place: tree, act: imports},
-		{name: "palette", place: tree, act: goes},
-		{name: "lock", place: "#/tree/shop/leader?tab=lock", act: func(it *set, p *ui.Page) { live(it, p); p.See("Holder") }},
-		{name: "sessions", place: "#/sessions", act: live},
-		{name: "session", place: "#/sessions", act: session},
-		{name: "watches", place: "#/watches", act: live},
-		{name: "events", place: "#/events?path=/shop", act: happens},
-		{name: "cluster", place: "#/cluster", act: charted, slow: true},
-		{name: "help", place: tree, act: func(it *set, p *ui.Page) { live(it, p); p.Click("button", "Keys and help"); p.See("Go to a path") }},
+		{name: "tree", url: "#/tree/shop/config?" + open, act: changes},
+		{name: "znode", url: tree, act: live},
+		{name: "menu", url: tree, act: func(it *fixture, p *ui.Page) { live(it, p); p.See("Up to date."); p.Click("button", "More actions") }},
+		{name: "services", url: "#/tree/shop/services/web?" + open, act: func(it *fixture, p *ui.Page) { live(it, p); p.See("10.0.3.7") }},
+		{name: "tree-narrow", url: tree, size: ui.Phone, act: live},
+		{name: "banner", url: "#/tree/shop/services/web?" + open + "&tab=stat", from: 2, act: live},
+		{name: "edit", url: tree, act: edits},
+		{name: "difference", url: tree, act: differs},
+		{name: "conflict", url: tree, act: conflicts},
+		{name: "create", url: tree, act: creates},
+		{name: "delete", url: "#/tree/shop?" + open, act: deletes},
+		{name: "import", url: tree, act: imports},
+		{name: "palette", url: tree, act: goes},
+		{name: "lock", url: "#/tree/shop/leader?tab=lock", act: func(it *fixture, p *ui.Page) { live(it, p); p.See("Holder") }},
+		{name: "sessions", url: "#/sessions", act: live},
+		{name: "session", url: "#/sessions", act: session},
+		{name: "watches", url: "#/watches", act: live},
+		{name: "events", url: "#/events?path=/shop", act: happens},
+		{name: "cluster", url: "#/cluster", act: charted, slow: true},
+		{name: "help", url: tree, act: func(it *fixture, p *ui.Page) { live(it, p); p.Click("button", "Keys and help"); p.See("Go to a path") }},
 	}
 }
 
-// live waits until the page follows what happens.
-func live(_ *set, p *ui.Page) { p.See("Live · zxid") }
+// live waits until the UI receives live updates.
+func live(_ *fixture, p *ui.Page) { p.See("Live · zxid") }
 
-func (it *set) put(path, data string) {
-	if _, err := it.scenery.c.Put(context.Background(), path, []byte(data), client.Any()); err != nil {
+func (it *fixture) put(path, data string) {
+	if _, err := it.sample.c.Put(context.Background(), path, []byte(data), client.Any()); err != nil {
 		it.Fatal(err)
 	}
 }
 
-// changes shows a row that just changed.
-func changes(it *set, p *ui.Page) {
+// changes shows a row that has just changed.
+func changes(it *fixture, p *ui.Page) {
 	live(it, p)
-	p.See("orders@shop.example")
+	p.See("Prices are frozen")
 	it.put("/shop/config/gateway", "upstreams:\n  - web\nlimits:\n  requests: 300\n")
-	p.See("changed")
+	p.See("changed", "requests: 300")
 }
 
-// version is the configuration with other values, and edits that leave the rest as it was.
+// version returns the sample configuration with some values replaced.
 func version(replace ...string) string { return strings.NewReplacer(replace...).Replace(checkout) }
 
-func edits(it *set, p *ui.Page) {
+func edits(it *fixture, p *ui.Page) {
 	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
@@ -70,7 +73,7 @@ func edits(it *set, p *ui.Page) {
 	p.See("Line 5")
 }
 
-func differs(it *set, p *ui.Page) {
+func differs(it *fixture, p *ui.Page) {
 	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
@@ -79,7 +82,7 @@ func differs(it *set, p *ui.Page) {
 	p.Within("dialog", "Save changes?").See("Replaces version", `"timeout": "5s"`)
 }
 
-func conflicts(it *set, p *ui.Page) {
+func conflicts(it *fixture, p *ui.Page) {
 	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
@@ -91,7 +94,7 @@ func conflicts(it *set, p *ui.Page) {
 	p.Until("nothing flashes any more", `!document.querySelector(".flash")`)
 }
 
-func creates(it *set, p *ui.Page) {
+func creates(it *fixture, p *ui.Page) {
 	live(it, p)
 	p.Click("button", "Create child")
 	p.Fill("Name", "worker-")
@@ -99,14 +102,14 @@ func creates(it *set, p *ui.Page) {
 	p.Fill("Data", `{"address":"10.0.4.7:8080"}`)
 }
 
-func deletes(it *set, p *ui.Page) {
+func deletes(it *fixture, p *ui.Page) {
 	live(it, p)
 	p.Click("button", "Delete")
 	p.See("Type shop to delete")
 }
 
-// imports shows what a file of another day would do.
-func imports(it *set, p *ui.Page) {
+// imports shows the preview for an older export.
+func imports(it *fixture, p *ui.Page) {
 	live(it, p)
 	file := filepath.Join(it.TempDir(), "config-monday.ndjson")
 	var lines strings.Builder
@@ -121,23 +124,23 @@ func imports(it *set, p *ui.Page) {
 	p.See("2 new", "/shop/config/shipping")
 }
 
-func goes(it *set, p *ui.Page) {
+func goes(it *fixture, p *ui.Page) {
 	live(it, p)
 	p.Press("Control+k")
 	p.Type("/shop/")
 	p.Within("dialog", "Go to a path").See("services")
 }
 
-func session(it *set, p *ui.Page) {
+func session(it *fixture, p *ui.Page) {
 	live(it, p)
-	p.Click("link", it.scenery.sessions[0].Owner)
+	p.Click("link", it.sample.sessions[0].Owner)
 	p.See("4 ephemeral znodes", "3 watches")
 }
 
-func happens(it *set, p *ui.Page) {
+func happens(it *fixture, p *ui.Page) {
 	live(it, p)
 	p.See("Following /shop")
-	ctx, c := context.Background(), it.scenery.c
+	ctx, c := context.Background(), it.sample.c
 	it.put("/shop/config/motd", "Prices are frozen from Friday at noon until Monday.\n")
 	for i := range 3 {
 		made, err := c.Create(ctx, "/shop/orders/order-", fmt.Appendf(nil, `{"cart":%d}`, i), client.PersistentSequential)
@@ -155,8 +158,8 @@ func happens(it *set, p *ui.Page) {
 	p.See("NodeDeleted")
 }
 
-// charted waits until the charts have something to tell.
-func charted(_ *set, p *ui.Page) {
+// charted waits until the charts have enough points.
+func charted(_ *fixture, p *ui.Page) {
 	ticker := time.NewTicker(time.Second)
 	defer ticker.Stop()
 	for ui.Eval[int](p, `(document.querySelector(".chart polyline")?.getAttribute("points") || "").split(" ").length`) < 40 {

@@ -11,8 +11,8 @@ import (
 	"slices"
 )
 
-// shrink writes a picture again with its 256 most frequent colours; others become the nearest of them. What is left out is in the
-// edges of letters, where nobody sees it.
+// shrink rewrites a PNG file with a palette of its 256 most frequent colours, mapping all others to the nearest one.
+// The dropped colours occur only in the anti-aliased edges of text, where the change is not noticeable.
 func shrink(file string) error {
 	b, err := os.ReadFile(file)
 	if err != nil {
@@ -38,7 +38,7 @@ func shrink(file string) error {
 	}
 	nearest := make(map[color.RGBA]uint8, len(all))
 	for _, c := range all {
-		nearest[c] = uint8(palette.Index(c)) // there are 256 at most
+		nearest[c] = uint8(palette.Index(c)) // the palette has at most 256 colours
 	}
 	small := image.NewPaletted(box, palette)
 	for y := box.Min.Y; y < box.Max.Y; y++ {

@@ -1,0 +1,106 @@
+package ui
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+// moreAction chooses an item from the menu above the current znode.
+func moreAction(p *Page, item string) {
+	p.t.Helper()
+	p.See("Up to date.") // the menu depends on the znode
+	p.Click("button", "More actions")
+	p.Click("menuitem menuitemcheckbox", item)
+}
+
+func TestADirectoryShowsItsChildren(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		put(t, m, "/app/config", `{"retries": 3, "note": "`+strings.Repeat("long ", 100)+`"}`)
+		put(t, m, "/app/huge", strings.Repeat("x", 20<<10))
+		put(t, m, "/app/jobs/nightly", "")
+		s := hold(t, m, "/app/worker")
+		p := chromium.Open(t, m.URL+"/ui/#/tree/app", o)
+		awaitTable(p, `config {"retries": 3,`, "huge 20 KiB", "jobs 1 child", "worker empty "+s.Owner)
+		p.Until("each child has a time", `document.querySelectorAll(".children time").length === 4`)
+		looksRight(p, "a directory")
+
+		put(t, m, "/app/config", "changed")
+		awaitTable(p, "config changed", "huge", "jobs", "worker")
+		drop(t, m, "/app/huge")
+		awaitTable(p, "config", "jobs", "worker")
+		p.Within("table", "Children").Click("link", "jobs")
+		awaitTable(p, "nightly empty")
+	})
+}
+
+func TestUncommonActionsAreInAMenu(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		m := serve(t, nil)
+		put(t, m, "/flag", "on")
+		p := chromium.Open(t, m.URL+"/ui/#/tree/flag", o)
+		p.See("Up to date.")
+		want := []string{"Edit", "Create child", "Delete", "Copy path", "More actions"}
+		if got := p.Within("group", "Actions").Names("button"); !slices.Equal(got, want) {
+			t.Errorf("the buttons are %q, want %q", got, want)
+		}
+		const expanded = `document.querySelector(".menu-button").ariaExpanded === "true"`
+		moreAction(p, "Bookmark")
+		p.Focused("button", "More actions")
+		p.Press("ArrowDown")
+		p.Focused("menuitem", "Move")
+		p.Until("the button is expanded and the bookmark is checked", expanded+` && document.querySelector("[aria-checked=true]").textContent === "Bookmark"`)
+		looksRight(p, "the menu")
+		p.Press("ArrowUp")
+		p.Focused("menuitemcheckbox", "Notify me")
+		p.Press("Escape")
+		p.Focused("button", "More actions")
+		p.Gone("menu", "More actions")
+		p.Until("the button is collapsed", "!("+expanded+")")
+	})
+}
+
+func TestEveryViewShowsADegradedCluster(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	down := c.Followers()[0]
+	p := chromium.Open(t, c.Leader().URL+"/ui/", Options{})
+	p.See("Live · zxid")
+	p.NotSee("Degraded")
+	down.Kill()
+	for _, view := range []string{"Sessions", "Watches", "Events", "Cluster", "Tree"} {
+		p.Click("link", view)
+		p.See("Degraded · Live", "Degraded: "+down.Name+" is unreachable. One more failure will lose quorum.")
+	}
+	p.AxeInBoth("a degraded cluster")
+	p.Resize(Phone)
+	looksRight(p, "a degraded cluster")
+	down.Start()
+	p.NotSee("Degraded")
+}
+
+func TestSessionsSeparateHeldLocksFromWaits(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	holder := joinLockQueue(t, m, "first", "/deploy/a-lock-")
+	waiter := joinLockQueue(t, m, "second", "/deploy/b-lock-")
+	p := chromium.Open(t, m.URL+"/ui/#/sessions/"+waiter.Owner, Options{})
+	awaitColumns := func(want string) {
+		t.Helper()
+		p.until("the columns are "+want, func() (bool, string) {
+			got := Eval[string](p, `["Holds", "Waits for"].map((name) => name + ": " +
+				[...document.querySelectorAll("[data-label='" + name + "'] a")].map((a) => a.textContent)).join("; ")`)
+			return got == want, got
+		})
+	}
+	awaitColumns("Holds: /deploy/a-lock-0000000000; Waits for: /deploy/b-lock-0000000001")
+	p.See("1 awaited lock /deploy")
+	p.NotSee("held lock")
+	if err := holder.Close(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitColumns("Holds: /deploy/b-lock-0000000001; Waits for: ")
+	p.See("1 held lock /deploy")
+	p.NotSee("awaited lock")
+}

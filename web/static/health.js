@@ -1,0 +1,34 @@
+// Describes the health of the cluster, from the members' reports in GET /v1/cluster?verbose=true.
+
+import { plural } from "./format.js"
+import { visible } from "./path.js"
+
+/** @typedef {Pick<Member, "id" | "voter" | "reachable" | "ready" | "disk_full">} MemberHealth */
+
+const list = new Intl.ListFormat("en")
+
+/** Describes how many more voters may fail. @param {MemberHealth[]} members */
+export function faultTolerance(members) {
+  const voters = members.filter((m) => m.voter), down = voters.filter((m) => !m.reachable).length
+  const spare = Math.ceil(voters.length / 2) - 1 - down
+  if (spare < 0) return "A quorum of voters cannot be reached."
+  if (spare === 0) return down ? "One more failure will lose quorum." : "The cluster cannot tolerate any failure."
+  return `The cluster tolerates ${plural(spare, down ? "more failure" : "failure")}.`
+}
+
+/** Describes what is wrong with the members, or returns "" if all of them are healthy.
+ * @param {MemberHealth[]} members
+ * @param {boolean} hasLeader without a leader no member is ready, so that is not reported for each of them */
+export function degradation(members, hasLeader) {
+  /** @param {(m: MemberHealth) => boolean} matches @param {string} singular @param {string} pluralForm */
+  function describe(matches, singular, pluralForm) {
+    const names = members.filter(matches).map((m) => visible(m.id))
+    return names.length ? `${list.format(names)} ${names.length === 1 ? singular : pluralForm}.` : ""
+  }
+  return [
+    describe((m) => !m.reachable, "is unreachable", "are unreachable"),
+    describe((m) => m.reachable && m.disk_full, "has a full disk", "have full disks"),
+    describe((m) => hasLeader && m.reachable && !m.ready && !m.disk_full, "is not ready", "are not ready"),
+    members.some((m) => m.voter && !m.reachable) && faultTolerance(members),
+  ].filter(Boolean).join(" ")
+}

@@ -1,0 +1,44 @@
+// The actions above a znode: a button for each common one, and a menu with the rest.
+
+import { createDialog } from "./create.js"
+import { deleteDialog } from "./delete.js"
+import { h } from "./dom.js"
+import { download } from "./download.js"
+import { exportSelection } from "./import-export.js"
+import { menuButton } from "./menu.js"
+import { duplicateDialog, moveDialog } from "./move.js"
+import { notified, toggleNotify } from "./notify.js"
+import { base } from "./path.js"
+import { bookmarks, toggleBookmark } from "./recent.js"
+import { link } from "./route.js"
+
+/** Describes the action that each permission allows. */
+const permissionActions = Object.entries({ w: "edit its data", c: "create children", d: "delete children", a: "edit its ACL" })
+
+/** Returns the controls for a znode. edit is null while the znode is being edited.
+ * @param {App} app @param {string} path
+ * @param {{exists: boolean, ephemeral: boolean, permissions: string, edit: (() => void) | null}} znode */
+export function znodeActions(app, path, { exists, ephemeral, permissions, edit }) {
+  const writable = exists && !app.readOnly(), movable = writable && path !== "/"
+  const button = (/** @type {string} */ text, /** @type {() => void} */ onclick, kind = "plain") => h("button", { type: "button", class: kind, onclick }, text)
+  const items = () => [
+    ...(movable ? [{ label: "Move", run: () => moveDialog(app, path) }, { label: "Duplicate", run: () => duplicateDialog(app, path) }] : []),
+    ...(exists ? [
+      { label: "Compare with…", run: () => app.route.go(link("compare", "", { a: path })) },
+      { label: "Export", run: () => exportSelection(app, [path]) },
+      { label: "Download raw", run: () => download(app, app.api.url("/v1/znodes", path), base(path).replace("/", "root")).catch(app.shell.showError) },
+    ] : []),
+    { label: "Bookmark", checked: bookmarks(app).includes(path), run: () => toggleBookmark(app, path) },
+    { label: "Notify me", checked: notified.has(path), run: () => toggleNotify(app, path) },
+  ]
+  const forbidden = permissionActions.filter(([p]) => !permissions.includes(p)).map(([, text]) => text)
+  const note = app.readOnly() ? "This page is read-only." : exists && forbidden.length > 0 && `You have no permission to ${new Intl.ListFormat("en", { type: "disjunction" }).format(forbidden)}.`
+  return [
+    writable && edit && permissions.includes("w") && button("Edit", edit),
+    writable && !ephemeral && permissions.includes("c") && button("Create child", () => createDialog(app, path)),
+    movable && button("Delete", () => deleteDialog(app, [path]), "danger"),
+    button("Copy path", () => app.shell.copy(path)),
+    menuButton("More", "More actions", items),
+    note && h("span", { class: "quiet" }, note),
+  ]
+}

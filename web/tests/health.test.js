@@ -1,0 +1,33 @@
+import { test } from "node:test"
+import assert from "node:assert/strict"
+import { degradation, faultTolerance } from "../static/health.js"
+
+// One letter per member: v is a healthy voter, x an unreachable voter, o an observer, u an unreachable observer,
+// c a voter that is catching up, and f a voter with a full disk.
+const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: !"ou".includes(c), reachable: !"xu".includes(c), ready: "vo".includes(c), disk_full: c === "f" }))
+
+test("the fault tolerance counts only voters", () => {
+  for (const [letters, want] of [
+    ["v", "The cluster cannot tolerate any failure."],
+    ["vv", "The cluster cannot tolerate any failure."],
+    ["vvv", "The cluster tolerates 1 failure."],
+    ["vvvoo", "The cluster tolerates 1 failure."],
+    ["vvvu", "The cluster tolerates 1 failure."],
+    ["vvvvv", "The cluster tolerates 2 failures."],
+    ["vvx", "One more failure will lose quorum."],
+    ["vvvx", "One more failure will lose quorum."],
+    ["vxx", "A quorum of voters cannot be reached."],
+    ["vvvvx", "The cluster tolerates 1 more failure."],
+  ]) assert.equal(faultTolerance(members(letters)), want, letters)
+})
+
+test("a degraded cluster names the affected members", () => {
+  for (const [letters, hasLeader, want] of [
+    ["v", true, ""],
+    ["vvvo", true, ""],
+    ["vxv", true, "m2 is unreachable. One more failure will lose quorum."],
+    ["vvvu", true, "m4 is unreachable."],
+    ["vcf", true, "m3 has a full disk. m2 is not ready."],
+    ["cxx", false, "m2 and m3 are unreachable. A quorum of voters cannot be reached."],
+  ]) assert.equal(degradation(members(letters), hasLeader), want, letters)
+})
