@@ -2,6 +2,7 @@ package ui
 
 import (
 	"context"
+	"net/http"
 	"testing"
 
 	"holt/httpapi/client"
@@ -45,4 +46,22 @@ func TestWatchesAreSeen(t *testing.T) {
 	p.Click("button", "Refresh")
 	p.See("2 session watches")
 	p.Gone("link", "/app/one")
+}
+
+// Streams, such as that of holt watch, are listed while they are open.
+func TestOpenStreamsAreListed(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	stream, err := http.Get(m.URL + "/v1/watch/app/config?recursive=true")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stream.Body.Close()
+	p := chromium.Open(t, m.URL+"/ui/#/watches", Options{Size: Phone})
+	p.Within("table", "Streams").See("127.", "/app/config recursive")
+	looksRight(p, "streams")
+	p.Go(m.URL + "/ui/#/watches?path=/app/config/motd")
+	p.See("1 stream covers this path.")
+	stream.Body.Close()
+	p.See("0 streams cover this path.")
 }

@@ -44,6 +44,7 @@ const streamsUrl = (app) => app.api.url("/v1/streams", undefined, { limit: PAGE 
 /** @param {OpenStream} s */
 function streamRow({ paths, recursive, owner, address, opened }) {
   const watched = owner ? ["The watches of session ", h("a", { href: link("sessions", owner) }, owner)] : [
+    !paths.length && h("small", null, "Only paths that you have no permission to read"),
     paths.slice(0, PATHS_SHOWN).map((path) => h("div", null, shortZnodeLink(path), recursive && h("small", null, " recursive"))),
     paths.length > PATHS_SHOWN && h("small", null, `and ${count(paths.length - PATHS_SHOWN)} more`)]
   return labelled(streamColumns, h("tr", null, h("th", { scope: "row" }, visible(address || "unknown")), cell(watched), cell(age(Date.parse(opened)))))
@@ -53,7 +54,7 @@ function streamRow({ paths, recursive, owner, address, opened }) {
 function streamList(app, path) {
   const summary = quiet(), rows = h("tbody")
   const table = h("table", { class: "wide", "aria-label": "Streams" }, tableHead(streamColumns), rows)
-  const covers = (/** @type {OpenStream} */ s) => !path || s.paths?.some((p) => (s.recursive ? isBelow(path, p) : p === path))
+  const covers = (/** @type {OpenStream} */ s) => !path || s.paths.some((p) => (s.recursive ? isBelow(path, p) : p === path))
   return poll(POLL_MS, async () => (await app.api.request("GET", streamsUrl(app))).json(), (result, body) => {
     const all = /** @type {OpenStream[]} */ (result.streams)
     // Streams have no ID, so identical ones are told apart by their position.
@@ -62,7 +63,7 @@ function streamList(app, path) {
     reconcile(rows, streams, (s) => s.key, streamRow)
     table.hidden = !streams.length
     fill(summary, `Member ${visible(result.member)} serves ${plural(result.count, "stream")}, including the web UI's. Other members have their own. `,
-      result.count > all.length && `Only ${all.length} were fetched. `, path && `${plural(streams.length, "stream covers", "streams cover")} this path.`)
+      result.count > all.length && `Only ${count(all.length)} are listed. `, path && `${plural(streams.length, "stream covers", "streams cover")} this path.`)
   })
 }
 
