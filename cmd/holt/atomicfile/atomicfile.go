@@ -17,7 +17,11 @@ const bufferSize = 256 << 10
 // Write calls write to produce the contents of a file. It writes a temporary file, syncs it and renames it to name. After
 // an error the temporary file is removed. An existing file keeps its mode and owner, and a new one gets mode 0600.
 // Symbolic links are followed and stay in place. Anything that is not a regular file, such as a pipe, is written directly.
-func Write(name string, write func(io.Writer) error) (err error) {
+func Write(name string, write func(io.Writer) error) error { return WriteChecked(name, write, nil) }
+
+// WriteChecked is like Write, but it calls check with the absolute path of the finished temporary file just before the
+// rename. An error from check leaves the existing file in place. check may be nil, and is not called for a pipe or device.
+func WriteChecked(name string, write func(io.Writer) error, check func(temporary string) error) (err error) {
 	if name, err = filepath.Abs(name); err != nil {
 		return err
 	}
@@ -53,6 +57,11 @@ func Write(name string, write func(io.Writer) error) (err error) {
 	}
 	if err := f.Close(); err != nil {
 		return err
+	}
+	if check != nil {
+		if err := check(f.Name()); err != nil {
+			return err
+		}
 	}
 	return os.Rename(f.Name(), name)
 }

@@ -41,7 +41,7 @@ func TestSplit(t *testing.T) {
 
 // Arbitrary input never panics, and any text survives each of the three ways of quoting it.
 func FuzzQuotingRoundTrips(f *testing.F) {
-	for _, seed := range []string{"", "it's", `a\"b`, "$(x) `y` ${z:-'}'}", "#", "é\t|", "a\rb", `\`} {
+	for _, seed := range []string{"", "it's", `a\"b`, "$(x) `y` ${z:-'}'}", "#", "é\t|", "a\rb", "\r", `\`} {
 		f.Add(seed)
 	}
 	f.Fuzz(func(t *testing.T, text string) {

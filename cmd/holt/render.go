@@ -1,0 +1,269 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"holt/cmd/holt/atomicfile"
+	"holt/cmd/holt/render"
+	"holt/httpapi/client"
+)
+
+const (
+	// maxDebounces limits how long constant changes can postpone a render, in multiples of --debounce.
+	maxDebounces = 10
+	// After a failure, --watch tries again even without a change. The delay doubles from the first value to the second.
+	firstRenderRetry = time.Second
+	maxRenderRetry   = 30 * time.Second
+)
+
+type renderCmd struct {
+	clientFlags
+	Template       string             `arg:"" help:"The Go template file, or - for standard input." completes:"file"`
+	Output         string             `short:"o" placeholder:"FILE" completes:"file" help:"The file to write, atomically and only if its contents change (default: standard output)."`
+	Watch          bool               `help:"Keep running, and render again whenever a znode that the template reads changes."`
+	Check          string             `placeholder:"CMD" help:"A shell command that validates the new contents, which are in the temporary file $$HOLT_FILE. The output file is replaced only if it succeeds."`
+	Reload         string             `placeholder:"CMD" help:"A shell command to run after the output file has been replaced."`
+	Debounce       time.Duration      `default:"500ms" help:"With --watch, wait until the changes have paused for this long, but at most ten times as long."`
+	CommandTimeout time.Duration      `default:"1m" help:"The time limit for each run of --check and --reload."`
+	Mode           string             `placeholder:"OCTAL" help:"The permissions of the output file, such as 644. By default an existing file keeps its mode and a new one gets 600."`
+	Consistency    client.Consistency `enum:"local,linearizable" default:"linearizable" help:"linearizable never renders stale data. local also works without a quorum."`
+}
+
+// Help returns the detailed description for --help.
+func (*renderCmd) Help() string {
+	return `The template uses Go's text/template syntax with these functions. All of them see the same zxid.
+
+  get PATH [DEFAULT]   the data of a znode
+  exists PATH          whether a znode exists
+  ls PATH              its children, each with .Name, .Path and .Data
+  tree PATH            all its descendants, with the same fields
+  json TEXT            the parsed value: {{(get "/db" | json).port}}
+  toJSON VALUE         the value encoded as JSON
+  trim TEXT            the text without surrounding whitespace
+  match REGEXP TEXT    whether the whole text matches
+
+The output file keeps its last good contents if holt is unreachable, a required znode is missing or unreadable, or --check
+fails. With --watch, holt reports such a failure and keeps trying.`
+}
+
+// Run renders the template once or, with --watch, until it is interrupted.
+func (cmd *renderCmd) Run(ctx context.Context, con *console) error {
+	file, err := cmd.outputFile()
+	if err != nil {
+		return err
+	}
+	tmpl, err := cmd.parseTemplate(con)
+	if err != nil {
+		return usageError{err}
+	}
+	c, err := cmd.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if file == nil {
+		result, err := tmpl.Render(ctx, c, cmd.Consistency)
+		if err == nil {
+			_, err = con.out.Write(result.Text)
+		}
+		return err
+	}
+	if file.shell, err = cmd.newShellRunner(con); err != nil {
+		return err
+	}
+	defer file.shell.close()
+	update := func() error { return cmd.update(ctx, con, c, tmpl, file) }
+	if !cmd.Watch {
+		return update()
+	}
+	cmd.keepUpdating(ctx, con, update, func(options render.WaitOptions) error { return tmpl.Wait(ctx, c, options) })
+	return nil
+}
+
+// outputFile validates the flags and returns the file to maintain, or nil for standard output.
+func (cmd *renderCmd) outputFile() (_ *renderedFile, err error) {
+	switch {
+	case cmd.Debounce < 0 || cmd.Debounce > time.Hour:
+		return nil, usagef("--debounce must be between 0s and 1h")
+	case cmd.CommandTimeout <= 0:
+		return nil, usagef("--command-timeout must be positive")
+	case cmd.Output != "" && cmd.Output != stdio:
+	case cmd.Watch || cmd.Check != "" || cmd.Reload != "" || cmd.Mode != "":
+		return nil, usagef("--watch, --check, --reload and --mode require --output FILE")
+	default:
+		return nil, nil
+	}
+	file := &renderedFile{check: cmd.Check, reload: cmd.Reload, timeout: cmd.CommandTimeout}
+	if file.path, err = filepath.Abs(cmd.Output); err != nil {
+		return nil, err
+	}
+	if cmd.Mode != "" {
+		mode, err := strconv.ParseUint(cmd.Mode, 8, 9)
+		if err != nil || mode&0o400 == 0 {
+			return nil, usagef("--mode must be octal permissions that let the owner read, such as 644, not %q", cmd.Mode)
+		}
+		file.mode = fs.FileMode(mode)
+	}
+	if dir, err := os.Stat(filepath.Dir(file.path)); err != nil || !dir.IsDir() {
+		return nil, usagef("cannot write %s: %s is not an accessible directory", cmd.Output, filepath.Dir(file.path))
+	}
+	if existing, err := os.Stat(file.path); err == nil {
+		if !existing.Mode().IsRegular() {
+			return nil, usagef("the output %s is not a regular file", cmd.Output)
+		}
+		if template, err := os.Stat(cmd.Template); err == nil && os.SameFile(template, existing) {
+			return nil, usagef("the output %s is the template itself", cmd.Output)
+		}
+	}
+	return file, nil
+}
+
+func (cmd *renderCmd) parseTemplate(con *console) (*render.Template, error) {
+	if cmd.Template == stdio {
+		return render.Parse("stdin", con.in)
+	}
+	f, err := os.Open(cmd.Template)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return render.Parse(cmd.Template, f)
+}
+
+// renderReport is the output of render --json. With --watch, it is printed for each change.
+type renderReport struct {
+	File    string `json:"file"`
+	Zxid    uint64 `json:"zxid"`
+	Changed bool   `json:"changed"`
+}
+
+// update renders the template, replaces the file if the result differs, and runs any reload that is due.
+func (cmd *renderCmd) update(ctx context.Context, con *console, c *client.Client, tmpl *render.Template, file *renderedFile) error {
+	result, err := tmpl.Render(ctx, c, cmd.Consistency)
+	if err != nil {
+		return err
+	}
+	changed, err := file.replace(ctx, result.Text)
+	if err != nil {
+		return err
+	}
+	var printing error
+	switch {
+	case cmd.JSON && (changed || !cmd.Watch):
+		printing = errors.Join(writeJSON(con.out, renderReport{cmd.Output, result.Zxid, changed}), con.flush())
+	case cmd.Watch && changed:
+		fmt.Fprintf(con.err, "holt render: wrote %s at zxid %d\n", oneLine(cmd.Output), result.Zxid)
+	}
+	return errors.Join(file.reloadIfDue(ctx), printing)
+}
+
+// keepUpdating alternates between update and wait until ctx is cancelled. It reports a failure once, not at every retry.
+func (cmd *renderCmd) keepUpdating(ctx context.Context, con *console, update func() error, wait func(render.WaitOptions) error) {
+	options := render.WaitOptions{Quiet: cmd.Debounce, MaxDelay: maxDebounces * cmd.Debounce}
+	var failure string // the last one reported
+	report := func(err error) {
+		message := sentence("render", err)
+		switch {
+		case ctx.Err() != nil || message == failure:
+		case cmd.JSON:
+			_ = writeJSON(con.err, problemOf(err))
+		default:
+			fmt.Fprintln(con.err, message, "(still watching)")
+		}
+		failure = message
+	}
+	for ctx.Err() == nil {
+		err := update()
+		if err != nil {
+			report(err)
+			options.Timeout = min(max(2*options.Timeout, firstRenderRetry), maxRenderRetry)
+		} else {
+			if failure != "" && !cmd.JSON {
+				fmt.Fprintf(con.err, "holt render: %s is up to date again\n", oneLine(cmd.Output))
+			}
+			failure, options.Timeout = "", 0
+		}
+		if waitErr := wait(options); waitErr != nil {
+			if err == nil {
+				report(waitErr)
+			}
+			select {
+			case <-ctx.Done():
+			case <-time.After(firstRenderRetry):
+			}
+		}
+	}
+}
+
+// renderedFile is the output file of holt render, together with its check and reload commands.
+type renderedFile struct {
+	path          string      // absolute
+	mode          fs.FileMode // 0 keeps the existing mode
+	check, reload string      // shell commands; "" for none
+	timeout       time.Duration
+	shell         *shellRunner
+
+	reloadDue bool // the file has been replaced since the last successful reload
+}
+
+// replace makes text the contents of the file, unless the file already has these contents or the check rejects them.
+func (f *renderedFile) replace(ctx context.Context, text []byte) (changed bool, err error) {
+	if info, err := os.Stat(f.path); err == nil && info.Size() == int64(len(text)) {
+		if current, err := os.ReadFile(f.path); err == nil && bytes.Equal(current, text) {
+			return false, f.setMode(f.path)
+		}
+	}
+	write := func(w io.Writer) error { _, err := w.Write(text); return err }
+	err = atomicfile.WriteChecked(f.path, write, func(temporary string) error {
+		if err := f.setMode(temporary); err != nil {
+			return err
+		}
+		if err := f.run(ctx, f.check, temporary); err != nil {
+			return fmt.Errorf("--check failed, so %s was not replaced: %w", f.path, err)
+		}
+		return nil
+	})
+	f.reloadDue = f.reloadDue || err == nil
+	return err == nil, err
+}
+
+func (f *renderedFile) setMode(path string) error {
+	if f.mode == 0 {
+		return nil
+	}
+	return os.Chmod(path, f.mode)
+}
+
+func (f *renderedFile) reloadIfDue(ctx context.Context) error {
+	if !f.reloadDue {
+		return nil
+	}
+	if err := f.run(ctx, f.reload, f.path); err != nil {
+		return fmt.Errorf("%s was replaced, but --reload failed: %w", f.path, err)
+	}
+	f.reloadDue = false
+	return nil
+}
+
+// run runs a shell command, if there is one, with path in HOLT_FILE.
+func (f *renderedFile) run(ctx context.Context, line, path string) error {
+	if line == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	err := f.shell.run(ctx, line, "HOLT_FILE="+path)
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("the command did not finish within %v (--command-timeout)", f.timeout)
+	}
+	return err
+}

@@ -1,0 +1,191 @@
+package render
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"regexp"
+	"strings"
+	"text/template"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
+)
+
+// errNotInSnapshot aborts an execution that needs a larger snapshot.
+var errNotInSnapshot = errors.New("the path is not in the snapshot")
+
+// znodeError is a missing or unreadable znode.
+type znodeError struct{ problem wire.Problem }
+
+func (e znodeError) Error() string { return e.problem.Detail }
+
+func missing(p string) error {
+	return znodeError{wire.Problem{Code: wire.NoNode, Title: "No such znode", Path: p, Detail: "the znode " + p + " does not exist"}}
+}
+
+func denied(p, what string) error {
+	return znodeError{wire.Problem{Code: wire.NoAuth, Title: "Permission denied", Path: p, Detail: "no read permission on " + what}}
+}
+
+// Entry is a znode in the result of ls or tree.
+type Entry struct {
+	Name string // the path relative to the listed znode
+	Path string
+	Data string
+}
+
+// String returns the name, so that an Entry can be printed directly.
+func (e Entry) String() string { return e.Name }
+
+// execution is one run of a template against one snapshot.
+type execution struct {
+	ctx    context.Context
+	client *client.Client
+	snap   *snapshot
+	used   dependencies
+}
+
+func (e *execution) functions() template.FuncMap {
+	return template.FuncMap{
+		"get":    e.get,
+		"exists": func(p string) (bool, error) { return e.lookUp(p, znodeOnly) },
+		"ls":     func(p string) ([]Entry, error) { return e.list(p, withChildren) },
+		"tree":   func(p string) ([]Entry, error) { return e.list(p, withDescendants) },
+		"json":   parseJSON,
+		"toJSON": formatJSON,
+		"trim":   strings.TrimSpace,
+		"match":  matchWhole,
+	}
+}
+
+// lookUp records a dependency on p and reports whether the znode exists. An unreadable znode is an error, so that it is
+// never mistaken for a missing one.
+func (e *execution) lookUp(p string, at depth) (exists bool, err error) {
+	if _, err := znode.ParsePath(p); err != nil {
+		return false, fmt.Errorf("invalid path %q: %w", p, err)
+	}
+	e.used.add(p, at)
+	if !e.snap.scope.covers(p, at) {
+		return false, errNotInSnapshot
+	}
+	if _, exists = e.snap.znodes[p]; exists || e.snap.hasAllChildren(path.Dir(p)) {
+		return exists, nil
+	}
+	// A watch omits unreadable znodes silently, so only a direct read can tell the two cases apart.
+	z, err := e.client.Stat(e.ctx, p, client.Local)
+	switch {
+	case errors.Is(err, client.NoNode):
+		return false, nil
+	case errors.Is(err, client.NoAuth):
+		return false, denied(p, p)
+	case err != nil:
+		return false, err
+	case z.Stat.Czxid <= e.snap.zxid:
+		return false, denied(p, "an ancestor of "+p)
+	}
+	return false, nil // created after the snapshot
+}
+
+// get returns the data of a znode. If the znode does not exist, it returns the fallback, or an error if there is none.
+func (e *execution) get(p string, fallback ...string) (string, error) {
+	if len(fallback) > 1 {
+		return "", errors.New("expected a path and at most one default")
+	}
+	switch exists, err := e.lookUp(p, znodeOnly); {
+	case err != nil:
+		return "", err
+	case exists:
+		return e.snap.znodes[p].data, nil
+	case len(fallback) == 1:
+		return fallback[0], nil
+	}
+	return "", missing(p)
+}
+
+// list returns the children or the descendants of root, sorted by name with parents first. It fails rather than leave out
+// an unreadable one, because an incomplete list would look valid.
+func (e *execution) list(root string, at depth) ([]Entry, error) {
+	if exists, err := e.lookUp(root, at); err != nil {
+		return nil, err
+	} else if !exists {
+		return nil, missing(root)
+	}
+	entries, prefix := []Entry{}, strings.TrimSuffix(root, "/")+"/"
+	var visit func(parent string) error
+	visit = func(parent string) error {
+		if !e.snap.hasAllChildren(parent) {
+			return denied(parent, "some children of "+parent)
+		}
+		for _, p := range e.snap.children[parent] {
+			entries = append(entries, Entry{Name: p[len(prefix):], Path: p, Data: e.snap.znodes[p].data})
+			if at == withDescendants {
+				if err := visit(p); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	err := visit(root)
+	return entries, err
+}
+
+// jsonNull is the JSON value null. Like nil it is false in a condition, but it prints as null instead of "<no value>".
+type jsonNull []struct{}
+
+func (jsonNull) String() string { return "null" }
+
+// parseJSON parses one JSON value into maps, slices, strings, booleans and numbers.
+func parseJSON(text string) (value any, err error) {
+	decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
+	decoder.UseNumber()
+	if err := decoder.Decode(&value); err != nil {
+		return nil, fmt.Errorf("invalid JSON: %w", err)
+	}
+	if _, err := decoder.Token(); err != io.EOF {
+		return nil, errors.New("invalid JSON: unexpected text after the value")
+	}
+	return forTemplate(value), nil
+}
+
+// forTemplate adapts a decoded JSON value in place. Integers become int64, so that templates can compare them. Other
+// numbers keep their original text, because a float64 would print in exponent form or lose digits.
+func forTemplate(value any) any {
+	switch value := value.(type) {
+	case nil:
+		return jsonNull(nil)
+	case json.Number:
+		if n, err := value.Int64(); err == nil {
+			return n
+		}
+	case map[string]any:
+		for key, item := range value {
+			value[key] = forTemplate(item)
+		}
+	case []any:
+		for i, item := range value {
+			value[i] = forTemplate(item)
+		}
+	}
+	return value
+}
+
+// formatJSON encodes a value as JSON on one line.
+func formatJSON(value any) (string, error) {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(value)
+	return strings.TrimSuffix(text.String(), "\n"), err
+}
+
+// matchWhole reports whether all of text matches a regular expression. The pattern is anchored because its purpose is to
+// validate data, for which a partial match proves nothing.
+func matchWhole(pattern, text string) (bool, error) {
+	return regexp.MatchString(`\A(?:`+pattern+`)\z`, text)
+}

@@ -1,0 +1,132 @@
+// Package render fills a Go text template with the data of znodes, and waits for changes to the znodes that it used.
+//
+// Every result reflects a single zxid. The paths that a template reads can depend on the data, so Render discovers them:
+// it runs the template against a snapshot, and whenever the template needs a path that the snapshot lacks, it takes a new
+// snapshot of all the paths so far and starts over. Writing the result and reloading services is left to the caller.
+package render
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"text/template"
+	"time"
+
+	"holt/httpapi/client"
+)
+
+// MaxOutputBytes limits the size of a rendered template.
+const MaxOutputBytes = 64 << 20
+
+// Template is a parsed template. It remembers the znodes that the last Render used. It is not safe for concurrent use.
+type Template struct {
+	parsed *template.Template
+	used   dependencies // of the last execution, even if that failed
+	zxid   uint64       // of the snapshot for that execution
+}
+
+// Result is a rendered template.
+type Result struct {
+	Text []byte
+	Zxid uint64 // the state that Text reflects; 0 if the template reads no znodes
+}
+
+// Render executes the template. A znode that is required but missing gives a client.NoNode error, and one that the caller
+// cannot read gives client.NoAuth. With client.Linearizable, the result includes every write acknowledged before the call.
+func (t *Template) Render(ctx context.Context, c *client.Client, consistency client.Consistency) (*Result, error) {
+	if consistency == client.Linearizable {
+		if _, err := c.Sync(ctx); err != nil {
+			return nil, err
+		}
+	}
+	wanted := dependencies{}
+	maps.Copy(wanted, t.used)
+	// Each round adds to wanted, and takeSnapshot limits its size.
+	for {
+		snap, err := takeSnapshot(ctx, c, wanted)
+		if err != nil {
+			return nil, err
+		}
+		e := &execution{ctx: ctx, client: c, snap: snap, used: dependencies{}}
+		var out limitedBuffer
+		err = t.parsed.Funcs(e.functions()).Execute(&out, nil)
+		if errors.Is(err, errNotInSnapshot) {
+			for path, depth := range e.used {
+				wanted.add(path, depth)
+			}
+			continue
+		}
+		t.used, t.zxid = e.used, snap.zxid
+		if err != nil {
+			return nil, withPosition(err)
+		}
+		return &Result{Text: out.text.Bytes(), Zxid: snap.zxid}, nil
+	}
+}
+
+// withPosition turns a template error that was caused by a znode into a client error that includes the line and column.
+func withPosition(err error) error {
+	var cause znodeError
+	if !errors.As(err, &cause) {
+		return err
+	}
+	cause.problem.Detail = err.Error()
+	return &client.Error{Op: "render", Problem: cause.problem}
+}
+
+// WaitOptions controls when Wait returns.
+type WaitOptions struct {
+	// Quiet is how long the znodes must stay unchanged after a change, so that a burst of changes counts as one.
+	Quiet time.Duration
+	// MaxDelay limits the time from the first change to the return, even if the changes never pause.
+	MaxDelay time.Duration
+	// Timeout makes Wait return if nothing has changed for this long. Zero means no limit.
+	Timeout time.Duration
+}
+
+// Wait returns nil when the template should be rendered again. No change since the last Render is missed. Once it has
+// connected, it survives outages. It returns an error if ctx is cancelled or if it cannot start watching.
+func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptions) error {
+	watching, stop := context.WithCancel(ctx)
+	defer stop()
+	timer := time.AfterFunc(math.MaxInt64, stop)
+	defer timer.Stop()
+	if options.Timeout > 0 {
+		timer.Reset(options.Timeout)
+	}
+	if len(t.used) == 0 {
+		<-watching.Done()
+		return ctx.Err()
+	}
+	watch := t.used.watchOptions()
+	watch.Since = &t.zxid
+	var deadline time.Time
+	for m, err := range c.Watch(watching, watch) {
+		if watching.Err() != nil {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		if t.used.affectedBy(m) {
+			if deadline.IsZero() {
+				deadline = time.Now().Add(options.MaxDelay)
+			}
+			timer.Reset(min(options.Quiet, time.Until(deadline)))
+		}
+	}
+	return ctx.Err()
+}
+
+// limitedBuffer collects up to MaxOutputBytes.
+type limitedBuffer struct{ text bytes.Buffer }
+
+func (b *limitedBuffer) Write(p []byte) (int, error) {
+	if b.text.Len()+len(p) > MaxOutputBytes {
+		return 0, fmt.Errorf("the rendered text is larger than %d MiB", MaxOutputBytes>>20)
+	}
+	return b.text.Write(p)
+}

@@ -1,0 +1,205 @@
+package render
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/znode"
+)
+
+// newServer starts a server and creates the znodes, which are given as path=data.
+func newServer(t *testing.T, znodes ...string) (*clienttest.Server, *client.Client) {
+	t.Helper()
+	s := clienttest.New()
+	t.Cleanup(s.Close)
+	for _, z := range znodes {
+		s.Apply(create(z))
+	}
+	return s, connect(t, s, "")
+}
+
+func connect(t *testing.T, s *clienttest.Server, user string) *client.Client {
+	t.Helper()
+	c, err := client.New(client.Config{Endpoints: []string{s.URL}, User: user, Password: user})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(c.Close)
+	return c
+}
+
+func create(z string) znode.Op {
+	path, data, _ := strings.Cut(z, "=")
+	return znode.CreateOp(znode.MustPath(path), data, znode.Persistent)
+}
+
+func set(path, data string) znode.Op { return znode.SetOp(znode.MustPath(path), data) }
+
+func mustParse(t *testing.T, source string) *Template {
+	t.Helper()
+	tmpl, err := Parse("t", strings.NewReader(source))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tmpl
+}
+
+// textOf renders tmpl and returns the text, or "error: " followed by the message.
+func textOf(t *testing.T, c *client.Client, tmpl *Template) string {
+	result, err := tmpl.Render(t.Context(), c, client.Linearizable)
+	if err != nil {
+		return "error: " + err.Error()
+	}
+	return string(result.Text)
+}
+
+func TestFunctions(t *testing.T) {
+	_, c := newServer(t, "/s=root", "/s/b=2", "/s/a=1", "/s/a/x= deep\n", "/s/a-=3", "/empty=", "/active=/s/b", "/raw=\xff{{.}}",
+		`/db={"port":5432,"big":12345678901234567890,"ratio":0.10,"none":null,"hosts":["<a>"]}`, `/two={} {}`)
+	for source, want := range map[string]string{
+		`no znodes`: "no znodes",
+		`{{get "/s"}} {{get "/raw"}} {{get (get "/active")}}`:                  "root \xff{{.}} 2",
+		`{{get "/none" "default"}}/{{get "/empty" "default"}}/`:                "default//",
+		`{{exists "/s"}} {{exists "/s/no"}} {{exists "/no/no"}}`:               "true false false",
+		`{{range ls "/s"}}{{.}}={{.Data}}@{{.Path}} {{end}}`:                   "a=1@/s/a a-=3@/s/a- b=2@/s/b ",
+		`{{get "/s"}}{{range tree "/s"}} {{.Name}}{{end}}`:                     "root a a/x a- b",
+		`{{range ls "/s"}}{{get (print .Path "/x") "-" | trim}}{{end}}`:        "deep--",
+		`{{len (ls "/empty")}} {{index (ls "/") 0}}`:                           "0 active",
+		`{{with get "/db" | json}}{{.port}} {{.big}} {{.ratio}}{{end}}`:        "5432 12345678901234567890 0.10",
+		`{{with get "/db" | json}}{{gt .port 80}} {{.none}}{{end}}`:            "true null",
+		`{{with get "/db" | json}}{{or .none 1}} {{toJSON .hosts}}{{end}}`:     `1 ["<a>"]`,
+		`{{get "/s/a/x" | toJSON}} {{json "[null]" | toJSON}}`:                 `" deep\n" [null]`,
+		`{{match "\\d|x" "1"}} {{match "\\d|x" "1;"}} {{match "\\d" "1\nno"}}`: "true false false",
+	} {
+		if got := textOf(t, c, mustParse(t, source)); got != want {
+			t.Errorf("%s gives %q, want %q", source, got, want)
+		}
+	}
+	for source, want := range map[string]string{
+		"\n" + `{{get "/none"}}`:                       "t:2:2",
+		`{{ls "/none"}}`:                               "/none does not exist",
+		`{{get "s"}}`:                                  "invalid path",
+		`{{get "/s" "a" "b"}}`:                         "at most one default",
+		`{{(get "/db" | json).typo}}`:                  `no entry for key "typo"`,
+		`{{get "/empty" | json}}`:                      "invalid JSON",
+		`{{get "/two" | json}}`:                        "after the value",
+		`{{match "(" ""}}`:                             "error parsing regexp",
+		`{{range 99}}{{printf "%1000000s" ""}}{{end}}`: "larger than 64 MiB",
+	} {
+		if got := textOf(t, c, mustParse(t, source)); !strings.HasPrefix(got, "error: ") || !strings.Contains(got, want) {
+			t.Errorf("%s gives %.200q, want an error with %q", source, got, want)
+		}
+	}
+}
+
+func TestTemplateEncodings(t *testing.T) {
+	_, c := newServer(t, "/a=1")
+	utf16 := func(format string) (s string) {
+		for _, b := range []byte("\xe9={{get `/a`}}") {
+			s += fmt.Sprintf(format, []byte{b})
+		}
+		return s
+	}
+	for source, want := range map[string]string{
+		"\ufeffa={{get\r\n`/a`}}\r\n": "a=1\r\n",
+		"\xe9={{get `/a`}}":           "\xe9=1",
+		"\xff\xfe" + utf16("%s\x00"):  "é=1",
+		"\xfe\xff" + utf16("\x00%s"):  "é=1",
+	} {
+		if got := textOf(t, c, mustParse(t, source)); got != want {
+			t.Errorf("%q gives %q, want %q", source, got, want)
+		}
+	}
+	for source, want := range map[string]string{
+		utf16("%s\x00"): "UTF-8", "\xff\xfea": "UTF-8", "\ufeff\n": "is empty", "{{get “/a”}}": "t:1", "\n{{nope}}": "t:2",
+		strings.Repeat("x", MaxTemplateBytes+1): "larger than",
+	} {
+		if _, err := Parse("t", strings.NewReader(source)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.40q gives %v, want an error with %q", source, err, want)
+		}
+	}
+}
+
+// A transaction changes all the znodes before every request, so any two requests see different states.
+func TestRenderSeesOneZxid(t *testing.T) {
+	s, c := newServer(t, "/a=0", "/b=0", "/dir=", "/dir/c=0")
+	s.Before(func(http.ResponseWriter, *http.Request) {
+		next := strconv.FormatUint(uint64(s.State().Zxid)+1, 10)
+		s.Apply(set("/a", next), set("/b", next), set("/dir/c", next))
+	})
+	result, err := mustParse(t, `{{get "/a"}} {{get "/b"}} {{range ls "/dir"}}{{.Data}}{{end}}`).Render(t.Context(), c, client.Local)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := fmt.Sprintf("%d %[1]d %[1]d", result.Zxid); string(result.Text) != want {
+		t.Errorf("rendered %q, want %q", result.Text, want)
+	}
+}
+
+func TestAnUnreadableZnodeIsNotTreatedAsMissing(t *testing.T) {
+	s, anonymous := newServer(t, "/s=", "/s/open=1", "/s/open/secret=2", "/s/open/secret/inner=3")
+	bob := connect(t, s, "bob")
+	entries, _ := client.ParseACL("auth::cdrwa")
+	if _, err := bob.SetACL(t.Context(), "/s/open/secret", entries, client.Any()); err != nil {
+		t.Fatal(err)
+	}
+	for _, source := range []string{
+		`{{get "/s/open/secret" "default"}}`, `{{exists "/s/open/secret"}}`, `{{ls "/s/open"}}`, `{{tree "/s"}}`,
+		`{{ls "/s"}}{{get "/s/open/secret/inner" "default"}}`,
+	} {
+		if _, err := mustParse(t, source).Render(t.Context(), anonymous, client.Local); !errors.Is(err, client.NoAuth) {
+			t.Errorf("%s gives %v, want no_auth", source, err)
+		}
+		if _, err := mustParse(t, source).Render(t.Context(), bob, client.Local); err != nil {
+			t.Errorf("%s gives %v for the owner", source, err)
+		}
+	}
+	if got := textOf(t, anonymous, mustParse(t, `{{ls "/s"}}`)); got != "[open]" {
+		t.Errorf("an unreadable grandchild affects ls: %s", got)
+	}
+}
+
+func TestWaitReturnsOnlyForZnodesThatWereUsed(t *testing.T) {
+	s, c := newServer(t, "/active=/blue", "/blue=b", "/green=g", "/dir=", "/dir/a=", "/all=", "/all/a=")
+	tmpl := mustParse(t, `{{get (get "/active")}}{{get "/optional" ""}}{{ls "/dir"}}{{tree "/all"}}`)
+	for i, step := range []struct {
+		op      znode.Op
+		matters bool
+	}{
+		{set("/blue", "b2"), true}, {set("/green", "g2"), false}, {set("/active", "/green"), true}, {set("/blue", "b3"), false},
+		{set("/green", "g3"), true}, {create("/green/child="), false}, {create("/optional=o"), true}, {create("/dir/b="), true},
+		{create("/dir/b/deep="), false}, {create("/all/a/deep="), true}, {znode.DeleteOp(znode.MustPath("/dir/a")), true},
+	} {
+		textOf(t, c, tmpl)
+		s.Apply(step.op) // between Render and Wait, where a change is easiest to miss
+		limit := 150 * time.Millisecond
+		if step.matters {
+			limit = 20 * time.Second
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), limit)
+		if err := tmpl.Wait(ctx, c, WaitOptions{}); (err == nil) != step.matters {
+			t.Errorf("step %d: Wait returned %v", i, err)
+		}
+		cancel()
+	}
+}
+
+func TestConstantChangesDoNotPostponeARenderForever(t *testing.T) {
+	s, c := newServer(t, "/a=")
+	tmpl := mustParse(t, `{{get "/a"}}`)
+	textOf(t, c, tmpl)
+	s.Apply(set("/a", "1"))
+	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+	defer cancel()
+	if err := tmpl.Wait(ctx, c, WaitOptions{Quiet: time.Hour, MaxDelay: time.Millisecond}); err != nil {
+		t.Errorf("Wait ignored MaxDelay: %v", err)
+	}
+}

@@ -1,0 +1,131 @@
+package render
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	"holt/httpapi/client"
+)
+
+const (
+	// MaxPaths limits the paths that a template reads, not counting those under a path that it lists. It is the number of
+	// paths that a member accepts for one watch.
+	MaxPaths = 1024
+	// MaxSnapshotBytes limits the paths and data of the znodes that are held in memory for one execution.
+	MaxSnapshotBytes = 256 << 20
+)
+
+// depth is how much of the subtree at a path a template has read.
+type depth int
+
+const (
+	znodeOnly depth = iota + 1
+	withChildren
+	withDescendants
+)
+
+// dependencies maps the paths that a template has read to the greatest depth at which it read them.
+type dependencies map[string]depth
+
+func (d dependencies) add(p string, at depth) { d[p] = max(d[p], at) }
+
+// hasAncestor reports whether a proper ancestor of p was read at the given depth or a greater one.
+func (d dependencies) hasAncestor(p string, at depth) bool {
+	for p != "/" {
+		if p = path.Dir(p); d[p] >= at {
+			return true
+		}
+	}
+	return false
+}
+
+// covers reports whether a snapshot of d can answer a read of p at the given depth. A snapshot holds the whole subtree of
+// every listed path, so that reading inside a listed directory needs no further round.
+func (d dependencies) covers(p string, at depth) bool {
+	return d[p] >= min(at, withChildren) || d.hasAncestor(p, withChildren)
+}
+
+// affectedBy reports whether a message of a watch may change the result of the template.
+func (d dependencies) affectedBy(m client.Message) bool {
+	return m.Kind == client.Reset || slices.ContainsFunc(m.Events, func(e client.Event) bool {
+		return d[e.Path] >= znodeOnly || d[path.Dir(e.Path)] >= withChildren || d.hasAncestor(e.Path, withDescendants)
+	})
+}
+
+// watchOptions returns a watch that includes all of d. It may include more, since recursion applies to all its paths.
+func (d dependencies) watchOptions() client.WatchOptions {
+	options := client.WatchOptions{Only: "data"}
+	for p, at := range d {
+		options.Recursive = options.Recursive || at >= withChildren
+		if !d.hasAncestor(p, withChildren) {
+			options.Paths = append(options.Paths, p)
+		}
+	}
+	slices.Sort(options.Paths)
+	return options
+}
+
+// snapshot holds the readable znodes that a set of dependencies covers, as they were at one zxid.
+type snapshot struct {
+	scope    dependencies
+	zxid     uint64
+	znodes   map[string]snapshotZnode
+	children map[string][]string // sorted paths, by the path of their parent
+}
+
+type snapshotZnode struct {
+	data        string
+	numChildren int64 // including unreadable ones
+}
+
+// takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
+func takeSnapshot(ctx context.Context, c *client.Client, scope dependencies) (*snapshot, error) {
+	s := &snapshot{scope: scope, znodes: map[string]snapshotZnode{}, children: map[string][]string{}}
+	if len(scope) == 0 {
+		return s, nil
+	}
+	options := scope.watchOptions()
+	if len(options.Paths) > MaxPaths {
+		return nil, fmt.Errorf("the template reads more than %d separate paths; use ls or tree on their parent", MaxPaths)
+	}
+	options.Initial, options.Data = true, true
+	size := 0
+	for m, err := range c.Watch(ctx, options) {
+		switch {
+		case err != nil:
+			return nil, err
+		case m.Kind == client.Open:
+			s.zxid = m.Zxid
+			s.indexChildren()
+			return s, nil
+		case m.Kind == client.Reset: // the state is sent again from the start
+			clear(s.znodes)
+			size = 0
+		case m.Kind == client.State && scope.covers(m.Znode.Path, znodeOnly):
+			if size += len(m.Znode.Path) + len(m.Data); size > MaxSnapshotBytes {
+				return nil, fmt.Errorf("the subtrees that the template reads are larger than %d MiB", MaxSnapshotBytes>>20)
+			}
+			s.znodes[m.Znode.Path] = snapshotZnode{string(m.Data), m.Znode.Stat.NumChildren}
+		}
+	}
+	return nil, fmt.Errorf("the watch of %s ended before its initial state was complete", options.Paths[0])
+}
+
+func (s *snapshot) indexChildren() {
+	for p := range s.znodes {
+		if p != "/" {
+			s.children[path.Dir(p)] = append(s.children[path.Dir(p)], p)
+		}
+	}
+	for _, children := range s.children {
+		slices.Sort(children)
+	}
+}
+
+// hasAllChildren reports whether the snapshot holds the znode at p and every one of its children.
+func (s *snapshot) hasAllChildren(p string) bool {
+	n, ok := s.znodes[p]
+	return ok && int64(len(s.children[p])) == n.numChildren
+}

@@ -1,0 +1,157 @@
+//go:build !windows
+
+package main
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// renderDir changes into a new directory that contains the template "t".
+func renderDir(t *testing.T, template string) {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("t", []byte(template), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func fileText(name string) string {
+	text, _ := os.ReadFile(name)
+	return string(text)
+}
+
+func TestRenderArguments(t *testing.T) {
+	renderDir(t, `{{get "/app"}}`)
+	tryAll(t, []verbCase{
+		{args: "render t", out: "one"},
+		{args: "render - -o -", in: `{{ls "/app"}}`, out: "[x y]"},
+		{args: "render -", in: `a{{get "/none"}}`, exit: exitNotFound, err: "stdin:1:3"},
+		{args: "render -", in: `{{get`, exit: exitUsage, err: "unclosed action"},
+		{args: "render none", exit: exitUsage, err: "no such file"},
+		{args: "render t --watch", exit: exitUsage, err: "require --output"},
+		{args: "render t -o t", exit: exitUsage, err: "the template itself"},
+		{args: "render t -o .", exit: exitUsage, err: "not a regular file"},
+		{args: "render t -o none/out --watch", exit: exitUsage, err: "not an accessible directory"},
+		{args: "render t -o out --mode 999", exit: exitUsage, err: "--mode"},
+		{args: "render t -o out --debounce=-1s", exit: exitUsage, err: "--debounce"},
+	})
+}
+
+func TestRenderReplacesOnlyWithValidChangedContents(t *testing.T) {
+	s := serve(t)
+	renderDir(t, `{{get "/app/x"}}`)
+	x := znode.MustPath("/app/x")
+	expect := func(status int, said, contents, reloads string, more ...string) {
+		t.Helper()
+		exit, out, err := holt(t.Context(), "", append([]string{"render", "t", "-o", "out",
+			"--check", `! grep -q bad "$HOLT_FILE"`, "--reload", `cat "$HOLT_FILE" >>reloads`}, more...)...)
+		if exit != status || !strings.Contains(out+err, said) || fileText("out") != contents || fileText("reloads") != reloads {
+			t.Errorf("exit status %d, %q, the file has %q, reloaded %q", exit, out+err, fileText("out"), fileText("reloads"))
+		}
+		if left, _ := filepath.Glob(".out*"); left != nil {
+			t.Errorf("temporary files are left: %q", left)
+		}
+	}
+	expect(0, `"changed":true`, "é", "é", "--json", "--mode", "640")
+	before, _ := os.Stat("out")
+	expect(0, `"changed":false`, "é", "é", "--json")
+	if after, _ := os.Stat("out"); !os.SameFile(before, after) {
+		t.Error("an unchanged file was written again")
+	}
+	s.Apply(znode.SetOp(x, "bad"))
+	expect(exitFailed, "--check failed", "é", "é")
+	expect(exitFailed, "within 200ms", "é", "é", "--check", "sleep 60", "--command-timeout", "200ms")
+	s.Apply(znode.DeleteOp(x))
+	expect(exitNotFound, "/app/x does not exist", "é", "é")
+	s.Apply(znode.CreateOp(x, "2", znode.Persistent))
+	s.Node.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+	expect(exitUnreachable, "(no_leader)", "é", "é", "--timeout", "200ms")
+	expect(0, "", "2", "é2", "--consistency", "local")
+	if after, _ := os.Stat("out"); os.SameFile(before, after) || after.Mode().Perm() != 0o640 {
+		t.Errorf("the file was written in place, or its mode became %v", after.Mode())
+	}
+	s.Apply(znode.SetOp(x, "3"))
+	expect(exitFailed, "was replaced, but --reload failed", "3", "é2", "--consistency", "local", "--reload", "exit 9")
+}
+
+// renderLog collects the standard error of a running subcommand.
+type renderLog struct {
+	mu   sync.Mutex // guards text
+	text bytes.Buffer
+}
+
+func (l *renderLog) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(p)
+}
+
+func (l *renderLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func TestRenderWatch(t *testing.T) {
+	s := serve(t)
+	renderDir(t, `{{get "/app/v"}};`)
+	var log renderLog
+	ctx, interrupt := context.WithCancel(t.Context())
+	exited := make(chan int, 1)
+	go func() {
+		exited <- execute(ctx, &cli{}, []string{"render", "t", "-o", "out", "--watch", "--debounce", "300ms", "--timeout", "2s",
+			"--check", `! grep -q bad "$HOLT_FILE"`, "--reload", "! rm fail-once 2>/dev/null && cat out >>reloads"}, &console{out: &log, err: &log})
+	}()
+	defer func() {
+		if interrupt(); <-exited != exitDone {
+			t.Errorf("an interrupt is reported as a failure:\n%s", &log)
+		}
+	}()
+	await := func(said, reloads string) {
+		t.Helper()
+		for deadline := time.Now().Add(30 * time.Second); !strings.Contains(log.String(), said) || fileText("reloads") != reloads; time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("reloaded %q, want %q and the message %q in:\n%s", fileText("reloads"), reloads, said, &log)
+			}
+		}
+		if !strings.HasSuffix(reloads, fileText("out")) {
+			t.Fatalf("the file has %q after the reloads %q", fileText("out"), reloads)
+		}
+	}
+	v := znode.MustPath("/app/v")
+	await("/app/v does not exist", "")
+	s.Apply(znode.CreateOp(v, "first", znode.Persistent))
+	await("up to date again", "first;")
+
+	for i := range 20 {
+		s.Apply(znode.SetOp(v, strconv.Itoa(i+1)))
+		time.Sleep(2 * time.Millisecond)
+	}
+	await("", "first;20;")
+
+	s.Apply(znode.SetOp(v, "bad"))
+	await("--check failed", "first;20;")
+
+	os.WriteFile("fail-once", nil, 0o600)
+	s.Apply(znode.SetOp(v, "retried"))
+	await("--reload failed", "first;20;retried;")
+
+	s.Before(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	s.Apply(znode.SetOp(v, "during the outage"))
+	await("(unreachable)", "first;20;retried;")
+	s.Before(nil)
+	await("", "first;20;retried;during the outage;")
+}
