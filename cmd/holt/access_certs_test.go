@@ -86,12 +86,12 @@ func TestVerbsSayWhatIsWrongWithACertificate(t *testing.T) {
 	}{
 		{here + ca, exitDone, ""},
 		{here + ca + " --cert " + dir + "/bob.crt --key " + dir + "/bob.key", exitDone, ""},
-		{here, exitUnreachable, `the certificate "m1" was signed by "holt development CA", whom nobody here vouches for`},
+		{here, exitUnreachable, `the certificate "m1" was signed by "holt development CA", which is not a trusted CA`},
 		{here + "--ca " + foreign + "/ca.crt", exitUnreachable, "name the CA of the members with --ca"},
-		{elsewhere + ca, exitUnreachable, `the certificate "m1" is for localhost, m1, 127.0.0.1, ::1, not for 127.0.0.2`},
-		{here + ca + " --cert " + foreign + "/eve.crt --key " + foreign + "/eve.key", exitUnreachable, "give one that the members know"},
-		{"--endpoints " + strings.Replace(s.URL, "http:", "https:", 1) + " " + ca, exitUnreachable, "ask for http://"},
-		{"--cert " + dir + "/bob.crt", exitUsage, "belong together"},
+		{elsewhere + ca, exitUnreachable, `the certificate "m1" is valid for localhost, m1, 127.0.0.1, ::1, not for 127.0.0.2`},
+		{here + ca + " --cert " + foreign + "/eve.crt --key " + foreign + "/eve.key", exitUnreachable, "pass a certificate that the members trust"},
+		{"--endpoints " + strings.Replace(s.URL, "http:", "https:", 1) + " " + ca, exitUnreachable, "use http://"},
+		{"--cert " + dir + "/bob.crt", exitUsage, "must be given together"},
 		{"--ca " + dir + "/none.crt", exitUsage, "none.crt"},
 	} {
 		exit, _, err := holt(t.Context(), "", append([]string{"ls", "/"}, strings.Fields(tt.args)...)...)

@@ -31,6 +31,7 @@ type clientCommands struct {
 	Watch  watchCmd  `cmd:"" group:"znodes" exits:"3,6,7" help:"Print changes as they happen, or run a command for each."`
 
 	unixCommands
+	Render  renderCmd  `cmd:"" group:"coordination" exits:"3,6,7" help:"Render a config file from znodes and reload a service."`
 	Session sessionCmd `cmd:"" group:"coordination" exits:"6,7" help:"Open, renew, close and inspect sessions."`
 
 	Txn      txnCmd      `cmd:"" group:"trees" exits:"3,4,5,6,7" help:"Apply several operations atomically."`

@@ -98,7 +98,7 @@ func TestBackupsThatFail(t *testing.T) {
 		{"restore /no/such/file", exitFailed, "no such file"},
 		{"restore " + bad + " --replace", exitUsage, "holt snapshot verify"},
 		{"save /no/such/folder/file", exitFailed, "no such file"},
-		{"restore " + file + " --replace --endpoints http://" + processtest.RefusingAddr(t), exitUnreachable, "no answer"},
+		{"restore " + file + " --replace --endpoints http://" + processtest.RefusingAddr(t), exitUnreachable, "no response"},
 	} {
 		if _, said := ends(t, c.exit, "", append([]string{"snapshot"}, strings.Fields(c.args)...)...); !strings.Contains(said, c.says) || strings.Count(said, "\n") != 1 {
 			t.Errorf("%s: said %q, want %q", c.args, said, c.says)

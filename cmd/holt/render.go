@@ -83,7 +83,11 @@ func (cmd *renderCmd) Run(ctx context.Context, con *console) error {
 	defer file.shell.close()
 	update := func() error { return cmd.update(ctx, con, c, tmpl, file) }
 	if !cmd.Watch {
-		return update()
+		err := update()
+		if ctx.Err() == nil {
+			file.shell.detach() // --reload may have started a daemon
+		}
+		return err
 	}
 	cmd.keepUpdating(ctx, con, update, func(options render.WaitOptions) error { return tmpl.Wait(ctx, c, options) })
 	return nil
@@ -186,6 +190,9 @@ func (cmd *renderCmd) keepUpdating(ctx context.Context, con *console, update fun
 		if err != nil {
 			report(err)
 			options.Timeout = min(max(2*options.Timeout, firstRenderRetry), maxRenderRetry)
+			if exitCode(err) == exitUnreachable {
+				options.Timeout = firstRenderRetry // catch up promptly after an outage
+			}
 		} else {
 			if failure != "" && !cmd.JSON {
 				fmt.Fprintf(con.err, "holt render: %s is up to date again\n", oneLine(cmd.Output))

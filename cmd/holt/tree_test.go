@@ -193,7 +193,7 @@ func TestAnExportThatIsCutOff(t *testing.T) {
 		s.Before(handler)
 		file := filepath.Join(t.TempDir(), "out")
 		_, said := ends(t, exitUnreachable, "", "export", "/app", "-o", file)
-		if _, err := os.Stat(file); !strings.Contains(said, "broken off behind line 1") || !errors.Is(err, os.ErrNotExist) {
+		if _, err := os.Stat(file); !strings.Contains(said, "interrupted after line 1") || !errors.Is(err, os.ErrNotExist) {
 			t.Errorf("%s: said %q, the file: %v", name, said, err)
 		}
 	}

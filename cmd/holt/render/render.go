@@ -37,13 +37,16 @@ type Result struct {
 // Render executes the template. A znode that is required but missing gives a client.NoNode error, and one that the caller
 // cannot read gives client.NoAuth. With client.Linearizable, the result includes every write acknowledged before the call.
 func (t *Template) Render(ctx context.Context, c *client.Client, consistency client.Consistency) (*Result, error) {
+	// The previous dependencies usually save all rounds but one. They move out of t so that, if no execution finishes,
+	// Wait does not report the same changes again.
+	wanted := dependencies{}
+	maps.Copy(wanted, t.used)
+	t.used = nil
 	if consistency == client.Linearizable {
 		if _, err := c.Sync(ctx); err != nil {
 			return nil, err
 		}
 	}
-	wanted := dependencies{}
-	maps.Copy(wanted, t.used)
 	// Each round adds to wanted, and takeSnapshot limits its size.
 	for {
 		snap, err := takeSnapshot(ctx, c, wanted)
