@@ -16,14 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi/client"
 	"holt/tests/harness"
 	"holt/tests/needs"
 	"holt/tests/tour"
 )
 
 // nginxHowTo returns the nginx section of docs/templates.md, and a PATH that has holt and nginx. The section uses console
-// blocks so that TestTheExamplesOfTheManual, which has no nginx, leaves it to the tests here.
+// blocks and "nginx test:" steps, so that TestTheExamplesOfTheManual, which has no nginx, ignores it.
 func nginxHowTo(t *testing.T) (section, path string) {
 	t.Helper()
 	nginx, dir := filepath.Join(bin.Root, ".cache/bin/nginx"), t.TempDir()
@@ -42,15 +41,27 @@ func nginxHowTo(t *testing.T) (section, path string) {
 	return section, dir + ":" + filepath.Dir(bin.Path) + ":" + os.Getenv("PATH")
 }
 
+// saveNginxTemplate writes the template of the how-to into dir, with addr as its listen address.
+func saveNginxTemplate(t *testing.T, section, dir, addr string) {
+	t.Helper()
+	_, template, _ := strings.Cut(section, "```nginx\n")
+	template, _, _ = strings.Cut(template, "```")
+	if err := os.WriteFile(filepath.Join(dir, "nginx.tmpl"), []byte(strings.Replace(template, "127.0.0.1:8080", addr, 1)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 func TestTheNginxHowTo(t *testing.T) {
 	t.Parallel()
 	needs.Program(t, "python3")
 	section, path := nginxHowTo(t)
-	steps := tour.Steps(strings.ReplaceAll(section, "```console", "```sh"))
+	steps := tour.Steps(strings.NewReplacer("```console", "```sh", "<!-- nginx test:", "<!-- test:").Replace(section))
 	if len(steps) < 10 {
 		t.Fatalf("found only %d steps", len(steps))
 	}
-	runExamples(t, "templates.md", t.TempDir(), fmt.Sprintf("PATH=%q\n", path)+startMember(t, "holt serve"), steps, examplesTime)
+	dir := t.TempDir()
+	saveNginxTemplate(t, section, dir, "127.0.0.1:8080")
+	runExamples(t, "templates.md", dir, fmt.Sprintf("PATH=%q\n", path)+startMember(t, "holt serve"), steps, examplesTime)
 }
 
 // A real nginx, configured as in the how-to, follows servers that come and go while clients send requests without a pause.
@@ -83,13 +94,7 @@ func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 		return b
 	}
 
-	template := regexp.MustCompile(`(?s)<<'EOF'\n(.*?\n)EOF`).FindStringSubmatch(section)[1]
-	if err := os.WriteFile(filepath.Join(dir, "nginx.tmpl"), []byte(strings.Replace(template, "127.0.0.1:8080", addr, 1)), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := cluster.Client(0).CreateAs(t.Context(), "/services/web", nil, client.Making{Parents: true}); err != nil {
-		t.Fatal(err)
-	}
+	saveNginxTemplate(t, section, dir, addr)
 	old := add(0)
 	start(regexp.MustCompile(`\$ (holt render .*--watch.*) 2>render.log &`).FindStringSubmatch(section)[1])
 	harness.Eventually(t, harness.ReadyTime, "the first server is configured", func() bool { return configured(old) })
