@@ -13,7 +13,7 @@ import (
 )
 
 // places are how many stand in the queue of a lock.
-func places(s *clienttest.Server, lock string) int {
+func countChildren(s *clienttest.Server, lock string) int {
 	n := s.State().Tree.Get(znode.MustPath(lock))
 	if n == nil {
 		return 0
@@ -63,7 +63,7 @@ func TestTheExitCodesOfACommandUnderALock(t *testing.T) {
 			t.Errorf("%s: exit code %d, want %d: %q, want %q in it", c.args, code, c.exit, p.Output(), c.says)
 		}
 	}
-	if n := places(s, "/a") + places(s, "/taken"); n != 1 {
+	if n := countChildren(s, "/a") + countChildren(s, "/taken"); n != 1 {
 		t.Errorf("%d lock queue entries are left, want only the holder of /taken", n)
 	}
 }
@@ -75,14 +75,14 @@ func TestSignalsArePassedOn(t *testing.T) {
 			s := serve(t)
 			p := startVerb(t, s, false, "lock", "/a", "--", "/bin/sh", "-c", `trap "echo told; exit 7" TERM INT HUP; echo "(begun)"; while :; do sleep 0.05; done`)
 			p.Await(`(\(begun\))`)
-			if places(s, "/a") != 1 {
+			if countChildren(s, "/a") != 1 {
 				t.Error("it does not hold the lock")
 			}
 			p.Signal(sig)
 			if code, by := p.Exit(); code != 7 || !strings.Contains(p.Output(), "told") {
 				t.Errorf("exit code %d, signal %v: %q", code, by, p.Output())
 			}
-			if places(s, "/a") != 0 {
+			if countChildren(s, "/a") != 0 {
 				t.Error("the lock is held still")
 			}
 		})

@@ -4,7 +4,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
+	"holt/cmd/holt/processtest"
 	"holt/raftfsm/znode"
 )
 
@@ -23,6 +25,13 @@ func TestQueueVerbs(t *testing.T) {
 		{args: "barrier wait /app --wait 20ms", exit: exitPrecondition, err: "/app was not lifted within 20ms"},
 		{args: "barrier wait /app --wait 0s", exit: exitUsage, err: "--wait must be more than 0"},
 		{args: "barrier together /step 0 -- true", exit: exitUsage, err: "must be at least 1"},
+		{args: "barrier together /step 2 --wait 20ms -- true", exit: exitNotRun, err: "2 participants did not arrive at /step within 20ms"},
+		{args: "barrier together /step 2 --wait 0s -- true", exit: exitUsage, err: "--wait must be more than 0"},
+		{args: "queue take /jobs --max-attempts 2 -- true", exit: exitUsage, err: "requires --dead-letter"},
+		{args: "queue take /jobs --dead-letter /jobs/ -- true", exit: exitUsage, err: "a different queue"},
+		{args: "queue take /jobs --dead-letter /failed", exit: exitUsage, err: "requires a command"},
+		{args: "queue take /jobs --backoff=-1s -- true", exit: exitUsage, err: "cannot be negative"},
+		{args: "register /web --check-failures 0 -- true", exit: exitUsage, err: "at least 1"},
 		{args: "demo master-worker --tasks 0", exit: exitUsage, err: "--tasks must be from 1 to"},
 		{args: "demo worker a/b", exit: exitUsage, err: `"a/b" is empty or contains a slash`},
 	})
@@ -126,4 +135,99 @@ func TestWatchSignalsAService(t *testing.T) {
 		{args: "watch /app --exec true --signal KILL", exit: exitUsage, err: "--signal must be one of HUP, INT"},
 		{args: "watch /app --exec true --signal HUP --restart", exit: exitUsage, err: "--signal"},
 	})
+}
+
+func TestFailingItemIsHeldBackAndThenDeadLettered(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `echo "$HOLT_DATA $HOLT_ATTEMPT"; [ "$HOLT_DATA" != sweep ]`)
+	e.run("holt queue put /jobs water")
+	take := func(wantStatus int, wantOutput string) {
+		t.Helper()
+		status, out := e.run("holt queue take /jobs --wait 0s --dead-letter /failed/jobs --max-attempts 3 -- sh program")
+		if status != wantStatus || !strings.HasPrefix(out, wantOutput) {
+			t.Fatalf("exit status %d and output %q, want %d and %q", status, out, wantStatus, wantOutput)
+		}
+	}
+	// The in-memory server does not expire TTLs, so the test ends each backoff itself.
+	endBackoff := func(wantTTL string) {
+		t.Helper()
+		const hold = "/jobs/item-0000000000/taken"
+		if _, out := e.run("holt get --json " + hold); !strings.Contains(out, `"ttl_ms":`+wantTTL+"}") {
+			t.Fatalf("want a backoff of %s ms: %s", wantTTL, out)
+		}
+		e.server.Apply(znode.DeleteOp(znode.MustPath(hold)))
+	}
+	take(1, "sweep 1\n")
+	take(0, "water 1\n")
+	endBackoff("1000")
+	take(1, "sweep 2\n")
+	endBackoff("2000")
+	take(1, "sweep 3\nholt queue take: moved /jobs/item-0000000000 to /failed/jobs/item-0000000000")
+	if dataAt(e.server, "/jobs/item-0000000000") != "(none)" || dataAt(e.server, "/failed/jobs/item-0000000000") != "sweep" {
+		t.Error("the item was not moved")
+	}
+}
+
+// An item that kills its worker counts as failed too, and is moved without being run again.
+func TestItemThatKillsItsWorkerIsDeadLettered(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	e.run("holt queue put /jobs water")
+	p := e.start("holt queue take /jobs -- sh program")
+	p.Await("serving")
+	p.Signal(syscall.SIGKILL)
+	e.server.Apply(znode.DeleteOp(znode.MustPath("/jobs/item-0000000000/taken"))) // the claim expires
+	status, out := e.run("holt queue take /jobs --dead-letter /failed --max-attempts 1 -- printenv HOLT_DATA")
+	if status != exitDone || !strings.HasSuffix(out, "\nwater\n") || dataAt(e.server, "/failed/item-0000000000") != "sweep" {
+		t.Errorf("exit status %d, %q", status, out)
+	}
+}
+
+// A dead letter is no more readable than the item was, even if the worker cannot copy the ACL.
+func TestDeadLetterStaysProtected(t *testing.T) {
+	t.Parallel()
+	for _, perms := range []string{"cdrwa", "cdr"} {
+		e := newScriptEnv(t, "")
+		put(e.server, "/private", "")
+		e.createForBob("/private/item-0000000000", perms)
+		e.run("holt queue take /private --dead-letter /failed --max-attempts 1" + loginAsBob + "-- false")
+		anonymous, _ := e.run("holt get /failed/item-0000000000")
+		if _, out := e.run("holt get /failed/item-0000000000" + loginAsBob); anonymous != exitRefused || out != "classified" {
+			t.Errorf("with %s: an anonymous read exits with %d, and bob reads %q", perms, anonymous, out)
+		}
+	}
+}
+
+func TestBackoffDoublesUpToItsLimit(t *testing.T) {
+	for _, c := range []struct {
+		attempt       int
+		initial, want time.Duration
+	}{{1, time.Second, time.Second}, {4, time.Second, 8 * time.Second}, {1e9, time.Second, maxBackoff}, {1e9, 0, 0}, {3, time.Hour, time.Hour}} {
+		if got := backoffAfter(c.attempt, c.initial); got != c.want {
+			t.Errorf("backoffAfter(%d, %v) = %v, want %v", c.attempt, c.initial, got, c.want)
+		}
+	}
+}
+
+// A participant with the wrong size is rejected, and does not count towards the others' size.
+func TestBarrierTogetherRejectsADifferentSize(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	first := e.start("holt barrier together /step 2 -- echo ran")
+	processtest.Eventually(t, "the first participant has arrived", func() bool { return countChildren(e.server, "/step") == 1 })
+	for _, size := range []string{"1", "3"} {
+		if status, out := e.run("holt barrier together /step " + size + " -- echo ran"); status != exitNotRun || !strings.Contains(out, "in use with size 2, not "+size) {
+			t.Errorf("size %s: exit status %d, %q", size, status, out)
+		}
+	}
+	if dataAt(e.server, "/step/ready") != "(none)" {
+		t.Fatal("the barrier opened")
+	}
+	e.run("holt barrier together /step 2 -- true")
+	if status, _ := first.Exit(); status != exitDone || first.Output() != "ran\n" {
+		t.Errorf("exit status %d", status)
+	}
+	if status, out := e.run("holt barrier together /step 1 -- true"); status != exitDone {
+		t.Errorf("a later round cannot use another size: %q", out)
+	}
 }

@@ -176,7 +176,7 @@ func TestWatchOnceInterrupted(t *testing.T) {
 	serve(t)
 	w := start(t, "watch", "/app", "--once", "--json")
 	w.until("open")
-	if exit := w.interrupt(); exit != exitFailed || !strings.Contains(w.err.String(), `"no answer: context canceled"`) {
+	if exit := w.interrupt(); exit != exitFailed || !strings.Contains(w.err.String(), `"no response: context canceled"`) {
 		t.Errorf("exit %d, %q", exit, w.err.String())
 	}
 	w = start(t, "watch", "/app", "--once", "--initial")

@@ -35,6 +35,7 @@ type Process struct {
 	guardian *exec.Cmd
 	control  *os.File // the pipe to the guardian; closing it stops the command
 	pid      int      // the command's process ID, or 0 before it has started
+	witness  witness
 	stopping atomic.Bool
 }
 
@@ -46,8 +47,12 @@ func Start(c *Command) (*Process, error) {
 	if c.Left != nil {
 		p.settings.length = c.Length
 	}
+	if p.settings.sharedGroup && c.Signals != nil {
+		p.witness.start()
+	}
 	status, err := p.startGuardian()
 	if err != nil {
+		p.witness.stop()
 		return nil, err
 	}
 	started := make(chan struct{})
@@ -166,21 +171,19 @@ func (p *Process) reportLease(finished <-chan struct{}) {
 	}
 }
 
+// forwardSignals forwards the signals that the command has not received directly. It stops the witness when it returns.
 func (p *Process) forwardSignals(started, finished <-chan struct{}) {
+	defer p.witness.stop()
 	select {
 	case <-started:
 	case <-finished:
 		return
 	}
-	var w witness
-	if p.settings.sharedGroup {
-		w.start()
-		defer w.stop()
-	}
-	for {
+	// Signals that are already queued arrived before the command existed, even if they were sent to the whole group.
+	for early := len(p.command.Signals); ; early-- {
 		select {
 		case s := <-p.command.Signals:
-			if sig, ok := s.(syscall.Signal); ok && !w.groupWasSignalled() {
+			if sig, ok := s.(syscall.Signal); ok && (!p.witness.groupWasSignalled() || early > 0) {
 				p.send("signal", int64(sig))
 			}
 		case <-finished:

@@ -1,5 +1,5 @@
-// Package processtest starts programs for tests, and waits for what they say and how they end. The program is the test binary itself: its
-// TestMain runs holt, or as much of it as the package has, where the first argument is a verb.
+// Package processtest starts processes for tests, and waits for their output and their exit. The program is usually the
+// test binary itself, whose TestMain acts as holt when the first argument is a subcommand.
 package processtest
 
 import (
@@ -19,13 +19,13 @@ import (
 )
 
 const (
-	// Patience bounds how long a process may take to come to its end, or to begin to serve: machines are slow at times.
+	// Patience bounds every wait. It is generous because the machine may be heavily loaded.
 	Patience = 2 * time.Minute
-	// outputGrace is for what a process left running, which holds its output.
+	// outputGrace bounds the wait for a background process that still holds the output pipe.
 	outputGrace = 5 * time.Second
 )
 
-// Process is a program that runs, or has ended.
+// Process is a process that was started by a test.
 type Process struct {
 	t     *testing.T
 	cmd   *exec.Cmd
@@ -33,13 +33,13 @@ type Process struct {
 	ended chan struct{}
 }
 
-// output is what a process writes to standard output and standard error.
+// output collects the standard output and standard error of a process.
 type output struct {
 	mu sync.Mutex // guards b
 	b  bytes.Buffer
 }
 
-// Write is io.Writer's.
+// Write implements io.Writer.
 func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -52,7 +52,7 @@ func (o *output) String() string {
 	return o.b.String()
 }
 
-// Serve starts holt serve with these variables, through a shell line if there is one, on ports of its own choice.
+// Serve starts holt serve on free ports with the given variables. If shell is not empty, that command runs first.
 func Serve(t *testing.T, shell string, env ...string) *Process {
 	t.Helper()
 	self, err := os.Executable()
@@ -67,19 +67,29 @@ func Serve(t *testing.T, shell string, env ...string) *Process {
 	return Start(t, cmd)
 }
 
-// Start starts cmd in a folder of its own, with no variables but its own and PATH.
+// Start starts cmd with only its own variables and PATH, in a new directory unless it has one. The process has no
+// controlling terminal, even if the test has one. It is killed when the test ends.
 func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	t.Helper()
-	p := &Process{t: t, cmd: cmd, out: &output{}, ended: make(chan struct{})}
-	cmd.Dir = t.TempDir()
+	out := &output{}
+	cmd.Stdout, cmd.Stderr = out, out
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	return start(t, cmd, out)
+}
+
+func start(t *testing.T, cmd *exec.Cmd, out *output) *Process {
+	t.Helper()
+	p := &Process{t: t, cmd: cmd, out: out, ended: make(chan struct{})}
+	if cmd.Dir == "" {
+		cmd.Dir = t.TempDir()
+	}
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, cmd.Env...)
-	cmd.Stdout, cmd.Stderr = p.out, p.out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	cmd.WaitDelay = outputGrace
-	// A child ignores what its parent ignores (nohup make test), but not what that handles.
-	hangups := make(chan os.Signal, 1)
-	signal.Notify(hangups, syscall.SIGHUP)
-	defer signal.Stop(hangups)
+	// A child inherits ignored signals, as under "nohup make test". A signal that has a handler is reset instead.
+	handled := make(chan os.Signal, 1)
+	signal.Notify(handled, syscall.SIGHUP, syscall.SIGINT)
+	defer signal.Stop(handled)
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,10 +104,10 @@ func Start(t *testing.T, cmd *exec.Cmd) *Process {
 	return p
 }
 
-// Output is all that the process has written so far.
+// Output returns everything that the process has written so far.
 func (p *Process) Output() string { return p.out.String() }
 
-// Await waits until the process has written what matches, and gives the last group.
+// Await waits until the process's output matches the pattern, and returns the last submatch.
 func (p *Process) Await(pattern string) string {
 	p.t.Helper()
 	re := regexp.MustCompile(pattern)
@@ -106,7 +116,7 @@ func (p *Process) Await(pattern string) string {
 	return found[len(found)-1]
 }
 
-// Ready waits until holt serve can be used, and gives its address.
+// Ready waits until holt serve is ready, and returns its address.
 func (p *Process) Ready() string {
 	p.t.Helper()
 	addr := setting.Dialable(p.Await(`msg=serving .*http=(\S+)`))
@@ -129,34 +139,34 @@ func (p *Process) Signal(sig syscall.Signal) {
 	}
 }
 
-// Exit waits for the end of the process and gives its exit code, or -1 and the signal that ended it.
+// Exit waits for the process to exit and returns its exit status, or -1 and the signal that killed it.
 func (p *Process) Exit() (int, syscall.Signal) {
 	p.t.Helper()
 	select {
 	case <-p.ended:
 	case <-time.After(Patience):
-		p.t.Fatalf("the process has not ended after %v", Patience)
+		p.t.Fatalf("the process has not exited after %v", Patience)
 	}
 	return p.cmd.ProcessState.ExitCode(), p.cmd.ProcessState.Sys().(syscall.WaitStatus).Signal()
 }
 
-// Stop ends the process in order.
+// Stop sends SIGTERM and expects exit status 0.
 func (p *Process) Stop() {
 	p.t.Helper()
 	p.Signal(syscall.SIGTERM)
 	if code, _ := p.Exit(); code != 0 {
-		p.t.Fatalf("exit code %d", code)
+		p.t.Fatalf("exit status %d", code)
 	}
 }
 
-// Eventually waits until f holds.
+// Eventually waits until f returns true.
 func Eventually(t *testing.T, what string, f func() bool) {
 	t.Helper()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	for deadline := time.Now().Add(Patience); !f(); <-tick.C {
 		if time.Now().After(deadline) {
-			t.Fatalf("after %v still not: %s", Patience, what)
+			t.Fatalf("timed out after %v waiting until %s", Patience, what)
 		}
 	}
 }

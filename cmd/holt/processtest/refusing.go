@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// RefusingAddr is an address of this machine where every connection is refused, for as long as the test runs: its port is taken, and nothing
-// listens there. A port that is only thought to be free may be another process's.
+// RefusingAddr returns a loopback address that refuses connections until the test ends. The port is bound without
+// listening, because a port that merely seems free could be taken by another process.
 func RefusingAddr(t *testing.T) string {
 	t.Helper()
 	s, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)

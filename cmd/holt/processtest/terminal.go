@@ -1,0 +1,54 @@
+package processtest
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+// Terminal is a process that leads a session on its own pseudo-terminal. Its output includes the echo of typed text.
+type Terminal struct {
+	*Process
+	master *os.File
+}
+
+// StartOnTerminal is like Start, but connects the standard streams to a new controlling terminal.
+func StartOnTerminal(t *testing.T, cmd *exec.Cmd) *Terminal {
+	t.Helper()
+	fd, err := unix.Open("/dev/ptmx", unix.O_RDWR|unix.O_NOCTTY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	master := os.NewFile(uintptr(fd), "/dev/ptmx")
+	t.Cleanup(func() { master.Close() })
+	number, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
+	if err == nil {
+		err = unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	slave, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|syscall.O_NOCTTY, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { slave.Close() })
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = slave, slave, slave
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	out := &output{}
+	go func() { _, _ = io.Copy(out, master) }() // ends when the terminal is closed
+	return &Terminal{Process: start(t, cmd, out), master: master}
+}
+
+// Type sends text as if it were typed, including control characters such as "\x03" for Ctrl-C.
+func (t *Terminal) Type(text string) {
+	t.t.Helper()
+	if _, err := t.master.WriteString(text); err != nil {
+		t.t.Fatal(err)
+	}
+}

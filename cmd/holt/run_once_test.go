@@ -1,0 +1,71 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+// The in-memory server's clock starts in 1970 and advances by one millisecond per transaction. A decision that used
+// the host's clock would therefore never skip a run.
+func TestOnceRunsOncePerPeriodByTheLeadersClock(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "echo ran; exit 3")
+	expect := func(flags string, wantStatus int, wantOutput string) {
+		t.Helper()
+		status, out := e.run("holt once /cron/job --every 1s " + flags + " -- sh program")
+		if status != wantStatus || !strings.HasPrefix(out, wantOutput) || wantOutput == "" && out != "" {
+			t.Fatalf("with %q: exit status %d and output %q, want %d and %q", flags, status, out, wantStatus, wantOutput)
+		}
+	}
+	lastRun := func() (r runRecord) {
+		t.Helper()
+		if err := json.Unmarshal([]byte(dataAt(e.server, "/cron/job")), &r); err != nil {
+			t.Fatal(err)
+		}
+		return r
+	}
+	advanceTo := func(ms int64) {
+		for e.server.State().Time < lastRun().Start.UnixMilli()+ms {
+			put(e.server, "/clock", "")
+		}
+	}
+	expect("", 3, "ran\n")
+	host, _ := os.Hostname()
+	if r := lastRun(); r.Host != host || r.ExitStatus == nil || *r.ExitStatus != 3 {
+		t.Errorf("recorded %s", dataAt(e.server, "/cron/job"))
+	}
+	expect("", 0, "") // a failed run is not retried
+	expect("--conflict-exit-code 75 --verbose", 75, "holt once: skipped: the last run started at 1970")
+	advanceTo(890)
+	expect("", 0, "")
+	advanceTo(900)
+	expect("", 3, "ran\n")
+}
+
+func TestOnceSkipsWhileTheLastRunIsInProgress(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	e.start("holt once /job --every 1ms -- sh program").Await("serving")
+	put(e.server, "/clock", "")
+	const line = "holt once /job --every 1ms --verbose -- echo second"
+	if status, out := e.run(line); status != exitDone || out != "holt once: skipped: the last run is still in progress\n" {
+		t.Errorf("exit status %d, %q", status, out)
+	}
+	e.server.Node.Expire(e.server.State().Tree.Get(znode.MustPath("/job/running")).Owner())
+	if status, out := e.run(line); status != exitDone || out != "second\n" {
+		t.Errorf("after the session expired: exit status %d, %q", status, out)
+	}
+}
+
+func TestOnceRejectsBadInput(t *testing.T) {
+	tryAll(t, []verbCase{
+		{args: "once /app --every 1h -- true", exit: exitNotRun, err: "holt once did not write", at: "/app=one"},
+		{args: "once /job -- true", exit: exitUsage, err: "--every", at: "/job=(none)"},
+		{args: "once /job --every 0s -- true", exit: exitUsage, err: "--every must be more than 0", at: "/job=(none)"},
+		{args: "once /job --every 1h --conflict-exit-code=-1 -- true", exit: exitUsage, err: "between 0 and 255"},
+	})
+}

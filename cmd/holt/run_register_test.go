@@ -1,0 +1,119 @@
+package main
+
+import (
+	"net/http"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+	"holt/raftfsm/znode"
+)
+
+const serverProgram = `echo "serving $$"; exec sleep 300`
+
+func (e *scriptEnv) awaitData(path, want string) {
+	e.t.Helper()
+	processtest.Eventually(e.t, path+" holds "+want, func() bool { return dataAt(e.server, path) == want })
+}
+
+// setReachable makes the server break every connection, or work normally again.
+func (e *scriptEnv) setReachable(reachable bool) {
+	if reachable {
+		e.server.Before(nil)
+		return
+	}
+	e.server.Before(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	e.server.CloseClientConnections()
+}
+
+func TestRegisterReplacesACrashedInstanceAndADeletedZnode(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	crashed := e.start("holt register /web/a --data old -- sh program")
+	crashed.Await("serving")
+	crashed.Signal(syscall.SIGKILL)
+	e.start("holt register /web/a --data new -- sh program").Await("serving")
+	if got := dataAt(e.server, "/web/a"); got != "new" {
+		t.Fatalf("the znode holds %q after the restart", got)
+	}
+	e.server.Apply(znode.DeleteOp(znode.MustPath("/web/a")))
+	e.awaitData("/web/a", "new")
+}
+
+func TestRegisterDoesNotReplaceAPersistentZnode(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	put(e.server, "/config", "precious")
+	for _, flag := range []string{"", "--keep-running"} {
+		status, out := e.run("holt register /config " + flag + " -- echo ran")
+		if status != exitNotRun || !strings.Contains(out, "(node_exists)") || dataAt(e.server, "/config") != "precious" {
+			t.Errorf("with %q: exit status %d, %q", flag, status, out)
+		}
+	}
+}
+
+func TestOldInstanceLeavesItsSuccessorAlone(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	e.write("healthy", "")
+	old := e.start("holt register /web/a --data old --check '[ -e healthy ]' --check-every 200ms -- sh program")
+	e.awaitData("/web/a", "old")
+	e.start("holt register /web/a --data new -- sh program").Await("serving")
+	created := e.server.State().Tree.Get(znode.MustPath("/web/a"))
+	e.remove("healthy")
+	old.Await("the check failed: exit status 1")
+	old.Signal(syscall.SIGTERM)
+	old.Exit()
+	if now := e.server.State().Tree.Get(znode.MustPath("/web/a")); now == nil || now.Data() != "new" || now.Stat() != created.Stat() {
+		t.Error("the successor's znode was deleted or replaced")
+	}
+}
+
+func TestRegisterToleratesFewerFailuresThanTheLimit(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	// Checks 2, 3, 5 and 6 fail, and so do all from 8 on. A failed check exits with its number.
+	e.write("check", `echo >>count; n=$(wc -l <count); case $n in 1|4|7) ;; *) exit $n;; esac`)
+	p := e.start("holt register /web/a --data up --check 'sh check' --check-every 500ms --check-failures 3 -- sh program")
+	e.awaitData("/web/a", "up")
+	if status := p.Await(`check failed: (.*)\n`); status != "exit status 10" {
+		t.Errorf("deregistered after %q, want the tenth check", status)
+	}
+	e.awaitData("/web/a", "(none)")
+}
+
+func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `until [ -s check.pid ]; do sleep 0.05; done; echo "check $(cat check.pid)"; exec sleep 300`)
+	p := e.start(`holt register /web/a --check 'setsid sleep 300 & echo $! >check.pid; wait' --check-every 5m -- sh program`)
+	pid := p.Await(`check (\d+)\n`)
+	p.Signal(syscall.SIGKILL)
+	awaitDeath(t, pid)
+}
+
+func TestOnlyKeepRunningSurvivesAnOutage(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	leased := e.start("holt register /web/leased --session-timeout 4s -- sh program")
+	kept := e.start("holt register /web/kept --data up --keep-running --session-timeout 4s -- sh program")
+	leased.Await("serving")
+	pid := kept.Await(`serving (\d+)\n`)
+	owner := func() znode.Owner { return e.server.State().Tree.Get(znode.MustPath("/web/kept")).Owner() }
+	firstOwner := owner()
+
+	e.setReachable(false)
+	late := e.start("holt register /web/late --data up --keep-running --timeout 200ms -- sh program")
+	late.Await("serving")
+	if status, _ := leased.Exit(); status != exitLost {
+		t.Errorf("without --keep-running: exit status %d, want %d", status, exitLost)
+	}
+	kept.Await("the session was lost")
+	e.setReachable(true)
+
+	e.awaitData("/web/late", "up")
+	processtest.Eventually(t, "a new session owns the znode", func() bool { return owner() != firstOwner })
+	if len(processStat(pid)) == 0 {
+		t.Error("the server was stopped despite --keep-running")
+	}
+}

@@ -1,0 +1,415 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+	"holt/raftfsm/znode"
+)
+
+// A supervisingCommand is a way to make holt run a program.
+type supervisingCommand struct {
+	name string
+	// line is a shell command line with %s in place of additional flags. It runs "sh program".
+	line string
+	// leased is set if the program runs under a session, so that --session-timeout determines its grace period.
+	leased bool
+	// terminatedStatus is holt's exit status after SIGTERM, if the program then exits with status 7.
+	terminatedStatus int
+	// variables are the names of the variables that describe the program's work.
+	variables []string
+}
+
+func supervisingCommands() []supervisingCommand {
+	lock, event := []string{"HOLT_LOCK", "HOLT_FENCING_TOKEN", "HOLT_SESSION"}, []string{"HOLT_EVENT", "HOLT_PATH", "HOLT_ZXID"}
+	session := []string{"HOLT_SESSION"}
+	return []supervisingCommand{
+		{"lock", "holt lock /x %s -- sh program", true, 7, lock},
+		{"elect", "holt elect /x %s -- sh program", true, 7, lock},
+		{"register", "holt register /x %s -- sh program", true, 7, session},
+		{"register --keep-running", "holt register /x --keep-running %s -- sh program", false, 7, nil},
+		{"queue take", "holt queue take /jobs %s -- sh program", true, 7, []string{"HOLT_DATA", "HOLT_PATH", "HOLT_ATTEMPT"}},
+		{"barrier together", "holt barrier together /x 1 %s -- sh program", true, 7, session},
+		{"once", "holt once /x --every 1h %s -- sh program", true, 7, session},
+		{"watch --exec", "holt watch /x --initial %s --exec 'sh program'", false, 0, event},
+		{"watch --restart", "holt watch /x --restart %s --exec 'sh program'", false, 0, event},
+		{"watch --signal", "holt watch /x --signal HUP %s --exec 'sh program'", false, 0, event},
+	}
+}
+
+// A scriptEnv is a server and a directory in which shell scripts can run holt.
+type scriptEnv struct {
+	t      *testing.T
+	server *clienttest.Server
+	dir    string
+}
+
+// newScriptEnv starts a server whose queue /jobs holds one item. The directory contains the file "program".
+func newScriptEnv(t *testing.T, program string) *scriptEnv {
+	t.Helper()
+	e := &scriptEnv{t: t, server: clienttest.New(), dir: t.TempDir()}
+	t.Cleanup(e.server.Close)
+	e.server.Apply(znode.CreateOp(znode.MustPath("/jobs"), "", znode.Persistent))
+	e.server.Apply(znode.CreateOp(znode.MustPath("/jobs/item-"), "sweep", znode.PersistentSequential))
+	self, err := os.Executable()
+	if err == nil {
+		err = os.Symlink(self, filepath.Join(e.dir, "holt"))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.write("program", program)
+	return e
+}
+
+func (e *scriptEnv) write(name, text string) {
+	e.t.Helper()
+	if err := os.WriteFile(filepath.Join(e.dir, name), []byte(text), 0o600); err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+func (e *scriptEnv) remove(name string) {
+	e.t.Helper()
+	if err := os.Remove(filepath.Join(e.dir, name)); err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+const loginAsBob = " --user bob --password-file password "
+
+// createForBob creates a znode with the data "classified" on which only bob has permissions, and bob's password file.
+func (e *scriptEnv) createForBob(path, perms string) {
+	e.t.Helper()
+	e.write("password", "sesame\n")
+	c, err := client.New(client.Config{Endpoints: []string{e.server.URL}, User: "bob", Password: "sesame"})
+	if err == nil {
+		defer c.Close()
+		_, err = c.CreateAs(e.t.Context(), path, []byte("classified"), client.Making{ACL: "auth::" + perms})
+	}
+	if err != nil {
+		e.t.Fatal(err)
+	}
+}
+
+func (e *scriptEnv) bash(script string) *exec.Cmd {
+	cmd := exec.Command("bash", "-c", script)
+	cmd.Dir, cmd.Env = e.dir, []string{"PATH=" + e.dir + ":" + os.Getenv("PATH"), "HOLT_ENDPOINTS=" + e.server.URL}
+	return cmd
+}
+
+// start runs a command line in place of the shell, so that the process is holt itself.
+func (e *scriptEnv) start(line string) *processtest.Process {
+	e.t.Helper()
+	return processtest.Start(e.t, e.bash("exec "+line))
+}
+
+// run runs a command line to its end and returns its exit status and output.
+func (e *scriptEnv) run(line string) (int, string) {
+	e.t.Helper()
+	p := e.start(line)
+	status, _ := p.Exit()
+	return status, p.Output()
+}
+
+func (e *scriptEnv) startOnTerminal(script string) *processtest.Terminal {
+	e.t.Helper()
+	return processtest.StartOnTerminal(e.t, e.bash(script))
+}
+
+// processStat returns the fields of /proc/PID/stat that follow the name, or nothing if there is no such process.
+func processStat(pid string) []string {
+	stat, _ := os.ReadFile("/proc/" + pid + "/stat")
+	return strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+}
+
+func awaitDeath(t *testing.T, pids ...string) {
+	t.Helper()
+	for _, pid := range pids {
+		processtest.Eventually(t, "process "+pid+" has exited", func() bool {
+			stat := processStat(pid)
+			return len(stat) == 0 || stat[0] == "Z"
+		})
+	}
+}
+
+// stubbornProgram does not exit on SIGTERM. Neither do its child and a process in another session, which is an orphan.
+const stubbornProgram = `
+(trap '' TERM; echo "child $(exec sh -c 'echo $PPID')"; exec sleep 300) &
+(setsid sh -c 'trap "" TERM; echo "daemon $$"; exec sleep 300' &)
+trap 'sleep 0.3; echo cleaned up' TERM
+echo "program $$"
+wait; wait`
+
+func awaitStubbornProgram(p *processtest.Process) []string {
+	return []string{p.Await(`program (\d+)\s`), p.Await(`child (\d+)\s`), p.Await(`daemon (\d+)\s`)}
+}
+
+// guardianOf returns the process ID of the guardian above a process.
+func guardianOf(t *testing.T, pid string) int {
+	t.Helper()
+	for stat := processStat(pid); len(stat) > 1; stat = processStat(stat[1]) {
+		if name, _ := os.ReadFile("/proc/" + stat[1] + "/comm"); string(name) == "leash\n" {
+			guardian, _ := strconv.Atoi(stat[1])
+			return guardian
+		}
+	}
+	t.Fatalf("process %s has no guardian", pid)
+	return 0
+}
+
+// runConcurrently runs a subtest for each command at the same time. They mostly wait, so -parallel should not limit them.
+func runConcurrently(t *testing.T, test func(*testing.T, supervisingCommand)) {
+	var running sync.WaitGroup
+	for _, c := range supervisingCommands() {
+		running.Go(func() { t.Run(c.name, func(t *testing.T) { test(t, c) }) })
+	}
+	running.Wait()
+}
+
+// Every subcommand that runs a program supervises it in the same way.
+func TestSupervisor(t *testing.T) {
+	t.Parallel()
+	for _, scenario := range []struct {
+		name string
+		test func(*testing.T, supervisingCommand)
+	}{
+		{"SIGTERM lets the program clean up", testTermination},
+		{"nothing outlives kill -9 of holt", testKilledHolt},
+		{"nothing outlives kill -9 of the guardian", testKilledGuardian},
+		{"the environment nests", testNestedEnvironment},
+		{"both ends of a pipeline can use the terminal", testTerminalInPipeline},
+		{"Ctrl-C aborts the calling script", testCtrlCAbortsScript},
+		{"each signal arrives once at a terminal", testSignalsArriveOnce},
+		{"Ctrl-Z suspends the job and fg resumes it", testSuspendAndResume},
+	} {
+		t.Run(scenario.name, func(t *testing.T) { runConcurrently(t, scenario.test) })
+	}
+}
+
+func testTermination(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, `trap 'sleep 0.3; echo cleaned up; exit 7' TERM; sleep 300 & echo "child $!"; wait`)
+	p := e.start(fmt.Sprintf(c.line, ""))
+	child := p.Await(`child (\d+)\n`)
+	p.Signal(syscall.SIGTERM)
+	if status, _ := p.Exit(); status != c.terminatedStatus || strings.Count(p.Output(), "cleaned up") != 1 {
+		t.Errorf("exit status %d, want %d after one cleanup", status, c.terminatedStatus)
+	}
+	if len(processStat(child)) > 0 {
+		t.Error("the program's child outlived holt")
+	}
+}
+
+func testKilledHolt(t *testing.T, c supervisingCommand) {
+	flags := ""
+	if c.leased {
+		flags = "--session-timeout 15s"
+	}
+	// The terminal is the harder case, because the program has no process group of its own there.
+	term := newScriptEnv(t, stubbornProgram).startOnTerminal(fmt.Sprintf(c.line, flags) + ` & read line; kill -9 $!; read line`)
+	pids := awaitStubbornProgram(term.Process)
+	term.Type("\n")
+	term.Await("cleaned up") // SIGTERM comes first, with a grace period
+	awaitDeath(t, pids...)
+}
+
+func testKilledGuardian(t *testing.T, c supervisingCommand) {
+	p := newScriptEnv(t, stubbornProgram).start(fmt.Sprintf(c.line, ""))
+	pids := awaitStubbornProgram(p)
+	if err := syscall.Kill(guardianOf(t, pids[0]), syscall.SIGKILL); err != nil {
+		t.Fatal(err)
+	}
+	awaitDeath(t, pids...)
+	p.Await("so the command was killed too")
+}
+
+func testNestedEnvironment(t *testing.T, c supervisingCommand) {
+	// The program runs holt through two more levels of holt, in another directory. Only bob can read /secret.
+	e := newScriptEnv(t, `cd /; holt register /inner -- holt barrier together /innermost 1 -- sh -c 'env; holt get /secret; echo " (finished)"'`)
+	e.createForBob("/secret", "cdrwa")
+	p := e.start("env -u HOLT_ENDPOINTS " + fmt.Sprintf(c.line, loginAsBob+" --endpoints "+e.server.URL))
+	p.Await(`\(finished\)`)
+	if !strings.Contains(p.Output(), "classified (finished)") {
+		t.Error("the innermost command did not run as bob")
+	}
+	for _, name := range c.variables {
+		if !regexp.MustCompile(`(?m)^` + name + `=.`).MatchString(p.Output()) {
+			t.Errorf("the innermost command has no %s", name)
+		}
+	}
+}
+
+func testTerminalInPipeline(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, `echo "first prompt" >&2; read line </dev/tty; echo "program read $line"; exec sleep 300`)
+	// The last command reads the keyboard while the program is still running, as a pager does.
+	pager := `{ read line; echo "$line"; read key </dev/tty; echo "pager read $key"; }`
+	term := e.startOnTerminal("set -m; echo input | " + fmt.Sprintf(c.line, "") + " | " + pager)
+	term.Await("first prompt")
+	term.Type("yes\n")
+	term.Await("program read yes")
+	term.Type("q\n")
+	term.Await("pager read q")
+	term.Type("\x03")
+	term.Exit()
+}
+
+func testCtrlCAbortsScript(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, `echo "program $$"; read line </dev/tty`)
+	term := e.startOnTerminal(fmt.Sprintf(c.line, "") + "; exit 42")
+	pid := term.Await(`program (\d+)\s`)
+	term.Type("\x03")
+	if status, sig := term.Exit(); sig != syscall.SIGINT {
+		t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+	}
+	awaitDeath(t, pid)
+	if n := e.server.State().Tree.Get(znode.MustPath("/x")); n != nil && (n.NumChildren() > 0 && c.name != "barrier together" || n.Owner() != 0) {
+		t.Error("holt exited without releasing /x")
+	}
+}
+
+func testSignalsArriveOnce(t *testing.T, c supervisingCommand) {
+	// The program handles the signals, and waits for half a second after each in case it is repeated.
+	e := newScriptEnv(t, `trap 'echo "(INT)"; got=1' INT; trap 'echo "(TERM)"; got=1' TERM; sleep 0.2
+for round in 1 2; do
+	got=; echo "round $round"
+	until [ "$got" ]; do sleep 0.1 & wait $!; done
+	sleep 0.5 & wait $!; wait $!
+done 2>/dev/null; echo finished`)
+	term := e.startOnTerminal("exec " + fmt.Sprintf(c.line, ""))
+	term.Await("round 1")
+	term.Type("\x03") // reaches the whole process group
+	if c.terminatedStatus != 0 {
+		term.Await("round 2")
+		term.Signal(syscall.SIGTERM) // reaches only holt
+		term.Await("finished")
+	} else {
+		term.Await(`\(TERM\)`) // holt watch stops its command after an interrupt
+	}
+	if out := term.Output(); strings.Count(out, "(INT)") != 1 || strings.Count(out, "(TERM)") != 1 {
+		t.Error("want one SIGINT and one SIGTERM")
+	}
+}
+
+func testSuspendAndResume(t *testing.T, c supervisingCommand) {
+	e := newScriptEnv(t, `echo "program $$"; read line </dev/tty; echo "program read $line"`)
+	term := e.startOnTerminal("set -m; " + fmt.Sprintf(c.line, "") + `; echo "suspended with $?"; read line; fg`)
+	pid := term.Await(`program (\d+)\s`)
+	term.Type("\x1a")
+	term.Await("suspended with 148")
+	processtest.Eventually(t, "the program is stopped", func() bool { return processStat(pid)[0] == "T" })
+	term.Type("\nagain\n")
+	term.Await("program read again")
+}
+
+// Ctrl-C also aborts a script while holt is still waiting.
+func TestCtrlCWhileWaitingAbortsTheScript(t *testing.T) {
+	t.Parallel()
+	for _, line := range []string{
+		"holt lock /held -- true", "holt elect /held -- true", "holt queue take /empty", "holt queue take /empty -- true",
+		"holt barrier wait /jobs", "holt barrier together /step 2 -- true", "holt watch /x --once",
+	} {
+		t.Run(line, func(t *testing.T) {
+			e := newScriptEnv(t, "")
+			e.start("holt lock /held -- sh -c 'echo held; sleep 300'").Await("held")
+			before := len(e.server.Requests())
+			term := e.startOnTerminal(line + "; exit 42")
+			processtest.Eventually(t, "holt is waiting", func() bool {
+				for _, r := range e.server.Requests()[before:] {
+					if r.URL.Path == "/v1/watch" || r.URL.Query().Has("wait") && !strings.HasPrefix(r.URL.Path, "/v1/znodes/held/") {
+						return true
+					}
+				}
+				return false
+			})
+			term.Type("\x03")
+			if status, sig := term.Exit(); sig != syscall.SIGINT {
+				t.Errorf("the script exited with status %d, want it to die from SIGINT", status)
+			}
+		})
+	}
+}
+
+// A password that was typed at the prompt reaches nested commands, which must not ask again.
+func TestTypedPasswordReachesNestedCommands(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	e.createForBob("/secret", "cdrwa")
+	term := e.startOnTerminal("holt lock /x --user bob -- holt get /secret")
+	term.Await("bob: ")
+	term.Type("sesame\n")
+	term.Await("classified")
+}
+
+// The reload signal reaches the service, whatever surrounds it. The shell, the other commands of a pipeline and the
+// service's workers would all die from it.
+func TestWatchSignalReachesOnlyTheService(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ signal, exec string }{
+		{"HUP", "sh program"},
+		{"USR1", "cd . && NAME=value sh program; echo exited"},
+		{"HUP", "sh program 2>&1 | cat"},
+		{"USR2", `bash -c "trap true EXIT; sh program; true"`},
+		{"HUP", "sleep 0.5; sh program"}, // the first change arrives before there is a handler
+	} {
+		t.Run(c.exec, func(t *testing.T) {
+			e := newScriptEnv(t, `sleep 300 & worker=$!
+trap 'n=$((n+1)); echo "reload $n"' HUP USR1 USR2
+while kill -0 $worker; do wait $worker; done`)
+			p := e.start(fmt.Sprintf("holt watch /x --signal %s --exec 'echo started; %s'", c.signal, c.exec))
+			p.Await("started")
+			for _, n := range []string{"1", "2"} {
+				put(e.server, "/x", n)
+				p.Await("reload " + n)
+			}
+			p.Stop()
+		})
+	}
+}
+
+// A restart waits until the old instance has shut down, even though the shell around it exits at once.
+func TestWatchRestartGivesAGracePeriod(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `trap 'sleep 0.5; echo "stopped"; exit' TERM; sleep 300 & echo "started for $HOLT_EVENT"; wait`)
+	p := e.start("holt watch /x --restart --exec 'sh program; true'")
+	p.Await("started for open\n")
+	put(e.server, "/x", "new")
+	p.Await("started for NodeCreated\n")
+	if want := "started for open\nstopped\nstarted for NodeCreated\n"; p.Output() != want {
+		t.Errorf("want the output %q", want)
+	}
+}
+
+// A background process that one run starts survives later runs, but not holt.
+func TestWatchKeepsBackgroundProcessesUntilItExits(t *testing.T) {
+	t.Parallel()
+	for _, sig := range []syscall.Signal{syscall.SIGTERM, syscall.SIGKILL} {
+		e := newScriptEnv(t, `setsid sleep 300 & echo "$HOLT_EVENT $!"`)
+		p := e.start("holt watch /x --initial --exec 'sh program'")
+		first := p.Await(`open (\d+)\n`)
+		put(e.server, "/x", "new")
+		second := p.Await(`NodeCreated (\d+)\n`)
+		if len(processStat(first)) == 0 {
+			t.Error("the background process of the first run was stopped")
+		}
+		p.Signal(sig)
+		awaitDeath(t, first, second)
+	}
+}
+
+// Closing the terminal does not affect a command that was started with nohup.
+func TestNohupProtectsTheProgramAtATerminal(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `echo started; kill -HUP 0; echo survived`)
+	e.startOnTerminal("set -m; nohup holt lock /y -- sh program >log; cat log").Await("survived")
+}
