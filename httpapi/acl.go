@@ -11,18 +11,18 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// MaxACLBodyBytes bounds the JSON of an ACL: its ids, escaped, and words around them.
+// MaxACLBodyBytes bounds the JSON of an ACL. It allows for escaped IDs and field names.
 const MaxACLBodyBytes = 4 * acl.MaxListBytes
 
-// getACL answers GET /v1/acl{path}: who may do what with a znode.
+// getACL handles GET /v1/acl{path}.
 func (a *API) getACL(req *request) error {
-	n, s, err := req.readZnode(itsACL)
+	n, s, err := req.readZnode(aclAspect)
 	if err != nil {
 		return err
 	}
 	stat := n.Stat()
 	req.setZxid(s.Zxid)
-	tag, _ := itsACL.tag(&stat)
+	tag, _ := aclAspect.tag(&stat)
 	same, err := noneMatch(req.r.Header["If-None-Match"], tag, "")
 	if err != nil {
 		return err
@@ -34,12 +34,13 @@ func (a *API) getACL(req *request) error {
 	return req.writeACL(n.Path(), n.ACL(), &stat)
 }
 
-// writeACL writes wire.ACL. Who may not change the ACL does not see the hashes in it: weak passwords could be found by trying.
+// writeACL writes a wire.ACL. Password hashes are masked unless the caller may change the ACL, because weak passwords
+// could be guessed from them.
 func (req *request) writeACL(path znode.Path, l acl.List, stat *znode.Stat) error {
-	tag, _ := itsACL.tag(stat)
+	tag, _ := aclAspect.tag(stat)
 	req.Header()["ETag"] = []string{`"` + tag + `"`}
 	b := buffers.Get().(*[]byte)
-	defer giveBack(b)
+	defer releaseBuffer(b)
 	*b = codec.AppendString(append(*b, `{"path":`...), path.String())
 	*b = codec.AppendACL(append(*b, ','), l, req.caller.Permissions(l)&acl.Admin == 0)
 	*b = codec.AppendStat(append(*b, `,"stat":`...), stat)
@@ -47,7 +48,7 @@ func (req *request) writeACL(path znode.Path, l acl.List, stat *znode.Stat) erro
 	return req.writeJSON(http.StatusOK, *b)
 }
 
-// putACL answers PUT /v1/acl{path}.
+// putACL handles PUT /v1/acl{path}.
 func (a *API) putACL(req *request) error {
 	path, err := req.znodePath()
 	if err != nil {
@@ -58,7 +59,7 @@ func (a *API) putACL(req *request) error {
 		return err
 	}
 	if a.cfg.RequirePrecondition && len(req.r.Header["If-Match"]) == 0 {
-		return refuse(wire.PreconditionRequired, "PUT needs If-Match").about(path)
+		return newProblem(wire.PreconditionRequired, "this server requires If-Match on a PUT").about(path)
 	}
 	var body wire.NewACL
 	if err := req.decode(&body, MaxACLBodyBytes, `{"acl":[{"scheme":"auth","id":"","perms":"cdrwa"}]}`); err != nil {
@@ -74,24 +75,25 @@ func (a *API) putACL(req *request) error {
 		return err
 	case res.Code == znode.BadVersion && res.Ops[0].Found():
 		stat := res.Ops[0].Stat()
-		p := req.refusal(res)
+		p := req.rejection(res)
 		p.CurrentVersion = &stat.Aversion
 		p.Detail = "the ACL of " + path.String() + " is at version " + strconv.FormatInt(stat.Aversion, 10) + " (aversion), czxid " + strconv.FormatUint(uint64(stat.Czxid), 10)
 		return p
 	case res.Code != znode.OK:
-		return req.refusal(res)
+		return req.rejection(res)
 	}
 	stat := res.Ops[0].Stat()
 	req.setZxid(res.Zxid)
 	return req.writeACL(path, l, &stat)
 }
 
-// aclTags is If-Match with the tags of ACLs: none for "*", and one that fits no znode where none of them is such a tag.
+// aclTags parses If-Match for an ACL. It returns no tags for "*". If the header has no ETag of an ACL, the result
+// matches no znode.
 func aclTags(values []string, path znode.Path) ([]znode.Tag, error) {
 	if len(values) == 0 || len(values) == 1 && strings.TrimSpace(values[0]) == "*" {
 		return nil, nil
 	}
-	tags := []znode.Tag{never}
+	tags := []znode.Tag{unmatchableTag}
 	err := eachTag(values, func(t etag) error {
 		opaque, ours := strings.CutPrefix(t.opaque, "a")
 		t.opaque = opaque
@@ -99,14 +101,14 @@ func aclTags(values []string, path znode.Path) ([]znode.Tag, error) {
 			tags = append(tags, tag)
 		}
 		if len(tags) > znode.MaxTags {
-			return badArguments("If-Match has too many tags")
+			return badArguments("If-Match has too many ETags")
 		}
 		return nil
 	})
 	return tags, err
 }
 
-// newACL is the list that the request asks for.
+// newACL converts entries from JSON to an ACL.
 func (req *request) newACL(entries []wire.ACLEntry) (acl.List, error) {
 	all, err := parseEntries(entries)
 	if err != nil {
@@ -131,10 +133,10 @@ func parseEntries(entries []wire.ACLEntry) ([]acl.Entry, error) {
 	return all, nil
 }
 
-// parseSetACL is the op set_acl. Its version is that of the ACL, the aversion.
+// parseSetACL parses a set_acl op, whose version field is compared with the aversion.
 func (req *request) parseSetACL(o *wire.Op, path znode.Path) (op znode.Op, err error) {
 	if o.ACL == nil {
-		return op, badArguments("set_acl has acl, a list of entries")
+		return op, badArguments("set_acl requires the field acl, which is a list of entries")
 	}
 	tags, err := opTags(o, path)
 	if err != nil {
@@ -144,16 +146,16 @@ func (req *request) parseSetACL(o *wire.Op, path znode.Path) (op znode.Op, err e
 	return znode.SetACLOp(path, l, tags...), err
 }
 
-// opACL is the ACL of an op.
+// opACL parses the acl field of an op.
 func (req *request) opACL(o *wire.Op) (acl.List, error) {
 	var entries []wire.ACLEntry
 	if err := wire.Decode(string(o.ACL), &entries); err != nil {
-		return acl.List{}, badArguments("acl is not what belongs here: " + err.Error() + `; it has the form [{"scheme":"auth","id":"","perms":"cdrwa"}]`)
+		return acl.List{}, badArguments("the field acl is invalid: " + err.Error() + `; expected JSON such as [{"scheme":"auth","id":"","perms":"cdrwa"}]`)
 	}
 	return req.newACL(entries)
 }
 
-// aclParameter is the list that the parameter acl asks for, open if it is not there.
+// aclParameter parses the acl parameter. Without it, the result is the open ACL.
 func (req *request) aclParameter() (acl.List, error) {
 	var all []acl.Entry
 	values := req.query.all("acl")
@@ -170,9 +172,9 @@ func (req *request) aclParameter() (acl.List, error) {
 	return req.api.service.NewACL(&req.caller, all)
 }
 
-func invalidACL(err error) *problem { return refuse(wire.InvalidACL, err.Error()) }
+func invalidACL(err error) *problem { return newProblem(wire.InvalidACL, err.Error()) }
 
-// getWhoAmI answers GET /v1/whoami: the identities of the request.
+// getWhoAmI handles GET /v1/whoami.
 func (a *API) getWhoAmI(req *request) error {
 	me := wire.WhoAmI{}
 	for id := range req.caller.Identity.Who().IDs() {

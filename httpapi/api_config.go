@@ -12,78 +12,79 @@ import (
 	"holt/sessions/service"
 )
 
-// What a Config's zero values stand for.
+// Defaults for the zero values in Config.
 const (
-	// DefaultBodyTimeout is how long the body of a request may take to arrive.
+	// DefaultBodyTimeout bounds the time for the body of a request to arrive.
 	DefaultBodyTimeout = 30 * time.Second
-	// DefaultHeartbeat is how long a stream may be silent.
+	// DefaultHeartbeat is the interval of bookmarks on an idle stream.
 	DefaultHeartbeat = 15 * time.Second
-	// DefaultStreamLife is how long a stream lasts at most.
+	// DefaultStreamLife is the maximum lifetime of a stream.
 	DefaultStreamLife = time.Hour
-	// DefaultStreamWriteTimeout is how long a client may take to accept a part of a stream.
+	// DefaultStreamWriteTimeout bounds the time for a client to accept one write to a stream.
 	DefaultStreamWriteTimeout = 10 * time.Second
-	// DefaultAnswerTimeout is how long an answer may take from the request's arrival until all of it is written;
-	// a streamed one gets as much for each part.
+	// DefaultAnswerTimeout bounds the time from the arrival of a request to the end of its response. A streamed
+	// response gets this much time for each part.
 	DefaultAnswerTimeout = 60 * time.Second
-	// DefaultPipelineIdle is how long the client of a pipeline may send nothing.
+	// DefaultPipelineIdle bounds the time for which the client of a pipeline may send nothing.
 	DefaultPipelineIdle = 5 * time.Minute
 )
 
-// Config is what an API is made of. Zero sizes and times stand for the defaults above.
+// Config configures an API. Service, Cluster and Logger are required. A zero duration selects the default.
 type Config struct {
 	Service *service.Service
 	Cluster Cluster
 	Logger  *slog.Logger
-	// Restore is what PUT /v1/snapshot calls; nil answers 501.
+	// Restore serves PUT /v1/snapshot. If it is nil, the route responds with 501.
 	Restore Restorer
 
-	// AllowedHosts are names the Host header may have besides localhost, loopback addresses and the address a request
-	// came in at. A port in them is ignored; "*" allows every name.
+	// AllowedHosts lists the names accepted in the Host header, in addition to localhost, loopback addresses, the
+	// address on which the request arrived and the hosts of members. Ports are ignored, and "*" allows every name.
 	AllowedHosts []string
 	// CORSOrigins lists the origins whose web pages may use the API, with credentials. AnyOrigin allows anonymous reads.
 	CORSOrigins []string
-	// RequirePrecondition refuses PUT and DELETE of a znode without If-Match or If-None-Match.
+	// RequirePrecondition rejects a PUT or DELETE of a znode that has neither If-Match nor If-None-Match.
 	RequirePrecondition bool
-	// RequirePreconditionInTxns refuses set and delete in transactions and pipelines that have neither version nor czxid nor, before
-	// them, a check of the same path.
+	// RequirePreconditionInTxns rejects a set or delete op in a transaction or pipeline unless it has a version or a
+	// czxid, or follows a check of the same path.
 	RequirePreconditionInTxns bool
 
-	// Heartbeat is after how long without an event a stream says how far it is.
+	// Heartbeat is the interval at which an idle stream sends a bookmark.
 	Heartbeat time.Duration
-	// StreamLife is how long a stream lasts at most. Each lasts at least half as long, by chance, so that they do not all
-	// come back together.
+	// StreamLife is the maximum lifetime of a stream. Each stream lasts a random time between half of it and all of it,
+	// so that clients do not all reconnect at once.
 	StreamLife time.Duration
-	// StreamWriteTimeout is how long a client may take to accept a part of a stream.
+	// StreamWriteTimeout bounds the time for a client to accept one write to a stream.
 	StreamWriteTimeout time.Duration
 
 	BodyTimeout   time.Duration
 	AnswerTimeout time.Duration
-	// PipelineIdle is how long the client of a pipeline may send no line. One that it has begun must be there within BodyTimeout.
+	// PipelineIdle bounds the time between two lines of a pipeline. A line that has begun must be complete within
+	// BodyTimeout.
 	PipelineIdle time.Duration
 
-	// Core are the limits of what is behind the interfaces, to be shown by /v1/limits.
+	// Core holds the limits of the Raft layer, which GET /v1/limits reports.
 	Core CoreLimits
 
-	// AccessLog has each request logged at level info. Otherwise it is at level debug.
+	// AccessLog logs each request at level info instead of debug.
 	AccessLog bool
-	// TrustedProxies are the proxies whose X-Forwarded-For names the client: in the log, of a session, of a failed login. Not for ACLs.
+	// TrustedProxies lists the proxies whose X-Forwarded-For header supplies service.Caller.Address. ACLs never use it.
 	TrustedProxies []netip.Prefix
 
-	// Metrics counts requests; nil counts nothing. Package httpapi/metrics has the one for Prometheus.
+	// Metrics counts requests, and may be nil. Package httpapi/metrics implements it for Prometheus.
 	Metrics Metrics
-	// MetricsHandler answers /metrics; nil answers 501.
+	// MetricsHandler serves /metrics. If it is nil, the route responds with 501.
 	MetricsHandler http.Handler
-	// UI is the web page; nil answers 501.
+	// UI serves the web UI. If it is nil, its routes respond with 501.
 	UI UI
 }
 
-// CoreLimits are limits that the Proposer holds. Zero means none.
+// CoreLimits holds limits that the Raft layer enforces. Zero means no limit.
 type CoreLimits struct {
-	WaitingWrites     int64 // writes of one member that wait for their outcome; more are throttled
-	WaitingWriteBytes int64 // of them together
-	DiskReserveBytes  int64 // room on the leader's disk below which only deletes are taken
-	Members           int64 // of the cluster
-	Voters            int64 // of them, those that are to vote included
+	WaitingWrites     int64 // writes on one member that wait for their outcome; more are throttled
+	WaitingWriteBytes int64 // total size of those writes
+	DiskReserveBytes  int64 // free space on the leader's disk below which only deletes are accepted
+	Members           int64 // members of the cluster
+	Voters            int64 // voters, including members that are about to become voters
 }
 
 // Validate returns an error if the Config is invalid.
@@ -110,7 +111,7 @@ func (c Config) withDefaults() Config {
 	c.StreamLife = cmp.Or(c.StreamLife, DefaultStreamLife)
 	c.StreamWriteTimeout = cmp.Or(c.StreamWriteTimeout, DefaultStreamWriteTimeout)
 	if c.Metrics == nil {
-		c.Metrics = uncounted{}
+		c.Metrics = noMetrics{}
 	}
 	return c
 }

@@ -14,36 +14,36 @@ import (
 	"holt/sessions/service"
 )
 
-// listing is what a request for children asks for.
+// listing holds the parameters of a request for children.
 type listing struct {
-	limit         int // 0 for none
-	offset        int // how many to leave out from the front; nothing is asked for after or by prefix then
+	limit         int // 0 means no limit
+	offset        int // the number of children to skip; excludes after and prefix
 	after         string
 	prefix        string
-	codec.Include     // what to tell of each child
-	leftOut       int // of those gone through, since they may not be read
+	codec.Include     // the fields to send for each child
+	leftOut       int // the children skipped so far because the caller may not read them
 }
 
-// getChildren answers GET /v1/children{path}, all of it from one state. It is written as it is read from the tree: a
-// znode may have more children than fit in memory twice.
+// getChildren handles GET /v1/children{path}. The response comes from one state and is streamed, because a copy of a
+// very long list may not fit in memory.
 func (a *API) getChildren(req *request) error {
 	l, err := req.listing()
 	if err != nil {
 		return err
 	}
-	if l.more() {
+	if l.wantsContents() {
 		if _, waits := req.query.get("wait"); waits && len(req.r.Header["If-None-Match"]) > 0 {
-			return badArguments("wait with If-None-Match is for the names alone: the tag says nothing of what is in the children")
+			return badArguments("wait with If-None-Match cannot be combined with include, because the ETag covers only the names of the children")
 		}
 	}
-	n, s, err := req.readZnode(itsChildren)
+	n, s, err := req.readZnode(childrenAspect)
 	if err != nil {
 		return err
 	}
 	stat := n.Stat()
 	req.setZxid(s.Zxid)
-	if !l.more() { // the tag says nothing of what is in the children
-		tag, _ := itsChildren.tag(&stat)
+	if !l.wantsContents() { // The ETag does not cover the contents of the children.
+		tag, _ := childrenAspect.tag(&stat)
 		same, err := noneMatch(req.r.Header["If-None-Match"], tag, "")
 		if err != nil {
 			return err
@@ -66,7 +66,6 @@ func (a *API) getChildren(req *request) error {
 	return req.writeChildren(s, path, &stat, l, next, offset)
 }
 
-// listing reads the parameters.
 func (req *request) listing() (l listing, err error) {
 	if l.limit, err = req.limit(0, math.MaxInt); err != nil {
 		return l, err
@@ -74,16 +73,16 @@ func (req *request) listing() (l listing, err error) {
 	for name, to := range map[string]*string{"after": &l.after, "prefix": &l.prefix} {
 		*to, _ = req.query.get(name)
 		if len(*to) > znode.MaxPathBytes || strings.ContainsRune(*to, '/') || !utf8.ValidString(*to) {
-			return l, badArguments(name + " is the beginning of a name, without /")
+			return l, badArguments(name + " must be a name or the beginning of a name, without a slash")
 		}
 	}
 	if v, ok := req.query.get("offset"); ok {
 		if l.offset, err = strconv.Atoi(v); err != nil || l.offset < 0 {
-			return l, badArguments("offset is a number from 0, not " + quoted(v))
+			return l, badArguments("offset must be a non-negative number, not " + quoted(v))
 		}
 		_, after := req.query.get("after")
 		if _, prefix := req.query.get("prefix"); after || prefix {
-			return l, badArguments("offset counts all children: it cannot be there with after or prefix")
+			return l, badArguments("offset cannot be combined with after or prefix")
 		}
 	}
 	if v, ok := req.query.get("include"); ok {
@@ -96,18 +95,18 @@ func (req *request) listing() (l listing, err error) {
 			case what == "acl" && !l.ACL:
 				l.ACL = true
 			default:
-				return l, badArguments("include is some of stat,data,acl, not " + quoted(v))
+				return l, badArguments("include must be a list of stat, data and acl, not " + quoted(v))
 			}
 		}
 	}
 	return l, nil
 }
 
-// more says whether more than names is asked for.
-func (l *listing) more() bool { return l.Stat || l.Data || l.ACL }
+// wantsContents reports whether the request asks for more than names.
+func (l *listing) wantsContents() bool { return l.Stat || l.Data || l.ACL }
 
-// findStart finds where the listing begins: how many of the children sort before the first that is asked for. A listing by offset
-// goes on as one after a name.
+// findStart returns the number of children that sort before the first one requested. It converts an offset to the
+// equivalent value of after.
 func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 	if l.offset == 0 {
 		return v.Tree.Rank(path, max(l.after, justBefore(l.prefix)))
@@ -119,16 +118,16 @@ func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 	return at
 }
 
-// in yields the children that are asked for, however many.
+// in yields the requested children, without applying the limit.
 func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
 		for n := range v.Tree.Children(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
 			}
-			if l.more() && !v.Can(n, acl.Read) {
+			if l.wantsContents() && !v.Can(n, acl.Read) {
 				l.leftOut++
-				continue // its name alone could be told
+				continue // The caller may learn only its name.
 			}
 			if !yield(n) {
 				return
@@ -137,8 +136,8 @@ func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	}
 }
 
-// justBefore is a string less than s and its continuations, and greater than every name less than s: names are UTF-8
-// and hold no byte 0xff.
+// justBefore returns a string that is less than s and greater than every name less than s. This works because names are
+// UTF-8 and never contain the byte 0xff.
 func justBefore(s string) string {
 	if s == "" {
 		return ""
@@ -150,7 +149,7 @@ func justBefore(s string) string {
 	return s[:last] + string([]byte{s[last] - 1, 0xff})
 }
 
-// next is the last name of this page if there is another page, else "".
+// next returns the last name on this page, or "" if no other page follows.
 func (l *listing) next(v service.View, path znode.Path) (last string) {
 	if l.limit == 0 {
 		return ""
@@ -165,7 +164,7 @@ func (l *listing) next(v service.View, path znode.Path) (last string) {
 	return ""
 }
 
-// writeChildren writes wire.Children, or wire.ChildrenWith, in pieces.
+// writeChildren streams a wire.Children or a wire.ChildrenWith.
 func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.Stat, l listing, next string, offset int) error {
 	w := req.begin(http.StatusOK)
 	defer w.free()

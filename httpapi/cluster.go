@@ -8,7 +8,7 @@ import (
 	"holt/sessions/service"
 )
 
-// getCluster answers GET /v1/cluster from what this member knows; it works without a leader. With verbose the others are asked, too.
+// getCluster handles GET /v1/cluster. It needs no leader. With verbose, it also asks the other members.
 func (a *API) getCluster(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
@@ -23,7 +23,7 @@ func (a *API) getCluster(req *request) error {
 	return req.writeCluster(http.StatusOK)
 }
 
-// writeCluster answers with the cluster as this member knows it.
+// writeCluster responds with the cluster as this member knows it.
 func (req *request) writeCluster(status int) error {
 	s := req.api.cfg.Cluster.Status()
 	out := wire.Cluster{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid)}
@@ -35,16 +35,16 @@ func (req *request) writeCluster(status int) error {
 	return req.writeValue(status, &out)
 }
 
-// of is the member as a row of the cluster.
+// of converts the member to its JSON form.
 func (m *Member) of(s *Status) wire.Member {
 	return wire.Member{ID: m.ID, RaftAddr: m.RaftAddr, URL: m.URL, Voter: m.Voter, Observer: m.Observer, Leader: m.ID == s.Leader}
 }
 
-// reportCluster answers with what the members say of themselves.
+// reportCluster responds with each member's report about itself.
 func (a *API) reportCluster(req *request) error {
 	of := a.cfg.Cluster.Reports(req.r.Context())
 	s := a.cfg.Cluster.Status()
-	newest := znode.Zxid(0) // of those told: this member's own may have moved on since
+	newest := znode.Zxid(0) // among the reports; this member's own zxid may have advanced since
 	for _, r := range of {
 		newest = max(newest, r.Zxid)
 	}
@@ -61,7 +61,7 @@ func (a *API) reportCluster(req *request) error {
 	return req.writeValue(http.StatusOK, &out)
 }
 
-// fillReport adds what a member that was reached says of itself.
+// fillReport copies the report of a reachable member into its row.
 func fillReport(row *wire.MemberReport, r *Report, newest znode.Zxid) {
 	row.Reachable, row.Ready = true, r.Ready
 	row.Zxid, row.Lag, row.AppliedIndex = uint64(r.Zxid), uint64(newest-r.Zxid), r.AppliedIndex
@@ -70,7 +70,8 @@ func fillReport(row *wire.MemberReport, r *Report, newest znode.Zxid) {
 	row.Sessions, row.Streams, row.Version, row.UptimeMs = r.Sessions, r.Streams, r.Version, r.UptimeMs
 }
 
-// postSync answers POST /v1/sync once this member has applied all that was committed when it was asked.
+// postSync handles POST /v1/sync. It responds once this member has applied everything that was committed when the
+// request arrived.
 func (a *API) postSync(req *request) error {
 	s, err := req.readAt(service.Linearizable)
 	if err != nil {

@@ -16,17 +16,18 @@ import (
 )
 
 const (
-	// MaxMemberBodyBytes bounds the JSON that names a member: a name, an address and a URL, escaped.
+	// MaxMemberBodyBytes bounds the JSON that describes a member.
 	MaxMemberBodyBytes = 16 << 10
 	// MaxMemberNameBytes bounds the name of a member.
 	MaxMemberNameBytes = 255
-	// MaxMemberAddrBytes bounds its raft address: a host name of the longest, and a port.
+	// MaxMemberAddrBytes bounds the Raft address of a member. It allows for the longest host name and a port.
 	MaxMemberAddrBytes = 261
-	// MaxMemberURLBytes bounds its URL.
+	// MaxMemberURLBytes bounds the URL of a member.
 	MaxMemberURLBytes = 1024
 )
 
-// postMember answers POST /v1/cluster/members once the change is committed: 201 where there was no member of that name, else 200.
+// postMember handles POST /v1/cluster/members. Once the change is committed, it responds with 201 for a new member and
+// 200 for an existing one.
 func (a *API) postMember(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
@@ -48,26 +49,26 @@ func (a *API) postMember(req *request) error {
 	if slices.ContainsFunc(a.cfg.Cluster.Status().Members, func(m Member) bool { return m.ID == spec.Name }) {
 		status = http.StatusOK
 	}
-	err = req.change(func(ctx context.Context) error { return a.cfg.Cluster.AddMember(ctx, spec) })
+	err = req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.AddMember(ctx, spec) })
 	if err != nil {
 		return err
 	}
 	return req.writeCluster(status)
 }
 
-// deleteMember answers DELETE /v1/cluster/members/{id} once the member is out.
+// deleteMember handles DELETE /v1/cluster/members/{id}.
 func (a *API) deleteMember(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
 	}
 	name, err := url.PathUnescape(req.path)
 	if err != nil {
-		return badArguments("the name is escaped wrongly: " + err.Error())
+		return badArguments("the member name has an invalid escape: " + err.Error())
 	}
 	if err := checkMemberName(name); err != nil {
 		return err
 	}
-	err = req.change(func(ctx context.Context) error { return a.cfg.Cluster.RemoveMember(ctx, name) })
+	err = req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.RemoveMember(ctx, name) })
 	if err != nil {
 		return err
 	}
@@ -76,7 +77,7 @@ func (a *API) deleteMember(req *request) error {
 	return nil
 }
 
-// postLeader answers POST /v1/cluster/leader once another member leads. No body, or no id in it, leaves the choice to the cluster.
+// postLeader handles POST /v1/cluster/leader. Without a body or an id, the cluster chooses the new leader.
 func (a *API) postLeader(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
@@ -92,26 +93,26 @@ func (a *API) postLeader(req *request) error {
 			return err
 		}
 	}
-	err := req.change(func(ctx context.Context) error { return a.cfg.Cluster.Transfer(ctx, body.ID) })
+	err := req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.Transfer(ctx, body.ID) })
 	if err != nil {
 		return err
 	}
 	return req.writeCluster(http.StatusOK)
 }
 
-// change carries out a change of the members, for as long as a write may take.
-func (req *request) change(f func(context.Context) error) error {
+// changeMembership runs a membership change with the timeout of a write.
+func (req *request) changeMembership(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.settings.WriteWait)
 	defer cancel()
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {
-		// These have no idempotency keys and need none.
-		return refuse(wire.OutcomeUnknown, "the change may or may not have been made, or be made yet: GET /v1/cluster tells; to ask for the same again does no harm")
+		// Membership changes are idempotent, so the usual advice about idempotency keys does not apply.
+		return newProblem(wire.OutcomeUnknown, "the outcome of the membership change is unknown; check GET /v1/cluster, or repeat the request, which is safe")
 	}
 	return err
 }
 
-// changeCodes says which code a refused change of the members has.
+// changeCodes maps the reasons for rejecting a membership change to error codes.
 var changeCodes = map[command.ChangeReason]wire.Code{
 	command.ChangeInvalid:    wire.BadArguments,
 	command.ChangeNoMember:   wire.NoMember,
@@ -119,7 +120,7 @@ var changeCodes = map[command.ChangeReason]wire.Code{
 	command.ChangeUnsafe:     wire.ReconfigUnsafe,
 }
 
-// memberSpec is the member that a body describes; who does not say is to vote.
+// memberSpec validates the description of a member. A member is a voter by default.
 func memberSpec(m *wire.NewMember) (command.MemberSpec, error) {
 	spec := command.MemberSpec{Name: m.ID, RaftAddr: m.RaftAddr, URL: m.URL, Voter: m.Voter == nil || *m.Voter}
 	if err := checkMemberName(m.ID); err != nil {
@@ -131,15 +132,15 @@ func memberSpec(m *wire.NewMember) (command.MemberSpec, error) {
 	return spec, checkMemberURL(m.URL)
 }
 
-// checkMemberName refuses what cannot be a member's name: it must be fit for a URL's path, a table and a log.
+// checkMemberName rejects a name that cannot be used in a URL path, a table or a log.
 func checkMemberName(name string) error {
 	switch {
 	case name == "":
-		return badArguments("id is missing: the name of the member")
+		return badArguments("id, the name of the member, is required")
 	case len(name) > MaxMemberNameBytes:
-		return badArguments("a member's name has at most " + strconv.Itoa(MaxMemberNameBytes) + " bytes, not " + strconv.Itoa(len(name)))
+		return badArguments("a member's name can have at most " + strconv.Itoa(MaxMemberNameBytes) + " bytes, not " + strconv.Itoa(len(name)))
 	case name == "." || name == ".." || hasBlanks(name):
-		return badArguments("a member cannot be called " + quoted(name))
+		return badArguments("invalid member name " + quoted(name))
 	}
 	return nil
 }
@@ -149,11 +150,11 @@ func checkMemberAddr(addr string) error {
 	n, perr := strconv.ParseUint(port, 10, 16)
 	switch {
 	case addr == "":
-		return badArguments("raft_addr is missing: where the other members reach this one, host:port")
+		return badArguments("raft_addr is required: the host:port at which the other members reach this member")
 	case len(addr) > MaxMemberAddrBytes:
-		return badArguments("raft_addr has at most " + strconv.Itoa(MaxMemberAddrBytes) + " bytes, not " + strconv.Itoa(len(addr)))
+		return badArguments("raft_addr can have at most " + strconv.Itoa(MaxMemberAddrBytes) + " bytes, not " + strconv.Itoa(len(addr)))
 	case err != nil || perr != nil || n == 0 || hasBlanks(addr):
-		return badArguments("raft_addr is host:port, not " + quoted(addr))
+		return badArguments("raft_addr must be host:port, not " + quoted(addr))
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		return badArguments("raft_addr needs a host that the other members can reach, not " + quoted(addr))
@@ -165,18 +166,18 @@ func checkMemberURL(s string) error {
 	u, err := url.Parse(s)
 	switch {
 	case s == "":
-		return badArguments("url is missing: where clients reach the member")
+		return badArguments("url is required: the URL at which clients reach the member")
 	case len(s) > MaxMemberURLBytes:
-		return badArguments("url has at most " + strconv.Itoa(MaxMemberURLBytes) + " bytes, not " + strconv.Itoa(len(s)))
+		return badArguments("url can have at most " + strconv.Itoa(MaxMemberURLBytes) + " bytes, not " + strconv.Itoa(len(s)))
 	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || hasBlanks(s):
-		return badArguments("url is http://host:port or https://host:port, not " + quoted(s))
+		return badArguments("url must be http://host:port or https://host:port, not " + quoted(s))
 	case u.User != nil || u.RawQuery != "" || u.Fragment != "":
-		return badArguments("url has a scheme, a host and a port, and nothing behind them")
+		return badArguments("url must not contain credentials, a query or a fragment")
 	}
 	return nil
 }
 
-// hasBlanks says whether there is anything in s that is not seen.
+// hasBlanks reports whether s contains whitespace or an invisible character.
 func hasBlanks(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsGraphic(r) || unicode.IsSpace(r) })
 }

@@ -1,39 +1,40 @@
-// Package httpapi is holt's HTTP interface: it turns requests into transactions and reads, and results into answers.
+// Package httpapi is holt's HTTP interface. It parses requests, calls package service, and encodes the results.
 //
-// It promises that every error is a problem+json with one of wire's codes, that the three outcomes of a write (done, not
-// done, unknown) are never mixed up, and that no request, however slow, large or broken, holds more than the named limits.
-// It does not know how the tree is replicated: the interfaces in api_needs.go are all it needs, and cmd joins them to what there is.
+// Every error is an application/problem+json response with one of the codes in package wire. The three outcomes of a
+// write (applied, not applied and unknown) are never confused. No request, however slow, large or malformed, holds more
+// than the named limits allow. Rules that apply to every protocol, such as permissions and consistency, belong in
+// package service and not here.
 //
-// # The way of a request
+// # The path of a request
 //
-// API.serve takes it, looks up its endpoint in the table of routes.go, checks host, origin, query and headers against what the
-// endpoint takes, and calls the endpoint's function. That reads the body, proposes a transaction or reads a state, and writes the
-// answer, or returns an error, which becomes a problem.
+// API.serve looks up the endpoint in the table in routes.go. It checks the host, the origin, the query and the headers
+// against that entry, fills in a service.Caller, and calls the endpoint's handler. The handler either writes the
+// response or returns an error, which becomes a problem.
 //
 // # The files
 //
-//	routes.go      every route: its function, its parameters, its preconditions
-//	api*.go        the API, its Config, and the interfaces that it needs
-//	server*.go     net/http below it
-//	request*.go    what all requests have in common: headers, query, path, body, session, idempotency key, the state they see
-//	answer*.go     problems, the stat in headers, lists in pages
+//	routes.go       every route with its handler, parameters and preconditions
+//	api*.go         the API, its Config, and the interfaces that it needs
+//	server*.go      the net/http server, listeners and TLS
+//	request*.go     parsing that all requests share, and the calls to the service
+//	response*.go    problems, stat headers and paged lists
 //
 //	znodes.go children.go txn*.go tree*.go pipeline*.go    the tree
 //	find*.go                                               searches
-//	acl.go logins*.go                                      who may do what, and who is let in
-//	sessions*.go watches.go stream*.go locks*.go           sessions, their watches, events, locks
-//	cluster*.go snapshot*.go health.go limits.go           the members
-//	openapi.go ui.go                                       the contract and the page
+//	acl.go                                                 ACLs
+//	sessions*.go watches.go stream*.go locks*.go           sessions, watches, events and locks
+//	cluster*.go snapshot*.go health.go limits.go           the cluster
+//	openapi.go ui.go                                       the OpenAPI spec and the web UI
 //
-// Package codec has the JSON that is on every request's way, wire the types and codes of all JSON, queue the order of those who wait for a
-// lock, client the Go client, metrics what is counted, apitest a member in memory for tests. Tests that speak HTTP begin with start, in
-// rig_test.go, which holds every answer to openapi.yaml.
+// Package codec has the JSON encoding for hot paths, wire has all JSON types and error codes, queue orders the entries
+// of a lock, client is the Go client, metrics counts requests, and apitest is an in-memory member for tests. Tests that
+// use HTTP begin with start in helpers_test.go, which checks every response against openapi.yaml.
 //
-// # Where to change what
+// # Making a change
 //
-//	a query parameter   its endpoint's params in routes.go, the function that answers, openapi.yaml
+//	a query parameter   the endpoint's params in routes.go, its handler, openapi.yaml
 //	an op               wire.Op; opFields and parseOp in txn_ops.go; codec/result.go and codec/scan_pipeline.go; openapi.yaml
-//	an error            wire/code.go, kinds in answer_problem.go, openapi.yaml
+//	an error code       wire/code.go, problemKinds in response_problem.go, openapi.yaml
 //	a limit             its constant, limits.go, wire.Limits, openapi.yaml
-//	a metric            metrics/metrics.go; of streams, StreamMetrics in stream_metrics.go
+//	a metric            metrics/metrics.go; for streams, StreamMetrics in stream_metrics.go
 package httpapi

@@ -15,46 +15,46 @@ import (
 	"holt/sessions/service"
 )
 
-// Limits of searches.
+// Limits on searches.
 const (
-	// MaxFindTextBytes bounds the text that is looked for.
+	// MaxFindTextBytes bounds the search text.
 	MaxFindTextBytes = 256
-	// MaxFindTime is how long one searches; the answer says where to go on.
+	// MaxFindTime bounds the duration of one search request. The response says where to continue.
 	MaxFindTime = 30 * time.Second
 
-	// findStep is after how many bytes a search looks at the clock, findSlice how long it works until it rests for as long: searching takes
-	// at most half a processor from those who write.
+	// A search checks the clock after every findStep bytes. After working for findSlice, it sleeps for as long, so that
+	// it uses at most half a CPU.
 	findStep  = 64 << 10
 	findSlice = 500 * time.Microsecond
-	// znodeWork is what a znode is to that, besides its data.
+	// znodeWork is the cost of a znode in bytes, in addition to its data.
 	znodeWork = 256
-	// findQuiet is how long nothing was written until a search that is alone stops resting.
+	// findQuiet is the time without writes after which a single search stops sleeping.
 	findQuiet = 100 * time.Millisecond
-	// findPause is how long what was found may wait for more.
+	// findPause bounds the time for which results are buffered.
 	findPause = 20 * time.Millisecond
 )
 
-// search looks for a text at and below a znode, in one state.
+// search looks for a text in a subtree of one state.
 type search struct {
 	req  *request
 	view service.View
 	top  znode.Path
 	text needle
 
-	names, paths, data bool   // what is looked at; whole paths in the place of names if the text has a slash
-	limit              int    // finds
-	after              string // a path: the search goes on behind it
+	names, paths, data bool   // the fields to search; paths replaces names if the text contains a slash
+	limit              int    // the maximum number of results
+	after              string // the path after which the search resumes
 
-	b       []byte // lines that are not written yet
+	b       []byte // lines that have not been written yet
 	end     wire.FindEnd
 	until   time.Time
-	busy    time.Time // since when it did not rest
+	busy    time.Time // the end of the last pause
 	flushed time.Time
-	zxid    znode.Zxid // the newest that it has seen,
-	written time.Time  // and when that changed last
+	zxid    znode.Zxid // the newest zxid that the search has seen on this member
+	written time.Time  // when zxid last changed
 }
 
-// getFind answers GET /v1/find{path}: the znodes whose name or data has a text, as they are found.
+// getFind handles GET /v1/find{path}. It streams the znodes whose name or data contains a text.
 func (a *API) getFind(req *request) error {
 	s := &search{req: req}
 	if err := s.read(); err != nil {
@@ -87,15 +87,15 @@ func (a *API) getFind(req *request) error {
 	return s.run()
 }
 
-// parseNeedle reads the parameter text.
+// parseNeedle validates the text parameter.
 func parseNeedle(text string) (needle, error) {
 	if text == "" || len(text) > MaxFindTextBytes || !utf8.ValidString(text) {
-		return needle{}, badArguments("text is what to look for, from 1 to " + strconv.Itoa(MaxFindTextBytes) + " bytes of UTF-8")
+		return needle{}, badArguments("text, the string to search for, must be 1 to " + strconv.Itoa(MaxFindTextBytes) + " bytes of UTF-8")
 	}
 	return newNeedle(text), nil
 }
 
-// read reads the parameters.
+// read parses the parameters.
 func (s *search) read() (err error) {
 	req := s.req
 	if s.top, err = req.znodePath(); err != nil {
@@ -114,7 +114,7 @@ func (s *search) read() (err error) {
 	case in == "data":
 		s.data = true
 	default:
-		return badArguments("in is name, data or name,data, not " + quoted(in))
+		return badArguments("in must be name, data or name,data, not " + quoted(in))
 	}
 	if s.limit, err = req.limit(defaultRows, maxRows); err != nil {
 		return err
@@ -125,23 +125,23 @@ func (s *search) read() (err error) {
 			return badPath(s.after, err)
 		}
 		if p != s.top && !s.top.IsRoot() && !strings.HasPrefix(s.after, s.top.String()+"/") {
-			return badArguments("after is a path at or below " + s.top.String() + ", not " + quoted(s.after))
+			return badArguments("after must be a path at or below " + s.top.String() + ", not " + quoted(s.after))
 		}
 	}
 	return nil
 }
 
-// run looks at the znodes, and writes what it finds.
+// run scans the subtree and writes the results.
 func (s *search) run() error {
 	b := buffers.Get().(*[]byte)
 	s.b = *b
-	defer func() { *b = s.b; giveBack(b) }()
+	defer func() { *b = s.b; releaseBuffer(b) }()
 	s.busy = time.Now()
 	s.until = s.busy.Add(min(MaxFindTime, s.req.api.cfg.AnswerTimeout/2))
 	work := 0
 	for n, visible := range s.view.Scan(s.top, s.after) {
 		if visible {
-			s.look(n)
+			s.match(n)
 		}
 		if work += znodeWork; s.data {
 			work += len(n.Data())
@@ -154,8 +154,8 @@ func (s *search) run() error {
 			continue
 		}
 		work = 0
-		if late, err := s.rest(); err != nil {
-			return err // which cuts the answer off
+		if late, err := s.pause(); err != nil {
+			return err // This aborts the response.
 		} else if late {
 			s.end.Next = n.Path().String()
 			break
@@ -165,8 +165,8 @@ func (s *search) run() error {
 	return s.write()
 }
 
-// look adds a line if the znode has the text.
-func (s *search) look(n *znode.Znode) {
+// match appends a result if the znode contains the text.
+func (s *search) match(n *znode.Znode) {
 	s.end.Looked++
 	name := n.Name()
 	if s.paths {
@@ -186,8 +186,8 @@ func (s *search) look(n *znode.Znode) {
 	}
 }
 
-// rest lets others work, and sends what was found. It is late when the search has taken its time.
-func (s *search) rest() (late bool, err error) {
+// pause sends buffered results and yields the CPU. It reports whether the search has used up its time.
+func (s *search) pause() (late bool, err error) {
 	now := time.Now()
 	if len(s.b) >= flushBytes || len(s.b) > 0 && now.Sub(s.flushed) >= findPause {
 		if err := s.write(); err != nil {
@@ -196,7 +196,7 @@ func (s *search) rest() (late bool, err error) {
 		s.flushed = now
 	}
 	if busy := now.Sub(s.busy); busy >= findSlice {
-		if s.hasCompany(now) {
+		if s.cpuContended(now) {
 			time.Sleep(min(busy, maxRest))
 		} else {
 			runtime.Gosched()
@@ -207,21 +207,22 @@ func (s *search) rest() (late bool, err error) {
 	case <-s.req.api.ending:
 		return false, errEnding
 	case <-s.req.r.Context().Done():
-		panic(http.ErrAbortHandler) // nobody is there any more
+		panic(http.ErrAbortHandler) // The client has disconnected.
 	default:
 		return now.After(s.until), nil
 	}
 }
 
-// hasCompany says whether others need the processor: another search, or writers. Where there is only one, anybody may.
-func (s *search) hasCompany(now time.Time) bool {
+// cpuContended reports whether others may need the CPU: writers, another search, or anything at all if there is only one
+// CPU.
+func (s *search) cpuContended(now time.Time) bool {
 	if state, err := s.req.current(); err == nil && state.Zxid != s.zxid {
 		s.zxid, s.written = state.Zxid, now
 	}
 	return now.Sub(s.written) < findQuiet || s.req.api.limits.InUse(limits.Searches) > 1 || runtime.GOMAXPROCS(0) == 1
 }
 
-// write sends what is gathered.
+// write sends the buffered lines.
 func (s *search) write() error {
 	s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.AnswerTimeout))
 	_, err := s.req.Write(s.b)

@@ -7,15 +7,15 @@ import (
 	"unicode/utf8"
 )
 
-// common are the bytes that text and names are full of, the most frequent first.
-const common = "e \"taoinsr0:,1lhdcu2mfpgwybv3k/.-_456789xjqz{}\n"
+// commonBytes lists the bytes that are frequent in names and data, most frequent first.
+const commonBytes = "e \"taoinsr0:,1lhdcu2mfpgwybv3k/.-_456789xjqz{}\n"
 
 // needle is a text to search for, ignoring case. An ASCII text takes a fast path that folds only ASCII letters.
 type needle struct {
 	unicode bool   // whether text has characters outside ASCII
 	text    string // in lower case
-	rare    int    // the byte in it that is the rarest elsewhere: what is looked for first
-	low, up byte   // that byte, in either case
+	rare    int    // the index in text of its least common byte, which is searched for first
+	low, up byte   // that byte in lower and upper case
 }
 
 func newNeedle(text string) needle {
@@ -25,9 +25,9 @@ func newNeedle(text string) needle {
 	n := needle{text: string(lowered(text))}
 	rarest := -1
 	for i := 0; i < len(n.text); i++ {
-		rank := strings.IndexByte(common, n.text[i])
+		rank := strings.IndexByte(commonBytes, n.text[i])
 		if rank < 0 {
-			rank = len(common)
+			rank = len(commonBytes)
 		}
 		if rank > rarest {
 			rarest, n.rare = rank, i
@@ -55,14 +55,14 @@ func lower(c byte) byte {
 	return c
 }
 
-// finder is where a byte is next in a string that is gone through once.
-type finder struct {
+// byteFinder caches the next position of a byte during a single pass over a string.
+type byteFinder struct {
 	c  byte
 	at int
 }
 
-// from is the first place of the byte from i on; beyond every string if there is none.
-func (f *finder) from(s string, i int) int {
+// from returns the first position of the byte at or after i, or math.MaxInt if there is none.
+func (f *byteFinder) from(s string, i int) int {
 	if f.at < i {
 		if f.at = math.MaxInt; i < len(s) {
 			if k := strings.IndexByte(s[i:], f.c); k >= 0 {
@@ -73,13 +73,13 @@ func (f *finder) from(s string, i int) int {
 	return f.at
 }
 
-// in is where in s the text is first, or -1. It looks at no byte of s more than len(n.text) times.
+// in returns the position of the first match in s, or -1. It examines each byte of s at most len(n.text) times.
 func (n *needle) in(s string) int {
 	if n.unicode {
 		return n.inUnicode(s)
 	}
 	last := len(s) - len(n.text)
-	low, up := finder{n.low, -1}, finder{n.up, -1}
+	low, up := byteFinder{n.low, -1}, byteFinder{n.up, -1}
 	if n.low == n.up {
 		up.at = math.MaxInt
 	}
@@ -135,10 +135,10 @@ func (n *needle) begins(s string) bool {
 	return true
 }
 
-// What of the data is shown around a find, in bytes.
+// The bytes of context that an excerpt shows before and after a match.
 const excerptBefore, excerptBehind = 40, 120
 
-// excerpt is what stands around a find of n bytes, as text, cut between characters.
+// excerpt returns the text around a match of n bytes, cut at character boundaries.
 func excerpt(data string, at, n int) string {
 	from, to := max(0, at-excerptBefore), min(len(data), at+n+excerptBehind)
 	for from < at && !utf8.RuneStart(data[from]) {

@@ -7,13 +7,13 @@ import (
 	"holt/httpapi/wire"
 )
 
-// getLivez answers /livez: whether this process is worth keeping. It needs no quorum, or a cluster that lost it would
-// be restarted to death.
+// getLivez handles /livez, which reports whether the process should keep running. It needs no quorum; otherwise all
+// members of a cluster without quorum would be restarted over and over.
 func (a *API) getLivez(req *request) error {
 	return req.health(wire.Internal, func(c Check) bool { return c.Live })
 }
 
-// getReadyz answers /readyz: whether requests should be sent here.
+// getReadyz handles /readyz, which reports whether this member should receive requests.
 func (a *API) getReadyz(req *request) error {
 	code := wire.Behind
 	if a.cfg.Cluster.Status().Leader == "" {
@@ -22,7 +22,7 @@ func (a *API) getReadyz(req *request) error {
 	return req.health(code, func(Check) bool { return true })
 }
 
-// health reports the checks that count; failing ones are a problem of that code.
+// health responds with the checks that counts selects. If one fails, the response is a problem with the given code.
 func (req *request) health(code wire.Code, counts func(Check) bool) error {
 	verbose, err := req.query.flag("verbose")
 	if err != nil {
@@ -40,7 +40,7 @@ func (req *request) health(code wire.Code, counts func(Check) bool) error {
 		}
 	}
 	if failed != nil {
-		p := refuse(code, "failing: "+strings.Join(failed, ", "))
+		p := newProblem(code, "failing: "+strings.Join(failed, ", "))
 		p.Checks = checks
 		return p
 	}
@@ -51,10 +51,10 @@ func (req *request) health(code wire.Code, counts func(Check) bool) error {
 	return req.writeValue(http.StatusOK, &wire.Health{OK: true, Checks: checks})
 }
 
-// getMetrics answers /metrics.
+// getMetrics handles /metrics.
 func (a *API) getMetrics(req *request) error {
 	if a.cfg.MetricsHandler == nil {
-		return refuse(wire.NotImplemented, "this server keeps no metrics")
+		return newProblem(wire.NotImplemented, "this server has no metrics")
 	}
 	req.setOwnZxid()
 	req.Header()["Cache-Control"] = noStore

@@ -11,7 +11,7 @@ import (
 	"holt/sessions/service"
 )
 
-// getLimits answers GET /v1/limits.
+// getLimits handles GET /v1/limits.
 func (a *API) getLimits(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err

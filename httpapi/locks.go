@@ -124,7 +124,7 @@ func (req *request) parseLockRequest() (lr *lockRequest, s service.View, err err
 		}
 	}
 	if s.Rules < znode.ThirdRules {
-		return nil, s, refuse(wire.Behind,
+		return nil, s, newProblem(wire.Behind,
 			"locks are unavailable until every member is known to support them, which takes a moment after a start or an upgrade")
 	}
 	return lr, s, nil
@@ -163,7 +163,7 @@ func (req *request) enqueue(lr *lockRequest, op znode.Op, start time.Time) (crea
 	}
 	req.key = "" // the idempotency key belongs to this proposal, not to a later clean-up
 	if res.Code != znode.OK {
-		p := req.refusal(res)
+		p := req.rejection(res)
 		if res.Code == znode.NoChildrenForEphemerals {
 			p.Detail = p.Path + " is ephemeral and cannot be used as a lock"
 		}
@@ -197,7 +197,7 @@ func (req *request) rejectConflictingEntry(lr *lockRequest, created bool) error 
 			return err
 		}
 	}
-	return refuse(wire.NodeExists, reason).of(lr.lock.Child(other.Name), s.Zxid)
+	return newProblem(wire.NodeExists, reason).atPath(lr.lock.Child(other.Name), s.Zxid)
 }
 
 // findConflict looks for an earlier entry that rules out this one: each holder may have only one entry, and all shared

@@ -19,13 +19,13 @@ func (a *API) getLock(req *request) error {
 	if err != nil {
 		return err
 	}
-	n, s, err := req.readZnode(itsChildren)
+	n, s, err := req.readZnode(childrenAspect)
 	if err != nil {
 		return err
 	}
 	stat := n.Stat()
 	req.setZxid(s.Zxid)
-	tag, _ := itsChildren.tag(&stat)
+	tag, _ := childrenAspect.tag(&stat)
 	same, err := noneMatch(req.r.Header["If-None-Match"], tag, "")
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (a *API) getLock(req *request) error {
 }
 
 // appendLockEntries appends the holders and waiting fields, with at most limit entries in total. A limit of 0 means all.
-func (w *streamed) appendLockEntries(s service.View, lock znode.Path, q *queue.Queue, limit int) {
+func (w *streamedResponse) appendLockEntries(s service.View, lock znode.Path, q *queue.Queue, limit int) {
 	w.b = append(w.b, `,"holders":[`...)
 	written, inArray, inWaiting := 0, 0, false
 	for p, holds := range q.All {

@@ -37,12 +37,12 @@ func (a *API) deleteLock(req *request) error {
 		req.WriteHeader(http.StatusNoContent)
 		return nil
 	case res.Code == znode.BadVersion && token != 0:
-		return refuse(wire.BadVersion, "nothing was released: the session's entry for this lock does not have fencing token "+
-			strconv.FormatUint(uint64(token), 10)).of(lr.lock, res.Zxid)
+		return newProblem(wire.BadVersion, "nothing was released: the session's entry for this lock does not have fencing token "+
+			strconv.FormatUint(uint64(token), 10)).atPath(lr.lock, res.Zxid)
 	case res.Code == znode.BadVersion, res.Code == znode.NoNode, res.Code == noEntryCode:
-		return refuse(wire.NoNode, "the session neither holds the lock nor waits for it").of(lr.lock, res.Zxid)
+		return newProblem(wire.NoNode, "the session neither holds the lock nor waits for it").atPath(lr.lock, res.Zxid)
 	}
-	return req.refusal(res)
+	return req.rejection(res)
 }
 
 // fencingToken parses the fencing_token parameter. It returns 0 if the parameter is absent.

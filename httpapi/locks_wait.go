@@ -89,7 +89,7 @@ func (req *request) lockStatus(lr *lockRequest) (status lockStatus, err error) {
 		if err := s.RequireNotEnded(); err != nil {
 			return status, err
 		}
-		return status, refuse(wire.NoNode, "the session's entry in the lock queue has been released or deleted").of(lr.entryPath(), s.Zxid)
+		return status, newProblem(wire.NoNode, "the session's entry in the lock queue has been released or deleted").atPath(lr.entryPath(), s.Zxid)
 	}
 	status.position, status.held = q.Ahead(lr.entry)
 	return status, nil

@@ -5,12 +5,13 @@ import (
 	"net/http"
 )
 
-// openAPI is a copy of the project's openapi.yaml, which go:embed cannot reach. A test holds the two equal.
+// openAPI is a copy of the top-level openapi.yaml, which is out of reach of go:embed. A test checks that they are
+// equal.
 //
 //go:embed openapi.yaml
 var openAPI []byte
 
-// getOpenAPI answers /openapi.yaml.
+// getOpenAPI handles /openapi.yaml.
 func (a *API) getOpenAPI(req *request) error {
 	req.setOwnZxid()
 	return req.writeWhole(http.StatusOK, typeYAML, openAPI)

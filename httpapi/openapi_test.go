@@ -71,11 +71,11 @@ func wireCodes(t *testing.T) (codes []string) {
 
 func TestEveryCodeHasItsRowAndItsPlaceInTheContract(t *testing.T) {
 	codes := wireCodes(t)
-	if len(codes) != len(kinds) {
-		t.Errorf("%d codes, %d rows", len(codes), len(kinds))
+	if len(codes) != len(problemKinds) {
+		t.Errorf("%d codes, %d rows", len(codes), len(problemKinds))
 	}
 	for _, code := range codes {
-		k, ok := kinds[wire.Code(code)]
+		k, ok := problemKinds[wire.Code(code)]
 		if !ok || http.StatusText(k.status) == "" || k.title == "" {
 			t.Errorf("%s: row %+v", code, k)
 		}
@@ -96,7 +96,7 @@ func TestEveryRefusalOfTheDomainHasACode(t *testing.T) {
 		if c == znode.StaleTerm || c == znode.SessionUsed {
 			continue // only a leader's own proposals can have them
 		}
-		if _, ok := kinds[wire.Code(c.String())]; !ok {
+		if _, ok := problemKinds[wire.Code(c.String())]; !ok {
 			t.Errorf("%s is no code of wire's", c)
 		}
 	}

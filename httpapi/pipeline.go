@@ -14,11 +14,11 @@ import (
 	"holt/sessions/service"
 )
 
-// Limits of a pipeline.
+// Limits on a pipeline.
 const (
-	// MaxPipelineLineBytes bounds one line, as the body of POST /v1/txn is. What is longer is refused, and read over.
+	// MaxPipelineLineBytes bounds one line. A longer line is rejected and skipped.
 	MaxPipelineLineBytes = MaxTxnBodyBytes
-	// MaxPipelineSkipBytes is how much of a line that is too long is read over at most; then the pipeline ends.
+	// MaxPipelineSkipBytes bounds the length of a line that is skipped. A longer line ends the pipeline.
 	MaxPipelineSkipBytes = 4 * MaxPipelineLineBytes
 	// MaxPipelineIDBytes bounds the id of a line.
 	MaxPipelineIDBytes = 128
@@ -34,9 +34,9 @@ type pipeline struct {
 	deadline readDeadline
 
 	// Only the writer uses these fields.
-	out      []byte // responses that have not been written yet
-	answered uint64 // the number of the last line that has a response
-	gone     bool   // whether the client has stopped reading
+	out           []byte // responses that have not been written yet
+	lastResponded uint64 // the number of the last line that has a response
+	gone          bool   // whether the client has stopped reading
 }
 
 // inputLine describes one line of a pipeline until its response is written.
@@ -48,7 +48,7 @@ type inputLine struct {
 	refused *problem // set if the line is invalid and is not proposed
 }
 
-// postPipeline answers POST /v1/pipeline: lines in, results out, both at once.
+// postPipeline handles POST /v1/pipeline. It reads lines and writes results concurrently.
 func (a *API) postPipeline(req *request) error {
 	checked, err := checkPipelineHeaders(req)
 	if err != nil {
@@ -77,18 +77,18 @@ func (a *API) postPipeline(req *request) error {
 	return p.run()
 }
 
-// Pipelines is how many are open.
+// Pipelines returns the number of open pipelines.
 func (a *API) Pipelines() int { return int(a.limits.InUse(limits.Pipelines)) }
 
-// pipelineMedia are the names that lines of JSON go by, and that of those with a sum.
+// pipelineMedia lists the media types that a pipeline accepts.
 var pipelineMedia = []string{"application/x-ndjson", "application/ndjson", "application/jsonl", wire.CheckedLines}
 
-// checkPipelineHeaders refuses what a pipeline cannot honour. A form, which is what curl says of --data-binary by itself and what a web page
-// can send anywhere, is not taken for lines.
+// checkPipelineHeaders validates the encoding and the media type of the body. A form is rejected: curl sends that type
+// by default, and any web page can send it.
 func checkPipelineHeaders(req *request) (checked bool, err error) {
 	for _, coding := range req.r.Header["Content-Encoding"] {
 		if !strings.EqualFold(textproto.TrimString(coding), "identity") {
-			return false, badArguments("the lines must come as they are, not in content coding " + quoted(coding))
+			return false, badArguments("the body must not be compressed, but its Content-Encoding is " + quoted(coding))
 		}
 	}
 	t := req.r.Header.Get("Content-Type")
@@ -101,18 +101,18 @@ func checkPipelineHeaders(req *request) (checked bool, err error) {
 			return m == wire.CheckedLines, nil
 		}
 	}
-	return false, badArguments("the body is application/x-ndjson (curl -H 'Content-Type: application/x-ndjson'), not " + quoted(t))
+	return false, badArguments("Content-Type must be application/x-ndjson (curl -H 'Content-Type: application/x-ndjson'), not " + quoted(t))
 }
 
-// begin sends the header: the client may wait for it before it sends the first line.
+// begin sends the response header, which the client may wait for before it sends the first line.
 func (p *pipeline) begin() {
 	req := p.req
 	if req.r.ProtoMajor == 1 && p.whole == nil {
 		_ = http.NewResponseController(req.ResponseWriter).EnableFullDuplex()
 		if req.r.ProtoMinor > 0 && strings.EqualFold(req.r.Header.Get("Expect"), "100-continue") {
-			req.ResponseWriter.WriteHeader(http.StatusContinue) // net/http would not say so any more once the answer has begun
+			req.ResponseWriter.WriteHeader(http.StatusContinue) // net/http does not send it once the response has begun.
 		}
-		// Where a pipeline ends before its request does, the rest of the request must not pass for the next one.
+		// If the pipeline ends early, the rest of its body must not be parsed as the next request.
 		req.Header()["Connection"] = []string{"close"}
 	}
 	h := req.Header()
@@ -121,18 +121,18 @@ func (p *pipeline) begin() {
 	h["X-Content-Type-Options"] = noSniff
 	req.setOwnZxid()
 	req.WriteHeader(http.StatusOK)
-	_ = p.flush() // a client that is gone shows in what follows
+	_ = p.flush() // A later write detects a client that has disconnected.
 }
 
-// run is the pipeline from its first line to the end of its goroutines.
+// run processes the lines and waits for the pipeline's goroutines.
 func (p *pipeline) run() error {
 	var hands sync.WaitGroup
 	defer hands.Wait()
 	told := false
 	defer func() {
-		if !told { // or the writer panicked
+		if !told { // This includes a panic in the writer.
 			p.halt(nil, true)
-			for range p.writes.Done() { // what is carried out by then is nobody's, and must not keep the executor
+			for range p.writes.Done() { // Discard the remaining batches, so that Run can return.
 			}
 		}
 	}()
@@ -142,8 +142,8 @@ func (p *pipeline) run() error {
 	return nil
 }
 
-// halt sees to it that nothing more is proposed, because of end or, with nil, because nobody is there any more to be told. The
-// reader goes on for a moment if the client is to hear of it: what it has sent must not stand in the way of the answer.
+// halt stops proposing, for the reason end. Unless the client is gone, the reader continues briefly, because unread
+// input could keep the client from receiving the response.
 func (p *pipeline) halt(end error, gone bool) {
 	p.writes.Stop(end)
 	if gone {

@@ -5,18 +5,19 @@ import (
 	"time"
 )
 
-// readDeadline is until when the client of a pipeline must send something: the rest of a line soon, another line some time.
+// readDeadline manages the read deadline of a pipeline: BodyTimeout for the rest of a line, and PipelineIdle between
+// lines.
 type readDeadline struct {
 	req *request
-	off bool // whether nothing is read from the client any more
+	off bool // whether the whole body has already been read
 
-	mu    sync.Mutex // guards what follows
-	line  uint64     // the incomplete line that was waited for last, 0 if there was none
-	since time.Time  // when it was first waited for
-	fixed time.Time  // not zero: the last of all deadlines
+	mu    sync.Mutex // guards the fields below
+	line  uint64     // the number of the incomplete line being read, or 0
+	since time.Time  // when the wait for the rest of that line began
+	fixed time.Time  // the final deadline, once it is set
 }
 
-// set is before a Read, in the middle of a line or before it.
+// set must be called before each Read. begun reports whether part of the line has arrived.
 func (d *readDeadline) set(line uint64, begun bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,7 +34,8 @@ func (d *readDeadline) set(line uint64, begun bool) {
 	}
 }
 
-// lift is for while nothing is read: over HTTP/2 a deadline ends the body then, too.
+// lift clears the deadline while the reader is blocked elsewhere. Over HTTP/2, it would end the body even without a
+// Read.
 func (d *readDeadline) lift() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -43,7 +45,7 @@ func (d *readDeadline) lift() {
 	}
 }
 
-// final sets the last deadline. The reader may be blocked in a Read.
+// final sets a deadline that can no longer be extended. The reader may be blocked in a Read.
 func (d *readDeadline) final(t time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -181,7 +181,7 @@ func TestPipelineWhoseClientGoesAway(t *testing.T) {
 // A client that sends nothing, or not the rest of a line, for too long is told so.
 func TestPipelineWaitsOnlySoLong(t *testing.T) {
 	for _, protocol := range protocols {
-		for what, begun := range map[string]string{"no line came": "", "the rest of line 2 did not arrive": `{"id":2,`} {
+		for what, begun := range map[string]string{"no line arrived": "", "the rest of line 2 did not arrive": `{"id":2,`} {
 			t.Run(protocol+", "+what, func(t *testing.T) {
 				t.Parallel()
 				s := start(t, func(c *apitest.Config) {

@@ -27,7 +27,7 @@ func (req *request) parseLine(l *inputLine, text string) (w lineWrite) {
 		line = wire.PipelineLine{}
 		if err := wire.Decode(text, &line); err != nil {
 			l.id, l.cut = findID(text), endsInside(text)
-			l.refused = badArguments("the line is not the JSON that belongs here: " + err.Error())
+			l.refused = badArguments("the line is not valid JSON for an op: " + err.Error())
 			return w
 		}
 	}
@@ -39,7 +39,8 @@ func (req *request) parseLine(l *inputLine, text string) (w lineWrite) {
 	return w
 }
 
-// endsInside says whether a line that could not be read ends in the middle of a JSON value. Behind a mistake only the brackets can tell.
+// endsInside reports whether an invalid line ends in the middle of a JSON value. After a syntax error, it counts
+// brackets.
 func endsInside(text string) bool {
 	text = wire.WithoutMark(text)
 	d := json.NewDecoder(strings.NewReader(text))
@@ -72,7 +73,7 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineW
 			return err
 		}
 	case !reflect.ValueOf(line.Op).IsZero():
-		return badArguments("a line has an op, or with txn a list of them, and not both")
+		return badArguments("a line must have either one op or a list of ops in txn, but not both")
 	default:
 		if w.ops, err = req.parseTxn(line.Txn); err != nil {
 			return err
@@ -84,18 +85,18 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineW
 	return err
 }
 
-// checkID says what is wrong with an id, "" if nothing is.
+// checkID returns the reason why an id is invalid, or "".
 func checkID(id []byte) string {
 	switch {
 	case id[0] == '{' || id[0] == '[':
-		return "id is a string, a number, true or false"
+		return "id must be a string, a number or a boolean"
 	case len(id) > MaxPipelineIDBytes:
 		return "id has more than " + strconv.Itoa(MaxPipelineIDBytes) + " bytes"
 	}
 	return ""
 }
 
-// findID is the id of a line that is refused, as far as it can be read; "" if it cannot.
+// findID extracts the id from an invalid line. It returns "" if there is no intact id.
 func findID(text string) string {
 	d := json.NewDecoder(strings.NewReader(text))
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
@@ -115,7 +116,7 @@ func findID(text string) string {
 		}
 		next := strings.TrimLeft(text[d.InputOffset():], " \t\r\n")
 		if next == "" || next[0] != ',' && next[0] != '}' {
-			return "" // it may be half of what was meant
+			return "" // The value may be truncated.
 		}
 		if checkID(value) != "" || string(value) == "null" || !utf8.Valid(value) || wire.CheckSurrogates(string(value)) != nil {
 			return ""

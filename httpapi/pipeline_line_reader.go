@@ -6,31 +6,31 @@ import (
 	"io"
 )
 
-// lineBufferBytes is what a line reader has room for, and goes back to after a longer line.
+// lineBufferBytes is the normal size of a lineReader's buffer. It shrinks back to this size after a longer line.
 const lineBufferBytes = 64 << 10
 
-// lineReader cuts a body into lines. A line that is too long it reads over without holding it.
+// lineReader splits a body into lines. It skips a line that is too long without buffering it.
 type lineReader struct {
 	r      io.Reader
 	before func() // called before each Read, which may block
-	limit  int    // of a line, in bytes
-	skip   int    // of a line that is longer and read over
+	limit  int    // the maximum length of a line in bytes
+	skip   int    // the maximum length of a line that is skipped
 
 	buf    []byte
-	start  int    // where in buf the line begins
-	seen   int    // up to where there is no line break
-	number uint64 // of the line that next gave last, or looks for, from 1
-	begun  bool   // whether the last Read was in the middle of a line
-	err    error  // what Read gave last
+	start  int    // the offset in buf of the current line
+	seen   int    // the offset up to which buf has been searched for a newline
+	number uint64 // the number of the current line, counted from 1
+	begun  bool   // whether the last Read began in the middle of a line
+	err    error  // the error of the last Read
 }
 
 var (
 	errLineTooLong = errors.New("line too long")
-	errEndless     = errors.New("line without an end")
+	errEndless     = errors.New("line exceeds the skip limit")
 )
 
-// next is the next line without its line break, the reader's own until the next call. errLineTooLong stands for a line that is; all
-// other errors are the last. What comes before io.EOF is a line, before other errors it is none.
+// next returns the next line without its newline. The slice is valid until the next call. After errLineTooLong, reading
+// can continue; all other errors are final. An unterminated line counts before io.EOF, but not before any other error.
 func (l *lineReader) next() ([]byte, error) {
 	l.number++
 	for {
@@ -45,7 +45,7 @@ func (l *lineReader) next() ([]byte, error) {
 		}
 		l.seen = len(l.buf)
 		if len(l.buf)-l.start > l.limit {
-			return nil, l.over()
+			return nil, l.skipLongLine()
 		}
 		if l.err != nil {
 			line := l.buf[l.start:]
@@ -59,7 +59,7 @@ func (l *lineReader) next() ([]byte, error) {
 	}
 }
 
-// fill reads once, behind the line's beginning.
+// fill reads once, appending to the current line.
 func (l *lineReader) fill() {
 	if l.start > 0 {
 		n := copy(l.buf, l.buf[l.start:])
@@ -77,8 +77,8 @@ func (l *lineReader) fill() {
 	l.buf, l.err = l.buf[:len(l.buf)+n], err
 }
 
-// over reads over the rest of a line that is too long.
-func (l *lineReader) over() error {
+// skipLongLine skips the rest of a line that is too long.
+func (l *lineReader) skipLongLine() error {
 	for skipped := len(l.buf); ; {
 		l.buf, l.start, l.seen = l.buf[:0], 0, 0
 		if l.err != nil {
@@ -102,7 +102,7 @@ func (l *lineReader) over() error {
 	}
 }
 
-// discard reads on, as far as the limit or the deadline, and throws it away.
+// discard reads and drops input until the limit or an error.
 func (l *lineReader) discard(limit int) {
 	if cap(l.buf) == 0 {
 		l.buf = make([]byte, 0, lineBufferBytes)

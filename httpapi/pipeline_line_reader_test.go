@@ -39,7 +39,7 @@ func TestLineReader(t *testing.T) {
 		{"123456789\nb\n", "1 too long;2 b;3 EOF"},
 		{"123456789", "1 too long;2 EOF"},
 		{strings.Repeat("x", 16) + "\nb", "1 too long;2 b;3 EOF"},
-		{strings.Repeat("x", 40), "1 line without an end"},
+		{strings.Repeat("x", 40), "1 line exceeds the skip limit"},
 	} {
 		want := strings.ReplaceAll(tt.want, "; ", ";")
 		if got := strings.Join(linesOf(iotest.OneByteReader(strings.NewReader(tt.text))), ";"); got != want {

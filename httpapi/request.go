@@ -16,63 +16,63 @@ import (
 	"holt/sessions/service"
 )
 
-// request is one request and the answer to it, on its way through the API. It is used again for others, so
-// nothing may keep it. As a ResponseWriter it notes the status.
+// request holds one HTTP request and its response. It is pooled, so nothing may refer to it after the handler returns.
+// It wraps the ResponseWriter to record the status.
 type request struct {
 	http.ResponseWriter
 	r        *http.Request
 	api      *API
-	at       *endpoint
-	path     string // the request's path behind the endpoint's prefix, still escaped
+	endpoint *endpoint
+	path     string // the URL path after the endpoint's prefix, still escaped
 	query    params
-	status   int  // 0 until the answer has begun
+	status   int  // 0 until the response has begun
 	head     bool // whether the method is HEAD
 	zxid     znode.Zxid
 	access   pageAccess
 	waited   time.Duration // time spent in a long poll or waiting for a lock
 	caller   service.Caller
-	key      string // its Idempotency-Key, "" if it has none
+	key      string // the Idempotency-Key, or ""
 	admitted bool   // whether the request holds one unit of pool
 	pool     limits.Pool
-	id       string  // its X-Request-Id, "" if it has none and needs none
-	logged   bool    // whether it is to be logged
-	sent     counted // the ResponseWriter, if so
+	id       string         // the X-Request-Id, or "" if there is none and the request is not logged
+	logged   bool           // whether the request goes to the access log
+	sent     countingWriter // counts the bytes of the response if logged is set
 
-	found *chi.Context // room for looking up the route
+	routeContext *chi.Context // scratch space for the route lookup
 }
 
-// deadliner is what both servers of net/http, HTTP/1.1 and HTTP/2, can do.
+// deadliner is implemented by the HTTP/1.1 and HTTP/2 ResponseWriters of net/http.
 type deadliner interface {
 	SetReadDeadline(time.Time) error
 	SetWriteDeadline(time.Time) error
 }
 
-// serve takes every request. It is one pass instead of a chain of middlewares, because each link would cost a wrapper
-// and an allocation on a path that must stay close to a bare handler.
+// serve handles every request. It is one function instead of a chain of middleware, because each layer would add a
+// wrapper and an allocation to a path that must stay nearly as fast as a bare handler.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	req := a.requests.Get().(*request)
 	req.ResponseWriter, req.r, req.status, req.head = w, r, 0, r.Method == http.MethodHead
 	begun := time.Now()
-	req.identify()
+	req.assignRequestID()
 	req.setWriteDeadline(begun.Add(a.cfg.AnswerTimeout))
 	if r.ContentLength != 0 {
-		// Also for bodies nobody wants: net/http reads some of them before it takes the next request. Once a body has
-		// come, net/http lifts the deadline, so that it does not end the wait for an outcome.
+		// This also covers an unwanted body, part of which net/http reads before the next request. net/http clears the
+		// deadline once the body has arrived, so it does not cut short the wait for an outcome.
 		req.setReadDeadline(begun.Add(a.cfg.BodyTimeout))
 	}
-	req.at = a.find(req)
-	req.at.metrics.Begin()
+	req.endpoint = a.find(req)
+	req.endpoint.metrics.Begin()
 	defer a.finish(req, begun)
-	if err := req.answer(); err != nil {
+	if err := req.dispatch(); err != nil {
 		req.fail(err)
 	}
 }
 
-// answer lets the endpoint answer, once the request may come that far.
-func (req *request) answer() error {
+// dispatch runs the checks that all endpoints share, and then the endpoint's handler.
+func (req *request) dispatch() error {
 	a := req.api
-	if !req.at.anyHost && !a.hosts.allows(req.r) {
-		return refuse(wire.WrongHost, "this server is not known as "+quoted(req.r.Host)+"; see HOLT_ALLOWED_HOSTS")
+	if !req.endpoint.anyHost && !a.hosts.allows(req.r) {
+		return newProblem(wire.WrongHost, "this server does not accept the host name "+quoted(req.r.Host)+"; add it to HOLT_ALLOWED_HOSTS")
 	}
 	if preflight, err := req.checkOrigin(); preflight || err != nil {
 		return err
@@ -89,20 +89,20 @@ func (req *request) answer() error {
 	if err := req.checkHeaders(); err != nil {
 		return err
 	}
-	if req.at.superOnly && !(req.at.forMembers && req.caller.Identity.IsMember()) {
+	if req.endpoint.superOnly && !(req.endpoint.forMembers && req.caller.Identity.IsMember()) {
 		if err := a.service.RequireSuperuser(&req.caller); err != nil {
 			return err
 		}
 	}
-	return req.at.handle(req)
+	return req.endpoint.handle(req)
 }
 
 // admit counts the request against the budget of its endpoint.
 func (req *request) admit() error {
 	switch {
-	case req.at.uncounted:
+	case req.endpoint.uncounted:
 		return nil
-	case req.at.streams:
+	case req.endpoint.streams:
 		return req.moveTo(limits.Streams)
 	default:
 		return req.moveTo(limits.Requests)
@@ -131,35 +131,35 @@ func (req *request) release() {
 	}
 }
 
-// finish ends a request, also one whose handler panicked.
+// finish records the request, releases its resources and recovers from a panic in its handler.
 func (a *API) finish(req *request, begun time.Time) {
 	trouble := recover()
 	if trouble != nil && trouble != http.ErrAbortHandler {
-		a.log.Error("request panicked", "route", req.at.route, "method", req.r.Method, "panic", trouble,
+		a.log.Error("request panicked", "route", req.endpoint.route, "method", req.r.Method, "panic", trouble,
 			"stack", string(debug.Stack()))
 		if req.status == 0 {
-			trouble, req.caller.Session = nil, nil // nothing more to wait for
-			req.fail(refuse(wire.Internal, ""))
+			trouble, req.caller.Session = nil, nil // Do not wait for events again.
+			req.fail(newProblem(wire.Internal, ""))
 		}
 	}
 	took := time.Since(begun)
-	req.at.metrics.End(req.status, took-req.waited)
+	req.endpoint.metrics.End(req.status, took-req.waited)
 	req.logAccess(took)
 	req.release()
-	req.ResponseWriter, req.r, req.at, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
-	req.id, req.sent, req.caller, req.waited = "", counted{}, service.Caller{}, 0
+	req.ResponseWriter, req.r, req.endpoint, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
+	req.id, req.sent, req.caller, req.waited = "", countingWriter{}, service.Caller{}, 0
 	req.query.reset()
 	if trouble != nil {
-		panic(http.ErrAbortHandler) // the answer is cut off, so that nobody takes it for whole
+		panic(http.ErrAbortHandler) // Abort the response, so that the client cannot mistake it for a complete one.
 	}
 	a.requests.Put(req)
 }
 
-// secrets finds what might be the id of a session.
-var secrets = regexp.MustCompile("(?i)[0-9a-f]{32,}")
+// sessionIDPattern matches anything that might be a session ID.
+var sessionIDPattern = regexp.MustCompile("(?i)[0-9a-f]{32,}")
 
-// loggable is the path of a request without what must not be in a log: the id of a session is all it takes to be it, and
-// one that is wrong in a letter is nearly that.
+// loggable removes session IDs from a URL path. An ID is enough to act as the session, and a mistyped one is nearly as
+// dangerous.
 func loggable(path string) string {
 	const sessions = "/v1/sessions/"
 	if rest, ok := strings.CutPrefix(path, sessions); ok {
@@ -171,10 +171,10 @@ func loggable(path string) string {
 			}
 		}
 	}
-	return secrets.ReplaceAllLiteralString(path, "…")
+	return sessionIDPattern.ReplaceAllLiteralString(path, "…")
 }
 
-// WriteHeader notes the status. An answer to a request of a session begins behind the events it may know of.
+// WriteHeader records the status. In a session, it first waits for the events that must precede the response.
 func (req *request) WriteHeader(status int) {
 	if status >= http.StatusOK && req.status == 0 {
 		req.awaitEvents()
@@ -191,12 +191,12 @@ func (req *request) Write(b []byte) (int, error) {
 	return req.ResponseWriter.Write(b)
 }
 
-// Unwrap is for http.ResponseController.
+// Unwrap supports http.ResponseController.
 func (req *request) Unwrap() http.ResponseWriter { return req.ResponseWriter }
 
 func (req *request) setWriteDeadline(t time.Time) {
 	if d, ok := req.ResponseWriter.(deadliner); ok {
-		_ = d.SetWriteDeadline(t) // fails only on a connection that is gone
+		_ = d.SetWriteDeadline(t) // It fails only if the connection is closed.
 	}
 }
 
@@ -206,26 +206,26 @@ func (req *request) setReadDeadline(t time.Time) {
 	}
 }
 
-// setZxid says which state or transaction the answer is of.
+// setZxid records the state or transaction that the response describes.
 func (req *request) setZxid(z znode.Zxid) {
 	req.zxid = z
 	req.Header()["Holt-Zxid"] = []string{strconv.FormatUint(uint64(z), 10)}
 }
 
-// ownZxid is where this member is. Its state is at hand; the whole status would be made for one number.
+// ownZxid returns this member's zxid. It avoids building a whole Status for one number.
 func (a *API) ownZxid() znode.Zxid {
 	if now, err := a.service.Current(nil); err == nil {
 		return now.Zxid
 	}
-	return a.cfg.Cluster.Status().Zxid // before it has caught up
+	return a.cfg.Cluster.Status().Zxid // The member has not caught up yet.
 }
 
-// setOwnZxid is setZxid for answers that are not of any one state.
+// setOwnZxid is setZxid for a response that describes no particular state.
 func (req *request) setOwnZxid() {
 	req.setZxid(req.api.ownZxid())
 }
 
-// writeJSON answers with a body that is known whole.
+// writeJSON sends a complete JSON response.
 func (req *request) writeJSON(status int, body []byte) error {
 	return req.writeWhole(status, typeJSON, body)
 }
@@ -240,21 +240,20 @@ func (req *request) writeWhole(status int, contentType []string, body []byte) er
 	if req.head {
 		return nil
 	}
-	_, _ = req.ResponseWriter.Write(body) // an error means that nobody is there any more to be told
+	_, _ = req.ResponseWriter.Write(body) // An error means that the client has disconnected.
 	return nil
 }
 
-// ownLengthBytes is how long an answer is whose length net/http finds out itself, cheaper than by a header.
+// ownLengthBytes is the size below which net/http sets Content-Length itself, which is cheaper than setting the header.
 const ownLengthBytes = 2048
 
-// setLength says how long the answer is.
 func (req *request) setLength(n int) {
 	if n >= ownLengthBytes || req.head {
 		req.Header()["Content-Length"] = []string{strconv.Itoa(n)}
 	}
 }
 
-// Values of headers, shared by all answers. Nobody changes them: Header.Add would copy.
+// Header values that all responses share. They must not be modified.
 var (
 	typeJSON    = []string{"application/json"}
 	typeProblem = []string{"application/problem+json"}

@@ -14,29 +14,30 @@ import (
 )
 
 const (
-	// MaxTxnBodyBytes bounds the JSON of a transaction: its data in base64, its paths, and room to spare.
+	// MaxTxnBodyBytes bounds the JSON of a transaction. It allows for the largest data in base64, with its paths.
 	MaxTxnBodyBytes = 16 << 20
-	// MaxDrainBytes is how much of a body beyond its limit is read and thrown away, or as much as the limit is, if that is more: a client
-	// that is still sending may not hear why it was refused. The connection is closed where more is to come.
+	// MaxDrainBytes is the amount of an oversized body that is read and discarded, because a client that is still
+	// sending may not receive the rejection. If the body's limit is larger, that much is discarded instead. If more
+	// remains, the connection is closed.
 	MaxDrainBytes = 4 << 20
-	// ownDrainBytes is how much net/http reads itself of a body that nobody wanted.
+	// ownDrainBytes is the amount of an unread body that net/http discards by itself.
 	ownDrainBytes = 256 << 10
-	// firstReadBytes is what is made room for on the word of Content-Length alone.
+	// firstReadBytes bounds the memory that is allocated on the basis of Content-Length alone.
 	firstReadBytes = 64 << 10
-	// drainTime is how long the rest of an HTTP/2 request that is refused may take to arrive.
+	// drainTime bounds the wait for the rest of a rejected request.
 	drainTime = time.Second
 )
 
-// body is the request's body, of at most limit bytes. It must arrive before the read deadline that serve has set: a
-// client that sends a byte a second would otherwise hold its place for as long as it likes.
+// body reads a request body of at most limit bytes. The body must arrive before the read deadline that serve has set,
+// or a slow client could hold a request slot indefinitely.
 func (req *request) body(limit int) (string, error) {
 	r := req.r
 	for _, coding := range r.Header["Content-Encoding"] {
 		if !strings.EqualFold(textproto.TrimString(coding), "identity") {
-			return "", badArguments("the body must come as it is, not in content coding " + quoted(coding))
+			return "", badArguments("the body must not be compressed, but its Content-Encoding is " + quoted(coding))
 		}
 	}
-	size := r.ContentLength // -1 if not known
+	size := r.ContentLength // -1 if unknown
 	if size == 0 {
 		return "", nil
 	}
@@ -50,14 +51,15 @@ func (req *request) body(limit int) (string, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "", hangUp(badArguments("the body did not arrive within " + req.api.cfg.BodyTimeout.String()))
 	case err != nil:
-		return "", hangUp(badArguments("the body broke off: " + err.Error()))
+		return "", hangUp(badArguments("the body was interrupted: " + err.Error()))
 	}
-	return unsafe.String(unsafe.SliceData(b), len(b)), nil // nobody else has b
+	return unsafe.String(unsafe.SliceData(b), len(b)), nil // There is no other reference to b.
 }
 
 var errTooLarge = errors.New("body too large")
 
-// readBody reads all of a body of size bytes (-1 if not known), errTooLarge when there are more than limit.
+// readBody reads a body of size bytes, or of unknown length if size is -1. It returns errTooLarge if the body exceeds
+// limit.
 func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 	room := size
 	if size < 0 {
@@ -81,11 +83,11 @@ func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 	}
 }
 
-// tooLarge refuses a body of which read bytes are read already.
+// tooLarge returns the problem for an oversized body, of which read bytes have been consumed.
 func (req *request) tooLarge(limit, read int) *problem {
-	p := tooMany("the body has more than "+strconv.Itoa(limit)+" bytes", limit, req.r.ContentLength)
+	p := tooLargeProblem("the body has more than "+strconv.Itoa(limit)+" bytes", limit, req.r.ContentLength)
 	if strings.EqualFold(req.r.Header.Get("Expect"), "100-continue") && read == 0 {
-		return hangUp(p) // the client waits for leave to send the body, and may never send it
+		return hangUp(p) // The client is waiting for 100 Continue, and may never send the body.
 	}
 	most := int64(limit + max(limit, MaxDrainBytes))
 	if req.r.ContentLength > most {
@@ -100,18 +102,19 @@ func (req *request) tooLarge(limit, read int) *problem {
 	return p
 }
 
-// drain reads the rest of a request that is about to be refused, within MaxDrainBytes and drainTime. Where the body of an HTTP/2 request
-// is left unread net/http resets the stream behind the answer, and curl 7.88 then reports an error of the stream in place of the answer,
-// even for a body of a few bytes. Of HTTP/1.1 net/http reads ownDrainBytes itself, and closes the connection in the face of a client that
-// has more to send.
+// drain discards the rest of a rejected request, within MaxDrainBytes and drainTime.
+//
+// If an HTTP/2 body is left unread, net/http resets the stream after the response, and curl 7.88 then reports a stream
+// error instead of the response. Over HTTP/1.1, net/http discards only ownDrainBytes and then closes the connection
+// while the client is still sending.
 func (req *request) drain() {
 	req.setReadDeadline(time.Now().Add(drainTime))
 	_, _ = io.CopyN(io.Discard, req.r.Body, MaxDrainBytes)
 }
 
-// tooMany is too_large, with the size where it is not negative.
-func tooMany(detail string, limit int, size int64) *problem {
-	p := refuse(wire.TooLarge, detail)
+// tooLargeProblem returns a too_large problem. A negative size is omitted.
+func tooLargeProblem(detail string, limit int, size int64) *problem {
+	p := newProblem(wire.TooLarge, detail)
 	l := int64(limit)
 	p.Limit = &l
 	if size >= 0 {

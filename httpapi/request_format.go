@@ -6,13 +6,13 @@ import (
 	"strings"
 )
 
-// representations of a znode.
+// Representations of a znode.
 const (
 	asBytes = iota
 	asJSON
 )
 
-// format chooses the representation: ?format=, else what Accept likes best, else the bytes.
+// format selects the representation by the format parameter, or else by the Accept header. The default is raw bytes.
 func (req *request) format() (int, error) {
 	switch value, ok := req.query.get("format"); {
 	case ok && value == "json":
@@ -20,7 +20,7 @@ func (req *request) format() (int, error) {
 	case ok && value == "raw":
 		return asBytes, nil
 	case ok:
-		return 0, badArguments("format is json or raw, not " + quoted(value))
+		return 0, badArguments("format must be json or raw, not " + quoted(value))
 	}
 	accept := req.r.Header["Accept"]
 	if len(accept) == 0 || len(accept) == 1 && accept[0] == "*/*" {
@@ -29,12 +29,12 @@ func (req *request) format() (int, error) {
 	return negotiate(strings.Join(accept, ",")), nil
 }
 
-// negotiate is Accept's choice (RFC 9110, 12.5.1). Nothing it refuses is an error: bytes are better than a 406. JSON
-// has to be named: "*/*" alone means bytes.
+// negotiate applies an Accept header (RFC 9110, 12.5.1). It falls back to raw bytes instead of responding with 406.
+// JSON must be named explicitly: "*/*" selects bytes.
 func negotiate(accept string) int {
 	var json, bytes struct {
 		q     float64
-		order int // its place in the list if it was named itself, else 0
+		order int // the position in the header, counted from 1, or 0 if the type is not named
 	}
 	order := 0
 	for part := range strings.SplitSeq(accept, ",") {
@@ -61,7 +61,7 @@ func negotiate(accept string) int {
 	}
 }
 
-// quality is the weight among the parameters of a media range, 1 if there is none that makes sense.
+// quality returns the q parameter of a media range, or 1 if it has no valid one.
 func quality(parameters string) float64 {
 	for p := range strings.SplitSeq(parameters, ";") {
 		name, value, _ := strings.Cut(p, "=")

@@ -9,25 +9,25 @@ import (
 	"time"
 )
 
-// memberHostsAge is for how long the names in the members' URLs are believed before they are read again.
+// memberHostsAge is the time for which the hosts of the members are cached.
 const memberHostsAge = time.Second
 
-// hostList is the names a request may be for.
+// hostList holds the names that are accepted in the Host header.
 type hostList struct {
 	names   map[string]bool // in lower case, without port
 	any     bool
 	cluster Cluster
-	members atomic.Pointer[memberHosts] // nil before the first request that asks for them
+	members atomic.Pointer[memberHosts] // nil until first needed
 }
 
-// memberHosts are the names and the origins in the members' URLs as they once were.
+// memberHosts caches the host names and origins of the members' URLs.
 type memberHosts struct {
 	names   map[string]bool
-	origins map[string]bool // as browsers write them
+	origins map[string]bool // in the form in which browsers send them
 	read    time.Time
 }
 
-// fill makes it the list of those allowed by the configuration; the names of members come from the cluster.
+// fill initializes the list with the configured names.
 func (l *hostList) fill(allowed []string, cluster Cluster) {
 	l.cluster = cluster
 	l.names = map[string]bool{"localhost": true, "127.0.0.1": true, "[::1]": true}
@@ -37,8 +37,8 @@ func (l *hostList) fill(allowed []string, cluster Cluster) {
 	}
 }
 
-// allows says whether r was meant for this server. A name that only somebody else's DNS gives to this address was not:
-// that is how a web page reaches servers its visitor can reach (DNS rebinding). Browsers always send a name.
+// allows reports whether r is addressed to this server. An unknown name is rejected because it is the mark of DNS
+// rebinding, by which a web page reaches servers on its visitor's network. Browsers always send a Host header.
 func (l *hostList) allows(r *http.Request) bool {
 	if l.any || r.Host == "" || l.names[r.Host] {
 		return true
@@ -57,10 +57,10 @@ func (l *hostList) allows(r *http.Request) bool {
 	return l.ofMember(name)
 }
 
-// ofMember says whether name is in the URL of a member.
+// ofMember reports whether name is the host in a member's URL.
 func (l *hostList) ofMember(name string) bool { return l.known().names[name] }
 
-// known are the members' hosts, of which some may have joined a moment ago.
+// known returns the hosts of the members, and refreshes them if they are older than memberHostsAge.
 func (l *hostList) known() *memberHosts {
 	m := l.members.Load()
 	if m == nil || time.Since(m.read) >= memberHostsAge {
@@ -76,7 +76,7 @@ func (l *hostList) known() *memberHosts {
 	return m
 }
 
-// originOf is the origin of a page at u: without the port that its scheme has anyway (RFC 6454, 6.2).
+// originOf returns the origin of u, which omits a default port (RFC 6454, 6.2).
 func originOf(u *url.URL) string {
 	origin := strings.ToLower(u.Scheme + "://" + u.Host)
 	if port, ok := map[string]string{"http": ":80", "https": ":443"}[strings.ToLower(u.Scheme)]; ok {
@@ -85,7 +85,7 @@ func originOf(u *url.URL) string {
 	return origin
 }
 
-// localAddr is the address r came in at.
+// localAddr returns the address on which r arrived.
 func localAddr(r *http.Request) netip.Addr {
 	if addr, ok := r.Context().Value(http.LocalAddrContextKey).(interface{ AddrPort() netip.AddrPort }); ok {
 		return addr.AddrPort().Addr().Unmap()
@@ -93,7 +93,7 @@ func localAddr(r *http.Request) netip.Addr {
 	return netip.Addr{}
 }
 
-// hostName is a host without its port and final dot, in lower case.
+// hostName returns host in lower case, without a port or a trailing dot.
 func hostName(host string) string {
 	if i := strings.LastIndexByte(host, ':'); i >= 0 && i > strings.LastIndexByte(host, ']') {
 		host = host[:i]

@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// MaxRequestIDBytes bounds the X-Request-Id that a request may have.
+// MaxRequestIDBytes bounds an X-Request-Id.
 const MaxRequestIDBytes = 64
 
-// Each request is one line of the log, if the log takes lines of its level: info where Config.AccessLog asks for it, else debug. The line
-// says neither data nor query, nor the id of a session nor an Idempotency-Key: whoever may read the log may not do what those allow.
+// The access log has one line per request. A line never contains data, the query, a session ID or an idempotency key,
+// because reading the log must not grant the access that these allow.
 
-// accessLevel is that level.
+// accessLevel returns the level of the access log.
 func (c *Config) accessLevel() slog.Level {
 	if c.AccessLog {
 		return slog.LevelInfo
@@ -22,8 +22,9 @@ func (c *Config) accessLevel() slog.Level {
 	return slog.LevelDebug
 }
 
-// identify takes over the id that the client gave the request, and says it back; a request that is to be logged and has none is given one.
-func (req *request) identify() {
+// assignRequestID adopts and echoes the client's X-Request-Id. If there is none and the request will be logged, it generates
+// one.
+func (req *request) assignRequestID() {
 	ids := req.r.Header["X-Request-Id"]
 	req.logged = req.api.log.Enabled(req.r.Context(), req.api.accessLevel)
 	switch {
@@ -34,12 +35,13 @@ func (req *request) identify() {
 		req.id = newRequestID()
 	}
 	if req.logged {
-		req.sent = counted{ResponseWriter: req.ResponseWriter}
+		req.sent = countingWriter{ResponseWriter: req.ResponseWriter}
 		req.ResponseWriter = &req.sent
 	}
 }
 
-// isRequestID says whether an id is fit for a log: others are passed over, not refused, since who sends them may be a proxy.
+// isRequestID reports whether id is safe to log. Other IDs are ignored rather than rejected, because a proxy may have
+// added them.
 func isRequestID(id string) bool {
 	if len(id) == 0 || len(id) > MaxRequestIDBytes {
 		return false
@@ -56,17 +58,17 @@ func isRequestID(id string) bool {
 
 func newRequestID() string {
 	var b [8]byte
-	_, _ = rand.Read(b[:]) // which never fails
+	_, _ = rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
 }
 
-// logAccess writes the line.
+// logAccess writes the request's line to the access log.
 func (req *request) logAccess(took time.Duration) {
 	if !req.logged {
 		return
 	}
 	attrs := make([]slog.Attr, 0, 10)
-	attrs = append(attrs, slog.String("method", req.r.Method), slog.String("route", req.at.route), slog.String("path", loggable(req.r.URL.Path)),
+	attrs = append(attrs, slog.String("method", req.r.Method), slog.String("route", req.endpoint.route), slog.String("path", loggable(req.r.URL.Path)),
 		slog.Int("status", req.status), slog.Float64("took_ms", float64(took.Microseconds())/1000), slog.Int64("bytes", req.sent.bytes))
 	if req.zxid != 0 {
 		attrs = append(attrs, slog.Uint64("zxid", uint64(req.zxid)))
@@ -78,21 +80,20 @@ func (req *request) logAccess(took time.Duration) {
 	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, "request", attrs...)
 }
 
-// counted counts the bytes of an answer's body.
-type counted struct {
+// countingWriter is a ResponseWriter that counts the bytes of the body.
+type countingWriter struct {
 	http.ResponseWriter
 	bytes int64
 }
 
-// Write is the ResponseWriter's.
-func (c *counted) Write(b []byte) (int, error) {
+func (c *countingWriter) Write(b []byte) (int, error) {
 	n, err := c.ResponseWriter.Write(b)
 	c.bytes += int64(n)
 	return n, err
 }
 
-// WriteString spares io.WriteString a copy, as net/http's own does.
-func (c *counted) WriteString(s string) (n int, err error) {
+// WriteString saves io.WriteString a copy, like the ResponseWriter of net/http.
+func (c *countingWriter) WriteString(s string) (n int, err error) {
 	if w, ok := c.ResponseWriter.(interface{ WriteString(string) (int, error) }); ok {
 		n, err = w.WriteString(s)
 	} else {
@@ -102,21 +103,19 @@ func (c *counted) WriteString(s string) (n int, err error) {
 	return n, err
 }
 
-// SetReadDeadline is a deadliner's.
-func (c *counted) SetReadDeadline(t time.Time) error {
+func (c *countingWriter) SetReadDeadline(t time.Time) error {
 	if d, ok := c.ResponseWriter.(deadliner); ok {
 		return d.SetReadDeadline(t)
 	}
 	return http.ErrNotSupported
 }
 
-// SetWriteDeadline is a deadliner's.
-func (c *counted) SetWriteDeadline(t time.Time) error {
+func (c *countingWriter) SetWriteDeadline(t time.Time) error {
 	if d, ok := c.ResponseWriter.(deadliner); ok {
 		return d.SetWriteDeadline(t)
 	}
 	return http.ErrNotSupported
 }
 
-// Unwrap is for http.ResponseController.
-func (c *counted) Unwrap() http.ResponseWriter { return c.ResponseWriter }
+// Unwrap supports http.ResponseController.
+func (c *countingWriter) Unwrap() http.ResponseWriter { return c.ResponseWriter }

@@ -24,8 +24,8 @@ var (
 // login is required.
 func (req *request) authenticate() error {
 	logins, caller := req.api.service.Logins(), &req.caller
-	required := logins.LoginRequired() && !req.at.forAnybody
-	if !required && (req.at.anyQuery || req.at.uncounted) {
+	required := logins.LoginRequired() && !req.endpoint.allowAnonymous
+	if !required && (req.endpoint.anyQuery || req.endpoint.uncounted) {
 		return nil
 	}
 	peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
@@ -39,7 +39,7 @@ func (req *request) authenticate() error {
 		return err
 	}
 	if required && !caller.Identity.Verified() {
-		return refuse(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
+		return newProblem(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
 	}
 	return nil
 }
@@ -75,7 +75,7 @@ func (req *request) readAuthorization(values []string) error {
 		user, password, ok = req.r.BasicAuth()
 	}
 	if !ok {
-		return refuse(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password)")
+		return newProblem(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password)")
 	}
 	if err := logins.Password(req.r.Context(), id, user, password, req.caller.Address); err != nil {
 		return err

@@ -9,14 +9,14 @@ import (
 	"holt/httpapi/wire"
 )
 
-// foreignPage refuses a change by a page of another origin, and says what was compared: where the two ought to be the same, something in
-// between has changed one of them.
+// foreignPage returns the problem for a write from a page of another origin. It names both the origin and the host,
+// because a proxy that rewrites the Host header causes the same rejection.
 func foreignPage(r *http.Request) *problem {
 	from := "of another origin (Sec-Fetch-Site: " + r.Header.Get("Sec-Fetch-Site") + ")"
 	if origin := r.Header.Get("Origin"); origin != "" {
 		from = "with the origin " + quoted(origin)
 	}
-	return refuse(wire.CrossOrigin, "a web page "+from+" may not write to the host "+quoted(r.Host)+"; list its origin in HOLT_CORS_ORIGINS, "+
+	return newProblem(wire.CrossOrigin, "a web page "+from+" may not write to the host "+quoted(r.Host)+"; list its origin in HOLT_CORS_ORIGINS, "+
 		"or, if the two should be the same, make the proxy forward the Host header unchanged (nginx: proxy_set_header Host $http_host)")
 }
 
@@ -45,10 +45,11 @@ func (a *API) isTrustedProxy(ip netip.Addr) bool {
 	return slices.ContainsFunc(a.cfg.TrustedProxies, func(p netip.Prefix) bool { return p.Contains(ip.Unmap().WithZone("")) })
 }
 
-// needsHTTP11 refuses HTTP/1.0 an answer of unknown length: it has neither chunks nor a trailer, so that half of one looks like all of it.
+// needsHTTP11 rejects an HTTP/1.0 request for a response of unknown length. Without chunks or trailers, a truncated
+// response would look complete.
 func (req *request) needsHTTP11(what string) error {
 	if req.r.ProtoAtLeast(1, 1) {
 		return nil
 	}
-	return badArguments("over HTTP/1.0 nobody could tell half of " + what + " from all of it: ask with HTTP/1.1 (nginx: proxy_http_version 1.1)")
+	return badArguments("downloading " + what + " requires HTTP/1.1, because HTTP/1.0 cannot detect a truncated response (nginx: proxy_http_version 1.1)")
 }

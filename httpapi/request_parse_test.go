@@ -102,7 +102,7 @@ func FuzzPrecondition(f *testing.F) {
 			if tag.Czxid != 0 {
 				text += fmt.Sprint(".", tag.Czxid)
 			}
-			if tag != never && !strings.Contains(header, text) {
+			if tag != unmatchableTag && !strings.Contains(header, text) {
 				t.Fatalf("%q became %v", header, tags)
 			}
 			op := znode.SetOp(path, "", tag)

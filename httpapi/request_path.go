@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// znodePath is the path of the znode a request is about. It is parsed from the escaped path, so that no router cleans
-// or decodes it first: "%2F" means "/", which no name can hold, and "//", "." and ".." are refused and not resolved.
+// znodePath returns the znode path in the URL. It parses the escaped path, so that no router cleans it first: "%2F"
+// means "/", and "//", "." and ".." are rejected instead of resolved.
 func (req *request) znodePath() (znode.Path, error) {
 	s, err := unescapePath(req.path)
 	if err != nil {
@@ -22,7 +22,7 @@ func (req *request) znodePath() (znode.Path, error) {
 	return p, nil
 }
 
-// znodePrefix is the path of a sequential create: it may end with "/".
+// znodePrefix is znodePath for a sequential create, whose path may end with "/".
 func (req *request) znodePrefix() (znode.Prefix, error) {
 	s, err := unescapePath(req.path)
 	if err != nil {
@@ -35,7 +35,7 @@ func (req *request) znodePrefix() (znode.Prefix, error) {
 	return p, nil
 }
 
-// unescapePath is what follows the prefix of a resource as a path; nothing is the root.
+// unescapePath decodes the part of a URL path that follows the route's prefix. An empty part means the root.
 func unescapePath(escaped string) (string, error) {
 	if escaped == "" {
 		return "/", nil
@@ -45,19 +45,19 @@ func unescapePath(escaped string) (string, error) {
 	}
 	s, err := url.PathUnescape(escaped)
 	if err != nil {
-		return "", badArguments("the path is escaped wrongly: " + err.Error())
+		return "", badArguments("the path has an invalid escape: " + err.Error())
 	}
 	return s, nil
 }
 
 func badPath(s string, err error) *problem {
-	p := refuse(wire.BadArguments, err.Error())
+	p := newProblem(wire.BadArguments, err.Error())
 	const enough = znode.MaxPathBytes
 	p.Path = strings.ToValidUTF8(s[:min(len(s), enough)], "\uFFFD")
 	return p
 }
 
-// escapePath is the path as it is written in a URL.
+// escapePath encodes a znode path for use in a URL.
 func escapePath(path string) string {
 	plain := 0
 	for plain < len(path) && inPath(path[plain]) {
@@ -78,7 +78,7 @@ func escapePath(path string) string {
 	return string(b)
 }
 
-// inPath says whether a byte may stand for itself in the path of a URL: "/" and RFC 3986's unreserved characters.
+// inPath reports whether c needs no escaping in a URL path: it is "/" or an unreserved character of RFC 3986.
 func inPath(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.IndexByte("/-._~", c) >= 0
 }

@@ -11,24 +11,24 @@ import (
 	"holt/sessions/service"
 )
 
-// MaxPollWait bounds how long an answer may be held.
+// MaxPollWait bounds the wait of a long poll.
 const MaxPollWait = 5 * time.Minute
 
-// aspect is the part of a znode that a read is about, and that its tag stands for.
+// aspect is the part of a znode that a read returns and that its ETag covers.
 type aspect int
 
 const (
-	itsData aspect = iota
-	itsChildren
-	itsACL
+	dataAspect aspect = iota
+	childrenAspect
+	aclAspect
 )
 
-// tag is the tag of a znode, without quotes, and what stands for it as well, if anything.
+// tag returns the ETag without quotes and, for data, the bare version that is accepted in its place.
 func (of aspect) tag(s *znode.Stat) (tag, bare string) {
 	switch of {
-	case itsChildren:
+	case childrenAspect:
 		return "c" + strconv.FormatInt(s.Cversion, 10) + "." + strconv.FormatUint(uint64(s.Czxid), 10), ""
-	case itsACL:
+	case aclAspect:
 		return "a" + strconv.FormatInt(s.Aversion, 10) + "." + strconv.FormatUint(uint64(s.Czxid), 10), ""
 	}
 	t := string(appendTag(nil, s))
@@ -37,24 +37,24 @@ func (of aspect) tag(s *znode.Stat) (tag, bare string) {
 
 // get returns the znode at path if the caller may read this aspect of it.
 func (of aspect) get(v service.View, path znode.Path) (*znode.Znode, error) {
-	if of == itsACL {
+	if of == aclAspect {
 		return v.GetACL(path)
 	}
 	return v.Get(path)
 }
 
-// mayPoll says, cheaply, whether the request may ask for the answer to be held.
+// mayPoll is a cheap test for whether the request might be a long poll.
 func (req *request) mayPoll() bool {
 	return len(req.query.names) > 0 || req.r.Header["Prefer"] != nil
 }
 
-// pollTime is how long the answer may be held: the parameter wait, else the preference. One that cannot be met is as good as none
-// (RFC 7240, section 2).
+// pollTime returns the time that the request may wait, from the wait parameter or else from the Prefer header. An
+// invalid preference is ignored (RFC 7240, section 2).
 func (req *request) pollTime() (time.Duration, error) {
 	if value, ok := req.query.get("wait"); ok {
 		wait, err := time.ParseDuration(value)
 		if err != nil || wait < 0 || wait > MaxPollWait {
-			return 0, badArguments("wait is a time from 0s to " + MaxPollWait.String() + ", like 30s, not " + quoted(value))
+			return 0, badArguments("wait must be a duration from 0s to " + MaxPollWait.String() + ", such as 30s, not " + quoted(value))
 		}
 		return wait, nil
 	}
@@ -70,7 +70,7 @@ func (req *request) pollTime() (time.Duration, error) {
 	return time.Duration(seconds) * time.Second, nil
 }
 
-// preference is the value of a preference, the first if it is there more than once.
+// preference returns the value of the first preference with the given name.
 func preference(values []string, name string) (value string, ok bool) {
 	for _, list := range values {
 		for part := range strings.SplitSeq(list, ",") {
@@ -84,17 +84,17 @@ func preference(values []string, name string) (value string, ok bool) {
 	return "", false
 }
 
-// longPoll waits for a state that is worth an answer, for as long as the request allows: with If-None-Match one in which the
-// tag is another or the znode is gone, without one in which it exists. It gives that state, or the last there was.
+// longPoll waits for a change, for as long as the request allows, and returns the latest view. With If-None-Match, it
+// waits until the ETag differs or the znode is deleted. Without it, it waits until the znode exists.
 //
-// It misses nothing: the subscription begins where the state ends that was looked at, and no tag ever comes again. What
-// was made and deleted again before it could be read has nothing to be answered with.
+// No change is missed, because the subscription starts at the zxid of the view that was examined and an ETag never
+// recurs. A znode that is created and deleted before it can be read does not end the wait.
 func (req *request) longPoll(path znode.Path, s service.View, of aspect) (service.View, error) {
 	wait, err := req.pollTime()
 	if err != nil || wait == 0 {
 		return s, err
 	}
-	if done, err := req.worthAnswering(path, s, of); done || err != nil {
+	if done, err := req.pollSatisfied(path, s, of); done || err != nil {
 		return s, err
 	}
 	started, err := req.beginWait(wait)
@@ -102,7 +102,7 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 		return s, err
 	}
 	defer req.endWait(started)
-	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{path}, Data: true, Children: of == itsChildren, ACL: of == itsACL}, s.Zxid)
+	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{path}, Data: true, Children: of == childrenAspect, ACL: of == aclAspect}, s.Zxid)
 	if err != nil {
 		return s, err
 	}
@@ -118,7 +118,7 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 		case <-timeUp.C:
 			last = true
 		case <-req.r.Context().Done():
-			return s, nil // nobody is there any more
+			return s, nil // The client has disconnected.
 		case <-req.api.ending:
 			return s, command.ErrShuttingDown
 		case <-sub.Done():
@@ -130,15 +130,15 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 		if err != nil {
 			return s, err
 		}
-		if done, err := req.worthAnswering(path, s, of); done || err != nil {
+		if done, err := req.pollSatisfied(path, s, of); done || err != nil {
 			return s, err
 		}
 	}
 	return s, nil
 }
 
-// worthAnswering says whether there is something to answer besides that there is nothing new.
-func (req *request) worthAnswering(path znode.Path, s service.View, of aspect) (bool, error) {
+// pollSatisfied reports whether the view satisfies the condition of the long poll.
+func (req *request) pollSatisfied(path znode.Path, s service.View, of aspect) (bool, error) {
 	n := s.Tree.Get(path)
 	none := req.r.Header["If-None-Match"]
 	if n == nil || len(none) == 0 {
@@ -150,7 +150,7 @@ func (req *request) worthAnswering(path znode.Path, s service.View, of aspect) (
 	return !same, err
 }
 
-// takeAll empties a subscription and says whether anything was in it. What it was is read from the state.
+// takeAll drains a feed and reports whether anything happened. The caller reads the change itself from the state.
 func takeAll(sub *service.Feed) (some bool) {
 	var batch [16]*service.Message
 	for {

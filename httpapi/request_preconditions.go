@@ -11,20 +11,20 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// precondition is what If-Match and If-None-Match of a write ask for. The zero value asks for nothing.
+// precondition holds the If-Match and If-None-Match headers of a write. The zero value is unconditional.
 type precondition struct {
-	exists bool        // If-Match: the znode must be there
-	tags   []znode.Tag // If-Match: at one of these; none for "*"
+	exists bool        // If-Match is present, so the znode must exist
+	tags   []znode.Tag // the versions that If-Match accepts; empty for "*"
 	absent bool        // If-None-Match: *
 	match  []string    // If-Match as it was sent
 }
 
 func (p *precondition) asks() bool { return p.exists || p.absent }
 
-// never is a tag that fits no znode: no version is so large.
-var never = znode.Tag{Version: math.MaxInt64}
+// unmatchableTag is a tag that matches no znode.
+var unmatchableTag = znode.Tag{Version: math.MaxInt64}
 
-// precondition reads the preconditions of a PUT or DELETE of path.
+// precondition parses the preconditions of a PUT or DELETE of path.
 func (req *request) precondition(path znode.Path) (precondition, error) {
 	var p precondition
 	match, none := req.r.Header["If-Match"], req.r.Header["If-None-Match"]
@@ -33,7 +33,7 @@ func (req *request) precondition(path znode.Path) (precondition, error) {
 	}
 	if len(none) > 0 {
 		if len(none) > 1 || textproto.TrimString(none[0]) != "*" {
-			return p, badArguments("If-None-Match of a write is *, not " + quoted(strings.Join(none, ", ")))
+			return p, badArguments("If-None-Match on a write must be *, not " + quoted(strings.Join(none, ", ")))
 		}
 		p.absent = true
 	}
@@ -49,7 +49,7 @@ func (req *request) precondition(path znode.Path) (precondition, error) {
 	return p, nil
 }
 
-// matchTags is If-Match as tags that a transaction compares: none for "*".
+// matchTags converts If-Match to the tags of an op. It returns no tags for "*".
 func matchTags(values []string, path znode.Path) ([]znode.Tag, error) {
 	if len(values) == 1 && textproto.TrimString(values[0]) == "*" {
 		return nil, nil
@@ -58,39 +58,38 @@ func matchTags(values []string, path znode.Path) ([]znode.Tag, error) {
 	seen := 0
 	err := eachTag(values, func(t etag) error {
 		if seen++; seen > znode.MaxTags {
-			return badArguments("If-Match has more than " + strconv.Itoa(znode.MaxTags) + " tags")
+			return badArguments("If-Match has more than " + strconv.Itoa(znode.MaxTags) + " ETags")
 		}
 		tag, ok := t.tag(path)
 		switch {
 		case ok:
 			tags = append(tags, tag)
 		case !t.quoted:
-			return badArguments("If-Match has " + quoted(t.opaque) + " where a tag belongs: \"<version>.<czxid>\" or a version")
+			return badArguments("If-Match has " + quoted(t.opaque) + "; expected an ETag of the form \"<version>.<czxid>\", or a version")
 		}
-		return nil // what is a tag and not one of ours, or weak, never matches
+		return nil // A weak or foreign ETag is valid, but never matches.
 	})
 	if err == nil && len(tags) == 0 {
-		tags = append(tags, never)
+		tags = append(tags, unmatchableTag)
 	}
 	return tags, err
 }
 
-// preconditionHeaders are the headers that a request can make itself depend on.
 var preconditionHeaders = []string{"If-Match", "If-None-Match"}
 
-// checkPreconditions refuses those that mean nothing to the endpoint: to overlook one would be to carry out what was not
-// to be.
+// checkPreconditions rejects a precondition that the endpoint does not support. Ignoring it could apply a write that
+// the client meant to prevent.
 func (req *request) checkPreconditions() error {
 	for _, name := range preconditionHeaders {
-		if _, ok := req.r.Header[name]; ok && !slices.Contains(req.at.preconditions, name) {
-			return badArguments(name + " has no meaning for " + req.r.Method + " here")
+		if _, ok := req.r.Header[name]; ok && !slices.Contains(req.endpoint.preconditions, name) {
+			return badArguments(name + " is not supported for " + req.r.Method + " on this route")
 		}
 	}
 	return nil
 }
 
-// checkConditional refuses ops that overwrite or delete a znode whatever it is, where this server asks for preconditions in
-// transactions. failed is which.
+// checkConditional enforces Config.RequirePreconditionInTxns. It returns the index of the first unconditional set or
+// delete.
 func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 	if !a.cfg.RequirePreconditionInTxns {
 		return 0, nil
@@ -102,14 +101,14 @@ func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 		case op.Kind == znode.Check:
 			checked[op.Path] = true
 		case (op.Kind == znode.Set || op.Kind == znode.Delete) && len(op.If) == 0 && !checked[op.Path]:
-			return i, refuse(wire.PreconditionRequired, op.Kind.String()+" needs version or czxid, or a check of the path before it").about(op.Path)
+			return i, newProblem(wire.PreconditionRequired, op.Kind.String()+" requires version or czxid on this server, or an earlier check of the same path").about(op.Path)
 		}
 	}
 	return 0, nil
 }
 
-// noneMatch says whether If-None-Match names the tag current, by weak comparison. bare is the version alone, accepted
-// like the whole tag; "" for none.
+// noneMatch reports whether If-None-Match contains the ETag current, by weak comparison. If bare is not empty, that
+// version number matches too.
 func noneMatch(values []string, current, bare string) (named bool, err error) {
 	if len(values) == 1 && textproto.TrimString(values[0]) == "*" {
 		return true, nil
@@ -121,58 +120,58 @@ func noneMatch(values []string, current, bare string) (named bool, err error) {
 	return named, err
 }
 
-// etag is one tag of a list, without its quotes.
+// etag is one entity tag of a header, without its quotes.
 type etag struct {
 	opaque string
 	weak   bool
 	quoted bool
 }
 
-// tag is the version of data it stands for; ok is false when it can stand for none. It is compared strongly.
+// tag returns the data version that t denotes, by strong comparison. ok is false if it denotes none.
 func (t etag) tag(path znode.Path) (tag znode.Tag, ok bool) {
 	version, czxid, whole := strings.Cut(t.opaque, ".")
-	v, ok := canonical(version)
+	v, ok := parseCanonical(version)
 	if !ok || t.weak {
 		return znode.Tag{}, false
 	}
 	tag.Version = v
 	if whole {
-		z, ok := canonical(czxid)
+		z, ok := parseCanonical(czxid)
 		if !ok || z == 0 && !path.IsRoot() {
-			return znode.Tag{}, false // only the root is of zxid 0, and a Tag with 0 compares the version alone
+			return znode.Tag{}, false // Only the root has czxid 0, and a Tag with czxid 0 compares only the version.
 		}
 		tag.Czxid = znode.Zxid(z)
 	}
 	return tag, true
 }
 
-// foreignTag says what is wrong with the first tag of If-Match that can fit no znode, "" if there is none: whoever reads again and tries
-// again with such a tag never comes to an end.
+// foreignTag explains why an ETag in If-Match can never match, or returns "". Without this hint, a compare-and-swap
+// loop with such an ETag would retry forever.
 func (p *precondition) foreignTag(path znode.Path) (why string) {
-	_ = eachTag(p.match, func(t etag) error { // which were read before
+	_ = eachTag(p.match, func(t etag) error { // The header has been parsed successfully before.
 		if _, ok := t.tag(path); ok || why != "" {
 			return nil
 		}
 		whole, _, packed := strings.Cut(strings.ReplaceAll(t.opaque, ";", "-"), "-")
 		_, ours := etag{opaque: whole}.tag(path)
 		_, children := etag{opaque: strings.TrimPrefix(t.opaque, "c")}.tag(path)
-		const compressed = ": something between the client and this server compresses answers and changes their tags, and must be told not to" +
+		const compressed = ": a proxy between the client and this server compresses responses and changes their ETags; turn its compression off" +
 			" (nginx: gzip off)"
 		switch {
 		case t.weak:
-			why = `the tag W/"` + t.opaque + `" is weak, and a weak tag never matches (RFC 9110, 13.1.1)` + compressed
+			why = `the ETag W/"` + t.opaque + `" is weak, and a weak ETag never matches (RFC 9110, 13.1.1)` + compressed
 		case packed && ours:
-			why = `the tag "` + t.opaque + `" is not as this server gave it` + compressed
+			why = `the ETag "` + t.opaque + `" has been altered` + compressed
 		case children:
-			why = `the tag "` + t.opaque + `" is that of a list of children, not of data`
+			why = `the ETag "` + t.opaque + `" belongs to a list of children, not to the data`
 		}
 		return nil
 	})
 	return why
 }
 
-// canonical is a number written as we write it.
-func canonical(s string) (int64, bool) {
+// parseCanonical parses a non-negative number without a sign or leading zeros.
+func parseCanonical(s string) (int64, bool) {
 	if s == "" || len(s) > 1 && s[0] == '0' || s[0] == '+' || s[0] == '-' {
 		return 0, false
 	}
@@ -180,8 +179,8 @@ func canonical(s string) (int64, bool) {
 	return n, err == nil
 }
 
-// eachTag takes apart a header that is a list of tags. Quotes may be left out, which RFC 9110 does not know, because
-// a shell takes them away so easily.
+// eachTag calls f for each ETag in a header. Unlike RFC 9110, it accepts ETags without quotes, because shells strip
+// them so easily.
 func eachTag(values []string, f func(etag) error) error {
 	for _, list := range values {
 		rest := list
@@ -199,7 +198,7 @@ func eachTag(values []string, f func(etag) error) error {
 			}
 			tail = strings.TrimLeft(tail, " \t")
 			if tail != "" && tail[0] != ',' {
-				return badArguments("a list of tags has no comma before " + quoted(tail))
+				return badArguments("the list of ETags lacks a comma before " + quoted(tail))
 			}
 			rest = tail
 		}
@@ -207,7 +206,7 @@ func eachTag(values []string, f func(etag) error) error {
 	return nil
 }
 
-// cutTag takes the first tag off a list that does not begin with space or comma.
+// cutTag parses the first ETag of a list that does not start with a space or a comma.
 func cutTag(s string) (t etag, rest string, err error) {
 	if s, t.weak = strings.CutPrefix(s, "W/"); s == "" || s[0] != '"' {
 		end := strings.IndexAny(s, " \t,")
@@ -216,13 +215,13 @@ func cutTag(s string) (t etag, rest string, err error) {
 		}
 		t.opaque = s[:end]
 		if t.opaque == "" || t.opaque == "*" || strings.Contains(t.opaque, `"`) {
-			return t, "", badArguments("a list of tags has " + quoted(t.opaque) + " where a tag belongs")
+			return t, "", badArguments("invalid ETag " + quoted(t.opaque))
 		}
 		return t, s[end:], nil
 	}
 	end := strings.IndexByte(s[1:], '"')
 	if end < 0 {
-		return t, "", badArguments("a list of tags has a quote that does not end")
+		return t, "", badArguments("an ETag has no closing quote")
 	}
 	t.quoted, t.opaque = true, s[1:1+end]
 	return t, s[end+2:], nil

@@ -11,12 +11,12 @@ import (
 	"holt/sessions/service"
 )
 
-// params is a query: few parameters, each at most once but for the one the endpoint lets repeat, all of them known to it.
+// params holds the parameters of a query. All are known to the endpoint, and only endpoint.repeats can occur twice.
 type params struct {
 	names, values []string
 }
 
-// all is the values of a parameter that may repeat, in their order.
+// all returns the values of a repeated parameter in order.
 func (q *params) all(name string) (values []string) {
 	for i, n := range q.names {
 		if n == name {
@@ -32,7 +32,7 @@ func (q *params) reset() {
 	q.names, q.values = q.names[:0], q.values[:0]
 }
 
-// get is the value of a parameter; ok says whether it was there.
+// get returns the value of a parameter and reports whether it is present.
 func (q *params) get(name string) (value string, ok bool) {
 	if i := slices.Index(q.names, name); i >= 0 {
 		return q.values[i], true
@@ -40,7 +40,7 @@ func (q *params) get(name string) (value string, ok bool) {
 	return "", false
 }
 
-// flag is a parameter that is true or false; without a value it is true.
+// flag parses a boolean parameter. A parameter without a value is true.
 func (q *params) flag(name string) (bool, error) {
 	switch value, ok := q.get(name); {
 	case !ok || value == "false":
@@ -48,14 +48,14 @@ func (q *params) flag(name string) (bool, error) {
 	case value == "" || value == "true":
 		return true, nil
 	default:
-		return false, badArguments("parameter " + name + " is true or false, not " + quoted(value))
+		return false, badArguments("parameter " + name + " must be true or false, not " + quoted(value))
 	}
 }
 
-// checkQuery reads the query and refuses what the endpoint does not know: a parameter that is ignored would be a
-// promise that is broken.
+// checkQuery parses the query. It rejects unknown parameters, because a client would otherwise rely on a parameter that
+// has no effect.
 func (req *request) checkQuery() error {
-	if req.r.URL.RawQuery == "" || req.at.anyQuery {
+	if req.r.URL.RawQuery == "" || req.endpoint.anyQuery {
 		return nil
 	}
 	for part := range strings.SplitSeq(req.r.URL.RawQuery, "&") {
@@ -65,33 +65,33 @@ func (req *request) checkQuery() error {
 		rawName, rawValue, _ := strings.Cut(part, "=")
 		name, err := url.QueryUnescape(rawName)
 		if err != nil {
-			return badArguments("the query is escaped wrongly: " + err.Error())
+			return badArguments("the query has an invalid escape: " + err.Error())
 		}
 		value, err := url.QueryUnescape(rawValue)
 		if err != nil {
-			return badArguments("parameter " + quoted(name) + " is escaped wrongly: " + err.Error())
+			return badArguments("parameter " + quoted(name) + " has an invalid escape: " + err.Error())
 		}
 		switch {
-		case name != req.at.repeats && slices.Contains(req.query.names, name):
-			return badArguments("parameter " + name + " is there twice")
-		case slices.Contains(req.at.params, name):
+		case name != req.endpoint.repeats && slices.Contains(req.query.names, name):
+			return badArguments("parameter " + name + " is given more than once")
+		case slices.Contains(req.endpoint.params, name):
 			req.query.names = append(req.query.names, name)
 			req.query.values = append(req.query.values, value)
 		default:
-			known := "none is"
-			if len(req.at.params) > 0 {
-				known = "known are: " + strings.Join(req.at.params, " ")
+			known := "this route has no parameters"
+			if len(req.endpoint.params) > 0 {
+				known = "this route accepts: " + strings.Join(req.endpoint.params, " ")
 			}
-			return badArguments("parameter " + quoted(name) + " is not known here; " + known)
+			return badArguments("unknown parameter " + quoted(name) + "; " + known)
 		}
 	}
 	return nil
 }
 
-// checkHeaders refuses headers that the endpoint cannot honour.
+// checkHeaders parses the headers that endpoints share, and rejects those that this endpoint does not support.
 func (req *request) checkHeaders() error {
 	h := req.r.Header
-	if req.at.anyQuery || req.at.uncounted {
+	if req.endpoint.anyQuery || req.endpoint.uncounted {
 		return nil
 	}
 	if err := req.checkPreconditions(); err != nil {
@@ -102,7 +102,7 @@ func (req *request) checkHeaders() error {
 	}
 	if ids, ok := h["Holt-Session"]; ok {
 		if len(ids) > 1 {
-			return badArguments("header Holt-Session is there twice")
+			return badArguments("header Holt-Session is given more than once")
 		}
 		key, err := sessionKey(textproto.TrimString(ids[0]))
 		if err != nil {
@@ -112,15 +112,15 @@ func (req *request) checkHeaders() error {
 		}
 		req.caller.Session = &key
 	}
-	if req.r.ContentLength != 0 && !req.at.takesBody {
+	if req.r.ContentLength != 0 && !req.endpoint.takesBody {
 		how := ""
-		if len(req.at.params) > 0 {
-			how = "; what it is told is in the query: ?" + strings.Join(req.at.params, "=…&") + "=…"
+		if len(req.endpoint.params) > 0 {
+			how = "; pass parameters in the query: ?" + strings.Join(req.endpoint.params, "=…&") + "=…"
 		}
-		return badArguments(req.r.Method + " takes no body here" + how)
+		return badArguments(req.r.Method + " on this route does not accept a body" + how)
 	}
-	if _, ok := h["Content-Range"]; ok && req.at.takesBody {
-		return badArguments("the body is the data, whole: Content-Range has no meaning here") // RFC 9110, 14.5
+	if _, ok := h["Content-Range"]; ok && req.endpoint.takesBody {
+		return badArguments("Content-Range is not supported: the body must be the complete data") // RFC 9110, 14.5
 	}
 	return nil
 }

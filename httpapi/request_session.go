@@ -20,7 +20,7 @@ func sessionKey(text string) (key znode.SessionKey, err error) {
 	return service.SessionID(raw).Key(), nil
 }
 
-// sessionInPath is the session that the path names.
+// sessionInPath parses the session ID or public name in the URL.
 func (req *request) sessionInPath() (service.SessionRef, error) {
 	escaped, _, _ := strings.Cut(req.path, "/")
 	name, err := unescapePath(escaped)
@@ -32,12 +32,12 @@ func (req *request) sessionInPath() (service.SessionRef, error) {
 	}
 	key, err := sessionKey(name)
 	if err != nil {
-		return service.SessionRef{}, badArguments("a session is named by its id, 32 digits, 0 to 9 and a to f, or by its public name, like s17")
+		return service.SessionRef{}, badArguments("expected a session ID of 32 lowercase hexadecimal digits, or a public name such as s17")
 	}
 	return service.SessionRef{Key: &key}, nil
 }
 
-// ownSession is the key of the session that the path names by its id; the request then belongs to it.
+// ownSession parses the session ID in the URL and makes the request part of that session.
 func (req *request) ownSession() (znode.SessionKey, error) {
 	escaped, _, _ := strings.Cut(req.path, "/")
 	name, err := unescapePath(escaped)
@@ -51,10 +51,10 @@ func (req *request) ownSession() (znode.SessionKey, error) {
 	return key, req.actAs(key)
 }
 
-// actAs makes the request one of the session with that key.
+// actAs makes the request part of the session with the given key.
 func (req *request) actAs(key znode.SessionKey) error {
 	if req.caller.Session != nil && *req.caller.Session != key {
-		return badArguments("header Holt-Session and the path are two different sessions")
+		return badArguments("the Holt-Session header and the URL name different sessions")
 	}
 	req.caller.Session = &key
 	return nil

@@ -84,7 +84,7 @@ const eventsMargin = 2 * time.Second
 // awaitEvents holds back the response to a request in a session until the session's streams on this member have sent
 // the events that precede it. If they cannot, it aborts the response.
 func (req *request) awaitEvents() {
-	if req.caller.Session == nil || req.at.streams || req.at.showsNothing {
+	if req.caller.Session == nil || req.endpoint.streams || req.endpoint.revealsNoState {
 		return
 	}
 	if req.api.service.AwaitEvents(req.r.Context(), &req.caller, req.zxid, req.api.cfg.StreamWriteTimeout+eventsMargin) != nil {

@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// route is the table of contents.
+// route registers all endpoints.
 func (a *API) route() {
 	a.mux = chi.NewRouter()
 	a.endpoints = map[target]*endpoint{}
@@ -38,12 +38,12 @@ func (a *API) route() {
 	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, keyed: true})
-	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, showsNothing: true})
+	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, revealsNoState: true})
 	a.on("POST", "/v1/sessions/{id}/watches", endpoint{handle: a.postWatch, takesBody: true})
 	a.on("GET", "/v1/sessions/{id}/watches", endpoint{handle: a.getSessionWatches, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}/watches", endpoint{handle: a.deleteWatch, params: []string{"path", "mode"}})
 	a.on("GET", "/v1/sessions/{id}/events", endpoint{handle: a.getSessionEvents, params: []string{"since", "once", "include"}, streams: true})
-	a.on("POST", "/v1/keepalive", endpoint{handle: a.postKeepalive, takesBody: true, showsNothing: true})
+	a.on("POST", "/v1/keepalive", endpoint{handle: a.postKeepalive, takesBody: true, revealsNoState: true})
 	a.on("GET", "/v1/watches", endpoint{handle: a.getWatches, params: []string{"consistency", "path", "limit", "after"}})
 	a.on("GET", "/v1/streams", endpoint{handle: a.getStreams, params: []string{"limit"}})
 	a.on("GET", "/v1/watch/*", endpoint{handle: a.getWatch, repeats: "path", streams: true,
@@ -58,48 +58,49 @@ func (a *API) route() {
 	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, takesBody: true})
 	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits})
 
-	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, forAnybody: true})
-	a.on("GET", "/readyz", endpoint{handle: a.getReadyz, params: []string{"verbose"}, uncounted: true, anyHost: true, forAnybody: true})
+	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
+	a.on("GET", "/readyz", endpoint{handle: a.getReadyz, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
 	a.on("GET", "/metrics", endpoint{handle: a.getMetrics, anyQuery: true, uncounted: true})
 	a.on("GET", "/openapi.yaml", endpoint{handle: a.getOpenAPI, uncounted: true})
-	a.on("GET", "/ui/*", endpoint{handle: a.getUI, anyQuery: true, uncounted: true, forAnybody: true})
-	a.on("GET", "/", endpoint{handle: a.getRoot, anyQuery: true, uncounted: true, forAnybody: true})
+	a.on("GET", "/ui/*", endpoint{handle: a.getUI, anyQuery: true, uncounted: true, allowAnonymous: true})
+	a.on("GET", "/", endpoint{handle: a.getRoot, anyQuery: true, uncounted: true, allowAnonymous: true})
 }
 
 // endpoint is one method of one route.
 type endpoint struct {
-	handle        func(*request) error
-	params        []string // query parameters it takes
-	preconditions []string // the preconditions it takes
-	takesBody     bool
-	keyed         bool   // whether it takes an Idempotency-Key
-	duplex        bool   // whether the client may go on sending until it is answered
-	anyQuery      bool   // whether the query is someone else's business
-	uncounted     bool   // whether MaxRequests does not count it
-	anyHost       bool   // whether it answers by any name: a balancer asks how a member is by the member's address, or by none
-	forMembers    bool   // whether members may, where only super may
-	forAnybody    bool   // whether it answers who has not logged in where that is required
-	repeats       string // the query parameter that may be there more than once
-	streams       bool   // whether it counts against MaxStreams instead, and its answer waits for no events: it brings them
-	belowRoot     bool   // whether the route does not stand alone: there is nothing of the kind at the root
-	superOnly     bool   // whether it is about the whole cluster: see requireSuper
-	showsNothing  bool   // whether the answer tells nothing of the tree, and so need not wait for events
+	handle         func(*request) error
+	params         []string // the query parameters that it accepts
+	preconditions  []string // the precondition headers that it accepts
+	takesBody      bool
+	keyed          bool   // accepts Idempotency-Key
+	duplex         bool   // the client may keep sending while it receives the response
+	anyQuery       bool   // the query is not parsed
+	uncounted      bool   // not subject to admission limits
+	anyHost        bool   // accepts any Host header, since load balancers probe by address
+	forMembers     bool   // members may use it despite superOnly
+	allowAnonymous bool   // open to anonymous callers even if a login is required
+	repeats        string // the query parameter that may occur more than once
+	streams        bool   // an event stream: counts as a stream, and does not wait for events
+	belowRoot      bool   // the route does not exist for the root znode
+	superOnly      bool   // guarded by Service.RequireSuperuser
+	revealsNoState bool   // the response reveals nothing about the tree, so it need not wait for events
 
-	route   string // as chi has it
-	prefix  string // of the path, before the part that names a znode or a session
+	route   string // the chi pattern
+	prefix  string // the part of the URL path before the znode or session
 	metrics RouteMetrics
 }
 
-// target is what an endpoint is found by.
+// target is the key of API.endpoints.
 type target struct{ method, pattern string }
 
-// ServeHTTP never runs: serve finds the endpoint in the tree and calls it itself, which saves two copies of the
-// request. It makes an endpoint what chi takes.
+// ServeHTTP exists only so that chi accepts an endpoint. serve looks the endpoint up and calls it directly, which saves
+// two copies of the request.
 func (e *endpoint) ServeHTTP(http.ResponseWriter, *http.Request) {
-	panic("httpapi: routed past the API")
+	panic("httpapi: an endpoint was called through chi")
 }
 
-// on registers an endpoint; GET answers HEAD too, and "/*" means that the route stands alone as well.
+// on registers an endpoint. A GET endpoint also serves HEAD, and a route that ends in "/*" also matches without that
+// suffix.
 func (a *API) on(method, route string, e endpoint) {
 	e.route, e.prefix = route, strings.TrimSuffix(route, "/*")
 	if i := strings.IndexByte(route, '{'); i >= 0 {
@@ -124,20 +125,20 @@ func (a *API) add(method, pattern string, e *endpoint) {
 	a.endpoints[target{method, pattern}] = e
 }
 
-// find is the endpoint of a request, or one that says why there is none.
+// find returns the endpoint for a request. If none matches, it returns one that explains why.
 func (a *API) find(req *request) *endpoint {
 	path := req.r.URL.EscapedPath()
-	req.found.Reset()
-	if pattern := a.mux.Find(req.found, req.r.Method, path); pattern != "" {
+	req.routeContext.Reset()
+	if pattern := a.mux.Find(req.routeContext, req.r.Method, path); pattern != "" {
 		e := a.endpoints[target{req.r.Method, pattern}]
 		req.path = path[len(e.prefix):]
 		return e
 	}
 	req.path = path
-	return &endpoint{handle: a.unroutable, anyQuery: true, forAnybody: true, metrics: a.unrouted}
+	return &endpoint{handle: a.unroutable, anyQuery: true, allowAnonymous: true, metrics: a.unrouted}
 }
 
-// unroutable says why there is no endpoint for a request.
+// unroutable responds with 404, or with 405 if the path exists for other methods.
 func (a *API) unroutable(req *request) error {
 	var allowed []string
 	for _, m := range []string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
@@ -146,8 +147,8 @@ func (a *API) unroutable(req *request) error {
 		}
 	}
 	if len(allowed) == 0 {
-		return refuse(wire.NoRoute, "there is nothing at "+quoted(req.path)+"; /openapi.yaml says what there is")
+		return newProblem(wire.NoRoute, "there is no route at "+quoted(req.path)+"; see /openapi.yaml")
 	}
 	req.Header()["Allow"] = []string{strings.Join(allowed, ", ")}
-	return refuse(wire.MethodNotAllowed, "here one can "+strings.Join(allowed, ", "))
+	return newProblem(wire.MethodNotAllowed, "this route supports only "+strings.Join(allowed, ", "))
 }

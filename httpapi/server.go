@@ -6,24 +6,24 @@ import (
 	"time"
 )
 
-// Limits of the server below the API.
+// Limits of the HTTP server.
 const (
-	// ReadHeaderTimeout is how long the header of a request may take to arrive.
+	// ReadHeaderTimeout bounds the time for the header of a request to arrive.
 	ReadHeaderTimeout = 5 * time.Second
-	// IdleTimeout is how long a connection is kept without a request.
+	// IdleTimeout is the time after which an idle connection is closed.
 	IdleTimeout = 120 * time.Second
-	// MaxHeaderBytes bounds the header of a request; net/http answers 431 itself. A path of 4,096 bytes, all of them
-	// escaped, fits in.
+	// MaxHeaderBytes bounds the header of a request; a larger one gets 431. The longest znode path fits even if every
+	// byte is escaped.
 	MaxHeaderBytes = 32 << 10
-	// MaxConcurrentStreams bounds the requests in work at once on one HTTP/2 connection; more wait.
+	// MaxConcurrentStreams bounds the requests in flight on one HTTP/2 connection. Further requests wait.
 	MaxConcurrentStreams = 250
-	// StalledWriteTimeout is how long an HTTP/2 connection may take not a byte of what is written to it.
+	// StalledWriteTimeout is the time after which an HTTP/2 connection that accepts no data is closed.
 	StalledWriteTimeout = 30 * time.Second
 )
 
-// NewServer is an http.Server for h, most likely an API's Handler, that speaks HTTP/1.1 and HTTP/2, the latter also
-// without TLS to clients that know it does. The time for bodies and answers is limited by the handlers, since streams
-// may take for ever: WriteTimeout and ReadTimeout would end them.
+// NewServer returns a server for h, which is normally API.Handler. It speaks HTTP/1.1 and HTTP/2, including plaintext
+// HTTP/2 with prior knowledge. It sets no ReadTimeout or WriteTimeout, which would end streams; the handlers set
+// deadlines instead.
 func NewServer(addr string, h http.Handler, log *slog.Logger) *http.Server {
 	protocols := new(http.Protocols)
 	protocols.SetHTTP1(true)

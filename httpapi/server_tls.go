@@ -16,27 +16,27 @@ import (
 )
 
 const (
-	// HandshakeTimeout bounds the handshake of TLS.
+	// HandshakeTimeout bounds a TLS handshake.
 	HandshakeTimeout = 5 * time.Second
-	// MaxHandshakes bounds those under way; more connections wait for them.
+	// MaxHandshakes bounds the concurrent handshakes. Further connections wait.
 	MaxHandshakes = 4096
-	// refuseEvery is how often connections that failed before their first request are worth a line of the log.
+	// refuseEvery is the minimum interval between warnings about failed handshakes.
 	refuseEvery = time.Second
-	// tlsRecord is the first byte of TLS, and of no request.
+	// tlsRecord is the first byte of a TLS handshake. No HTTP request starts with it.
 	tlsRecord = 0x16
 )
 
-// TLS is what a SecureListener speaks.
+// TLS configures a SecureListener.
 type TLS struct {
-	// Config is asked for each connection, so that certificates may change. It has NextProtos.
+	// Config is called for each connection, so that certificates can be rotated. The result must set NextProtos.
 	Config func() *tls.Config
-	// Optional also serves clients that come without TLS, at the same port: for the time in which they move.
+	// Optional also accepts plaintext clients on the same port, while clients migrate to TLS.
 	Optional bool
 	Logger   *slog.Logger
 }
 
-// SecureListener is Listener for clients that come in TLS. It gives connections when their handshake is done, so that whatever comes instead of
-// one is answered and logged here, by name.
+// SecureListener is like Listener, for TLS. It completes the handshake before it returns a connection, so that it can
+// respond to plaintext clients and log the cause of a failed handshake.
 func SecureListener(l net.Listener, t TLS) net.Listener {
 	s := &secureListener{Listener: l, tls: t, slots: make(chan struct{}, MaxHandshakes), ready: make(chan accepted)}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
@@ -47,15 +47,15 @@ func SecureListener(l net.Listener, t TLS) net.Listener {
 type secureListener struct {
 	net.Listener
 	tls    TLS
-	slots  chan struct{} // a token for each handshake under way
+	slots  chan struct{} // holds a token for each handshake in progress
 	ready  chan accepted
-	ctx    context.Context // ends with Close
+	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
 	mu      sync.Mutex   // guards the fields below
-	refused [2]int       // since the last line: for their certificate, and otherwise
-	logged  [2]time.Time // when that was
+	refused [2]int       // failures since the last warning: about certificates, and all others
+	logged  [2]time.Time // the time of the last warning of each kind
 }
 
 type accepted struct {
@@ -63,7 +63,6 @@ type accepted struct {
 	err  error
 }
 
-// Accept is the net.Listener's.
 func (l *secureListener) Accept() (net.Conn, error) {
 	select {
 	case a := <-l.ready:
@@ -73,7 +72,7 @@ func (l *secureListener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close is the net.Listener's. Handshakes under way end.
+// Close also aborts the handshakes in progress.
 func (l *secureListener) Close() error {
 	l.cancel()
 	err := l.Listener.Close()
@@ -81,7 +80,7 @@ func (l *secureListener) Close() error {
 	return err
 }
 
-// run accepts connections and has their handshakes done beside one another.
+// run accepts connections and performs their handshakes concurrently.
 func (l *secureListener) run() {
 	for {
 		select {
@@ -92,23 +91,23 @@ func (l *secureListener) run() {
 		c, err := l.Listener.Accept()
 		if err != nil {
 			<-l.slots
-			if !l.give(accepted{err: err}) || errors.Is(err, net.ErrClosed) {
+			if !l.deliver(accepted{err: err}) || errors.Is(err, net.ErrClosed) {
 				return
 			}
 			continue
 		}
 		l.wg.Go(func() {
-			c := l.greet(c)
+			c := l.handshake(c)
 			<-l.slots
-			if c != nil && !l.give(accepted{conn: c}) {
+			if c != nil && !l.deliver(accepted{conn: c}) {
 				c.Close()
 			}
 		})
 	}
 }
 
-// give hands on what Accept is to return; false when nobody asks any more.
-func (l *secureListener) give(a accepted) bool {
+// deliver passes a result to Accept. It returns false if the listener is closed.
+func (l *secureListener) deliver(a accepted) bool {
 	select {
 	case l.ready <- a:
 		return true
@@ -117,52 +116,52 @@ func (l *secureListener) give(a accepted) bool {
 	}
 }
 
-// greet does the handshake of a connection. nil means that it is closed.
-func (l *secureListener) greet(c net.Conn) net.Conn {
+// handshake performs the handshake. On failure, it closes the connection and returns nil.
+func (l *secureListener) handshake(c net.Conn) net.Conn {
 	defer context.AfterFunc(l.ctx, func() { c.SetDeadline(time.Now()) })()
 	c.SetDeadline(time.Now().Add(HandshakeTimeout))
 	first := make([]byte, 1)
 	if _, err := io.ReadFull(c, first); err != nil {
-		c.Close() // somebody looked whether the port is open
+		c.Close() // This was probably a port check.
 		return nil
 	}
-	b := &begun{Conn: c, ahead: first}
+	b := &peekedConn{Conn: c, ahead: first}
 	if first[0] != tlsRecord {
-		return l.greetPlain(b)
+		return l.handlePlaintext(b)
 	}
 	t := tls.Server(b, l.tls.Config())
 	if err := t.HandshakeContext(l.ctx); err != nil {
-		l.refuse(c, err)
+		l.logRejected(c, err)
 		c.Close()
 		return nil
 	}
 	c.SetDeadline(time.Time{})
 	if t.ConnectionState().NegotiatedProtocol == "h2" {
-		return t // net/http wants it as it is
+		return t // net/http needs a *tls.Conn for HTTP/2.
 	}
 	return &secureConn{problemConn{t}, t}
 }
 
-// errPlain is a client that speaks plain HTTP.
-var errPlain = errors.New("it comes without TLS, and HOLT_TLS_OPTIONAL is not set here")
+var errPlain = errors.New("the client connected without TLS, and HOLT_TLS_OPTIONAL is not set")
 
-// greetPlain lets a client go on without TLS, or tells it to come with.
-func (l *secureListener) greetPlain(c *begun) net.Conn {
+// handlePlaintext accepts a plaintext client if TLS is optional, and otherwise tells it to use HTTPS.
+func (l *secureListener) handlePlaintext(c *peekedConn) net.Conn {
 	if l.tls.Optional {
 		c.SetDeadline(time.Time{})
 		return &problemConn{c}
 	}
-	l.refuse(c, errPlain)
-	// 421, so that a client that knows this server by both goes on with the other while all move (RFC 9110, 15.5.20).
-	p := refuse(wire.WrongHost, "this server speaks HTTPS: ask for https:// in place of http://")
-	_, _ = c.Write(problemText(http.StatusMisdirectedRequest, p)) // it may be gone
+	l.logRejected(c, errPlain)
+	// With 421, a client that knows both URLs of this member moves on to the other one during a migration (RFC 9110,
+	// 15.5.20).
+	p := newProblem(wire.WrongHost, "this server requires HTTPS: use https:// instead of http://")
+	_, _ = c.Write(problemText(http.StatusMisdirectedRequest, p)) // The client may have disconnected.
 	c.drain()
 	c.Close()
 	return nil
 }
 
-// refuse logs a connection that got no answer, at most one a second for the same kind of reason.
-func (l *secureListener) refuse(c net.Conn, err error) {
+// logRejected logs a rejected connection. It warns at most once per refuseEvery for each kind of reason.
+func (l *secureListener) logRejected(c net.Conn, err error) {
 	err = certs.Explain(err)
 	kind := 1
 	if certs.Explained(err) {
@@ -178,23 +177,22 @@ func (l *secureListener) refuse(c net.Conn, err error) {
 	l.tls.Logger.Log(l.ctx, level, "client refused", "remote", c.RemoteAddr().String(), "error", err, "times", times)
 }
 
-// secureConn is a connection in TLS for HTTP/1.
+// secureConn is a TLS connection that carries HTTP/1.
 type secureConn struct {
 	problemConn
 	tls *tls.Conn
 }
 
-// ConnectionState is what net/http puts into Request.TLS.
+// ConnectionState lets net/http fill in Request.TLS.
 func (c *secureConn) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
 
-// begun is a connection of which the first bytes have been read.
-type begun struct {
+// peekedConn is a connection whose first bytes have already been read.
+type peekedConn struct {
 	net.Conn
-	ahead []byte // of them, what is not given out yet
+	ahead []byte // the bytes that Read has yet to return
 }
 
-// Read is the net.Conn's.
-func (b *begun) Read(p []byte) (int, error) {
+func (b *peekedConn) Read(p []byte) (int, error) {
 	if len(b.ahead) == 0 {
 		return b.Conn.Read(p)
 	}
@@ -203,16 +201,17 @@ func (b *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite is what problemConn asks for.
-func (b *begun) CloseWrite() error {
+// CloseWrite is used by problemConn.
+func (b *peekedConn) CloseWrite() error {
 	if half, ok := b.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
 	return nil
 }
 
-// drain lets the client read an answer that it gets before it has sent all: what is unread when a connection closes takes the answer with it.
-func (b *begun) drain() {
+// drain discards input briefly. Closing a connection with unread input could destroy the response before the client
+// reads it.
+func (b *peekedConn) drain() {
 	const most = 64 << 10
 	_ = b.CloseWrite()
 	b.Conn.SetDeadline(time.Now().Add(refuseEvery))

@@ -31,7 +31,7 @@ func (req *request) leases(v service.View, owners []znode.Owner) []command.Lease
 	return req.api.service.Leases(req.r.Context(), owners)
 }
 
-// postSession answers POST /v1/sessions: a new session.
+// postSession handles POST /v1/sessions.
 func (a *API) postSession(req *request) error {
 	var timeout time.Duration
 	if v, ok := req.query.get("timeout"); ok {
@@ -52,9 +52,9 @@ func (a *API) postSession(req *request) error {
 	switch res.Code {
 	case znode.OK:
 	case znode.QuotaExceeded:
-		return refuse(wire.QuotaExceeded, "there are as many sessions as there can be: sessions in /v1/limits").at(res.Zxid)
+		return newProblem(wire.QuotaExceeded, "the cluster has reached its limit of sessions (sessions in /v1/limits)").at(res.Zxid)
 	default:
-		return ofNone(req.refusal(res))
+		return withoutPath(req.rejection(res))
 	}
 	s := res.Ops[0].Session
 	req.setZxid(res.Zxid)
@@ -62,13 +62,14 @@ func (a *API) postSession(req *request) error {
 	return req.writeValue(http.StatusCreated, &wire.SessionOpened{ID: hex.EncodeToString(id[:]), Owner: s.Owner.String(), TimeoutMs: s.Timeout})
 }
 
-// ofNone says that a problem is about no znode: what is refused about a session has no path.
-func ofNone(p *problem) *problem {
+// withoutPath removes the path from a problem that concerns a session.
+func withoutPath(p *problem) *problem {
 	p.Path = ""
 	return p
 }
 
-// deleteSession answers DELETE /v1/sessions/{id}: by id its holder closes it, by public name an operator ends it.
+// deleteSession handles DELETE /v1/sessions/{id}. A client closes its session by ID, and an operator ends one by its
+// public name.
 func (a *API) deleteSession(req *request) error {
 	sub, err := req.sessionInPath()
 	if err != nil {
@@ -86,14 +87,14 @@ func (a *API) deleteSession(req *request) error {
 	case err != nil:
 		return err
 	case res.Code != znode.OK:
-		return ofNone(req.refusal(res))
+		return withoutPath(req.rejection(res))
 	}
 	req.setZxid(res.Zxid)
 	req.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// getSession answers GET /v1/sessions/{id}, also by public name. It renews nothing.
+// getSession handles GET /v1/sessions/{id}, which also accepts a public name.
 func (a *API) getSession(req *request) error {
 	sub, err := req.sessionInPath()
 	if err != nil {
@@ -128,7 +129,8 @@ func (a *API) getSession(req *request) error {
 	return w.end()
 }
 
-// appendSessionRow is what wire.Session and wire.SessionRow have in common; leases is about this session, or nil.
+// appendSessionRow appends the fields that wire.Session and wire.SessionRow share. leases holds this session's lease,
+// or is nil.
 func appendSessionRow(b []byte, s *znode.Session, leases []command.Lease) []byte {
 	b = codec.AppendString(append(b, `"owner":`...), s.Owner.String())
 	b = strconv.AppendInt(append(b, `,"timeout_ms":`...), s.Timeout, 10)
@@ -141,7 +143,7 @@ func appendSessionRow(b []byte, s *znode.Session, leases []command.Lease) []byte
 	return appendLabel(strconv.AppendInt(append(b, `,"opened":`...), s.Opened, 10), s.Label)
 }
 
-// appendLabel is the fields name and from, where there are such.
+// appendLabel appends the fields name and from, unless they are empty.
 func appendLabel(b []byte, l znode.Label) []byte {
 	if l.Name != "" {
 		b = codec.AppendString(append(b, `,"name":`...), l.Name)

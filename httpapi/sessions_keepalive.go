@@ -15,20 +15,21 @@ import (
 )
 
 const (
-	// MaxKeepalives bounds the sessions one request can renew.
+	// MaxKeepalives bounds the sessions that one request can renew.
 	MaxKeepalives = 10_000
 	// MaxKeepaliveBodyBytes bounds the body that lists them.
 	MaxKeepaliveBodyBytes = 1 << 20
 )
 
-// renewal is what a renewal is answered with. The next is due after a third of the timeout: two more can fail. Up to a
-// fifth less, by chance, so that those who came together do not for ever.
+// renewal returns the response to a keepalive. The next one is due after a third of the timeout, which leaves time for
+// two failures, and always well before the lease ends. Up to a fifth is subtracted at random, so that clients spread
+// out.
 func renewal(l *command.Lease) wire.Kept {
 	third := min(l.Timeout/3, max(0, l.ExpiresIn)/2)
 	return wire.Kept{TimeoutMs: l.Timeout, ExpiresInMs: max(0, l.ExpiresIn), NextKeepaliveMs: third - rand.Int64N(third/5+1)}
 }
 
-// postSessionKeepalive answers POST /v1/sessions/{id}/keepalive.
+// postSessionKeepalive handles POST /v1/sessions/{id}/keepalive.
 func (a *API) postSessionKeepalive(req *request) error {
 	if _, err := req.ownSession(); err != nil {
 		return err
@@ -42,7 +43,7 @@ func (a *API) postSessionKeepalive(req *request) error {
 	return req.writeValue(http.StatusOK, &k)
 }
 
-// postKeepalive answers POST /v1/keepalive: many at once, in the form they were given in.
+// postKeepalive handles POST /v1/keepalive, which renews many sessions. The response has the format of the request.
 func (a *API) postKeepalive(req *request) error {
 	if err := req.requireAlive(); err != nil {
 		return err
@@ -91,13 +92,13 @@ func keepaliveResult(id string, l *command.Lease) wire.KeepaliveResult {
 	return wire.KeepaliveResult{ID: id, Code: wire.Code(e.Code), Reason: e.Reason}
 }
 
-// keepaliveIDs reads the body; list says that it is one JSON list and not a line for each.
+// keepaliveIDs parses the body. list reports whether it is a JSON array rather than one ID per line.
 func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 	t := req.r.Header.Get("Content-Type")
 	media, _, err := mime.ParseMediaType(t)
 	lines := err == nil && media == "application/x-ndjson"
 	if t != "" && !lines && (err != nil || media != "application/json") {
-		return nil, false, badArguments("the body is application/x-ndjson or application/json, not " + quoted(t))
+		return nil, false, badArguments("Content-Type must be application/x-ndjson or application/json, not " + quoted(t))
 	}
 	body, err := req.body(MaxKeepaliveBodyBytes)
 	if err != nil {
@@ -109,7 +110,7 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 	}
 	if !lines {
 		if err := wire.Decode(body, &ids); err != nil {
-			return nil, true, badArguments("the body is not a JSON list of ids: " + err.Error())
+			return nil, true, badArguments("the body is not a JSON array of session IDs: " + err.Error())
 		}
 		return ids, true, tooManyIDs(len(ids))
 	}
@@ -121,7 +122,7 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 		}
 		var id string
 		if err := wire.Decode(line, &id); err != nil {
-			return nil, false, badArguments("line " + strconv.Itoa(number) + " is not an id as a JSON string: " + err.Error())
+			return nil, false, badArguments("line " + strconv.Itoa(number) + " is not a session ID as a JSON string: " + err.Error())
 		}
 		ids = append(ids, id)
 	}
@@ -130,7 +131,7 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 
 func tooManyIDs(n int) error {
 	if n > MaxKeepalives {
-		return tooMany("one request can renew "+strconv.Itoa(MaxKeepalives)+" sessions", MaxKeepalives, int64(n))
+		return tooLargeProblem("one request can renew at most "+strconv.Itoa(MaxKeepalives)+" sessions", MaxKeepalives, int64(n))
 	}
 	return nil
 }

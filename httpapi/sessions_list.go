@@ -17,24 +17,24 @@ import (
 	"holt/sessions/service"
 )
 
-// heldPaths is how many paths a row names of those that its session holds.
+// heldPaths is the number of ephemeral paths that are listed for each session.
 const heldPaths = 3
 
-// sessionList is what is asked of GET /v1/sessions.
+// sessionList holds the parameters and the view of one GET /v1/sessions.
 type sessionList struct {
 	req   *request
 	state service.View
 
 	limit      int
-	text       *needle // nil: all
+	text       *needle // nil selects all sessions
 	sort       string
 	descending bool
-	after      sessionRank // zero: from the first
+	after      sessionRank // zero for the first page
 	holds      bool
 }
 
-// sessionRank is where a session stands in a list: by what is sorted by, then by age. As text it is next and after, so
-// a page can begin behind a session that has ended.
+// sessionRank is a session's position in the sort order: by sort key, then by age. Its text form is the cursor in next
+// and after, so a page can follow a session that has since ended.
 type sessionRank struct {
 	key   string
 	owner znode.Owner
@@ -47,7 +47,7 @@ func (r sessionRank) String() string {
 	return r.owner.String() + "." + r.key
 }
 
-// getSessions answers GET /v1/sessions: a page of those that are alive.
+// getSessions handles GET /v1/sessions, which returns a page of live sessions.
 func (a *API) getSessions(req *request) error {
 	l := &sessionList{req: req}
 	err := l.read()
@@ -69,7 +69,7 @@ func (a *API) getSessions(req *request) error {
 	return l.write(page, next)
 }
 
-// read reads the parameters.
+// read parses the parameters.
 func (l *sessionList) read() (err error) {
 	q := &l.req.query
 	if l.limit, err = l.req.limit(defaultRows, maxRows); err != nil {
@@ -86,24 +86,25 @@ func (l *sessionList) read() (err error) {
 	if v, ok := q.get("sort"); ok {
 		l.sort, l.descending = strings.CutPrefix(v, "-")
 		if !slices.Contains([]string{"opened", "name", "from", "timeout", "ephemerals"}, l.sort) {
-			return badArguments("sort is opened, name, from, timeout or ephemerals, with - before it for the greatest first; not " + quoted(v))
+			return badArguments("sort must be opened, name, from, timeout or ephemerals, with an optional - prefix for descending order, not " + quoted(v))
 		}
 	}
 	if v, ok := q.get("after"); ok {
 		owner, key, _ := strings.Cut(v, ".")
 		l.after.key = key
 		if l.after.owner, ok = znode.ParseOwner(owner); !ok || key != "" && l.sort == "opened" {
-			return badArguments("after is the public name of a session, like s17, or what next was on the page before; not " + quoted(v))
+			return badArguments("after must be the public name of a session, such as s17, or the value of next from the previous page, not " + quoted(v))
 		}
 	}
 	var include string
 	if include, l.holds = q.get("include"); l.holds && include != "holds" {
-		return badArguments("include is holds, not " + quoted(include))
+		return badArguments("include must be holds, not " + quoted(include))
 	}
 	return nil
 }
 
-// first are the first n of the list. Where it has to look at all sessions it counts as a search, and keeps at most 2n.
+// first returns the first n matching sessions, and holds at most 2n in memory. If it has to examine all sessions, it
+// counts as a search.
 func (l *sessionList) first(n int) ([]sessionRank, error) {
 	asStored := l.sort == "opened" && !l.descending
 	if !asStored || l.text != nil {
@@ -146,25 +147,26 @@ func (l *sessionList) compare(a, b sessionRank) int {
 	return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.owner, b.owner))
 }
 
-// key is what a session is sorted by, as text that sorts alike.
+// key returns the session's sort key as a string with the same order.
 func (l *sessionList) key(s *znode.Session) string {
 	switch l.sort {
 	case "name":
 		return strings.ToLower(s.Label.Name)
 	case "from":
-		addr, _ := netip.ParseAddr(s.Label.From) // none comes first
+		addr, _ := netip.ParseAddr(s.Label.From) // A session without an address sorts first.
 		bytes := addr.As16()
 		return hex.EncodeToString(bytes[:])
 	case "timeout":
 		return fmt.Sprintf("%010d", s.Timeout)
 	case "ephemerals":
-		n, _ := l.held(s.Owner, 0)
+		n, _ := l.visibleEphemerals(s.Owner, 0)
 		return fmt.Sprintf("%010d", n)
 	}
 	return ""
 }
 
-// matches says whether the text is in a name of the session, in its address, or in a path that it holds.
+// matches reports whether the text occurs in the session's name, public name or address, or in the path of one of its
+// ephemerals.
 func (l *sessionList) matches(s *znode.Session) bool {
 	if l.text == nil || l.text.in(s.Label.Name) >= 0 || l.text.in(s.Label.From) >= 0 || l.text.in(s.Owner.String()) >= 0 {
 		return true
@@ -177,8 +179,8 @@ func (l *sessionList) matches(s *znode.Session) bool {
 	return false
 }
 
-// held is how many ephemerals of a session the request may read, and the paths of the first so many.
-func (l *sessionList) held(o znode.Owner, first int) (n int, paths []string) {
+// visibleEphemerals returns the number of the session's ephemerals that the caller may see, and the paths of the first few.
+func (l *sessionList) visibleEphemerals(o znode.Owner, first int) (n int, paths []string) {
 	for p := range l.state.Sessions.Ephemerals(o) {
 		if !l.state.CanSee(p) {
 			continue
@@ -190,7 +192,7 @@ func (l *sessionList) held(o znode.Owner, first int) (n int, paths []string) {
 	return n, paths
 }
 
-// write writes wire.Sessions.
+// write writes a wire.Sessions.
 func (l *sessionList) write(page []sessionRank, next string) error {
 	owners := make([]znode.Owner, len(page))
 	for i, r := range page {
@@ -219,9 +221,9 @@ func (l *sessionList) write(page []sessionRank, next string) error {
 	return w.end()
 }
 
-// appendHolds is the field holds, a wire.Holds.
+// appendHolds appends the field holds, which is a wire.Holds.
 func (l *sessionList) appendHolds(b []byte, o znode.Owner) []byte {
-	n, paths := l.held(o, heldPaths)
+	n, paths := l.visibleEphemerals(o, heldPaths)
 	b = strconv.AppendInt(append(b, `,"holds":{"ephemerals":`...), int64(n), 10)
 	b = append(b, `,"first":[`...)
 	for i, p := range paths {

@@ -7,10 +7,11 @@ import (
 	"time"
 )
 
-// pieceBytes is how much of a long answer is written under one deadline.
+// pieceBytes is the amount of a long response that is written under one deadline.
 const pieceBytes = 64 << 10
 
-// getSnapshot answers GET /v1/snapshot: the state as znode.State encodes it, checksummed. What breaks off is no snapshot.
+// getSnapshot handles GET /v1/snapshot. The body is an encoded znode.State, whose checksum exposes a truncated
+// download.
 func (a *API) getSnapshot(req *request) error {
 	if err := req.needsHTTP11("a snapshot"); err != nil && !req.head {
 		return err
@@ -29,16 +30,16 @@ func (a *API) getSnapshot(req *request) error {
 	if req.head {
 		return nil
 	}
-	return s.Encode(pieces{req})
+	return s.Encode(pieceWriter{req})
 }
 
-// pieces writes a long answer piece by piece, so that a client that reads slowly has time and one that does not read
-// is cut off.
-type pieces struct{ req *request }
+// pieceWriter writes a long response with a new deadline for each piece, so that a slow client can finish but a stalled one
+// is disconnected.
+type pieceWriter struct{ req *request }
 
-var _ io.Writer = pieces{}
+var _ io.Writer = pieceWriter{}
 
-func (p pieces) Write(b []byte) (written int, err error) {
+func (p pieceWriter) Write(b []byte) (written int, err error) {
 	for len(b) > 0 {
 		p.req.setWriteDeadline(time.Now().Add(p.req.api.cfg.AnswerTimeout))
 		n, err := p.req.ResponseWriter.Write(b[:min(len(b), pieceBytes)])

@@ -18,20 +18,21 @@ import (
 )
 
 const (
-	// MaxRestoreBytes bounds a backup that is to be restored. A member holds what it makes of it beside its own state.
+	// MaxRestoreBytes bounds the size of a backup to restore. A member holds the decoded backup in memory in addition
+	// to its own state.
 	MaxRestoreBytes = 8 << 30
-	// MaxRestoreWait bounds how long a restore may take from when its last byte is here.
+	// MaxRestoreWait bounds the duration of a restore after the last byte has arrived.
 	MaxRestoreWait = 10 * time.Minute
 )
 
-// Restorer puts a state in the place of the whole cluster's; unless replace is true only where there is no znode but the root. It
-// gives the zxid of that. Errors are those of package command: ErrUnknown says that it may be done yet, every other that it is not.
+// Restorer replaces the state of the whole cluster with s and returns the new zxid. Unless replace is true, the tree
+// must be empty. The errors are those of package command: only ErrUnknown means that the restore may still happen.
 type Restorer func(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error)
 
-// putSnapshot answers PUT /v1/snapshot: restores what GET gave. Nothing is proposed before all of it is here and has been checked.
+// putSnapshot handles PUT /v1/snapshot. Nothing is proposed until the whole backup has arrived and has been validated.
 func (a *API) putSnapshot(req *request) error {
 	if a.cfg.Restore == nil {
-		return notYet("restoring a snapshot")
+		return notAvailable("restoring a snapshot")
 	}
 	replace, err := req.query.flag("replace")
 	if err != nil {
@@ -39,11 +40,11 @@ func (a *API) putSnapshot(req *request) error {
 	}
 	for _, coding := range req.r.Header["Content-Encoding"] {
 		if !strings.EqualFold(strings.TrimSpace(coding), "identity") {
-			return badArguments("the body must come as it is, not in content coding " + quoted(coding))
+			return badArguments("the body must not be compressed, but its Content-Encoding is " + quoted(coding))
 		}
 	}
 	if req.r.ContentLength > MaxRestoreBytes {
-		return hangUp(tooMany("a backup to be restored has at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, req.r.ContentLength))
+		return hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, req.r.ContentLength))
 	}
 	if err := req.countAsStream(); err != nil {
 		return err
@@ -52,7 +53,7 @@ func (a *API) putSnapshot(req *request) error {
 		return err
 	}
 	defer a.limits.Release(limits.Restores)
-	if !replace { // before the body: it may be long in coming
+	if !replace { // Check this first, because the body may take long to arrive.
 		switch s, err := a.service.Read(req.r.Context(), &req.caller, service.Linearizable); {
 		case err != nil:
 			return err
@@ -60,39 +61,39 @@ func (a *API) putSnapshot(req *request) error {
 			return notEmpty(s)
 		}
 	}
-	s, err := req.backup()
+	s, err := req.readBackup()
 	if err != nil {
 		return err
 	}
 	return req.restore(s, replace)
 }
 
-// notEmpty refuses to restore over what there is.
+// notEmpty returns the problem for a restore over existing znodes.
 func notEmpty(s service.View) error {
-	return refuse(wire.NotEmpty, "the tree is not empty (znodes besides the root: "+strconv.Itoa(s.Tree.Len()-1)+
-		"); with ?replace=true the backup takes their place, and all sessions end").of(znode.Root, s.Zxid)
+	return newProblem(wire.NotEmpty, "the tree is not empty (znodes besides the root: "+strconv.Itoa(s.Tree.Len()-1)+
+		"); use ?replace=true to replace them with the backup and end all sessions").atPath(znode.Root, s.Zxid)
 }
 
-// backup reads the body and checks all of it.
-func (req *request) backup() (*znode.State, error) {
+// readBackup reads and validates the body.
+func (req *request) readBackup() (*znode.State, error) {
 	defer req.readUntilEnding()()
-	body := &atMost{r: &slowBody{req: req}, left: MaxRestoreBytes}
+	body := &limitedReader{r: &slowBody{req: req}, left: MaxRestoreBytes}
 	s, err := znode.DecodeState(body)
 	switch {
 	case err == nil:
 		err = s.Restorable()
 	case body.err != nil && body.err != io.EOF:
-		err = body.err // whatever was made of what came
+		err = body.err // The read error is the cause of the decoding error.
 	}
 	switch {
 	case err == nil:
 		return s, nil
 	case errors.Is(err, errTooLarge):
-		return nil, hangUp(tooMany("a backup to be restored has at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, -1))
+		return nil, hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, -1))
 	case errors.Is(err, errEnding):
-		return nil, hangUp(refuse(wire.ShuttingDown, "the member is shutting down; send all again to another"))
+		return nil, hangUp(newProblem(wire.ShuttingDown, "this member is shutting down; send the whole request to another member"))
 	case errors.Is(err, znode.ErrCorruptState), errors.Is(err, znode.ErrNotRestorable):
-		// The client sends on, and an answer might be lost with the connection.
+		// The client is still sending, and closing the connection could lose the response.
 		if _, rest := io.Copy(io.Discard, body); rest != nil {
 			return nil, hangUp(badBackup(err))
 		}
@@ -100,15 +101,15 @@ func (req *request) backup() (*znode.State, error) {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, hangUp(badArguments("too little of the body arrived within " + req.api.cfg.BodyTimeout.String()))
 	default:
-		return nil, hangUp(badArguments("the body broke off: " + err.Error()))
+		return nil, hangUp(badArguments("the body was interrupted: " + err.Error()))
 	}
 }
 
 func badBackup(err error) *problem {
-	return badArguments("the body is no backup, or is damaged: " + err.Error() + "; nothing was done")
+	return badArguments("the body is not a valid backup: " + err.Error() + "; nothing was changed")
 }
 
-// restore restores s, which nobody needs afterwards.
+// restore restores s and takes ownership of it.
 func (req *request) restore(s *znode.State, replace bool) error {
 	req.setWriteDeadline(time.Now().Add(MaxRestoreWait + req.api.cfg.AnswerTimeout))
 	ctx, cancel := context.WithTimeout(req.r.Context(), MaxRestoreWait)
@@ -127,9 +128,9 @@ func (req *request) restore(s *znode.State, replace bool) error {
 		}
 		return notEmpty(now)
 	case errors.Is(err, command.ErrRestoring):
-		return refuse(wire.Throttled, command.ErrRestoring.Error())
+		return newProblem(wire.Throttled, command.ErrRestoring.Error())
 	case errors.Is(err, command.ErrOldMember):
-		return refuse(wire.NotImplemented, err.Error())
+		return newProblem(wire.NotImplemented, err.Error())
 	case errors.Is(err, command.ErrUnreadable):
 		return badArguments(err.Error())
 	default:
@@ -140,14 +141,14 @@ func (req *request) restore(s *znode.State, replace bool) error {
 	return req.writeValue(http.StatusOK, &done)
 }
 
-// atMost reads so many bytes and no more, and remembers what ended it.
-type atMost struct {
+// limitedReader is a reader that fails with errTooLarge after left bytes, and remembers its first error.
+type limitedReader struct {
 	r    io.Reader
 	left int64
 	err  error
 }
 
-func (a *atMost) Read(b []byte) (int, error) {
+func (a *limitedReader) Read(b []byte) (int, error) {
 	if a.err != nil {
 		return 0, a.err
 	}

@@ -12,37 +12,37 @@ import (
 	"holt/sessions/service"
 )
 
-// Limits of streams.
+// Limits on streams.
 const (
 	// MaxWatchPaths bounds the paths of one stream.
 	MaxWatchPaths = service.MaxFilterPaths
-	// MaxDumps bounds the streams that are sent the present state at once; more wait for their turn.
+	// MaxDumps bounds the streams that are sending the initial state at the same time. Further streams wait.
 	MaxDumps = 64
-	// MaxStreamBytes bounds the large blocks that all streams together hold while they are on their way to their clients:
-	// messages and states with data, and as much again messages without. A stream whose block has no room waits.
+	// MaxStreamBytes bounds the memory of the large blocks that all streams together are sending. Blocks with data and
+	// blocks without data each have a budget of this size. A stream waits until its block fits.
 	MaxStreamBytes = 64 << 20
 )
 
-// streaming is what all streams of an API share. The zero value is ready.
-type streaming struct {
-	dumps  room // of MaxDumps
-	data   room // of MaxStreamBytes, for what has data
-	events room // of MaxStreamBytes, for messages without
+// streamBudgets holds the budgets that all streams share. The zero value is ready to use.
+type streamBudgets struct {
+	dumps  fifoBudget // limited to MaxDumps
+	data   fifoBudget // limited to MaxStreamBytes, for blocks with data
+	events fifoBudget // limited to MaxStreamBytes, for messages without data
 }
 
-// streamOptions is what the client of a stream asks for.
+// streamOptions holds the parameters of a stream.
 type streamOptions struct {
 	filter  service.Filter
-	data    bool // with the data of what was created or changed
-	initial bool // the present state first
-	once    bool // end after the first message that tells of a change, or that one may be missing
+	data    bool // include the data of created and changed znodes
+	initial bool // send the current state first
+	once    bool // end after the first change or reset
 
-	resumes bool       // from since; else from now on
-	since   znode.Zxid // all up to here is known to the client
-	lost    bool       // it does resume, but nobody can tell from where
+	resumes bool       // start after since instead of at the current state
+	since   znode.Zxid // the client has received everything up to this zxid
+	lost    bool       // the client resumes, but its position is invalid
 }
 
-// getWatch answers GET /v1/watch and /v1/watch{path}.
+// getWatch handles GET /v1/watch and GET /v1/watch{path}.
 func (a *API) getWatch(req *request) error {
 	w, err := req.watchOptions()
 	if err != nil {
@@ -65,7 +65,7 @@ func (req *request) firstState() (service.View, error) {
 	return now, err
 }
 
-// watchOptions is the parameters of a watch.
+// watchOptions parses the parameters of a stream that watches paths.
 func (req *request) watchOptions() (*streamOptions, error) {
 	w := &streamOptions{filter: service.Filter{Data: true, Children: true}}
 	var err error
@@ -82,10 +82,10 @@ func (req *request) watchOptions() (*streamOptions, error) {
 		kinds := strings.Split(v, ",")
 		w.filter.Data, w.filter.Children = slices.Contains(kinds, "data"), slices.Contains(kinds, "children")
 		if len(kinds) != count(w.filter.Data, w.filter.Children) {
-			return nil, badArguments("events is data, children or data,children, not " + quoted(v))
+			return nil, badArguments("events must be data, children or data,children, not " + quoted(v))
 		}
 		if w.filter.Recursive && !w.filter.Data {
-			return nil, badArguments("a recursive watch is told of data only: a child that comes or goes is itself an event there")
+			return nil, badArguments("a recursive watch requires data events, because it reports each created or deleted child as its own event")
 		}
 	}
 	return w, req.readStreamOptions(w)
@@ -100,7 +100,7 @@ func count(bits ...bool) (n int) {
 	return n
 }
 
-// watchPaths is the path of the URL, or those of the query, each once; the root if there is neither.
+// watchPaths returns the path in the URL, or the distinct paths in the query. The default is the root.
 func (req *request) watchPaths() ([]znode.Path, error) {
 	named := req.query.all("path")
 	if len(named) == 0 {
@@ -108,10 +108,10 @@ func (req *request) watchPaths() ([]znode.Path, error) {
 		return []znode.Path{p}, err
 	}
 	if strings.Trim(req.path, "/") != "" {
-		return nil, badArguments("the path is in the URL already: ask /v1/watch?path=…&path=… for more than one")
+		return nil, badArguments("the path parameter cannot be combined with a path in the URL; use /v1/watch?path=…&path=… to watch several paths")
 	}
 	if len(named) > MaxWatchPaths {
-		return nil, tooMany("a stream has at most "+strconv.Itoa(MaxWatchPaths)+" paths", MaxWatchPaths, int64(len(named)))
+		return nil, tooLargeProblem("a stream can watch at most "+strconv.Itoa(MaxWatchPaths)+" paths", MaxWatchPaths, int64(len(named)))
 	}
 	paths := make([]znode.Path, 0, len(named))
 	for _, name := range named {
@@ -126,25 +126,25 @@ func (req *request) watchPaths() ([]znode.Path, error) {
 	return paths, nil
 }
 
-// readStreamOptions is the parameters that all streams have.
+// readStreamOptions parses the parameters that all streams share.
 func (req *request) readStreamOptions(w *streamOptions) (err error) {
 	if w.once, err = req.query.flag("once"); err != nil {
 		return err
 	}
 	if v, ok := req.query.get("include"); ok {
 		if v != "data" {
-			return badArguments("include is data, not " + quoted(v))
+			return badArguments("include must be data, not " + quoted(v))
 		}
 		w.data = true
 	}
 	if v, ok := req.query.get("since"); ok {
 		z, err := strconv.ParseUint(v, 10, 63)
 		if err != nil {
-			return badArguments("since is a zxid, not " + quoted(v))
+			return badArguments("since must be a zxid, not " + quoted(v))
 		}
 		w.resumes, w.since = true, znode.Zxid(z)
 	}
-	// The header wins: a browser that comes back repeats the first URL, with an old position or none.
+	// The header takes precedence, because a browser reconnects with the original URL and its outdated position.
 	if v := textproto.TrimString(req.r.Header.Get("Last-Event-ID")); v != "" {
 		z, err := strconv.ParseUint(v, 10, 63)
 		if w.resumes, w.since, w.lost = true, znode.Zxid(z), err != nil; w.lost {
@@ -154,7 +154,7 @@ func (req *request) readStreamOptions(w *streamOptions) (err error) {
 	return nil
 }
 
-// getSessionEvents answers GET /v1/sessions/{id}/events.
+// getSessionEvents handles GET /v1/sessions/{id}/events.
 func (a *API) getSessionEvents(req *request) error {
 	id, _, _ := strings.Cut(req.path, "/")
 	key, err := sessionKey(id)
@@ -177,13 +177,14 @@ func (a *API) getSessionEvents(req *request) error {
 	if w.lost {
 		w.since = znode.Zxid(owner)
 	} else {
-		// From its beginning, if the client does not say from where: what was told while there was no stream has waited.
+		// Without a position, start where the session was opened, so that events from before the stream are delivered
+		// too.
 		w.resumes, w.since = true, max(w.since, znode.Zxid(owner))
 	}
 	return req.stream(w, now)
 }
 
-// sessionEnd is how the session of a stream ended, nil while it has not. now is not older than its opening.
+// sessionEnd returns the tombstone of a stream's session, or nil if it is alive. now must not predate the session.
 func sessionEnd(now service.View, owner znode.Owner) *znode.Tombstone {
 	if owner == 0 || now.Sessions.Get(owner) != nil {
 		return nil
@@ -191,5 +192,5 @@ func sessionEnd(now service.View, owner znode.Owner) *znode.Tombstone {
 	if t := now.Sessions.Ended(owner); t != nil {
 		return t
 	}
-	return &znode.Tombstone{Owner: owner, Reason: znode.Expired} // long ago
+	return &znode.Tombstone{Owner: owner, Reason: znode.Expired} // The tombstone has been evicted.
 }

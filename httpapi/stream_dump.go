@@ -10,17 +10,17 @@ import (
 	"holt/sessions/service"
 )
 
-// dump is the present state on its way to a client: one block a znode, gathered and written now and then.
+// dump buffers the initial state of a stream, which has one block for each znode.
 type dump struct {
 	*stream
 	b []byte
 }
 
-// dump sends the znodes of the stream as they are in now, each once, parents first.
+// dump sends each watched znode in now once, parents first.
 func (s *stream) dump(now service.View) error {
 	b := buffers.Get().(*[]byte)
 	d := &dump{stream: s, b: *b}
-	defer func() { *b = d.b; giveBack(b) }()
+	defer func() { *b = d.b; releaseBuffer(b) }()
 	f := &s.options.filter
 	depth := 0
 	if f.Recursive {
@@ -38,7 +38,7 @@ func (s *stream) dump(now service.View) error {
 	return d.write()
 }
 
-// covered says whether a path is below another of the stream's.
+// covered reports whether p is below another path of the stream.
 func (s *stream) covered(p znode.Path) bool {
 	for _, other := range s.options.filter.Paths {
 		if other != p && (other.IsRoot() || strings.HasPrefix(p.String(), other.String()+"/")) {
@@ -59,36 +59,36 @@ func (d *dump) addOne(n *znode.Znode) error {
 	return d.write()
 }
 
-// addLarge is addOne for data that has to wait for room.
+// addLarge is addOne for data that counts against MaxStreamBytes.
 func (d *dump) addLarge(n *znode.Znode) error {
-	if err := cmp.Or(d.write(), d.mayGoOn()); err != nil {
+	if err := cmp.Or(d.write(), d.checkEnding()); err != nil {
 		return err
 	}
 	size := codec.StateBytes(n)
-	room := &d.req.api.streaming.data
-	place := room.ask(MaxStreamBytes, size, nil)
-	defer room.giveBack(MaxStreamBytes, place)
-	if err := d.await(place.granted, "waiting for room for data"); err != nil {
+	room := &d.req.api.streamBudgets.data
+	place := room.acquire(MaxStreamBytes, size, nil)
+	defer room.release(MaxStreamBytes, place)
+	if err := d.await(place.granted, "waiting for buffer space"); err != nil {
 		return err
 	}
 	return d.stream.write(codec.AppendState(make([]byte, 0, size), n, true))
 }
 
-// mayGoOn ends a dump with the stream: a client that takes little at a time must not keep its turn for longer than that, nor
-// hold up a member that stops.
-func (d *dump) mayGoOn() error {
+// checkEnding returns errEnding once the stream must end, so that a slow client can neither keep its dump slot forever nor
+// delay a shutdown.
+func (d *dump) checkEnding() error {
 	if d.ending() || !time.Now().Before(d.endsAt) {
 		return errEnding
 	}
 	return nil
 }
 
-// write writes what is gathered.
+// write sends the buffered blocks.
 func (d *dump) write() error {
 	if len(d.b) == 0 {
 		return nil
 	}
-	if err := d.mayGoOn(); err != nil {
+	if err := d.checkEnding(); err != nil {
 		return err
 	}
 	err := d.stream.write(d.b)

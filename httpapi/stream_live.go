@@ -11,42 +11,42 @@ import (
 )
 
 const (
-	// streamBatch is how many messages are taken and flushed together.
+	// streamBatch is the number of messages that are taken and flushed together.
 	streamBatch = 32
-	// largeBytes is from where a block counts against MaxStreamBytes.
+	// largeBytes is the size above which a block counts against MaxStreamBytes.
 	largeBytes = 16 << 10
-	// slowestRate, in bytes a second, is how fast a client must at least take what is larger than flushBytes, beyond the
-	// StreamWriteTimeout that it has for anything.
+	// slowestRate is the minimum rate, in bytes per second, at which a client must accept a large block, after a grace
+	// period of StreamWriteTimeout.
 	slowestRate = 1 << 20
 )
 
-// The forms a message is encoded in, one for all streams that share it.
+// The encodings of a message. All streams that use the same encoding share its bytes.
 const (
 	withoutData = iota
 	withData
 )
 
-// stream is one client's stream of events. It is a cursor, not a queue: what it holds while it is idle is this and the
-// subscription. The goroutine of the request does all.
+// stream is one client's event stream. It is a cursor into the history rather than a queue, so an idle stream holds
+// only this struct and its subscription. It runs entirely on the request's goroutine.
 type stream struct {
-	req     *request
-	options *streamOptions
-	control *http.ResponseController
-	sub     *service.Subscription // nil until it begins
-	at      znode.Zxid            // all up to here has been said
-	opened  bool                  // whether the client may go on from there
-	done    bool                  // whether the client has all it asked for
+	req      *request
+	options  *streamOptions
+	control  *http.ResponseController
+	sub      *service.Subscription // nil until the stream has subscribed
+	position znode.Zxid            // everything up to this zxid has been sent
+	opened   bool                  // whether the client can resume from at
+	done     bool                  // whether the client has received everything that it requested
 
 	unflushed      int       // bytes written since the deadline was set
-	unsentMessages int       // messages among them
-	endsAt         time.Time // when the stream has lived long enough
+	unsentMessages int       // messages written since the last flush
+	endsAt         time.Time // the end of the stream's lifetime
 	heartbeatAt    time.Time // when the next bookmark is due
 	timer          *time.Timer
 
 	batch [streamBatch]*service.Message
 }
 
-// start sets the stream's times.
+// start chooses the stream's lifetime and starts its timer.
 func (s *stream) start() {
 	half := s.req.api.cfg.StreamLife / 2
 	s.endsAt = time.Now().Add(half + rand.N(half+1))
@@ -54,8 +54,8 @@ func (s *stream) start() {
 	s.scheduleHeartbeat()
 }
 
-// scheduleHeartbeat sets the time of the next bookmark: a Heartbeat from now, give or take a tenth, since streams that began
-// together must not all wake the member together.
+// scheduleHeartbeat schedules the next bookmark. The interval varies by a tenth, so that streams that began together do
+// not all wake up together.
 func (s *stream) scheduleHeartbeat() {
 	beat := s.req.api.cfg.Heartbeat
 	now := time.Now()
@@ -63,7 +63,6 @@ func (s *stream) scheduleHeartbeat() {
 	s.timer.Reset(min(s.heartbeatAt.Sub(now), s.endsAt.Sub(now)))
 }
 
-// close lets go of all that the stream has.
 func (s *stream) close() {
 	if s.timer != nil {
 		s.timer.Stop()
@@ -73,7 +72,7 @@ func (s *stream) close() {
 	}
 }
 
-// ending says whether streams are to end.
+// ending reports whether EndStreams has been called.
 func (s *stream) ending() bool {
 	select {
 	case <-s.req.api.ending:
@@ -83,13 +82,13 @@ func (s *stream) ending() bool {
 	}
 }
 
-// live is the stream after its open, until it ends.
+// live delivers events until the stream ends.
 func (s *stream) live() error {
 	gone := s.req.r.Context().Done()
 	for !s.done {
 		var err error
 		select {
-		case <-s.sub.Ready(): // of another subscription once the states were sent again
+		case <-s.sub.Ready(): // s.sub is replaced when the initial state is sent again.
 			err = s.deliver()
 		case <-s.timer.C:
 			err = s.heartbeat()
@@ -107,7 +106,7 @@ func (s *stream) live() error {
 	return nil
 }
 
-// heartbeat tells the client how far it is.
+// heartbeat sends a bookmark with the stream's position.
 func (s *stream) heartbeat() error {
 	if !time.Now().Before(s.endsAt) {
 		return s.deliverLast()
@@ -119,15 +118,15 @@ func (s *stream) heartbeat() error {
 	if s.keepsManySpent() {
 		return s.deliverLast()
 	}
-	if err := s.mark("bookmark"); err != nil {
+	if err := s.sendPosition("bookmark"); err != nil {
 		return err
 	}
 	return s.flush()
 }
 
-// manySpent is how many spent watches may be kept for a session that is there and has heard of them: only when it comes back and says how far it is, they
-// are known to have arrived. Long before they take the place of watches it ends the stream, and the client comes back.
-const manySpent = znode.MaxSessionWatches / 10
+// maxUnconfirmedSpentWatches is the number of delivered one-shot watches at which a session's stream is ended. The state keeps spent
+// watches until the client confirms them by reconnecting, and they count against the session's limit of watches.
+const maxUnconfirmedSpentWatches = znode.MaxSessionWatches / 10
 
 func (s *stream) keepsManySpent() bool {
 	owner := s.options.filter.Session
@@ -140,14 +139,14 @@ func (s *stream) keepsManySpent() bool {
 	}
 	n := 0
 	for w := range now.Sessions.Spent(owner) {
-		if w.Zxid <= s.at {
+		if w.Zxid <= s.position {
 			n++
 		}
 	}
-	return n >= manySpent
+	return n >= maxUnconfirmedSpentWatches
 }
 
-// deliverLast delivers what there is before the stream ends.
+// deliverLast delivers the pending messages before the stream ends.
 func (s *stream) deliverLast() error {
 	if err := s.deliver(); err != nil || s.done {
 		return err
@@ -155,10 +154,10 @@ func (s *stream) deliverLast() error {
 	return errEnding
 }
 
-// sendReconnect ends a stream that its client is to take up again: elsewhere, or here.
+// sendReconnect ends the stream with its position, so that the client can resume it on any member.
 func (s *stream) sendReconnect() error {
 	if s.opened {
-		if err := s.mark("bookmark"); err != nil {
+		if err := s.sendPosition("bookmark"); err != nil {
 			return err
 		}
 	}
@@ -168,20 +167,19 @@ func (s *stream) sendReconnect() error {
 	return s.flush()
 }
 
-// minRetry and maxRetry are how long clients are told to wait before they come back: at random between them, since those who lose their
-// streams together must not come back together.
+// Clients are told to reconnect after a random delay in this range, so that they do not all return at once.
 const minRetry, maxRetry = time.Second, 5 * time.Second
 
 func appendRetry(b []byte) []byte { return codec.AppendRetry(b, minRetry+rand.N(maxRetry-minRetry)) }
 
-// deliver sends the messages that are there, all in one flush. When there are more, the subscription is ready again.
+// deliver sends one batch of pending messages with a single flush. If more are pending, the subscription stays ready.
 func (s *stream) deliver() error {
 	n, upTo, lost, err := s.sub.Take(s.batch[:])
 	if err != nil {
 		return errEnding
 	}
 	defer clear(s.batch[:n])
-	if lost && upTo > s.at {
+	if lost && upTo > s.position {
 		if err := s.restartLagged(); err != nil {
 			return err
 		}
@@ -190,39 +188,39 @@ func (s *stream) deliver() error {
 		return s.flush()
 	}
 	for _, m := range s.batch[:n] {
-		if m.Zxid <= s.at {
-			continue // in the state that was sent
+		if m.Zxid <= s.position {
+			continue // The initial state already included it.
 		}
 		if err := s.sendMessage(m); err != nil {
 			return err
 		}
-		s.at = m.Zxid
+		s.position = m.Zxid
 		if s.done {
 			return s.flush()
 		}
 	}
-	s.at = max(s.at, upTo)
+	s.position = max(s.position, upTo)
 	if err = s.flush(); err == nil {
-		s.sub.Sent(s.at)
+		s.sub.Sent(s.position)
 	}
 	return err
 }
 
-// restartLagged begins the stream anew from now, because it was too slow for the history.
+// restartLagged resets a stream that has fallen behind the history.
 func (s *stream) restartLagged() error {
 	now, err := s.req.current()
 	if err != nil {
 		return errEnding
 	}
-	if s.at < now.History.Restored() {
+	if s.position < now.History.Restored() {
 		return s.startFrom(now, resetRestored)
 	}
 	return s.startFrom(now, resetLagged)
 }
 
-// sendMessage sends what a transaction did.
+// sendMessage sends the events of one transaction.
 func (s *stream) sendMessage(m *service.Message) error {
-	if e := m.Events[0]; e.Type == znode.SessionEnded { // always alone: with the session its watches went
+	if e := m.Events[0]; e.Type == znode.SessionEnded { // It is the only event, because the session's watches end with it.
 		s.done = true
 		return s.writeBlock(func(b []byte) []byte { return codec.AppendSessionEnd(b, m.Zxid, s.options.filter.Session, e.Cause) })
 	}
@@ -235,7 +233,7 @@ func (s *stream) sendMessage(m *service.Message) error {
 	return s.encode(m, form)
 }
 
-// encode sends a message in one of its forms.
+// encode sends a message in the given encoding.
 func (s *stream) encode(m *service.Message, form int) error {
 	now, err := s.dataOf(form)
 	if err != nil {
@@ -248,7 +246,7 @@ func (s *stream) encode(m *service.Message, form int) error {
 	return s.encodeLarge(m, size, form)
 }
 
-// dataOf is the state to take the data from that belongs to a form, nil if none does.
+// dataOf returns the state that supplies the data for an encoding, or nil if the encoding has no data.
 func (s *stream) dataOf(form int) (*znode.State, error) {
 	if form == withoutData {
 		return nil, nil
@@ -260,15 +258,15 @@ func (s *stream) dataOf(form int) (*znode.State, error) {
 	return now.State, nil
 }
 
-// encodeLarge is encode for what has to wait for room. The state is not held while it waits.
+// encodeLarge is encode for a message that counts against MaxStreamBytes. It holds no state while it waits.
 func (s *stream) encodeLarge(m *service.Message, size, form int) error {
-	room := &s.req.api.streaming.data
+	room := &s.req.api.streamBudgets.data
 	if form == withoutData {
-		room = &s.req.api.streaming.events // those who share a message share one form of it
+		room = &s.req.api.streamBudgets.events // Streams that share a claim must use the same encoding.
 	}
-	place := room.ask(MaxStreamBytes, size, m)
-	defer room.giveBack(MaxStreamBytes, place)
-	if err := s.await(place.granted, "waiting for room for data"); err != nil {
+	place := room.acquire(MaxStreamBytes, size, m)
+	defer room.release(MaxStreamBytes, place)
+	if err := s.await(place.granted, "waiting for buffer space"); err != nil {
 		return err
 	}
 	now, err := s.dataOf(form)
@@ -280,7 +278,7 @@ func (s *stream) encodeLarge(m *service.Message, size, form int) error {
 	}))
 }
 
-// await waits for something, saying why.
+// await waits until c is closed, and sends the reason as a comment in the meantime. A nil c needs no wait.
 func (s *stream) await(c <-chan struct{}, why string) error {
 	if c == nil {
 		return nil
@@ -305,7 +303,7 @@ func (s *stream) await(c <-chan struct{}, why string) error {
 	}
 }
 
-// comment says something to people, at once.
+// comment sends an SSE comment and flushes it.
 func (s *stream) comment(text string) error {
 	if err := s.writeBlock(func(b []byte) []byte { return codec.AppendComment(b, text) }); err != nil {
 		return err
@@ -313,22 +311,22 @@ func (s *stream) comment(text string) error {
 	return s.flush()
 }
 
-// mark sends an open or a bookmark.
-func (s *stream) mark(name string) error {
+// sendPosition sends an open or a bookmark event.
+func (s *stream) sendPosition(name string) error {
 	leader := s.req.api.cfg.Cluster.Status().Leader
-	return s.writeBlock(func(b []byte) []byte { return codec.AppendMark(b, name, s.at, leader) })
+	return s.writeBlock(func(b []byte) []byte { return codec.AppendMark(b, name, s.position, leader) })
 }
 
 // writeBlock writes a small block.
 func (s *stream) writeBlock(block func([]byte) []byte) error {
 	b := buffers.Get().(*[]byte)
-	defer giveBack(b)
+	defer releaseBuffer(b)
 	*b = block(*b)
 	return s.write(*b)
 }
 
-// write writes whole blocks. Those that fit into net/http's buffer go out with the next flush. A client that does not take
-// them in time is cut off: it must not hold them, nor the goroutine, for as long as it likes.
+// write writes complete blocks, which may stay in the buffer of net/http until the next flush. A client that does not
+// accept them in time is disconnected, so that it cannot hold the memory and the goroutine indefinitely.
 func (s *stream) write(b []byte) error {
 	if s.req.status == 0 {
 		s.req.WriteHeader(http.StatusOK)
@@ -345,7 +343,6 @@ func (s *stream) write(b []byte) error {
 	return err
 }
 
-// flush sends what was written.
 func (s *stream) flush() error {
 	if s.unflushed == 0 {
 		return nil
@@ -357,7 +354,7 @@ func (s *stream) flush() error {
 	}
 	s.unsentMessages = 0
 	if s.req.r.ProtoMajor > 1 {
-		s.req.setWriteDeadline(time.Time{}) // HTTP/2 would end the stream then, even one that is idle
+		s.req.setWriteDeadline(time.Time{}) // Over HTTP/2, the deadline would end even an idle stream.
 	}
 	return err
 }

@@ -5,44 +5,45 @@ import (
 	"os"
 )
 
-// StreamMetrics counts streams of events and long polls. Its methods are on the way of every event: they must be cheap.
+// StreamMetrics counts event streams and long polls. Its methods run for every event, so they must be cheap.
 type StreamMetrics interface {
-	// Begin is a stream that begins: of a session, or else of paths. Each has one End.
+	// Begin counts the start of a stream, which follows either a session or paths. Each call is paired with End.
 	Begin(ofSession bool)
-	// End is why a stream has ended.
+	// End counts the end of a stream.
 	End(ofSession bool, why StreamEnd)
-	// Sent is messages that a stream has handed to the network, each of one transaction.
+	// Sent counts messages that were written to the network. Each message holds one transaction.
 	Sent(messages int)
-	// Reset is that a stream told its client that something may be missing; the reason is one of StreamResets.
+	// Reset counts a reset event. The reason is one of StreamResets.
 	Reset(reason string)
-	// PollBegin is a request whose answer is held back, PollEnd that it is answered.
+	// PollBegin and PollEnd count the start and the end of a long poll or a wait for a lock.
 	PollBegin()
 	PollEnd()
-	// Woken is that such a request, for a lock, was told that its turn has come or its place is gone.
+	// Woken counts a lock request whose wait ended because it got the lock or its queue entry was deleted.
 	Woken()
 }
 
-// StreamEnd is why a stream has ended.
+// StreamEnd is the reason why a stream ended.
 type StreamEnd uint8
 
-// Why a stream can end.
+// The reasons why a stream ends.
 const (
-	StreamDone    StreamEnd = iota // its client has all it asked for, or its session is over
-	StreamLeft                     // the client went away
-	StreamMoved                    // this member ends it, and the client is to take it up again: it has lived long enough, or the member stops
-	StreamCutOff                   // the client took too long to accept what was sent
-	StreamRefused                  // it was answered with a problem
-	StreamEnds                     // how many there are
+	StreamDone    StreamEnd = iota // the client received everything that it requested, or its session ended
+	StreamLeft                     // the client disconnected
+	StreamMoved                    // the stream reached its lifetime or the member is stopping, so the client must reconnect
+	StreamCutOff                   // the client was too slow to accept data
+	StreamRefused                  // the request was rejected with a problem
+	StreamEnds                     // the number of reasons
 )
 
 var streamEnds = [StreamEnds]string{"done", "left", "moved", "cut_off", "refused"}
 
 func (e StreamEnd) String() string { return streamEnds[e] }
 
-// StreamResets are the reasons for a reset.
+// StreamResets lists the reasons for a reset.
 var StreamResets = []string{resetHistory, resetLagged, resetRestored}
 
-// streamEnd is how a stream ended that returned an error, or none. Moved says that it was ended by this member, which it was told.
+// streamEnd classifies the end of a stream. moved means that this member told the client to reconnect, and begun that
+// the response had started.
 func streamEnd(err error, moved, begun bool) StreamEnd {
 	switch {
 	case err == nil && moved:
@@ -58,16 +59,15 @@ func streamEnd(err error, moved, begun bool) StreamEnd {
 	}
 }
 
-// Streams is the Metrics'.
-func (uncounted) Streams() StreamMetrics { return uncountedStreams{} }
+func (noMetrics) Streams() StreamMetrics { return noStreamMetrics{} }
 
-// uncountedStreams is the StreamMetrics of an API that has none.
-type uncountedStreams struct{}
+// noStreamMetrics is a StreamMetrics that counts nothing.
+type noStreamMetrics struct{}
 
-func (uncountedStreams) Begin(bool)          {}
-func (uncountedStreams) End(bool, StreamEnd) {}
-func (uncountedStreams) Sent(int)            {}
-func (uncountedStreams) Reset(string)        {}
-func (uncountedStreams) PollBegin()          {}
-func (uncountedStreams) PollEnd()            {}
-func (uncountedStreams) Woken()              {}
+func (noStreamMetrics) Begin(bool)          {}
+func (noStreamMetrics) End(bool, StreamEnd) {}
+func (noStreamMetrics) Sent(int)            {}
+func (noStreamMetrics) Reset(string)        {}
+func (noStreamMetrics) PollBegin()          {}
+func (noStreamMetrics) PollEnd()            {}
+func (noStreamMetrics) Woken()              {}

@@ -14,20 +14,20 @@ import (
 	"holt/sessions/service"
 )
 
-// Why a stream is reset.
+// The reasons for a reset.
 const (
-	resetHistory  = "history"  // the history does not reach back to the position, or the position is none
-	resetLagged   = "lagged"   // the history was overtaken while the stream was on
-	resetRestored = "restored" // the position is of a state that a backup has replaced, or one this cluster never had
+	resetHistory  = "history"  // the position is older than the history, or invalid
+	resetLagged   = "lagged"   // the open stream fell behind the history
+	resetRestored = "restored" // the position predates a restore, or this cluster never reached it
 )
 
-// Why a stream ends before its client has all it wanted.
+// Errors that end a stream early.
 var (
-	errEnding = errors.New("this member ends the stream") // it stops, or the stream has lived long enough
-	errGone   = errors.New("the client is gone")
+	errEnding = errors.New("this member ended the stream") // The member is stopping, or the stream has reached its lifetime.
+	errGone   = errors.New("the client disconnected")
 )
 
-// stream answers with a stream. now is the state it begins from, nil if there is none yet.
+// stream responds with an event stream that starts from now, which is zero if this member has no state yet.
 func (req *request) stream(w *streamOptions, now service.View) error {
 	req.setStreamHeaders(now)
 	if req.head {
@@ -51,8 +51,8 @@ func (req *request) stream(w *streamOptions, now service.View) error {
 	case req.status == 0:
 		return err
 	}
-	req.api.log.Debug("stream broke off", "route", req.at.route, "error", err)
-	panic(http.ErrAbortHandler) // so that the client does not take this for an end that was meant
+	req.api.log.Debug("stream aborted", "route", req.endpoint.route, "error", err)
+	panic(http.ErrAbortHandler) // The client must not mistake this for a normal end.
 }
 
 func (req *request) setStreamHeaders(now service.View) {
@@ -68,13 +68,12 @@ func (req *request) setStreamHeaders(now service.View) {
 	h["X-Accel-Buffering"] = unbuffered
 }
 
-// Values of headers.
 var (
 	typeEvents = []string{"text/event-stream"}
-	unbuffered = []string{"no"} // nginx would gather events until it has some kilobytes of them
+	unbuffered = []string{"no"} // nginx would otherwise buffer several kilobytes of events.
 )
 
-// run is the stream from its first block to its end; nil when the client has all it asked for.
+// run serves the stream. It returns nil once the client has received everything that it requested.
 func (s *stream) run(now service.View) error {
 	if s.ending() {
 		return errEnding
@@ -87,14 +86,14 @@ func (s *stream) run(now service.View) error {
 			return err
 		}
 	}
-	s.at = now.Zxid
+	s.position = now.Zxid
 	if w.resumes {
-		s.at = w.since
+		s.position = w.since
 	}
 	var err error
-	if reason := s.reason(now); reason != "" || w.initial && !w.resumes {
+	if reason := s.resetReason(now); reason != "" || w.initial && !w.resumes {
 		err = s.startFrom(now, reason)
-	} else if err = s.subscribe(s.at); err == nil {
+	} else if err = s.subscribe(s.position); err == nil {
 		err = s.open(now)
 	}
 	if err == nil {
@@ -106,7 +105,7 @@ func (s *stream) run(now service.View) error {
 	return s.live()
 }
 
-// subscribe makes what comes after a zxid what the stream is given.
+// subscribe replaces the stream's subscription with one that starts after a zxid.
 func (s *stream) subscribe(after znode.Zxid) error {
 	if s.sub != nil {
 		s.sub.Close()
@@ -117,14 +116,14 @@ func (s *stream) subscribe(after znode.Zxid) error {
 	case errors.Is(err, service.ErrTooManySubscriptions) && s.req.status == 0:
 		return err
 	case err != nil:
-		return errEnding // to come back later, or elsewhere
+		return errEnding // The client reconnects later, or to another member.
 	}
 	s.sub = sub
 	return nil
 }
 
-// reason is why the stream cannot simply go on where its client stands, "" if it can; now is the state it begins from.
-func (s *stream) reason(now service.View) string {
+// resetReason returns the reason why the stream must be reset instead of resumed from now, or "".
+func (s *stream) resetReason(now service.View) string {
 	switch w := s.options; {
 	case !w.resumes:
 		return ""
@@ -141,8 +140,8 @@ func (s *stream) reason(now service.View) string {
 	}
 }
 
-// awaitPosition waits until this member's state is as far as the client's, which may come from another member. The state that it
-// gives is not so far if a quorum says that there is none that is.
+// awaitPosition waits until this member has reached the client's position, which may come from another member. It
+// returns an earlier state if a quorum confirms that the cluster has not reached that position.
 func (s *stream) awaitPosition() (service.View, error) {
 	ctx, stop := s.untilEnding()
 	defer stop()
@@ -165,7 +164,7 @@ func (s *stream) awaitPosition() (service.View, error) {
 	}
 }
 
-// untilEnding is the request's context, which ends when the streams are to end, too.
+// untilEnding returns the request's context, cancelled also by EndStreams.
 func (s *stream) untilEnding() (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(s.req.r.Context())
 	watched := make(chan struct{})
@@ -180,15 +179,15 @@ func (s *stream) untilEnding() (ctx context.Context, stop func()) {
 	return ctx, func() { cancel(); <-watched }
 }
 
-// startFrom sends why the stream is reset, if it is, then the state of now, or of a later one, if it is asked for, then
-// open: all up to that state has been said then.
+// startFrom sends a reset event if reason is not empty, then the initial state if it was requested, and then an open
+// event. The stream continues from now, or from a later state if it had to wait for a dump slot.
 func (s *stream) startFrom(now service.View, reason string) error {
 	s.opened = false
 	if s.options.initial {
-		dumps := &s.req.api.streaming.dumps
-		turn := dumps.ask(MaxDumps, 1, nil)
-		defer dumps.giveBack(MaxDumps, turn)
-		if err := s.await(turn.granted, "waiting for a turn to send the present state"); err != nil {
+		dumps := &s.req.api.streamBudgets.dumps
+		turn := dumps.acquire(MaxDumps, 1, nil)
+		defer dumps.release(MaxDumps, turn)
+		if err := s.await(turn.granted, "waiting for a turn to send the current state"); err != nil {
 			return err
 		}
 		if turn.granted != nil {
@@ -198,8 +197,8 @@ func (s *stream) startFrom(now service.View, reason string) error {
 			}
 		}
 	}
-	// From the state that is sent and not from before it, where the history may not reach. A stream that lags has a
-	// subscription that goes on from where the history does.
+	// Subscribe from the state that is sent, because the history may not reach further back. The subscription of a
+	// stream that has lagged already continues from the start of the history.
 	if s.sub == nil || s.options.initial {
 		if err := s.subscribe(now.Zxid); err != nil {
 			return err
@@ -217,18 +216,18 @@ func (s *stream) startFrom(now service.View, reason string) error {
 			return err
 		}
 	}
-	s.at = now.Zxid
+	s.position = now.Zxid
 	return s.open(now)
 }
 
-// resetBytes is about how long a reset becomes, in bytes of paths, before what else is known goes into another.
+// resetBytes is the approximate size, in bytes of paths, at which a reset is split into several events.
 const resetBytes = 256 << 10
 
-// reset says that something may be missing, and what is known of it.
+// reset tells the client that events may be missing, and lists the changes that can still be derived.
 func (s *stream) reset(now service.View, reason string) error {
 	events, whole := s.provenChanges(now, reason), true
 	if owner := s.options.filter.Session; owner != 0 {
-		events, whole = now.SpentSince(owner, s.at)
+		events, whole = now.SpentSince(owner, s.position)
 	}
 	events = slices.DeleteFunc(events, func(e znode.Event) bool { return !now.CanSee(e.Path) })
 	for {
@@ -237,7 +236,7 @@ func (s *stream) reset(now service.View, reason string) error {
 			size += len(events[n].Path.String())
 		}
 		last := n == len(events)
-		// With more to come the client keeps the position it has, to be reset again if that does not all come.
+		// Only the last part advances the client's position, so that an interrupted reset is repeated.
 		withID := last && !s.options.initial
 		err := s.writeBlock(func(b []byte) []byte {
 			return codec.AppendReset(b, now.Zxid, reason, events[:n], withID, last && !whole)
@@ -249,41 +248,41 @@ func (s *stream) reset(now service.View, reason string) error {
 	}
 }
 
-// open says that the stream is live from s.at; or, where the session that it is of has ended by then, that it has.
+// open tells the client that the stream is live from s.at, or that its session had ended by then.
 func (s *stream) open(now service.View) error {
-	if end := sessionEnd(now, s.options.filter.Session); end != nil && end.Zxid <= s.at {
+	if end := sessionEnd(now, s.options.filter.Session); end != nil && end.Zxid <= s.position {
 		s.done = true
-		return s.writeBlock(func(b []byte) []byte { return codec.AppendSessionEnd(b, s.at, end.Owner, end.Reason) })
+		return s.writeBlock(func(b []byte) []byte { return codec.AppendSessionEnd(b, s.position, end.Owner, end.Reason) })
 	}
 	s.opened = true
-	return s.mark("open")
+	return s.sendPosition("open")
 }
 
-// provenChanges is what the stats of the stream's own paths say about the time since s.at, as ZooKeeper's setWatches: nothing of
-// what is below them, nor of what came and went. What is not there may have been deleted, unless its parent says that
-// nothing was. Of a position that is none there is nothing to say.
+// provenChanges derives the changes since s.at from the stats of the watched paths, as ZooKeeper's setWatches does. It
+// cannot report changes to descendants, or znodes that were created and deleted again. A missing znode counts as
+// deleted unless its parent's children are unchanged. For an invalid position, it returns nothing.
 func (s *stream) provenChanges(now service.View, reason string) []znode.Event {
 	var events []znode.Event
 	f := &s.options.filter
-	if s.options.lost && reason == resetHistory || s.at > now.Zxid {
+	if s.options.lost && reason == resetHistory || s.position > now.Zxid {
 		return nil
 	}
 	for _, p := range f.Paths {
 		n := now.Tree.Get(p)
 		if n == nil {
-			if up := now.Tree.Get(p.Parent()); up == nil || up.Stat().Pzxid > s.at {
+			if up := now.Tree.Get(p.Parent()); up == nil || up.Stat().Pzxid > s.position {
 				events = append(events, znode.Event{Type: znode.NodeDeleted, Path: p})
 			}
 			continue
 		}
 		stat := n.Stat()
 		switch {
-		case f.Data && stat.Czxid > s.at:
+		case f.Data && stat.Czxid > s.position:
 			events = append(events, znode.Event{Type: znode.NodeCreated, Path: p})
-		case f.Data && stat.Mzxid > s.at:
+		case f.Data && stat.Mzxid > s.position:
 			events = append(events, znode.Event{Type: znode.NodeDataChanged, Path: p})
 		}
-		if f.Children && !f.Recursive && stat.Pzxid > s.at {
+		if f.Children && !f.Recursive && stat.Pzxid > s.position {
 			events = append(events, znode.Event{Type: znode.NodeChildrenChanged, Path: p})
 		}
 	}

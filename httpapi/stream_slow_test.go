@@ -87,7 +87,7 @@ func TestRoomForLargeMessages(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if strings.HasPrefix(line, ": waiting for room") {
+				if strings.HasPrefix(line, ": waiting for buffer space") {
 					waiting++
 					break
 				}

@@ -14,29 +14,29 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// treeLoad is a tree on its way into the cluster: the goroutine of the request reads lines and gathers a batch while the one before
-// it is carried out. What it holds is two batches and a line.
+// treeLoad imports a tree. The request's goroutine reads lines into one batch while the previous batch is applied, so a
+// load holds at most two batches and one line.
 type treeLoad struct {
 	treeShape
 	req     *request
 	replace bool
-	parents bool // whether those of target are made
+	parents bool // whether to create missing parents of target
 	key     string
 
 	body  slowBody
 	lines *treeLines
 
-	batch *treeBatch // being gathered
-	under chan batchEnd
-	next  int // the number of the next batch
-	done  wire.TreeLoaded
-	again bool // whether all batches were carried out before, under the same key
+	batch       *treeBatch // the batch being filled
+	inFlight    chan batchOutcome
+	next        int // the number of the next batch
+	done        wire.TreeLoaded
+	allReplayed bool // whether every batch so far was replayed from its idempotency key
 }
 
-// putTree answers PUT /v1/tree{path}: loads what GET gave, in batches. Each is a transaction; sent again, what is there already is
-// the same.
+// putTree handles PUT /v1/tree{path}, which imports the output of GET. Each batch is one transaction. Repeating a load
+// is safe, because existing znodes that match are left unchanged.
 func (a *API) putTree(req *request) error {
-	l := &treeLoad{req: req, body: slowBody{req: req}, batch: new(treeBatch), again: true}
+	l := &treeLoad{req: req, body: slowBody{req: req}, batch: new(treeBatch), allReplayed: true}
 	l.done.SkippedPaths = []string{}
 	var err error
 	if l.target, err = req.znodePath(); err != nil {
@@ -69,17 +69,17 @@ func (a *API) putTree(req *request) error {
 	} else {
 		req.setZxid(znode.Zxid(l.done.Zxid))
 	}
-	if l.key != "" && l.again && l.next > 0 {
+	if l.key != "" && l.allReplayed && l.next > 0 {
 		req.Header()["Idempotent-Replayed"] = replayed
 	}
 	return req.writeValue(http.StatusOK, &l.done)
 }
 
-// checkLines refuses a body that says it is not lines of JSON, as they are.
+// checkLines rejects a body that is not declared as uncompressed NDJSON.
 func (req *request) checkLines() error {
 	for _, coding := range req.r.Header["Content-Encoding"] {
 		if !strings.EqualFold(strings.TrimSpace(coding), "identity") {
-			return badArguments("the body must come as it is, not in content coding " + quoted(coding))
+			return badArguments("the body must not be compressed, but its Content-Encoding is " + quoted(coding))
 		}
 	}
 	t := req.r.Header.Get("Content-Type")
@@ -87,12 +87,12 @@ func (req *request) checkLines() error {
 		return nil
 	}
 	if media, _, err := mime.ParseMediaType(t); err != nil || media != typeNDJSON[0] {
-		return badArguments("the body is application/x-ndjson (curl -T FILE), not " + quoted(t))
+		return badArguments("Content-Type must be application/x-ndjson (curl -T FILE), not " + quoted(t))
 	}
 	return nil
 }
 
-// readUntilEnding ends the wait for more of the body when the member stops; it gives what ends the watch over it.
+// readUntilEnding interrupts reads of the body when the member stops. The caller must call end.
 func (req *request) readUntilEnding() (end func()) {
 	over, ended := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -128,7 +128,7 @@ func (l *treeLoad) run() error {
 			return err
 		}
 		err = l.lineError(err)
-		if l.lines.whole() { // what came before a bad line is loaded, as it would be if the line were the first of another body
+		if l.lines.intact() { // The lines before an invalid line are still loaded, as if they had been sent on their own.
 			if err := l.finishBatches(); err != nil {
 				return err
 			}
@@ -137,13 +137,13 @@ func (l *treeLoad) run() error {
 	}
 }
 
-// line takes a line into the batch.
+// line adds one line to the batch.
 func (l *treeLoad) line(text []byte) error {
 	in, err := parseTreeLine(string(text), l.req.api.settings.MaxDataBytes)
 	if err != nil {
 		return err
 	}
-	to, parent, err := l.place(&in)
+	to, parent, err := l.locate(&in)
 	switch {
 	case err != nil:
 		return err
@@ -153,10 +153,10 @@ func (l *treeLoad) line(text []byte) error {
 	if err := l.closeDirs(parent + 1); err != nil {
 		return err
 	}
-	return l.load(in, to, &l.above[parent])
+	return l.load(in, to, &l.ancestors[parent])
 }
 
-// firstLine is line for the first, which is at the target wherever it was.
+// firstLine adds the first line, whose znode is loaded at the target regardless of its own path.
 func (l *treeLoad) firstLine(in treeLine) error {
 	if !l.target.IsRoot() {
 		var ops []znode.Op
@@ -167,12 +167,12 @@ func (l *treeLoad) firstLine(in treeLine) error {
 		} else {
 			ops = append(ops, znode.CheckOp(l.target.Parent()))
 		}
-		l.batch.ops, l.batch.own = ops, len(ops)
+		l.batch.ops, l.batch.setupOps = ops, len(ops)
 	}
 	return l.load(in, l.target, &treeDir{})
 }
 
-// load takes a znode into the batch, or notes that it cannot be loaded.
+// load adds a znode to the batch, or records it as skipped.
 func (l *treeLoad) load(in treeLine, to znode.Path, parent *treeDir) error {
 	dir := treeDir{from: in.path.String(), to: to, created: in.created, skipped: in.ephemeral || parent.skipped}
 	if dir.skipped {
@@ -190,11 +190,12 @@ func (l *treeLoad) load(in treeLine, to znode.Path, parent *treeDir) error {
 		}
 		l.batch.count(l.lines.n)
 	}
-	l.above = append(l.above, dir) // behind the last use of parent, which this may move
+	l.ancestors = append(l.ancestors, dir) // This must follow the last use of parent, which points into l.above.
 	return nil
 }
 
-// checkACL refuses an ACL before all members have them in a load. One that is open to all is left out then: it is what a znode that is made has.
+// checkACL rejects an ACL until every member supports ACLs in a load. An open ACL is dropped instead, because it is the
+// default for a new znode.
 func (l *treeLoad) checkACL(op *znode.Op) error {
 	if !op.WithACL {
 		return nil
@@ -206,26 +207,26 @@ func (l *treeLoad) checkACL(op *znode.Op) error {
 	return err
 }
 
-// closeDirs ends the znodes deeper than depth: nothing below them follows. What their sequential children are numbered from goes on from
-// where it was.
+// closeDirs finishes the znodes deeper than depth, which get no more descendants. It restores their sequence counters,
+// so that new sequential names continue where the source left off.
 func (l *treeLoad) closeDirs(depth int) error {
-	for i := len(l.above) - 1; i >= depth; i-- {
-		if d := &l.above[i]; !d.skipped && d.created > d.loaded {
+	for i := len(l.ancestors) - 1; i >= depth; i-- {
+		if d := &l.ancestors[i]; !d.skipped && d.created > d.loaded {
 			if err := l.add(znode.RaiseOp(d.to, d.created)); err != nil {
 				return err
 			}
 		}
-		l.above = l.above[:i]
+		l.ancestors = l.ancestors[:i]
 	}
 	return nil
 }
 
-// lineError says which line an error is about.
+// lineError adds the line number to an error.
 func (l *treeLoad) lineError(err error) error {
-	p := l.lines.fault(err)
+	p := l.lines.lineProblem(err)
 	switch {
 	case errors.Is(err, errEnding):
-		ending := hangUp(refuse(wire.ShuttingDown, "the member is shutting down; send all again to another"))
+		ending := hangUp(newProblem(wire.ShuttingDown, "this member is shutting down; send the whole request to another member"))
 		ending.Line = p.Line
 		return ending
 	case errors.Is(err, os.ErrDeadlineExceeded):
@@ -234,7 +235,7 @@ func (l *treeLoad) lineError(err error) error {
 	return p
 }
 
-// problem is the problem of a load that broke off, with what was done before.
+// problem returns the problem for a failed load, with the counts of the znodes loaded so far.
 func (l *treeLoad) problem(err error) error {
 	req := l.req
 	p := problemOf(err)
@@ -245,14 +246,14 @@ func (l *treeLoad) problem(err error) error {
 		}
 	}
 	if (p.Code == wire.BadArguments || p.Code == wire.InvalidACL) && l.done.Lines > 0 || p.Code == wire.TooLarge {
-		p.Detail += "; the lines before it are loaded"
+		p.Detail += "; the preceding lines were loaded"
 	}
 	p.Loaded = &l.done
-	if !p.zxided && l.done.Zxid > 0 {
+	if !p.hasZxid && l.done.Zxid > 0 {
 		p = p.at(znode.Zxid(l.done.Zxid))
 	}
 	if !p.hangUp && req.r.ProtoMajor == 1 && l.lines.err == nil {
-		// A client that is still sending would not read the answer, and a connection that is closed under it might lose it.
+		// A client that is still sending would not read the response, and closing the connection could lose it.
 		req.setReadDeadline(time.Now().Add(drainTime))
 		if _, err := io.CopyN(io.Discard, req.r.Body, MaxDrainBytes); err != io.EOF {
 			p.hangUp = true

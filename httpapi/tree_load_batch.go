@@ -9,27 +9,27 @@ import (
 )
 
 const (
-	// MaxLoadOps and MaxLoadBytes bound a batch of a tree that is loaded: small enough for other writes to come in between.
+	// MaxLoadOps and MaxLoadBytes keep the batches of a tree load small enough that other writes are not delayed.
 	MaxLoadOps   = 256
 	MaxLoadBytes = 512 << 10
-	// MaxLoadWait is how long a batch is proposed again while there is no leader, or enough to do already.
+	// MaxLoadWait bounds the time for which a batch is retried while there is no leader or the member is overloaded.
 	MaxLoadWait = 30 * time.Second
-	// maxSkippedPaths bounds the paths in an answer.
+	// maxSkippedPaths bounds the skipped paths that a response lists.
 	maxSkippedPaths = 100
 )
 
-// treeBatch is some lines that are loaded together, or not at all.
+// treeBatch is a sequence of lines that are loaded atomically.
 type treeBatch struct {
 	ops         []znode.Op
-	own         int // ops at the beginning that are no line's
-	bytes       int // of data
+	setupOps    int // the number of leading ops that belong to no line
+	bytes       int // the total size of the data
 	first, last int64
 	lines       int64
 	skipped     int64
-	paths       []string // of those skipped
+	paths       []string // the first skipped paths
 }
 
-// count says that the batch has a line more, of that number.
+// count records that the batch includes the given line.
 func (b *treeBatch) count(line int64) {
 	if b.lines == 0 {
 		b.first = line
@@ -44,10 +44,10 @@ func (b *treeBatch) skip(p znode.Path) {
 	}
 }
 
-// batchError is why a batch was not loaded, or is not known to be.
+// batchError reports that a batch was not loaded, or that its outcome is unknown.
 type batchError struct {
 	err   error
-	first int64 // line
+	first int64 // the batch's first line
 }
 
 func (e *batchError) Error() string {
@@ -55,18 +55,18 @@ func (e *batchError) Error() string {
 }
 func (e *batchError) Unwrap() error { return e.err }
 
-// batchEnd is how a batch ended.
-type batchEnd struct {
+// batchOutcome is the outcome of a batch.
+type batchOutcome struct {
 	batch *treeBatch
 	res   *znode.Result
 	err   error
 }
 
-// add takes an op into the batch, which is proposed first if it has no more room. What fills it depends on the lines alone, so that
-// the same lines under the same key are the same batches.
+// add appends an op, and first proposes the batch if it is full. Batch boundaries depend only on the lines, so a
+// repeated load with the same idempotency key has the same batches.
 func (l *treeLoad) add(op znode.Op) error {
 	b := l.batch
-	if len(b.ops) > b.own && (len(b.ops)-b.own >= MaxLoadOps || b.bytes+len(op.Data) > MaxLoadBytes) {
+	if len(b.ops) > b.setupOps && (len(b.ops)-b.setupOps >= MaxLoadOps || b.bytes+len(op.Data) > MaxLoadBytes) {
 		if err := l.propose(); err != nil {
 			return err
 		}
@@ -77,28 +77,28 @@ func (l *treeLoad) add(op znode.Op) error {
 	return nil
 }
 
-// propose has the batch carried out, once the one before it has been, and begins another.
+// propose waits for the previous batch, starts applying the current one, and begins a new one.
 func (l *treeLoad) propose() error {
 	if err := l.await(); err != nil {
 		return err
 	}
 	b := l.batch
 	l.batch = new(treeBatch)
-	end := make(chan batchEnd, 1)
-	l.under = end
+	end := make(chan batchOutcome, 1)
+	l.inFlight = end
 	key := l.key
 	if key != "" {
-		key += "\x00tree " + strconv.Itoa(l.next) // a NUL is in no client's key
+		key += "\x00tree " + strconv.Itoa(l.next) // No client's key contains a NUL.
 	}
 	l.next++
 	go func(req *request) {
 		res, err := req.api.service.WriteRetrying(req.r.Context(), &req.caller, key, b.ops, MaxLoadWait, req.api.ending)
-		end <- batchEnd{b, res, err}
+		end <- batchOutcome{b, res, err}
 	}(l.req)
 	return nil
 }
 
-// finishBatches has all carried out that was gathered.
+// finishBatches applies the remaining ops and waits for the outcome.
 func (l *treeLoad) finishBatches() error {
 	if len(l.batch.ops) > 0 {
 		if err := l.propose(); err != nil {
@@ -108,43 +108,43 @@ func (l *treeLoad) finishBatches() error {
 	if err := l.await(); err != nil {
 		return err
 	}
-	l.take(batchEnd{batch: l.batch}) // what is left was skipped
+	l.addResults(batchOutcome{batch: l.batch}) // Only skipped lines remain.
 	l.batch = new(treeBatch)
 	return nil
 }
 
-// await waits for the batch that is under way, if there is one.
+// await waits for the batch in flight, if there is one.
 func (l *treeLoad) await() error {
-	if l.under == nil {
+	if l.inFlight == nil {
 		return nil
 	}
-	end := <-l.under
-	l.under = nil
+	end := <-l.inFlight
+	l.inFlight = nil
 	l.body.restartTimeout()
 	b := end.batch
 	switch {
 	case end.err != nil:
 		return &batchError{end.err, b.first}
 	case end.res.Code != znode.OK:
-		return &batchError{l.req.refusal(end.res), b.first}
-	case l.done.Lines == 0 && len(b.ops) > b.own && end.res.Ops[b.own].Loaded == znode.LoadedNot:
+		return &batchError{l.req.rejection(end.res), b.first}
+	case l.done.Lines == 0 && len(b.ops) > b.setupOps && end.res.Ops[b.setupOps].Loaded == znode.LoadedNot:
 		parent := l.target.Parent()
-		p := refuse(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").of(parent, end.res.Zxid)
+		p := newProblem(wire.NoChildrenEphemerals, parent.String()+" is ephemeral, or was deleted just now").atPath(parent, end.res.Zxid)
 		return &batchError{p, b.first}
 	}
-	l.take(end)
+	l.addResults(end)
 	return nil
 }
 
-// abandon waits for the batch that is under way, whatever becomes of it: the request must not be used again before.
+// abandon waits for the batch in flight and ignores its outcome. The request must not be reused before then.
 func (l *treeLoad) abandon() {
-	if l.under != nil {
+	if l.inFlight != nil {
 		_ = l.await()
 	}
 }
 
-// take counts what became of a batch that was carried out.
-func (l *treeLoad) take(end batchEnd) {
+// addResults adds the results of an applied batch to the totals.
+func (l *treeLoad) addResults(end batchOutcome) {
 	b, d := end.batch, &l.done
 	d.Lines += b.lines
 	d.Skipped += b.skipped
@@ -155,8 +155,8 @@ func (l *treeLoad) take(end batchEnd) {
 		return
 	}
 	d.Zxid = max(d.Zxid, uint64(end.res.Zxid))
-	l.again = l.again && end.res.Replayed
-	for i := b.own; i < len(b.ops); i++ {
+	l.allReplayed = l.allReplayed && end.res.Replayed
+	for i := b.setupOps; i < len(b.ops); i++ {
 		switch end.res.Ops[i].Loaded {
 		case znode.LoadedNew:
 			d.Made++

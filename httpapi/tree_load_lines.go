@@ -15,33 +15,32 @@ import (
 )
 
 const (
-	// MaxTreeLineBytes bounds a line of a tree that is loaded: data of which every byte is escaped, the longest path, a stat.
+	// MaxTreeLineBytes bounds one line of a tree load. It allows for fully escaped data, the longest path and a stat.
 	MaxTreeLineBytes = 8 << 20
-	// MinLoadBytes is how much of a tree must come in each BodyTimeout, unless the server was not ready for more: a client that
-	// sends a byte now and then would otherwise hold its place for ever.
+	// MinLoadBytes is the amount of a body that must arrive within each BodyTimeout while the server is reading. A
+	// client that sends an occasional byte could otherwise hold its slot forever.
 	MinLoadBytes = 1 << 10
-	// lineBuffer is how much of a body is read at once.
+	// lineBuffer is the size of the read buffer.
 	lineBuffer = 64 << 10
 )
 
-// errLongLine is a line above its limit.
 var errLongLine = errors.New("line too long")
 
-// treeLines takes a body apart into lines.
+// treeLines splits a body into lines.
 type treeLines struct {
 	r    *bufio.Reader
-	long []byte // room for a line that is longer than the reader's buffer
-	n    int64  // the number of the last line, from 1
-	err  error  // how the body ended, once it has
+	long []byte // holds a line that exceeds the read buffer
+	n    int64  // the number of the last line, counted from 1
+	err  error  // the error that ended the body
 }
 
 func newTreeLines(r io.Reader) *treeLines { return &treeLines{r: bufio.NewReaderSize(r, lineBuffer)} }
 
-// whole says that the body has not broken off so far: the same body would give the same lines.
-func (t *treeLines) whole() bool { return t.err == nil || t.err == io.EOF || t.err == errLongLine }
+// intact reports whether the body is intact so far, so that sending it again would produce the same lines.
+func (t *treeLines) intact() bool { return t.err == nil || t.err == io.EOF || t.err == errLongLine }
 
-// next is the next line that is not blank, valid until the one after it; io.EOF behind the last, which need not end with a newline.
-// What comes before the body broke off is no line: nobody can say that it was whole.
+// next returns the next non-blank line, which is valid until the following call, or io.EOF. The last line needs no
+// newline. A partial line before any other error is dropped, because it may be truncated.
 func (t *treeLines) next() ([]byte, error) {
 	for t.err == nil {
 		line, err := t.line()
@@ -59,12 +58,12 @@ func (t *treeLines) next() ([]byte, error) {
 		}
 	}
 	if t.err != io.EOF {
-		t.n++ // the line that could not be had
+		t.n++ // the line that could not be read
 	}
 	return nil, t.err
 }
 
-// line is all up to the next newline.
+// line reads up to and including the next newline.
 func (t *treeLines) line() ([]byte, error) {
 	line, err := t.r.ReadSlice('\n')
 	if err != bufio.ErrBufferFull {
@@ -79,19 +78,19 @@ func (t *treeLines) line() ([]byte, error) {
 	}
 	line = t.long
 	if cap(t.long) > maxPooledBytes {
-		t.long = nil // one large znode among many small ones
+		t.long = nil // Do not keep the memory of one large znode.
 	}
 	return line, err
 }
 
-// slowBody reads a body that may take long, as long as it gets on: MinLoadBytes within each BodyTimeout.
+// slowBody reads a body that may take any time, as long as MinLoadBytes arrive within each BodyTimeout.
 type slowBody struct {
 	req   *request
-	until time.Time // the end of this BodyTimeout; zero for one that begins with the next read
-	bytes int       // that came in it
+	until time.Time // the current deadline; zero starts a new period at the next read
+	bytes int       // the bytes read in the current period
 }
 
-// restartTimeout begins another BodyTimeout: what was waited for was not the client.
+// restartTimeout starts a new period, after a delay that the client did not cause.
 func (p *slowBody) restartTimeout() { p.until = time.Time{} }
 
 func (p *slowBody) Read(b []byte) (int, error) {
@@ -99,7 +98,7 @@ func (p *slowBody) Read(b []byte) (int, error) {
 		p.until, p.bytes = time.Now().Add(p.req.api.cfg.BodyTimeout), 0
 		p.req.setReadDeadline(p.until)
 	}
-	if p.ending() { // looked at behind the deadline, which readUntilEnding may have set before
+	if p.ending() { // Check after setting the deadline, which may have overwritten the one from readUntilEnding.
 		return 0, errEnding
 	}
 	n, err := p.req.r.Body.Read(b)
@@ -119,16 +118,17 @@ func (p *slowBody) ending() bool {
 	}
 }
 
-// parseTreeLine is a line as a load of the path it names. An ephemeral is no load: it goes with its session, and none comes along.
+// parseTreeLine converts a line to a Load op for the path in the line. An ephemeral znode gets no op, because sessions
+// are not imported.
 func parseTreeLine(text string, maxData int) (l treeLine, err error) {
 	var in wire.TreeLine
 	if !codec.ScanTreeLine(text, &in) {
 		in = wire.TreeLine{}
 		switch err := wire.Decode(text, &in); {
 		case errors.Is(err, wire.ErrCut):
-			return l, badArguments(err.Error() + ": each znode is one line, as jq -c . writes it, with path, mode and data")
+			return l, badArguments(err.Error() + ": write each znode on one line with path, mode and data, as jq -c . does")
 		case err != nil:
-			return l, badArguments("it is not the JSON that belongs here: " + err.Error() + "; each znode is a line with path, mode and data")
+			return l, badArguments("invalid JSON: " + err.Error() + "; expected one znode per line, with path, mode and data")
 		}
 	}
 	path, err := znode.ParsePath(in.Path)
@@ -137,17 +137,17 @@ func parseTreeLine(text string, maxData int) (l treeLine, err error) {
 	}
 	mode, ok := znode.ParseMode(in.Mode)
 	if !ok || mode.Sequential() {
-		return l, badArguments("mode is persistent, ephemeral, container or persistent_with_ttl, not " + quoted(in.Mode))
+		return l, badArguments("mode must be persistent, ephemeral, container or persistent_with_ttl, not " + quoted(in.Mode))
 	}
 	if in.Data == nil {
-		return l, badArguments("there is no data, which may be empty: export with include=data")
+		return l, badArguments("the field data is missing; export with include=data")
 	}
 	data, err := decodeData(*in.Data, in.Encoding)
 	if err != nil {
 		return l, err
 	}
 	if len(data) > maxData {
-		return l, tooMany("the data of "+in.Path+" has more than "+strconv.Itoa(maxData)+" bytes", maxData, int64(len(data)))
+		return l, tooLargeProblem("the data of "+in.Path+" has more than "+strconv.Itoa(maxData)+" bytes", maxData, int64(len(data)))
 	}
 	l.path, l.ephemeral, l.created = path, mode.Ephemeral(), in.Created
 	if l.ephemeral {
@@ -167,7 +167,7 @@ func parseTreeLine(text string, maxData int) (l treeLine, err error) {
 	return l, nil
 }
 
-// parseLineACL is the ACL of a line. It names nobody by auth: who loads a tree is seldom whose it is.
+// parseLineACL parses the ACL of a line. The scheme auth is not allowed, because the importer is rarely the owner.
 func parseLineACL(entries []wire.ACLEntry) (acl.List, error) {
 	all, err := parseEntries(entries)
 	if err != nil {
@@ -180,10 +180,10 @@ func parseLineACL(entries []wire.ACLEntry) (acl.List, error) {
 	return l, nil
 }
 
-// treeLine is one znode that is to be loaded.
+// treeLine is one parsed line of a tree load.
 type treeLine struct {
-	path      znode.Path // as the line has it
-	op        znode.Op   // of an ephemeral, none
+	path      znode.Path // the path in the line, before it is moved to the target
+	op        znode.Op   // zero for an ephemeral znode
 	ephemeral bool
 	created   uint64
 }

@@ -10,24 +10,25 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// treeShape is how the lines of a tree hang together: parents first, and all below a znode right behind it. Siblings come in any order.
+// treeShape checks that lines are in preorder: each znode is followed directly by its descendants. Siblings can be in
+// any order.
 type treeShape struct {
-	target znode.Path // where the first line's znode comes to
-	from   string     // the path of the first line; "" before it
-	above  []treeDir  // the znodes on the way to the last line, itself included
+	target    znode.Path // the destination of the first line's znode
+	from      string     // the path in the first line, or "" before it is read
+	ancestors []treeDir  // the last line's znode and its ancestors
 }
 
-// treeDir is a znode that further lines may be below of.
+// treeDir is a znode whose descendants may still follow.
 type treeDir struct {
-	from    string // its path in the lines
+	from    string // its path in the input
 	to      znode.Path
-	created uint64 // children it had created
-	loaded  uint64 // children that were loaded
-	skipped bool   // with all below
+	created uint64 // the number of children ever created in the source
+	loaded  uint64 // the number of children loaded
+	skipped bool   // whether its whole subtree is skipped
 }
 
-// place says where the znode of a line comes to, and which of those above is its parent; -1 of the first line.
-func (s *treeShape) place(in *treeLine) (to znode.Path, parent int, err error) {
+// locate returns the destination of a line's znode and the index of its parent in above, which is -1 for the first line.
+func (s *treeShape) locate(in *treeLine) (to znode.Path, parent int, err error) {
 	path := in.path.String()
 	if s.from == "" {
 		s.from = path
@@ -37,13 +38,13 @@ func (s *treeShape) place(in *treeLine) (to znode.Path, parent int, err error) {
 		return to, 0, badArguments(path + " is not below " + s.from + ", the path of the first line").about(in.path)
 	}
 	up := in.path.Parent().String()
-	parent = len(s.above) - 1
-	for parent >= 0 && s.above[parent].from != up {
+	parent = len(s.ancestors) - 1
+	for parent >= 0 && s.ancestors[parent].from != up {
 		parent--
 	}
 	if parent < 0 {
-		return to, 0, badArguments("the line of the parent of " + path +
-			" is missing, or its lines are not together: parents come first, and all below a znode right behind it").about(in.path)
+		return to, 0, badArguments("the parent of " + path +
+			" is missing or out of order: each znode must be followed directly by its descendants").about(in.path)
 	}
 	to, err = znode.ParsePath(strings.TrimSuffix(s.target.String(), "/") + strings.TrimPrefix(path, strings.TrimSuffix(s.from, "/")))
 	if err != nil {
@@ -52,8 +53,8 @@ func (s *treeShape) place(in *treeLine) (to znode.Path, parent int, err error) {
 	return to, parent, nil
 }
 
-// TreeReader reads the lines of a tree as PUT /v1/tree{path} does and refuses what that refuses, without a cluster: for who wants to know
-// before. It is for one goroutine.
+// TreeReader validates the lines of a tree exactly as PUT /v1/tree{path} does, without a cluster. It is meant for dry
+// runs, and is not safe for concurrent use.
 type TreeReader struct {
 	lines   *treeLines
 	shape   treeShape
@@ -62,20 +63,20 @@ type TreeReader struct {
 
 // TreeZnode is a znode as it would be loaded.
 type TreeZnode struct {
-	Path    znode.Path // where it comes to
+	Path    znode.Path // the destination
 	Mode    znode.Mode
-	TTL     int64 // ms
+	TTL     int64 // in milliseconds
 	Data    string
-	ACL     []wire.ACLEntry // nil if its line has none
-	Skipped bool            // it is an ephemeral, or below one; then there is its path alone
+	ACL     []wire.ACLEntry // nil if the line has none
+	Skipped bool            // the znode is ephemeral or below one; only Path is set then
 }
 
-// NewTreeReader reads lines whose first znode would come to target, on a server that takes so much data for one.
+// NewTreeReader returns a reader for a load at target, on a server that accepts maxData bytes per znode.
 func NewTreeReader(r io.Reader, target znode.Path, maxData int) *TreeReader {
 	return &TreeReader{lines: newTreeLines(r), shape: treeShape{target: target}, maxData: maxData}
 }
 
-// Next is the next znode, io.EOF behind the last one. An error is about a line: see ProblemOf.
+// Next returns the next znode, or io.EOF after the last one. ProblemOf describes any other error.
 func (t *TreeReader) Next() (*TreeZnode, error) {
 	text, err := t.lines.next()
 	if err == io.EOF && t.shape.from == "" {
@@ -93,14 +94,14 @@ func (t *TreeReader) Next() (*TreeZnode, error) {
 		out, err = t.take(&in)
 	}
 	if err != nil {
-		return nil, t.lines.fault(err)
+		return nil, t.lines.lineProblem(err)
 	}
 	return out, nil
 }
 
 func (t *TreeReader) take(in *treeLine) (*TreeZnode, error) {
 	s := &t.shape
-	to, parent, err := s.place(in)
+	to, parent, err := s.locate(in)
 	if err != nil {
 		return nil, err
 	}
@@ -110,22 +111,22 @@ func (t *TreeReader) take(in *treeLine) (*TreeZnode, error) {
 			out.ACL = append(out.ACL, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})
 		}
 	}
-	if s.above = s.above[:parent+1]; in.ephemeral || parent >= 0 && s.above[parent].skipped {
+	if s.ancestors = s.ancestors[:parent+1]; in.ephemeral || parent >= 0 && s.ancestors[parent].skipped {
 		out = &TreeZnode{Path: to, Skipped: true}
 	}
-	s.above = append(s.above, treeDir{from: in.path.String(), to: to, skipped: out.Skipped})
+	s.ancestors = append(s.ancestors, treeDir{from: in.path.String(), to: to, skipped: out.Skipped})
 	return out, nil
 }
 
-// fault is what is wrong with the line that was read last, or could not be.
-func (t *treeLines) fault(err error) *problem {
+// lineProblem returns the problem for an error in the line that was read last.
+func (t *treeLines) lineProblem(err error) *problem {
 	at := "line " + strconv.FormatInt(t.n, 10) + ": "
 	var p *problem
 	switch {
 	case errors.Is(err, errLongLine):
-		p = hangUp(tooMany(at+"it has more than "+strconv.Itoa(MaxTreeLineBytes)+" bytes", MaxTreeLineBytes, -1))
-	case !t.whole():
-		p = hangUp(badArguments(at + "the body broke off: " + err.Error()))
+		p = hangUp(tooLargeProblem(at+"the line has more than "+strconv.Itoa(MaxTreeLineBytes)+" bytes", MaxTreeLineBytes, -1))
+	case !t.intact():
+		p = hangUp(badArguments(at + "the body was interrupted: " + err.Error()))
 	default:
 		p = problemOf(err)
 		p.Detail = at + p.Detail
@@ -135,7 +136,8 @@ func (t *treeLines) fault(err error) *problem {
 	return p
 }
 
-// ProblemOf is what a server would answer to this error of a TreeReader; false if it is none of its.
+// ProblemOf returns the problem that a server would send for an error of a TreeReader. It returns false for any other
+// error.
 func ProblemOf(err error) (wire.Problem, bool) {
 	var p *problem
 	if !errors.As(err, &p) {

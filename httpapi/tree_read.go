@@ -15,36 +15,36 @@ import (
 	"holt/sessions/service"
 )
 
-// Limits of trees that are read.
+// Limits on reading a tree.
 const (
-	// MinTreeRate is how fast a client must take a tree, in bytes a second on the average, beyond the AnswerTimeout that it has
-	// for anything: a state is not held for whoever does not read.
+	// MinTreeRate is the minimum average rate, in bytes per second, at which a client must read a tree, after a grace
+	// period of AnswerTimeout. It keeps a stalled client from pinning an old state.
 	MinTreeRate = 16 << 10
-	// restBytes is after how much of a tree its sender rests, for as long as that took, at most maxRest: reading a tree takes at most
-	// half a processor from those who write.
+	// After every restBytes, the sender sleeps for as long as it has worked, up to maxRest. A tree read therefore uses
+	// at most half a CPU.
 	restBytes = 256 << 10
 	maxRest   = 2 * time.Millisecond
-	// countBatch is how many znodes are counted before others are let go first.
+	// countBatch is the number of znodes that are counted before yielding the CPU.
 	countBatch = 4096
 )
 
 const (
-	// treeEnd is the trailer that says how many znodes came: what breaks off has none.
+	// treeEnd is the trailer with the number of znodes sent. A truncated response lacks it.
 	treeEnd = "Holt-Znodes"
-	// treeLeftOut is the trailer that says how many did not, since whoever asked may not read them.
+	// treeLeftOut is the trailer with the number of znodes that the caller may not read.
 	treeLeftOut = "Holt-Left-Out"
-	// treeMasked is the trailer that says of how many the ACL came without hashes, since whoever asked may not change it.
+	// treeMasked is the trailer with the number of ACLs whose password hashes were masked.
 	treeMasked = "Holt-Masked"
 )
 
-// subtree is what a request for a tree asks for.
+// subtree holds the parameters of a request for a tree.
 type subtree struct {
-	depth int // levels below the znode, -1 for all
+	depth int // the number of levels below the znode, or service.AnyDepth
 	codec.Include
 	count bool
 }
 
-// getTree answers GET /v1/tree{path}: a znode and all that is below it, as NDJSON, from one state.
+// getTree handles GET /v1/tree{path}. It streams a subtree from one state as NDJSON.
 func (a *API) getTree(req *request) error {
 	want, err := req.subtree()
 	if err != nil {
@@ -81,13 +81,12 @@ func (a *API) getTree(req *request) error {
 	return req.sendTree(s, n, want)
 }
 
-// subtree reads the parameters.
 func (req *request) subtree() (want subtree, err error) {
 	want.depth = service.AnyDepth
 	if v, ok := req.query.get("depth"); ok {
 		want.depth, err = strconv.Atoi(v)
 		if err != nil || want.depth < 0 || want.depth > znode.MaxPathDepth {
-			return want, badArguments("depth is a number from 0 to " + strconv.Itoa(znode.MaxPathDepth) + ", not " + quoted(v))
+			return want, badArguments("depth must be a number from 0 to " + strconv.Itoa(znode.MaxPathDepth) + ", not " + quoted(v))
 		}
 	}
 	if v, ok := req.query.get("include"); ok {
@@ -98,25 +97,25 @@ func (req *request) subtree() (want subtree, err error) {
 			case what == "data" && !want.Data:
 				want.Data = true
 			default:
-				return want, badArguments("include is data, acl or data,acl, not " + quoted(v))
+				return want, badArguments("include must be data, acl or data,acl, not " + quoted(v))
 			}
 		}
 	}
 	want.count, err = req.query.flag("count")
 	if err == nil && want.count && (want.Data || want.ACL) {
-		err = badArguments("a count includes neither data nor ACLs")
+		err = badArguments("count cannot be combined with include")
 	}
 	return want, err
 }
 
-// countTree answers with how much there is.
+// countTree responds with the number of descendants and the total size of the data.
 func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 	c := wire.TreeCount{Path: n.Path().String()}
 	if n.Path().IsRoot() && depth < 0 && !v.Tree.Guarded() {
 		c.Descendants, c.Bytes = int64(v.Tree.Len()-1), v.Tree.Bytes()
 		return req.writeValue(http.StatusOK, &c)
 	}
-	c.Descendants = -1 // itself
+	c.Descendants = -1 // The walk includes n itself.
 	_, err := v.Walk(n, depth, func(n *znode.Znode) error {
 		c.Descendants++
 		c.Bytes += int64(len(n.Data()))
@@ -127,12 +126,12 @@ func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 		return nil
 	})
 	if err != nil {
-		panic(http.ErrAbortHandler) // nobody is there any more
+		panic(http.ErrAbortHandler) // The client has disconnected.
 	}
 	return req.writeValue(http.StatusOK, &c)
 }
 
-// sendTree answers with the znodes, a line for each.
+// sendTree responds with one line for each znode.
 func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error {
 	h := req.Header()
 	h["Content-Type"] = typeNDJSON
@@ -149,7 +148,7 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 	req.WriteHeader(http.StatusOK)
 	b := buffers.Get().(*[]byte)
 	w := &treeWriter{req: req, b: *b, began: time.Now(), busy: time.Now()}
-	defer func() { *b = w.b; giveBack(b) }()
+	defer func() { *b = w.b; releaseBuffer(b) }()
 	znodes, masked := 0, 0
 	leftOut, err := v.Walk(n, want.depth, func(n *znode.Znode) error {
 		znodes++
@@ -166,7 +165,7 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 		err = w.flush()
 	}
 	if err != nil {
-		return err // which cuts the answer off
+		return err // This aborts the response.
 	}
 	h[treeEnd] = []string{strconv.Itoa(znodes)}
 	if v.Tree.Guarded() {
@@ -176,18 +175,19 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 	return nil
 }
 
-// treeWriter writes a tree in pieces.
+// treeWriter paces the response of a tree read.
 type treeWriter struct {
 	req   *request
-	b     []byte // gathered, and not written yet
+	b     []byte // lines that have not been written yet
 	began time.Time
-	sent  int64 // bytes
+	sent  int64 // the total number of bytes written
 
-	busy      time.Time // since when
-	sinceRest int       // bytes sent since then
+	busy      time.Time // the end of the last pause
+	sinceRest int       // the bytes written since then
 }
 
-// flush writes what is gathered, and lets others go first. A client that takes a piece too slowly, or all of them, is cut off.
+// flush writes the buffered lines and yields the CPU. It disconnects a client that is too slow, for one piece or on
+// average.
 func (w *treeWriter) flush() error {
 	req := w.req
 	for b := w.b; len(b) > 0; {
@@ -214,7 +214,7 @@ func (w *treeWriter) flush() error {
 	return nil
 }
 
-// rest lets others work.
+// rest yields the CPU, and sleeps after every restBytes.
 func (w *treeWriter) rest() {
 	if w.sinceRest < restBytes {
 		runtime.Gosched()

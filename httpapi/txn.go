@@ -12,7 +12,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// postTxn answers POST /v1/txn: several ops, all or nothing.
+// postTxn handles POST /v1/txn, which applies several ops atomically.
 func (a *API) postTxn(req *request) error {
 	var body wire.Txn
 	if err := req.decode(&body, MaxTxnBodyBytes, `{"ops":[{"op":"set","path":"/a","data":"x"}]}`); err != nil {
@@ -27,7 +27,7 @@ func (a *API) postTxn(req *request) error {
 		return err
 	}
 	if res.Code != znode.OK {
-		return req.txnRefused(ops, req.key != "", res)
+		return req.txnRejection(ops, req.key != "", res)
 	}
 	req.setZxid(res.Zxid)
 	w := req.begin(http.StatusOK)
@@ -44,11 +44,11 @@ func (a *API) postTxn(req *request) error {
 	return w.end()
 }
 
-// txnRefused is the problem of a refused transaction of several ops.
-func (req *request) txnRefused(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
-	p := req.refused(ops, hasKey, res)
+// txnRejection returns the problem for a rejected transaction, with the result of each op.
+func (req *request) txnRejection(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
+	p := req.detailedRejection(ops, hasKey, res)
 	if res.Code == znode.IdempotencyMismatch {
-		return p // no op was looked at
+		return p // No op was evaluated.
 	}
 	p.Failed = &res.Failed
 	p.Results = make([]wire.TxnError, len(res.Ops))
@@ -58,12 +58,13 @@ func (req *request) txnRefused(ops []znode.Op, hasKey bool, res *znode.Result) *
 	return p
 }
 
-// decode reads a JSON body into v and refuses what v does not know. form is an example for whoever sent something else.
+// decode parses a JSON body into v and rejects unknown fields. form is an example of a valid body for the error
+// message.
 func (req *request) decode(v any, limit int, form string) error {
 	if t := req.r.Header.Get("Content-Type"); t != "" {
 		media, _, err := mime.ParseMediaType(t)
 		if err != nil || media != "application/json" && !strings.HasSuffix(media, "+json") {
-			return badArguments("the body is application/json (curl --json), not " + quoted(t))
+			return badArguments("Content-Type must be application/json (curl --json), not " + quoted(t))
 		}
 	}
 	body, err := req.body(limit)
@@ -71,12 +72,12 @@ func (req *request) decode(v any, limit int, form string) error {
 		return err
 	}
 	if err := wire.Decode(body, v); err != nil {
-		return badArguments("the body is not the JSON that belongs here: " + err.Error() + "; it has the form " + form)
+		return badArguments("the body is not valid JSON for this route: " + err.Error() + "; expected JSON such as " + form)
 	}
 	return nil
 }
 
-// writeValue answers with v as JSON.
+// writeValue responds with v as JSON.
 func (req *request) writeValue(status int, v any) error {
 	b, err := json.Marshal(v)
 	if err != nil {
@@ -85,13 +86,13 @@ func (req *request) writeValue(status int, v any) error {
 	return req.writeJSON(status, append(b, '\n'))
 }
 
-// parseTxn is the transaction of some ops.
+// parseTxn converts and validates the ops of a transaction.
 func (req *request) parseTxn(ops []wire.Op) ([]znode.Op, error) {
 	switch n := len(ops); {
 	case n == 0:
-		return nil, badArguments("a transaction has at least one op")
+		return nil, badArguments("a transaction must have at least one op")
 	case n > znode.MaxTxnOps:
-		return nil, tooMany("a transaction has at most "+strconv.Itoa(znode.MaxTxnOps)+" ops", znode.MaxTxnOps, int64(n))
+		return nil, tooLargeProblem("a transaction can have at most "+strconv.Itoa(znode.MaxTxnOps)+" ops", znode.MaxTxnOps, int64(n))
 	}
 	parsed := make([]znode.Op, len(ops))
 	bytes := 0
@@ -101,31 +102,31 @@ func (req *request) parseTxn(ops []wire.Op) ([]znode.Op, error) {
 			err = req.api.checkOpSize(&op, &bytes)
 		}
 		if err != nil {
-			return nil, ofOp(i, err)
+			return nil, opProblem(i, err)
 		}
 		parsed[i] = op
 	}
 	if i, err := req.api.checkConditional(parsed); err != nil {
-		return nil, ofOp(i, err)
+		return nil, opProblem(i, err)
 	}
 	return parsed, nil
 }
 
-// ofOp is what is wrong with an op of a transaction, and with which.
-func ofOp(i int, err error) *problem {
+// opProblem returns the problem for an error in op i of a transaction.
+func opProblem(i int, err error) *problem {
 	p := problemOf(err)
 	p.Detail = "op " + strconv.Itoa(i) + ": " + p.Detail
 	p.Failed = &i
 	return p
 }
 
-// checkOpSize holds an op to the limits on data; sum is that of the transaction.
+// checkOpSize enforces the data limits of an op and of its transaction, whose running total is *sum.
 func (a *API) checkOpSize(op *znode.Op, sum *int) error {
 	if n := len(op.Data); n > a.settings.MaxDataBytes {
-		return tooMany("the data has more than "+strconv.Itoa(a.settings.MaxDataBytes)+" bytes", a.settings.MaxDataBytes, int64(n))
+		return tooLargeProblem("the data has more than "+strconv.Itoa(a.settings.MaxDataBytes)+" bytes", a.settings.MaxDataBytes, int64(n))
 	}
 	if *sum += op.Bytes(); *sum > znode.MaxTxnBytes {
-		return tooMany("the data of the transaction has more than "+strconv.Itoa(znode.MaxTxnBytes)+" bytes",
+		return tooLargeProblem("the data of the transaction has more than "+strconv.Itoa(znode.MaxTxnBytes)+" bytes",
 			znode.MaxTxnBytes, -1)
 	}
 	return nil

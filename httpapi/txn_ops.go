@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// opFields says which fields an op takes; their names are wire.Op's.
+// opFields lists the JSON fields that each op accepts.
 var opFields = map[string][]string{
 	"create":        {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
 	"set":           {"path", "data", "encoding", "version", "czxid"},
@@ -22,7 +22,7 @@ var opFields = map[string][]string{
 	"set_acl":       {"path", "acl", "version", "czxid"},
 }
 
-// parseOp is one op of a transaction, valid but for the size of its data.
+// parseOp converts one op and validates everything except the size of its data.
 func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	if err := checkOpFields(o); err != nil {
 		return op, err
@@ -57,7 +57,7 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	}
 	switch {
 	case o.Op == "set" && o.Data == nil:
-		return op, badArguments("a set has data, which may be empty: a field that was forgotten must not empty a znode")
+		return op, badArguments("set requires the field data; to clear a znode, pass an empty string")
 	case o.Op == "set":
 		data, err := opData(o)
 		return znode.SetOp(path, data, tags...), err
@@ -66,7 +66,7 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	case o.Op == "delete":
 		return znode.DeleteOp(path, tags...), nil
 	case o.Absent && len(tags) > 0:
-		return op, badArguments("a znode that is absent has no version")
+		return op, badArguments("absent cannot be combined with version or czxid")
 	case o.Absent:
 		return znode.CheckAbsentOp(path), nil
 	default:
@@ -110,15 +110,15 @@ func (req *request) parseCreate(o *wire.Op) (op znode.Op, err error) {
 	return op, checkTTL(mode, op.TTL, o.TTLMs != nil, "ttl_ms")
 }
 
-// checkTTL holds a time to live, in ms, to its mode; name is what the request calls it.
+// checkTTL validates a TTL in milliseconds against the mode. name is the field or parameter that it came from.
 func checkTTL(mode znode.Mode, ttl int64, given bool, name string) error {
 	switch {
 	case !mode.HasTTL() && given:
-		return badArguments(name + " is for the modes with a ttl, not for " + mode.String())
+		return badArguments(name + " applies only to modes with a TTL, not to " + mode.String())
 	case mode.HasTTL() && !given:
 		return badArguments("mode " + mode.String() + " needs " + name)
 	case mode.HasTTL() && (ttl < 1 || ttl > znode.MaxTTL):
-		return badArguments(name + " is 1 ms at least, and " + strconv.FormatInt(znode.MaxTTL, 10) + " ms at most")
+		return badArguments(name + " must be between 1 ms and " + strconv.FormatInt(znode.MaxTTL, 10) + " ms")
 	}
 	return nil
 }
@@ -127,21 +127,21 @@ func (req *request) parseCheckSession(o *wire.Op) (op znode.Op, err error) {
 	owner, ok := znode.ParseOwner(o.Owner)
 	switch {
 	case o.Owner == "" && req.caller.Session == nil:
-		return op, badArguments("check_session needs owner, the public name of a session, or header Holt-Session for its own")
+		return op, badArguments("check_session requires either owner, the public name of a session, or the Holt-Session header")
 	case o.Owner != "" && !ok:
-		return op, badArguments("owner is the public name of a session, like s17, not " + quotedName(o.Owner))
+		return op, badArguments("owner must be the public name of a session, such as s17, not " + quotedName(o.Owner))
 	}
 	return znode.CheckSessionOp(owner), nil
 }
 
-// quotedName is quoted, but for what may be the id of a session, which is not shown.
-func quotedName(s string) string { return quoted(secrets.ReplaceAllLiteralString(s, "…")) }
+// quotedName is like quoted, but hides anything that might be a session ID.
+func quotedName(s string) string { return quoted(sessionIDPattern.ReplaceAllLiteralString(s, "…")) }
 
-// checkOpFields refuses fields that mean nothing for the op.
+// checkOpFields rejects fields that the op does not accept.
 func checkOpFields(o *wire.Op) error {
 	takes, ok := opFields[o.Op]
 	if !ok {
-		return badArguments("there is no op " + quoted(o.Op))
+		return badArguments("unknown op " + quoted(o.Op))
 	}
 	for _, f := range [...]struct {
 		name  string
@@ -152,13 +152,13 @@ func checkOpFields(o *wire.Op) error {
 		{"recursive", o.Recursive}, {"owner", o.Owner != ""}, {"acl", o.ACL != nil},
 	} {
 		if f.given && !slices.Contains(takes, f.name) {
-			return badArguments(o.Op + " takes no " + f.name)
+			return badArguments(o.Op + " does not accept the field " + f.name)
 		}
 	}
 	return nil
 }
 
-// opData is the data of an op, "" if there is none.
+// opData returns the decoded data of an op, or "" if it has none.
 func opData(o *wire.Op) (string, error) {
 	if o.Data == nil {
 		return decodeData("", o.Encoding)
@@ -166,7 +166,7 @@ func opData(o *wire.Op) (string, error) {
 	return decodeData(*o.Data, o.Encoding)
 }
 
-// decodeData is data that came in JSON, where bytes that are no text are in base64.
+// decodeData decodes data from JSON, where binary data is in base64.
 func decodeData(data, encoding string) (string, error) {
 	switch encoding {
 	case "", wire.UTF8:
@@ -178,11 +178,12 @@ func decodeData(data, encoding string) (string, error) {
 		}
 		return string(b), nil
 	default:
-		return "", badArguments("encoding is " + wire.UTF8 + " or " + wire.Base64 + ", not " + quoted(encoding))
+		return "", badArguments("encoding must be " + wire.UTF8 + " or " + wire.Base64 + ", not " + quoted(encoding))
 	}
 }
 
-// opTags is the precondition of an op: none without a version, or with -1, which is ZooKeeper's "any". A czxid counts in any case.
+// opTags returns the precondition of an op. A missing version and ZooKeeper's -1 match any version, but a czxid is
+// always compared.
 func opTags(o *wire.Op, path znode.Path) ([]znode.Tag, error) {
 	version := int64(znode.AnyVersion)
 	if o.Version != nil {
@@ -194,11 +195,11 @@ func opTags(o *wire.Op, path znode.Path) ([]znode.Tag, error) {
 	case version == znode.AnyVersion:
 		return []znode.Tag{{Version: version, Czxid: znode.Zxid(*o.Czxid)}}, nil
 	case version < 0:
-		return nil, badArguments("version is a number from 0, or -1 for any")
+		return nil, badArguments("version must be a non-negative number, or -1 for any version")
 	case o.Czxid == nil:
 		return []znode.Tag{{Version: version}}, nil
 	case *o.Czxid == 0 && !path.IsRoot():
-		return []znode.Tag{never}, nil // only the root is of zxid 0, and a Tag with 0 compares the version alone
+		return []znode.Tag{unmatchableTag}, nil // Only the root has czxid 0, and a Tag with czxid 0 compares only the version.
 	default:
 		return []znode.Tag{{Version: version, Czxid: znode.Zxid(*o.Czxid)}}, nil
 	}

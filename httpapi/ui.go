@@ -7,22 +7,20 @@ import (
 	"holt/httpapi/wire"
 )
 
-// UI is the web page: files that do not change.
+// UI serves the static files of the web UI.
 type UI interface {
-	// Serve answers a GET or HEAD of the file of this name below /ui/, "" being the page itself. False says that there is
-	// none; then nothing was written.
+	// Serve responds to a GET or HEAD for the named file below /ui/, where "" is the main page. If there is no such
+	// file, it writes nothing and returns false.
 	Serve(w http.ResponseWriter, r *http.Request, name string) bool
 }
 
-// home is where the page is, from / and from /ui, which lead there. It is relative, as the names of the page's files are: a proxy may
-// have put all of this below a path of its own.
-const home = "ui/"
+// uiPath is the redirect target for / and /ui. It is relative, because a proxy may serve holt below a path prefix.
+const uiPath = "ui/"
 
-// spelt writes the header ETag as RFC 9110 does, and not as http.Header.Set.
-type spelt struct{ *request }
+// etagSpeller is a ResponseWriter that spells the ETag header as RFC 9110 does, rather than as http.Header.Set does.
+type etagSpeller struct{ *request }
 
-// WriteHeader is the ResponseWriter's.
-func (w spelt) WriteHeader(status int) {
+func (w etagSpeller) WriteHeader(status int) {
 	h := w.Header()
 	if tag, ok := h["Etag"]; ok {
 		delete(h, "Etag")
@@ -31,32 +29,31 @@ func (w spelt) WriteHeader(status int) {
 	w.request.WriteHeader(status)
 }
 
-// getUI answers /ui/ and what is below.
+// getUI handles /ui/ and the paths below it.
 func (a *API) getUI(req *request) error {
 	if a.cfg.UI == nil {
-		return refuse(wire.NotImplemented, "this server has no web page")
+		return newProblem(wire.NotImplemented, "this server has no web UI")
 	}
 	req.setOwnZxid()
 	name, ok := strings.CutPrefix(req.path, "/")
 	if !ok {
-		return req.redirect(http.StatusPermanentRedirect, home)
+		return req.redirect(http.StatusPermanentRedirect, uiPath)
 	}
-	if !a.cfg.UI.Serve(spelt{req}, req.r, name) {
-		return refuse(wire.NoRoute, "the web page has no file "+quoted(name)+"; it is at /"+home)
+	if !a.cfg.UI.Serve(etagSpeller{req}, req.r, name) {
+		return newProblem(wire.NoRoute, "the web UI has no file "+quoted(name)+"; it starts at /"+uiPath)
 	}
 	return nil
 }
 
-// getRoot answers /, where people go who know a server's name only: a browser is shown the way to the page.
+// getRoot handles /, and redirects browsers to the web UI.
 func (a *API) getRoot(req *request) error {
 	if a.cfg.UI == nil || !strings.Contains(strings.Join(req.r.Header["Accept"], ","), "text/html") {
-		return refuse(wire.NoRoute, "there is nothing at \"/\"; /openapi.yaml says what there is")
+		return newProblem(wire.NoRoute, "there is no route at \"/\"; see /openapi.yaml")
 	}
 	req.setOwnZxid()
-	return req.redirect(http.StatusSeeOther, home)
+	return req.redirect(http.StatusSeeOther, uiPath)
 }
 
-// redirect answers with another place to go to.
 func (req *request) redirect(status int, to string) error {
 	h := req.Header()
 	h["Location"] = []string{to}

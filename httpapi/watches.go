@@ -12,10 +12,11 @@ import (
 	"holt/sessions/service"
 )
 
-// MaxWatchBodyBytes bounds the JSON that asks for a watch: a path, escaped, and a word.
+// MaxWatchBodyBytes bounds the JSON that sets a watch. It allows for a fully escaped path.
 const MaxWatchBodyBytes = 64 << 10
 
-// postWatch answers POST /v1/sessions/{id}/watches with what the watch is about, as it was when it was set.
+// postWatch handles POST /v1/sessions/{id}/watches. It responds with the watched state at the moment when the watch was
+// set.
 func (a *API) postWatch(req *request) error {
 	if _, err := req.ownSession(); err != nil {
 		return err
@@ -37,9 +38,9 @@ func (a *API) postWatch(req *request) error {
 		return err
 	}
 	if res.Code != znode.OK {
-		p := req.refusal(res)
+		p := req.rejection(res)
 		if res.Code == znode.QuotaExceeded {
-			p.Detail = "the session, or all together, have as many watches as they can: session_watches and watches in /v1/limits"
+			p.Detail = "the session or the cluster has reached its limit of watches (session_watches and watches in /v1/limits)"
 		}
 		return p
 	}
@@ -50,12 +51,12 @@ func (a *API) postWatch(req *request) error {
 func watchMode(name string) (znode.WatchMode, error) {
 	mode, ok := znode.ParseWatchMode(name)
 	if !ok {
-		return 0, badArguments("mode is data, exists, children, persistent or persistent_recursive, not " + quoted(name))
+		return 0, badArguments("mode must be data, exists, children, persistent or persistent_recursive, not " + quoted(name))
 	}
 	return mode, nil
 }
 
-// writeWatched writes wire.WatchSet, of which the mode says what is in it.
+// writeWatched writes a wire.WatchSet, whose fields depend on the mode.
 func (req *request) writeWatched(path znode.Path, mode znode.WatchMode, res *znode.Result) error {
 	op := &res.Ops[0]
 	w := req.begin(http.StatusCreated)
@@ -91,7 +92,8 @@ func (req *request) writeWatched(path znode.Path, mode znode.WatchMode, res *zno
 	return w.end()
 }
 
-// deleteWatch answers DELETE /v1/sessions/{id}/watches: one watch, or without mode all at the path.
+// deleteWatch handles DELETE /v1/sessions/{id}/watches. Without a mode, it removes all of the session's watches on the
+// path.
 func (a *API) deleteWatch(req *request) error {
 	if _, err := req.ownSession(); err != nil {
 		return err
@@ -101,7 +103,7 @@ func (a *API) deleteWatch(req *request) error {
 		return err
 	}
 	if !ok {
-		return badArguments("parameter path is needed")
+		return badArguments("the path parameter is required")
 	}
 	mode := znode.AnyWatch
 	if name, ok := req.query.get("mode"); ok {
@@ -114,14 +116,14 @@ func (a *API) deleteWatch(req *request) error {
 		return err
 	}
 	if res.Code != znode.OK {
-		return req.refusal(res)
+		return req.rejection(res)
 	}
 	req.setZxid(res.Zxid)
 	req.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// pathParameter is the parameter path, and whether it is there.
+// pathParameter parses the path parameter and reports whether it is present.
 func (req *request) pathParameter() (znode.Path, bool, error) {
 	v, ok := req.query.get("path")
 	if !ok {
@@ -134,7 +136,7 @@ func (req *request) pathParameter() (znode.Path, bool, error) {
 	return path, true, nil
 }
 
-// getSessionWatches answers GET /v1/sessions/{id}/watches, also by public name.
+// getSessionWatches handles GET /v1/sessions/{id}/watches, which also accepts a public name.
 func (a *API) getSessionWatches(req *request) error {
 	sub, err := req.sessionInPath()
 	if err != nil {
@@ -153,8 +155,8 @@ func (a *API) getSessionWatches(req *request) error {
 	return w.end()
 }
 
-// appendWatches is a session's watches, each a wire.Watch. Another one's are only those at paths that the request may read.
-func (w *streamed) appendWatches(s service.View, o znode.Owner, ref service.SessionRef) {
+// appendWatches appends the session's watches that the caller may see, each as a wire.Watch.
+func (w *streamedResponse) appendWatches(s service.View, o znode.Owner, ref service.SessionRef) {
 	n := 0
 	for one := range s.Sessions.Watches(o) {
 		if !s.CanSeeInSession(ref, one.Path) {
@@ -173,7 +175,7 @@ func appendWatch(b []byte, w *znode.Watch) []byte {
 	return codec.AppendString(append(b, `,"mode":`...), w.Mode.String())
 }
 
-// getWatches answers GET /v1/watches: who watches what; with path, who watches that very znode.
+// getWatches handles GET /v1/watches. It lists the watches of all sessions, optionally only those on one path.
 func (a *API) getWatches(req *request) error {
 	limit, err := req.limit(defaultRows, maxRows)
 	if err != nil {
@@ -224,7 +226,7 @@ func (a *API) getWatches(req *request) error {
 	return w.end()
 }
 
-// watchCursor is the parameter after: the last watch of the page before, or nothing.
+// watchCursor parses the after parameter, which names the last watch of the previous page.
 func (req *request) watchCursor() (after znode.Watch, err error) {
 	v, ok := req.query.get("after")
 	if !ok {
@@ -236,12 +238,12 @@ func (req *request) watchCursor() (after znode.Watch, err error) {
 	after.Owner, ok = znode.ParseOwner(owner)
 	after.Mode, known = znode.ParseWatchMode(mode)
 	if after.Path, err = znode.ParsePath(path); err != nil || !ok || !known {
-		return after, badArguments("after is what next was on the page before, not " + quoted(v))
+		return after, badArguments("after must be the value of next from the previous page, not " + quoted(v))
 	}
 	return after, nil
 }
 
-// watchesAfter yields all watches behind one: by session, path, mode.
+// watchesAfter yields the watches that follow after, ordered by session, path and mode.
 func watchesAfter(t *znode.Sessions, after znode.Watch) iter.Seq[*znode.Watch] {
 	return func(yield func(*znode.Watch) bool) {
 		for w := range t.Watches(after.Owner) {
@@ -260,7 +262,7 @@ func watchesAfter(t *znode.Sessions, after znode.Watch) iter.Seq[*znode.Watch] {
 	}
 }
 
-// watchesAt yields the watches at a path behind one: by mode, session.
+// watchesAt yields the watches on path that follow after, ordered by mode and session.
 func watchesAt(t *znode.Sessions, path znode.Path, after znode.Watch) iter.Seq[*znode.Watch] {
 	return func(yield func(*znode.Watch) bool) {
 		for w := range t.WatchesAt(path) {

@@ -11,13 +11,13 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// getZnode answers GET and HEAD /v1/znodes{path}: data and stat.
+// getZnode handles GET and HEAD /v1/znodes{path}.
 func (a *API) getZnode(req *request) error {
 	format, err := req.format()
 	if err != nil {
 		return err
 	}
-	n, s, err := req.readZnode(itsData)
+	n, s, err := req.readZnode(dataAspect)
 	if err != nil {
 		return err
 	}
@@ -35,7 +35,7 @@ func (a *API) getZnode(req *request) error {
 	}
 	if format == asJSON {
 		b := buffers.Get().(*[]byte)
-		defer giveBack(b)
+		defer releaseBuffer(b)
 		*b = codec.AppendZnode(*b, n, &stat)
 		return req.writeJSON(http.StatusOK, *b)
 	}
@@ -58,7 +58,7 @@ func (req *request) notModified() error {
 	return nil
 }
 
-// putZnode answers PUT /v1/znodes{path}: the body becomes the data.
+// putZnode handles PUT /v1/znodes{path}, which sets the data to the body.
 func (a *API) putZnode(req *request) error {
 	path, err := req.znodePath()
 	if err != nil {
@@ -69,11 +69,11 @@ func (a *API) putZnode(req *request) error {
 		return err
 	}
 	if a.cfg.RequirePrecondition && !pre.asks() {
-		return refuse(wire.PreconditionRequired, "PUT needs If-Match, or If-None-Match: * to create").about(path)
+		return newProblem(wire.PreconditionRequired, "this server requires a precondition on a PUT: If-Match to update, or If-None-Match: * to create").about(path)
 	}
 	options, err := req.createOptions(pre.exists)
 	if err == nil && options.mode.Sequential() {
-		err = badArguments("mode " + options.mode.String() + " is for POST: the server completes the name")
+		err = badArguments("mode " + options.mode.String() + " requires POST, because the server completes the name")
 	}
 	if err != nil {
 		return err
@@ -89,11 +89,11 @@ func (a *API) putZnode(req *request) error {
 	if res.Code != znode.OK {
 		p := req.failedPrecondition(res, path, pre)
 		if options.mode.Ephemeral() && res.Code == znode.NodeExists && !pre.absent {
-			notOwn(p, &res.Ops[res.Failed])
+			explainForeignEphemeral(p, &res.Ops[res.Failed])
 		}
 		return p
 	}
-	return req.written(res)
+	return req.writeWriteResult(res)
 }
 
 // put applies the transaction of a PUT.
@@ -109,39 +109,40 @@ func (req *request) put(path znode.Path, data string, pre *precondition, options
 	case path.IsRoot():
 		return req.write(znode.SetOp(path, data, pre.tags...))
 	default:
-		// What fails without the precondition fails in the same way with it (RFC 9110, 13.2.1): where the parent is missing. The
-		// parent is looked at in the transaction, since by the time of the answer, or of a replay, it may have come or gone.
+		// A request that would fail without its precondition must fail in the same way with it (RFC 9110, 13.2.1), so a
+		// missing parent is 404 rather than 412. The parent is checked in the transaction, because it may change before
+		// the response or a replay.
 		return req.write(znode.CheckOp(path.Parent()), znode.SetOp(path, data, pre.tags...))
 	}
 }
 
-// notOwn says why a PUT of an ephemeral znode does not change the one that is there, and how to have it all the same.
-func notOwn(p *problem, op *znode.OpResult) {
+// explainForeignEphemeral explains why an ephemeral PUT did not overwrite an existing znode, and how to replace it.
+func explainForeignEphemeral(p *problem, op *znode.OpResult) {
 	if !op.Found() {
-		return // whose it is, only those are told who may read it
+		return // The caller may not read the znode, so its owner is not revealed.
 	}
 	owner := op.Stat().EphemeralOwner
 	p.EphemeralOwner = &owner
-	p.Detail = p.Path + " is not ephemeral, and would stay when the session is over"
+	p.Detail = p.Path + " already exists and is not ephemeral"
 	if owner != "" {
-		p.Detail = p.Path + " is ephemeral and goes with another session, " + owner
+		p.Detail = p.Path + " is an ephemeral znode of another session, " + owner
 	}
 	p.Detail += ": to replace it, delete and create it in one transaction"
 }
 
-// createOptions is how a write makes a znode that is not there yet.
+// createOptions holds the parameters that apply when a write creates its znode.
 type createOptions struct {
 	mode    znode.Mode
-	ttl     int64 // in ms
+	ttl     int64 // in milliseconds
 	parents bool
 	acl     acl.List
 }
 
-// createOptions reads the parameters. A znode that must exist is not made: there it takes none of them.
+// createOptions parses those parameters. They are rejected if the precondition requires the znode to exist.
 func (req *request) createOptions(exists bool) (m createOptions, err error) {
 	for _, name := range []string{"mode", "ttl", "parents", "acl"} {
 		if _, given := req.query.get(name); given && exists {
-			return m, badArguments("If-Match asks for a znode that exists, " + name + " is for one that is made")
+			return m, badArguments(name + " applies only to a new znode, so it cannot be combined with If-Match")
 		}
 	}
 	if name, ok := req.query.get("mode"); ok {
@@ -153,7 +154,7 @@ func (req *request) createOptions(exists bool) (m createOptions, err error) {
 	if given {
 		ttl, err := time.ParseDuration(text)
 		if err != nil || ttl%time.Millisecond != 0 {
-			return m, badArguments("ttl is a time like 10m, in whole ms, not " + quoted(text))
+			return m, badArguments("ttl must be a duration in whole milliseconds, such as 10m, not " + quoted(text))
 		}
 		m.ttl = ttl.Milliseconds()
 	}
@@ -167,7 +168,7 @@ func (req *request) createOptions(exists bool) (m createOptions, err error) {
 	return m, err
 }
 
-// postZnode answers POST /v1/znodes{path}: create, as ZooKeeper's.
+// postZnode handles POST /v1/znodes{path}, which is ZooKeeper's create.
 func (a *API) postZnode(req *request) error {
 	options, err := req.createOptions(false)
 	if err != nil {
@@ -191,28 +192,28 @@ func (a *API) postZnode(req *request) error {
 		return err
 	}
 	if res.Code != znode.OK {
-		return req.refusal(res)
+		return req.rejection(res)
 	}
-	return req.written(res)
+	return req.writeWriteResult(res)
 }
 
-// parseMode is a mode that the request can create.
+// parseMode parses a create mode. An ephemeral mode requires a session.
 func (req *request) parseMode(name string) (znode.Mode, error) {
 	mode, ok := znode.ParseMode(name)
 	switch {
 	case !ok:
-		return 0, badArguments("mode is " + modeNames + ", not " + quoted(name))
+		return 0, badArguments("mode must be " + modeNames + ", not " + quoted(name))
 	case mode.Ephemeral() && req.caller.Session == nil:
-		return 0, badArguments("mode " + name + " needs header Holt-Session: the znode goes when the session does")
+		return 0, badArguments("mode " + name + " requires the Holt-Session header, because the znode is deleted when its session ends")
 	}
 	return mode, nil
 }
 
-// modeNames is all modes, for a message.
+// modeNames lists the modes for error messages.
 const modeNames = "persistent, ephemeral, persistent_sequential, ephemeral_sequential, container, persistent_with_ttl or " +
 	"persistent_sequential_with_ttl"
 
-// deleteZnode answers DELETE /v1/znodes{path}.
+// deleteZnode handles DELETE /v1/znodes{path}.
 func (a *API) deleteZnode(req *request) error {
 	path, err := req.znodePath()
 	if err != nil {
@@ -223,7 +224,7 @@ func (a *API) deleteZnode(req *request) error {
 		return err
 	}
 	if a.cfg.RequirePrecondition && !pre.asks() {
-		return refuse(wire.PreconditionRequired, "DELETE needs If-Match").about(path)
+		return newProblem(wire.PreconditionRequired, "this server requires If-Match on a DELETE").about(path)
 	}
 	op := znode.DeleteOp(path, pre.tags...)
 	if op.Recursive, err = req.query.flag("recursive"); err != nil {
@@ -243,8 +244,8 @@ func (a *API) deleteZnode(req *request) error {
 	return nil
 }
 
-// written answers a write with the znode as its last op left it.
-func (req *request) written(res *znode.Result) error {
+// writeWriteResult responds to a write with the path and stat from its last op.
+func (req *request) writeWriteResult(res *znode.Result) error {
 	op := &res.Ops[len(res.Ops)-1]
 	stat, path := op.Stat(), op.Where().String()
 	req.setStat(&stat, res.Zxid)
@@ -254,14 +255,15 @@ func (req *request) written(res *znode.Result) error {
 		req.Header()["Location"] = []string{"/v1/znodes" + escapePath(path)}
 	}
 	b := buffers.Get().(*[]byte)
-	defer giveBack(b)
+	defer releaseBuffer(b)
 	*b = codec.AppendWritten(*b, path, &stat)
 	return req.writeJSON(status, *b)
 }
 
-// failedPrecondition is the problem of a write that was refused: 412 where its precondition is the reason.
+// failedPrecondition returns the problem for a rejected write. The status is 412 if the precondition caused the
+// rejection.
 func (req *request) failedPrecondition(res *znode.Result, path znode.Path, pre precondition) *problem {
-	p := req.refusal(res)
+	p := req.rejection(res)
 	op := &res.Ops[res.Failed]
 	switch {
 	case op.Code == znode.NoNode && pre.exists && op.Path == path:
@@ -273,7 +275,7 @@ func (req *request) failedPrecondition(res *znode.Result, path znode.Path, pre p
 	case op.Code == znode.NodeExists && pre.absent:
 		p.Status = http.StatusPreconditionFailed
 	case op.Code == znode.IdempotencyMismatch:
-		p.Path = path.String() // and not its parent, whose check is the first op
+		p.Path = path.String() // The first op checks the parent, whose path would be misleading here.
 	}
 	return p
 }

@@ -12,15 +12,16 @@ import (
 	"holt/sessions/service"
 )
 
-// pipelineWriteBytes is how many bytes of answers are written together.
+// pipelineWriteBytes is the size at which buffered responses are written.
 const pipelineWriteBytes = 64 << 10
 
-// write is the writer: it writes the answers of each batch that is done, and says whether the client was told all, also why the
-// pipeline ended.
+// write sends the responses of each finished batch, followed by the reason for an early end. It reports whether the
+// client accepted all of them.
 func (p *pipeline) write() bool {
 	gone, ending := p.req.r.Context().Done(), p.req.api.ending
 	if p.req.r.ProtoMajor == 1 {
-		// There it is done where the request cannot be read on, too, and the client may well be there to read. Whether it is, a write tells.
+		// Over HTTP/1, a read error also cancels the context, although the client may still be reading. Only a failed
+		// write shows that it is gone.
 		gone = nil
 	}
 	for {
@@ -33,7 +34,7 @@ func (p *pipeline) write() bool {
 			p.writes.Release(b)
 		case <-ending:
 			ending = nil
-			p.halt(refuse(wire.ShuttingDown, "this server is shutting down"), false)
+			p.halt(newProblem(wire.ShuttingDown, "this server is shutting down"), false)
 		case <-gone:
 			gone = nil
 			p.clientGone()
@@ -41,16 +42,15 @@ func (p *pipeline) write() bool {
 	}
 }
 
-// clientGone is for when the client is gone.
 func (p *pipeline) clientGone() {
 	p.gone = true
 	p.halt(nil, true)
 }
 
-// writeBatch writes the answers of a batch. They are passed on unless the next are there already.
+// writeBatch writes the responses of a batch, and flushes them unless the next batch is already finished.
 func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
 	last, _ := b.At(b.Len() - 1)
-	p.answered = last.number
+	p.lastResponded = last.number
 	if err := b.Err(); err != nil {
 		if problemOf(err).Code == wire.Internal {
 			p.req.api.log.Error("pipeline failed", "error", err)
@@ -64,26 +64,26 @@ func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
 	p.req.awaitEvents()
 	for i := range b.Len() {
 		l, outcome := b.At(i)
-		p.out = p.appendAnswer(p.out, l, outcome)
-		if len(p.out) >= pipelineWriteBytes && !p.passOn() {
+		p.out = p.appendResponse(p.out, l, outcome)
+		if len(p.out) >= pipelineWriteBytes && !p.writeBuffered() {
 			return
 		}
 	}
-	if len(p.writes.Done()) == 0 && p.passOn() && p.flush() != nil {
+	if len(p.writes.Done()) == 0 && p.writeBuffered() && p.flush() != nil {
 		p.clientGone()
 	}
 }
 
-// writeEnd writes why the pipeline ended, if its request did not end by itself.
+// writeEnd flushes the responses, and adds the reason if the pipeline ended before its input did.
 func (p *pipeline) writeEnd() bool {
 	if end := p.writes.Err(); end != nil && !p.gone {
-		p.out = appendEnd(p.out, problemOf(end), p.answered)
+		p.out = appendEnd(p.out, problemOf(end), p.lastResponded)
 	}
-	return !p.gone && p.passOn() && p.flush() == nil
+	return !p.gone && p.writeBuffered() && p.flush() == nil
 }
 
-// passOn writes what there is, and says whether the client took it.
-func (p *pipeline) passOn() bool {
+// writeBuffered writes the buffered responses and reports whether the client accepted them.
+func (p *pipeline) writeBuffered() bool {
 	if len(p.out) > 0 && !p.gone {
 		p.req.setWriteDeadline(time.Now().Add(p.req.api.cfg.AnswerTimeout))
 		if _, err := p.req.ResponseWriter.Write(p.out); err != nil {
@@ -96,22 +96,22 @@ func (p *pipeline) passOn() bool {
 	return !p.gone
 }
 
-// flush sends what was written. While nothing is to be written no deadline runs: over HTTP/2 it would end the answer.
+// flush flushes the response and clears the write deadline, which would end an idle HTTP/2 stream.
 func (p *pipeline) flush() error {
 	err := http.NewResponseController(p.req.ResponseWriter).Flush()
 	p.req.setWriteDeadline(time.Time{})
 	return err
 }
 
-// appendEnd says why the pipeline ended.
+// appendEnd appends a wire.PipelineEnd.
 func appendEnd(b []byte, end *problem, answered uint64) []byte {
-	why := cmp.Or(end.Detail, kinds[end.Code].title) + "; every line up to " + strconv.FormatUint(answered, 10) +
-		" has its answer above, and none behind it was carried out"
+	why := cmp.Or(end.Detail, problemKinds[end.Code].title) + "; the lines up to " + strconv.FormatUint(answered, 10) +
+		" have their results above, and no later line was applied"
 	return codec.AppendPipelineEnd(b, &wire.PipelineEnd{Answered: answered, Code: end.Code, Status: end.Status, Detail: why, Reason: end.Reason})
 }
 
-// appendAnswer is wire.PipelineResult, the answer to a line.
-func (p *pipeline) appendAnswer(b []byte, l *inputLine, o service.Outcome) []byte {
+// appendResponse appends a wire.PipelineResult.
+func (p *pipeline) appendResponse(b []byte, l *inputLine, o service.Outcome) []byte {
 	b = append(b, `{"line":`...)
 	b = strconv.AppendUint(b, l.number, 10)
 	if l.id != "" {
@@ -120,22 +120,22 @@ func (p *pipeline) appendAnswer(b []byte, l *inputLine, o service.Outcome) []byt
 	}
 	switch {
 	case l.refused != nil:
-		b = p.appendRefused(b, l.refused, false)
+		b = p.appendFailure(b, l.refused, false)
 	case o.Err != nil:
-		b = p.appendRefused(b, problemOf(o.Err), service.ErrorOf(o.Err).Replayed)
+		b = p.appendFailure(b, problemOf(o.Err), service.ErrorOf(o.Err).Replayed)
 	default:
 		b = p.appendOutcome(b, l, o.Txn, o.Result)
 	}
 	return append(b, '}', '\n')
 }
 
-// appendOutcome is the answer to a line that was proposed, behind its id.
+// appendOutcome appends the fields that follow the id, for a line that has a result.
 func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znode.Result) []byte {
 	switch {
 	case r.Code != znode.OK && l.many:
-		return p.appendRefused(b, p.req.txnRefused(txn.Ops, txn.Once != nil, r), r.Replayed)
+		return p.appendFailure(b, p.req.txnRejection(txn.Ops, txn.Once != nil, r), r.Replayed)
 	case r.Code != znode.OK:
-		return p.appendRefused(b, p.req.refused(txn.Ops, txn.Once != nil, r), r.Replayed)
+		return p.appendFailure(b, p.req.detailedRejection(txn.Ops, txn.Once != nil, r), r.Replayed)
 	}
 	b = append(b, `,"zxid":`...)
 	b = strconv.AppendUint(b, uint64(r.Zxid), 10)
@@ -156,9 +156,9 @@ func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znod
 	return append(b, ']')
 }
 
-// appendRefused is the answer to a line that was refused, behind its id.
-func (p *pipeline) appendRefused(b []byte, r *problem, replayed bool) []byte {
-	if !r.zxided {
+// appendFailure appends the fields that follow the id, for a line that failed.
+func (p *pipeline) appendFailure(b []byte, r *problem, replayed bool) []byte {
+	if !r.hasZxid {
 		r.Zxid = uint64(p.req.api.ownZxid())
 	}
 	return codec.AppendRefusal(b, &r.Problem, replayed)

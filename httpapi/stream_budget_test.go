@@ -10,7 +10,7 @@ import (
 // TestRoom: places are had in the order they were asked for, by one holder or by all who share one, and come back.
 func TestRoom(t *testing.T) {
 	const limit = 10
-	var r room
+	var r fifoBudget
 	m := &watch.Message{}
 	has := func(c *claim) bool {
 		select {
@@ -21,9 +21,9 @@ func TestRoom(t *testing.T) {
 		}
 	}
 	other := &watch.Message{}
-	first, second := r.ask(limit, 6, m), r.ask(limit, 5, other)
-	shares, small := r.ask(limit, 6, m), r.ask(limit, 1, nil)
-	huge, sharesSecond := r.ask(limit, 99, nil), r.ask(limit, 5, other)
+	first, second := r.acquire(limit, 6, m), r.acquire(limit, 5, other)
+	shares, small := r.acquire(limit, 6, m), r.acquire(limit, 1, nil)
+	huge, sharesSecond := r.acquire(limit, 99, nil), r.acquire(limit, 5, other)
 	for i, want := range []bool{true, false, true, false, false, false} {
 		if c := []*claim{first, second, shares, small, huge, sharesSecond}[i]; has(c) != want {
 			t.Errorf("claim %d has a place: %t", i, !want)
@@ -35,24 +35,24 @@ func TestRoom(t *testing.T) {
 			t.Errorf("got %q, made %d times", b, made)
 		}
 	}
-	r.giveBack(limit, first)
+	r.release(limit, first)
 	if has(second) {
 		t.Error("a place came back that is still shared")
 	}
-	r.giveBack(limit, shares)
+	r.release(limit, shares)
 	if !has(second) || !has(small) || has(huge) || !has(sharesSecond) || r.used != 6 {
 		t.Error("places that came back were not given to those who waited, in their order")
 	}
-	later := r.ask(limit, 1, nil)
+	later := r.acquire(limit, 1, nil)
 	if has(later) {
 		t.Error("one who came later did not wait")
 	}
-	r.giveBack(limit, huge) // was tired of waiting
+	r.release(limit, huge) // was tired of waiting
 	if !has(later) {
 		t.Error("nobody is in the way any more")
 	}
 	for _, c := range []*claim{second, small, later, sharesSecond} {
-		r.giveBack(limit, c)
+		r.release(limit, c)
 	}
 	if r.used != 0 || len(r.held) != 0 || len(r.queue) != 0 {
 		t.Errorf("left: %s", fmt.Sprint(r.used, len(r.held), len(r.queue)))

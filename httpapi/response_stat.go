@@ -7,21 +7,20 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// statHeaders are the headers of a znode's stat, in the order setStat writes their values, then two of every answer
-// about a znode.
+// statHeaders lists the headers of a response about a znode, in the order in which setStat formats their values.
 var statHeaders = [...]string{
 	"Znode-Version", "Znode-Cversion", "Znode-Aversion", "Znode-Czxid", "Znode-Mzxid", "Znode-Pzxid", "Znode-Ctime",
 	"Znode-Mtime", "Znode-Data-Length", "Znode-Num-Children", "Znode-Ephemeral-Owner", "Holt-Zxid", "ETag",
 }
 
-// Positions in statHeaders that are named elsewhere.
+// Indexes into statHeaders.
 const (
 	versionAt = 0
 	etagAt    = len(statHeaders) - 1
 )
 
-// setStat sets the headers of an answer about n at zxid z, and gives the tag of its data and its version as they stand
-// there. All values are parts of one string and of one array: header by header they would be thirty allocations.
+// setStat sets the headers for a znode with stat s, read at zxid z. It returns the ETag and the version as they appear
+// in the headers. All values share one string and one array, which saves about thirty allocations.
 func (req *request) setStat(s *znode.Stat, z znode.Zxid) (tag, version string) {
 	req.zxid = z
 	var room [320]byte
@@ -51,7 +50,7 @@ func (req *request) setStat(s *znode.Stat, z znode.Zxid) (tag, version string) {
 	return values[etagAt], values[versionAt]
 }
 
-// appendTag is the entity tag of data: no czxid and version ever come together again.
+// appendTag appends the ETag of a znode's data. A pair of version and czxid is never reused.
 func appendTag(b []byte, s *znode.Stat) []byte {
 	b = append(b, '"')
 	b = strconv.AppendInt(b, s.Version, 10)
@@ -60,12 +59,12 @@ func appendTag(b []byte, s *znode.Stat) []byte {
 	return append(b, '"')
 }
 
-// buffers lends memory for answers. What grew beyond maxPooledBytes is not kept.
+// buffers is a pool of response buffers. A buffer that has grown beyond maxPooledBytes is not returned to it.
 var buffers = sync.Pool{New: func() any { b := make([]byte, 0, 1024); return &b }}
 
 const maxPooledBytes = 64 << 10
 
-func giveBack(b *[]byte) {
+func releaseBuffer(b *[]byte) {
 	if cap(*b) <= maxPooledBytes {
 		*b = (*b)[:0]
 		buffers.Put(b)

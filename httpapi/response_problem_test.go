@@ -112,7 +112,7 @@ func TestWhatIsNotThereYetIsRefusedByName(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a").is(201)
 	for request, name := range map[string]string{
-		"GET /ui/":     "web page",
+		"GET /ui/":     "web UI",
 		"GET /metrics": "metrics",
 	} {
 		a := s.do(request).is(501)

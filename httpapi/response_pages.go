@@ -1,0 +1,104 @@
+package httpapi
+
+import (
+	"net/url"
+	"strconv"
+	"time"
+)
+
+// flushBytes is the amount of a streamed response that is buffered before it is written.
+const flushBytes = 32 << 10
+
+// limit parses the page size. It returns absent if the parameter is not given.
+func (req *request) limit(absent, most int) (int, error) {
+	v, ok := req.query.get("limit")
+	if !ok {
+		return absent, nil
+	}
+	n, err := strconv.Atoi(v)
+	if err != nil || n < 1 || n > most {
+		detail := "limit must be a number from 1"
+		if most < 1<<31 {
+			detail += " to " + strconv.Itoa(most)
+		}
+		return 0, badArguments(detail + ", not " + quoted(v))
+	}
+	return n, nil
+}
+
+// linkNext sets the Link header to the page that follows the row next.
+func (req *request) linkNext(target, next string) {
+	q := url.Values{}
+	for i, name := range req.query.names {
+		if name != "wait" && name != "offset" { // The next page needs no wait, and after replaces offset.
+			q.Set(name, req.query.values[i])
+		}
+	}
+	q.Set("after", next)
+	req.Header()["Link"] = []string{"<" + target + "?" + q.Encode() + `>; rel="next"`}
+}
+
+// streamedResponse is a JSON response that is written while it is built, because it may not fit in memory. Callers append to b.
+type streamedResponse struct {
+	req    *request
+	status int
+	lent   *[]byte
+	b      []byte
+}
+
+// begin starts a streamed response. The caller must call free.
+func (req *request) begin(status int) *streamedResponse {
+	b := buffers.Get().(*[]byte)
+	return &streamedResponse{req: req, status: status, lent: b, b: *b}
+}
+
+// free returns the buffer to the pool.
+func (w *streamedResponse) free() {
+	*w.lent = w.b
+	releaseBuffer(w.lent)
+}
+
+// comma must be called before each element of an array, with the number of earlier elements. It writes the buffer if it
+// is full. It returns false if the rest is not needed, because the client has disconnected or the method is HEAD.
+func (w *streamedResponse) comma(before int) bool {
+	if before > 0 {
+		w.b = append(w.b, ',')
+	}
+	if len(w.b) < flushBytes {
+		return true
+	}
+	ok := w.write()
+	w.b = w.b[:0]
+	return ok
+}
+
+// write sends the buffer and reports whether more should follow.
+func (w *streamedResponse) write() bool {
+	req := w.req
+	if req.status == 0 {
+		h := req.Header()
+		h["Content-Type"] = typeJSON
+		h["Cache-Control"] = noStore
+		h["X-Content-Type-Options"] = noSniff
+		req.WriteHeader(w.status)
+	}
+	if req.head {
+		return false
+	}
+	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
+	_, err := req.ResponseWriter.Write(w.b)
+	return err == nil
+}
+
+// end sends the rest of the response.
+func (w *streamedResponse) end() error {
+	if w.req.status == 0 {
+		return w.req.writeJSON(w.status, w.b)
+	}
+	w.write()
+	return nil
+}
+
+// defaultRows and maxRows are the default and the maximum size of a page of sessions, watches, streams or search
+// results.
+const defaultRows, maxRows = 1000, 10_000

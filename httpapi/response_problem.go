@@ -1,0 +1,274 @@
+package httpapi
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"time"
+
+	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+// problemKind holds the properties that all errors with one code share.
+type problemKind struct {
+	status int
+	title  string
+	// retryable means that nothing was applied and that the same request may succeed soon. The response has
+	// Retry-After.
+	retryable bool
+}
+
+// problemKinds has one entry for each code in package wire.
+var problemKinds = map[wire.Code]problemKind{
+	wire.BadArguments:         {400, "The request is malformed", false},
+	wire.InvalidACL:           {400, "The ACL is malformed", false},
+	wire.AuthFailed:           {401, "Authentication failed", false},
+	wire.NoAuth:               {403, "Permission denied", false},
+	wire.CrossOrigin:          {403, "The cross-origin request is not allowed", false},
+	wire.NoNode:               {404, "The znode does not exist", false},
+	wire.NoWatch:              {404, "The watch does not exist", false},
+	wire.NoMember:             {404, "The member does not exist", false},
+	wire.NoRoute:              {404, "The route does not exist", false},
+	wire.MethodNotAllowed:     {405, "The method is not allowed", false},
+	wire.NodeExists:           {409, "The znode already exists", false},
+	wire.NotEmpty:             {409, "The znode has children", false},
+	wire.NoChildrenEphemerals: {409, "Ephemeral znodes cannot have children", false},
+	wire.ReconfigInProgress:   {409, "Another membership change is in progress", true},
+	wire.ReconfigUnsafe:       {409, "The membership change could cost the cluster its quorum", false},
+	wire.SessionExpired:       {410, "The session has ended", false},
+	wire.BadVersion:           {412, "The version does not match", false},
+	wire.TooLarge:             {413, "The request is too large", false},
+	wire.WrongHost:            {421, "The request is for another server", false},
+	wire.IdempotencyMismatch:  {422, "The idempotency key belongs to another request", false},
+	wire.PreconditionRequired: {428, "A precondition is required", false},
+	wire.Throttled:            {429, "The server is overloaded", true},
+	wire.Internal:             {500, "Internal server error", false},
+	wire.NotImplemented:       {501, "The feature is not available", false},
+	wire.NoLeader:             {503, "There is no leader", true},
+	wire.Behind:               {503, "The server has not caught up", true},
+	wire.ShuttingDown:         {503, "The server is shutting down", true},
+	wire.OutcomeUnknown:       {504, "The outcome is unknown", false},
+	wire.QuotaExceeded:        {507, "The quota is exceeded", false},
+	wire.DiskFull:             {507, "The disk is nearly full", false},
+}
+
+// Retry-After is chosen at random from this range of seconds, so that rejected clients do not all return at once.
+const minRetryAfter, maxRetryAfter = 1, 3
+
+// problem is an error in the form in which it is sent to the client.
+type problem struct {
+	wire.Problem
+	hangUp  bool // the rest of the request cannot be read, so an HTTP/1.1 connection must be closed
+	hasZxid bool // whether Zxid has been set, since 0 is a valid zxid
+}
+
+func (p *problem) Error() string { return string(p.Code) + ": " + p.Detail }
+
+// newProblem returns a problem with the given code and a detail for people.
+func newProblem(code wire.Code, detail string) *problem {
+	k := problemKinds[code]
+	return &problem{Problem: wire.Problem{
+		Type: "urn:holt:problem:" + string(code), Title: k.title, Status: k.status, Detail: detail, Code: code,
+		Retryable: k.retryable,
+	}}
+}
+
+func badArguments(detail string) *problem { return newProblem(wire.BadArguments, detail) }
+
+// notAvailable returns the problem for a feature that this server is not configured with.
+func notAvailable(what string) *problem {
+	return newProblem(wire.NotImplemented, what+" is not available on this server")
+}
+
+// atPath sets the path and the zxid of the problem.
+func (p *problem) atPath(path znode.Path, z znode.Zxid) *problem {
+	p.Path = path.String()
+	p.Zxid, p.hasZxid = uint64(z), true
+	return p
+}
+
+// at sets the zxid of the problem.
+func (p *problem) at(z znode.Zxid) *problem {
+	p.Zxid, p.hasZxid = uint64(z), true
+	return p
+}
+
+// rejection returns the problem for a rejected transaction.
+func (req *request) rejection(res *znode.Result) *problem {
+	op := res.Ops[res.Failed]
+	path := op.Path.String()
+	p := newProblem(wire.Code(op.Code.String()), "").atPath(op.Path, res.Zxid)
+	switch op.Code {
+	case znode.NoAuth:
+		p.Detail = "permission denied: the ACL of " + path + " does not allow this operation for " + req.caller.Identity.String()
+	case znode.BadVersion:
+		if !op.Found() {
+			p.Detail = path + " is at a different version, which is shown only to callers with read permission"
+			break
+		}
+		stat := op.Stat()
+		p.CurrentVersion = &stat.Version
+		p.Detail = path + " is at version " + strconv.FormatInt(stat.Version, 10) +
+			", czxid " + strconv.FormatUint(uint64(stat.Czxid), 10) // The version may match while the czxid does not.
+	case znode.NoNode:
+		p.Detail = "znode " + path + " does not exist"
+	case znode.NodeExists:
+		p.Detail = "znode " + path + " already exists"
+	case znode.NotEmpty:
+		p.Detail = path + " has children"
+	case znode.NoWatch:
+		p.Detail = "the session has no such watch on " + path
+	case znode.NoChildrenForEphemerals:
+		p.Detail = path + " is ephemeral and cannot have children"
+	case znode.QuotaExceeded: // This is the message for a create; other callers replace it.
+		p.Detail = "the session has reached its limit of ephemeral znodes (session_ephemerals in /v1/limits)"
+	case znode.IdempotencyMismatch:
+		p.Detail = "the idempotency key was already used for a different request; use a new key for this one"
+	case znode.BadArguments:
+		p.Detail = "the operation is not allowed on " + path
+	default:
+		p.Detail = p.Title + ": " + path
+	}
+	return p
+}
+
+// detailedRejection is like refusal, but adds details from the ops and from this member's state: the limit that was exceeded, or
+// the reason why a session ended.
+func (req *request) detailedRejection(ops []znode.Op, hasKey bool, res *znode.Result) *problem {
+	op := &ops[res.Failed]
+	switch {
+	case res.Code == znode.SessionExpired && op.Session != nil:
+		p := problemOf(req.api.service.SessionEnded(service.SessionRef{Owner: op.Session.Owner}, res.Zxid))
+		p.Detail = "session " + op.Session.Owner.String() + " has ended: " + p.Reason
+		return p
+	case res.Code == znode.TooLarge && op.Kind == znode.Delete:
+		return req.tooManyZnodes(op.Path, res)
+	case res.Code == znode.TooLarge && !op.Reads():
+		p := req.rejection(res)
+		limit := int64(znode.MaxParents)
+		p.Limit = &limit
+		p.Detail = "one transaction can create at most " + strconv.FormatInt(limit, 10) + " missing parents"
+		return p
+	case res.Code == znode.TooLarge:
+		p := req.rejection(res)
+		limit := int64(znode.MaxReadBytes)
+		if hasKey {
+			limit = znode.MaxKeptReadBytes
+		}
+		p.Limit = &limit
+		p.Detail = "the transaction reads more than " + strconv.FormatInt(limit, 10) + " bytes of data and names"
+		if hasKey {
+			p.Detail += ", which is the limit with an idempotency key; without one, the limit is " + strconv.Itoa(znode.MaxReadBytes)
+		}
+		return p
+	}
+	return req.rejection(res)
+}
+
+// tooManyZnodes returns the problem for a recursive delete that is too large. The subtree is counted here, so that not
+// every member has to. The count is omitted for a replayed outcome, when it may be out of date, and in a tree with
+// ACLs.
+func (req *request) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
+	p := req.rejection(res)
+	limit := int64(znode.MaxTreeDelete)
+	p.Limit = &limit
+	p.Detail = "one transaction can delete at most " + strconv.FormatInt(limit, 10) + " znodes recursively"
+	if s, err := req.current(); err == nil && !res.Replayed && !s.Tree.Guarded() {
+		size := int64(0)
+		for range s.Tree.Subtree(path) {
+			size++
+		}
+		p.Size = &size
+		p.Detail += "; the subtree " + path.String() + " has " + strconv.FormatInt(size, 10)
+	}
+	return p
+}
+
+// problemOf converts any error to a problem. An unexpected error gets the code internal and no detail.
+func problemOf(err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok {
+		return p
+	}
+	if change, ok := errors.AsType[*command.ChangeError](err); ok && changeCodes[change.Reason] != "" {
+		return newProblem(changeCodes[change.Reason], change.Detail)
+	}
+	e := service.ErrorOf(err)
+	p := newProblem(wire.Code(e.Code), e.Detail)
+	p.Path, p.Zxid, p.hasZxid, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
+	if e.Code == service.OutcomeUnknown {
+		p.Detail += ": repeat the request with the same idempotency key to learn the outcome; without a key, read the znode before you repeat it"
+	}
+	return p
+}
+
+// fail responds with a problem. An unexpected error is logged, and the client gets no detail.
+func (req *request) fail(err error) {
+	if req.status != 0 {
+		req.api.log.Debug("response aborted", "route", req.endpoint.route, "method", req.r.Method, "error", err)
+		panic(http.ErrAbortHandler) // A response that has begun can only be aborted.
+	}
+	p := problemOf(err)
+	if p.Code == wire.Internal && !errors.As(err, new(*problem)) {
+		req.api.log.Error("request failed", "route", req.endpoint.route, "method", req.r.Method, "error", err)
+	}
+	if !p.hasZxid {
+		p.Zxid = uint64(req.api.cfg.Cluster.Status().Zxid)
+	}
+	h := req.Header()
+	for _, name := range statHeaders {
+		delete(h, name) // The handler may have set them before it failed.
+	}
+	if p.Status != http.StatusNotFound {
+		delete(h, "Preference-Applied") // The request did not wait.
+	}
+	if p.Code == wire.AuthFailed {
+		h["Www-Authenticate"] = basicChallenge
+		if len(req.r.Header["X-Requested-With"]) > 0 {
+			h["Www-Authenticate"] = scriptChallenge
+		}
+	}
+	if p.Retryable {
+		h["Retry-After"] = []string{strconv.Itoa(minRetryAfter + rand.IntN(maxRetryAfter-minRetryAfter+1))}
+	}
+	switch {
+	case req.r.ProtoMajor > 1 && !p.hangUp:
+		req.drain()
+	case req.r.ProtoMajor == 1 && req.endpoint.duplex && !p.hangUp:
+		h["Connection"] = []string{"close"}
+		req.setReadDeadline(time.Now().Add(drainTime)) // net/http would otherwise read an endless body before it responds.
+	case req.r.ProtoMajor == 1 && !p.hangUp && req.r.ContentLength > ownDrainBytes && req.r.Header.Get("Expect") == "":
+		req.drain()
+	case req.r.ProtoMajor == 1 && p.hangUp:
+		h["Connection"] = []string{"close"}
+		req.setReadDeadline(time.Now()) // net/http would otherwise wait for more of the body.
+	}
+	req.setZxid(znode.Zxid(p.Zxid))
+	var body bytes.Buffer
+	enc := json.NewEncoder(&body)
+	enc.SetEscapeHTML(false) // The response is never rendered as HTML, and the detail stays readable.
+	if err := enc.Encode(&p.Problem); err != nil {
+		panic("httpapi: cannot encode a problem as JSON: " + err.Error())
+	}
+	_ = req.writeWhole(p.Status, typeProblem, body.Bytes())
+}
+
+// quoted shortens and quotes text from a client for use in a message.
+func quoted(s string) string {
+	const enough = 100
+	if len(s) > enough {
+		s = s[:enough] + "…"
+	}
+	return strconv.Quote(s)
+}
+
+// about sets the path of the problem.
+func (p *problem) about(path znode.Path) *problem {
+	p.Path = path.String()
+	return p
+}
