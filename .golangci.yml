@@ -210,6 +210,8 @@ linters:
             - holt/cmd/holt/demo
             - holt/cmd/holt/leash
             - holt/cmd/holt/prompt
+            - holt/cmd/holt/render
+            - holt/cmd/holt/shellwords
             - holt/cmd/holt/setting
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper

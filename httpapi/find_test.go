@@ -39,7 +39,7 @@ func TestFinding(t *testing.T) {
 		"/v1/find/app%2Fq?text=n-":                     "/app/q/n-0000000001",
 		"/v1/find/app/q?text=deep&consistency=local":   "/app/q/n-0000000001/deep",
 		"/v1/find/app?text=%00&in=data":                "/app/bytes=\uFFFD\x00",
-		"/v1/find?text=" + url.QueryEscape(`\ É 😀`): "/app/q=\"quoted\" \\ é 😀",
+		"/v1/find?text=" + url.QueryEscape(`\ É 😀`):    "/app/q=\"quoted\" \\ é 😀",
 		"/v1/find?text=" + url.QueryEscape(`" \ é 😀`):  `/app/q="quoted" \ é 😀`,
 		"/v1/find/app?text=one&after=/app":             "",
 		"/v1/find/app?text=one":                        "/app=one",

@@ -268,7 +268,7 @@ func TestKeysWhereThereIsNothingToKeep(t *testing.T) {
 	s := start(t)
 	o := s.open()
 	before := s.bytes()
-	if p := s.do(keyed("POST /v1/pipeline\n\n{}", "k")).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "each of its lines") {
+	if p := s.do(keyed("POST /v1/pipeline\n\n{}", "k")).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "on each line") {
 		t.Errorf("a pipeline: %q", p.Detail)
 	}
 	for _, request := range []string{

@@ -22,8 +22,8 @@ func TestTagsThatWereChangedOnTheWay(t *testing.T) {
 	for tag, why := range map[string]string{
 		`W/"0.1"`:              "is weak",
 		`W/"0.1", "0.1-gzip"`:  "is weak",
-		`"0.1-gzip"`:           "not as this server gave it",
-		`"0.1;br"`:             "not as this server gave it",
+		`"0.1-gzip"`:           "has been altered",
+		`"0.1;br"`:             "has been altered",
 		`"c0.1"`:               "list of children",
 		`"5.1"`:                "is at version 0",
 		`"no tag of ours"`:     "is at version 0",
