@@ -94,6 +94,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_LOG_FORMAT":           values("xml", "TEXT"),
 		"HOLT_PPROF_ADDR":           values(append(notAddresses, "0.0.0.0:6060", ":6060", "10.1.2.3:6060", "example.com:6060", "[::]:6060")...),
 		"HOLT_ACCESS_LOG":           values(notBools...),
+		"HOLT_CORS_ORIGINS":         values("app.example", "https://app.example/page", "https://*.example", "null"),
 		"HOLT_TRUSTED_PROXIES":      values("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "fe80::1%eth0"),
 	}
 }

@@ -39,8 +39,8 @@ type clientFlags struct {
 	JSON         bool          `name:"json" help:"Print JSON. Errors are printed to standard error as problem documents."`
 
 	ask    func(prompt string) (string, error) // prompts for a password
-	log    *slog.Logger                      // prints the client's warnings; nil discards them
-	secret string                            // a password that cannot be read a second time
+	log    *slog.Logger                        // prints the client's warnings; nil discards them
+	secret string                              // a password that cannot be read a second time
 }
 
 // readFlags are the flags of the subcommands that read znodes.

@@ -136,7 +136,7 @@ func TestTreeVerbsThatFail(t *testing.T) {
 		{args: "import", exit: exitUsage, err: "<path>"},
 		{args: "import /new -i " + filepath.Join(dir, "none"), exit: exitFailed, err: "no such file"},
 		{args: "import /new -i " + empty, exit: exitUsage, err: "the body has no lines"},
-		{args: "import /new -i " + bare, exit: exitUsage, err: "line 1: there is no data"},
+		{args: "import /new -i " + bare, exit: exitUsage, err: "line 1: the field data is missing"},
 		{args: "import /no/parent -i " + whole, exit: exitNotFound, err: "(no_node); --parents makes it", at: "/no=(none)"},
 		{args: "import /no/parent --parents -i " + whole, out: "2 made.*\n", at: "/no/parent/b=two"},
 		{args: "import /new --drop-acls -i " + whole, exit: exitUsage, err: "--from-zookeeper"},

@@ -169,7 +169,7 @@ func TestTxn(t *testing.T) {
 		{args: `txn [{"op":"set","path":"/app","data":"two"},{"op":"delete","path":"/none"}]`, exit: exitNotFound,
 			err: "holt txn: op 1: there is no znode at /none (no_node)", at: "/app=one"},
 		{args: `txn [{"op":"check","path":"/app","version":3}]`, exit: exitPrecondition, err: "op 0: ", at: "/app=one"},
-		{args: `txn [{"op":"set","path":"/app"}]`, exit: exitUsage, err: "op 0: a set has data", at: "/app=one"},
+		{args: `txn [{"op":"set","path":"/app"}]`, exit: exitUsage, err: "op 0: set requires the field data", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app","dat":"x"}]`, exit: exitUsage, err: "unknown field", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app","data":"x","version":null}]`, exit: exitUsage, err: "null means nothing", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app","data":"x","path":"/app/x"}]`, exit: exitUsage, err: "twice", at: "/app=one"},

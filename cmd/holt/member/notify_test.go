@@ -51,7 +51,9 @@ func TestTheServiceManagerIsToldHowTheMemberIs(t *testing.T) {
 			return len(slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s != what }))
 		}
 		for count("WATCHDOG=1") < 2 || count("READY=1") < 1 || !slices.Contains(all, "STATUS=leads") {
-			all = append(all, told(t, m))
+			if all = append(all, told(t, m)); count("WATCHDOG=1") > 200 {
+				t.Fatalf("the member never reported that it is ready and the leader: %q", all)
+			}
 		}
 		s.Signal(syscall.SIGTERM)
 		for !strings.Contains(all[len(all)-1], "STOPPING=1") {
