@@ -2395,7 +2395,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Health"}
-              example: {ok: true, checks: [{name: leader, ok: true, detail: n1 leads}]}
+              example: {ok: true, checks: [{name: leader, ok: true, detail: "this member, in term 2"}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -3076,7 +3076,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:bad_arguments", title: The request is malformed, status: 400, detail: "limit is a number from 1, not \"x\"", code: bad_arguments, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:bad_arguments", title: The request is malformed, status: 400, detail: "limit must be a number from 1, not \"x\"", code: bad_arguments, path: "", zxid: 42, retryable: false}
     Unauthorized:
       description: The credentials are invalid, or are not of a kind that this member accepts.
       headers:
@@ -3087,7 +3087,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:auth_failed", title: The credentials are wrong, status: 401, detail: "that is not the password of \"super\"", code: auth_failed, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:auth_failed", title: Authentication failed, status: 401, detail: "login failed for user \"super\": unknown user or wrong password", code: auth_failed, path: "", zxid: 42, retryable: false}
     Forbidden:
       description: |
         With `no_auth`, the ACL does not give the caller permission. With `cross_origin`, the request came from a web
@@ -3099,7 +3099,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:cross_origin", title: Web pages of other origins may not do that, status: 403, detail: "a page of another origin may not change anything here", code: cross_origin, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:cross_origin", title: The cross-origin request is not allowed, status: 403, detail: "a page of another origin may not use the superuser's routes unless HOLT_CORS_ORIGINS lists that origin by name", code: cross_origin, path: "", zxid: 42, retryable: false}
     NotFound:
       description: The znode, the parent of the znode to be created, the watch or the lock queue entry does not exist.
       headers:
@@ -3111,7 +3111,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:no_node", title: There is no such znode, status: 404, detail: "there is no znode at /app", code: no_node, path: "/app", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:no_node", title: The znode does not exist, status: 404, detail: "znode /app does not exist", code: no_node, path: "/app", zxid: 42, retryable: false}
     Conflict:
       description: |
         The znode already exists, has children, or is ephemeral and cannot have children. For a lock, the request
@@ -3134,7 +3134,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:no_member", title: There is no such member, status: 404, detail: "there is no member \"n4\"", code: no_member, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:no_member", title: The member does not exist, status: 404, detail: "there is no member \"n4\"", code: no_member, path: "", zxid: 42, retryable: false}
     ReconfigConflict:
       description: |
         The membership was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
@@ -3147,7 +3147,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:reconfig_unsafe", title: The cluster might not go on working after that change, status: 409, detail: "2 of the 3 voters left must answer: n3 does not", code: reconfig_unsafe, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:reconfig_unsafe", title: The membership change could cost the cluster its quorum, status: 409, detail: "\"n1\" is the last voter", code: reconfig_unsafe, path: "", zxid: 42, retryable: false}
     ChangeUnknown:
       description: |
         The outcome of the change is unknown; it may have been applied or may still be applied. Check with `GET
@@ -3159,7 +3159,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the change may or may not have been made, or be made yet: GET /v1/cluster tells; to ask for the same again does no harm", code: outcome_unknown, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome of the membership change is unknown; check GET /v1/cluster, or repeat the request, which is safe", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     Gone:
       description: |
         The session has ended permanently. For at least an hour afterwards, `reason` says why. The request was not
@@ -3173,7 +3173,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:session_expired", title: The session is over, status: 410, detail: "the session was closed", code: session_expired, path: "", zxid: 42, retryable: false, reason: closed}
+          example: {type: "urn:holt:problem:session_expired", title: The session has ended, status: 410, detail: "the session was closed", code: session_expired, path: "", zxid: 42, retryable: false, reason: closed}
     PreconditionFailed:
       description: A precondition of the request is not met.
       headers:
@@ -3184,7 +3184,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:bad_version", title: The znode has another version, status: 412, detail: "/app is at version 4, czxid 17", code: bad_version, path: "/app", zxid: 42, retryable: false, current_version: 4}
+          example: {type: "urn:holt:problem:bad_version", title: The version does not match, status: 412, detail: "/app is at version 4, czxid 17", code: bad_version, path: "/app", zxid: 42, retryable: false, current_version: 4}
     TooLarge:
       description: |
         The request body or the transaction is too large. The connection remains usable if the rest of the body is small
@@ -3208,7 +3208,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:wrong_host", title: The request is for another server, status: 421, detail: "this server is not known as \"evil.example\"; see HOLT_ALLOWED_HOSTS", code: wrong_host, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:wrong_host", title: The request is for another server, status: 421, detail: "this server does not accept the host name \"evil.example\"; add it to HOLT_ALLOWED_HOSTS", code: wrong_host, path: "", zxid: 42, retryable: false}
     IdempotencyMismatch:
       description: The idempotency key was already used for a different request. Nothing was applied.
       headers:
@@ -3218,7 +3218,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:idempotency_mismatch", title: The idempotency key belongs to another request, status: 422, detail: "the key was used for another request: what that ended with is not the answer to this one", code: idempotency_mismatch, path: /app/config, zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:idempotency_mismatch", title: The idempotency key belongs to another request, status: 422, detail: "the idempotency key was already used for a different request; use a new key for this one", code: idempotency_mismatch, path: /app/config, zxid: 42, retryable: false}
     PreconditionRequired:
       description: This member is configured to require a precondition for this write.
       headers:
@@ -3228,7 +3228,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:precondition_required", title: A precondition is required, status: 428, detail: "PUT needs If-Match, or If-None-Match: * to create", code: precondition_required, path: "/app", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:precondition_required", title: A precondition is required, status: 428, detail: "this server requires a precondition on a PUT: If-Match to update, or If-None-Match: * to create", code: precondition_required, path: "/app", zxid: 42, retryable: false}
     Throttled:
       description: |
         The member has reached its limit on requests in flight or open streams, or too many logins have failed for this
@@ -3241,7 +3241,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:throttled", title: The server has enough to do, status: 429, detail: "4096 requests are in work already", code: throttled, path: "", zxid: 42, retryable: true}
+          example: {type: "urn:holt:problem:throttled", title: The server is overloaded, status: 429, detail: "this member has reached its limit of streams or of watched paths; retry later", code: throttled, path: "", zxid: 42, retryable: true}
     Internal:
       description: An internal error occurred, and the member's log has the details. For /livez, a check has failed.
       headers:
@@ -3251,7 +3251,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:internal", title: The server made a mistake, status: 500, detail: "", code: internal, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:internal", title: Internal server error, status: 500, detail: "", code: internal, path: "", zxid: 42, retryable: false}
     ToUI:
       description: A redirect to the web UI at `/ui/`.
       headers:
@@ -3267,7 +3267,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:no_route", title: There is no such resource, status: 404, detail: "the web page has no file \"x.js\"; it is at /ui/", code: no_route, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:no_route", title: The route does not exist, status: 404, detail: "the web UI has no file \"x.js\"; it starts at /ui/", code: no_route, path: "", zxid: 42, retryable: false}
     NotImplemented:
       description: This member does not support the requested feature.
       headers:
@@ -3277,7 +3277,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:not_implemented", title: That is not implemented yet, status: 501, detail: "parameter acl is not implemented yet", code: not_implemented, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:not_implemented", title: The feature is not available, status: 501, detail: "restoring a snapshot is not available on this server", code: not_implemented, path: "", zxid: 42, retryable: false}
     Unavailable:
       description: |
         The member is temporarily unable to serve the request. Nothing was applied, and the request can be retried.
@@ -3300,7 +3300,7 @@ components:
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
-          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome is unknown: sent again under the same idempotency key it is done once, and what became of it is told; without a key, read before you repeat it", code: outcome_unknown, path: "", zxid: 42, retryable: false}
+          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the outcome is unknown: repeat the request with the same idempotency key to learn the outcome; without a key, read the znode before you repeat it", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     Full:
       description: |
         A capacity limit was reached. With `disk_full`, the disk is nearly full, and only writes that do not grow the
