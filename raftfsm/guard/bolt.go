@@ -15,31 +15,31 @@ import (
 )
 
 const (
-	// initialMmapSize is how much address space raft.db is mapped into from the start, in bytes: growing a map stops all readers. It
-	// costs no memory.
+	// initialMmapSize is the initial size of the memory map of raft.db, in bytes. It is large because growing the map
+	// blocks all readers. It reserves only address space, not memory.
 	initialMmapSize = 1 << 30
-	// lockTimeout is how long to wait for another process to let go of raft.db.
+	// lockTimeout is how long to wait for another process to release its lock on raft.db or the data directory.
 	lockTimeout = time.Second
 )
 
-// boltOptions are those of raft.db. The list of free pages is not written with every commit but found by a scan at open, which halves the cost
-// of a small append.
+// boltOptions returns the options for raft.db. The freelist is rebuilt by a scan when the file is opened instead of
+// being written with every commit, which halves the cost of a small append.
 func boltOptions() *bbolt.Options {
 	return &bbolt.Options{
 		Timeout: lockTimeout, NoFreelistSync: true, FreelistType: bbolt.FreelistMapType, InitialMmapSize: initialMmapSize,
 	}
 }
 
-// OpenBolt opens or creates the log and vote store at path, for one process only: *StoreError with ReasonLocked when another has it. What can
-// be read from it is durable.
+// OpenBolt opens or creates the log and stable store at path for exclusive use. If another process has it open, the
+// error is a *StoreError with ReasonLocked. Everything that can be read from the returned store is durable.
 //
-// An earlier process may have been killed before it had synced its last transaction, or its sync may have failed, and after that another
-// one succeeds without having written anything. Only the last meta page can be in doubt, since bolt writes it after the pages it leads to
-// were synced. raft-boltdb begins with a transaction that changes nothing: it writes the content of that page anew, to the
-// other meta page, and syncs it. (TestOpeningWritesTheLastTransactionAnew)
+// An earlier process may have been killed before it synced its last transaction, or its sync may have failed, in which
+// case a later sync succeeds without writing anything. Only the last meta page can be in doubt, because bbolt writes it
+// after it has synced the pages that it refers to. raft-boltdb starts with an empty transaction, which copies the
+// contents of that page to the other meta page and syncs it. TestOpeningWritesTheLastTransactionAnew verifies this.
 //
-// A damaged page can end the whole process during the scan for free pages, in a goroutine of bbolt's own; CheckFile in a child process
-// finds it before.
+// A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. Run CheckFile
+// in a child process first to detect such damage.
 func OpenBolt(path string) (*Bolt, error) { return openBolt(osFiles{}, path) }
 
 func openBolt(names files, path string) (*Bolt, error) {
@@ -51,13 +51,13 @@ func openBolt(names files, path string) (*Bolt, error) {
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	if err := removeAny(path + besideSuffix); err != nil { // of an exchange that was cut short
+	if err := removeAny(path + besideSuffix); err != nil { // An interrupted Shrink may have left this file.
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close(), lock.Close())
 	}
 	return &Bolt{files: names, path: path, lock: lock, store: store}, nil
 }
 
-// openLibrary opens the file at path, if it is that once nobody else has it.
+// openBoltStore opens and locks the file at path. It fails if the file was replaced while it waited for the lock.
 func openLibrary(path string) (*raftboltdb.BoltStore, error) {
 	var opened *os.File
 	options := boltOptions()
@@ -73,21 +73,21 @@ func openLibrary(path string) (*raftboltdb.BoltStore, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	if !isAt(opened, path) { // its owner has exchanged it for another, and let go of this one
+	if !isAt(opened, path) { // The previous lock holder replaced the file and then released the old one.
 		return nil, errors.Join(errLocked(path), store.Close())
 	}
 	return store, nil
 }
 
-// isAt says whether f is still the file that path names.
+// isFileAt reports whether path still refers to the open file f.
 func isAt(f *os.File, path string) bool {
 	open, err1 := f.Stat()
 	named, err2 := os.Stat(path)
 	return err1 == nil && err2 == nil && os.SameFile(open, named)
 }
 
-// A bolt file begins with two meta pages, written in turn. Each has a page header and then these fields, in the machine's byte order.
-// The checksum is FNV-1a of the 56 bytes before it.
+// A bbolt file starts with two meta pages, which are written alternately. Each consists of a page header followed by
+// these fields in native byte order. The checksum is the FNV-1a hash of the 56 bytes before it.
 const (
 	pageHeaderSize   = 16
 	metaSize         = 64
@@ -102,7 +102,7 @@ const (
 	maxPageSize      = 64 << 10
 )
 
-// meta is what a meta page says of the file.
+// meta holds the fields of a meta page that this package uses.
 type meta struct {
 	pageSize  uint32
 	highWater uint64
@@ -136,7 +136,7 @@ func readMeta(r io.ReaderAt, at int64) (meta, error) {
 	return m, nil
 }
 
-// inUse is how many bytes of a file its last transaction counts on or has freed.
+// highWaterBytes returns the high-water mark of a bbolt file in bytes. It includes both live and free pages.
 func inUse(path string) (int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -154,9 +154,9 @@ func inUse(path string) (int64, error) {
 	return int64(max(first.highWater, second.highWater)) * int64(first.pageSize), nil
 }
 
-// checkMeta compares the file's own account of itself with the file: both meta pages must be whole and the file must reach its
-// high-water mark. bolt itself goes on with one meta page, and thereby loses the last batch it acknowledged. A crash cannot
-// leave one torn, since its bytes lie in one sector.
+// checkMeta verifies that both meta pages are intact and that the file extends to its high-water mark. bbolt itself
+// would continue with only one valid meta page and silently lose the last batch that it acknowledged. A crash cannot
+// tear a meta page, because its fields fit in one sector.
 func checkMeta(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
@@ -175,7 +175,7 @@ func checkMeta(path string) error {
 	if second.txid > first.txid {
 		current = second
 	}
-	info, err := f.Stat() // after the meta pages were read: the file of a live process only grows
+	info, err := f.Stat() // Stat comes after reading the meta pages, because a running process may grow the file.
 	if err != nil {
 		return fmt.Errorf("check %s: %w", path, err)
 	}
@@ -185,7 +185,7 @@ func checkMeta(path string) error {
 	return nil
 }
 
-// used reports whether a raft store was ever run on: it holds an entry, a term or a vote.
+// hasRaftState reports whether the store contains a log entry, a term or a vote.
 func used(store Raw) (bool, error) {
 	last, err := store.LastIndex()
 	if err != nil || last > 0 {

@@ -8,16 +8,17 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// errKeyNotFound says that a key was never stored.
+// errKeyNotFound is returned for a key that was never stored.
 var errKeyNotFound = raftboltdb.ErrKeyNotFound
 
-// Bolt is raft's log and stable store: that of raft-boltdb, in a file that can be exchanged for a smaller one.
+// Bolt is a Raft log store and stable store. It wraps raft-boltdb so that Shrink can replace the file with a smaller
+// one.
 type Bolt struct {
 	files files
 	path  string
 	lock  *os.File // the locked directory; see lockDirectoryOf
 
-	mu    sync.RWMutex // guards store: shared by whoever uses it, held alone while the file is exchanged
+	mu    sync.RWMutex // guards store; held for reading during each call, and for writing by Shrink and Close
 	store *raftboltdb.BoltStore
 }
 
@@ -31,21 +32,21 @@ func (b *Bolt) Close() error {
 	return b.store.Close()
 }
 
-// FirstIndex is the oldest index in the log, 0 when it is empty.
+// FirstIndex returns the oldest index in the log, or 0 if the log is empty.
 func (b *Bolt) FirstIndex() (uint64, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.store.FirstIndex()
 }
 
-// LastIndex is the newest index in the log, 0 when it is empty.
+// LastIndex returns the newest index in the log, or 0 if the log is empty.
 func (b *Bolt) LastIndex() (uint64, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.store.LastIndex()
 }
 
-// GetLog reads one entry, raft.ErrLogNotFound when there is none.
+// GetLog reads one entry. It returns raft.ErrLogNotFound if the entry does not exist.
 func (b *Bolt) GetLog(index uint64, out *raft.Log) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -62,21 +63,21 @@ func (b *Bolt) StoreLogs(entries []*raft.Log) error {
 	return b.store.StoreLogs(entries)
 }
 
-// DeleteRange deletes entries from lo to hi, both included, in one transaction.
+// DeleteRange deletes the entries from lo to hi, inclusive, in one transaction.
 func (b *Bolt) DeleteRange(lo, hi uint64) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.store.DeleteRange(lo, hi)
 }
 
-// Set stores bytes durably.
+// Set durably stores val under key.
 func (b *Bolt) Set(key, val []byte) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	return b.store.Set(key, val)
 }
 
-// Get reads bytes; errKeyNotFound when they were never stored.
+// Get returns the value of key, or errKeyNotFound if the key was never stored.
 func (b *Bolt) Get(key []byte) ([]byte, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
@@ -90,7 +91,7 @@ func (b *Bolt) SetUint64(key []byte, val uint64) error {
 	return b.store.SetUint64(key, val)
 }
 
-// GetUint64 reads a number; errKeyNotFound when it was never stored.
+// GetUint64 returns the number stored under key, or errKeyNotFound if the key was never stored.
 func (b *Bolt) GetUint64(key []byte) (uint64, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()

@@ -6,19 +6,20 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// cache keeps the newest log entries in memory, so that replication and apply do not read the disk. raft's own LogCache counts
-// entries only, and 256 entries of 1 MiB are too many; this one is bounded by bytes as well.
+// cache keeps the newest log entries in memory, so that replicating and applying them does not read the disk. Unlike
+// raft.LogCache, it limits bytes as well as entries, because 256 entries of 1 MiB would use too much memory.
 //
-// What it holds is always a run of consecutive indexes that were stored with success. Only appends fill it, a read never does.
+// The cache always holds a contiguous range of entries that were stored successfully. Only appends fill it; reads never
+// do.
 type cache struct {
 	raft.LogStore
 	maxBytes int
 
 	mu    sync.RWMutex // guards ring, first, count and bytes
 	ring  []raft.Log   // entry i is at i modulo len(ring)
-	first uint64       // oldest index held, meaningless when count is 0
+	first uint64       // oldest cached index; meaningless when count is 0
 	count int
-	bytes int // entryBytes of all that is held, at most maxBytes
+	bytes int // total entryBytes of the cached entries; at most maxBytes
 }
 
 func newCache(store raft.LogStore, entries, bytes int) *cache {
@@ -40,8 +41,8 @@ func (c *cache) GetLog(index uint64, out *raft.Log) error {
 
 func (c *cache) StoreLog(entry *raft.Log) error { return c.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs forgets what is about to be overwritten before the store is asked: if it fails, nobody may be told the old entry
-// from memory nor the new one.
+// StoreLogs evicts the entries that will be overwritten before it calls the store. If the store fails, the cache must
+// serve neither the old entries nor the new ones.
 func (c *cache) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
@@ -60,7 +61,8 @@ func (c *cache) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// DeleteRange forgets first and deletes then: in between, a read goes to the store, which is right at any moment.
+// DeleteRange evicts the entries before it deletes them. A concurrent read then falls through to the store, which is
+// always authoritative.
 func (c *cache) DeleteRange(lo, hi uint64) error {
 	c.mu.Lock()
 	if lo <= c.first {
@@ -74,7 +76,8 @@ func (c *cache) DeleteRange(lo, hi uint64) error {
 
 func (c *cache) at(index uint64) *raft.Log { return &c.ring[index%uint64(len(c.ring))] }
 
-// push adds an entry behind the newest, making room at the old end. An entry that does not follow the newest starts a new run.
+// push appends an entry and evicts the oldest ones as needed. If the entry does not directly follow the newest one, the
+// cache is cleared first.
 func (c *cache) push(e *raft.Log) {
 	if c.count > 0 && e.Index != c.first+uint64(c.count) {
 		c.dropFrom(0)
@@ -93,14 +96,14 @@ func (c *cache) push(e *raft.Log) {
 	c.bytes += entryBytes(e)
 }
 
-// dropFrom forgets index and all that follows.
+// dropFrom evicts the entry at index and all later entries.
 func (c *cache) dropFrom(index uint64) {
 	for c.count > 0 && c.first+uint64(c.count)-1 >= index {
 		c.forget(c.first + uint64(c.count) - 1)
 	}
 }
 
-// dropThrough forgets all up to index, included.
+// dropThrough evicts all entries up to and including index.
 func (c *cache) dropThrough(index uint64) {
 	for c.count > 0 && c.first <= index {
 		c.forget(c.first)
@@ -108,7 +111,7 @@ func (c *cache) dropThrough(index uint64) {
 	}
 }
 
-// forget empties one slot, so that its data can be collected.
+// forget clears one slot, so that its data can be garbage collected.
 func (c *cache) forget(index uint64) {
 	e := c.at(index)
 	c.bytes -= entryBytes(e)

@@ -12,15 +12,18 @@ import (
 )
 
 const (
-	// maxFindings is how many of the faults CheckFile finds it reports.
+	// maxFindings is the maximum number of inconsistencies that CheckFile reports.
 	maxFindings = 5
-	// maxChildOutput is how many bytes of a checking child's output are kept.
+	// maxChildOutput is the number of bytes of the child's output that CheckInChild keeps.
 	maxChildOutput = 4 << 10
 )
 
-// CheckFile reads every page of the raft.db at path and returns a *StoreError for the damage it finds. On some damage bbolt ends the
-// process instead, in a goroutine nobody can catch: run it in a child, through CheckInChild. A file that is missing, empty or locked passes: OpenStore
-// knows better what to say of that. What lies in the entries is not looked at; Config.CheckEntry does that when they are read.
+// CheckFile reads every page of the raft.db at path and returns a *StoreError if it finds damage. Some damage makes
+// bbolt panic in its own goroutine, where the panic cannot be recovered, so run CheckFile in a child process with
+// CheckInChild.
+//
+// A missing, empty or locked file passes, because OpenStore reports those cases more precisely. The contents of entries
+// are not checked here; Config.CheckEntry checks them when they are read.
 func CheckFile(path string) error {
 	size, err := fileSize(path)
 	if err != nil || size == 0 {
@@ -45,7 +48,7 @@ func CheckFile(path string) error {
 	}
 	var findings []string
 	err = db.View(func(tx *bbolt.Tx) error {
-		for finding := range tx.Check() { // to the end, or its goroutine never ends
+		for finding := range tx.Check() { // Drain the channel, or the goroutine that fills it leaks.
 			if len(findings) < maxFindings {
 				findings = append(findings, finding.Error())
 			}
@@ -59,7 +62,8 @@ func CheckFile(path string) error {
 	return nil
 }
 
-// CheckFolder says what OpenStore would of a folder in which somebody lives, and leaves it to the version that wrote it.
+// CheckFolder runs the checks of OpenStore on an existing data directory. It does not upgrade the directory, so the
+// version that wrote it can still open it.
 func CheckFolder(dir string) error {
 	have, err := readIdentity(filepath.Join(dir, IdentityFile))
 	if err != nil {
@@ -85,8 +89,9 @@ func CheckFolder(dir string) error {
 	return store.Close()
 }
 
-// CheckInChild runs cmd, which must call CheckFile(path), print its error and exit with a status other than 0 if there is one. However the
-// child ends other than well, the answer is a *StoreError that quotes it. An error of another type: the child could not be started.
+// CheckInChild runs cmd, which must call CheckFile(path) and, if that fails, print the error and exit with a nonzero
+// status. If the child fails in any way, CheckInChild returns a *StoreError that quotes its output. Any other type of
+// error means that the child could not be started.
 func CheckInChild(cmd *exec.Cmd, path string) error {
 	out := &head{limit: maxChildOutput}
 	cmd.Stdout, cmd.Stderr = out, out
@@ -94,13 +99,13 @@ func CheckInChild(cmd *exec.Cmd, path string) error {
 		return fmt.Errorf("start the check of %s: %w", path, err)
 	}
 	if err := cmd.Wait(); err != nil {
-		said, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // a stack says nothing to an operator
+		said, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // A stack trace does not help an operator.
 		return refuse(ReasonDamaged, path, err, "seems damaged: a process that read the whole file failed: %s", strings.TrimSpace(said))
 	}
 	return nil
 }
 
-// head keeps the first bytes written to it and discards the rest.
+// prefixWriter keeps the first limit bytes that are written to it and discards the rest.
 type head struct {
 	limit int
 	kept  []byte

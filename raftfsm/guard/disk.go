@@ -16,22 +16,24 @@ import (
 	"holt/raftfsm/journal"
 )
 
-// disk is the lowest guard. It fails for good at the first error after which the raw store's state is unknown, marks calls in Stall,
-// deletes long prefixes piecemeal and checks what is read.
+// disk is the lowest wrapper around the raw store. It fails permanently after the first error that leaves the store's
+// state unknown. It also records writes in Stall, deletes long prefixes in chunks and validates the entries that it
+// reads.
 //
-// Failing for good is the point: after a failed fsync the kernel may take pages for clean that the disk does not have, and a retry that
-// succeeds proves nothing. Nor does a read, be it after a restart: it is answered from the page cache. So the next start writes anew what it
-// counts on: see OpenBolt, and package journal.
+// The failure must be permanent. After a failed fsync, the kernel may mark pages as clean although they never reached
+// the disk, so a successful retry proves nothing. Neither does a read, even after the process restarts, because it is
+// served from the page cache. The next start therefore rewrites the data that it relies on; see OpenBolt and package
+// journal.
 type disk struct {
 	raw     Raw
 	stall   *Stall
 	fatal   func(error)
-	check   func(*raft.Log) error // nil: none
+	check   func(*raft.Log) error // may be nil
 	observe func(time.Duration, int, int)
 
 	early  early
-	failed atomic.Pointer[error] // the first fatal error, nil while all is well
-	cut    atomic.Bool           // raft deleted the log's end, and nothing was stored since
+	failed atomic.Pointer[error] // the first fatal error, or nil
+	cut    atomic.Bool           // set if Raft has deleted the tail of the log and nothing has been stored since
 }
 
 var (
@@ -39,7 +41,7 @@ var (
 	_ raft.StableStore = (*disk)(nil)
 )
 
-// trip records the first fatal error, reports it once, and returns the one that was first.
+// trip records and reports err if it is the first fatal error. It returns the first fatal error.
 func (d *disk) trip(err error) error {
 	if d.failed.CompareAndSwap(nil, &err) {
 		d.fatal(err)
@@ -47,7 +49,7 @@ func (d *disk) trip(err error) error {
 	return *d.failed.Load()
 }
 
-// broken is the first fatal error, or nil.
+// fatalError returns the first fatal error, or nil if there has been none.
 func (d *disk) broken() error {
 	if p := d.failed.Load(); p != nil {
 		return *p
@@ -55,8 +57,9 @@ func (d *disk) broken() error {
 	return nil
 }
 
-// contained runs f and turns a panic into an error: bbolt panics on a damaged page, and a read of a page that is not in the file any
-// more faults. An error names what is wrong, a stack trace from raft's main loop does not.
+// catchPanic runs f and converts a panic into an error. bbolt panics on a damaged page, and reading a mapped page
+// beyond the end of a truncated file causes a fault. An error explains the problem better than a stack trace from
+// Raft's main loop.
 func contained(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
@@ -67,15 +70,15 @@ func contained(f func() error) (err error) {
 	return f()
 }
 
-// cleanlyFull reports whether err says that the disk, or the member's quota of it, is full before anything became doubtful. A sync that
-// answers so is not clean: it failed like any other sync.
+// isCleanDiskFull reports whether err means that the disk or the quota is full and the store's state is still known. A
+// sync that fails for lack of space does not qualify, because it leaves the state unknown like any other failed sync.
 func cleanlyFull(err error) bool {
 	var p *fs.PathError
 	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	return full && errors.As(err, &p) && p.Op != "sync"
 }
 
-// closed reports whether err only says that the owner closed the raw store.
+// isClosed reports whether err only means that the raw store has been closed by its owner.
 func closed(err error) bool {
 	return errors.Is(err, bolterrors.ErrDatabaseNotOpen) || errors.Is(err, journal.ErrClosed)
 }
@@ -90,7 +93,8 @@ func (d *disk) write(what string, f func() error) error {
 	return d.judge(what, err)
 }
 
-// judge gives an error on, nil too, and trips if it leaves the disk's state unknown.
+// handleWriteError adds the name of the operation to err, and makes the error fatal if it leaves the state of the disk
+// unknown. It returns nil if err is nil.
 func (d *disk) judge(what string, err error) error {
 	if err == nil {
 		return nil
@@ -102,7 +106,8 @@ func (d *disk) judge(what string, err error) error {
 	return d.trip(err)
 }
 
-// read runs f unless the disk is broken. Errors pass through: "not found" is an answer.
+// read runs f unless a fatal error has occurred. It does not treat errors from f as fatal, because "not found" is a
+// normal result.
 func (d *disk) read(f func() error) error {
 	if err := d.broken(); err != nil {
 		return err
@@ -110,7 +115,8 @@ func (d *disk) read(f func() error) error {
 	return contained(f)
 }
 
-// GetLog reads one entry. An entry that cannot be decoded, or that CheckEntry refuses, is fatal and never returned.
+// GetLog reads one entry. An entry that cannot be decoded or that fails CheckEntry causes a fatal error and is never
+// returned.
 func (d *disk) GetLog(index uint64, out *raft.Log) error {
 	err := d.read(func() error { return d.raw.GetLog(index, out) })
 	switch {
@@ -130,11 +136,13 @@ func (d *disk) GetLog(index uint64, out *raft.Log) error {
 
 func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
 
-// StoreLogs appends entries, all or none. They are durable when it returns, or else early says when they are.
+// StoreLogs appends entries atomically. They are durable when it returns, unless this is an early append; see
+// earlyAppends.
 //
-// Where raft has just deleted the log's end to make way for them, a full disk is fatal too: raft goes on to believe that the end is still there,
-// refuses every append that follows for want of it, and stands for election with it. A restart reads what is there. What went because a snapshot
-// covers it is no such end.
+// If Raft has just deleted the tail of the log to make way for these entries, even a full disk is fatal. Raft would
+// assume that the tail still exists, reject all later appends because it cannot read the tail, and advertise the tail
+// in elections. A restart makes Raft read the real state. This does not apply to entries that were dropped because a
+// snapshot covers them.
 func (d *disk) StoreLogs(entries []*raft.Log) error {
 	if len(entries) == 0 {
 		return nil
@@ -153,7 +161,7 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 	return nil
 }
 
-// storing is what a failed append was about.
+// opStoreLogs names the append operation in error messages.
 const storing = "store log entries"
 
 func (d *disk) storeNow(entries []*raft.Log) error {
@@ -165,7 +173,7 @@ func (d *disk) storeNow(entries []*raft.Log) error {
 	return nil
 }
 
-// stored tells who observes appends of one that is durable.
+// observeAppend reports a durable append to Config.Observe.
 func (d *disk) stored(start time.Time, entries []*raft.Log) {
 	if d.observe == nil {
 		return
@@ -177,8 +185,9 @@ func (d *disk) stored(start time.Time, entries []*raft.Log) {
 	d.observe(time.Since(start), len(entries), bytes)
 }
 
-// DeleteRange deletes from lo to hi, both included. What lies at the log's beginning goes in chunks, in ascending order, so that
-// appends get between and a crash leaves a shorter prefix. All else goes in one transaction: half a suffix would be a hole.
+// DeleteRange deletes the entries from lo to hi, inclusive. A prefix of the log is deleted in ascending chunks, so that
+// appends can run in between and a crash leaves a contiguous log. Any other range is deleted in one transaction,
+// because a partly deleted suffix would leave a gap.
 func (d *disk) DeleteRange(lo, hi uint64) error {
 	first, err := d.FirstIndex()
 	if err != nil {
@@ -232,5 +241,5 @@ func (d *disk) GetUint64(key []byte) (val uint64, err error) {
 	return val, err
 }
 
-// entryBytes is what an entry is counted as: its data, not the record around it.
+// entryBytes returns the size of an entry's payload, excluding the record that contains it.
 func entryBytes(e *raft.Log) int { return len(e.Data) + len(e.Extensions) }

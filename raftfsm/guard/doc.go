@@ -1,24 +1,25 @@
-// Package guard stands between hashicorp/raft v1.8.0 and what raft touches: its peers (Transport), its disk (Logs, Stable,
-// Snaps) and the folder a member lives in (OpenStore).
+// Package guard wraps everything that hashicorp/raft v1.8.0 depends on: the network (Transport), the disk (Logs, Stable
+// and Snaps) and the member's data directory (OpenStore).
 //
-// It promises that open bugs of the library, each named by its issue number where it is dealt with, cannot hurt a member
-// whose raft.Raft was given these wrappers; that nothing is read from a disk that lied once; and that a member whose log is gone,
-// damaged or another's refuses to start instead of voting a second time.
+// The wrappers give three guarantees. They work around known bugs in the library, which the comments identify by their
+// hashicorp/raft issue numbers. They stop reading from a disk after an error has left its state unknown. And a member
+// whose log is missing, is damaged or belongs to another member refuses to start, because it could vote twice in a
+// term.
 //
-// The library is not modified. The package knows nothing of commands or znodes: what an entry must look like is asked of a
-// function handed in. It never ends the process itself: it calls Config.Fatal, once.
+// The library itself is not modified. This package knows nothing about commands or znodes; Config.CheckEntry validates
+// the contents of entries. The package never exits the process. It calls Config.Fatal instead, at most once.
 //
-// How the pieces fit, in the order a member uses them:
+// A member uses the parts in this order:
 //
-//	CheckInChild                 a child process reads all of raft.db: damage there can kill the reader
-//	OpenStore → Store            folder, identity, raft.db and the journal before it belong together
-//	NewStores → Logs, Stable     Logs: boundary (#697) → cache → disk (latch, stall, chunks, checks) → raw store
-//	                             Stable: vote in one record (#661) → disk → raw store
-//	ReapTmp, NewSnaps → Snaps    snapshot store that tells Logs what is durable
-//	NewTransport → Transport     heartbeats in order, or answered beside raft (#695), silence while the disk hangs (#503), Inject
+//	CheckInChild                 reads all of raft.db in a child process, because damage can crash the reader
+//	OpenStore → Store            verifies that the identity file, raft.db and the journal belong together
+//	NewStores → Logs, Stable     Logs: snapshot boundary (#697) → cache → disk (errors, stalls, checks) → raw store
+//	                             Stable: atomic vote record (#661) → disk → raw store
+//	ReapTmp, NewSnaps → Snaps    reports each durable snapshot to Logs
+//	NewTransport → Transport     serializes heartbeats (#695), withholds appends during a disk stall (#503), injects RPCs
 package guard
 
-// MaxRPCsInFlight is the only safe value of raft.NetworkTransportConfig.MaxRPCsInFlight (#612). With more than one request under
-// way raft replicates through a pipeline, and a follower that refuses one append can then be left without entries for ever, while heartbeats
-// go on and hide it. With one, raft asks for each append and waits.
+// MaxRPCsInFlight is the only safe value of raft.NetworkTransportConfig.MaxRPCsInFlight (#612). A larger value enables
+// pipelined replication. A follower that rejects one pipelined append may then never receive entries again, while
+// successful heartbeats hide the problem. With a value of 1, Raft waits for the response to each append.
 const MaxRPCsInFlight = 1

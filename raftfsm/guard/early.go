@@ -10,46 +10,55 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// MaxEarly is how many appends may have returned before they are durable. The next one waits. Raft has fewer under way, unless the disk hangs.
+// MaxEarly is the maximum number of appends that have returned but are not yet durable. Further appends wait for their
+// sync. Raft reaches this limit only if the disk stalls.
 const MaxEarly = 64
 
-// errStopped ends a wait for the disk.
+// errStopped is returned when shutdown interrupts a wait for the disk.
 var errStopped = errors.New("the member stops")
 
-// Writer is a Raw that can write entries and sync them later, as journal.Log does.
+// Writer is implemented by a Raw store that can write entries and sync them later, such as journal.Log.
 type Writer interface {
-	// WriteLogs appends entries, for which there is room then, all or none.
+	// WriteLogs appends entries atomically without syncing them. On success, their disk space is allocated.
 	WriteLogs(entries []*raft.Log) (end uint64, err error)
-	// SyncTo returns once all that was written before a position of WriteLogs is durable. It may be called at the same time as all else.
+	// SyncTo blocks until everything before end, a position returned by WriteLogs, is durable. It may be called
+	// concurrently with any other method.
 	SyncTo(end uint64) error
 }
 
-// early are the appends that returned before they were durable.
+// earlyAppends tracks early appends, which are appends that return before they are durable.
 //
-// A leader's followers hear of an entry only after it is stored here, so a write would wait for two syncs, one after the other. So a leader's
-// append may return once it is written, if nothing that counts on the entry leaves this member before it is durable. Raft counts it at once,
-// and these hold back what would follow from that:
-//   - a leader takes it that a follower has an entry only when it has it itself (Transport.AppendEntries), so what raft takes for committed is on
-//     the disks of a majority. One that needs no follower for a majority never stores early: see Logs.StoreEarly;
-//   - a member that has led, and is sent the entries again, has them before it says so (Transport.pump);
-//   - nothing is applied before (Logs.Durable, which the state machine asks).
+// A leader replicates an entry only after it has stored the entry locally, so a write would normally wait for two syncs
+// in sequence. To overlap them, a leader's append may return as soon as the entry is written. This is safe as long as
+// nothing that depends on the entry leaves the member before the entry is durable. Raft counts the entry as stored
+// immediately, so three rules delay the consequences.
 //
-// Entries that change the members are never early. Votes and terms are not in the log.
+// First, the leader sees a follower's acknowledgement only after its own copy is durable (Transport.AppendEntries).
+// Every committed entry is therefore on the disks of a quorum. A leader that forms a quorum by itself never appends
+// early; see Logs.StoreEarly.
+//
+// Second, a former leader that receives the same entries again acknowledges them only after they are durable
+// (Transport.pump).
+//
+// Third, the state machine calls Logs.Durable before it applies an entry.
+//
+// Configuration changes are never appended early. Votes and terms are unaffected, because they are not stored in the
+// log.
 type early struct {
 	may atomic.Pointer[func() bool] // see Logs.StoreEarly
 
 	mu     sync.Mutex  // guards the fields below
-	under  []*unsynced // oldest first, MaxEarly at most
-	failed error       // why an append never became durable
+	under  []*unsynced // oldest first; at most MaxEarly
+	failed error       // the first error that kept an append from becoming durable
 }
 
-// unsynced is one append.
+// unsyncedAppend is an early append whose sync has not finished.
 type unsynced struct {
-	first uint64        // its first index
-	over  chan struct{} // closed when it is durable, or never will be
+	first uint64        // index of the first entry
+	over  chan struct{} // closed when the sync has succeeded or failed
 }
 
-// mayBeEarly says whether an append may return before it is durable.
+// mayBeEarly reports whether an append may return before it is durable.
 func (d *disk) mayBeEarly(entries []*raft.Log) bool {
 	may := d.early.may.Load()
 	if _, ok := d.raw.(Writer); !ok || may == nil || !(*may)() {
@@ -65,7 +74,8 @@ func (d *disk) mayBeEarly(entries []*raft.Log) bool {
 	return len(d.early.under) < MaxEarly
 }
 
-// storeEarly writes entries and has them synced while raft goes on. Until then the disk counts as one that keeps somebody waiting.
+// storeEarly writes entries and syncs them in the background while Raft continues. Stall counts the call as in flight
+// until the sync has finished.
 func (d *disk) storeEarly(entries []*raft.Log) error {
 	if err := d.broken(); err != nil {
 		return err
@@ -102,7 +112,8 @@ func (e *early) end(a *unsynced, err error) {
 	close(a.over)
 }
 
-// upTo is an append that has index or an earlier one and is not durable yet, nil when there is none.
+// pendingThrough returns the newest unsynced append that starts at or before index, or nil if there is none. It also
+// returns the first sync error.
 func (e *early) upTo(index uint64) (*unsynced, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -114,8 +125,9 @@ func (e *early) upTo(index uint64) (*unsynced, error) {
 	return nil, e.failed
 }
 
-// durable returns once all up to index that is in the log is durable, or with an error if it never will be, or stop is closed. What was cut off
-// meanwhile, or is covered by a snapshot, was durable before that.
+// waitDurable blocks until all entries in the log up to index are durable. It returns an error if they never will be,
+// or if stop is closed. Entries that were truncated in the meantime, or that a snapshot covers, became durable before
+// they were removed.
 func (d *disk) durable(index uint64, stop <-chan struct{}) error {
 	for {
 		if err := d.broken(); err != nil {

@@ -2,32 +2,32 @@ package guard
 
 import "fmt"
 
-// Reason is why a member's folder was refused. The set is closed.
+// Reason identifies why a data directory was rejected. The constants below are its only values.
 type Reason string
 
-// The reasons.
+// The reasons for rejecting a data directory.
 const (
-	// ReasonLocked: another process has the folder open.
+	// ReasonLocked means that another process has the directory open.
 	ReasonLocked Reason = "locked"
-	// ReasonAmnesia: a member lived here and its log is gone.
+	// ReasonAmnesia means that a member has used the directory, but its log is missing.
 	ReasonAmnesia Reason = "amnesia"
-	// ReasonForeign: the log belongs to no known member, or to another store than the identity beside it.
+	// ReasonForeign means that the data has no identity file, or that its store ID differs from the identity file's.
 	ReasonForeign Reason = "foreign"
-	// ReasonName: the member that lives here has another name.
+	// ReasonName means that the directory belongs to a member with a different name.
 	ReasonName Reason = "name"
-	// ReasonCluster: the member that lives here is of another cluster.
+	// ReasonCluster means that the directory belongs to a member of a different cluster.
 	ReasonCluster Reason = "cluster"
-	// ReasonDamaged: a file is damaged.
+	// ReasonDamaged means that a file is damaged.
 	ReasonDamaged Reason = "damaged"
-	// ReasonRecovery: a recovery of the folder was begun and not finished.
+	// ReasonRecovery means that a recovery of the directory was started but not finished.
 	ReasonRecovery Reason = "recovery"
 )
 
-// rejoin is the way back for a member that cannot be trusted with its past.
+// rejoinAdvice explains how to bring back a member whose stored state cannot be trusted.
 const rejoin = "if all other members are up and ready (/readyz on each), delete this folder and start the member again under the same " +
 	"name: it comes back empty and catches up, and the others must stay up until it has; if it is the only member, restore the folder from a backup"
 
-// advice is what an operator should do, by reason.
+// advice returns the steps that an operator should take for this reason.
 func (r Reason) advice() string {
 	switch r {
 	case ReasonLocked:
@@ -43,16 +43,16 @@ func (r Reason) advice() string {
 	}
 }
 
-// adviceMark stands in a message between what is wrong and what to do about it.
+// adviceSeparator separates the problem from the advice in an error message.
 const adviceMark = "; what to do: "
 
-// StoreError says that a member must not start on a folder, why, and what to do about it.
+// StoreError explains why a member must not start with a data directory, and how to fix the problem.
 type StoreError struct {
 	Reason Reason
-	Path   string // the file or folder that was refused
-	Detail string // what was found
-	Advice string // what to do
-	Err    error  // the cause, may be nil
+	Path   string // the file or directory that was rejected
+	Detail string // a description of the problem
+	Advice string // the steps for the operator
+	Err    error  // the underlying error, or nil
 }
 
 func refuse(reason Reason, path string, cause error, format string, args ...any) *StoreError {
@@ -67,10 +67,10 @@ func (e *StoreError) Error() string {
 	return s + adviceMark + e.Advice
 }
 
-// Unwrap is the cause.
+// Unwrap returns the underlying error.
 func (e *StoreError) Unwrap() error { return e.Err }
 
-// Damaged is the refusal of a folder for damage that was found in the file or folder at path; cause may be nil.
+// Damaged returns a *StoreError with ReasonDamaged for the file or directory at path. The cause may be nil.
 func Damaged(path string, cause error, format string, args ...any) *StoreError {
 	return refuse(ReasonDamaged, path, cause, format, args...)
 }

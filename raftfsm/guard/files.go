@@ -8,16 +8,17 @@ import (
 	"path/filepath"
 )
 
-// files is what is done to names in folders. What a file holds is durable when the file was synced; its name, when the folder was. A
-// process sees both at once, and so does the next one after a kill: only a power loss shows what was not synced.
+// files abstracts the operations on directory entries. The contents of a file are durable once the file is synced, and
+// its name is durable once the directory is synced. Unsynced changes are visible immediately and survive the death of
+// the process; only a power failure loses them.
 type files interface {
-	// Rename gives a file or folder another name in the same folder, in the place of what had it.
+	// Rename renames a file or directory within its parent directory, replacing any existing target.
 	Rename(from, to string) error
-	// SyncDir makes the names in a folder durable.
+	// SyncDir makes the entries of a directory durable.
 	SyncDir(dir string) error
 }
 
-// osFiles are those of this machine.
+// osFiles implements files with the operating system's file system.
 type osFiles struct{}
 
 func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
@@ -33,9 +34,9 @@ func (osFiles) SyncDir(dir string) error {
 	return f.Close()
 }
 
-// makeDurable makes durable what an earlier process may have left in the page cache alone when it was killed: names in a member's folder and
-// among its snapshots. Whoever counts on them, and says so to others, must not lose them to a power loss. What the files hold was synced
-// before they got their names, and raft.db sees to itself.
+// makeDurable syncs the data directory and the snapshot directories. A process that was killed may have left directory
+// entries only in the page cache. The member is about to rely on them and report its state to its peers, so they must
+// survive a power failure. File contents were synced before the files were renamed, and OpenBolt takes care of raft.db.
 func makeDurable(names files, dir string) error {
 	if err := names.SyncDir(dir); err != nil {
 		return err
@@ -58,8 +59,8 @@ func makeDurable(names files, dir string) error {
 	return names.SyncDir(snapshots)
 }
 
-// syncParent makes the name of a folder durable. A parent that this process may enter and not list cannot be opened, and so not be synced
-// by itself; all of the disk is then.
+// syncParent makes the entry of dir in its parent directory durable. If the process may traverse the parent but not
+// read it, the parent cannot be opened, and syncParent syncs the whole file system instead.
 func syncParent(names files, dir string) error {
 	err := names.SyncDir(filepath.Dir(dir))
 	if errors.Is(err, os.ErrPermission) {
@@ -68,10 +69,10 @@ func syncParent(names files, dir string) error {
 	return err
 }
 
-// WriteFile puts a file at path, whole or not at all, and returns when it is durable.
+// WriteFile atomically creates or replaces the file at path and returns once it is durable.
 func WriteFile(path string, b []byte) error { return writeFile(osFiles{}, path, b) }
 
-// WriteJSON is WriteFile of v.
+// WriteJSON encodes v as JSON and writes it like WriteFile.
 func WriteJSON(path string, v any) error { return writeJSON(osFiles{}, path, v) }
 
 func writeJSON(names files, path string, v any) error {

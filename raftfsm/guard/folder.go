@@ -13,31 +13,32 @@ import (
 	"holt/raftfsm/journal"
 )
 
-// The names in a member's folder.
+// The names of the files in a data directory.
 const (
-	// BoltFile holds raft's log, term and vote.
+	// BoltFile holds the Raft log, term and vote.
 	BoltFile = "raft.db"
-	// JournalFile holds the newest entries of the log, which BoltFile may not have yet.
+	// JournalFile holds the newest log entries, which may not be in BoltFile yet.
 	JournalFile = "raft.journal"
-	// IdentityFile says whose folder it is.
+	// IdentityFile records the member and the cluster that the directory belongs to.
 	IdentityFile = "identity.json"
-	// SnapshotDir is where raft.FileSnapshotStore, given the member's folder, keeps snapshots.
+	// SnapshotDir is the subdirectory in which raft.FileSnapshotStore keeps snapshots.
 	SnapshotDir = "snapshots"
 )
 
-// keyStore is the key in raft.db that ties it to the identity file.
+// keyStore is the key of the store ID in raft.db. The ID ties raft.db to the identity file.
 const keyStore = "HoltStore"
 
-// storeIDBytes is how many random bytes tell one folder from another.
+// storeIDBytes is the length of the random ID that distinguishes one data directory from another.
 const storeIDBytes = 16
 
-// Store is a member's open folder. It is a Raw: the log is raft.db's with the journal before it, all else is in raft.db alone.
+// Store is an open data directory. It implements Raw. Log entries pass through the journal into raft.db, and all other
+// values are stored directly in raft.db.
 type Store struct {
 	*journal.Log
 	raft.StableStore
 	failure
 
-	// Identity is the one on disk, all fields filled.
+	// Identity is the complete identity that is stored on disk.
 	Identity Identity
 
 	db    *Bolt
@@ -45,7 +46,7 @@ type Store struct {
 	files files
 }
 
-// openStored opens the journal of a folder whose raft.db is open.
+// assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.
 func openStored(names files, dir string, db *Bolt, id Identity) (*Store, error) {
 	s := &Store{StableStore: db, db: db, Identity: id, dir: dir, files: names}
 	var err error
@@ -58,16 +59,18 @@ func openStored(names files, dir string, db *Bolt, id Identity) (*Store, error) 
 // Close closes the files.
 func (s *Store) Close() error { return errors.Join(s.Log.Close(), s.db.Close()) }
 
-// Shrink gives back the room that deleted entries took.
+// Shrink releases the disk space of deleted entries.
 func (s *Store) Shrink() error { return s.db.Shrink() }
 
-// OpenStore opens the folder of a member and makes sure that it is that member's and whole; a refusal is a *StoreError. Where nobody lived
-// yet, it moves in: want must then have a name and a cluster. Later either may be empty, for "whoever lives here".
+// OpenStore opens a data directory and verifies that it is intact and belongs to the wanted member. It rejects a
+// directory with a *StoreError. A new directory is initialized, which requires a name and a cluster in want. For an
+// existing directory, an empty name or cluster matches any value.
 //
-// Whatever it finds there is durable before it returns, see makeDurable.
+// Everything in the directory is durable when OpenStore returns; see makeDurable.
 //
-// What it is for: bolt takes an empty file for a new store. A member so reborn has forgotten its vote and may give another.
-// What it cannot see: an older copy of the whole folder put in place.
+// The checks are needed because bbolt treats an empty file as a new store. A member that started from such a file would
+// have forgotten its vote and could vote again. OpenStore cannot detect that the whole directory has been replaced with
+// an older copy.
 func OpenStore(dir string, want Identity) (*Store, error) { return openStore(osFiles{}, dir, want) }
 
 func openStore(names files, dir string, want Identity) (*Store, error) {
@@ -81,7 +84,7 @@ func openStore(names files, dir string, want Identity) (*Store, error) {
 	return comeHome(names, dir, *have, want)
 }
 
-// comeHome opens a folder that has an identity, unless another is wanted.
+// openExisting opens a directory that has an identity file, provided that the identity matches want.
 func comeHome(names files, dir string, have, want Identity) (*Store, error) {
 	if err := admit(dir, have, want); err != nil {
 		return nil, err
@@ -89,7 +92,7 @@ func comeHome(names files, dir string, have, want Identity) (*Store, error) {
 	return openLived(names, dir, have)
 }
 
-// admit refuses a folder that is not whose is wanted, or in the middle of a recovery.
+// checkIdentity rejects a directory that belongs to a different member or cluster, or that has an unfinished recovery.
 func admit(dir string, have, want Identity) error {
 	idPath := filepath.Join(dir, IdentityFile)
 	if want.Name != "" && want.Name != have.Name {
@@ -104,7 +107,7 @@ func admit(dir string, have, want Identity) error {
 	return nil
 }
 
-// openLived opens a folder that has an identity, and gives it a journal if it has none.
+// openAndUpgrade opens a directory that has an identity file, and adds a journal if the directory has none.
 func openLived(names files, dir string, have Identity) (*Store, error) {
 	db, err := openLog(names, dir, have)
 	if err != nil {
@@ -118,7 +121,8 @@ func openLived(names files, dir string, have Identity) (*Store, error) {
 	return openStored(names, dir, db, have)
 }
 
-// openLog opens the raft.db of a folder that has an identity, and makes durable what is there.
+// openLog opens and verifies raft.db in a directory that has an identity file, and makes the directory's contents
+// durable.
 func openLog(names files, dir string, have Identity) (*Bolt, error) {
 	dbPath := filepath.Join(dir, BoltFile)
 	size, err := fileSize(dbPath)
@@ -148,8 +152,9 @@ func openLog(names files, dir string, have Identity) (*Bolt, error) {
 	return db, nil
 }
 
-// moveIn makes a folder a member's. raft.db and the journal become durable first, then the identity: a crash between leaves a raft.db that was
-// never used, which the next start takes over. So an identity without a raft.db always means loss.
+// createStore initializes a new data directory. raft.db and the journal become durable before the identity file does. A
+// crash in between leaves an unused raft.db, which the next start adopts. An identity file without a raft.db therefore
+// always means that data was lost.
 func moveIn(names files, dir string, want Identity) (*Store, error) {
 	if want.Name == "" || want.Cluster == "" {
 		return nil, fmt.Errorf("folder %s is new: a member's name and cluster are needed", dir)
@@ -172,7 +177,8 @@ func moveIn(names files, dir string, want Identity) (*Store, error) {
 	return openStored(names, dir, db, id)
 }
 
-// refuseRemains refuses a folder without an identity in which somebody lived all the same, as far as it shows from outside.
+// checkNoLeftovers rejects a directory without an identity file if it contains snapshots or a damaged raft.db. It runs
+// before raft.db is opened.
 func refuseRemains(dir, dbPath string) error {
 	snapshots, err := os.ReadDir(filepath.Join(dir, SnapshotDir))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -188,7 +194,8 @@ func refuseRemains(dir, dbPath string) error {
 	return checkMeta(dbPath)
 }
 
-// settle writes the identity into a folder whose raft.db is open, and so locked.
+// initIdentity generates a store ID and creates the journal and the identity file. The caller has opened db, so the
+// directory is locked.
 func settle(names files, dir string, db *Bolt, want Identity) (Identity, error) {
 	idPath := filepath.Join(dir, IdentityFile)
 	other, err := readIdentity(idPath)
@@ -222,7 +229,7 @@ func settle(names files, dir string, db *Bolt, want Identity) (Identity, error) 
 	return want, writeIdentity(names, idPath, want)
 }
 
-// fileSize is the size of the file at path in bytes, 0 when there is none.
+// fileSize returns the size of the file at path in bytes, or 0 if the file does not exist.
 func fileSize(path string) (int64, error) {
 	info, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {

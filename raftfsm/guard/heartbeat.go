@@ -6,14 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// heartbeat gives a heartbeat to raft's main loop, like every other RPC (#695). If the main loop does not take it within Patience, because it
-// installs a snapshot or waits for the disk, the heartbeat is answered here, again and again if need be: else a leader that needs this
-// follower for its quorum would lose its lease for as long as that takes. It runs on the goroutine of the connection.
+// heartbeat passes a heartbeat to Raft's main loop like any other RPC (#695). It runs on the connection's goroutine. If
+// the main loop does not accept the heartbeat within Patience, for example because it is installing a snapshot or
+// waiting for the disk, heartbeat responds in its place, and does so for every later heartbeat while the loop is busy.
+// Otherwise, a leader that needs this follower for its quorum would lose its lease.
 //
-// Nothing of raft is touched here, and the answer is what the main loop would say if it could: "I am in your term". The term is raft's own,
-// which only the main loop changes, so that a newer one waits for it. Should the main loop go on to a newer term at this very
-// moment, the answer is one that was under way then, which raft expects of any network. And it says nothing of the log, since a heartbeat asks
-// nothing of it; what does waits its turn.
+// The response changes no Raft state and matches the one that the main loop would send: it confirms that the follower
+// is in the leader's term. Only the main loop changes the term, so a heartbeat with a newer term keeps waiting. If the
+// main loop moves to a newer term at the same moment, the response is equivalent to one delayed by the network, which
+// Raft tolerates. The response makes no claim about the log. Requests that concern the log always wait for the main
+// loop.
 func (t *Transport) heartbeat(rpc raft.RPC) {
 	rpc.Command = withSenderIdentity(rpc.Command)
 	busy := time.NewTicker(t.patience)
@@ -33,8 +35,8 @@ func (t *Transport) heartbeat(rpc raft.RPC) {
 	}
 }
 
-// confirms says whether req asks no more than whether this member is in its term, and it is. A member whose disk hangs confirms nothing: it
-// would keep a leader in office that can commit nothing with it.
+// canAcknowledge reports whether req is a pure heartbeat for the current term. It returns false while the local disk is
+// stalled, because this member would otherwise sustain a leader that cannot commit anything with it.
 func (t *Transport) confirms(req *raft.AppendEntriesRequest) bool {
 	asksOfLog := len(req.Entries) > 0 || req.PrevLogEntry > 0 || req.LeaderCommitIndex > 0
 	return !asksOfLog && req.Term > 0 && req.Term == t.term() && !t.stall.Stalled(t.maxStall)

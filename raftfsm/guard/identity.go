@@ -8,29 +8,30 @@ import (
 	"os"
 )
 
-// identityVersion is the format of the identity file this package writes and the only one it reads.
+// identityVersion is the only format version of the identity file that this package reads and writes.
 const identityVersion = 1
 
-// journalField is in the identity file of a folder that has a journal. A program that knows no journal would go on from a log without its
-// newest entries. It refuses an identity with a field that it does not know, names the field, and then says to delete the folder: so the
-// name has to say first what is to be done.
+// journalField is the JSON field that marks a data directory as having a journal. A version of holt without journal
+// support would lose the newest log entries, so it must not open the directory. Such a version rejects an identity file
+// with an unknown field, prints the field's name, and then advises deleting the directory. The name is therefore a
+// warning that gives the correct advice first.
 const journalField = "DO NOT DELETE: written by a newer holt, start that one"
 
-// maxIdentityBytes bounds what is read of an identity file.
+// maxIdentityBytes is the maximum size of a valid identity file.
 const maxIdentityBytes = 64 << 10
 
-// Identity says whose folder it is.
+// Identity identifies the owner of a data directory.
 type Identity struct {
-	Cluster string // the cluster, alike on all its members
-	Name    string // the member, raft's server id
-	Store   string // hex; drawn when the folder was made, and kept in raft.db too. Callers leave it empty
-	// Recovery is that of the folder which was begun and not finished, nil almost always. Callers leave it empty.
+	Cluster string // the cluster ID, which is the same on all members
+	Name    string // the member's name, which is also its Raft server ID
+	Store   string // random hex ID from the directory's creation, also stored in raft.db; callers leave it empty
+	// Recovery describes an unfinished recovery of the directory and is normally nil. Callers leave it nil.
 	Recovery *Recovery
 
-	journaled bool // the folder has a journal
+	journaled bool // whether the directory has a journal
 }
 
-// identityFile is Identity as it lies on disk.
+// identityFile is the on-disk form of Identity.
 type identityFile struct {
 	Version int    `json:"version"`
 	Cluster string `json:"cluster"`
@@ -40,7 +41,7 @@ type identityFile struct {
 	Recovery *Recovery `json:"recovery,omitempty"`
 }
 
-// readIdentity reads the identity file at path; nil when there is none.
+// readIdentity reads the identity file at path. It returns nil if the file does not exist.
 func readIdentity(path string) (*Identity, error) {
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -80,14 +81,14 @@ func decodeIdentity(b []byte) (f identityFile, journaled bool, err error) {
 	return f, journaled, dec.Decode(&f)
 }
 
-// writeIdentity puts the identity file at path, whole or not at all, and returns when it is durable.
+// writeIdentity atomically writes the identity file at path and returns once it is durable.
 func writeIdentity(names files, path string, id Identity) error {
 	fields := map[string]any{"version": identityVersion, "cluster": id.Cluster, "name": id.Name, "store": id.Store}
 	if id.Recovery != nil {
 		fields["recovery"] = id.Recovery
 	}
 	if id.journaled {
-		fields[journalField] = true // sorted, it comes first
+		fields[journalField] = true // Keys are sorted, so this field comes first in the file.
 	}
 	if err := writeJSON(names, path, fields); err != nil {
 		return fmt.Errorf("write identity: %w", err)

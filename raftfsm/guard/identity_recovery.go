@@ -6,18 +6,19 @@ import (
 	"path/filepath"
 )
 
-// Recovery is what a recovery of a folder comes to: its member alone becomes a cluster of its own. It is noted in the identity file
-// before anything else in the folder changes and taken out after everything has, so that a folder in between is known for one.
+// Recovery describes the target of a recovery, which turns a member into a new single-member cluster. It is recorded in
+// the identity file before anything else in the directory changes, and removed after all changes are complete, so that
+// an interrupted recovery can be detected.
 type Recovery struct {
-	// Cluster is the id of the new cluster.
+	// Cluster is the ID of the new cluster.
 	Cluster string `json:"cluster"`
-	// Index and Term are those of the snapshot the new cluster begins with.
+	// Index and Term identify the snapshot from which the new cluster starts.
 	Index uint64 `json:"index"`
 	Term  uint64 `json:"term"`
 }
 
-// OpenToRecover opens the folder of whoever lives in it, also where a recovery was begun and not finished. Of damage it judges what
-// OpenStore does.
+// OpenToRecover opens an existing data directory of any member, even if it has an unfinished recovery. It checks for
+// damage in the same way as OpenStore.
 func OpenToRecover(dir string) (*Store, error) {
 	have, err := readIdentity(filepath.Join(dir, IdentityFile))
 	if err != nil {
@@ -29,8 +30,8 @@ func OpenToRecover(dir string) (*Store, error) {
 	return openLived(osFiles{}, dir, *have)
 }
 
-// BeginRecovery notes what the recovery comes to and returns when the note is durable. Until EndRecovery nobody but OpenToRecover opens
-// the folder. It may be called again with another note.
+// BeginRecovery durably records r in the identity file. Until EndRecovery is called, only OpenToRecover can open the
+// directory. BeginRecovery may be called again to replace the record.
 func (s *Store) BeginRecovery(r Recovery) error {
 	if r.Cluster == "" || r.Index == 0 || r.Term == 0 {
 		return errors.New("begin recovery: a cluster, an index and a term are needed")
@@ -40,7 +41,7 @@ func (s *Store) BeginRecovery(r Recovery) error {
 	return s.identify(id)
 }
 
-// EndRecovery makes the folder that of a member of the new cluster, durably.
+// EndRecovery durably assigns the directory to the new cluster and removes the recovery record.
 func (s *Store) EndRecovery() error {
 	r := s.Identity.Recovery
 	if r == nil {
@@ -51,7 +52,7 @@ func (s *Store) EndRecovery() error {
 	return s.identify(id)
 }
 
-// identify replaces the identity file.
+// replaceIdentity rewrites the identity file and updates s.Identity.
 func (s *Store) identify(id Identity) error {
 	if err := writeIdentity(s.files, filepath.Join(s.dir, IdentityFile), id); err != nil {
 		return err

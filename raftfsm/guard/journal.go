@@ -13,7 +13,8 @@ import (
 	"holt/raftfsm/journal"
 )
 
-// openJournal puts the journal of a folder before its raft.db. Panics of that are errors, as the journal wants it.
+// openJournal opens the directory's journal in front of db. It converts panics in db to errors, as package journal
+// requires.
 func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log, error) {
 	path := filepath.Join(dir, JournalFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
@@ -42,7 +43,8 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 	return log, nil
 }
 
-// makeJournal makes an empty journal for the folder of a store, in the place of any that is there. Its name is not durable yet.
+// createJournal creates an empty journal for the given store ID, replacing any existing one. The caller must sync the
+// directory.
 func makeJournal(dir, store string) error {
 	id, err := journalID(store)
 	if err != nil {
@@ -58,15 +60,16 @@ func makeJournal(dir, store string) error {
 	return nil
 }
 
-// LogBytes is the size of a member's log on the disk, with the room of entries that are gone.
+// LogBytes returns the size of a member's log on disk, including the space that deleted entries still occupy.
 func LogBytes(dir string) (int64, error) {
 	db, err1 := fileSize(filepath.Join(dir, BoltFile))
 	newest, err2 := fileSize(filepath.Join(dir, JournalFile))
 	return db + newest, errors.Join(err1, err2)
 }
 
-// addJournal gives a journal to a folder that an older version made. Cut short before the identity is replaced, the folder is still one of that
-// version, whatever lies beside; after it, the journal is there.
+// addJournal adds a journal to a directory that an older version created. Replacing the identity file is the commit
+// point. If addJournal is interrupted before that, the directory is still in the old format and any journal file in it
+// is ignored.
 func addJournal(names files, dir string, id *Identity) error {
 	if err := makeJournal(dir, id.Store); err != nil {
 		return err
@@ -78,7 +81,7 @@ func addJournal(names files, dir string, id *Identity) error {
 	return writeIdentity(names, filepath.Join(dir, IdentityFile), *id)
 }
 
-// journalID is the id of a folder as its journal has it.
+// journalID converts a hex store ID to the binary form that the journal stores.
 func journalID(store string) (id [journal.IDBytes]byte, err error) {
 	b, err := hex.DecodeString(store)
 	if err != nil || len(b) > len(id) {
@@ -88,10 +91,10 @@ func journalID(store string) (id [journal.IDBytes]byte, err error) {
 	return id, nil
 }
 
-// journalFile syncs what the file holds, and not when it was written.
+// journalFile is a file whose Sync flushes the data but may skip metadata such as the modification time.
 type journalFile struct{ *os.File }
 
-// Sync makes durable what was written.
+// Sync makes the written data durable.
 func (f journalFile) Sync() error {
 	if err := syncData(f.File); err != nil {
 		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
@@ -99,7 +102,7 @@ func (f journalFile) Sync() error {
 	return nil
 }
 
-// contain turns panics of a log store into errors.
+// panicSafeStore converts the panics of a log store to errors.
 type contain struct{ raft.LogStore }
 
 func (c contain) FirstIndex() (index uint64, err error) {
@@ -124,7 +127,8 @@ func (c contain) DeleteRange(lo, hi uint64) error {
 	return contained(func() error { return c.LogStore.DeleteRange(lo, hi) })
 }
 
-// failure is the first error of what a store does by itself, and who is to be told.
+// failureNotifier passes a fatal error from the store's background work to a callback. It keeps the error in case the
+// callback is registered later.
 type failure struct {
 	mu   sync.Mutex // guards the fields below
 	err  error
@@ -141,7 +145,7 @@ func (f *failure) happened(err error) {
 	}
 }
 
-// OnFailure is that of a Reporter.
+// OnFailure implements Reporter.
 func (f *failure) OnFailure(tell func(error)) {
 	f.mu.Lock()
 	f.tell = tell

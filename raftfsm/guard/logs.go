@@ -9,29 +9,30 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Logs is the log store raft gets. Its own task is #697.
+// Logs is the log store that is passed to Raft. It works around #697.
 //
-// A follower whose log went another way, and reaches past the snapshot its leader sends, keeps its own entry at the snapshot's
-// index. The leader's next append names the snapshot's term there, the follower finds its own, refuses, and is sent the snapshot again, for
-// ever. The stale entries before it stay as well, and might be replicated if that follower led one day.
+// If a follower's log has diverged and extends past a snapshot that the leader sends, the library keeps the follower's
+// own entry at the snapshot's index. The leader's next append expects the snapshot's term at that index, so the
+// follower rejects it and receives the snapshot again, forever. The stale entries before that index also remain, and
+// could be replicated if the follower later became the leader.
 //
-// So when a snapshot (index K, term T) is durable and the log does not hold (K, T), everything up to K is stale: it is deleted, and
-// the question for entry K is answered with term T, which is all that the check of an append needs. Entries after K stay: the
-// usual conflict rule deals with them.
+// Therefore, when a snapshot with index K and term T is durable and the log does not contain (K, T), Logs deletes all
+// entries up to K. A lookup of entry K, the boundary, then returns term T, which is all that the consistency check of
+// an append needs. Entries after K are kept, and Raft's normal conflict resolution handles them.
 type Logs struct {
 	store raft.LogStore
-	disk  *disk // below store
+	disk  *disk // the layer underneath store
 
 	snapshotIndex atomic.Uint64 // last index of the newest durable snapshot, or 0; written under mu
 
 	mu    sync.Mutex // guards index and term
-	index uint64     // K of the newest snapshot that the log did not agree with, 0: none
-	term  uint64     // its T
+	index uint64     // index of the newest snapshot that did not match the log, or 0
+	term  uint64     // term of that snapshot
 }
 
 var _ raft.LogStore = (*Logs)(nil)
 
-// Boundary says that a snapshot ending in index and term is durable. Snaps calls it; calling it again is harmless.
+// Boundary records that a snapshot ending at index and term is durable. Snaps calls it. It is idempotent.
 func (l *Logs) Boundary(index, term uint64) error {
 	l.mu.Lock()
 	l.snapshotIndex.Store(max(index, l.snapshotIndex.Load()))
@@ -39,7 +40,7 @@ func (l *Logs) Boundary(index, term uint64) error {
 	var e raft.Log
 	err := l.store.GetLog(index, &e)
 	if err == nil && e.Term == term {
-		return nil // the log agrees, as it always does with a snapshot this member took itself
+		return nil // The log matches, as it always does for a snapshot that this member took itself.
 	}
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return fmt.Errorf("compare log with snapshot at %d: %w", index, err)
@@ -49,14 +50,14 @@ func (l *Logs) Boundary(index, term uint64) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if index > l.index { // a slow snapshot of our own may end after a newer one was installed
+	if index > l.index { // A slow local snapshot may finish after a newer one was installed.
 		l.index, l.term = index, term
 	}
 	return nil
 }
 
-// dropThrough deletes everything up to index. Entry index itself goes last, even when the whole log goes: should the process die in
-// between, the next start compares it again and goes on from there.
+// dropThrough deletes all entries up to and including index. The entry at index is deleted last, even if the whole log
+// is deleted. If the process dies partway, the next start finds the mismatch again and finishes the deletion.
 func (l *Logs) dropThrough(index uint64) error {
 	first, err := l.store.FirstIndex()
 	if err != nil {
@@ -70,7 +71,8 @@ func (l *Logs) dropThrough(index uint64) error {
 		return nil
 	}
 	if last <= index && first < last {
-		// All but the last is a prefix, which is deleted in chunks; a whole log would go in one long transaction.
+		// Delete all entries except the last as a prefix, in chunks. Deleting the whole log at once would take one long
+		// transaction.
 		if err := l.store.DeleteRange(first, last-1); err != nil {
 			return err
 		}
@@ -79,9 +81,11 @@ func (l *Logs) dropThrough(index uint64) error {
 	return l.store.DeleteRange(first, index)
 }
 
-// GetLog reads one entry, raft.ErrLogNotFound when there is none. For the boundary of an installed snapshot it makes one up: an
-// empty no-op with the right term. It can never be replicated, since a leader sends entry K only after entry K-1, which is not there.
-// (K = 1 has no entry before it, and so gets no boundary.)
+// GetLog reads one entry. It returns raft.ErrLogNotFound if the entry does not exist.
+//
+// For the boundary of an installed snapshot, GetLog returns a synthetic no-op entry with the snapshot's term. That
+// entry is never replicated, because a leader must read entry K-1 to send entry K, and entry K-1 does not exist. This
+// argument fails for K = 1, so index 1 never gets a synthetic entry.
 func (l *Logs) GetLog(index uint64, out *raft.Log) error {
 	err := l.store.GetLog(index, out)
 	if !errors.Is(err, raft.ErrLogNotFound) {
@@ -96,9 +100,10 @@ func (l *Logs) GetLog(index uint64, out *raft.Log) error {
 	return err
 }
 
-// follows is an append as raft can judge it. One that follows on the boundary fits, since all up to there is the snapshot's. But where the log
-// that was dropped had ended at the very same index, raft goes on comparing the term it had there, refuses, and is sent the snapshot again,
-// for ever. An append from the beginning is not compared with what was before it.
+// skipBoundaryCheck clears the previous index and term of an append that directly follows the boundary, so that Raft
+// skips its consistency check. Such an append is known to match, because the snapshot covers everything before it. If
+// the dropped log ended exactly at the boundary, Raft would otherwise compare against the old term that it has cached,
+// reject the append and receive the snapshot again, forever. Other appends are returned unchanged.
 func (l *Logs) follows(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -110,26 +115,30 @@ func (l *Logs) follows(req *raft.AppendEntriesRequest) *raft.AppendEntriesReques
 	return &fits
 }
 
-// FirstIndex is the oldest index in the log, 0 when it is empty.
+// FirstIndex returns the oldest index in the log, or 0 if the log is empty.
 func (l *Logs) FirstIndex() (uint64, error) { return l.store.FirstIndex() }
 
-// LastIndex is the newest index in the log, 0 when it is empty.
+// LastIndex returns the newest index in the log, or 0 if the log is empty.
 func (l *Logs) LastIndex() (uint64, error) { return l.store.LastIndex() }
 
-// StoreLog is StoreLogs of one entry.
+// StoreLog is like StoreLogs for a single entry.
 func (l *Logs) StoreLog(entry *raft.Log) error { return l.store.StoreLog(entry) }
 
-// StoreEarly has appends return before they are durable while may says so. It is asked by whoever appends, and must say yes only while this
-// member leads and needs others for a majority. Until StoreEarly is called nothing is early.
+// StoreEarly lets appends return before they are durable whenever allowed returns true. The function is called on the
+// appending goroutine. It must return true only while this member is the leader and needs other members for a quorum.
+// Until StoreEarly is called, every append waits for its sync.
 func (l *Logs) StoreEarly(may func() bool) { l.disk.early.may.Store(&may) }
 
-// Durable returns once all entries up to index are durable here. An error says that they will not be, or that stop was closed.
+// Durable blocks until all entries up to index are durable on this member. It returns an error if they never will be,
+// or if stop is closed.
 func (l *Logs) Durable(index uint64, stop <-chan struct{}) error { return l.disk.durable(index, stop) }
 
-// StoreLogs appends entries, all or none. They are durable when it returns, or else Durable says when.
+// StoreLogs appends entries atomically. They are durable when it returns, unless StoreEarly applies. In that case, use
+// Durable to wait for them.
 func (l *Logs) StoreLogs(entries []*raft.Log) error { return l.store.StoreLogs(entries) }
 
-// DeleteRange deletes from lo to hi, both included. Raft calls it; what is dropped behind a snapshot goes past it.
+// DeleteRange deletes the entries from lo to hi, inclusive, on behalf of Raft. Deletions by Boundary bypass this
+// method.
 func (l *Logs) DeleteRange(lo, hi uint64) error {
 	last, err := l.store.LastIndex()
 	if err != nil {
@@ -138,7 +147,7 @@ func (l *Logs) DeleteRange(lo, hi uint64) error {
 	if err := l.store.DeleteRange(lo, hi); err != nil {
 		return err
 	}
-	if last > 0 && hi >= last { // raft also tidies up a log that is empty
+	if last > 0 && hi >= last { // Raft also calls DeleteRange on an empty log.
 		l.disk.cut.Store(true)
 	}
 	return nil

@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// FreeBytes is the room left for this process on the disk that holds path.
+// FreeBytes returns the free space that is available to this process on the file system that contains path.
 func FreeBytes(path string) (uint64, error) {
 	var st syscall.Statfs_t
 	if err := syscall.Statfs(path, &st); err != nil {

@@ -4,5 +4,5 @@ package guard
 
 import "syscall"
 
-// freeBytes has one size of blocks to count in.
+// freeBytes returns the available space in bytes. On these systems, block counts are in units of st.Bsize.
 func freeBytes(st *syscall.Statfs_t) uint64 { return uint64(st.Bavail) * uint64(st.Bsize) }

@@ -11,31 +11,32 @@ import (
 )
 
 const (
-	// MinShrinkBytes is how much of a log's file must be free pages before it is exchanged for a smaller one.
+	// MinShrinkBytes is the minimum size of the free pages in raft.db for Shrink to replace the file.
 	MinShrinkBytes = 1 << 20
-	// MaxShrinkBytes is how much a log may hold for that. Appends wait while it is copied.
+	// MaxShrinkBytes is the maximum size of the live data that Shrink copies. Appends are blocked during the copy.
 	MaxShrinkBytes = 32 << 20
-	// shrinkStep is how many bytes are copied in one transaction.
+	// shrinkStep is the number of bytes that are copied in one transaction.
 	shrinkStep = 4 << 20
-	// besideSuffix marks the smaller file until it takes the place of the other.
+	// replacementSuffix marks the compacted copy until it replaces the original file.
 	besideSuffix = ".new"
 )
 
-// errKept says that a log's file was not exchanged and is as good as before.
+// errShrinkAborted means that the log file was not replaced and is still usable.
 var errKept = errors.New("the log's file stays as it is")
 
-// Shrinker is a Raw whose file does not become smaller when entries are deleted.
+// Shrinker is implemented by a Raw store whose file does not get smaller by itself when entries are deleted.
 type Shrinker interface {
-	// Shrink gives the room back. After an error that is errKept the store goes on; after any other it must not.
+	// Shrink releases unused disk space. The store remains usable after an error that wraps errShrinkAborted. It must
+	// not be used after any other error.
 	Shrink() error
 }
 
-// Shrink exchanges the file for one without free pages, which bolt never gives back. It needs as much room as the log holds. Whoever reads or
-// writes waits meanwhile.
+// Shrink replaces the file with a compacted copy, because bbolt never returns free pages to the file system. It needs
+// as much free space as the live data occupies, and it blocks all reads and writes while it runs.
 //
-// The new file is whole and durable before it takes the name of the old, and nothing is written to it before the name is durable. So
-// wherever this ends, the name leads to a file with all that was ever acknowledged. The lock on the directory keeps other processes
-// out while the old file is closed and reopened.
+// The copy is complete and durable before it is renamed, and nothing more is written to it until the rename is durable.
+// After a crash at any point, the path therefore refers to a file with every acknowledged write. The lock on the
+// directory keeps other processes out while the old file is closed and reopened.
 func (b *Bolt) Shrink() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -81,7 +82,8 @@ func (b *Bolt) worthShrinking() (bool, error) {
 	return free >= MinShrinkBytes && all-free <= MaxShrinkBytes, nil
 }
 
-// copyBeside copies all of a store into a new file, durably, and opens that: it is locked before it has its name.
+// compactInto durably copies a database to a new file and opens the copy, so that the copy is locked before it is
+// renamed.
 func copyBeside(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	if err := removeAny(path); err != nil {
 		return nil, err
@@ -90,7 +92,7 @@ func copyBeside(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	if err != nil {
 		return nil, err
 	}
-	to.NoSync = true // it counts once all of it is there
+	to.NoSync = true // One sync at the end is enough, because the copy is not used until it is complete.
 	err = bbolt.Compact(to, from, shrinkStep)
 	if err == nil {
 		err = to.Sync()
@@ -101,7 +103,7 @@ func copyBeside(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	return openLibrary(path)
 }
 
-// removeAny removes the file at path, if there is one.
+// removeIfExists removes the file at path if it exists.
 func removeAny(path string) error {
 	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -109,7 +111,7 @@ func removeAny(path string) error {
 	return nil
 }
 
-// shrink gives back the room that deleted entries took, if the raw store can.
+// shrink releases the disk space of deleted entries if the raw store supports that.
 func (d *disk) shrink() error {
 	raw, ok := d.raw.(Shrinker)
 	if !ok {
@@ -127,5 +129,6 @@ func (d *disk) shrink() error {
 	return d.trip(fmt.Errorf("exchange the log's file: %w", err))
 }
 
-// Shrink gives back the room that deleted entries took. Appends wait meanwhile, for as long as it takes to write MaxShrinkBytes at most.
+// Shrink releases the disk space of deleted entries. It blocks appends for at most the time that it takes to write
+// MaxShrinkBytes.
 func (l *Logs) Shrink() error { return l.disk.shrink() }

@@ -11,14 +11,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// SnapFiles keeps snapshots in files, as the library does, and leaves nothing of those that failed: on a full disk the library leaves what it
-// had written, which keeps the disk full.
+// SnapFiles wraps raft.FileSnapshotStore and removes the files of failed snapshots. On a full disk, the library leaves
+// partial files behind, which keeps the disk full.
 type SnapFiles struct {
 	*raft.FileSnapshotStore
 	dir string
 }
 
-// NewSnapFiles keeps up to retain snapshots in a member's folder.
+// NewSnapFiles returns a store that keeps up to retain snapshots in the given data directory.
 func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(folder, retain, logger)
 	if err != nil {
@@ -27,7 +27,7 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 	return &SnapFiles{files, filepath.Join(folder, SnapshotDir)}, nil
 }
 
-// Create begins a snapshot.
+// Create starts a new snapshot.
 func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	inner, err := s.FileSnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
@@ -45,7 +45,7 @@ func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, con
 	return &fileSink{inner, path, state}, nil
 }
 
-// DropOlder deletes all snapshots but the newest, which is all that a running member needs.
+// DropOlder deletes all snapshots except the newest, which is the only one that a running member needs.
 func (s *SnapFiles) DropOlder() error {
 	list, err := s.List()
 	if err != nil || len(list) == 0 {
@@ -57,22 +57,22 @@ func (s *SnapFiles) DropOlder() error {
 	return err
 }
 
-// stateFile is the largest file of a snapshot, as the library calls it.
+// stateFile is the library's name for the file that holds a snapshot's data.
 const stateFile = "state.bin"
 
 // fileSink is a snapshot being written.
 type fileSink struct {
 	raft.SnapshotSink
-	path string // once it is whole
-	// state is the file once more: the library deletes what it could not write, but leaves it open, and the room is taken until the collector
-	// comes by.
+	path string // the directory of the snapshot once it is complete
+	// state is a second handle on the state file, used to truncate it. After a failed write, the library deletes the
+	// file but leaves it open, so its space would not be released until the next garbage collection.
 	state *os.File
 }
 
-// Close makes the snapshot durable. One for which that failed is taken away, since nobody could tell whether it is.
+// Close makes the snapshot durable. If that fails, it removes the snapshot, whose durability is then unknown.
 func (s *fileSink) Close() error { return s.clean(s.SnapshotSink.Close()) }
 
-// Cancel takes it away.
+// Cancel discards the snapshot.
 func (s *fileSink) Cancel() error { return s.clean(s.SnapshotSink.Cancel()) }
 
 func (s *fileSink) clean(err error) error {

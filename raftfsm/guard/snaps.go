@@ -11,27 +11,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// tmpSuffix marks a folder in which raft.FileSnapshotStore was still writing.
+// tmpSuffix marks a file or snapshot directory that is still being written. raft.FileSnapshotStore uses the same
+// suffix.
 const tmpSuffix = ".tmp"
 
-// Snaps is a snapshot store that tells Logs where each durable snapshot ends (#697), and never goes back.
+// Snaps is a snapshot store that reports each durable snapshot to Logs (#697) and rejects snapshots that are older than
+// the newest one.
 //
-// Raft installs whatever snapshot its leader of this term sends. One that was held up in a broken connection, and comes after its
-// successor, would take the member back to an older state, which it would serve until the next commit.
+// Raft installs any snapshot that the current leader sends. A snapshot that was delayed on a broken connection and
+// arrives after a newer one would roll the member back, and the member would serve the old state until the next commit.
 //
-// The newest one is taken as often as it is sent: the leader sends it until it is answered, and nothing else, and the answer can be lost, or the
-// member die before it gives one. Whether a copy of it comes so late that the state has gone on meanwhile, only the FSM can tell: its Restore
-// has to refuse that.
+// The newest snapshot is accepted any number of times. The leader resends it, and sends nothing else, until it gets a
+// response, and the response can be lost or the member can crash before responding. Only the FSM knows whether its
+// state has advanced past a late duplicate, so its Restore method must reject that case.
 type Snaps struct {
 	raft.SnapshotStore
 	logs *Logs
 
 	mu     sync.Mutex // guards newest
-	newest uint64     // index of the newest durable snapshot, 0: none
+	newest uint64     // index of the newest durable snapshot, or 0
 }
 
-// NewSnaps wraps store and at once tells logs of the newest snapshot in it: a crash may have come between making it durable and
-// saying so. Call it before raft.NewRaft.
+// NewSnaps wraps store and immediately reports its newest snapshot to logs, because the previous process may have
+// crashed after making the snapshot durable but before reporting it. Call NewSnaps before raft.NewRaft.
 func NewSnaps(store raft.SnapshotStore, logs *Logs) (*Snaps, error) {
 	list, err := store.List()
 	if err != nil {
@@ -47,8 +49,9 @@ func NewSnaps(store raft.SnapshotStore, logs *Logs) (*Snaps, error) {
 	return s, nil
 }
 
-// Create begins a snapshot, unless there is one already that ends later. Its sink's Close makes it durable, then
-// tells the log, and fails if either does, or if a later one became durable meanwhile.
+// Create starts a new snapshot, unless one with a higher index already exists. Closing the returned sink makes the
+// snapshot durable and then reports it to Logs. Close fails if either step fails, or if a newer snapshot has become
+// durable in the meantime.
 func (s *Snaps) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, trans raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()
 	newest := s.newest
@@ -74,8 +77,9 @@ func (s *Snaps) durable(index, term uint64) error {
 	return s.logs.Boundary(index, term)
 }
 
-// sink remembers how its first Close or Cancel went. raft closes a sink that the FSM may have closed already, and the file store
-// answers a second Close with success whatever the first said: that must not pass for a durable snapshot.
+// sink remembers the result of its first Close or Cancel. Raft closes a sink that the FSM may already have closed, and
+// the file store's second Close succeeds even if the first one failed. That success must not be mistaken for a durable
+// snapshot.
 type sink struct {
 	raft.SnapshotSink
 	durable func() error
@@ -102,8 +106,9 @@ func (s *sink) Cancel() error {
 	return err
 }
 
-// ReapTmp removes the snapshot folders that a crash left half written, which raft.FileSnapshotStore never does. dir is the folder that
-// holds the snapshots; one that does not exist holds none. It returns the names removed. Call it before raft runs.
+// ReapTmp removes the incomplete snapshots that a crash left in dir, which raft.FileSnapshotStore never does, and
+// returns their names. dir is the directory that contains the snapshots, and it need not exist. Call ReapTmp before
+// Raft starts.
 func ReapTmp(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {

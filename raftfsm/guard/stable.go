@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// The keys under which raft keeps its vote, and ours.
+// The keys in the stable store. keyVote is this package's own key, and the others are defined by the library.
 const (
 	keyVoteTerm      = "LastVoteTerm"
 	keyVoteCandidate = "LastVoteCand"
@@ -25,11 +25,11 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Stable is the stable store raft gets. Its own task is #661.
+// Stable is the stable store that is passed to Raft. It works around #661.
 //
-// raft stores the term of its vote, then the candidate, in two transactions. A crash between leaves the new term beside the candidate of an
-// older vote, and that candidate is then granted a "repeated" vote without a look at its log. Here the term waits in memory until the
-// candidate arrives, and both are stored as one record.
+// Raft stores the term of a vote and then its candidate in two transactions. A crash in between pairs the new term with
+// the candidate of an older vote. Raft would then grant that candidate a "duplicate" vote without checking its log.
+// Stable keeps the term in memory until the candidate arrives, and stores both in one record.
 type Stable struct {
 	disk *disk
 
@@ -39,7 +39,8 @@ type Stable struct {
 
 var _ raft.StableStore = (*Stable)(nil)
 
-// SetUint64 stores a number durably, except the term of a vote: that is durable once the candidate is.
+// SetUint64 durably stores a number. The term of a vote is an exception: it is stored later, together with the
+// candidate.
 func (s *Stable) SetUint64(key []byte, val uint64) error {
 	if string(key) == keyCurrentTerm {
 		return s.setCurrentTerm(val)
@@ -74,7 +75,7 @@ func (s *Stable) setCurrentTerm(term uint64) error {
 	return err
 }
 
-// Set stores bytes durably; with the candidate of a vote goes its term.
+// Set durably stores val under key. The candidate of a vote is stored in one record with the pending term.
 func (s *Stable) Set(key, val []byte) error {
 	if string(key) != keyVoteCandidate {
 		return s.disk.Set(key, val)
@@ -89,7 +90,8 @@ func (s *Stable) Set(key, val []byte) error {
 	return s.disk.Set([]byte(keyVote), encodeVote(*term, val))
 }
 
-// GetUint64 reads a number; an error with the text "not found" when it was never stored.
+// GetUint64 returns the number stored under key. If the key was never stored, the error's text is "not found", as Raft
+// requires.
 func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	if string(key) != keyVoteTerm {
 		return s.disk.GetUint64(key)
@@ -98,7 +100,7 @@ func (s *Stable) GetUint64(key []byte) (uint64, error) {
 	return term, err
 }
 
-// Get reads bytes; an error with the text "not found" when they were never stored.
+// Get returns the value of key. If the key was never stored, the error's text is "not found", as Raft requires.
 func (s *Stable) Get(key []byte) ([]byte, error) {
 	if string(key) != keyVoteCandidate {
 		return s.disk.Get(key)
@@ -107,7 +109,8 @@ func (s *Stable) Get(key []byte) ([]byte, error) {
 	return candidate, err
 }
 
-// vote reads the last durable vote. A damaged record is fatal: a member that forgot its vote may vote twice.
+// vote reads the last durable vote. A damaged record is fatal, because a member that has lost its vote could vote
+// twice.
 func (s *Stable) vote() (term uint64, candidate []byte, err error) {
 	b, err := s.disk.Get([]byte(keyVote))
 	if err != nil {
@@ -120,7 +123,8 @@ func (s *Stable) vote() (term uint64, candidate []byte, err error) {
 	return term, candidate, nil
 }
 
-// encodeVote lays a vote out as version byte, term (8 bytes, big-endian), candidate, CRC32C (4 bytes, big-endian) of all before.
+// encodeVote encodes a vote as a version byte, the term (8 bytes, big-endian), the candidate, and a CRC32C of all
+// preceding bytes (4 bytes, big-endian).
 func encodeVote(term uint64, candidate []byte) []byte {
 	b := make([]byte, 0, voteOverhead+len(candidate))
 	b = append(b, voteVersion)

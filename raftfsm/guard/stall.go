@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Stall knows for how long the disk has kept a caller waiting. The stores mark their calls in it, Transport and the member's watchdog
-// read it. The zero value is ready.
+// Stall tracks how long the disk writes in flight have been running. The stores record their calls in it, and Transport
+// and the member's watchdog read it. The zero value is ready to use.
 type Stall struct {
 	mu      sync.Mutex // guards next and running
 	next    uint64
-	running map[uint64]time.Time // start of each store call under way; raft has at most a few
+	running map[uint64]time.Time // start time of each store call in flight; Raft has only a few at once
 }
 
-// begin marks the start of a store call; the caller calls end when it returned.
+// begin records the start of a store call. The caller must call end when the store call has returned.
 func (s *Stall) begin() (end func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -30,7 +30,7 @@ func (s *Stall) begin() (end func()) {
 	}
 }
 
-// Longest is how long the oldest store call under way has been running, zero when there is none.
+// Longest returns how long the oldest store call in flight has been running, or zero if there is none.
 func (s *Stall) Longest() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -41,7 +41,8 @@ func (s *Stall) Longest() time.Duration {
 	return longest
 }
 
-// Stalled reports whether some store call has been running for longer than limit. A limit of zero or less means never.
+// Stalled reports whether any store call has been running for longer than limit. It returns false if limit is zero or
+// negative.
 func (s *Stall) Stalled(limit time.Duration) bool {
 	return limit > 0 && s.Longest() > limit
 }

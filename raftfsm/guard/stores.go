@@ -8,45 +8,47 @@ import (
 )
 
 const (
-	// DefaultCacheEntries is how many of the newest log entries are kept in memory when Config does not say.
+	// DefaultCacheEntries is the default for Config.CacheEntries.
 	DefaultCacheEntries = 256
-	// DefaultCacheBytes is how many bytes of log data are kept in memory at most when Config does not say.
+	// DefaultCacheBytes is the default for Config.CacheBytes.
 	DefaultCacheBytes = 8 << 20
-	// DeleteChunk is how many indexes one transaction deletes when the log's beginning is dropped. bolt deletes 5,000 in some
-	// 10 ms, and no append can run meanwhile.
+	// DeleteChunk is the number of entries that one transaction deletes from the start of the log. bbolt deletes 5,000
+	// entries in about 10 ms, and appends are blocked during that time.
 	DeleteChunk = 5000
 )
 
-// Raw is the store the guards stand on, in practice *Store.
+// Raw is the underlying store that Logs and Stable wrap. In production, it is a *Store.
 type Raw interface {
 	raft.LogStore
 	raft.StableStore
 }
 
-// Reporter is a Raw that also writes when nobody waits for it.
+// Reporter is implemented by a Raw store that also writes in the background.
 type Reporter interface {
-	// OnFailure has tell called with the first error after which the store does not go on.
+	// OnFailure registers a function that is called with the store's first fatal error.
 	OnFailure(tell func(error))
 }
 
-// Config is what NewStores needs.
+// Config configures NewStores.
 type Config struct {
-	// Raw does the work. It must tolerate gaps in the log (not be a raft.MonotonicLogStore). Its owner closes it, after raft.
+	// Raw is the underlying store. It must allow gaps in the log, so it cannot be a raft.MonotonicLogStore. The caller
+	// closes it after Raft has shut down.
 	Raw Raw
-	// Stall is marked while Raw writes.
+	// Stall records the writes to Raw that are in flight.
 	Stall *Stall
-	// Fatal is called once, with the first error that leaves the disk's state unknown or shows damage. It should end the process;
-	// if it returns, every later call of the stores fails with that error, and raft may panic on it.
+	// Fatal is called once, with the first error that reveals damage or leaves the state of the disk unknown. It should
+	// exit the process. If it returns, all later calls to the stores fail with that error, which may make Raft panic.
 	Fatal func(error)
-	// CheckEntry judges every entry read from Raw, before raft sees it. Nil: no check.
+	// CheckEntry, if not nil, validates every entry that is read from Raw before Raft sees it.
 	CheckEntry func(*raft.Log) error
-	// Observe is told of every successful append: how long it took, how many entries and how many bytes of data it held. Nil: nobody asks.
+	// Observe, if not nil, is called after every successful append with its duration, its number of entries and the
+	// size of their data.
 	Observe func(took time.Duration, entries, bytes int)
-	// CacheEntries and CacheBytes bound the cache of the newest entries. Zero: the defaults.
+	// CacheEntries and CacheBytes limit the in-memory cache of the newest entries. Zero selects the default.
 	CacheEntries, CacheBytes int
 }
 
-// Validate says what is missing.
+// Validate returns an error if the configuration is incomplete or invalid.
 func (c Config) Validate() error {
 	if c.Raw == nil || c.Stall == nil || c.Fatal == nil {
 		return errors.New("guard stores: Raw, Stall and Fatal are required")
@@ -60,8 +62,8 @@ func (c Config) Validate() error {
 	return nil
 }
 
-// NewStores stacks the guards in the only right order and returns what raft.NewRaft takes as log store and stable store. Both share
-// one latch: after a failed write of either, neither works.
+// NewStores layers the wrappers in the required order and returns the log store and the stable store for raft.NewRaft.
+// The two share their failure state: after a fatal error in either one, both fail permanently.
 func NewStores(c Config) (*Logs, *Stable, error) {
 	if err := c.Validate(); err != nil {
 		return nil, nil, err

@@ -4,5 +4,5 @@ package guard
 
 import "os"
 
-// syncData makes durable all that there is of a file.
+// syncData makes the contents and all metadata of a file durable.
 func syncData(f *os.File) error { return f.Sync() }

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncDisk makes all of the file system that holds dir durable.
+// syncDisk syncs the whole file system that contains dir.
 func syncDisk(dir string) error {
 	f, err := os.Open(dir)
 	if err == nil {

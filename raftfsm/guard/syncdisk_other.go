@@ -4,5 +4,5 @@ package guard
 
 import "syscall"
 
-// syncDisk makes all disks durable: there is no call for one.
+// syncDisk syncs all file systems, because these platforms have no call that syncs only one.
 func syncDisk(string) error { return syscall.Sync() }

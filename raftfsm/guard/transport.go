@@ -9,53 +9,57 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// MaxAppendBytes is how much log data one append carries, in bytes, unless its first entry alone is larger. Raft counts entries only, and 64
-// of the largest would not get through a slow network within the RPC's timeout, however often they are sent.
+// MaxAppendBytes is the maximum size of the log data in one append, unless the first entry alone is larger. Raft limits
+// only the number of entries. On a slow network, 64 entries of the maximum size would exceed the RPC timeout on every
+// attempt.
 const MaxAppendBytes = 8 << 20
 
-// maxInjected is how many injected RPCs may wait for raft's main loop. One is enough for what they are for: a second wish for
-// an election says nothing new.
+// maxInjected is the number of injected RPCs that may wait for Raft's main loop. One is enough, because a second
+// request for an election would be redundant.
 const maxInjected = 1
 
 var (
-	// ErrStalled is the error of an append that was withheld because the local disk hangs.
+	// ErrStalled is returned for an append or snapshot that was not sent because the local disk is stalled.
 	ErrStalled = errors.New("local disk stalled: append withheld")
-	// ErrNotStored is the error of an append whose entries fit the follower's log, but could not be stored there.
+	// ErrNotStored is returned for an append that matched the follower's log but that the follower could not store.
 	ErrNotStored = errors.New("the follower could not store the entries")
 	// ErrInjectBusy is returned by Inject while an earlier injected RPC still waits for raft's main loop.
 	ErrInjectBusy = errors.New("an injected rpc is already waiting")
 )
 
-// Underlying is what Transport needs of the transport it wraps. PreVote is demanded here because raft switches PreVote off
-// without a word when a transport lacks it. Both *raft.NetworkTransport and *raft.InmemTransport satisfy it.
+// Underlying is the interface of the transport that Transport wraps. It requires PreVote because Raft silently disables
+// PreVote if the transport lacks it. Both *raft.NetworkTransport and *raft.InmemTransport implement it.
 type Underlying interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
 }
 
-// TransportConfig is what NewTransport needs.
+// TransportConfig configures NewTransport.
 type TransportConfig struct {
 	// Inner carries the RPCs. The Transport closes it.
 	Inner Underlying
-	// Stall tells how the local disk does. The same one goes into Config.
+	// Stall reports stalls of the local disk. It must be the same value as Config.Stall.
 	Stall *Stall
-	// MaxStall is how long a store call may run before appends are withheld; it should be about the heartbeat timeout, above the
-	// disk's usual hiccups. Zero: never withhold.
+	// MaxStall is how long a store call may run before appends are withheld. It should be close to the heartbeat
+	// timeout and longer than the disk's normal latency spikes. If it is zero, appends are never withheld.
 	MaxStall time.Duration
-	// Term is the term the local raft is in, 0 while that is not known. It is called from any goroutine.
+	// Term returns the current term of the local Raft instance, or 0 if it is not known yet. It is called from any
+	// goroutine.
 	Term func() uint64
-	// Logs are the local raft's. Nil: their boundary is not known.
+	// Logs is the log store of the local Raft instance. If it is nil, the workarounds that depend on the log are
+	// disabled.
 	Logs *Logs
 	// Applied returns the index of the last entry that the local state machine has applied. It is called from any
 	// goroutine. If it is nil, no entry counts as applied.
 	Applied func() uint64
-	// Patience is how long raft's main loop may let a heartbeat wait before it is answered without it; together with the time between two
-	// heartbeats it must be well below the leader's lease. Zero: heartbeats wait as long as it takes, and Term is not needed.
+	// Patience is how long a heartbeat waits for Raft's main loop before the Transport responds to it directly.
+	// Patience plus the heartbeat interval must be well below the leader's lease timeout. If it is zero, heartbeats
+	// wait indefinitely and Term is optional.
 	Patience time.Duration
 }
 
-// Validate says what is missing.
+// Validate returns an error if a required field is missing.
 func (c TransportConfig) Validate() error {
 	switch {
 	case c.Inner == nil:
@@ -68,24 +72,27 @@ func (c TransportConfig) Validate() error {
 	return nil
 }
 
-// Transport is a raft.Transport that works around several bugs of the library.
+// Transport is a raft.Transport that works around several bugs in the library.
 //
-// #695: the library handles a heartbeat on the connection's goroutine, where a newer term in it races the main loop, and two members can
-// store different entries under one index and term. Here raft's own handler is ignored, and a heartbeat waits its turn like every other RPC.
-// Only while the main loop is busy is it answered beside it, without touching raft: see heartbeat.
+// The library handles a heartbeat on the connection's goroutine (#695). A heartbeat with a newer term then races with
+// the main loop, and two members can store different entries at the same index and term. Transport ignores the
+// library's handler and queues heartbeats like all other RPCs. Only when the main loop is busy does it respond
+// directly, without changing Raft's state; see heartbeat.
 //
-// #503: a leader whose disk hangs goes on sending heartbeats and empty appends from other goroutines, and nobody replaces it. Here
-// everything that keeps followers quiet is withheld once a store call runs for longer than MaxStall.
+// A leader whose disk is stalled keeps sending heartbeats and empty appends from other goroutines, so it is never
+// replaced (#503). Once a store call has run for longer than MaxStall, Transport withholds every RPC that would reset a
+// follower's election timer.
 //
-// And a follower takes a commit index for its whole log, not just for what the append has matched of it. A follower with entries that were
-// replaced elsewhere, and whose disk fails to drop them, says no to each append; the library then goes back by an entry with each no, until it
-// sends entries from before the difference only, and with them the follower commits what it should have dropped. Here an append never
-// carries a commit index beyond its own last entry, and a follower that cannot store is no reason to go back.
+// A follower applies the leader's commit index to its whole log, not only to the part that the append has matched. If a
+// follower has conflicting entries and its disk fails to delete them, it rejects every append. The leader steps back
+// one entry per rejection until it sends only entries from before the conflict, and the follower then commits the
+// entries that it should have deleted. Transport caps the commit index of an append at the append's last entry, and it
+// keeps the leader from stepping back when a follower fails to store entries.
 //
-// The library identifies candidates by address (see withSenderIdentity), and it cannot repeat entries that a
+// The library also identifies candidates by address (see withSenderIdentity), and it cannot repeat entries that a
 // follower has already compacted (see skipCompacted).
 //
-// Beyond that it lets the member speak to its own raft as a peer would: see Inject.
+// Finally, Transport lets a member send RPCs to its own Raft instance; see Inject.
 type Transport struct {
 	Underlying
 	stall    *Stall
@@ -95,9 +102,9 @@ type Transport struct {
 	patience time.Duration
 	logs     *Logs
 
-	told      uint64 // see commitFirst; the pump's own
+	told      uint64 // highest commit index sent by commitNotice; used only by pump
 	consumer  chan raft.RPC
-	injected  chan raft.RPC // bounded by maxInjected; when full, Inject refuses
+	injected  chan raft.RPC // holds at most maxInjected RPCs; Inject fails when it is full
 	closing   chan struct{}
 	pumpDone  chan struct{}
 	closeOnce sync.Once
@@ -111,7 +118,8 @@ var (
 	_ raft.WithPeers   = (*Transport)(nil)
 )
 
-// NewTransport wraps c.Inner and starts the goroutine that merges peers' and injected RPCs; Close ends it.
+// NewTransport wraps c.Inner and starts a goroutine that merges RPCs from peers with injected RPCs. Close stops the
+// goroutine.
 func NewTransport(c TransportConfig) (*Transport, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
@@ -139,8 +147,9 @@ func NewTransport(c TransportConfig) (*Transport, error) {
 	return t, nil
 }
 
-// pump hands RPCs to raft one at a time. An RPC that raft did not take before Close is dropped unanswered: that is what a peer sees
-// of a dead process too, and the in-memory transport cannot take an error for an answer.
+// pump delivers RPCs to Raft one at a time. An RPC that Raft has not accepted by the time of Close is dropped without a
+// response. To the peer, that looks like a dead process. An error response is not an option, because the in-memory
+// transport cannot handle one.
 func (t *Transport) pump() {
 	defer close(t.pumpDone)
 	inner := t.Underlying.Consumer()
@@ -158,7 +167,7 @@ func (t *Transport) pump() {
 		rpc.Command = withSenderIdentity(rpc.Command)
 		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
 			if t.hold(req) != nil {
-				continue // unanswered: raft would say that it has what it stored early
+				continue // Drop the request, because Raft would acknowledge entries that are not durable.
 			}
 			fits := t.logs.follows(t.skipCompacted(req))
 			if first := t.commitFirst(fits); first != nil && !t.give(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}) {
@@ -172,7 +181,7 @@ func (t *Transport) pump() {
 	}
 }
 
-// give hands an RPC to raft, and says whether it took it before Close.
+// deliver passes an RPC to Raft and reports whether Raft accepted it before Close.
 func (t *Transport) give(rpc raft.RPC) bool {
 	select {
 	case t.consumer <- rpc:
@@ -182,8 +191,9 @@ func (t *Transport) give(rpc raft.RPC) bool {
 	}
 }
 
-// commitFirst is an append without entries that says what req says of earlier ones: that they are committed. Raft takes that in once it has stored
-// the entries of req, and who waits for the earlier ones would wait for another sync. Nil: there is nothing new in it.
+// commitNotice returns an empty append that carries the commit index of req for the entries that precede req. Raft
+// processes a commit index only after it has stored the new entries, so without the notice, callers that wait for the
+// earlier entries would wait for an extra sync. It returns nil if req has no entries or commits nothing new.
 func (t *Transport) commitFirst(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	committed := min(req.LeaderCommitIndex, req.PrevLogEntry)
 	if len(req.Entries) == 0 || committed <= t.told {
@@ -195,14 +205,16 @@ func (t *Transport) commitFirst(req *raft.AppendEntriesRequest) *raft.AppendEntr
 	return &first
 }
 
-// Consumer is the channel raft takes RPCs from: those of peers and those injected. It is never closed, as the library's is not.
+// Consumer returns the channel from which Raft receives RPCs from peers and injected RPCs. As in the library's
+// transports, the channel is never closed.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.consumer }
 
-// SetHeartbeatHandler ignores raft's handler (#695): heartbeats come through Consumer.
+// SetHeartbeatHandler ignores Raft's handler (#695). Heartbeats are delivered through Consumer instead.
 func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {}
 
-// Inject puts cmd before the local raft as if a peer had sent it; the answer is thrown away. cmd is one of raft's request types with its
-// RPCHeader filled in. It never waits: ErrInjectBusy when an earlier one was not taken yet, raft.ErrTransportShutdown after Close.
+// Inject delivers cmd to the local Raft instance as if a peer had sent it, and discards the response. cmd must be one
+// of Raft's request types with its RPCHeader set. Inject never blocks. It returns ErrInjectBusy if an earlier RPC is
+// still queued, and raft.ErrTransportShutdown after Close.
 func (t *Transport) Inject(cmd any) error {
 	rpc := raft.RPC{Command: cmd, RespChan: make(chan raft.RPCResponse, 1)}
 	select {
@@ -218,13 +230,15 @@ func (t *Transport) Inject(cmd any) error {
 	}
 }
 
-// ElectNow makes the local raft start an election at once, without PreVote and although its voters still believe in their leader. Call it
-// only on a voter that follows, and only when the leader's process is known to be gone: a leader so called would step down.
+// ElectNow makes the local Raft instance start an election immediately. The election skips PreVote and proceeds even if
+// the other voters still recognize a leader. Call it only on a voting follower, and only when the leader's process is
+// known to have exited, because the election would force a live leader to step down.
 func (t *Transport) ElectNow() error {
 	return t.Inject(&raft.TimeoutNowRequest{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}})
 }
 
-// AppendEntries sends entries or a heartbeat, or fails with ErrStalled. It may cut req.Entries short, and raft goes on from there.
+// AppendEntries sends entries or a heartbeat. It returns ErrStalled if the local disk is stalled. It may shorten
+// req.Entries, in which case Raft continues after the last entry that was sent.
 func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if t.stall.Stalled(t.maxStall) {
 		return ErrStalled
@@ -233,7 +247,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	if err := t.Underlying.AppendEntries(id, target, req, resp); err != nil {
 		return err
 	}
-	// Of an append that does not fit, raft says NoRetryBackoff.
+	// Raft sets NoRetryBackoff if the logs do not match. Any other rejection in this term is a storage failure.
 	if len(req.Entries) > 0 && !resp.Success && !resp.NoRetryBackoff && resp.Term <= req.Term {
 		return ErrNotStored
 	}
@@ -243,7 +257,8 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	return nil
 }
 
-// hold waits until the entries of an append are durable here, if they are in the local log. An append without entries never waits.
+// waitDurable blocks until those entries of req that are in the local log are durable. It returns immediately if req
+// has no entries.
 func (t *Transport) hold(req *raft.AppendEntriesRequest) error {
 	if n := len(req.Entries); n > 0 && t.logs != nil {
 		return t.logs.Durable(req.Entries[n-1].Index, t.closing)
@@ -251,7 +266,8 @@ func (t *Transport) hold(req *raft.AppendEntriesRequest) error {
 	return nil
 }
 
-// bound keeps an append to MaxAppendBytes, and its commit index to what the follower's log is known to agree with once it took the append.
+// limitAppend trims an append to MaxAppendBytes. It also caps the commit index at the last index that is known to match
+// the follower's log once the follower has accepted the append.
 func bound(req *raft.AppendEntriesRequest) {
 	last, bytes := req.PrevLogEntry, 0
 	for i, e := range req.Entries {
@@ -264,7 +280,8 @@ func bound(req *raft.AppendEntriesRequest) {
 	req.LeaderCommitIndex = min(req.LeaderCommitIndex, last)
 }
 
-// InstallSnapshot sends a snapshot, or fails with ErrStalled: a snapshot keeps a follower quiet as an append does.
+// InstallSnapshot sends a snapshot. It returns ErrStalled if the local disk is stalled, because a snapshot keeps a
+// follower from starting an election, as an append does.
 func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	if t.stall.Stalled(t.maxStall) {
 		return ErrStalled
@@ -272,12 +289,13 @@ func (t *Transport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress,
 	return t.Underlying.InstallSnapshot(id, target, req, resp, data)
 }
 
-// AppendEntriesPipeline says that there is none: see MaxRPCsInFlight.
+// AppendEntriesPipeline always reports that pipelining is not supported; see MaxRPCsInFlight.
 func (t *Transport) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// Close ends the goroutine of the Transport, waits for it, and closes the inner transport. Later calls return what the first did.
+// Close stops the Transport's goroutine, waits for it to exit and closes the inner transport. Later calls return the
+// result of the first.
 func (t *Transport) Close() error {
 	t.closeOnce.Do(func() {
 		close(t.closing)
@@ -287,10 +305,11 @@ func (t *Transport) Close() error {
 	return t.closeErr
 }
 
-// Connect makes a peer reachable when the inner transport is in memory; others find peers by address and ignore it.
+// Connect makes a peer reachable through an in-memory inner transport. It has no effect on other transports, which find
+// peers by address.
 func (t *Transport) Connect(peer raft.ServerAddress, other raft.Transport) {
 	if o, ok := other.(*Transport); ok {
-		other = o.Underlying // the in-memory transport connects only to its own kind
+		other = o.Underlying // An in-memory transport can connect only to another in-memory transport.
 	}
 	if p, ok := t.Underlying.(raft.WithPeers); ok {
 		p.Connect(peer, other)

@@ -1,4 +1,4 @@
-// Package guardtest has a snapshot store for tests that run several rafts.
+// Package guardtest provides a snapshot store for tests that run several Raft instances.
 package guardtest
 
 import (
@@ -13,13 +13,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// snapshotsKept is how many snapshots a member's disk holds.
+// snapshotsKept is the number of snapshots that the store retains.
 const snapshotsKept = 2
 
-// Snapshots is a snapshot store in memory that shows a snapshot only once it is whole, as the one on disk does. raft.InmemSnapshotStore shows it
-// from its first byte, and a leader that was just deposed reads the one it is being sent. The zero value is empty.
+// Snapshots is an in-memory snapshot store. Like the file store, it lists a snapshot only once the snapshot is
+// complete. raft.InmemSnapshotStore exposes a snapshot from its first byte, so a leader that has just been deposed can
+// read one that it is still receiving. The zero value is an empty store.
 type Snapshots struct {
-	Fault func() error // if set, it is asked at the end of each snapshot, which an error keeps out
+	Fault func() error // if set, called when a snapshot is closed; an error keeps the snapshot from being stored
 
 	mu   sync.Mutex  // guards the fields below
 	all  []*snapshot // newest first, at most snapshotsKept
@@ -30,17 +31,17 @@ type Snapshots struct {
 type snapshot struct {
 	meta    raft.SnapshotMeta
 	data    []byte
-	damaged bool // nobody can read it
+	damaged bool // if set, Open fails
 }
 
-// Reads is how often a snapshot was opened.
+// Reads returns the number of calls to Open.
 func (s *Snapshots) Reads() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.read
 }
 
-// Damage makes all that there are unreadable.
+// Damage makes all existing snapshots unreadable.
 func (s *Snapshots) Damage() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,7 +67,7 @@ func (s *Snapshots) Reconfigure(change func(raft.Configuration) raft.Configurati
 	}
 }
 
-// Create begins a snapshot.
+// Create starts a new snapshot.
 func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, conf raft.Configuration, confIndex uint64, _ raft.Transport) (raft.SnapshotSink, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -77,7 +78,7 @@ func (s *Snapshots) Create(version raft.SnapshotVersion, index, term uint64, con
 	}}, nil
 }
 
-// List is what there is, newest first.
+// List returns the stored snapshots, newest first.
 func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -89,7 +90,7 @@ func (s *Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return out, nil
 }
 
-// Open reads one.
+// Open opens the snapshot with the given ID.
 func (s *Snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -110,12 +111,12 @@ func (s *Snapshots) add(snap *snapshot) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.all = append([]*snapshot{snap}, s.all...)
-	// One may end after a newer one was installed.
+	// A snapshot may finish after a newer one was installed.
 	slices.SortStableFunc(s.all, func(a, b *snapshot) int { return cmp.Compare(b.meta.Index, a.meta.Index) })
 	s.all = s.all[:min(len(s.all), snapshotsKept)]
 }
 
-// sink is a snapshot being written, by one goroutine.
+// sink is a snapshot that is being written. It is not safe for concurrent use.
 type sink struct {
 	store *Snapshots
 	meta  raft.SnapshotMeta
@@ -126,7 +127,7 @@ type sink struct {
 // Write never fails.
 func (s *sink) Write(p []byte) (int, error) { return s.buf.Write(p) }
 
-// Close makes the snapshot one of the store's.
+// Close adds the snapshot to the store.
 func (s *sink) Close() error {
 	if fault := s.store.Fault; fault != nil {
 		if err := fault(); err != nil {
@@ -141,10 +142,10 @@ func (s *sink) Close() error {
 	return nil
 }
 
-// ID is the snapshot's.
+// ID returns the ID of the snapshot.
 func (s *sink) ID() string { return s.meta.ID }
 
-// Cancel forgets it.
+// Cancel discards the snapshot.
 func (s *sink) Cancel() error {
 	s.done = true
 	return nil
