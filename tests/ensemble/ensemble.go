@@ -1,6 +1,7 @@
-// Package ensemble runs a real ZooKeeper server, a standalone one, for tests that hold holt against it or move a tree over.
-// It needs Java and the jar of Debian's package zookeeper, which tests/install brings; without them a test is left out. The
-// server keeps its files in a folder of the test's, listens on loopback and is gone when the test ends.
+// Package ensemble runs a real standalone ZooKeeper server for tests that compare holt with ZooKeeper or migrate a tree
+// from it. It requires Java and the jar from Debian's zookeeper package, which tests/install installs. Without them,
+// the test is skipped (see package needs). The server stores its files in the test's temporary directory, listens on
+// loopback and is killed when the test ends.
 package ensemble
 
 import (
@@ -20,40 +21,43 @@ import (
 	"holt/tests/needs"
 )
 
-// Jar is ZooKeeper as Debian has it; it names the jars it needs itself.
+// Jar is the path of Debian's ZooKeeper jar. Its manifest lists the jars that it depends on.
 const Jar = "/usr/share/java/zookeeper.jar"
 
 const (
-	// readyTime bounds how long the server may take to serve. Generous, as Java and machines are slow at times.
+	// readyTime limits how long the server may take to become ready. It is generous because Java can start slowly on a
+	// busy machine.
 	readyTime = 5 * time.Minute
-	// askTime bounds how long a server that starts may take for one answer, and askPause is the time between two questions.
+	// askTime is the timeout of one readiness probe, and askPause is the interval between probes.
 	askTime, askPause = 2 * time.Second, 100 * time.Millisecond
-	// endTime bounds how long it may take to be gone after it was killed.
+	// endTime limits how long the server may take to exit after it is killed.
 	endTime = time.Minute
-	// sessionTimeout is that of the tests' sessions, which outlast a restart even if their clients do not come back.
+	// sessionTimeout is long enough for the tests' sessions to survive a restart, even if their clients do not
+	// reconnect.
 	sessionTimeout = readyTime
 	shownLog       = 8 << 10
 )
 
-// Server is a server that can be killed and started again.
+// Server is a ZooKeeper server that can be killed and restarted.
 type Server struct {
 	Addr string // host:port
-	Dir  string // its dataDir; the files are in version-2 below
+	Dir  string // ZooKeeper's dataDir; the files are in its version-2 subdirectory
 
 	t          testing.TB
 	properties []string
-	log        string // path of what it says
+	log        string // path of the log file
 	cmd        *exec.Cmd
-	done       chan struct{} // closed when cmd has ended
+	done       chan struct{} // closed when cmd has exited
 }
 
-// Start starts a server with Java properties, name=value, and waits until it serves. TTL znodes are allowed.
+// Start starts a server with the given Java properties, each in the form name=value, and waits until it is ready. TTL
+// znodes are enabled.
 func Start(t testing.TB, properties ...string) *Server {
 	t.Helper()
 	dir := t.TempDir()
 	s := &Server{Addr: freeAddr(t), Dir: filepath.Join(dir, "data"), t: t, log: filepath.Join(dir, "log"),
 		properties: append([]string{"zookeeper.extendedTypesEnabled=true", "zookeeper.admin.enableServer=false",
-			"zookeeper.forceSync=no"}, properties...)} // the machine stays up
+			"zookeeper.forceSync=no"}, properties...)} // The tests never crash the machine.
 	t.Cleanup(func() {
 		s.Kill()
 		if t.Failed() {
@@ -65,7 +69,8 @@ func Start(t testing.TB, properties ...string) *Server {
 	return s
 }
 
-// freeAddr is an address on loopback that no other server has, and no connection, all of which begin at 127.0.0.1.
+// freeAddr returns an unused address on a random loopback IP. It avoids 127.0.0.1, where outgoing connections could
+// take the port.
 func freeAddr(t testing.TB) string {
 	l, err := net.Listen("tcp", fmt.Sprintf("127.%d.%d.%d:0", 1+rand.IntN(63), rand.IntN(256), 1+rand.IntN(254)))
 	if err != nil {
@@ -75,7 +80,7 @@ func freeAddr(t testing.TB) string {
 	return l.Addr().String()
 }
 
-// Restart kills the server, if it runs, and starts it again on its folder.
+// Restart kills the server if it is running, and starts it again with the same data directory.
 func (s *Server) Restart() {
 	s.t.Helper()
 	s.Kill()
@@ -107,7 +112,7 @@ func (s *Server) Restart() {
 	cmd, done := s.cmd, make(chan struct{})
 	s.done = done
 	go func() {
-		_ = cmd.Wait() // it is killed
+		_ = cmd.Wait() // The server is expected to be killed.
 		close(done)
 	}()
 	for deadline := time.Now().Add(readyTime); !s.serves(); {
@@ -123,8 +128,9 @@ func (s *Server) Restart() {
 	s.Client().Close()
 }
 
-// serves asks the server how it is. One that starts may take a client's connection and never answer: the library then waits for
-// minutes, in which other sessions expire.
+// serves reports whether the server is ready, using the srvr command. A server that is still starting may accept a
+// client connection and never respond. The client library would then wait for minutes, during which other sessions
+// could expire.
 func (s *Server) serves() bool {
 	c, err := net.DialTimeout("tcp", s.Addr, askTime)
 	if err != nil {
@@ -141,13 +147,13 @@ func (s *Server) serves() bool {
 	return err == nil && strings.Contains(string(said), "Mode: standalone")
 }
 
-// Kill ends the server as kill -9 does and waits until it is gone.
+// Kill sends SIGKILL to the server and waits for it to exit.
 func (s *Server) Kill() {
 	s.t.Helper()
 	if s.cmd == nil {
 		return
 	}
-	_ = s.cmd.Process.Kill() // it may be gone
+	_ = s.cmd.Process.Kill() // The server may have exited already.
 	select {
 	case <-s.done:
 		s.cmd = nil
@@ -156,7 +162,7 @@ func (s *Server) Kill() {
 	}
 }
 
-// Client is a client with a session. It is closed when the test ends.
+// Client returns a client with an established session. The client is closed when the test ends.
 func (s *Server) Client() *zk.Conn {
 	s.t.Helper()
 	c, events, err := zk.Connect([]string{s.Addr}, sessionTimeout, zk.WithLogger(silent{}), zk.WithLogInfo(false))
@@ -180,7 +186,7 @@ func (s *Server) Client() *zk.Conn {
 	}
 }
 
-// Copy copies the files of the server, as they are now, to another folder.
+// Copy copies the server's current files to a new directory and returns its path.
 func (s *Server) Copy() string {
 	s.t.Helper()
 	to := filepath.Join(s.t.TempDir(), "copy")
@@ -190,7 +196,7 @@ func (s *Server) Copy() string {
 	return to
 }
 
-// Snapshots are the paths of its snapshot files, oldest first.
+// Snapshots returns the paths of the server's snapshot files, sorted by name. Each name ends in a hexadecimal zxid.
 func (s *Server) Snapshots() []string {
 	s.t.Helper()
 	files, err := os.ReadDir(filepath.Join(s.Dir, "version-2"))
@@ -206,7 +212,7 @@ func (s *Server) Snapshots() []string {
 	return out
 }
 
-// silent drops what the client library logs.
+// silent is a logger that discards the client library's output.
 type silent struct{}
 
 func (silent) Printf(string, ...any) {}

@@ -10,17 +10,17 @@ import (
 	"sync/atomic"
 )
 
-// Binary is the built program, and what starts it.
+// Binary is a holt executable. It starts the processes that the tests use.
 type Binary struct {
-	Path string // of the program
-	Root string // of the repository; "" where it was installed
+	Path string // path of the executable
+	Root string // repository root, or "" for an installed executable
 
-	dir    string // its own, which goes with it; "": none
+	dir    string // temporary directory that Close removes, or "" if there is none
 	starts chan func()
-	hosts  atomic.Uint32 // addresses given to members
+	hosts  atomic.Uint32 // number of loopback addresses allocated
 }
 
-// Build builds the program into a folder of its own below the system's temporary one. Close removes it.
+// Build compiles holt into a new temporary directory, which Close removes.
 func Build() (*Binary, error) {
 	root, err := FindRoot()
 	if err != nil {
@@ -40,27 +40,28 @@ func Build() (*Binary, error) {
 	return b, nil
 }
 
-// Installed is the program at a path, which Close leaves there.
+// Installed returns a Binary for the existing executable at path. Close does not remove the file.
 func Installed(path string) *Binary {
 	b := &Binary{Path: path, starts: make(chan func())}
 	go b.starter()
 	return b
 }
 
-// GoFlags are those of the Makefile: the Dockerfile's, and nothing for debuggers.
+// GoFlags matches the build flags in the Makefile: the Dockerfile's flags, plus flags that omit debug information.
 const GoFlags = "-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w"
 
-// GoEnv are variables by which each package is compiled once for the tests, the stories, the tours of the manual and the image.
+// GoEnv returns the environment variables that let the unit tests, the black-box tests, the documentation examples and
+// the image share a build cache, so that each package is compiled only once.
 func GoEnv() []string { return []string{"GOFLAGS=" + GoFlags, "CGO_ENABLED=0"} }
 
-// Close removes what Build built. No process may be started any more.
+// Close removes the files that Build created. No process may be started afterward.
 func (b *Binary) Close() error {
 	close(b.starts)
 	return os.RemoveAll(b.dir)
 }
 
-// starter starts all processes on one thread that lives as long as this process: the kernel sends Pdeathsig when the
-// thread that started a child ends, not when the process does.
+// starter starts all child processes from one OS thread that stays alive until Close. This is necessary because the
+// kernel sends Pdeathsig when the thread that started a child exits, not when the parent process exits.
 func (b *Binary) starter() {
 	runtime.LockOSThread()
 	for start := range b.starts {
@@ -68,14 +69,14 @@ func (b *Binary) starter() {
 	}
 }
 
-// start is cmd.Start on the starter's thread.
+// start calls cmd.Start on the starter's thread.
 func (b *Binary) start(cmd *exec.Cmd) error {
 	result := make(chan error, 1)
 	b.starts <- func() { result <- cmd.Start() }
 	return <-result
 }
 
-// FindRoot is the nearest folder upwards from the working folder that has a go.mod.
+// FindRoot returns the nearest directory at or above the working directory that contains a go.mod file.
 func FindRoot() (string, error) {
 	dir, err := os.Getwd()
 	if err != nil {

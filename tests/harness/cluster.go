@@ -10,16 +10,17 @@ import (
 	"holt/httpapi/client"
 )
 
-// SettleTime bounds how long a cluster may take to elect a leader or to become equal, on a machine that does much else.
+// SettleTime limits how long a cluster may take to elect a leader or to converge. It allows for a heavily loaded
+// machine.
 const SettleTime = 3 * time.Minute
 
-// Cluster is several members that know each other.
+// Cluster is a group of members that are configured as each other's peers.
 type Cluster struct {
 	Members []*Member
 	t       testing.TB
 }
 
-// NewCluster is a cluster of n members, named a, b, c and so on, that were never started. They share a secret.
+// NewCluster returns a cluster of n unstarted members, named a, b, c and so on. They share a peer secret.
 func (b *Binary) NewCluster(t testing.TB, n int, more Env) *Cluster {
 	t.Helper()
 	c := &Cluster{t: t}
@@ -51,7 +52,7 @@ func (c *Cluster) Start() *Cluster {
 	return c
 }
 
-// URLs of all members, beginning with the one of this number.
+// URLs returns the URLs of all members, starting with the member at index first.
 func (c *Cluster) URLs(first int) []string {
 	var out []string
 	for i := range c.Members {
@@ -61,12 +62,12 @@ func (c *Cluster) URLs(first int) []string {
 	return out
 }
 
-// Client is a client of all members that asks the one of this number first.
+// Client returns a client of all members that tries the member at index first before the others.
 func (c *Cluster) Client(first int) *client.Client {
 	return newClient(c.t, c.Members[0].TLS, c.URLs(first)...)
 }
 
-// Leader waits until a running member leads.
+// Leader waits until a running member is the leader and returns that member.
 func (c *Cluster) Leader() *Member {
 	c.t.Helper()
 	var leader *Member
@@ -81,7 +82,7 @@ func (c *Cluster) Leader() *Member {
 	return leader
 }
 
-// Followers are the other members.
+// Followers waits for a leader and returns all other members.
 func (c *Cluster) Followers() []*Member {
 	c.t.Helper()
 	leader := c.Leader()
@@ -94,8 +95,8 @@ func (c *Cluster) Followers() []*Member {
 	return out
 }
 
-// Equal waits until all members are at one zxid and fails unless their states are then equal byte for byte. Nothing may be
-// written meanwhile. It gives the state's length in bytes.
+// Equal waits until all members have reached the same zxid, and fails the test unless their states are then identical
+// byte for byte. It returns the size of the state in bytes. The caller must not write to the cluster during the call.
 func (c *Cluster) Equal() int {
 	c.t.Helper()
 	states := make([]string, len(c.Members))
@@ -106,7 +107,8 @@ func (c *Cluster) Equal() int {
 			if status != http.StatusOK {
 				return false
 			}
-			// Behind the magic is the format. It changes without a zxid, soon after all members are there (State.Rules).
+			// The format version follows the magic string. It changes without a new zxid soon after all members are up
+			// (see State.Rules), so it must match too.
 			zxids[header.Get("Holt-Zxid")+body[:min(len(body), len("holtstate")+1)]] = true
 			states[i] = body
 		}
@@ -121,7 +123,7 @@ func (c *Cluster) Equal() int {
 	return len(states[0])
 }
 
-// differ is the first place where a and b are not alike.
+// differ returns the offset of the first byte at which a and b differ.
 func differ(a, b string) int {
 	n := min(len(a), len(b))
 	for i := range n {
@@ -132,7 +134,7 @@ func differ(a, b string) int {
 	return n
 }
 
-// Zxid is the highest zxid a running member has come to.
+// Zxid returns the highest zxid that any running member has applied.
 func (c *Cluster) Zxid() uint64 {
 	var z uint64
 	for _, m := range c.Members {
@@ -141,5 +143,5 @@ func (c *Cluster) Zxid() uint64 {
 	return z
 }
 
-// Alone is this member as a cluster for its clients, who know of no other.
+// Alone returns a Cluster that contains only m, so that its clients know no other member.
 func (m *Member) Alone() *Cluster { return &Cluster{Members: []*Member{m}, t: m.t} }

@@ -1,8 +1,9 @@
-// Package harness runs the built program as processes for the black-box tests: members with folders and addresses of
-// their own, alone or as a cluster, killed, stopped and started again.
+// Package harness runs holt processes for the black-box tests. Each member has its own data directory and addresses.
+// Members run alone or in a cluster, and can be killed, stopped and restarted.
 //
-// It promises that only processes it started itself are ended, that all of them are gone when the test binary is gone,
-// however that ended, that every wait has a deadline, and that what the processes logged is printed when a test fails.
+// The harness kills only processes that it started, and none of them outlives the test binary, however that exits.
+// Every wait has a deadline. When a test fails, the logs of its processes are printed.
 //
-// It knows the program by its variables, its exit codes and its HTTP interface alone, and it runs on Linux only.
+// The harness interacts with holt only through environment variables, exit statuses and the HTTP API. It requires
+// Linux.
 package harness

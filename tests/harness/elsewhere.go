@@ -2,8 +2,9 @@ package harness
 
 import "testing"
 
-// Elsewhere is a member that something else runs, in a container say: it can be asked, and nothing more.
+// Elsewhere returns a Member for a server that the harness does not manage, such as one in a container. The Member can
+// only be used to send requests.
 func Elsewhere(t testing.TB, name, url string) *Member { return &Member{Name: name, URL: url, t: t} }
 
-// Together are members that something else runs, as the cluster they are.
+// Together returns a Cluster of members that the harness does not manage.
 func Together(t testing.TB, members ...*Member) *Cluster { return &Cluster{Members: members, t: t} }

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	// quiet is how long a follower waits for anything at all before it takes the member for dead and asks another one.
+	// quiet is how long a Follower waits without receiving data before it considers the member dead and reconnects.
 	quiet = 3 * time.Second
-	// backOff is its pause after a connection that brought nothing.
+	// backOff is the delay before a Follower reconnects.
 	backOff = 100 * time.Millisecond
 )
 
-// Follower is a client of one watch. Whenever its stream ends it comes back with Last-Event-ID, to any member, as a
-// browser's EventSource would if it knew them all, and it keeps all it was sent.
+// Follower is a client of one watch that records everything it receives. Whenever its stream ends, it reconnects to a
+// random member and sends Last-Event-ID, like a browser's EventSource that knows every member.
 type Follower struct {
 	Target string // path and query
 
 	t      testing.TB
 	c      *Cluster
-	hold   time.Duration // after which it leaves a member that is well; 0: never
+	hold   time.Duration // time after which to disconnect even from a healthy member; 0 means never
 	cancel context.CancelFunc
 	done   chan struct{}
 
@@ -33,30 +33,30 @@ type Follower struct {
 	conns []Connection
 }
 
-// Connection is what one request for the stream brought.
+// Connection records the result of one request for the stream.
 type Connection struct {
 	Member   string
-	LastID   string    // as sent; "" if none was
-	Begun    time.Time // when it was asked for
-	Status   int       // 0: no answer
-	Problem  string    // the body of an answer that is no stream
+	LastID   string    // Last-Event-ID header of the request, or "" if none was sent
+	Begun    time.Time // time of the request
+	Status   int       // HTTP status, or 0 if there was no response
+	Problem  string    // response body if the status was not 200
 	Messages []Received
-	Retry    time.Duration // as the server asked for
-	InOrder  bool          // the server ended it between two messages
-	Left     bool          // the follower ended it
-	Over     bool          // nothing more comes
+	Retry    time.Duration // reconnection delay requested by the server
+	InOrder  bool          // the server closed the stream between two messages
+	Left     bool          // the Follower closed the stream
+	Over     bool          // the connection has ended
 }
 
-// Received is a message with the time it came.
+// Received is a message and its arrival time.
 type Received struct {
 	Message
 	At time.Time
 }
 
-// Follow begins to follow a watch at the member of this number. It ends with the test.
+// Follow starts following a watch on the member with index first. The Follower is stopped when the test ends.
 func (c *Cluster) Follow(first int, target string) *Follower { return c.FollowMoving(first, target, 0) }
 
-// FollowMoving is Follow, but that the follower leaves each member after a time, however well that is.
+// FollowMoving is like Follow, but the Follower disconnects from each member after hold, even if the member is healthy.
 func (c *Cluster) FollowMoving(first int, target string, hold time.Duration) *Follower {
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &Follower{Target: target, t: c.t, c: c, hold: hold, cancel: cancel, done: make(chan struct{})}
@@ -65,13 +65,13 @@ func (c *Cluster) FollowMoving(first int, target string, hold time.Duration) *Fo
 	return f
 }
 
-// Stop ends it.
+// Stop disconnects the Follower and waits for its goroutine to exit.
 func (f *Follower) Stop() {
 	f.cancel()
 	<-f.done
 }
 
-// Connections is all it was sent so far.
+// Connections returns a copy of the connections recorded so far.
 func (f *Follower) Connections() []Connection {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -80,7 +80,7 @@ func (f *Follower) Connections() []Connection {
 	return out
 }
 
-// Messages are those of all connections, one after another.
+// Messages returns the messages of all connections in the order they arrived.
 func (f *Follower) Messages() []Received {
 	var out []Received
 	for _, c := range f.Connections() {
@@ -89,7 +89,7 @@ func (f *Follower) Messages() []Received {
 	return out
 }
 
-// Await waits until a message is as wanted, and gives it.
+// Await waits for a message that satisfies the predicate and returns the first such message.
 func (f *Follower) Await(within time.Duration, what string, is func(Message) bool) Received {
 	f.t.Helper()
 	var found Received
@@ -105,7 +105,7 @@ func (f *Follower) Await(within time.Duration, what string, is func(Message) boo
 	return found
 }
 
-// Open waits until it has been told "open" on its newest connection.
+// Open waits until the Follower has received an "open" event on any of its connections.
 func (f *Follower) Open() *Follower {
 	f.t.Helper()
 	f.Await(SettleTime, "open", func(m Message) bool { return m.Event == "open" })
@@ -127,7 +127,7 @@ func (f *Follower) run(ctx context.Context, next int) {
 	}
 }
 
-// connect follows one stream to its end and gives the last id.
+// connect reads one stream until it ends and returns the last event ID.
 func (f *Follower) connect(ctx context.Context, transport http.RoundTripper, m *Member, lastID string) string {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -188,7 +188,7 @@ func (f *Follower) update(conn int, change func(*Connection)) {
 	change(&f.conns[conn])
 }
 
-// alarmed puts the alarm off with everything that is read.
+// alarmed is a reader that resets an idle timer whenever it reads data.
 type alarmed struct {
 	r     io.Reader
 	alarm *time.Timer

@@ -8,8 +8,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// NewGrowing is a cluster of n members, named a, b, c and so on, that were never started: the first begins a cluster of one, the others
-// join it.
+// NewGrowing returns a cluster of n unstarted members, named a, b, c and so on. When they are started, the first
+// bootstraps a single-member cluster and the others join it.
 func (b *Binary) NewGrowing(t testing.TB, n int, more Env) *Cluster {
 	t.Helper()
 	c := b.NewCluster(t, n, more)
@@ -22,7 +22,7 @@ func (b *Binary) NewGrowing(t testing.TB, n int, more Env) *Cluster {
 	return c
 }
 
-// NewJoiner is a member that was never started, and joins this cluster by asking any of its members.
+// NewJoiner returns an unstarted member that is configured to join the cluster through any of its members.
 func (c *Cluster) NewJoiner(b *Binary, name string, more Env) *Member {
 	c.t.Helper()
 	m := b.NewMember(c.t, name)
@@ -40,10 +40,10 @@ func (c *Cluster) NewJoiner(b *Binary, name string, more Env) *Member {
 	return m
 }
 
-// Of is a cluster of these members, for whoever is to look at them alone.
+// Of returns a Cluster that contains only the given members, so that a test can examine them separately.
 func (c *Cluster) Of(members ...*Member) *Cluster { return &Cluster{Members: members, t: c.t} }
 
-// Wipe removes the data folder of a member that does not run.
+// Wipe removes the member's data directory. The member must not be running.
 func (m *Member) Wipe() {
 	m.t.Helper()
 	if err := os.RemoveAll(m.Dir); err != nil {
@@ -51,7 +51,7 @@ func (m *Member) Wipe() {
 	}
 }
 
-// Move gives a member that does not run other addresses, from its next start on.
+// Move assigns new addresses to a stopped member. They take effect at its next start.
 func (m *Member) Move() {
 	m.t.Helper()
 	m.HTTPAddr, m.RaftAddr = freeAddrs(m.t, m.bin.takeHost())
@@ -60,7 +60,8 @@ func (m *Member) Move() {
 	m.Env["HOLT_RAFT_ADDR"], m.Env["HOLT_RAFT_ADVERTISE"] = m.RaftAddr, m.RaftAddr
 }
 
-// Known is a member as this cluster knows it, the zero value if it does not.
+// Known returns the cluster's record of the named member. It returns the zero value if the member is unknown or the
+// request fails.
 func (c *Cluster) Known(name string) wire.Member {
 	c.t.Helper()
 	cl, err := c.Client(0).Cluster(c.t.Context())
@@ -75,7 +76,7 @@ func (c *Cluster) Known(name string) wire.Member {
 	return wire.Member{}
 }
 
-// Votes waits until members vote.
+// Votes waits until each of the given members is a voter.
 func (c *Cluster) Votes(within time.Duration, members ...*Member) {
 	c.t.Helper()
 	for _, m := range members {

@@ -2,5 +2,5 @@ package harness
 
 import "os"
 
-// Long says whether stories are told at their full size, as make test-long asks.
+// Long reports whether tests should run at their full size, as requested by "make test-long".
 func Long() bool { return os.Getenv("HOLT_TEST_LONG") != "" }

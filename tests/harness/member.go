@@ -20,10 +20,11 @@ import (
 	"holt/httpapi/client"
 )
 
-// ReadyTime bounds how long a member may take to serve after its start. Generous, as machines are slow at times.
+// ReadyTime limits how long a member may take to become ready after it starts. It is generous to allow for slow
+// machines.
 const ReadyTime = 60 * time.Second
 
-// Env are variables of a process.
+// Env holds the environment variables of a process.
 type Env map[string]string
 
 func (e Env) list() []string {
@@ -34,32 +35,33 @@ func (e Env) list() []string {
 	return out
 }
 
-// Member is one member: a folder, addresses and, while it runs, a process. Start and Kill may alternate.
+// Member is a cluster member with a data directory, addresses and, while it is running, a process. It can be started
+// and killed repeatedly.
 type Member struct {
 	Name     string
-	Dir      string // its data folder
+	Dir      string // data directory
 	HTTPAddr string
 	RaftAddr string
 	URL      string
-	Later    []string    // URLs that it will have, or had: its clients know them all
-	TLS      *tls.Config // by which its clients trust it; nil: it speaks plain HTTP
-	Env      Env         // what Start sets; a test may change it before
+	Later    []string    // past or future URLs of the member, which cluster clients also try
+	TLS      *tls.Config // TLS configuration for clients, or nil for plaintext HTTP
+	Env      Env         // environment used by Start; a test may modify it first
 	Log      *Log
-	*Process // the last one started
+	*Process // most recently started process
 
 	t   testing.TB
 	bin *Binary
 }
 
-// takeHost gives every member an address of its own in 127/8, so that nothing else on the machine takes its ports while
-// it is down.
+// takeHost allocates an address in 127.0.0.0/8. Each member has its own address, so that no other process takes its
+// ports while it is down.
 func (b *Binary) takeHost() string {
 	n, pid := b.hosts.Add(1), os.Getpid()
 	return fmt.Sprintf("127.%d.%d.%d", 64+(pid>>8)%128, pid%256, 1+n%254)
 }
 
-// freeAddrs are two addresses of the host nobody listens at, for HTTP and for raft. Both are held before either is given back: the system may
-// offer the same port twice.
+// freeAddrs returns two unused addresses on host, one for HTTP and one for Raft. It keeps the first listener open while
+// it creates the second, because the kernel could otherwise assign the same port twice.
 func freeAddrs(t testing.TB, host string) (httpAddr, raftAddr string) {
 	t.Helper()
 	var addrs [2]string
@@ -74,7 +76,7 @@ func freeAddrs(t testing.TB, host string) (httpAddr, raftAddr string) {
 	return addrs[0], addrs[1]
 }
 
-// NewMember is a member of a cluster of one that was never started.
+// NewMember returns an unstarted member that is configured as a single-member cluster.
 func (b *Binary) NewMember(t testing.TB, name string) *Member {
 	t.Helper()
 	m := &Member{Name: name, Dir: filepath.Join(t.TempDir(), name), Log: NewLog(t, name), t: t, bin: b}
@@ -85,13 +87,13 @@ func (b *Binary) NewMember(t testing.TB, name string) *Member {
 	return m
 }
 
-// Start starts the process and returns at once.
+// Start starts the member's process without waiting for it to become ready.
 func (m *Member) Start() *Member {
 	m.t.Helper()
 	return m.StartAs(nil, m.bin.Path, "serve")
 }
 
-// StartAs starts it through another program, with attributes of the process.
+// StartAs starts the member by running the given command with the given process attributes.
 func (m *Member) StartAs(attr *syscall.SysProcAttr, name string, args ...string) *Member {
 	m.t.Helper()
 	if m.Process != nil && !m.Ended() {
@@ -101,7 +103,7 @@ func (m *Member) StartAs(attr *syscall.SysProcAttr, name string, args ...string)
 	return m
 }
 
-// Ready waits until the member serves and knows a leader.
+// Ready waits until the member is serving requests and knows a leader.
 func (m *Member) Ready() *Member {
 	m.t.Helper()
 	Eventually(m.t, ReadyTime, "member "+m.Name+" is ready", func() bool {
@@ -113,7 +115,7 @@ func (m *Member) Ready() *Member {
 	return m
 }
 
-// Listening waits until the member answers at all, which needs no leader.
+// Listening waits until the member responds to HTTP requests, which does not require a leader.
 func (m *Member) Listening() *Member {
 	m.t.Helper()
 	Eventually(m.t, ReadyTime, "member "+m.Name+" listens", func() bool { return m.Status("/livez") != 0 })
@@ -127,16 +129,17 @@ func (m *Member) Restart() *Member {
 	return m.Start()
 }
 
-// Client is a client of this member alone.
+// Client returns a client that connects only to this member.
 func (m *Member) Client() *client.Client { return newClient(m.t, m.TLS, m.URL) }
 
-// NewClient is a client of the members at these URLs, in this order.
+// NewClient returns a client that tries the given URLs in order.
 func NewClient(t testing.TB, urls ...string) *client.Client {
 	t.Helper()
 	return newClient(t, nil, urls...)
 }
 
-// patience bounds a call of a story's client with all its repetitions: a busy machine may need more than the client's own default.
+// patience limits a test client's call, including all retries. The client's default timeout can be too short on a busy
+// machine.
 const patience = time.Minute
 
 func newClient(t testing.TB, secure *tls.Config, urls ...string) *client.Client {
@@ -149,10 +152,11 @@ func newClient(t testing.TB, secure *tls.Config, urls ...string) *client.Client 
 	return c
 }
 
-// askTime bounds the harness's own requests.
+// askTime is the timeout for the harness's own requests.
 const askTime = 10 * time.Second
 
-// Get asks for a path of this member: status, header and body. The status is 0 if there is no answer.
+// Get sends a GET request to the member and returns the status, header and body. The status is 0 if there is no
+// complete response.
 func (m *Member) Get(path string) (int, http.Header, string) {
 	asker := http.Client{Timeout: askTime, Transport: &http.Transport{DisableKeepAlives: true, DisableCompression: true, TLSClientConfig: m.TLS}}
 	res, err := asker.Get(m.URL + path)
@@ -167,13 +171,13 @@ func (m *Member) Get(path string) (int, http.Header, string) {
 	return res.StatusCode, res.Header, string(body)
 }
 
-// Status is the status of a GET, 0 if there is no answer.
+// Status returns the status of a GET request, or 0 if there is no response.
 func (m *Member) Status(path string) int {
 	status, _, _ := m.Get(path)
 	return status
 }
 
-// Metric is the value of a metric without labels; -1 if there is none.
+// Metric returns the value of an unlabeled metric, or -1 if the metric is unavailable.
 func (m *Member) Metric(name string) float64 {
 	_, _, body := m.Get("/metrics")
 	for line := range strings.Lines(body) {
@@ -187,7 +191,7 @@ func (m *Member) Metric(name string) float64 {
 	return -1
 }
 
-// Sum adds up the values of all metrics whose name with its labels is matched by a pattern.
+// Sum returns the sum of all metrics whose name, including labels, matches the regular expression pattern.
 func (m *Member) Sum(pattern string) (sum float64) {
 	_, _, body := m.Get("/metrics")
 	for _, found := range regexp.MustCompile("(?m)^"+pattern+" (.*)$").FindAllStringSubmatch(body, -1) {

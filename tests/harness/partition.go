@@ -12,17 +12,18 @@ import (
 	"testing"
 )
 
-// Split is a cluster whose members can be kept from hearing each other. Each reaches each other one through a proxy of
-// the test, by a host name that means another address to every member. Clients reach all members all the time.
+// Split is a cluster whose members can be partitioned from each other. Each member reaches each peer through a separate
+// proxy, because the peer's host name resolves to a different address on every member. Clients can always reach all
+// members.
 type Split struct {
 	*Cluster
 	links map[link]*proxy
-	hosts map[string]string // the file of host names of each member
+	hosts map[string]string // path of each member's hosts file
 }
 
 type link struct{ from, to string }
 
-// NewSplit is NewCluster, but that its members can be kept apart.
+// NewSplit is like NewCluster, but returns a cluster that can be partitioned.
 func (b *Binary) NewSplit(t testing.TB, n int, more Env) *Split {
 	t.Helper()
 	requirePrivate(t, syscall.CLONE_NEWNS)
@@ -52,7 +53,7 @@ func (b *Binary) NewSplit(t testing.TB, n int, more Env) *Split {
 	return s
 }
 
-// StartMember starts one member, which knows the others by its own names.
+// StartMember starts one member with its own hosts file mounted at /etc/hosts.
 func (s *Split) StartMember(m *Member) *Member {
 	s.t.Helper()
 	const script = `mount --make-rprivate / && mount --bind "$1" /etc/hosts && exec "$2" serve`
@@ -71,7 +72,7 @@ func (s *Split) Start() *Split {
 	return s
 }
 
-// Isolate keeps what m and the others say to each other from arriving, without ending any connection.
+// Isolate blocks all traffic between m and its peers without closing any connection.
 func (s *Split) Isolate(m *Member) {
 	for l, p := range s.links {
 		if l.from == m.Name || l.to == m.Name {
@@ -80,8 +81,8 @@ func (s *Split) Isolate(m *Member) {
 	}
 }
 
-// Unheard keeps what m answers the others from arriving once one of them has sent it this many bytes over one connection. It still hears
-// them. The function that is returned kills it, and then what it answered is lost.
+// Unheard blocks the responses from m to a peer once that peer has sent more than the given number of bytes over one
+// connection. Requests still reach m. The returned function kills m and discards the blocked responses.
 func (s *Split) Unheard(m *Member, after int64) (kill func()) {
 	var ways []*proxy
 	for l, p := range s.links {
@@ -100,20 +101,20 @@ func (s *Split) Unheard(m *Member, after int64) (kill func()) {
 	}
 }
 
-// Heal lets everything through again.
+// Heal undoes Isolate for all members.
 func (s *Split) Heal() {
 	for _, p := range s.links {
 		p.gate.open()
 	}
 }
 
-// gate is what bytes go through.
+// gate blocks traffic while it is shut. The zero value is open.
 type gate struct {
 	mu     sync.Mutex // guards closed
 	closed chan struct{}
 }
 
-// shut makes pass wait.
+// shut makes calls to pass block.
 func (g *gate) shut() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -122,7 +123,7 @@ func (g *gate) shut() {
 	}
 }
 
-// open ends the waiting.
+// open unblocks all calls to pass.
 func (g *gate) open() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -132,7 +133,7 @@ func (g *gate) open() {
 	}
 }
 
-// pass waits until the gate is open, and says whether it was.
+// pass waits until the gate is open. It reports whether the gate was already open.
 func (g *gate) pass() (wasOpen bool) {
 	wasOpen = true
 	for {
@@ -147,16 +148,16 @@ func (g *gate) pass() (wasOpen bool) {
 	}
 }
 
-// proxy carries connections to one member. It ends with the test.
+// proxy forwards connections to one member. It is closed when the test ends.
 type proxy struct {
 	gate     gate
-	answers  gate         // for what comes back
-	unheard  atomic.Int64 // bytes after which answers is shut; 0: never
+	answers  gate         // applies to responses only
+	unheard  atomic.Int64 // number of request bytes after which answers is shut; 0 means never
 	to       string
 	listener net.Listener
 	wg       sync.WaitGroup
 
-	mu    sync.Mutex // guards what follows
+	mu    sync.Mutex // guards the fields below
 	conns map[net.Conn]bool
 	over  bool
 }
@@ -184,7 +185,7 @@ func (p *proxy) close() {
 	p.wg.Wait()
 }
 
-// hangUp ends all connections; what is on its way is lost.
+// hangUp closes all connections. Data in flight is lost.
 func (p *proxy) hangUp() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -193,7 +194,7 @@ func (p *proxy) hangUp() {
 	}
 }
 
-// own says whether c may live; it is closed with the proxy.
+// own registers c to be closed with the proxy. If the proxy is already closed, own closes c and returns false.
 func (p *proxy) own(c net.Conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -221,7 +222,7 @@ func (p *proxy) accept() {
 	}
 }
 
-// carry carries one connection. One that is made while the gate is shut is never heard of on the other side.
+// carry forwards one connection. A connection that is opened while the gate is shut never reaches the target member.
 func (p *proxy) carry(from net.Conn) {
 	defer p.disown(from)
 	if !p.own(from) || !p.gate.pass() {
@@ -243,7 +244,8 @@ func (p *proxy) carry(from net.Conn) {
 	both.Wait()
 }
 
-// ask is what a request goes through, for each connection.
+// ask returns the callback for the request direction of one connection. The callback waits at the gate, counts bytes,
+// and blocks responses once the count exceeds p.unheard.
 func (p *proxy) ask() func(bytes int) {
 	sent := int64(0)
 	return func(bytes int) {
@@ -255,7 +257,7 @@ func (p *proxy) ask() func(bytes int) {
 	}
 }
 
-// copy carries one direction. Also the end of a connection does not get through a gate that is shut.
+// copy forwards one direction of a connection. A shut gate delays the closing of the connection as well as its data.
 func (p *proxy) copy(to, from net.Conn, through func(bytes int)) {
 	buf := make([]byte, 32<<10)
 	for {

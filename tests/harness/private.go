@@ -12,7 +12,8 @@ import (
 	"holt/tests/needs"
 )
 
-// private is what a process needs for namespaces of its own: nothing more as root, else a user namespace in which it is.
+// private returns the process attributes that create the namespaces selected by flags. If the caller is not root, it
+// adds a user namespace in which the process is root.
 func private(flags uintptr) *syscall.SysProcAttr {
 	a := &syscall.SysProcAttr{Cloneflags: flags}
 	if os.Geteuid() != 0 {
@@ -23,7 +24,7 @@ func private(flags uintptr) *syscall.SysProcAttr {
 	return a
 }
 
-// requirePrivate ends the test where the machine gives no such namespaces.
+// requirePrivate calls needs.Missing if the namespaces selected by flags cannot be created on this machine.
 func requirePrivate(t testing.TB, flags uintptr) {
 	t.Helper()
 	cmd := exec.Command("true")
@@ -33,8 +34,8 @@ func requirePrivate(t testing.TB, flags uintptr) {
 	}
 }
 
-// StartOnSmallDisk starts the member with a disk of this size, in memory, as its data folder. The disk is gone with the
-// process, unless Disk has opened it.
+// StartOnSmallDisk starts the member with a tmpfs of the given size as its data directory. The file system disappears
+// when the process exits, unless Disk has opened it.
 func (m *Member) StartOnSmallDisk(bytes int64) *Member {
 	m.t.Helper()
 	requirePrivate(m.t, syscall.CLONE_NEWNS)
@@ -45,7 +46,7 @@ func (m *Member) StartOnSmallDisk(bytes int64) *Member {
 	return m.StartAs(private(syscall.CLONE_NEWNS), "sh", "-c", script, "sh", m.Dir, fmt.Sprint(bytes), m.bin.Path)
 }
 
-// Disk opens the small disk of a running member and gives its path, which stays valid after the process has ended.
+// Disk opens the tmpfs of a running member and returns a path to it that remains valid after the process exits.
 func (m *Member) Disk() string {
 	m.t.Helper()
 	f, err := os.Open(fmt.Sprintf("/proc/%d/root%s", m.Pid, m.Dir))
@@ -56,8 +57,9 @@ func (m *Member) Disk() string {
 	return fmt.Sprintf("/proc/self/fd/%d", f.Fd())
 }
 
-// Shell runs a bash script in a network of its own, where every port is free, and where all it started ends with it.
-// Its environment is the tests' own, as a user's would be, without variables of holt's, and with those of GoEnv.
+// Shell runs a bash script in new network, PID and mount namespaces. Every port is free there, and all processes that
+// the script starts are killed when it exits. Like a user's shell, the script inherits the environment, except that
+// HOLT_ variables are removed and those from GoEnv are added.
 func (b *Binary) Shell(t testing.TB, log *Log, dir, script string) *Process {
 	t.Helper()
 	const flags = syscall.CLONE_NEWNET | syscall.CLONE_NEWPID | syscall.CLONE_NEWNS

@@ -14,28 +14,30 @@ import (
 )
 
 const (
-	// maxLog bounds what is kept of a process's output, in bytes; the oldest half goes first.
+	// maxLog is the maximum number of output bytes that a Log retains. When it is exceeded, the older half is
+	// discarded.
 	maxLog = 1 << 20
-	// shownLog is how much of it is printed when a test fails.
+	// shownLog is the number of bytes at the end of a log that are printed when a test fails.
 	shownLog = 8 << 10
-	// endTime bounds how long a process may take to end after it was killed: a disk may hold it up.
+	// endTime limits how long a killed process may take to exit. Disk I/O can delay the exit.
 	endTime = 60 * time.Second
-	// pipeTime is how long what it wrote is waited for after that, where a child of its own holds the pipes open.
+	// pipeTime limits the wait for remaining output after a process exits, in case one of its children holds the pipes
+	// open.
 	pipeTime = 10 * time.Second
 )
 
-// Process is a started program.
+// Process is a child process started by the harness.
 type Process struct {
 	Pid int
 
 	t    testing.TB
 	cmd  *exec.Cmd
 	log  *Log
-	done chan struct{} // closed when it has ended
+	done chan struct{} // closed when the process has exited
 }
 
-// run starts a program in a clean environment of these variables; its output goes to log. It is killed when the test
-// ends.
+// run starts a program whose environment contains only PATH, HOME and env, and sends its output to log. The process is
+// killed when the test ends.
 func (b *Binary) run(t testing.TB, log *Log, dir string, env []string, attr *syscall.SysProcAttr, name string, args ...string) *Process {
 	t.Helper()
 	cmd := exec.Command(name, args...)
@@ -53,21 +55,22 @@ func (b *Binary) run(t testing.TB, log *Log, dir string, env []string, attr *sys
 	}
 	p := &Process{Pid: cmd.Process.Pid, t: t, cmd: cmd, log: log, done: make(chan struct{})}
 	go func() {
-		_ = cmd.Wait() // the state says how it ended
+		_ = cmd.Wait() // The exit status is in cmd.ProcessState.
 		close(p.done)
 	}()
 	t.Cleanup(p.Kill)
 	return p
 }
 
-// Kill ends the process at once, as kill -9 does, and waits until it is gone.
+// Kill sends SIGKILL to the process and waits for it to exit.
 func (p *Process) Kill() {
 	p.t.Helper()
-	_ = p.cmd.Process.Kill() // it may be gone
+	_ = p.cmd.Process.Kill() // The process may have exited already.
 	p.wait(endTime)
 }
 
-// Signal sends a signal and returns; SIGSTOP when the process stands still, since on a busy machine its threads run on for a while.
+// Signal sends a signal to the process. For SIGSTOP, it also waits until the process has stopped, because on a busy
+// machine its threads can keep running for a while.
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
 	if err := p.cmd.Process.Signal(s); err != nil {
@@ -78,7 +81,7 @@ func (p *Process) Signal(s syscall.Signal) {
 	}
 }
 
-// standsStill says whether no thread of a process runs.
+// standsStill reports whether all threads of a process are stopped.
 func standsStill(pid int) bool {
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid))
 	for _, thread := range threads {
@@ -91,14 +94,14 @@ func standsStill(pid int) bool {
 	return err == nil
 }
 
-// Exit waits until the process ends by itself and gives its exit code, -1 if a signal ended it.
+// Exit waits for the process to exit and returns its exit status, or -1 if a signal terminated it.
 func (p *Process) Exit(within time.Duration) int {
 	p.t.Helper()
 	p.wait(within)
 	return p.cmd.ProcessState.ExitCode()
 }
 
-// Ended says whether the process is gone.
+// Ended reports whether the process has exited.
 func (p *Process) Ended() bool {
 	select {
 	case <-p.done:
@@ -108,7 +111,7 @@ func (p *Process) Ended() bool {
 	}
 }
 
-// Done is closed when the process is gone.
+// Done returns a channel that is closed when the process exits.
 func (p *Process) Done() <-chan struct{} { return p.done }
 
 func (p *Process) wait(within time.Duration) {
@@ -120,13 +123,13 @@ func (p *Process) wait(within time.Duration) {
 	}
 }
 
-// Log is what processes wrote, one after another.
+// Log collects the output of one or more successive processes.
 type Log struct {
 	mu   sync.Mutex // guards text
 	text bytes.Buffer
 }
 
-// NewLog is an empty log that is printed under a name when the test fails.
+// NewLog returns an empty log. If the test fails, the end of the log is printed under the given name.
 func NewLog(t testing.TB, name string) *Log {
 	l := &Log{}
 	t.Cleanup(func() {
@@ -137,7 +140,7 @@ func NewLog(t testing.TB, name string) *Log {
 	return l
 }
 
-// Write is io.Writer's.
+// Write implements io.Writer.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -147,14 +150,14 @@ func (l *Log) Write(p []byte) (int, error) {
 	return l.text.Write(p)
 }
 
-// String is all that is kept.
+// String returns all retained output.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// Has says whether one line holds all the parts.
+// Has reports whether a single line of the log contains all of parts.
 func (l *Log) Has(parts ...string) bool {
 	for line := range strings.Lines(l.String()) {
 		all := true

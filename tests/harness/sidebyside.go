@@ -10,24 +10,25 @@ import (
 	"testing"
 )
 
-// storiesEach is how many stories run at once for each processor: most of them wait for time, elections and disks.
+// storiesEach is the number of parallel tests per CPU. The tests spend most of their time waiting for timers, elections
+// and disks.
 const storiesEach = 4
 
-// SideBySide lets parallel tests run side by side in such numbers, unless -parallel says otherwise. It is for TestMain.
+// SideBySide allows storiesEach parallel tests per CPU, unless the -parallel flag was given. Call it from TestMain.
 func SideBySide() {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
 	if !given {
-		_ = flag.Set("test.parallel", strconv.Itoa(storiesEach*runtime.GOMAXPROCS(0))) // it is there, and takes a number
+		_ = flag.Set("test.parallel", strconv.Itoa(storiesEach*runtime.GOMAXPROCS(0))) // The flag exists and accepts any number.
 	}
 }
 
-// apartVariable names the story that a process was started for by Apart.
+// apartVariable is the environment variable that names the test to run in a process started by Apart.
 const apartVariable = "HOLT_TEST_APART"
 
-// Apart tells a story in a process of its own. It is for one with hundreds of busy goroutines: on a slow machine those of the other stories
-// would wait behind them for seconds, longer than their sessions last.
+// Apart runs a test in a separate process. Use it for tests with hundreds of busy goroutines. On a slow machine, those
+// would delay the goroutines of other tests by seconds, long enough for their sessions to expire.
 func Apart(t *testing.T, story func(*testing.T)) {
 	if os.Getenv(apartVariable) == t.Name() {
 		story(t)

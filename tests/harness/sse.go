@@ -10,37 +10,38 @@ import (
 	"time"
 )
 
-// maxLine bounds a line of an event stream, in bytes: a transaction's events with all their data fit in.
+// maxLine is the maximum length of an event stream line in bytes. It is large enough for all events of a transaction,
+// including their data.
 const maxLine = 64 << 20
 
 // Message is one message of an event stream.
 type Message struct {
-	ID    string // the last event id as of this message
-	Event string // its name, "message" if the stream gave none
+	ID    string // last event ID as of this message
+	Event string // event name, or "message" if the stream specified none
 	Data  string
 }
 
-// EventStream reads text/event-stream by the WHATWG's rules, as a browser does, and by nothing that holt says about
-// itself.
+// EventStream parses text/event-stream as a browser does. It follows the WHATWG specification and makes no assumptions
+// about holt.
 type EventStream struct {
-	LastID   string        // what a client gives as Last-Event-ID when it comes back
-	Retry    time.Duration // what the server asked for last; 0 if it never did
-	Comments int           // how many there were
+	LastID   string        // value to send as Last-Event-ID when reconnecting
+	Retry    time.Duration // most recent reconnection delay sent by the server, or 0
+	Comments int           // number of comment lines read
 
 	r       *bufio.Reader
-	begun   bool   // the first character was read
-	wasCR   bool   // a line feed now belongs to the line before
-	partial bool   // the stream ended within a line
-	id      string // of the message that is being read
+	begun   bool   // the first line has been read
+	wasCR   bool   // the previous byte was CR, so a following LF ends the same line
+	partial bool   // the stream ended in the middle of a line
+	id      string // ID of the message being read
 	event   string
 	data    strings.Builder
 	hasData bool
 }
 
-// NewEventStream reads from r.
+// NewEventStream returns an EventStream that reads from r.
 func NewEventStream(r io.Reader) *EventStream { return &EventStream{r: bufio.NewReader(r)} }
 
-// Next waits for the next message. A message that is cut off by the stream's end is none.
+// Next waits for the next message and returns it. An incomplete message at the end of the stream is discarded.
 func (s *EventStream) Next() (Message, error) {
 	for {
 		line, err := s.line()
@@ -65,7 +66,7 @@ func (s *EventStream) Next() (Message, error) {
 	}
 }
 
-// line is the next line without its end, which is CR, LF or both.
+// line returns the next line without its terminator, which is CR, LF or CRLF.
 func (s *EventStream) line() (string, error) {
 	var b strings.Builder
 	for {
@@ -118,7 +119,7 @@ func (s *EventStream) field(line string) {
 	}
 }
 
-// InOrder says whether err is a stream's end between two messages, by the server's doing.
+// InOrder reports whether err means that the server closed the stream cleanly between two messages.
 func (s *EventStream) InOrder(err error) bool {
 	return errors.Is(err, io.EOF) && !s.partial && !s.hasData && s.event == "" && s.id == s.LastID
 }

@@ -5,10 +5,11 @@ import (
 	"time"
 )
 
-// pollEvery is the pause between the first looks at a condition. It grows to pollSeldom, since a look costs the members something.
+// pollEvery is the initial interval between checks of a condition. The interval grows to pollSeldom, because each check
+// puts load on the members.
 const pollEvery, pollSeldom = 10 * time.Millisecond, 200 * time.Millisecond
 
-// Eventually waits until f is true and fails the test if that takes longer than within.
+// Eventually waits until f returns true. It fails the test if that takes longer than within.
 func Eventually(t testing.TB, within time.Duration, what string, f func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(within)

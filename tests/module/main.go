@@ -1,5 +1,5 @@
-// Command module copies the files that git knows to a folder, as a module of another name: from HOST/PATH, where that name leads to,
-// go get and go install work without a replace.
+// Command module copies the files tracked by git to a directory and renames the module to HOST/PATH. If the copy is
+// published at that path, "go get" and "go install" work without a replace directive.
 //
 //	go run ./tests/module HOST/PATH FOLDER
 package main
@@ -26,7 +26,7 @@ func main() {
 	}
 }
 
-// write copies the checkout it is called in to a folder that does not exist, or is empty.
+// write copies the current checkout to a directory that must be empty or not exist, and gives the module the new name.
 func write(name, folder string) error {
 	if there, err := os.ReadDir(folder); err == nil && len(there) > 0 {
 		return fmt.Errorf("%s is not empty", folder)
@@ -43,7 +43,7 @@ func write(name, folder string) error {
 		return err
 	}
 	if _, err := command(folder, "go", "list", "-m"); err != nil {
-		return err // what cannot be a module's name is found before the rest is copied
+		return err // Reject an invalid module name before copying the other files.
 	}
 	files, err := command(".", "git", "ls-files", "-z", "--", ":!go.mod")
 	if err != nil {
@@ -57,7 +57,7 @@ func write(name, folder string) error {
 	return nil
 }
 
-// command is what a program prints.
+// command runs a program in dir and returns its standard output.
 func command(dir, program string, args ...string) (string, error) {
 	cmd := exec.Command(program, args...)
 	cmd.Dir, cmd.Stderr = dir, os.Stderr
@@ -68,7 +68,7 @@ func command(dir, program string, args ...string) (string, error) {
 	return string(out), nil
 }
 
-// copyFile copies one file or link, with the module's new name in it.
+// copyFile copies one file or symbolic link, replacing the old module name with the new one.
 func copyFile(from, to, old, name string) error {
 	info, err := os.Lstat(from)
 	if err != nil {
@@ -94,7 +94,8 @@ func copyFile(from, to, old, name string) error {
 	return os.WriteFile(to, text, info.Mode().Perm())
 }
 
-// renamed is a file's text under the module's new name: in the imports of Go files, and where the linter names packages.
+// renamed returns a file's contents with the module name replaced in Go imports and in the package paths of the linter
+// configuration.
 func renamed(file string, text []byte, old, name string) ([]byte, error) {
 	switch {
 	case file == ".golangci.yml":
@@ -105,7 +106,7 @@ func renamed(file string, text []byte, old, name string) ([]byte, error) {
 	return text, nil
 }
 
-// reimported changes the imports of a Go file from their last to their first, so that what is before stays in its place.
+// reimported rewrites the imports of a Go file. It works from last to first so that earlier offsets remain valid.
 func reimported(file string, text []byte, old, name string) ([]byte, error) {
 	set := token.NewFileSet()
 	parsed, err := parser.ParseFile(set, file, text, parser.ImportsOnly)

@@ -1,7 +1,7 @@
-// Package needs leaves out the tests that a machine cannot run, for want of a program or a privilege, and says so.
+// Package needs skips and reports the tests that cannot run because the machine lacks a program or a privilege.
 //
-// With CI=true nothing is left out: there the test fails. `go test` shows nothing that a package which passes has written, so
-// Main tells the terminal, if there is one.
+// With CI=true, such tests fail instead of being skipped. Because "go test" hides the output of passing packages, Main
+// writes its report directly to the terminal if there is one.
 package needs
 
 import (
@@ -15,7 +15,7 @@ import (
 	"testing"
 )
 
-// Everything is whether nothing may be left out.
+// Everything reports whether all tests must run, so that a missing requirement is a failure.
 func Everything() bool { return os.Getenv("CI") == "true" }
 
 var (
@@ -23,8 +23,8 @@ var (
 	leftOut = map[string][]string{}
 )
 
-// Missing ends the test, which cannot run without this: as failed where everything has to run, else as left out. what is
-// the thing that is missing and how to get it.
+// Missing stops a test that lacks a requirement. It fails the test if Everything returns true, and skips it otherwise.
+// The string argument names the requirement and explains how to satisfy it.
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if Everything() {
@@ -36,7 +36,7 @@ func Missing(t testing.TB, what string) {
 	t.Skipf("left out: no %s", what)
 }
 
-// Program ends the test as Missing does, unless there is a program of this name or path.
+// Program calls Missing unless an executable with the given name or path exists.
 func Program(t testing.TB, name string) {
 	t.Helper()
 	if _, err := exec.LookPath(name); err != nil {
@@ -44,7 +44,7 @@ func Program(t testing.TB, name string) {
 	}
 }
 
-// Main runs the tests of a package and then says what was left out. It gives the exit code.
+// Main runs a package's tests, reports the skipped ones and returns the exit status.
 func Main(m interface{ Run() int }) int {
 	code := m.Run()
 	if report := Report(); report != "" {
@@ -53,7 +53,7 @@ func Main(m interface{ Run() int }) int {
 	return code
 }
 
-// Whole says that a package cannot run at all without this, and gives its exit code.
+// Whole reports that an entire package cannot run without the given requirement, and returns the exit status to use.
 func Whole(what string) int {
 	Tell(fmt.Sprintf("LEFT OUT, no %s: all of this package\n", what))
 	if Everything() {
@@ -62,7 +62,8 @@ func Whole(what string) int {
 	return 0
 }
 
-// Report is a line for each thing that was missing, with the tests that were left out for it; empty if none was.
+// Report returns one line for each missing requirement, listing the tests that were skipped because of it. It returns
+// "" if no test was skipped.
 func Report() string {
 	mu.Lock()
 	defer mu.Unlock()
@@ -75,7 +76,7 @@ func Report() string {
 	return strings.Join(lines, "")
 }
 
-// Tell writes to the terminal, or to standard error where there is none.
+// Tell writes text to the terminal, or to standard error if there is no terminal.
 func Tell(text string) {
 	terminal, err := os.OpenFile("/dev/tty", os.O_WRONLY, 0)
 	if err != nil {

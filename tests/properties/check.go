@@ -7,13 +7,13 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Check holds a recording to one promise.
+// Check verifies one guarantee for a recording.
 type Check struct {
 	Name string
 	Of   func(*Truth, *Recording) error
 }
 
-// Checks are all there are.
+// Checks returns all checks that apply to a recording.
 func Checks() []Check {
 	return []Check{
 		{"filter", Filtered}, {"ordered", Ordered}, {"unique", Unique}, {"atomic", Atomic}, {"bookmarkable", Bookmarkable},
@@ -21,7 +21,7 @@ func Checks() []Check {
 	}
 }
 
-// All holds a recording to every promise. The error has all that are broken.
+// All runs every check on a recording and returns the joined errors.
 func All(t *Truth, r *Recording) error {
 	var errs []error
 	for _, c := range Checks() {
@@ -30,7 +30,7 @@ func All(t *Truth, r *Recording) error {
 	return errors.Join(errs...)
 }
 
-// Filtered: nothing comes that was not asked for, be it in a message or in a reset.
+// Filtered checks that every event in a message or a reset matches the stream's filter.
 func Filtered(t *Truth, r *Recording) error {
 	for i, s := range r.Steps {
 		for _, e := range s.Events {
@@ -52,8 +52,8 @@ func told(rec *znode.Record, o znode.Owner, e znode.Event) bool {
 	return slices.ContainsFunc(rec.Told, func(t znode.Told) bool { return t.Owner == o && rec.Events[t.Event] == e })
 }
 
-// Ordered: zxids increase from message to message, over all reconnects. Only a reset because the cluster has never been
-// where the stream was resumed leads back.
+// Ordered checks that zxids increase from one message to the next, even across reconnections. Only a reset with
+// ReasonRestored may move the stream backward.
 func Ordered(_ *Truth, r *Recording) error {
 	var last znode.Zxid
 	for i, s := range r.Steps {
@@ -69,7 +69,7 @@ func Ordered(_ *Truth, r *Recording) error {
 	return nil
 }
 
-// Unique: no event of a transaction comes more often than it happened.
+// Unique checks that no event of a transaction is delivered more often than it occurred.
 func Unique(t *Truth, r *Recording) error {
 	got := map[znode.Zxid]map[znode.Event]int{}
 	for i, s := range r.Steps {
@@ -96,7 +96,7 @@ func Unique(t *Truth, r *Recording) error {
 	return nil
 }
 
-// Atomic: a message has all of its transaction that was asked for, in the order in which it happened, and nothing else.
+// Atomic checks that each message contains exactly the matching events of its transaction, in their original order.
 func Atomic(t *Truth, r *Recording) error {
 	for i, s := range r.Steps {
 		if s.Kind != Message {
@@ -113,8 +113,9 @@ func Atomic(t *Truth, r *Recording) error {
 	return nil
 }
 
-// Bookmarkable: what says that the stream has come to some zxid (its opening, a bookmark, a reset) is true of later
-// messages, never goes back, and is a place the cluster has been to.
+// Bookmarkable checks the steps that report progress: the opening of the stream, bookmarks and resets. The reported
+// zxid must be one that the cluster has reached, it must not decrease, and later messages must have higher zxids. Only
+// a reset with ReasonRestored may move the stream backward.
 func Bookmarkable(t *Truth, r *Recording) error {
 	var stood, said znode.Zxid
 	for i, s := range r.Steps {
@@ -137,10 +138,11 @@ func Bookmarkable(t *Truth, r *Recording) error {
 	return nil
 }
 
-// Resumable: a connection that asks for all after some zxid opens no earlier and begins with the first that follows it.
-// And the watcher asks for what follows its position, or the recording shows nothing.
+// Resumable checks that a connection resumed at a zxid opens no earlier than that zxid and starts with the first
+// matching transaction after it. It also checks that the watcher resumed at its own position, because the recording
+// would otherwise prove nothing.
 func Resumable(t *Truth, r *Recording) error {
-	var at znode.Zxid // where the connection asked to go on
+	var at znode.Zxid // zxid at which the connection was resumed
 	var resumed, begun bool
 	var position znode.Zxid
 	for i, s := range r.Steps {

@@ -1,8 +1,8 @@
-// Package properties says whether what a watcher received is what it was promised. A Recording is all that came in on one
-// stream, over as many reconnects to as many members as there were; a Truth is what the transactions did. Each check holds
-// one promise and says in its error where the recording breaks it. They are etcd's validators of watches, with holt's own
-// added for resets and for sessions.
+// Package properties checks that the events a watcher received satisfy the watch guarantees. A Recording holds
+// everything received on one stream, across any number of reconnections to any member. A Truth holds the actual effects
+// of the transactions. Each check verifies one guarantee and returns an error that shows where the recording violates
+// it. The checks correspond to etcd's watch validators, with additional checks for holt's resets and sessions.
 //
-// The checks know nothing of how events travel, so that recordings made on a hub in the same process and on a connection
-// to a server are held to the same. They do not compare recordings with each other, and they judge order, never time.
+// The checks are independent of the transport, so they apply equally to recordings from an in-process hub and from a
+// connection to a server. They do not compare recordings with each other, and they check only ordering, never timing.
 package properties

@@ -7,22 +7,22 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Filter is what a stream asks for, in the words of GET /v1/watch and of the hub.
+// Filter describes the events that a stream subscribes to, in the terms used by GET /v1/watch and the hub.
 type Filter struct {
-	// Paths are the znodes it is about; if Recursive, with all that is below them.
+	// Paths lists the watched znodes. If Recursive is set, their descendants are watched too.
 	Paths     []znode.Path
 	Recursive bool
-	// Data is NodeCreated, NodeDeleted and NodeDataChanged.
+	// Data selects NodeCreated, NodeDeleted and NodeDataChanged.
 	Data bool
-	// Children is NodeChildrenChanged, never if Recursive, and NodeDeleted of the path itself.
+	// Children selects NodeDeleted for the path itself and, unless Recursive is set, NodeChildrenChanged.
 	Children bool
-	// ACL is NodeACLChanged, which no stream asks for.
+	// ACL stands for NodeACLChanged, which no stream subscribes to.
 	ACL bool
-	// Session, if not 0, stands instead of all above for what is told to this session.
+	// Session, if nonzero, selects the events addressed to that session. The other fields are then ignored.
 	Session znode.Owner
 }
 
-// Of gives those of a transaction's events that the filter asks for, in their order.
+// Of returns the events of a transaction that match the filter, in their original order.
 func (f *Filter) Of(r *znode.Record) []znode.Event {
 	var out []znode.Event
 	if f.Session != 0 {
@@ -41,10 +41,10 @@ func (f *Filter) Of(r *znode.Record) []znode.Event {
 	return out
 }
 
-// wants says whether a filter of paths asks for e, wherever it comes from.
+// wants reports whether e matches the filter's paths and event types. It ignores Session.
 func (f *Filter) wants(e znode.Event) bool {
 	if e.Type == znode.SessionEnded {
-		return false // it has no path: that of its zero value is the root's
+		return false // The event has no path, and the zero Path would match the root.
 	}
 	for _, p := range f.Paths {
 		switch here := e.Path.String() == p.String(); {
@@ -59,27 +59,27 @@ func (f *Filter) wants(e znode.Event) bool {
 	return false
 }
 
-// below says whether p is somewhere under top.
+// below reports whether p is a descendant of top.
 func below(p, top znode.Path) bool {
 	return p.String() != top.String() && (top.IsRoot() || strings.HasPrefix(p.String(), top.String()+"/"))
 }
 
-// Kind is what a step of a recording is.
+// Kind is the type of a step in a recording.
 type Kind uint8
 
 // The kinds of step.
 const (
-	// Connected: the stream was asked for, with everything after Zxid.
+	// Connected means that the watcher requested all events after Zxid.
 	Connected Kind = iota + 1
-	// ConnectedAfresh: it was asked for from whatever zxid it is opened at.
+	// ConnectedAfresh means that the watcher requested events from whichever zxid the stream opens at.
 	ConnectedAfresh
-	// Opened: it is live from Zxid.
+	// Opened means that the stream is live as of Zxid.
 	Opened
-	// Message is Events, of the transaction Zxid.
+	// Message delivers the Events of transaction Zxid.
 	Message
-	// Bookmark: all up to Zxid has been sent.
+	// Bookmark means that all events up to Zxid have been sent.
 	Bookmark
-	// Reset: something may be missing, for Reason; the stream goes on behind Zxid.
+	// Reset means that events may have been missed for the given Reason. The stream continues after Zxid.
 	Reset
 )
 
@@ -87,23 +87,23 @@ var kindNames = []string{"", "connected", "connected afresh", "opened", "message
 
 func (k Kind) String() string { return kindNames[k] }
 
-// The reasons of a Reset.
+// The reasons for a Reset.
 const (
-	// ReasonHistory: the history no longer reached back to where the stream was resumed.
+	// ReasonHistory means that the history no longer reached back to the zxid at which the stream was resumed.
 	ReasonHistory = "history"
-	// ReasonLagged: the history no longer reached back to where the stream stood.
+	// ReasonLagged means that the stream fell so far behind that the history no longer reached back to its position.
 	ReasonLagged = "lagged"
-	// ReasonRestored: the cluster has never been where the stream was resumed.
+	// ReasonRestored means that the stream was resumed at a zxid that the cluster has never reached.
 	ReasonRestored = "restored"
 )
 
-// Step is one thing that happened on a stream.
+// Step is one entry in a recording.
 type Step struct {
 	Kind   Kind
 	Zxid   znode.Zxid
-	Events []znode.Event // of a Message; of a Reset what is known to have happened all the same
-	Reason string        // of a Reset
-	Where  string        // of a connection: to which member, for messages
+	Events []znode.Event // events of a Message, or for a Reset, events known to have occurred in the gap
+	Reason string        // reason for a Reset
+	Where  string        // member that the watcher connected to, used in error messages
 }
 
 func (s Step) String() string {
@@ -119,9 +119,9 @@ func (s Step) String() string {
 	return strings.TrimRight(b.String()+" "+s.Reason+" "+s.Where, " ")
 }
 
-// Recording is what one watcher received, in order. It belongs to one goroutine at a time.
+// Recording holds everything that one watcher received, in order. It is not safe for concurrent use.
 type Recording struct {
-	// Name is for messages.
+	// Name identifies the recording in error messages.
 	Name   string
 	Filter Filter
 	Steps  []Step
@@ -129,26 +129,27 @@ type Recording struct {
 	position znode.Zxid
 }
 
-// Resume notes a connection that asks for all after z, on its first be it anywhere, later at Position.
+// Resume records a connection that requests all events after z. The first connection may use any zxid. Later
+// connections must use Position.
 func (r *Recording) Resume(z znode.Zxid, where string) {
 	r.add(Step{Kind: Connected, Zxid: z, Where: where})
 }
 
-// Begin notes a connection that asks for what comes from now on.
+// Begin records a connection that requests only future events.
 func (r *Recording) Begin(where string) { r.add(Step{Kind: ConnectedAfresh, Where: where}) }
 
-// Open notes that the stream is live.
+// Open records that the stream is live as of z.
 func (r *Recording) Open(z znode.Zxid) { r.add(Step{Kind: Opened, Zxid: z}) }
 
-// Message notes events. It keeps the slice.
+// Message records the events of transaction z. It retains the slice.
 func (r *Recording) Message(z znode.Zxid, events []znode.Event) {
 	r.add(Step{Kind: Message, Zxid: z, Events: events})
 }
 
-// Bookmark notes that the stream has come to z.
+// Bookmark records that the stream has reached z.
 func (r *Recording) Bookmark(z znode.Zxid) { r.add(Step{Kind: Bookmark, Zxid: z}) }
 
-// Reset notes that something may be missing up to z. What is proven is known to have happened.
+// Reset records that events up to z may have been missed. The proven events are known to have occurred.
 func (r *Recording) Reset(z znode.Zxid, reason string, proven ...znode.Event) {
 	r.add(Step{Kind: Reset, Zxid: z, Events: proven, Reason: reason})
 }
@@ -158,10 +159,10 @@ func (r *Recording) add(s Step) {
 	r.position = s.after(r.position)
 }
 
-// Position is where a watcher that has lost its connection asks to go on.
+// Position returns the zxid at which the watcher should resume after losing its connection.
 func (r *Recording) Position() znode.Zxid { return r.position }
 
-// after is where a watcher stands that has received s and stood at z before.
+// after returns the position of a watcher that was at z and then received s.
 func (s *Step) after(z znode.Zxid) znode.Zxid {
 	switch s.Kind {
 	case ConnectedAfresh:
@@ -172,7 +173,7 @@ func (s *Step) after(z znode.Zxid) znode.Zxid {
 	return max(z, s.Zxid)
 }
 
-// fault is an error about step i, with what was around it.
+// fault returns an error about step i that also lists the surrounding steps.
 func (r *Recording) fault(check string, i int, format string, args ...any) error {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: recording %s, step %d: %s", check, r.Name, i, fmt.Sprintf(format, args...))

@@ -8,7 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Told: a session's stream has exactly what transactions told the session, and nothing once it has ended.
+// Told checks that a session's stream contains exactly the events addressed to the session, and no messages after the
+// session has ended.
 func Told(t *Truth, r *Recording) error {
 	o := r.Filter.Session
 	if o == 0 {
@@ -44,15 +45,15 @@ func Told(t *Truth, r *Recording) error {
 	return nil
 }
 
-// End is how a session ended.
+// End describes how a session ended.
 type End struct {
 	Zxid   znode.Zxid
 	Reason znode.Reason
-	// Deleted are the znodes that went in the same transaction.
+	// Deleted holds the paths of the znodes that were deleted with the session, in the same transaction.
 	Deleted map[string]bool
 }
 
-// Ends are those of all sessions that have ended.
+// Ends returns the End of every session that has ended.
 func (t *Truth) Ends() map[znode.Owner]End {
 	out := map[znode.Owner]End{}
 	for i := range t.Records {
@@ -73,18 +74,19 @@ func (t *Truth) Ends() map[znode.Owner]End {
 	return out
 }
 
-// Watch is a watch as the session knows it that set it.
+// Watch describes a watch from the point of view of the session that set it.
 type Watch struct {
 	Path znode.Path
 	Mode znode.WatchMode
-	// Set is the zxid it was set at: it is about what follows.
+	// Set is the zxid at which the watch was set. The watch applies to later transactions.
 	Set znode.Zxid
-	// Removed is the zxid it was taken back at, 0 if it never was.
+	// Removed is the zxid at which the watch was removed, or 0 if it was never removed.
 	Removed znode.Zxid
 }
 
-// Fired holds what the transactions told a session to the watches it has set, all of them, played through: one-shot ones
-// are told once, the first time, and persistent ones every time; of nothing else the session hears, but of its end.
+// Fired replays all transactions against the complete list of a session's watches and checks the events addressed to
+// the session. A one-shot watch must fire only for the first matching event, and a persistent watch for every matching
+// event. The only other event that the session may receive is SessionEnded.
 func Fired(t *Truth, o znode.Owner, watches []Watch) error {
 	type key struct {
 		path string
@@ -111,7 +113,7 @@ func Fired(t *Truth, o znode.Owner, watches []Watch) error {
 			}
 			if told.Owner == o && rec.Events[told.Event].Type == znode.SessionEnded {
 				want, left = append(want, told.Event), nil
-				clear(armed) // before anything that its end does
+				clear(armed) // Watches are removed before the session's end causes other events.
 			}
 		}
 		for n, e := range rec.Events {
@@ -136,7 +138,7 @@ func Fired(t *Truth, o znode.Owner, watches []Watch) error {
 	return nil
 }
 
-// fires is ZooKeeper's trigger table.
+// fires reports whether e triggers w under ZooKeeper's rules.
 func fires(w Watch, e znode.Event) bool {
 	here := e.Path.String() == w.Path.String()
 	switch e.Type {

@@ -6,22 +6,22 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// IsCreate: a znode is said to be created only where none was, and to be deleted, set or given other children only where
-// one was.
+// IsCreate checks that a creation is reported only for a znode that did not exist, and that a deletion, data change or
+// child change is reported only for a znode that existed.
 func IsCreate(t *Truth, r *Recording) error {
 	for i, s := range r.Steps {
 		if s.Kind != Message {
 			continue
 		}
-		there := map[znode.Path]bool{} // as the events of this message leave it
+		there := map[znode.Path]bool{} // existence of each path after the events seen so far in this message
 		for _, e := range s.Events {
 			if e.Type == znode.SessionEnded {
 				continue
 			}
 			l := t.at(e.Path.String(), s.Zxid)
-			// At some moment of the transaction it was, or was not.
+			// Determine whether the znode was present, and whether it was absent, at any point in the transaction.
 			was, wasNot := l.before || l.created, !l.before || l.deleted
-			if r.Filter.Session == 0 && r.Filter.Data { // every beginning and end is in the message
+			if r.Filter.Session == 0 && r.Filter.Data { // The message contains every creation and deletion.
 				is, known := there[e.Path]
 				if !known {
 					is = l.before
@@ -40,10 +40,10 @@ func IsCreate(t *Truth, r *Recording) error {
 	return nil
 }
 
-// stretch is a piece of the order of which everything is owed to the watcher: what follows from, up to to.
+// stretch is a zxid range (from, to] in which the watcher must receive every matching event.
 type stretch struct{ from, to znode.Zxid }
 
-// owed are the stretches of a recording: from where it begins to where it ends, without what its resets cover.
+// owed returns the ranges from the start of the recording to its end, excluding the gaps covered by resets.
 func (r *Recording) owed() []stretch {
 	var out []stretch
 	var position znode.Zxid
@@ -66,7 +66,7 @@ func (r *Recording) owed() []stretch {
 	return out
 }
 
-// received are the events of all messages, by zxid.
+// received returns the events of all messages, keyed by zxid.
 func (r *Recording) received() map[znode.Zxid][]znode.Event {
 	got := map[znode.Zxid][]znode.Event{}
 	for _, s := range r.Steps {
@@ -77,8 +77,8 @@ func (r *Recording) received() map[znode.Zxid][]znode.Event {
 	return got
 }
 
-// Reliable: between the beginning and the last zxid that the stream says it has come to, nothing is missing but what a
-// reset covers.
+// Reliable checks that no event is missing between the start of the stream and the last zxid that it reported, except
+// in gaps covered by a reset.
 func Reliable(t *Truth, r *Recording) error {
 	got := r.received()
 	for _, piece := range r.owed() {
@@ -98,14 +98,14 @@ func Reliable(t *Truth, r *Recording) error {
 	return nil
 }
 
-// passing is the first step that has come to z, for messages.
+// passing returns the index of the first step that reached z, for use in error messages.
 func (r *Recording) passing(z znode.Zxid) int {
 	i := slices.IndexFunc(r.Steps, func(s Step) bool { return s.Kind != Connected && s.Zxid >= z })
 	return max(i, 0)
 }
 
-// ResetJustified: a stream is told that something may be missing only where the history was really too short, or where
-// the cluster has really never been; and it goes on further than it stood, but for the latter.
+// ResetJustified checks that a stream is reset only if the history was too short or if the stream was resumed at a zxid
+// that the cluster has never reached. In the first case, the reset must also advance the stream's position.
 func ResetJustified(t *Truth, r *Recording) error {
 	var position znode.Zxid
 	for i, s := range r.Steps {
@@ -122,7 +122,7 @@ func ResetJustified(t *Truth, r *Recording) error {
 			if s.Zxid <= position {
 				return r.fault("reset-justified", i, "the stream stood at %d", position)
 			}
-			// The stream goes on from the state that was looked at, or from where its history begins.
+			// The stream continues either from the state that was examined or from the floor of that state's history.
 			cut := slices.ContainsFunc(t.Floors, func(f Floor) bool { return f.Zxid == s.Zxid })
 			if floor := t.floor(s.Zxid); position >= floor && !cut {
 				return r.fault("reset-justified", i, "the stream stood at %d and the history of %d reached back to %d", position, s.Zxid, floor)

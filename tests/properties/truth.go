@@ -10,35 +10,36 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Truth is what all transactions did, from the first on. It never changes.
+// Truth is the complete record of all transactions, starting with the first. It is immutable.
 type Truth struct {
-	// Records by zxid, of all transactions that have events.
+	// Records holds every transaction that has events, sorted by zxid.
 	Records []znode.Record
-	// Last is the zxid up to which Records are all there are.
+	// Last is the zxid up to which Records is complete.
 	Last znode.Zxid
-	// Floors are the floors the history has had, by zxid.
+	// Floors lists the successive floors of the history, sorted by zxid.
 	Floors []Floor
 
-	lives map[string][]life // of each path, by zxid
+	lives map[string][]life // creations and deletions of each path, sorted by zxid
 }
 
-// Floor is from where on the history was whole.
+// Floor is a zxid after which the retained history was complete.
 type Floor struct {
-	At   znode.Zxid // the first state of which that is so
-	Zxid znode.Zxid // everything after it was there
+	At   znode.Zxid // zxid of the first state that had this floor
+	Zxid znode.Zxid // the history contained all events after this zxid
 }
 
-// life is what one transaction meant for one path.
+// life describes the effect of one transaction on the existence of one path.
 type life struct {
 	zxid    znode.Zxid
-	before  bool // it was there
+	before  bool // the znode existed before the transaction
 	after   bool
-	created bool // at some moment of the transaction it was created
+	created bool // the znode was created at some point in the transaction
 	deleted bool
 }
 
-// NewTruth is the truth of these records. The error says how they contradict themselves: zxids that do not increase, znodes
-// that are created where one is, that are deleted or set where none is, that have no parent or leave children.
+// NewTruth builds a Truth from records. It returns an error if the records are inconsistent: zxids do not increase, an
+// existing znode is created, a missing znode is deleted or modified, a znode is created without a parent, or a znode
+// with children is deleted.
 func NewTruth(records []znode.Record, last znode.Zxid, floors []Floor) (*Truth, error) {
 	t := &Truth{Records: records, Last: last, Floors: floors, lives: map[string][]life{"/": {{after: true}}}}
 	children := map[string]int{}
@@ -56,7 +57,7 @@ func NewTruth(records []znode.Record, last znode.Zxid, floors []Floor) (*Truth, 
 	return t, nil
 }
 
-// happen lets an event happen to the lives and to the number of children, and says what is wrong with it.
+// happen applies e to t.lives and to the child counts. It returns the reason why e is invalid, or "" if e is valid.
 func (t *Truth) happen(z znode.Zxid, e znode.Event, children map[string]int) string {
 	if e.Type == znode.SessionEnded {
 		return ""
@@ -96,7 +97,7 @@ func (t *Truth) happen(z znode.Zxid, e znode.Event, children map[string]int) str
 	return ""
 }
 
-// now is what transaction z has meant for p so far, while the lives are being told.
+// now returns the effect that transaction z has had on p so far. It is used while t.lives is being built.
 func (t *Truth) now(p string, z znode.Zxid) life {
 	all := t.lives[p]
 	if len(all) == 0 {
@@ -109,7 +110,7 @@ func (t *Truth) now(p string, z znode.Zxid) life {
 	return l
 }
 
-// at is what transaction z meant for p.
+// at returns the effect of transaction z on p.
 func (t *Truth) at(p string, z znode.Zxid) life {
 	all := t.lives[p]
 	i := sort.Search(len(all), func(i int) bool { return all[i].zxid > z })
@@ -123,7 +124,7 @@ func (t *Truth) at(p string, z znode.Zxid) life {
 	return l
 }
 
-// record is that of zxid z, nil if nothing happened there.
+// record returns the record of transaction z, or nil if that transaction had no events.
 func (t *Truth) record(z znode.Zxid) *znode.Record {
 	i := t.index(z)
 	if i < len(t.Records) && t.Records[i].Zxid == z {
@@ -132,12 +133,12 @@ func (t *Truth) record(z znode.Zxid) *znode.Record {
 	return nil
 }
 
-// index is that of the first record of at least z.
+// index returns the index of the first record whose zxid is at least z.
 func (t *Truth) index(z znode.Zxid) int {
 	return sort.Search(len(t.Records), func(i int) bool { return t.Records[i].Zxid >= z })
 }
 
-// between gives the first record in (from, to] that f asks for, nil if there is none.
+// between returns the first record in (from, to] that matches f, or nil if there is none.
 func (t *Truth) between(from, to znode.Zxid, f *Filter) *znode.Record {
 	for i := t.index(from + 1); i < len(t.Records) && t.Records[i].Zxid <= to; i++ {
 		if len(f.Of(&t.Records[i])) > 0 {
@@ -147,7 +148,7 @@ func (t *Truth) between(from, to znode.Zxid, f *Filter) *znode.Record {
 	return nil
 }
 
-// floor is that of the state at z.
+// floor returns the history floor of the state at z.
 func (t *Truth) floor(z znode.Zxid) znode.Zxid {
 	f := znode.Zxid(0)
 	for _, next := range t.Floors {
@@ -158,17 +159,17 @@ func (t *Truth) floor(z znode.Zxid) znode.Zxid {
 	return f
 }
 
-// Witness sees the states of all members of a cluster and puts the truth together. The zero Witness has seen nothing; it
-// must see the states of each member from the first transaction on, and its methods may be called at the same time.
+// Witness builds a Truth by observing the states of all members of a cluster. It must see each member's states from the
+// first transaction on. The zero value is ready to use, and its methods are safe for concurrent use.
 type Witness struct {
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	records []znode.Record
 	floors  []Floor
 	last    znode.Zxid
 	hole    error
 }
 
-// Publish sees a state that a member has come to.
+// Publish records a state that a member has reached.
 func (w *Witness) Publish(s *znode.State) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -187,7 +188,8 @@ func (w *Witness) Publish(s *znode.State) {
 	w.last = s.Zxid
 }
 
-// sawFloor notes that the state at some zxid has that floor. Members publish different states of the same course of them.
+// sawFloor records that the state at the given zxid has the given floor. Members publish different subsets of the same
+// sequence of states, so it keeps the earliest zxid seen for each floor.
 func (w *Witness) sawFloor(at, floor znode.Zxid) {
 	if floor == 0 {
 		return
@@ -200,7 +202,7 @@ func (w *Witness) sawFloor(at, floor znode.Zxid) {
 	}
 }
 
-// Truth is what has been seen so far. The error is that of NewTruth, or says that something was not seen.
+// Truth returns the Truth observed so far. It returns an error if the Witness missed transactions or if NewTruth fails.
 func (w *Witness) Truth() (*Truth, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

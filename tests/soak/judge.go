@@ -7,19 +7,20 @@ import (
 	"time"
 )
 
-// settling is the part of the whole run that the members are given after a trouble before their numbers count, one in so many: a process
-// that has just begun grows, and clients come back to it.
+// Samples are ignored for 1/settling of the run after each disruption, because a newly started process grows while it
+// warms up and its clients reconnect.
 const settling = 15
 
-// line is a straight line through what was measured.
+// line is a straight line fitted to a series of samples.
 type line struct {
-	start, end float64 // its values at the first and the last measurement
-	slope      float64 // in an hour
+	start, end float64 // values at the times of the first and last samples
+	slope      float64 // change per hour
 	points     int
 }
 
-// fit lays a line through the points of several stretches between restarts: each has its own height, all have one slope, so that a
-// restart, which gives everything back, neither hides growth nor passes for it. Points are (hours, value). By least squares.
+// fit computes a least-squares line through several stretches of (hours, value) points that are separated by restarts.
+// Each stretch has its own intercept and all share one slope. A restart, which releases all resources, therefore
+// neither hides growth nor looks like growth.
 func fit(stretches [][][2]float64) (l line) {
 	var xy, xx float64
 	first, last, sum, at := 0.0, 0.0, 0.0, 0.0
@@ -55,10 +56,11 @@ func fit(stretches [][][2]float64) (l line) {
 	return l
 }
 
-// stretches takes what counts of a member's samples apart where members were restarted: nothing of the warm-up, and nothing of a trouble
-// and of the time after it. What is on the disk outlives them.
+// stretches splits a member's samples at each disruption. It drops the samples taken during the warm-up, during a
+// disruption and during the settling time that follows. Disk usage survives restarts, so disruptions are ignored if
+// onDisk is set.
 func stretches(taken []sample, fates []fate, quantity int, onDisk bool, length time.Duration) (out [][][2]float64) {
-	passed := -1 // fates
+	passed := -1 // number of disruptions before the current stretch
 	for _, s := range taken {
 		n, counts := 0, s.at >= length/warmUp
 		for _, f := range fates {
@@ -79,10 +81,10 @@ func stretches(taken []sample, fates []fate, quantity int, onDisk bool, length t
 	return out
 }
 
-// leastPoints is how many samples a line needs.
+// leastPoints is the minimum number of samples needed to fit a line.
 const leastPoints = 20
 
-// report prints the table and fails the run for what grew.
+// report prints the table of results and fails the run if any quantity grew by more than its tolerance.
 func report(s *stage, w *watcher, length time.Duration) {
 	t := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', tabwriter.AlignRight)
 	fmt.Fprint(t, "member\tnumber\tstart\tend\trise\tmay rise\tin an hour\t\t\n")
@@ -102,7 +104,7 @@ func report(s *stage, w *watcher, length time.Duration) {
 				show(q.tolerance, q), show(l.slope, q), verdict)
 		}
 	}
-	_ = t.Flush() // to the terminal
+	_ = t.Flush() // An error writing to the terminal does not affect the result.
 }
 
 func show(v float64, q quantity) string {

@@ -17,15 +17,17 @@ import (
 )
 
 const (
-	// scribes write under keys; there are so few that most of what outcomes take is there soon.
+	// scribes is the number of clients that write with idempotency keys. It is small so that the stored outcomes reach
+	// most of their final size early in the run.
 	scribes = 3
-	// patience is how long a client's call goes on, and soon one that nobody minds to lose.
+	// patience is the timeout of a client call.
 	patience = 20 * time.Second
-	// unanswered bounds how long a write under a key is asked for again.
+	// unanswered limits how long a write with an idempotency key is retried.
 	unanswered = 2 * time.Minute
 )
 
-// worker is a kind of client: so many of them, each of which does its work once every pause.
+// worker describes one kind of client. The run starts the given number of them, and each calls work repeatedly with an
+// average delay of pause between calls.
 type worker struct {
 	name  string
 	many  int
@@ -34,7 +36,8 @@ type worker struct {
 	large bool
 }
 
-// workers are all but the scribes. They write without keys: outcomes fill up for ten minutes, and those of the scribes are enough.
+// workers returns all kinds of client except the scribes. They write without idempotency keys, because stored outcomes
+// accumulate for ten minutes and the scribes already produce enough of them.
 func workers() []worker {
 	return []worker{
 		{name: "local reads", many: 4, pause: 20 * time.Millisecond, work: read(client.Local)},
@@ -49,18 +52,18 @@ func workers() []worker {
 	}
 }
 
-// load is all clients.
+// load runs all clients and counts their results.
 type load struct {
 	s       *stage
 	c       *harness.Cluster
-	clients []*client.Client // one for each member to begin with
-	warm    time.Time        // when the run has warmed up; until then there is no pause between large works
+	clients []*client.Client // one client per member, which tries that member first
+	warm    time.Time        // end of the warm-up; until then, large workers do not pause
 	scribes []*scribe
 	wg      sync.WaitGroup
 
-	mu     sync.Mutex // guards what follows
+	mu     sync.Mutex // guards the fields below
 	done   map[string]int
-	failed map[string]int // by code, of those that may happen
+	failed map[string]int // number of expected errors by code
 }
 
 func newLoad(s *stage, c *harness.Cluster, warm time.Time) *load {
@@ -84,20 +87,20 @@ func newLoad(s *stage, c *harness.Cluster, warm time.Time) *load {
 		}
 		l.scribes = append(l.scribes, w)
 	}
-	for _, c := range l.clients { // a local read of a member that lags would not find what is there
+	for _, c := range l.clients { // Otherwise a local read from a lagging member could miss the new znodes.
 		c.Seen(l.clients[0].Zxid())
 	}
 	return l
 }
 
-// close gives all connections back.
+// close closes the connections of all clients.
 func (l *load) close() {
 	for _, c := range l.clients {
 		c.Close()
 	}
 }
 
-// start lets all of them work until ctx ends.
+// start runs all clients in the background until ctx is done.
 func (l *load) start(ctx context.Context) {
 	for _, w := range l.scribes {
 		l.wg.Go(func() { w.write(ctx) })
@@ -121,7 +124,7 @@ func (l *load) repeat(ctx context.Context, w worker, who int) {
 	}
 }
 
-// rest waits, no longer than ctx lasts.
+// rest waits for d or until ctx is done.
 func rest(ctx context.Context, d time.Duration) {
 	select {
 	case <-time.After(d):
@@ -129,10 +132,10 @@ func rest(ctx context.Context, d time.Duration) {
 	}
 }
 
-// mayHappen are answers that a client may get while members come and go.
+// mayHappen lists the errors that a client can expect while members are restarting.
 var mayHappen = []client.Code{client.Unreachable, client.NoLeader, client.Behind, client.ShuttingDown, client.OutcomeUnknown, client.Throttled}
 
-// note counts what became of one piece of work. An answer that nobody should get fails the run.
+// note counts the result of one operation. An unexpected error fails the run.
 func (l *load) note(what string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -146,7 +149,7 @@ func (l *load) note(what string, err error) {
 	}
 }
 
-// String is what was done.
+// String summarizes the completed and failed operations.
 func (l *load) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,7 +172,8 @@ func (l *load) String() string {
 	return strings.TrimSuffix(b.String(), ",") + "."
 }
 
-// check holds the cluster to what the scribes were told, and the run to having done something of everything.
+// check verifies that the cluster reflects exactly the scribes' acknowledged writes and that every kind of worker
+// succeeded at least once.
 func (l *load) check() {
 	for _, w := range l.scribes {
 		z, err := l.clients[0].Get(context.Background(), w.at, client.Linearizable)
@@ -191,7 +195,8 @@ func (l *load) check() {
 	}
 }
 
-// scribe sets a znode again and again, each time under a key until it is told that it is done: each time makes one version.
+// scribe sets one znode repeatedly. It retries each write with the same idempotency key until the write is
+// acknowledged, so each write must increase the version by exactly one.
 type scribe struct {
 	l     *load
 	at    string
@@ -209,12 +214,13 @@ func (w *scribe) write(ctx context.Context) {
 	}
 }
 
-// set does not end with the run: what became of the last write must be known, too.
+// set performs one write and reports whether it was acknowledged. It keeps retrying after the run has ended, because
+// the outcome of the last write must be known too.
 func (w *scribe) set() bool {
 	key := fmt.Sprint(w.key, "-", w.sets+1)
 	for limit := time.Now().Add(unanswered); time.Now().Before(limit); w.again++ {
 		c := w.l.clients[rand.IntN(len(w.l.clients))]
-		// Some are given up before an answer can come, and asked for again.
+		// Abandon some requests before the response can arrive, so that they are retried.
 		within := patience
 		if rand.IntN(20) == 0 {
 			within = rand.N(4 * time.Millisecond)

@@ -1,11 +1,12 @@
-// Soak runs a cluster of three for a while, with everything that clients do and with members that are restarted and killed, and watches
-// whether anything that a member takes grows without end:
+// Soak runs a three-member cluster under a mixed client workload, restarts and kills its members, and checks that their
+// resource usage does not grow without bound:
 //
 //	go run ./tests/soak [-for 10m]
 //
-// The first fifth of the time is for warming up. After it a line is fitted to each number of each member; one that rises by more than
-// its tolerance fails the run, as do a write that was acknowledged and is lost, or done twice, an answer that nobody should get, and
-// members that differ at the end. It exits with 0 if all is well, with 1 otherwise, and prints a table either way.
+// The first fifth of the run is a warm-up. A line is fitted to the remaining samples of each quantity on each member,
+// and the run fails if a line rises by more than its tolerance. The run also fails if an acknowledged write is lost or
+// applied twice, if a client gets an unexpected response, or if the members' states differ at the end. Soak exits with
+// status 0 on success and 1 on failure, and prints a table in both cases.
 package main
 
 import (
@@ -22,14 +23,14 @@ import (
 )
 
 const (
-	// minTime is the shortest run: after a restart the resident memory rises for about two minutes, and in less than this a run would
-	// judge little else.
+	// minTime is the minimum length of a run. Resident memory rises for about two minutes after a restart, and a
+	// shorter run would measure little else.
 	minTime = 5 * time.Minute
-	// warmUp is the part of the time that is not judged, one in so many.
+	// The first 1/warmUp of the run is excluded from the results.
 	warmUp = 5
-	// members are so many.
+	// members is the size of the cluster.
 	members = 3
-	// snapshotBytes has members compact their logs every few minutes rather than every few hours.
+	// snapshotBytes makes members compact their logs every few minutes rather than every few hours.
 	snapshotBytes = "8388608"
 )
 
@@ -50,13 +51,13 @@ func main() {
 	fmt.Println("Nothing grew, nothing was lost.")
 }
 
-// soak is the run.
+// soak performs a run of the given length.
 func soak(s *stage, length time.Duration) {
 	bin, err := harness.Build()
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.Cleanup(func() { _ = bin.Close() }) // a folder of the system's temporary ones
+	s.Cleanup(func() { _ = bin.Close() }) // A leftover temporary directory is harmless.
 	c := bin.NewCluster(s, members, harness.Env{"HOLT_SNAPSHOT_BYTES": snapshotBytes, "HOLT_DIGEST_EVERY": "10s", "HOLT_LOG_LEVEL": "warn"}).Start()
 
 	idle := rested(s, c)
@@ -86,14 +87,15 @@ func soak(s *stage, length time.Duration) {
 	}
 }
 
-// gone are what nothing is left of when all clients have gone.
+// gone lists the metrics that must drop to zero after all clients have disconnected.
 var gone = []string{"holt_sessions", "holt_event_streams", "holt_long_polls"}
 
-// kept are what a member has some of without clients, and how many more of them may be left when all clients have gone: members that have
-// been busy have more connections to each other, up to five each way.
+// kept lists the metrics that are nonzero on an idle member, with the amount by which each may exceed its idle value
+// after all clients have disconnected. Members that have been busy keep more peer connections open, up to five in each
+// direction.
 var kept = map[string]float64{"go_goroutines": 32, "process_open_fds": 16}
 
-// rested is what members that nobody asks for anything have of what is kept.
+// rested returns the highest value of each metric in kept across the members, which must be idle.
 func rested(s *stage, c *harness.Cluster) map[string]float64 {
 	idle := map[string]float64{}
 	for what := range kept {
@@ -104,7 +106,7 @@ func rested(s *stage, c *harness.Cluster) map[string]float64 {
 	return idle
 }
 
-// awaitQuiet waits until nothing is left of those who were there, and compares the members.
+// awaitQuiet waits until the members have released all resources held for clients, and then compares their states.
 func awaitQuiet(s *stage, c *harness.Cluster, idle map[string]float64) {
 	for _, m := range c.Members {
 		for _, what := range gone {

@@ -16,27 +16,29 @@ import (
 )
 
 const (
-	// samples is about how many there are of each number, and sampleEvery bounds the time between two.
+	// samples is the target number of samples per quantity. The interval between samples is kept between sampleLeast
+	// and sampleEvery.
 	samples     = 300
 	sampleEvery = 5 * time.Second
 	sampleLeast = 500 * time.Millisecond
 )
 
-// quantity is a number that must not grow.
+// quantity is a measure of resource usage that must not grow.
 type quantity struct {
 	name   string
-	metric string // "": what the data folder takes on the disk
+	metric string // metric name, or "" for the disk usage of the data directory
 	unit   float64
 	unitIs string
-	// tolerance is how much the line may rise from the end of the warm-up to the end of the run, in units: what a healthy member's
-	// numbers do by chance, and by filling what is bounded (outcomes for ten minutes, ended sessions for an hour). In ten minutes a leak
-	// of a hundred bytes for each op, or of a goroutine for each stream, is more.
+	// tolerance is how far the fitted line may rise between the end of the warm-up and the end of the run, in the
+	// quantity's unit. It covers a healthy member's random variation and the filling of bounded stores (outcomes are
+	// kept for ten minutes and ended sessions for an hour). A leak of 100 bytes per operation or one goroutine per
+	// stream exceeds it within ten minutes.
 	tolerance float64
 }
 
 const mib = 1 << 20
 
-// quantities are those that are watched.
+// quantities returns the quantities that the run monitors.
 func quantities() []quantity {
 	return []quantity{
 		{"resident memory", "process_resident_memory_bytes", mib, "MiB", 32},
@@ -47,19 +49,19 @@ func quantities() []quantity {
 	}
 }
 
-// sample is all quantities of one member at one time.
+// sample holds the values of all quantities for one member at one time.
 type sample struct {
-	at     time.Duration // since the beginning
-	values []float64     // of each quantity, in its unit
+	at     time.Duration // time since the start of the run
+	values []float64     // value of each quantity, in its unit
 }
 
-// watcher takes samples of all members.
+// watcher samples all members periodically.
 type watcher struct {
 	c     *harness.Cluster
 	every time.Duration
 	wg    sync.WaitGroup
-	fates []fate     // during the run
-	taken [][]sample // of each member; its goroutine's until wg is done
+	fates []fate     // disruptions during the run
+	taken [][]sample // samples per member, owned by that member's goroutine until wg is done
 }
 
 func newWatcher(c *harness.Cluster, length time.Duration) *watcher {
@@ -87,7 +89,7 @@ func (w *watcher) start(ctx context.Context) {
 	}
 }
 
-// take takes one sample, if the member answers.
+// take collects one sample from m. It returns false if a value is unavailable, for example because m is down.
 func take(m *harness.Member) (s sample, ok bool) {
 	_, _, body := m.Get("/metrics")
 	for _, q := range quantities() {
@@ -105,7 +107,8 @@ func take(m *harness.Member) (s sample, ok bool) {
 	return s, true
 }
 
-// metric sums the values of a metric, with whatever labels, in what /metrics answered; false if there is none.
+// metric sums a metric over all its labels in a /metrics response body. It returns false if the metric is missing or
+// malformed.
 func metric(body, name string) (sum float64, ok bool) {
 	for line := range strings.Lines(body) {
 		rest, is := strings.CutPrefix(line, name)
@@ -121,7 +124,7 @@ func metric(body, name string) (sum float64, ok bool) {
 	return sum, ok
 }
 
-// now is a metric of a member as it is, -1 if that cannot be had.
+// now returns the current value of a member's metric, or -1 if the value is unavailable.
 func now(m *harness.Member, name string) float64 {
 	_, _, body := m.Get("/metrics")
 	if v, ok := metric(body, name); ok {
@@ -130,7 +133,7 @@ func now(m *harness.Member, name string) float64 {
 	return -1
 }
 
-// diskUse is what a folder takes on the disk, in bytes. Files may come and go meanwhile.
+// diskUse returns the disk usage of a directory in bytes. It tolerates files being created and deleted during the walk.
 func diskUse(dir string) (bytes float64, ok bool) {
 	err := filepath.WalkDir(dir, func(_ string, e fs.DirEntry, err error) error {
 		var info fs.FileInfo

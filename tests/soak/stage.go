@@ -9,21 +9,22 @@ import (
 	"testing"
 )
 
-// stage is what a test is to the harness, where there is none. Error, Errorf, Log and Logf are for all goroutines, what ends the run for
-// that of play alone.
+// stage implements the parts of testing.TB that the harness needs, so that the harness can run outside a test. Error,
+// Errorf, Log and Logf may be called from any goroutine. Methods that abort the run may be called only from the
+// goroutine that runs play.
 type stage struct {
 	testing.TB
 	ctx  context.Context
-	ends []func() // in the order they were asked for
+	ends []func() // cleanup functions in the order they were registered
 
 	mu  sync.Mutex // guards err
 	err error
 }
 
-// fallen is thrown by what ends the run and caught by play.
+// fallen is the panic value with which Fatal and Fatalf abort the run. It is recovered by play.
 type fallen struct{}
 
-// play runs f, then all that was to be cleaned up, and gives the first error.
+// play runs f followed by the cleanup functions, and returns the first error that was reported.
 func (s *stage) play(f func()) (err error) {
 	defer func() {
 		r := recover()
@@ -71,6 +72,6 @@ func (s *stage) TempDir() string {
 	if err != nil {
 		s.Fatal(err)
 	}
-	s.Cleanup(func() { _ = os.RemoveAll(dir) }) // a folder of the system's temporary ones
+	s.Cleanup(func() { _ = os.RemoveAll(dir) }) // A leftover temporary directory is harmless.
 	return dir
 }

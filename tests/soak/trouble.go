@@ -10,16 +10,17 @@ import (
 	"holt/tests/harness"
 )
 
-// stopTime bounds how long a member may take to stop in order.
+// stopTime limits how long a member may take to shut down gracefully.
 const stopTime = 30 * time.Second
 
-// trouble is at these parts of the run, in hundredths: the members are restarted one after the other, then the leader is killed, then any
-// member. Between them it is quiet for long enough to see what grows.
+// troubleAt lists the times of the disruptions as percentages of the run. Each disruption restarts the members one by
+// one, kills the leader, and then kills a random member. The quiet time between disruptions is long enough to reveal
+// growth.
 var troubleAt = []int{5, 55}
 
-// fate is one trouble.
+// fate records one disruption.
 type fate struct {
-	from, to time.Duration // since the beginning
+	from, to time.Duration // times since the start of the run
 	restarts int
 	kills    int
 }
@@ -32,7 +33,7 @@ func told(all []fate) string {
 	return fmt.Sprintf("%d members stopped in order and %d killed, all of which were started again", sum.restarts, sum.kills)
 }
 
-// trouble makes it, until ctx ends.
+// trouble performs the scheduled disruptions until ctx is done, and returns a record of each.
 func trouble(ctx context.Context, s *stage, c *harness.Cluster, began time.Time, length time.Duration) (out []fate) {
 	for _, part := range troubleAt {
 		select {

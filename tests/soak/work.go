@@ -14,14 +14,14 @@ import (
 )
 
 const (
-	// largeTree is how many znodes a tree has that is loaded, read and deleted. Its deletions fill the history, which is bounded, while
-	// the run warms up.
+	// largeTree is the number of children in the tree that is loaded, read and deleted. The deletions fill the bounded
+	// history during the warm-up.
 	largeTree = 5000
-	// pipeLines is how many lines a pipeline has.
+	// pipeLines is the number of requests sent in each pipeline.
 	pipeLines = 300
 )
 
-// scribed is the path of some scribe.
+// scribed returns the path of a random scribe's znode.
 func scribed() string { return fmt.Sprintf("/scribes/%d", rand.IntN(scribes)) }
 
 func read(how client.Consistency) func(*load, context.Context, *client.Client, int) error {
@@ -31,7 +31,7 @@ func read(how client.Consistency) func(*load, context.Context, *client.Client, i
 	}
 }
 
-// visit is a session with ephemerals and a watch, which is closed, or left to end by itself.
+// visit opens a session, creates ephemeral znodes and sets a watch. It then closes the session or leaves it to expire.
 func visit(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	s, err := c.OpenSession(ctx, time.Second+rand.N(4*time.Second))
 	if err != nil {
@@ -53,7 +53,8 @@ func visit(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	return lost(s, s.Close(context.WithoutCancel(ctx)))
 }
 
-// lost takes the end of a session that could not be renewed for a while for what it is.
+// lost converts err to a timeout, which the run tolerates, if the session has ended. A session can expire when it
+// cannot be renewed during a disruption.
 func lost(s *client.Session, err error) error {
 	if err != nil && s.Err() != nil {
 		return context.DeadlineExceeded
@@ -61,7 +62,7 @@ func lost(s *client.Session, err error) error {
 	return err
 }
 
-// stream follows what changes for a while.
+// stream follows a watch stream for a random time.
 func stream(_ *load, ctx context.Context, c *client.Client, who int) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+rand.N(20*time.Second))
 	defer cancel()
@@ -74,11 +75,11 @@ func stream(_ *load, ctx context.Context, c *client.Client, who int) error {
 	return nil
 }
 
-// poll waits for a change.
+// poll waits for a change with a long poll.
 func poll(_ *load, ctx context.Context, c *client.Client, who int) error {
 	at := scribed()
 	if who%2 == 0 {
-		at = "/trees" // which hardly changes
+		at = "/trees" // This znode rarely changes.
 	}
 	z, err := c.Get(ctx, at, client.Local)
 	if err != nil {
@@ -124,14 +125,14 @@ func tree(_ *load, ctx context.Context, c *client.Client, who int) error {
 	return err
 }
 
-// shortLived makes a znode that goes by itself.
+// shortLived creates a znode that expires after a short TTL.
 func shortLived(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	how := client.Making{Mode: client.PersistentSequentialWithTTL, TTL: time.Second + rand.N(9*time.Second).Truncate(time.Millisecond)}
 	_, err := c.CreateAs(ctx, "/short/", []byte("gone soon"), how)
 	return err
 }
 
-// container makes a container with a child, which goes; the container goes by itself.
+// container creates a container znode with one child and deletes the child. The server then deletes the container.
 func container(_ *load, ctx context.Context, c *client.Client, _ int) error {
 	at := fmt.Sprintf("/containers/%x", rand.Uint64())
 	if _, err := c.CreateAs(ctx, at, nil, client.Making{Mode: client.Container}); err != nil {
@@ -154,7 +155,7 @@ func pipeline(_ *load, ctx context.Context, c *client.Client, _ int) error {
 		for i := range pipeLines {
 			line := fmt.Sprintf(`{"op":"set","path":"/pipes/one","data":"%d"}`, i)
 			if err := p.SendText([]byte(line)); err != nil {
-				sent <- nil // Receive says why
+				sent <- nil // Receive reports the error.
 				return
 			}
 		}

@@ -15,13 +15,13 @@ import (
 	"holt/tests/harness"
 )
 
-// certificates are where Debian and the Go images have them.
+// certificates is the path of the CA bundle on Debian and in the Go images.
 const certificates = "/etc/ssl/certs/ca-certificates.crt"
 
-// programs are what the Dockerfile's build stage runs, besides go.
+// programs lists the commands other than go that the Dockerfile's build stage runs.
 var programs = []string{"sh", "mkdir", "cp", "chmod", "find", "touch"}
 
-// importBase makes the stand-in for the image that the Dockerfile builds upon.
+// importBase creates a substitute for the Dockerfile's base image.
 func (e *Engine) importBase() error {
 	name, err := e.baseName()
 	if err != nil {
@@ -51,8 +51,9 @@ func (e *Engine) importBase() error {
 	return os.RemoveAll(proxy)
 }
 
-// compiled gives the files of Go's cache that hold the packages of the program as the Dockerfile compiles them, so that each build of the
-// image only has to link them. If Go comes to keep its cache otherwise, builds are slower and no less right.
+// compiled returns the files in Go's build cache that hold holt's packages, compiled with the same flags as in the
+// Dockerfile. With these files, an image build only has to link. If Go changes its cache layout, builds become slower
+// but remain correct.
 func (e *Engine) compiled() ([]string, error) {
 	list, err := e.golang(harness.GoEnv(), "list", "-deps", "-export", "-f={{.Export}}", "./cmd/holt")
 	if err != nil {
@@ -65,7 +66,7 @@ func (e *Engine) compiled() ([]string, error) {
 	}
 	actions, err := filepath.Glob(filepath.Join(files[0], "..", "..", "*", "*-a"))
 	for _, action := range actions {
-		entry, _ := os.ReadFile(action) // version, action, output, size, time; one that is gone is not needed
+		entry, _ := os.ReadFile(action) // The fields are version, action, output, size and time. A deleted entry is not needed.
 		if f := strings.Fields(string(entry)); len(f) > 2 && wanted[f[2]+"-d"] {
 			files = append(files, action)
 		}
@@ -73,7 +74,7 @@ func (e *Engine) compiled() ([]string, error) {
 	return files, err
 }
 
-// baseName is the image of the Dockerfile's first stage.
+// baseName returns the name of the base image of the Dockerfile's first stage.
 func (e *Engine) baseName() (string, error) {
 	b, err := os.ReadFile(filepath.Join(e.Root, "Dockerfile"))
 	if err != nil {
@@ -100,7 +101,8 @@ func (e *Engine) golang(env []string, args ...string) (string, error) {
 	return strings.TrimSpace(string(out)), nil
 }
 
-// modules gives a folder with the modules of go.mod as a module proxy has them, out of this machine's cache where they are there.
+// modules returns a directory that contains the modules required by go.mod, laid out as a module proxy. It takes them
+// from the local module cache when possible.
 func (e *Engine) modules() (string, error) {
 	cache, err := e.golang(nil, "env", "GOMODCACHE")
 	if err != nil {
@@ -116,7 +118,7 @@ func (e *Engine) modules() (string, error) {
 	return filepath.Join(mine, "cache/download"), err
 }
 
-// writeBase writes the stand-in's root as a tar archive.
+// writeBase writes the root file system of the substitute base image as a tar archive.
 func writeBase(w io.Writer, goroot, proxy string, compiled []string) error {
 	a := archive{tar.NewWriter(w), map[string]bool{}}
 	if err := a.link("lib", "usr/lib", "lib64", "usr/lib64", "bin", "usr/bin"); err != nil {
@@ -149,7 +151,7 @@ func writeBase(w io.Writer, goroot, proxy string, compiled []string) error {
 	return a.w.Close()
 }
 
-// archive is a tar archive that has each file once.
+// archive is a tar writer that skips duplicate files.
 type archive struct {
 	w    *tar.Writer
 	seen map[string]bool
@@ -165,7 +167,7 @@ func (a archive) link(pairs ...string) error {
 	return nil
 }
 
-// program adds a program of this machine with the libraries it is linked with.
+// program adds a program from the host together with its shared libraries.
 func (a archive) program(name string) error {
 	path, err := exec.LookPath(name)
 	if err != nil {
@@ -185,7 +187,8 @@ func (a archive) program(name string) error {
 	return a.file(path, "/bin/"+name)
 }
 
-// tree adds a folder, without what only Go's own development needs.
+// tree adds a directory tree. It omits tests, test data and the top-level cmd directory, which are needed only to
+// develop Go itself.
 func (a archive) tree(from, to string) error {
 	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
@@ -205,7 +208,8 @@ func (a archive) tree(from, to string) error {
 	})
 }
 
-// file adds a file, following links. Of folders named bin, lib and lib64 at the root it is those below /usr.
+// file adds a file, following symbolic links. Files in /bin, /lib and /lib64 are stored in the corresponding directory
+// under /usr.
 func (a archive) file(from, to string) error {
 	for _, top := range []string{"/bin/", "/lib/", "/lib64/"} {
 		if strings.HasPrefix(to, top) {

@@ -6,18 +6,18 @@ import (
 	"strings"
 )
 
-// Project is the name of the compose project, and the beginning of the names of its volumes and networks.
+// Project is the name of the Compose project and the prefix of its volume and network names.
 const Project = "stories"
 
-// Network is the network of the compose project.
+// Network is the default network of the Compose project.
 const Network = Project + "_default"
 
-// Compose runs docker-compose on the repository's own file, with variables for it.
+// Compose runs docker-compose on the repository's Compose file with the additional environment variables in env.
 func (e *Engine) Compose(env []string, args ...string) (string, error) {
 	return e.run(env, "docker-compose", args...)
 }
 
-// Container is the id of the running or stopped container of a service.
+// Container returns the ID of a service's container, whether it is running or stopped.
 func (e *Engine) Container(service string) (string, error) {
 	id, err := e.Docker("ps", "--all", "--quiet", "--no-trunc", "--filter=label=com.docker.compose.service="+service)
 	if err == nil && (id == "" || strings.Contains(id, "\n")) {
@@ -26,7 +26,7 @@ func (e *Engine) Container(service string) (string, error) {
 	return id, err
 }
 
-// Pid is the process of a running container, as the tests see it.
+// Pid returns the process ID of a running container in the tests' PID namespace.
 func (e *Engine) Pid(container string) (int, error) {
 	s, err := e.Docker("inspect", "--format", "{{.State.Pid}}", container)
 	if err != nil {
@@ -39,7 +39,7 @@ func (e *Engine) Pid(container string) (int, error) {
 	return pid, err
 }
 
-// Iptables runs the machine's iptables in the network of a container, whose image has no programs.
+// Iptables runs the host's iptables in a container's network namespace, because the image contains no such tools.
 func (e *Engine) Iptables(container string, args ...string) error {
 	pid, err := e.Pid(container)
 	if err != nil {

@@ -1,13 +1,15 @@
-// Package engine runs a Docker engine of its own for the container stories, and what is needed to build the project's
-// image where no registry can be reached.
+// Package engine runs a private Docker engine for the container tests, and provides everything needed to build the
+// project's image without access to a registry.
 //
-// It promises that nothing of the machine's own Docker, network or firewall is touched: engine, containers and tests run in
-// namespaces of processes, mounts and network of their own, in which every port is free, and no process outlives the program
-// that called Main, however that ended. One that is killed leaves a folder holt-docker-… among the system's temporary files.
+// It does not touch the host's Docker engine, network or firewall. The engine, the containers and the tests run in
+// their own PID, mount and network namespaces, where every port is free. No process outlives the program that called
+// Main, however that program exits. If the program is killed, it leaves a holt-docker-* directory in the system's
+// temporary directory.
 //
-// The image that the Dockerfile builds upon is not pulled: a stand-in takes its name. It holds this machine's Go, the few
-// programs and certificates the build uses, the modules of go.mod as a proxy on its disk, and the program's packages in Go's
-// build cache. So the very Dockerfile is built, with the same commands, but not upon the same root as elsewhere.
+// The Dockerfile's base image is not pulled. A substitute is imported under the same name. It contains the host's Go
+// toolchain, the few programs and certificates that the build uses, a file-based proxy with the modules in go.mod, and
+// a Go build cache with holt's packages. The tests therefore build the real Dockerfile with the same commands, but on a
+// different root file system.
 //
-// It needs Linux and root, and the programs of Tools.
+// The package requires Linux, root privileges and the programs listed by Tools.
 package engine

@@ -14,28 +14,28 @@ import (
 )
 
 const (
-	// startTime bounds how long the engine may take to answer.
+	// startTime limits how long the engine may take to start responding.
 	startTime = 60 * time.Second
-	// stopTime bounds how long it may take to end.
+	// stopTime limits how long the engine may take to exit.
 	stopTime = 60 * time.Second
-	// commandTime bounds one command of docker or docker-compose, a build among them.
+	// commandTime limits one docker or docker-compose command, including an image build.
 	commandTime = 10 * time.Minute
-	// shownLog is how much of what the engine said is shown when it fails, in bytes.
+	// shownLog is the number of bytes at the end of the engine's log that are shown when the engine fails.
 	shownLog = 8 << 10
 )
 
 // Engine is a running Docker engine.
 type Engine struct {
-	// Root of the repository.
+	// Root is the root directory of the repository.
 	Root string
 
 	dir     string
 	env     []string
 	dockerd *exec.Cmd
-	ended   chan struct{} // closed when dockerd has ended
+	ended   chan struct{} // closed when dockerd has exited
 }
 
-// inside starts the engine in these namespaces, calls run and ends the engine.
+// inside starts the engine in the current namespaces, calls run and stops the engine. It returns the exit status.
 func inside(dir string, run func(*Engine) int) int {
 	e, err := start(dir)
 	if err != nil {
@@ -82,13 +82,13 @@ func start(dir string) (*Engine, error) {
 		return nil, err
 	}
 	go func() {
-		_ = e.dockerd.Wait() // the log says why
+		_ = e.dockerd.Wait() // The log explains why dockerd exited.
 		close(e.ended)
 	}()
 	return e, e.await()
 }
 
-// await waits until the engine answers.
+// await waits until the engine responds.
 func (e *Engine) await() error {
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
@@ -108,7 +108,7 @@ func (e *Engine) await() error {
 	}
 }
 
-// stop ends the engine; its containers end with the namespaces.
+// stop shuts down the engine. Any remaining containers are killed when the namespaces are destroyed.
 func (e *Engine) stop() error {
 	if err := e.dockerd.Process.Signal(os.Interrupt); err != nil {
 		return fmt.Errorf("the engine: %w; it said:\n%s", err, e.said())
@@ -123,7 +123,7 @@ func (e *Engine) stop() error {
 
 func (e *Engine) logFile() string { return filepath.Join(e.dir, "dockerd.log") }
 
-// said is the end of what the engine logged.
+// said returns the end of the engine's log.
 func (e *Engine) said() string {
 	b, err := os.ReadFile(e.logFile())
 	if err != nil {
@@ -132,11 +132,11 @@ func (e *Engine) said() string {
 	return string(b[max(0, len(b)-shownLog):])
 }
 
-// Docker runs a docker command in the repository and gives what it printed, without the line's end. What went wrong is in the error
-// with all it said.
+// Docker runs a docker command in the repository and returns its standard output without trailing newlines. If the
+// command fails, the error includes all of its output.
 func (e *Engine) Docker(args ...string) (string, error) { return e.run(nil, "docker", args...) }
 
-// run runs a command with further variables.
+// run runs a command with the additional environment variables in env.
 func (e *Engine) run(env []string, name string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTime)
 	defer cancel()

@@ -13,17 +13,18 @@ import (
 	"holt/tests/needs"
 )
 
-// insideVariable is set for the program that runs in the namespaces: it is the engine's folder.
+// insideVariable is the environment variable that is set for the process inside the namespaces. Its value is the
+// engine's directory.
 const insideVariable = "CONTAINER_STORIES_IN"
 
-// Tools are the programs that must be there, from Debian's packages docker.io, docker-compose, iptables, iproute2,
-// util-linux and bash.
+// Tools returns the required programs. Apart from go, they come from the Debian packages docker.io, docker-compose,
+// iptables, iproute2, util-linux and bash.
 func Tools() []string {
 	return []string{"docker", "dockerd", "containerd", "docker-compose", "iptables", "ip", "nsenter", "mount", "bash", "go"}
 }
 
-// Main runs this program again, with the same arguments, in namespaces of its own, and there calls run with an engine. It gives
-// the exit code. Where a tool or a privilege is missing, the stories are left out.
+// Main re-executes the current program with the same arguments in new namespaces, where it calls run with an engine. It
+// returns the exit status. If a tool or a privilege is missing, the tests are skipped (see needs.Whole).
 func Main(run func(*Engine) int) int {
 	if dir := os.Getenv(insideVariable); dir != "" {
 		return inside(dir, run)
@@ -39,7 +40,7 @@ func Main(run func(*Engine) int) int {
 	return code
 }
 
-// possible says what is missing.
+// possible returns an error that names a missing requirement, or nil if an engine can run.
 func possible() error {
 	if os.Geteuid() != 0 {
 		return errors.New("root, which an engine needs")
@@ -63,14 +64,15 @@ func possible() error {
 
 const namespaces = syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWNET
 
-// prelude prepares the namespaces. bash stays and is their init: it takes in the orphans, and with it all ends.
+// prelude is the script that prepares the namespaces. Bash keeps running as their init process: it reaps orphans, and
+// all other processes are killed when it exits.
 const prelude = `mount --make-rprivate / && mount -t proc proc /proc && mount -t tmpfs tmpfs /run && ip link set lo up || exit 99
 "$0" "$@"
 exit $?`
 
-// again runs this program in the namespaces.
+// again re-executes the current program in new namespaces and returns its exit status.
 func again() (int, error) {
-	// Short, because the path of a socket has to be.
+	// Keep the name short, because the length of a socket path is limited.
 	dir, err := os.MkdirTemp("", "holt-docker-")
 	if err != nil {
 		return 0, err
@@ -79,7 +81,7 @@ func again() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	// The child's Pdeathsig is about the thread that started it.
+	// Pdeathsig is sent when the thread that started the child exits, so keep that thread alive.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := exec.Command("bash", append([]string{"-c", prelude, self}, os.Args[1:]...)...)
@@ -92,7 +94,7 @@ func again() (int, error) {
 	return cmd.ProcessState.ExitCode(), err
 }
 
-// tolerate lets an exit code be no error.
+// tolerate returns nil if err only reports a nonzero exit status, and err otherwise.
 func tolerate(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() >= 0 {
@@ -101,7 +103,8 @@ func tolerate(err error) error {
 	return err
 }
 
-// removeGroups removes the control groups of the engine's containers, which are empty now. Those that stay do no harm.
+// removeGroups removes the cgroups of the engine's containers, which are empty by now. Errors are ignored because
+// leftover cgroups are harmless.
 func removeGroups(name string) {
 	tops, _ := filepath.Glob("/sys/fs/cgroup/*/" + name)
 	for _, top := range append(tops, "/sys/fs/cgroup/"+name) {

@@ -14,29 +14,30 @@ import (
 )
 
 const (
-	// readConnections to each member send readBatch requests at once, and the next ones as soon as all are answered: so the load costs
-	// a part of what its answers cost the members, and there is room for all of them on two processors.
+	// Each member gets readConnections connections. Each connection pipelines readBatch requests and sends the next
+	// batch as soon as all responses have arrived. This makes generating the load much cheaper than serving it, so that
+	// the load and all members fit on two CPUs.
 	readConnections, readBatch = 8, 8
-	// writeConnections send one write after another.
+	// writeConnections is the number of connections that write. Each sends one write at a time.
 	writeConnections = 32
-	// dataBytes is the data of a znode.
+	// dataBytes is the size of each znode's data.
 	dataBytes = 256
-	// answerTime bounds one answer: a member that has used up its share of the processor waits for the next.
+	// answerTime limits the wait for a response. A member that has used up its CPU quota must wait for the next period.
 	answerTime = 30 * time.Second
 )
 
-// work is what each connection to a member does.
+// work describes the connections to one member and the requests that they send.
 type work struct {
 	connections, batch int
 	request            func(connection int) []byte
 }
 
-// reading is local reads of a znode that all members have.
+// reading returns a workload of local reads of a znode that exists on all members.
 func reading() work {
 	return work{readConnections, readBatch, func(int) []byte { return []byte("GET /v1/znodes/read HTTP/1.1\r\nHost: localhost\r\n\r\n") }}
 }
 
-// writing sets a znode of each connection's own.
+// writing returns a workload in which each connection sets its own znode.
 func writing() work {
 	return work{writeConnections, 1, func(i int) []byte { return put("/write" + strconv.Itoa(i)) }}
 }
@@ -45,7 +46,7 @@ func put(path string) []byte {
 	return fmt.Appendf(nil, "PUT /v1/znodes%s HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", path, dataBytes, strings.Repeat("x", dataBytes))
 }
 
-// fill makes what is read.
+// fill creates the znode that the read workload uses.
 func fill(at string) error {
 	c, err := dial(at)
 	if err != nil {
@@ -55,7 +56,7 @@ func fill(at string) error {
 	return c.ask(put("/read"), 1)
 }
 
-// load asks all members at once and gives how much they answered a second, together.
+// load runs w against all members concurrently and returns the total number of responses per second.
 func load(members []string, w work) (float64, error) {
 	var wg sync.WaitGroup
 	var answered atomic.Int64
@@ -78,7 +79,8 @@ func load(members []string, w work) (float64, error) {
 	return float64(answered.Load()) / loadTime.Seconds(), errors.Join(failed...)
 }
 
-// hammer asks over one connection until the end and gives how many answers came in the time that counts.
+// hammer sends requests over one connection until end. It returns the number of responses received after the warm-up,
+// which lasts until counts.
 func hammer(at string, requests []byte, batch int, counts, end time.Time) (int64, error) {
 	c, err := dial(at)
 	if err != nil {
@@ -99,7 +101,7 @@ func hammer(at string, requests []byte, batch int, counts, end time.Time) (int64
 	}
 }
 
-// conn is a connection that does as little as it can.
+// conn is a minimal HTTP client connection that uses as little CPU as possible.
 type conn struct {
 	net.Conn
 	r *bufio.Reader
@@ -113,7 +115,7 @@ func dial(at string) (conn, error) {
 	return conn{c, bufio.NewReader(c)}, nil
 }
 
-// ask sends n requests and reads their answers.
+// ask sends n requests and reads their responses.
 func (c conn) ask(requests []byte, n int) error {
 	if err := c.SetDeadline(time.Now().Add(answerTime)); err != nil {
 		return err
@@ -129,7 +131,7 @@ func (c conn) ask(requests []byte, n int) error {
 	return nil
 }
 
-// answer reads one answer, which has to be one of success with a Content-Length.
+// answer reads one response, which must have a 2xx status and a Content-Length header.
 func (c conn) answer() error {
 	status, err := c.r.ReadSlice('\n')
 	if err != nil {

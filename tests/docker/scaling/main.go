@@ -1,11 +1,13 @@
-// Command scaling measures how reads grow, and writes fall, when observers join: members in containers that may each use
-// a part of a processor, with load from connections that cost less than the members do.
+// Command scaling measures how read throughput rises and write throughput falls as observers join a cluster. Each
+// member runs in a container that is limited to a fraction of a CPU, and the load generator uses less CPU than the
+// members do.
 //
 //	go run ./tests/docker/scaling
 //
-// It builds the project's image on an engine of its own, as the container stories do, and prints a table. The exit code is 1
-// if reads grow by less than minGrowth of what as many members should serve, or if writes fall by more than maxFall for each
-// observer. What else runs on the machine is in the numbers: all members and the load together must find room on it.
+// Like the container tests, it builds the project's image on a private Docker engine. It prints a table, and exits with
+// status 1 if read throughput is below minGrowth of linear scaling or if write throughput falls by more than maxFall
+// per observer. Other processes affect the results, so the machine needs enough spare CPU for all members and the load
+// generator.
 package main
 
 import (
@@ -21,23 +23,24 @@ import (
 )
 
 const (
-	// cpus is what each member may use of a processor.
+	// cpus is the CPU limit of each member.
 	cpus = "0.25"
-	// minGrowth is how much of n times the reads of one member n members must serve.
+	// minGrowth is the fraction of linear scaling that reads must reach: n members must serve at least minGrowth*n
+	// times the reads of one member.
 	minGrowth = 0.9
-	// maxFall is how much of its writes the cluster may lose with each observer.
+	// maxFall is the fraction of write throughput that the cluster may lose per observer.
 	maxFall = 0.15
-	// warmTime and loadTime are how long each load runs before it counts, and while it does; rounds is how often. The best counts:
-	// whatever else runs makes it less.
+	// Each load warms up for warmTime and is then measured for loadTime. This is repeated rounds times and the best
+	// result is used, because other processes can only lower the throughput.
 	warmTime, loadTime, rounds = time.Second, 5 * time.Second, 3
-	// joinTime bounds how long an observer may take until it is ready.
+	// joinTime limits how long an observer may take to become ready.
 	joinTime = 2 * time.Minute
 
 	network = "scaling"
 	secret  = "public-and-only-for-this-measurement"
 )
 
-// sizes of the cluster: the leader and so many observers.
+// sizes lists the numbers of observers to measure. The cluster also has one leader.
 var sizes = []int{0, 2, 4}
 
 func main() { os.Exit(engine.Main(run)) }
@@ -54,13 +57,13 @@ func run(e *engine.Engine) int {
 	return 0
 }
 
-// row is what was measured with so many observers.
+// row holds the results for one number of observers.
 type row struct {
 	observers     int
-	reads, writes float64 // a second
+	reads, writes float64 // requests per second
 }
 
-// measure builds the image and makes the cluster larger step by step.
+// measure builds the image, grows the cluster step by step and measures it at each size.
 func measure(e *engine.Engine) ([]row, error) {
 	if _, err := e.Docker("build", "--tag", "holt", "."); err != nil {
 		return nil, err
@@ -104,8 +107,8 @@ func measure(e *engine.Engine) ([]row, error) {
 	return rows, nil
 }
 
-// start starts a member with the image's own means and waits until it is ready. It gives where it listens: the container itself, as
-// the engine's proxy of published ports would cost as much as the member.
+// start starts a member with the image's default command and waits until it is ready. It returns the container's own
+// address, because Docker's proxy for published ports would use as much CPU as the member.
 func start(e *engine.Engine, name string, variables ...string) (string, error) {
 	args := []string{"run", "--detach", "--name=" + name, "--hostname=" + name, "--network=" + network, "--cpus=" + cpus, "--read-only",
 		"--env=HOLT_NAME=" + name, "--env=HOLT_RAFT_ADDR=0.0.0.0:7071", "--env=HOLT_PEER_SECRET=" + secret}
@@ -157,10 +160,10 @@ func show(rows []row) error {
 	return w.Flush()
 }
 
-// growth is what part of the reads that would be in proportion is served.
+// growth returns the read throughput of r as a fraction of linear scaling from first.
 func growth(first, r row) float64 { return r.reads / first.reads / float64(1+r.observers) }
 
-// fall is what part of the writes each observer costs.
+// fall returns the fraction of write throughput that is lost per observer.
 func fall(first, r row) float64 {
 	if r.observers == 0 {
 		return 0
@@ -168,7 +171,7 @@ func fall(first, r row) float64 {
 	return (1 - r.writes/first.writes) / float64(r.observers)
 }
 
-// judge says what is not as it should be.
+// judge returns an error that lists every result outside the limits.
 func judge(rows []row) error {
 	var errs []error
 	for _, r := range rows {
