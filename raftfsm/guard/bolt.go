@@ -47,18 +47,18 @@ func openBolt(names files, path string) (*Bolt, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := openLibrary(path)
+	store, err := openBoltStore(path)
 	if err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	if err := removeAny(path + besideSuffix); err != nil { // An interrupted Shrink may have left this file.
+	if err := removeIfExists(path + replacementSuffix); err != nil { // An interrupted Shrink may have left this file.
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close(), lock.Close())
 	}
 	return &Bolt{files: names, path: path, lock: lock, store: store}, nil
 }
 
 // openBoltStore opens and locks the file at path. It fails if the file was replaced while it waited for the lock.
-func openLibrary(path string) (*raftboltdb.BoltStore, error) {
+func openBoltStore(path string) (*raftboltdb.BoltStore, error) {
 	var opened *os.File
 	options := boltOptions()
 	options.OpenFile = func(name string, flag int, mode os.FileMode) (f *os.File, err error) {
@@ -73,14 +73,14 @@ func openLibrary(path string) (*raftboltdb.BoltStore, error) {
 	case err != nil:
 		return nil, fmt.Errorf("open %s: %w", path, err)
 	}
-	if !isAt(opened, path) { // The previous lock holder replaced the file and then released the old one.
+	if !isFileAt(opened, path) { // The previous lock holder replaced the file and then released the old one.
 		return nil, errors.Join(errLocked(path), store.Close())
 	}
 	return store, nil
 }
 
 // isFileAt reports whether path still refers to the open file f.
-func isAt(f *os.File, path string) bool {
+func isFileAt(f *os.File, path string) bool {
 	open, err1 := f.Stat()
 	named, err2 := os.Stat(path)
 	return err1 == nil && err2 == nil && os.SameFile(open, named)
@@ -119,11 +119,11 @@ func readMeta(r io.ReaderAt, at int64) (meta, error) {
 	h.Write(b[:metaOffChecksum])
 	switch {
 	case order.Uint32(b) != metaMagic:
-		return meta{}, errors.New("not a bolt meta page")
+		return meta{}, errors.New("not a bbolt meta page")
 	case order.Uint32(b[metaOffVersion:]) != metaVersion:
-		return meta{}, fmt.Errorf("bolt format version %d", order.Uint32(b[metaOffVersion:]))
+		return meta{}, fmt.Errorf("unsupported bbolt format version %d", order.Uint32(b[metaOffVersion:]))
 	case order.Uint64(b[metaOffChecksum:]) != h.Sum64():
-		return meta{}, errors.New("checksum differs")
+		return meta{}, errors.New("checksum mismatch")
 	}
 	m := meta{
 		pageSize:  order.Uint32(b[metaOffPageSize:]),
@@ -131,13 +131,13 @@ func readMeta(r io.ReaderAt, at int64) (meta, error) {
 		txid:      order.Uint64(b[metaOffTxid:]),
 	}
 	if m.pageSize < minPageSize || m.pageSize > maxPageSize {
-		return meta{}, fmt.Errorf("page size %d", m.pageSize)
+		return meta{}, fmt.Errorf("invalid page size %d", m.pageSize)
 	}
 	return m, nil
 }
 
 // highWaterBytes returns the high-water mark of a bbolt file in bytes. It includes both live and free pages.
-func inUse(path string) (int64, error) {
+func highWaterBytes(path string) (int64, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return 0, err
@@ -165,11 +165,11 @@ func checkMeta(path string) error {
 	defer f.Close()
 	first, err := readMeta(f, 0)
 	if err != nil {
-		return refuse(ReasonDamaged, path, err, "first meta page is damaged")
+		return refuse(ReasonDamaged, path, err, "the first meta page is damaged")
 	}
 	second, err := readMeta(f, int64(first.pageSize))
 	if err != nil {
-		return refuse(ReasonDamaged, path, err, "second meta page is damaged")
+		return refuse(ReasonDamaged, path, err, "the second meta page is damaged")
 	}
 	current := first
 	if second.txid > first.txid {
@@ -180,13 +180,13 @@ func checkMeta(path string) error {
 		return fmt.Errorf("check %s: %w", path, err)
 	}
 	if want := current.highWater * uint64(current.pageSize); uint64(info.Size()) < want {
-		return refuse(ReasonDamaged, path, nil, "file is cut short: %d bytes, of %d in use", info.Size(), want)
+		return refuse(ReasonDamaged, path, nil, "the file was cut short: it has %d bytes but should have at least %d", info.Size(), want)
 	}
 	return nil
 }
 
 // hasRaftState reports whether the store contains a log entry, a term or a vote.
-func used(store Raw) (bool, error) {
+func hasRaftState(store Raw) (bool, error) {
 	last, err := store.LastIndex()
 	if err != nil || last > 0 {
 		return last > 0, err

@@ -44,7 +44,7 @@ func CheckFile(path string) error {
 		return nil
 	}
 	if err != nil {
-		return refuse(ReasonDamaged, path, err, "cannot be opened")
+		return refuse(ReasonDamaged, path, err, "the database cannot be opened")
 	}
 	var findings []string
 	err = db.View(func(tx *bbolt.Tx) error {
@@ -57,7 +57,7 @@ func CheckFile(path string) error {
 	})
 	err = errors.Join(err, db.Close())
 	if err != nil || len(findings) > 0 {
-		return refuse(ReasonDamaged, path, err, "pages are damaged: %s", strings.Join(findings, "; "))
+		return refuse(ReasonDamaged, path, err, "the database has damaged pages: %s", strings.Join(findings, "; "))
 	}
 	return nil
 }
@@ -70,9 +70,9 @@ func CheckFolder(dir string) error {
 		return err
 	}
 	if have == nil {
-		return fmt.Errorf("%s is not the data folder of a member: there is no %s in it", dir, IdentityFile)
+		return fmt.Errorf("%s is not a member's data directory: it contains no %s", dir, IdentityFile)
 	}
-	if err := admit(dir, *have, Identity{}); err != nil {
+	if err := checkIdentity(dir, *have, Identity{}); err != nil {
 		return err
 	}
 	db, err := openLog(osFiles{}, dir, *have)
@@ -82,7 +82,7 @@ func CheckFolder(dir string) error {
 	if !have.journaled {
 		return db.Close()
 	}
-	store, err := openStored(osFiles{}, dir, db, *have)
+	store, err := assembleStore(osFiles{}, dir, db, *have)
 	if err != nil {
 		return err
 	}
@@ -93,25 +93,25 @@ func CheckFolder(dir string) error {
 // status. If the child fails in any way, CheckInChild returns a *StoreError that quotes its output. Any other type of
 // error means that the child could not be started.
 func CheckInChild(cmd *exec.Cmd, path string) error {
-	out := &head{limit: maxChildOutput}
+	out := &prefixWriter{limit: maxChildOutput}
 	cmd.Stdout, cmd.Stderr = out, out
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start the check of %s: %w", path, err)
+		return fmt.Errorf("start the integrity check of %s: %w", path, err)
 	}
 	if err := cmd.Wait(); err != nil {
-		said, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // A stack trace does not help an operator.
-		return refuse(ReasonDamaged, path, err, "seems damaged: a process that read the whole file failed: %s", strings.TrimSpace(said))
+		output, _, _ := strings.Cut(string(out.kept), "\n\ngoroutine ") // A stack trace does not help an operator.
+		return refuse(ReasonDamaged, path, err, "the file seems damaged: its integrity check failed: %s", strings.TrimSpace(output))
 	}
 	return nil
 }
 
 // prefixWriter keeps the first limit bytes that are written to it and discards the rest.
-type head struct {
+type prefixWriter struct {
 	limit int
 	kept  []byte
 }
 
-func (h *head) Write(p []byte) (int, error) {
+func (h *prefixWriter) Write(p []byte) (int, error) {
 	h.kept = append(h.kept, p[:min(len(p), h.limit-len(h.kept))]...)
 	return len(p), nil
 }

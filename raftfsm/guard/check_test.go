@@ -118,7 +118,7 @@ func TestChildThatCannotStart(t *testing.T) {
 }
 
 func TestHeadKeepsTheBeginning(t *testing.T) {
-	h := &head{limit: 5}
+	h := &prefixWriter{limit: 5}
 	for _, s := range []string{"abc", "def", "ghi"} {
 		if n, err := h.Write([]byte(s)); n != 3 || err != nil {
 			t.Errorf("write: %d, %v", n, err)

@@ -29,7 +29,7 @@ func (t *Transport) skipCompacted(req *raft.AppendEntriesRequest) *raft.AppendEn
 	return &rest
 }
 
-// acknowledgeApplied answers a request to install a snapshot that ends at or before the applied index, and reports
+// acknowledgeApplied responds to a request to install a snapshot that ends at or before the applied index, and reports
 // whether it did. A request from any other term than the current one is left to the library, which changes terms.
 func (t *Transport) acknowledgeApplied(rpc raft.RPC) bool {
 	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)

@@ -34,5 +34,5 @@ func lockDirectoryOf(path string) (*os.File, error) {
 
 // errLocked is the error for a log file that another process is using.
 func errLocked(path string) error {
-	return refuse(ReasonLocked, path, nil, "another holt holds this folder")
+	return refuse(ReasonLocked, path, nil, "another holt process is using this data directory")
 }

@@ -31,9 +31,9 @@ type disk struct {
 	check   func(*raft.Log) error // may be nil
 	observe func(time.Duration, int, int)
 
-	early  early
-	failed atomic.Pointer[error] // the first fatal error, or nil
-	cut    atomic.Bool           // set if Raft has deleted the tail of the log and nothing has been stored since
+	early       earlyAppends
+	failed      atomic.Pointer[error] // the first fatal error, or nil
+	tailDeleted atomic.Bool           // set if Raft has deleted the tail of the log and nothing has been stored since
 }
 
 var (
@@ -50,7 +50,7 @@ func (d *disk) trip(err error) error {
 }
 
 // fatalError returns the first fatal error, or nil if there has been none.
-func (d *disk) broken() error {
+func (d *disk) fatalError() error {
 	if p := d.failed.Load(); p != nil {
 		return *p
 	}
@@ -60,7 +60,7 @@ func (d *disk) broken() error {
 // catchPanic runs f and converts a panic into an error. bbolt panics on a damaged page, and reading a mapped page
 // beyond the end of a truncated file causes a fault. An error explains the problem better than a stack trace from
 // Raft's main loop.
-func contained(f func() error) (err error) {
+func catchPanic(f func() error) (err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		if p := recover(); p != nil {
@@ -72,35 +72,35 @@ func contained(f func() error) (err error) {
 
 // isCleanDiskFull reports whether err means that the disk or the quota is full and the store's state is still known. A
 // sync that fails for lack of space does not qualify, because it leaves the state unknown like any other failed sync.
-func cleanlyFull(err error) bool {
+func isCleanDiskFull(err error) bool {
 	var p *fs.PathError
 	full := errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 	return full && errors.As(err, &p) && p.Op != "sync"
 }
 
 // isClosed reports whether err only means that the raw store has been closed by its owner.
-func closed(err error) bool {
+func isClosed(err error) bool {
 	return errors.Is(err, bolterrors.ErrDatabaseNotOpen) || errors.Is(err, journal.ErrClosed)
 }
 
-func (d *disk) write(what string, f func() error) error {
-	if err := d.broken(); err != nil {
+func (d *disk) write(op string, f func() error) error {
+	if err := d.fatalError(); err != nil {
 		return err
 	}
 	end := d.stall.begin()
-	err := contained(f)
+	err := catchPanic(f)
 	end()
-	return d.judge(what, err)
+	return d.handleWriteError(op, err)
 }
 
 // handleWriteError adds the name of the operation to err, and makes the error fatal if it leaves the state of the disk
 // unknown. It returns nil if err is nil.
-func (d *disk) judge(what string, err error) error {
+func (d *disk) handleWriteError(op string, err error) error {
 	if err == nil {
 		return nil
 	}
-	err = fmt.Errorf("%s: %w", what, err)
-	if cleanlyFull(err) || closed(err) {
+	err = fmt.Errorf("%s: %w", op, err)
+	if isCleanDiskFull(err) || isClosed(err) {
 		return err
 	}
 	return d.trip(err)
@@ -109,10 +109,10 @@ func (d *disk) judge(what string, err error) error {
 // read runs f unless a fatal error has occurred. It does not treat errors from f as fatal, because "not found" is a
 // normal result.
 func (d *disk) read(f func() error) error {
-	if err := d.broken(); err != nil {
+	if err := d.fatalError(); err != nil {
 		return err
 	}
-	return contained(f)
+	return catchPanic(f)
 }
 
 // GetLog reads one entry. An entry that cannot be decoded or that fails CheckEntry causes a fatal error and is never
@@ -120,10 +120,10 @@ func (d *disk) read(f func() error) error {
 func (d *disk) GetLog(index uint64, out *raft.Log) error {
 	err := d.read(func() error { return d.raw.GetLog(index, out) })
 	switch {
-	case errors.Is(err, raft.ErrLogNotFound), closed(err):
+	case errors.Is(err, raft.ErrLogNotFound), isClosed(err):
 		return err
 	case err == nil && out.Index != index:
-		err = fmt.Errorf("holds index %d", out.Index)
+		err = fmt.Errorf("the stored entry has the wrong index %d", out.Index)
 	case err == nil && d.check != nil:
 		err = d.check(out)
 	}
@@ -152,29 +152,29 @@ func (d *disk) StoreLogs(entries []*raft.Log) error {
 		store = d.storeEarly
 	}
 	if err := store(entries); err != nil {
-		if d.cut.Load() && !closed(err) {
+		if d.tailDeleted.Load() && !isClosed(err) {
 			return d.trip(err)
 		}
 		return err
 	}
-	d.cut.Store(false)
+	d.tailDeleted.Store(false)
 	return nil
 }
 
 // opStoreLogs names the append operation in error messages.
-const storing = "store log entries"
+const opStoreLogs = "store log entries"
 
 func (d *disk) storeNow(entries []*raft.Log) error {
 	start := time.Now()
-	if err := d.write(storing, func() error { return d.raw.StoreLogs(entries) }); err != nil {
+	if err := d.write(opStoreLogs, func() error { return d.raw.StoreLogs(entries) }); err != nil {
 		return err
 	}
-	d.stored(start, entries)
+	d.observeAppend(start, entries)
 	return nil
 }
 
 // observeAppend reports a durable append to Config.Observe.
-func (d *disk) stored(start time.Time, entries []*raft.Log) {
+func (d *disk) observeAppend(start time.Time, entries []*raft.Log) {
 	if d.observe == nil {
 		return
 	}

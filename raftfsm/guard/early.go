@@ -15,7 +15,7 @@ import (
 const MaxEarly = 64
 
 // errStopped is returned when shutdown interrupts a wait for the disk.
-var errStopped = errors.New("the member stops")
+var errStopped = errors.New("the member is shutting down")
 
 // Writer is implemented by a Raw store that can write entries and sync them later, such as journal.Log.
 type Writer interface {
@@ -44,24 +44,24 @@ type Writer interface {
 //
 // Configuration changes are never appended early. Votes and terms are unaffected, because they are not stored in the
 // log.
-type early struct {
-	may atomic.Pointer[func() bool] // see Logs.StoreEarly
+type earlyAppends struct {
+	allowed atomic.Pointer[func() bool] // see Logs.StoreEarly
 
-	mu     sync.Mutex  // guards the fields below
-	under  []*unsynced // oldest first; at most MaxEarly
-	failed error       // the first error that kept an append from becoming durable
+	mu      sync.Mutex        // guards the fields below
+	pending []*unsyncedAppend // oldest first; at most MaxEarly
+	failed  error             // the first error that kept an append from becoming durable
 }
 
 // unsyncedAppend is an early append whose sync has not finished.
-type unsynced struct {
+type unsyncedAppend struct {
 	first uint64        // index of the first entry
-	over  chan struct{} // closed when the sync has succeeded or failed
+	done  chan struct{} // closed when the sync has succeeded or failed
 }
 
 // mayBeEarly reports whether an append may return before it is durable.
 func (d *disk) mayBeEarly(entries []*raft.Log) bool {
-	may := d.early.may.Load()
-	if _, ok := d.raw.(Writer); !ok || may == nil || !(*may)() {
+	allowed := d.early.allowed.Load()
+	if _, ok := d.raw.(Writer); !ok || allowed == nil || !(*allowed)() {
 		return false
 	}
 	if slices.ContainsFunc(entries, func(e *raft.Log) bool {
@@ -71,53 +71,53 @@ func (d *disk) mayBeEarly(entries []*raft.Log) bool {
 	}
 	d.early.mu.Lock()
 	defer d.early.mu.Unlock()
-	return len(d.early.under) < MaxEarly
+	return len(d.early.pending) < MaxEarly
 }
 
 // storeEarly writes entries and syncs them in the background while Raft continues. Stall counts the call as in flight
 // until the sync has finished.
 func (d *disk) storeEarly(entries []*raft.Log) error {
-	if err := d.broken(); err != nil {
+	if err := d.fatalError(); err != nil {
 		return err
 	}
 	start, end, raw := time.Now(), d.stall.begin(), d.raw.(Writer)
 	var to uint64
-	err := contained(func() (err error) { to, err = raw.WriteLogs(entries); return err })
+	err := catchPanic(func() (err error) { to, err = raw.WriteLogs(entries); return err })
 	if err != nil {
 		end()
-		return d.judge(storing, err)
+		return d.handleWriteError(opStoreLogs, err)
 	}
-	a := &unsynced{first: entries[0].Index, over: make(chan struct{})}
+	a := &unsyncedAppend{first: entries[0].Index, done: make(chan struct{})}
 	d.early.mu.Lock()
-	d.early.under = append(d.early.under, a)
+	d.early.pending = append(d.early.pending, a)
 	d.early.mu.Unlock()
 	go func() {
-		err := contained(func() error { return raw.SyncTo(to) })
+		err := catchPanic(func() error { return raw.SyncTo(to) })
 		end()
-		d.early.end(a, d.judge(storing, err))
+		d.early.finish(a, d.handleWriteError(opStoreLogs, err))
 		if err == nil {
-			d.stored(start, entries)
+			d.observeAppend(start, entries)
 		}
 	}()
 	return nil
 }
 
-func (e *early) end(a *unsynced, err error) {
+func (e *earlyAppends) finish(a *unsyncedAppend, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if err != nil && e.failed == nil {
 		e.failed = err
 	}
-	e.under = slices.DeleteFunc(e.under, func(b *unsynced) bool { return a == b })
-	close(a.over)
+	e.pending = slices.DeleteFunc(e.pending, func(b *unsyncedAppend) bool { return a == b })
+	close(a.done)
 }
 
 // pendingThrough returns the newest unsynced append that starts at or before index, or nil if there is none. It also
 // returns the first sync error.
-func (e *early) upTo(index uint64) (*unsynced, error) {
+func (e *earlyAppends) pendingThrough(index uint64) (*unsyncedAppend, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	for _, a := range slices.Backward(e.under) {
+	for _, a := range slices.Backward(e.pending) {
 		if a.first <= index {
 			return a, e.failed
 		}
@@ -128,17 +128,17 @@ func (e *early) upTo(index uint64) (*unsynced, error) {
 // waitDurable blocks until all entries in the log up to index are durable. It returns an error if they never will be,
 // or if stop is closed. Entries that were truncated in the meantime, or that a snapshot covers, became durable before
 // they were removed.
-func (d *disk) durable(index uint64, stop <-chan struct{}) error {
+func (d *disk) waitDurable(index uint64, stop <-chan struct{}) error {
 	for {
-		if err := d.broken(); err != nil {
+		if err := d.fatalError(); err != nil {
 			return err
 		}
-		a, err := d.early.upTo(index)
+		a, err := d.early.pendingThrough(index)
 		if a == nil || err != nil {
 			return err
 		}
 		select {
-		case <-a.over:
+		case <-a.done:
 		case <-stop:
 			return errStopped
 		}

@@ -24,27 +24,29 @@ const (
 )
 
 // rejoinAdvice explains how to bring back a member whose stored state cannot be trusted.
-const rejoin = "if all other members are up and ready (/readyz on each), delete this folder and start the member again under the same " +
-	"name: it comes back empty and catches up, and the others must stay up until it has; if it is the only member, restore the folder from a backup"
+const rejoinAdvice = "if all other members are up and ready (check /readyz on each), delete this data directory, " +
+	"restart the member with the same name, and keep the other members running until it has caught up; " +
+	"if this is the only member, restore the data directory from a backup"
 
 // advice returns the steps that an operator should take for this reason.
 func (r Reason) advice() string {
 	switch r {
 	case ReasonLocked:
-		return "stop the other process, or give this member a folder of its own"
+		return "stop the other process, or give this member its own data directory"
 	case ReasonForeign:
-		return "point this member at its own folder; if this member never ran, delete the folder's contents and start it again; otherwise " + rejoin
+		return "point this member at its own data directory; " +
+			"if this member has never run, empty the directory and start the member again; otherwise, " + rejoinAdvice
 	case ReasonName, ReasonCluster:
-		return "start it under its own name and cluster, or give this member a folder of its own"
+		return "start the member with the name and cluster that the directory belongs to, or give this member its own data directory"
 	case ReasonRecovery:
-		return "run holt recover again on this folder, which finishes it"
+		return "run holt recover again on this data directory to finish the recovery"
 	default:
-		return rejoin
+		return rejoinAdvice
 	}
 }
 
 // adviceSeparator separates the problem from the advice in an error message.
-const adviceMark = "; what to do: "
+const adviceSeparator = "; what to do: "
 
 // StoreError explains why a member must not start with a data directory, and how to fix the problem.
 type StoreError struct {
@@ -64,7 +66,7 @@ func (e *StoreError) Error() string {
 	if e.Err != nil {
 		s += ": " + e.Err.Error()
 	}
-	return s + adviceMark + e.Advice
+	return s + adviceSeparator + e.Advice
 }
 
 // Unwrap returns the underlying error.

@@ -26,10 +26,10 @@ func (osFiles) Rename(from, to string) error { return os.Rename(from, to) }
 func (osFiles) SyncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
-		return fmt.Errorf("sync folder: %w", err)
+		return fmt.Errorf("sync directory: %w", err)
 	}
 	if err := f.Sync(); err != nil {
-		return errors.Join(fmt.Errorf("sync folder: %w", err), f.Close())
+		return errors.Join(fmt.Errorf("sync directory: %w", err), f.Close())
 	}
 	return f.Close()
 }
@@ -47,7 +47,7 @@ func makeDurable(names files, dir string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("look for snapshots: %w", err)
+		return fmt.Errorf("list snapshots: %w", err)
 	}
 	for _, s := range all {
 		if s.IsDir() {

@@ -36,7 +36,7 @@ const storeIDBytes = 16
 type Store struct {
 	*journal.Log
 	raft.StableStore
-	failure
+	failureNotifier
 
 	// Identity is the complete identity that is stored on disk.
 	Identity Identity
@@ -47,10 +47,10 @@ type Store struct {
 }
 
 // assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.
-func openStored(names files, dir string, db *Bolt, id Identity) (*Store, error) {
+func assembleStore(names files, dir string, db *Bolt, id Identity) (*Store, error) {
 	s := &Store{StableStore: db, db: db, Identity: id, dir: dir, files: names}
 	var err error
-	if s.Log, err = openJournal(dir, id.Store, db, s.happened); err != nil {
+	if s.Log, err = openJournal(dir, id.Store, db, s.reportFailure); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
 	return s, nil
@@ -79,36 +79,36 @@ func openStore(names files, dir string, want Identity) (*Store, error) {
 		return nil, err
 	}
 	if have == nil {
-		return moveIn(names, dir, want)
+		return createStore(names, dir, want)
 	}
-	return comeHome(names, dir, *have, want)
+	return openExisting(names, dir, *have, want)
 }
 
 // openExisting opens a directory that has an identity file, provided that the identity matches want.
-func comeHome(names files, dir string, have, want Identity) (*Store, error) {
-	if err := admit(dir, have, want); err != nil {
+func openExisting(names files, dir string, have, want Identity) (*Store, error) {
+	if err := checkIdentity(dir, have, want); err != nil {
 		return nil, err
 	}
-	return openLived(names, dir, have)
+	return openAndUpgrade(names, dir, have)
 }
 
 // checkIdentity rejects a directory that belongs to a different member or cluster, or that has an unfinished recovery.
-func admit(dir string, have, want Identity) error {
+func checkIdentity(dir string, have, want Identity) error {
 	idPath := filepath.Join(dir, IdentityFile)
 	if want.Name != "" && want.Name != have.Name {
-		return refuse(ReasonName, idPath, nil, "folder belongs to member %q, not %q", have.Name, want.Name)
+		return refuse(ReasonName, idPath, nil, "the data directory belongs to member %q, not %q", have.Name, want.Name)
 	}
 	if want.Cluster != "" && want.Cluster != have.Cluster {
-		return refuse(ReasonCluster, idPath, nil, "folder belongs to a member of cluster %q, not %q", have.Cluster, want.Cluster)
+		return refuse(ReasonCluster, idPath, nil, "the data directory belongs to a member of cluster %q, not %q", have.Cluster, want.Cluster)
 	}
 	if have.Recovery != nil {
-		return refuse(ReasonRecovery, idPath, nil, "a recovery of member %q was begun and not finished", have.Name)
+		return refuse(ReasonRecovery, idPath, nil, "a recovery of member %q was started but not finished", have.Name)
 	}
 	return nil
 }
 
 // openAndUpgrade opens a directory that has an identity file, and adds a journal if the directory has none.
-func openLived(names files, dir string, have Identity) (*Store, error) {
+func openAndUpgrade(names files, dir string, have Identity) (*Store, error) {
 	db, err := openLog(names, dir, have)
 	if err != nil {
 		return nil, err
@@ -118,7 +118,7 @@ func openLived(names files, dir string, have Identity) (*Store, error) {
 			return nil, errors.Join(err, db.Close())
 		}
 	}
-	return openStored(names, dir, db, have)
+	return assembleStore(names, dir, db, have)
 }
 
 // openLog opens and verifies raft.db in a directory that has an identity file, and makes the directory's contents
@@ -130,7 +130,7 @@ func openLog(names files, dir string, have Identity) (*Bolt, error) {
 		return nil, err
 	}
 	if size == 0 {
-		return nil, refuse(ReasonAmnesia, dbPath, nil, "missing or empty, but member %q lived here and may have voted", have.Name)
+		return nil, refuse(ReasonAmnesia, dbPath, nil, "the file is missing or empty, but member %q has used this data directory and may have voted", have.Name)
 	}
 	if err := checkMeta(dbPath); err != nil {
 		return nil, err
@@ -142,9 +142,9 @@ func openLog(names files, dir string, have Identity) (*Bolt, error) {
 	id, err := db.Get([]byte(keyStore))
 	switch {
 	case err != nil && !errors.Is(err, errKeyNotFound):
-		return nil, errors.Join(fmt.Errorf("read store id: %w", err), db.Close())
+		return nil, errors.Join(fmt.Errorf("read the store ID: %w", err), db.Close())
 	case string(id) != have.Store:
-		return nil, errors.Join(refuse(ReasonForeign, dbPath, nil, "does not belong to the identity file beside it"), db.Close())
+		return nil, errors.Join(refuse(ReasonForeign, dbPath, nil, "the file does not belong to this data directory: its store ID differs from the one in the identity file"), db.Close())
 	}
 	if err := makeDurable(names, dir); err != nil {
 		return nil, errors.Join(err, db.Close())
@@ -155,37 +155,37 @@ func openLog(names files, dir string, have Identity) (*Bolt, error) {
 // createStore initializes a new data directory. raft.db and the journal become durable before the identity file does. A
 // crash in between leaves an unused raft.db, which the next start adopts. An identity file without a raft.db therefore
 // always means that data was lost.
-func moveIn(names files, dir string, want Identity) (*Store, error) {
+func createStore(names files, dir string, want Identity) (*Store, error) {
 	if want.Name == "" || want.Cluster == "" {
-		return nil, fmt.Errorf("folder %s is new: a member's name and cluster are needed", dir)
+		return nil, fmt.Errorf("initialize data directory %s: a member name and a cluster ID are required", dir)
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return nil, fmt.Errorf("make folder: %w", err)
+		return nil, fmt.Errorf("create the data directory: %w", err)
 	}
 	dbPath := filepath.Join(dir, BoltFile)
-	if err := refuseRemains(dir, dbPath); err != nil {
+	if err := checkNoLeftovers(dir, dbPath); err != nil {
 		return nil, err
 	}
 	db, err := openBolt(names, dbPath)
 	if err != nil {
 		return nil, err
 	}
-	id, err := settle(names, dir, db, want)
+	id, err := initIdentity(names, dir, db, want)
 	if err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
-	return openStored(names, dir, db, id)
+	return assembleStore(names, dir, db, id)
 }
 
 // checkNoLeftovers rejects a directory without an identity file if it contains snapshots or a damaged raft.db. It runs
 // before raft.db is opened.
-func refuseRemains(dir, dbPath string) error {
+func checkNoLeftovers(dir, dbPath string) error {
 	snapshots, err := os.ReadDir(filepath.Join(dir, SnapshotDir))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("look for snapshots: %w", err)
+		return fmt.Errorf("list snapshots: %w", err)
 	}
 	if len(snapshots) > 0 {
-		return refuse(ReasonForeign, filepath.Join(dir, SnapshotDir), nil, "snapshots without an identity file beside them")
+		return refuse(ReasonForeign, filepath.Join(dir, SnapshotDir), nil, "the data directory contains snapshots but no identity file")
 	}
 	size, err := fileSize(dbPath)
 	if err != nil || size == 0 {
@@ -196,31 +196,31 @@ func refuseRemains(dir, dbPath string) error {
 
 // initIdentity generates a store ID and creates the journal and the identity file. The caller has opened db, so the
 // directory is locked.
-func settle(names files, dir string, db *Bolt, want Identity) (Identity, error) {
+func initIdentity(names files, dir string, db *Bolt, want Identity) (Identity, error) {
 	idPath := filepath.Join(dir, IdentityFile)
 	other, err := readIdentity(idPath)
 	if err != nil {
 		return Identity{}, err
 	}
 	if other != nil {
-		return Identity{}, refuse(ReasonLocked, dir, nil, "another holt moved in at the same moment")
+		return Identity{}, refuse(ReasonLocked, dir, nil, "another holt process initialized this data directory at the same time")
 	}
-	lived, err := used(db)
+	used, err := hasRaftState(db)
 	if err != nil {
-		return Identity{}, fmt.Errorf("look into raft.db: %w", err)
+		return Identity{}, fmt.Errorf("read raft.db: %w", err)
 	}
-	if lived {
-		return Identity{}, refuse(ReasonForeign, filepath.Join(dir, BoltFile), nil, "has been in use, but no identity file says by whom")
+	if used {
+		return Identity{}, refuse(ReasonForeign, filepath.Join(dir, BoltFile), nil, "the file contains Raft state, but the data directory has no identity file")
 	}
 	random := make([]byte, storeIDBytes)
 	if _, err := rand.Read(random); err != nil {
-		return Identity{}, fmt.Errorf("draw store id: %w", err)
+		return Identity{}, fmt.Errorf("generate a store ID: %w", err)
 	}
 	want.Store, want.journaled = hex.EncodeToString(random), true
 	if err := db.Set([]byte(keyStore), []byte(want.Store)); err != nil {
-		return Identity{}, fmt.Errorf("write store id: %w", err)
+		return Identity{}, fmt.Errorf("write the store ID: %w", err)
 	}
-	if err := makeJournal(dir, want.Store); err != nil {
+	if err := createJournal(dir, want.Store); err != nil {
 		return Identity{}, err
 	}
 	if err := errors.Join(names.SyncDir(dir), syncParent(names, dir)); err != nil {
@@ -236,7 +236,7 @@ func fileSize(path string) (int64, error) {
 		return 0, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("look for %s: %w", path, err)
+		return 0, fmt.Errorf("get the size of %s: %w", path, err)
 	}
 	return info.Size(), nil
 }

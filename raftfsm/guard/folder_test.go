@@ -228,7 +228,7 @@ func TestSecondProcessIsRefused(t *testing.T) {
 	if got := reasonOf(t, other, err); got != ReasonLocked {
 		t.Errorf("reason %q, want %q", got, ReasonLocked)
 	}
-	if !strings.Contains(err.Error(), "another holt holds this folder") {
+	if !strings.Contains(err.Error(), "another holt process is using this data directory") {
 		t.Errorf("message: %v", err)
 	}
 }

@@ -25,7 +25,7 @@ func (t *Transport) heartbeat(rpc raft.RPC) {
 		case t.consumer <- rpc:
 			return
 		case <-busy.C:
-			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.confirms(req) {
+			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.canAcknowledge(req) {
 				rpc.Respond(&raft.AppendEntriesResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: req.Term, Success: true}, nil)
 				return
 			}
@@ -37,7 +37,7 @@ func (t *Transport) heartbeat(rpc raft.RPC) {
 
 // canAcknowledge reports whether req is a pure heartbeat for the current term. It returns false while the local disk is
 // stalled, because this member would otherwise sustain a leader that cannot commit anything with it.
-func (t *Transport) confirms(req *raft.AppendEntriesRequest) bool {
+func (t *Transport) canAcknowledge(req *raft.AppendEntriesRequest) bool {
 	asksOfLog := len(req.Entries) > 0 || req.PrevLogEntry > 0 || req.LeaderCommitIndex > 0
 	return !asksOfLog && req.Term > 0 && req.Term == t.term() && !t.stall.Stalled(t.maxStall)
 }

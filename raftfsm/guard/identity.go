@@ -48,20 +48,21 @@ func readIdentity(path string) (*Identity, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read identity: %w", err)
+		return nil, fmt.Errorf("read the identity file: %w", err)
 	}
 	if len(b) > maxIdentityBytes {
-		return nil, refuse(ReasonDamaged, path, nil, "identity file of %d bytes", len(b))
+		return nil, refuse(ReasonDamaged, path, nil, "the identity file is too large: it has %d bytes, and the limit is %d", len(b), maxIdentityBytes)
 	}
 	f, journaled, err := decodeIdentity(b)
 	if err != nil {
-		return nil, refuse(ReasonDamaged, path, err, "identity file cannot be read")
+		return nil, refuse(ReasonDamaged, path, err, "the identity file cannot be read")
 	}
 	if f.Version != identityVersion || f.Cluster == "" || f.Name == "" || f.Store == "" {
-		return nil, refuse(ReasonDamaged, path, nil, "identity file is of version %d or lacks a field", f.Version)
+		return nil, refuse(ReasonDamaged, path, nil, "the identity file lacks a required field or has an unsupported version (found %d, expected %d)",
+			f.Version, identityVersion)
 	}
 	if r := f.Recovery; r != nil && (r.Cluster == "" || r.Index == 0 || r.Term == 0) {
-		return nil, refuse(ReasonDamaged, path, nil, "identity file has half a recovery")
+		return nil, refuse(ReasonDamaged, path, nil, "the identity file has an incomplete recovery record")
 	}
 	return &Identity{Cluster: f.Cluster, Name: f.Name, Store: f.Store, Recovery: f.Recovery, journaled: journaled}, nil
 }
@@ -91,7 +92,7 @@ func writeIdentity(names files, path string, id Identity) error {
 		fields[journalField] = true // Keys are sorted, so this field comes first in the file.
 	}
 	if err := writeJSON(names, path, fields); err != nil {
-		return fmt.Errorf("write identity: %w", err)
+		return fmt.Errorf("write the identity file: %w", err)
 	}
 	return nil
 }

@@ -25,35 +25,35 @@ func OpenToRecover(dir string) (*Store, error) {
 		return nil, err
 	}
 	if have == nil {
-		return nil, fmt.Errorf("%s is not the data folder of a member: there is no %s in it", dir, IdentityFile)
+		return nil, fmt.Errorf("%s is not a member's data directory: it contains no %s", dir, IdentityFile)
 	}
-	return openLived(osFiles{}, dir, *have)
+	return openAndUpgrade(osFiles{}, dir, *have)
 }
 
 // BeginRecovery durably records r in the identity file. Until EndRecovery is called, only OpenToRecover can open the
 // directory. BeginRecovery may be called again to replace the record.
 func (s *Store) BeginRecovery(r Recovery) error {
 	if r.Cluster == "" || r.Index == 0 || r.Term == 0 {
-		return errors.New("begin recovery: a cluster, an index and a term are needed")
+		return errors.New("begin recovery: a cluster ID, an index and a term are required")
 	}
 	id := s.Identity
 	id.Recovery = &r
-	return s.identify(id)
+	return s.replaceIdentity(id)
 }
 
 // EndRecovery durably assigns the directory to the new cluster and removes the recovery record.
 func (s *Store) EndRecovery() error {
 	r := s.Identity.Recovery
 	if r == nil {
-		return errors.New("end recovery: none was begun")
+		return errors.New("end recovery: no recovery is in progress")
 	}
 	id := s.Identity
 	id.Cluster, id.Recovery = r.Cluster, nil
-	return s.identify(id)
+	return s.replaceIdentity(id)
 }
 
 // replaceIdentity rewrites the identity file and updates s.Identity.
-func (s *Store) identify(id Identity) error {
+func (s *Store) replaceIdentity(id Identity) error {
 	if err := writeIdentity(s.files, filepath.Join(s.dir, IdentityFile), id); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 	path := filepath.Join(dir, JournalFile)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, refuse(ReasonDamaged, path, nil, "missing, and with it the newest entries of the log")
+		return nil, refuse(ReasonDamaged, path, nil, "the journal, which holds the newest log entries, is missing")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open the journal: %w", err)
@@ -29,13 +29,13 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 		return nil, errors.Join(err, f.Close())
 	}
 	log, err := journal.Open(journal.Config{
-		File: journalFile{f}, ID: id, Below: contain{db}, Passing: cleanlyFull, Failed: failed,
+		File: journalFile{f}, ID: id, Below: panicSafeStore{db}, Passing: isCleanDiskFull, Failed: failed,
 	})
 	switch {
 	case errors.Is(err, journal.ErrForeign):
-		err = refuse(ReasonForeign, path, nil, "does not belong to the identity file beside it")
+		err = refuse(ReasonForeign, path, nil, "the file does not belong to this data directory: its store ID differs from the one in the identity file")
 	case errors.Is(err, journal.ErrDamaged):
-		err = refuse(ReasonDamaged, path, err, "the newest entries of the log cannot be read")
+		err = refuse(ReasonDamaged, path, err, "the newest log entries cannot be read")
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -45,17 +45,17 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 
 // createJournal creates an empty journal for the given store ID, replacing any existing one. The caller must sync the
 // directory.
-func makeJournal(dir, store string) error {
+func createJournal(dir, store string) error {
 	id, err := journalID(store)
 	if err != nil {
 		return err
 	}
 	f, err := os.OpenFile(filepath.Join(dir, JournalFile), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
 	if err != nil {
-		return fmt.Errorf("make the journal: %w", err)
+		return fmt.Errorf("create the journal: %w", err)
 	}
 	if err := errors.Join(journal.Make(journalFile{f}, id, journal.MaxPendingBytes), f.Close()); err != nil {
-		return fmt.Errorf("make the journal: %w", err)
+		return fmt.Errorf("create the journal: %w", err)
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func LogBytes(dir string) (int64, error) {
 // point. If addJournal is interrupted before that, the directory is still in the old format and any journal file in it
 // is ignored.
 func addJournal(names files, dir string, id *Identity) error {
-	if err := makeJournal(dir, id.Store); err != nil {
+	if err := createJournal(dir, id.Store); err != nil {
 		return err
 	}
 	if err := names.SyncDir(dir); err != nil {
@@ -85,7 +85,7 @@ func addJournal(names files, dir string, id *Identity) error {
 func journalID(store string) (id [journal.IDBytes]byte, err error) {
 	b, err := hex.DecodeString(store)
 	if err != nil || len(b) > len(id) {
-		return id, fmt.Errorf("store id %q is none", store)
+		return id, fmt.Errorf("invalid store ID %q", store)
 	}
 	copy(id[:], b)
 	return id, nil
@@ -103,55 +103,55 @@ func (f journalFile) Sync() error {
 }
 
 // panicSafeStore converts the panics of a log store to errors.
-type contain struct{ raft.LogStore }
+type panicSafeStore struct{ raft.LogStore }
 
-func (c contain) FirstIndex() (index uint64, err error) {
-	err = contained(func() error { index, err = c.LogStore.FirstIndex(); return err })
+func (c panicSafeStore) FirstIndex() (index uint64, err error) {
+	err = catchPanic(func() error { index, err = c.LogStore.FirstIndex(); return err })
 	return index, err
 }
 
-func (c contain) LastIndex() (index uint64, err error) {
-	err = contained(func() error { index, err = c.LogStore.LastIndex(); return err })
+func (c panicSafeStore) LastIndex() (index uint64, err error) {
+	err = catchPanic(func() error { index, err = c.LogStore.LastIndex(); return err })
 	return index, err
 }
 
-func (c contain) GetLog(index uint64, out *raft.Log) error {
-	return contained(func() error { return c.LogStore.GetLog(index, out) })
+func (c panicSafeStore) GetLog(index uint64, out *raft.Log) error {
+	return catchPanic(func() error { return c.LogStore.GetLog(index, out) })
 }
 
-func (c contain) StoreLogs(entries []*raft.Log) error {
-	return contained(func() error { return c.LogStore.StoreLogs(entries) })
+func (c panicSafeStore) StoreLogs(entries []*raft.Log) error {
+	return catchPanic(func() error { return c.LogStore.StoreLogs(entries) })
 }
 
-func (c contain) DeleteRange(lo, hi uint64) error {
-	return contained(func() error { return c.LogStore.DeleteRange(lo, hi) })
+func (c panicSafeStore) DeleteRange(lo, hi uint64) error {
+	return catchPanic(func() error { return c.LogStore.DeleteRange(lo, hi) })
 }
 
 // failureNotifier passes a fatal error from the store's background work to a callback. It keeps the error in case the
 // callback is registered later.
-type failure struct {
-	mu   sync.Mutex // guards the fields below
-	err  error
-	tell func(error)
+type failureNotifier struct {
+	mu       sync.Mutex // guards the fields below
+	err      error
+	callback func(error)
 }
 
-func (f *failure) happened(err error) {
+func (f *failureNotifier) reportFailure(err error) {
 	f.mu.Lock()
 	f.err = err
-	tell := f.tell
+	callback := f.callback
 	f.mu.Unlock()
-	if tell != nil {
-		tell(err)
+	if callback != nil {
+		callback(err)
 	}
 }
 
 // OnFailure implements Reporter.
-func (f *failure) OnFailure(tell func(error)) {
+func (f *failureNotifier) OnFailure(callback func(error)) {
 	f.mu.Lock()
-	f.tell = tell
+	f.callback = callback
 	err := f.err
 	f.mu.Unlock()
 	if err != nil {
-		tell(err)
+		callback(err)
 	}
 }

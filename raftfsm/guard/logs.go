@@ -104,15 +104,15 @@ func (l *Logs) GetLog(index uint64, out *raft.Log) error {
 // skips its consistency check. Such an append is known to match, because the snapshot covers everything before it. If
 // the dropped log ended exactly at the boundary, Raft would otherwise compare against the old term that it has cached,
 // reject the append and receive the snapshot again, forever. Other appends are returned unchanged.
-func (l *Logs) follows(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+func (l *Logs) skipBoundaryCheck(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.index == 0 || req.PrevLogEntry != l.index || req.PrevLogTerm != l.term {
 		return req
 	}
-	fits := *req
-	fits.PrevLogEntry, fits.PrevLogTerm = 0, 0
-	return &fits
+	unchecked := *req
+	unchecked.PrevLogEntry, unchecked.PrevLogTerm = 0, 0
+	return &unchecked
 }
 
 // FirstIndex returns the oldest index in the log, or 0 if the log is empty.
@@ -127,11 +127,13 @@ func (l *Logs) StoreLog(entry *raft.Log) error { return l.store.StoreLog(entry) 
 // StoreEarly lets appends return before they are durable whenever allowed returns true. The function is called on the
 // appending goroutine. It must return true only while this member is the leader and needs other members for a quorum.
 // Until StoreEarly is called, every append waits for its sync.
-func (l *Logs) StoreEarly(may func() bool) { l.disk.early.may.Store(&may) }
+func (l *Logs) StoreEarly(allowed func() bool) { l.disk.early.allowed.Store(&allowed) }
 
 // Durable blocks until all entries up to index are durable on this member. It returns an error if they never will be,
 // or if stop is closed.
-func (l *Logs) Durable(index uint64, stop <-chan struct{}) error { return l.disk.durable(index, stop) }
+func (l *Logs) Durable(index uint64, stop <-chan struct{}) error {
+	return l.disk.waitDurable(index, stop)
+}
 
 // StoreLogs appends entries atomically. They are durable when it returns, unless StoreEarly applies. In that case, use
 // Durable to wait for them.
@@ -148,7 +150,7 @@ func (l *Logs) DeleteRange(lo, hi uint64) error {
 		return err
 	}
 	if last > 0 && hi >= last { // Raft also calls DeleteRange on an empty log.
-		l.disk.cut.Store(true)
+		l.disk.tailDeleted.Store(true)
 	}
 	return nil
 }

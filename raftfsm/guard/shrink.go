@@ -18,11 +18,11 @@ const (
 	// shrinkStep is the number of bytes that are copied in one transaction.
 	shrinkStep = 4 << 20
 	// replacementSuffix marks the compacted copy until it replaces the original file.
-	besideSuffix = ".new"
+	replacementSuffix = ".new"
 )
 
 // errShrinkAborted means that the log file was not replaced and is still usable.
-var errKept = errors.New("the log's file stays as it is")
+var errShrinkAborted = errors.New("the log file was left unchanged")
 
 // Shrinker is implemented by a Raw store whose file does not get smaller by itself when entries are deleted.
 type Shrinker interface {
@@ -50,18 +50,18 @@ func (b *Bolt) Shrink() error {
 	if err != nil {
 		return err
 	}
-	beside := b.path + besideSuffix
-	small, failed := copyBeside(old, beside)
-	if failed != nil {
-		failed = errors.Join(failed, removeAny(beside), old.Close())
-		again, err := openLibrary(b.path)
+	replacement := b.path + replacementSuffix
+	small, copyErr := compactInto(old, replacement)
+	if copyErr != nil {
+		copyErr = errors.Join(copyErr, removeIfExists(replacement), old.Close())
+		reopened, err := openBoltStore(b.path)
 		if err != nil {
-			return errors.Join(err, failed)
+			return errors.Join(err, copyErr)
 		}
-		b.store = again
-		return fmt.Errorf("%w: %w", errKept, failed)
+		b.store = reopened
+		return fmt.Errorf("%w: %w", errShrinkAborted, copyErr)
 	}
-	err = b.files.Rename(beside, b.path)
+	err = b.files.Rename(replacement, b.path)
 	if err == nil {
 		err = b.files.SyncDir(filepath.Dir(b.path))
 	}
@@ -73,9 +73,9 @@ func (b *Bolt) Shrink() error {
 }
 
 func (b *Bolt) worthShrinking() (bool, error) {
-	all, err := inUse(b.path)
+	all, err := highWaterBytes(b.path)
 	if err != nil {
-		return false, fmt.Errorf("%w: %w", errKept, err)
+		return false, fmt.Errorf("%w: %w", errShrinkAborted, err)
 	}
 	stats := b.store.Stats()
 	free := int64(stats.FreePageN+stats.PendingPageN) * int64(os.Getpagesize())
@@ -84,8 +84,8 @@ func (b *Bolt) worthShrinking() (bool, error) {
 
 // compactInto durably copies a database to a new file and opens the copy, so that the copy is locked before it is
 // renamed.
-func copyBeside(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
-	if err := removeAny(path); err != nil {
+func compactInto(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
+	if err := removeIfExists(path); err != nil {
 		return nil, err
 	}
 	to, err := bbolt.Open(path, 0o600, boltOptions())
@@ -100,11 +100,11 @@ func copyBeside(from *bbolt.DB, path string) (*raftboltdb.BoltStore, error) {
 	if err = errors.Join(err, to.Close()); err != nil {
 		return nil, err
 	}
-	return openLibrary(path)
+	return openBoltStore(path)
 }
 
 // removeIfExists removes the file at path if it exists.
-func removeAny(path string) error {
+func removeIfExists(path string) error {
 	if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -117,16 +117,16 @@ func (d *disk) shrink() error {
 	if !ok {
 		return nil
 	}
-	if err := d.broken(); err != nil {
+	if err := d.fatalError(); err != nil {
 		return err
 	}
 	end := d.stall.begin()
-	err := contained(raw.Shrink)
+	err := catchPanic(raw.Shrink)
 	end()
-	if err == nil || errors.Is(err, errKept) || closed(err) {
+	if err == nil || errors.Is(err, errShrinkAborted) || isClosed(err) {
 		return err
 	}
-	return d.trip(fmt.Errorf("exchange the log's file: %w", err))
+	return d.trip(fmt.Errorf("replace the log file with a compacted copy: %w", err))
 }
 
 // Shrink releases the disk space of deleted entries. It blocks appends for at most the time that it takes to write

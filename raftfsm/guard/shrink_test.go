@@ -62,7 +62,7 @@ func TestTheRoomOfDeletedLogIsGivenBack(t *testing.T) {
 	before := sizeOf(t, dir)
 	g := guardStores(t, Config{Raw: store})
 	must(t, g.Shrink())
-	used, err := inUse(filepath.Join(dir, BoltFile))
+	used, err := highWaterBytes(filepath.Join(dir, BoltFile))
 	must(t, err)
 	if used > before/20 {
 		t.Errorf("%d bytes are in use, of a file that had %d", used, before)
@@ -111,7 +111,7 @@ func TestTheExchangeOfTheLogsFileMayEndAnywhere(t *testing.T) {
 				must(t, err)
 				holds(t, store)
 				must(t, store.Close())
-				if _, err := os.Stat(filepath.Join(dir, BoltFile+besideSuffix)); !errors.Is(err, os.ErrNotExist) {
+				if _, err := os.Stat(filepath.Join(dir, BoltFile+replacementSuffix)); !errors.Is(err, os.ErrNotExist) {
 					t.Errorf("the file beside it is still there: %v", err)
 				}
 			})
@@ -122,10 +122,10 @@ func TestTheExchangeOfTheLogsFileMayEndAnywhere(t *testing.T) {
 func TestALogThatCannotBeExchangedStays(t *testing.T) {
 	store, dir := emptied(t, osFiles{})
 	defer store.Close()
-	blocked := filepath.Join(dir, BoltFile+besideSuffix)
+	blocked := filepath.Join(dir, BoltFile+replacementSuffix)
 	must(t, os.MkdirAll(filepath.Join(blocked, "full"), 0o700)) // as good as a full disk: there cannot be a file
 	g := guardStores(t, Config{Raw: store})
-	if err := g.Shrink(); !errors.Is(err, errKept) || len(g.fatal) != 0 {
+	if err := g.Shrink(); !errors.Is(err, errShrinkAborted) || len(g.fatal) != 0 {
 		t.Errorf("%v, fatal %v", err, g.fatal)
 	}
 	must(t, g.StoreLogs(entries(3001, 3001, 1)))

@@ -22,7 +22,7 @@ type SnapFiles struct {
 func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, error) {
 	files, err := raft.NewFileSnapshotStoreWithLogger(folder, retain, logger)
 	if err != nil {
-		return nil, fmt.Errorf("opening the snapshots: %w", err)
+		return nil, fmt.Errorf("open the snapshot store: %w", err)
 	}
 	return &SnapFiles{files, filepath.Join(folder, SnapshotDir)}, nil
 }

@@ -57,7 +57,7 @@ func (s *Snaps) Create(version raft.SnapshotVersion, index, term uint64, conf ra
 	newest := s.newest
 	s.mu.Unlock()
 	if index < newest {
-		return nil, fmt.Errorf("snapshot up to %d: there is one up to %d", index, newest)
+		return nil, fmt.Errorf("create snapshot at index %d: a newer snapshot at index %d already exists", index, newest)
 	}
 	inner, err := s.SnapshotStore.Create(version, index, term, conf, confIndex, trans)
 	if err != nil {
@@ -72,7 +72,7 @@ func (s *Snaps) durable(index, term uint64) error {
 	s.newest = max(index, newest)
 	s.mu.Unlock()
 	if index < newest {
-		return fmt.Errorf("snapshot up to %d: overtaken by one up to %d", index, newest)
+		return fmt.Errorf("the snapshot at index %d was superseded by a newer one at index %d", index, newest)
 	}
 	return s.logs.Boundary(index, term)
 }
@@ -115,7 +115,7 @@ func ReapTmp(dir string) ([]string, error) {
 		return nil, nil
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reap unfinished snapshots: %w", err)
+		return nil, fmt.Errorf("list unfinished snapshots: %w", err)
 	}
 	var reaped []string
 	for _, e := range entries {
@@ -123,7 +123,7 @@ func ReapTmp(dir string) ([]string, error) {
 			continue
 		}
 		if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
-			return reaped, fmt.Errorf("reap unfinished snapshot: %w", err)
+			return reaped, fmt.Errorf("remove an unfinished snapshot: %w", err)
 		}
 		reaped = append(reaped, e.Name())
 	}

@@ -48,7 +48,7 @@ func (s *Stable) SetUint64(key []byte, val uint64) error {
 	if string(key) != keyVoteTerm {
 		return s.disk.SetUint64(key, val)
 	}
-	if err := s.disk.broken(); err != nil {
+	if err := s.disk.fatalError(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -69,7 +69,7 @@ func (s *Stable) setCurrentTerm(term uint64) error {
 		return nil
 	}
 	err := s.disk.SetUint64(key, term)
-	if cleanlyFull(err) {
+	if isCleanDiskFull(err) {
 		return s.disk.trip(fmt.Errorf("the disk is too full to store Raft term %d; free some space and start the member again: %w", term, err))
 	}
 	return err
@@ -85,7 +85,7 @@ func (s *Stable) Set(key, val []byte) error {
 	s.pending = nil
 	s.mu.Unlock()
 	if term == nil {
-		return errors.New("candidate of a vote without its term")
+		return errors.New("store vote: the candidate was set before the term")
 	}
 	return s.disk.Set([]byte(keyVote), encodeVote(*term, val))
 }
@@ -135,11 +135,11 @@ func encodeVote(term uint64, candidate []byte) []byte {
 
 func decodeVote(b []byte) (term uint64, candidate []byte, err error) {
 	if len(b) < voteOverhead || b[0] != voteVersion {
-		return 0, nil, fmt.Errorf("vote record of %d bytes is not one this version knows", len(b))
+		return 0, nil, fmt.Errorf("the vote record (%d bytes) is truncated or has an unknown format", len(b))
 	}
 	body, sum := b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return 0, nil, errors.New("vote record is damaged: checksum differs")
+		return 0, nil, errors.New("the vote record is damaged: checksum mismatch")
 	}
 	return binary.BigEndian.Uint64(body[1:9]), body[9:], nil
 }

@@ -26,7 +26,7 @@ type Raw interface {
 // Reporter is implemented by a Raw store that also writes in the background.
 type Reporter interface {
 	// OnFailure registers a function that is called with the store's first fatal error.
-	OnFailure(tell func(error))
+	OnFailure(callback func(error))
 }
 
 // Config configures NewStores.
@@ -54,7 +54,7 @@ func (c Config) Validate() error {
 		return errors.New("guard stores: Raw, Stall and Fatal are required")
 	}
 	if m, ok := c.Raw.(raft.MonotonicLogStore); ok && m.IsMonotonic() {
-		return errors.New("guard stores: a raw store that refuses gaps is not supported")
+		return errors.New("guard stores: Raw must allow gaps in the log")
 	}
 	if c.CacheEntries < 0 || c.CacheBytes < 0 {
 		return errors.New("guard stores: negative cache size")

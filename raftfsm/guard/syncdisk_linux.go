@@ -15,7 +15,7 @@ func syncDisk(dir string) error {
 		err = errors.Join(unix.Syncfs(int(f.Fd())), f.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("sync the disk of %s: %w", dir, err)
+		return fmt.Errorf("sync the file system of %s: %w", dir, err)
 	}
 	return nil
 }

@@ -24,7 +24,7 @@ var (
 	// ErrNotStored is returned for an append that matched the follower's log but that the follower could not store.
 	ErrNotStored = errors.New("the follower could not store the entries")
 	// ErrInjectBusy is returned by Inject while an earlier injected RPC still waits for raft's main loop.
-	ErrInjectBusy = errors.New("an injected rpc is already waiting")
+	ErrInjectBusy = errors.New("an injected RPC is already waiting")
 )
 
 // Underlying is the interface of the transport that Transport wraps. It requires PreVote because Raft silently disables
@@ -63,11 +63,11 @@ type TransportConfig struct {
 func (c TransportConfig) Validate() error {
 	switch {
 	case c.Inner == nil:
-		return errors.New("guard transport: no inner transport")
+		return errors.New("guard transport: Inner is required")
 	case c.Stall == nil:
-		return errors.New("guard transport: no stall")
+		return errors.New("guard transport: Stall is required")
 	case c.Patience > 0 && c.Term == nil:
-		return errors.New("guard transport: no term")
+		return errors.New("guard transport: Term is required when Patience is set")
 	}
 	return nil
 }
@@ -102,13 +102,13 @@ type Transport struct {
 	patience time.Duration
 	logs     *Logs
 
-	told      uint64 // highest commit index sent by commitNotice; used only by pump
-	consumer  chan raft.RPC
-	injected  chan raft.RPC // holds at most maxInjected RPCs; Inject fails when it is full
-	closing   chan struct{}
-	pumpDone  chan struct{}
-	closeOnce sync.Once
-	closeErr  error // written once under closeOnce
+	notifiedCommit uint64 // highest commit index sent by commitNotice; used only by pump
+	consumer       chan raft.RPC
+	injected       chan raft.RPC // holds at most maxInjected RPCs; Inject fails when it is full
+	closing        chan struct{}
+	pumpDone       chan struct{}
+	closeOnce      sync.Once
+	closeErr       error // written once under closeOnce
 }
 
 var (
@@ -166,23 +166,23 @@ func (t *Transport) pump() {
 		}
 		rpc.Command = withSenderIdentity(rpc.Command)
 		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
-			if t.hold(req) != nil {
+			if t.waitDurable(req) != nil {
 				continue // Drop the request, because Raft would acknowledge entries that are not durable.
 			}
-			fits := t.logs.follows(t.skipCompacted(req))
-			if first := t.commitFirst(fits); first != nil && !t.give(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}) {
+			adjusted := t.logs.skipBoundaryCheck(t.skipCompacted(req))
+			if first := t.commitNotice(adjusted); first != nil && !t.deliver(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}) {
 				return
 			}
-			rpc.Command = fits
+			rpc.Command = adjusted
 		}
-		if !t.give(rpc) {
+		if !t.deliver(rpc) {
 			return
 		}
 	}
 }
 
 // deliver passes an RPC to Raft and reports whether Raft accepted it before Close.
-func (t *Transport) give(rpc raft.RPC) bool {
+func (t *Transport) deliver(rpc raft.RPC) bool {
 	select {
 	case t.consumer <- rpc:
 		return true
@@ -194,12 +194,12 @@ func (t *Transport) give(rpc raft.RPC) bool {
 // commitNotice returns an empty append that carries the commit index of req for the entries that precede req. Raft
 // processes a commit index only after it has stored the new entries, so without the notice, callers that wait for the
 // earlier entries would wait for an extra sync. It returns nil if req has no entries or commits nothing new.
-func (t *Transport) commitFirst(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+func (t *Transport) commitNotice(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	committed := min(req.LeaderCommitIndex, req.PrevLogEntry)
-	if len(req.Entries) == 0 || committed <= t.told {
+	if len(req.Entries) == 0 || committed <= t.notifiedCommit {
 		return nil
 	}
-	t.told = committed
+	t.notifiedCommit = committed
 	first := *req
 	first.Entries, first.LeaderCommitIndex = nil, committed
 	return &first
@@ -243,7 +243,7 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 	if t.stall.Stalled(t.maxStall) {
 		return ErrStalled
 	}
-	bound(req)
+	limitAppend(req)
 	if err := t.Underlying.AppendEntries(id, target, req, resp); err != nil {
 		return err
 	}
@@ -252,14 +252,14 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 		return ErrNotStored
 	}
 	if resp.Success {
-		return t.hold(req)
+		return t.waitDurable(req)
 	}
 	return nil
 }
 
 // waitDurable blocks until those entries of req that are in the local log are durable. It returns immediately if req
 // has no entries.
-func (t *Transport) hold(req *raft.AppendEntriesRequest) error {
+func (t *Transport) waitDurable(req *raft.AppendEntriesRequest) error {
 	if n := len(req.Entries); n > 0 && t.logs != nil {
 		return t.logs.Durable(req.Entries[n-1].Index, t.closing)
 	}
@@ -268,7 +268,7 @@ func (t *Transport) hold(req *raft.AppendEntriesRequest) error {
 
 // limitAppend trims an append to MaxAppendBytes. It also caps the commit index at the last index that is known to match
 // the follower's log once the follower has accepted the append.
-func bound(req *raft.AppendEntriesRequest) {
+func limitAppend(req *raft.AppendEntriesRequest) {
 	last, bytes := req.PrevLogEntry, 0
 	for i, e := range req.Entries {
 		if bytes += entryBytes(e); bytes > MaxAppendBytes && i > 0 {
