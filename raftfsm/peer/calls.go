@@ -8,34 +8,33 @@ import (
 	"sync"
 )
 
-// readBuffer is the size in bytes of the buffer frames are read through.
+// readBuffer is the size in bytes of the buffer used to read frames.
 const readBuffer = 64 << 10
 
-// OnPush is told of a frame the other member pushed. It runs on the connection's
-// reader: pushes arrive in order, and answers wait while it runs. It may keep
-// the payload. It must not close its connection, nor wait for an answer on it.
+// OnPush is called for each frame that the other member pushes. It runs on the connection's reader goroutine, so pushes
+// arrive in order and responses are delayed while it runs. It may retain the payload. It must not close its connection
+// or wait for a response on it.
 type OnPush func(kind byte, payload []byte)
 
-// Conn is a connection for calls, on the side that dialed. All its methods may
-// be used at the same time.
+// Conn is the dialing side of a connection for calls. It is safe for concurrent use.
 type Conn struct {
 	name string
 	nc   net.Conn
 	out  *outbox
 	push OnPush
-	wg   sync.WaitGroup // reader and writer
+	wg   sync.WaitGroup // tracks the reader and writer goroutines
 
 	mu      sync.Mutex // guards the fields below
 	pending map[uint64]*call
-	free    []*call // to use again; at most maxFreeCalls
+	free    []*call // finished calls kept for reuse; at most maxFreeCalls
 	nextID  uint64
 }
 
 // maxFreeCalls bounds how many finished calls a connection keeps for reuse.
 const maxFreeCalls = 1024
 
-// call is one awaited answer. Whoever removes it from pending sends exactly one
-// result, which never blocks.
+// call is a request that is waiting for its response. The goroutine that removes it from pending sends exactly one
+// result, and that send never blocks.
 type call struct{ result chan result }
 
 type result struct {
@@ -43,9 +42,8 @@ type result struct {
 	err     error
 }
 
-// Dial connects to a member, proves both sides to each other and returns the
-// connection. push may be nil: then pushes are ignored. Errors are ErrAuth,
-// *RefusedError, ctx's or those of the network; nothing has been sent then.
+// Dial connects to a member, authenticates both sides and returns the connection. If push is nil, pushes are ignored.
+// The error is ErrAuth, a *RefusedError, a context error or a network error; in each case no message has been sent.
 func (m *Mux) Dial(ctx context.Context, t Target, push OnPush) (*Conn, error) {
 	nc, name, err := m.connect(ctx, t, KindCalls)
 	if err != nil {
@@ -57,12 +55,12 @@ func (m *Mux) Dial(ctx context.Context, t Target, push OnPush) (*Conn, error) {
 	return c, nil
 }
 
-// Name is the member at the other end, proven.
+// Name returns the authenticated name of the remote member.
 func (c *Conn) Name() string { return c.name }
 
-// Call sends a message and waits for its answer, which is the caller's to keep.
-// A *RemoteError is the handler's. ErrNotSent means that nothing was sent; after
-// any other error, ctx's included, the handler may have run.
+// Call sends a request and waits for the response, which the caller may retain. An error from the handler is returned
+// as a *RemoteError. ErrNotSent means that nothing was sent. After any other error, including a context error, the
+// handler may have run.
 func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 	id, k, err := c.expect()
 	if err != nil {
@@ -70,7 +68,7 @@ func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, err
 	}
 	if err := c.out.put(ctx, id, kind, payload); err != nil {
 		if c.abandon(id) == nil {
-			<-k.result // the connection ended and fail got there first
+			<-k.result // the connection closed, and fail removed the call first
 		}
 		c.release(k)
 		return nil, notSent(err)
@@ -82,7 +80,7 @@ func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, err
 	case <-ctx.Done():
 	}
 	if c.abandon(id) == nil {
-		r := <-k.result // it came at the same moment
+		r := <-k.result // the result arrived just as ctx was done
 		c.release(k)
 		return r.payload, r.err
 	}
@@ -90,10 +88,9 @@ func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, err
 	return nil, fmt.Errorf("peer: waiting for the answer of %q: %w", c.name, ctx.Err())
 }
 
-// Send sends a one-way message. It returns once the message is queued, behind
-// all this goroutine sent before; nil does not mean that it arrived. Every error
-// is an ErrNotSent. The order holds within a connection only: after a redial, the
-// other member may still be reading what came over the old one.
+// Send sends a one-way message. It returns once the message is queued after all earlier messages from this goroutine,
+// so a nil error does not mean that the message arrived. Every error wraps ErrNotSent. Order is guaranteed only within
+// a connection: after a reconnect, the other member may still be reading messages from the old connection.
 func (c *Conn) Send(ctx context.Context, kind byte, payload []byte) error {
 	if err := c.out.put(ctx, 0, kind, payload); err != nil {
 		return notSent(err)
@@ -101,15 +98,14 @@ func (c *Conn) Send(ctx context.Context, kind byte, payload []byte) error {
 	return nil
 }
 
-// Closed is closed when the connection has ended.
+// Closed returns a channel that is closed when the connection terminates.
 func (c *Conn) Closed() <-chan struct{} { return c.out.done }
 
-// Err is why the connection ended, an ErrConnLost; nil while it has not.
+// Err returns the reason that the connection terminated, which wraps ErrConnLost, or nil if it is still open.
 func (c *Conn) Err() error { return c.out.cause() }
 
-// Close ends the connection and waits for its goroutines. What is queued and
-// unwritten is lost; calls in flight fail with ErrConnLost. Not to be called
-// from OnPush.
+// Close closes the connection and waits for its goroutines to exit. Queued messages that have not been written are
+// lost, and calls in flight fail with ErrConnLost. Close must not be called from OnPush.
 func (c *Conn) Close() error {
 	c.fail(ErrClosed)
 	c.wg.Wait()
@@ -137,8 +133,8 @@ func (c *Conn) expect() (uint64, *call, error) {
 	return c.nextID, k, nil
 }
 
-// abandon takes a call out of pending; nil when somebody else has, and then its
-// result is on the way.
+// abandon removes a call from pending and returns it. It returns nil if another goroutine has already removed the call,
+// in which case that goroutine sends the result.
 func (c *Conn) abandon(id uint64) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -147,8 +143,8 @@ func (c *Conn) abandon(id uint64) *call {
 	return k
 }
 
-// release keeps a call that will get no further result for reuse. The pool is
-// per connection, so that channels never cross from one test bubble to another.
+// release saves a call for reuse. The call must receive no further result. Each connection has its own free list, so
+// that channels never move from one synctest bubble to another.
 func (c *Conn) release(k *call) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -157,7 +153,7 @@ func (c *Conn) release(k *call) {
 	}
 }
 
-// fail ends the connection for a reason; only the first one counts.
+// fail closes the connection and fails its pending calls. Only the first cause is recorded.
 func (c *Conn) fail(cause error) {
 	c.out.fail(lost(cause))
 	c.nc.Close()
@@ -170,7 +166,7 @@ func (c *Conn) fail(cause error) {
 	}
 }
 
-// read delivers answers and pushes until the connection ends.
+// read delivers responses and pushes until the connection fails.
 func (c *Conn) read() error {
 	r := newFrameReader(c.nc)
 	for {
@@ -196,14 +192,14 @@ func (c *Conn) read() error {
 		default:
 			return fmt.Errorf("%w: answer of kind %d", ErrFrame, kind)
 		}
-		// An answer nobody waits for any more is dropped.
+		// Drop the response if its caller is no longer waiting.
 		if k := c.abandon(id); k != nil {
 			k.result <- res
 		}
 	}
 }
 
-// asRemote is the error a caller gets for what a handler returned.
+// asRemote converts a handler's error to the error that the remote caller receives.
 func asRemote(err error) *RemoteError {
 	var remote *RemoteError
 	if errors.As(err, &remote) {

@@ -9,69 +9,65 @@ import (
 	"time"
 )
 
-// The limits. Those a Config can change are its defaults.
+// Limits and timeouts. Where Config has a field of the same name, the constant is its default.
 const (
-	// HandshakeTimeout bounds the whole handshake, whatever trickles in.
+	// HandshakeTimeout limits the duration of the whole handshake, even if bytes keep arriving slowly.
 	HandshakeTimeout = 5 * time.Second
-	// DialTimeout bounds finding the address and connecting, before the
-	// handshake; short, so that a member that moved is looked up anew.
+	// DialTimeout limits name resolution and connection setup, before the handshake. It is short so that the address of
+	// a member that has moved is soon resolved again.
 	DialTimeout = 2 * time.Second
-	// MaxHandshakes is how many connections may be unproven at a time; further
-	// ones are closed at once.
+	// MaxHandshakes is the maximum number of unauthenticated connections. Further connections are closed immediately.
 	MaxHandshakes = 64
-	// MaxConns is how many accepted connections may be open; the next is refused
-	// with Busy.
+	// MaxConns is the maximum number of open accepted connections. Further connections are refused with Busy.
 	MaxConns = 1024
-	// MaxName is the length in bytes of a member name or a cluster id.
+	// MaxName is the maximum length in bytes of a member name or a cluster ID.
 	MaxName = 255
-	// RaftBacklog is how many raft connections may wait for raft to accept them;
-	// the next is closed.
+	// RaftBacklog is the maximum number of connections that wait for Raft to accept them. Further connections are
+	// closed.
 	RaftBacklog = 64
 	// RequestStallTimeout is how long an incoming Raft request, such as a snapshot,
 	// may go without delivering a byte before its connection is closed.
 	RequestStallTimeout = time.Second
 
-	// MaxFrame is the length in bytes of a frame after its length field.
+	// MaxFrame is the maximum length in bytes of a frame, excluding its length field.
 	MaxFrame = 10 << 20
-	// MaxPayload is the longest payload of a call, an answer or a push.
+	// MaxPayload is the maximum length in bytes of the payload of a request, a response or a push.
 	MaxPayload = MaxFrame - maxFrameHead
-	// MaxErrorText is the longest text of a RemoteError, in bytes.
+	// MaxErrorText is the maximum length in bytes of the text of a RemoteError.
 	MaxErrorText = 4 << 10
-	// QueueFrames and QueueBytes bound what waits to be written on a connection.
-	// When either is reached, senders wait. One frame always fits into an empty
-	// queue, whatever its size. While one queue is written the next one fills, so
-	// a connection holds at most twice as much.
+	// QueueFrames and QueueBytes limit the send queue of a connection. Senders block when either limit is reached, but
+	// an empty queue accepts a frame of any size. The queue refills while its previous contents are being written, so a
+	// connection buffers at most twice these amounts.
 	QueueFrames = 4096
 	QueueBytes  = 4 << 20
-	// MaxConcurrentCalls is how many unordered calls of one connection run at a
-	// time; when they do, nothing more is read from it.
+	// MaxConcurrentCalls is the maximum number of unordered handlers that run concurrently for one connection. At the
+	// limit, reading from the connection pauses.
 	MaxConcurrentCalls = 256
-	// MaxPendingCalls is how many calls may await their answers on a connection;
-	// the next fails with ErrTooManyCalls.
+	// MaxPendingCalls is the maximum number of calls that wait for a response on one connection. Further calls fail
+	// with ErrTooManyCalls.
 	MaxPendingCalls = 1 << 16
 
-	// MaxTargets is how many targets a Pool keeps connections to.
+	// MaxTargets is the maximum number of targets in a Pool.
 	MaxTargets = 256
-	// BackoffMin and BackoffMax bound the wait between two dials of a Pool. It
-	// doubles with each failure and is jittered between half and all of itself.
+	// BackoffMin and BackoffMax bound the delay between a Pool's attempts to dial a target. The delay doubles after
+	// each failure, and jitter reduces it by up to half.
 	BackoffMin = 10 * time.Millisecond
 	BackoffMax = 500 * time.Millisecond
 
-	// KeepAlive is how long a connection may be idle before it is probed, and
-	// UserTimeout how long sent bytes may stay unacknowledged (Linux only)
-	// before the connection counts as dead. A receiver that reads nothing for
-	// UserTimeout while its buffers are full counts as dead, too.
+	// KeepAlive is how long a connection may be idle before TCP probes it. UserTimeout is how long sent bytes may
+	// remain unacknowledged before the connection is considered dead (Linux only). A connection is also considered dead
+	// if the receiver's buffers are full and it reads nothing for UserTimeout.
 	KeepAlive   = 5 * time.Second
 	UserTimeout = 5 * time.Second
 )
 
 // Target is a member to connect to.
 type Target struct {
-	Name string // the member that must answer; "" lets any member answer
+	Name string // the expected member name; "" accepts any member
 	Addr string // host:port; the host is resolved at each dial
 }
 
-// String is the name and the address, for logs.
+// String formats the name and the address for logs.
 func (t Target) String() string {
 	if t.Name == "" {
 		return t.Addr
@@ -79,27 +75,27 @@ func (t Target) String() string {
 	return t.Name + "@" + t.Addr
 }
 
-// DialFunc opens a plain connection, like net.Dialer.DialContext.
+// DialFunc opens an unauthenticated connection, like net.Dialer.DialContext.
 type DialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Config is what a Mux needs from outside.
+// Config configures a Mux.
 type Config struct {
 	// Name is this member's name, 1 to MaxName bytes.
 	Name string
-	// Cluster is the id of this member's cluster, "" while it is not known: then
-	// it is not compared. Mux.SetCluster changes it.
+	// Cluster is the ID of this member's cluster, or "" if it is not known yet. An empty ID is not checked in the
+	// handshake. Mux.SetCluster changes the ID.
 	Cluster string
-	// Secret is shared by all members. Whoever pretends to listen at a member's
-	// address can test guesses of it off line, so it must be random (16 bytes or
-	// more), not a word. It may be empty only with LoopbackOnly, or where TLS is required.
+	// Secret is shared by all members. An attacker that listens at a member's address can test guesses of the secret
+	// offline, so it must be at least 16 random bytes rather than a word. It may be empty only if LoopbackOnly is set
+	// or TLS is required.
 	Secret []byte
-	// FormerSecret is what members of older versions take the same secret for, nil
-	// if that is alike. It is accepted as well, and tried where Secret is not.
+	// FormerSecret is the same secret as older versions interpret it, or nil if there is no difference. It is also
+	// accepted from dialers, and it is tried when a listener rejects Secret.
 	FormerSecret []byte
-	// TLS encrypts all connections and has both sides show certificates, besides the secret or in its place; nil: neither.
+	// TLS enables encryption and mutual certificate authentication on all connections, in addition to the secret or
+	// instead of it. Nil disables both.
 	TLS *TLS
-	// LoopbackOnly refuses to listen on, or to dial, an address of another
-	// machine.
+	// LoopbackOnly restricts listening and dialing to loopback addresses.
 	LoopbackOnly bool
 
 	// BindAddr is the host:port to listen on, unless Listener is given.
@@ -114,11 +110,11 @@ type Config struct {
 	HandshakeTimeout time.Duration
 	MaxHandshakes    int
 
-	// Logger gets what happens to connections. Required.
+	// Logger receives connection events. It is required.
 	Logger *slog.Logger
 }
 
-// Validate says what is wrong with the Config, or nil.
+// Validate returns an error if the Config is invalid.
 func (c *Config) Validate() error {
 	switch {
 	case c.Name == "" || len(c.Name) > MaxName:
@@ -137,7 +133,7 @@ func (c *Config) Validate() error {
 	return nil
 }
 
-// forms are all the secret may be proven by.
+// forms returns the forms of the secret that a handshake may use.
 func (c *Config) forms() [][]byte {
 	if c.FormerSecret == nil {
 		return [][]byte{c.Secret}
@@ -145,7 +141,7 @@ func (c *Config) forms() [][]byte {
 	return [][]byte{c.Secret, c.FormerSecret}
 }
 
-// withDefaults fills in what may be left out.
+// withDefaults returns a copy of c with defaults for the unset fields.
 func (c Config) withDefaults() Config {
 	if c.HandshakeTimeout == 0 {
 		c.HandshakeTimeout = HandshakeTimeout

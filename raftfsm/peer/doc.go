@@ -1,21 +1,17 @@
-// Package peer is the connections between the members of one cluster: a single
-// TCP port that carries raft's own transport and the members' calls to each
-// other.
+// Package peer manages the connections between the members of a cluster. A single TCP port carries both the Raft
+// transport and the calls that members make to each other.
 //
-// It promises three things. Who is at the other end is proven: each side shows
-// that it holds the cluster's secret, for this connection only, before a byte of
-// either protocol is read (handshake.go). Everything is bounded: connections
-// that have not proven themselves, queues, frames, calls in flight; a full queue
-// makes the caller wait, never the process grow. And a call has one of three
-// ends: an answer, an error that [ErrNotSent] marks as certainly without effect,
-// or any other error, after which the outcome is unknown.
+// The package gives three guarantees. First, peers are authenticated: each side proves that it knows the cluster's
+// secret, with a proof that is valid for one connection only, before any byte of either protocol is read
+// (handshake.go). Second, resources are bounded: there are limits on unauthenticated connections, queues, frames and
+// calls in flight, and a full queue blocks the caller instead of using more memory. Third, a call has one of three
+// outcomes: a response, an error that wraps [ErrNotSent] and therefore had no effect, or any other error, after which
+// the outcome is unknown.
 //
-// With certificates all of it is within TLS (secure.go). Without them it does not
-// encrypt, nor does it protect the bytes that follow the handshake against
-// somebody who sits on the wire; members belong in a network of their own then.
-// It does not repeat a call, and it does not know what a call means.
+// If certificates are configured, all traffic uses TLS (secure.go). Otherwise traffic is not encrypted, and the bytes
+// after the handshake are not protected against an attacker on the network path, so the members should run on a private
+// network. The package never retries a call and does not interpret payloads.
 //
-// One process makes one [Mux] with [Listen]. Raft gets [Mux.RaftLayer]; calls
-// are answered by the routes given to [Mux.Serve] and made over a [Conn], which
-// most callers take from a [Pool].
+// A process creates one [Mux] with [Listen]. Raft uses [Mux.RaftLayer]. Incoming calls are handled by the routes passed
+// to [Mux.Serve]. Outgoing calls are made on a [Conn], which most callers get from a [Pool].
 package peer

@@ -6,50 +6,49 @@ import (
 )
 
 var (
-	// ErrAuth means that the other side did not prove that it holds the
-	// cluster's secret, or hung up before we could prove that we do.
+	// ErrAuth means that the peer did not prove that it knows the cluster's secret, or that it closed the connection
+	// before this member could prove the same.
 	ErrAuth = errors.New("peer: authentication failed")
-	// ErrConnLost means that the connection ended. A call that fails with it and
-	// without ErrNotSent may have been carried out.
+	// ErrConnLost means that the connection terminated. A call that fails with ErrConnLost but not ErrNotSent may have
+	// been executed.
 	ErrConnLost = errors.New("peer: connection lost")
-	// ErrNotSent marks every failure after which the message certainly never
-	// left this process.
+	// ErrNotSent marks every failure in which the message is known not to have left this process.
 	ErrNotSent = errors.New("peer: not sent")
-	// ErrTooLarge means a payload over MaxPayload. It comes with ErrNotSent.
+	// ErrTooLarge means that a payload exceeds MaxPayload. The error also wraps ErrNotSent.
 	ErrTooLarge = errors.New("peer: message too large")
-	// ErrTooManyCalls means MaxPendingCalls on one connection are waiting for
-	// their answers. It comes with ErrNotSent.
+	// ErrTooManyCalls means that MaxPendingCalls calls are already waiting for a response on the connection. The error
+	// also wraps ErrNotSent.
 	ErrTooManyCalls = errors.New("peer: too many calls in flight")
 	// ErrTooManyTargets means that a pool already holds MaxTargets targets.
 	ErrTooManyTargets = errors.New("peer: too many targets")
 	// ErrClosed means that the Mux or the Pool was closed by its owner.
 	ErrClosed = errors.New("peer: closed")
-	// ErrFrame means bytes that are no frame: the connection cannot go on.
+	// ErrFrame means that the received bytes are not a valid frame. The connection is unusable afterwards.
 	ErrFrame = errors.New("peer: malformed frame")
 )
 
-// Refusal is why an authenticated listener turned a connection down.
+// Refusal is the reason that an authenticated listener refused a connection.
 type Refusal byte
 
-// The refusals. Their numbers are part of the protocol.
+// Refusal reasons. Their values are part of the wire protocol.
 const (
 	accepted Refusal = iota
-	// WrongName: another member than the wanted one listens there.
+	// WrongName means that the listener is not the member that the dialer expected.
 	WrongName
-	// WrongCluster: the two members belong to different clusters.
+	// WrongCluster means that the two members belong to different clusters.
 	WrongCluster
-	// SameName: the dialer has the listener's own name; it dialed itself, or two
-	// members were given one name.
+	// SameName means that the dialer and the listener have the same name. Either a member dialed itself, or two members
+	// share a name.
 	SameName
-	// NotServing: the listener does not take this kind of connection yet.
+	// NotServing means that the listener does not accept this kind of connection yet.
 	NotServing
-	// Busy: the listener holds MaxConns connections.
+	// Busy means that the listener already has MaxConns connections.
 	Busy
-	// WrongCertificate: the dialer's certificate is not that of the member it says it is.
+	// WrongCertificate means that the dialer's certificate does not match the member name that it claims.
 	WrongCertificate
 )
 
-// String is the refusal in words, for logs.
+// String describes the refusal for logs.
 func (r Refusal) String() string {
 	switch r {
 	case accepted:
@@ -70,16 +69,16 @@ func (r Refusal) String() string {
 	return fmt.Sprintf("refusal %d", byte(r))
 }
 
-// RefusedError is a listener's answer to a dialer that proved itself but may not
-// come in. What it says is authenticated.
+// RefusedError reports that a listener authenticated the dialer but refused the connection. The information that it
+// contains from the listener is authenticated.
 type RefusedError struct {
 	Reason  Refusal
-	Wanted  string // the member the dialer asked for, "" for any
-	Name    string // the member that answered
-	Cluster string // its cluster, "" when it does not know yet
+	Wanted  string // the member that the dialer expected, or "" for any member
+	Name    string // the member that responded
+	Cluster string // that member's cluster ID, or "" if it does not know the ID yet
 }
 
-// Error says who answered and why not.
+// Error names the member that responded and its reason for refusing.
 func (e *RefusedError) Error() string {
 	switch e.Reason {
 	case WrongName:
@@ -92,27 +91,27 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("peer: member %q refused: %v", e.Name, e.Reason)
 }
 
-// The codes this package itself puts into a RemoteError.
+// RemoteError codes that this package generates.
 const (
-	CodeInternal    = "internal"     // the handler returned some other error
+	CodeInternal    = "internal"     // the handler returned an error that is not a RemoteError
 	CodeUnknownKind = "unknown_kind" // no route for this kind of call
-	CodeTooLarge    = "too_large"    // the answer does not fit into a frame
+	CodeTooLarge    = "too_large"    // the response does not fit in a frame
 )
 
-// RemoteError is an error a handler returned, as the caller sees it. A handler
-// that returns one chooses the code; any other error arrives as CodeInternal.
+// RemoteError is a handler's error as the caller receives it. A handler can choose the code by returning a RemoteError.
+// Any other error arrives with CodeInternal.
 type RemoteError struct {
 	Code string // at most 255 bytes
-	Text string // at most MaxErrorText bytes, cut beyond
+	Text string // truncated to MaxErrorText bytes
 }
 
-// Error is the code and the text.
+// Error returns the code and the text.
 func (e *RemoteError) Error() string { return "peer: remote error " + e.Code + ": " + e.Text }
 
-// notSent marks err as without effect.
+// notSent wraps err with ErrNotSent to show that the operation had no effect.
 func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
 
-// lost is the error of a connection that ended because of cause.
+// lost returns the error for a connection that terminated because of cause.
 func lost(cause error) error {
 	if cause == nil || errors.Is(cause, ErrConnLost) {
 		return ErrConnLost

@@ -7,26 +7,26 @@ import (
 	"io"
 )
 
-// A frame is
+// A frame has this layout:
 //
-//	uint32   length of what follows, big endian, 2 to MaxFrame
-//	uvarint  id: 0 for a one-way message, else the call it belongs to
+//	uint32   length of the remaining fields, big endian, 2 to MaxFrame
+//	uvarint  id: 0 for a one-way message, otherwise the ID of the call
 //	byte     kind
-//	payload  the rest
+//	payload  the remaining bytes
 //
-// From the dialer, kind is the caller's. From the listener, a frame with id 0 is
-// a push and kind is the handler's; any other answers the call of that id, and
-// kind is one of the two below.
+// In a frame from the dialer, the caller chooses the kind. A frame from the listener with id 0 is a push, and the
+// handler chooses its kind. Any other frame from the listener is the response to the call with that id, and its kind is
+// one of the two constants below.
 
 const (
-	answerOK    byte = 0 // payload: the handler's answer
+	answerOK    byte = 0 // payload: the handler's response
 	answerError byte = 1 // payload: length of the code (a byte), the code, the text
 
 	frameLength  = 4
 	maxFrameHead = binary.MaxVarintLen64 + 1
 )
 
-// frameSize is how many bytes appendFrame adds, length field included.
+// frameSize returns the number of bytes that appendFrame appends, including the length field.
 func frameSize(id uint64, payload []byte) int {
 	n := frameLength + 1 + 1 + len(payload)
 	for ; id >= 0x80; id >>= 7 {
@@ -35,7 +35,7 @@ func frameSize(id uint64, payload []byte) int {
 	return n
 }
 
-// appendFrame adds a frame to b. The payload is at most MaxPayload long.
+// appendFrame appends a frame to b. The payload must not exceed MaxPayload bytes.
 func appendFrame(b []byte, id uint64, kind byte, payload []byte) []byte {
 	b = binary.BigEndian.AppendUint32(b, uint32(frameSize(id, payload)-frameLength))
 	b = binary.AppendUvarint(b, id)
@@ -43,8 +43,8 @@ func appendFrame(b []byte, id uint64, kind byte, payload []byte) []byte {
 	return append(b, payload...)
 }
 
-// readFrame reads one frame. The payload is the caller's to keep; it is nil when
-// empty. io.EOF means the end between two frames; ErrFrame, bytes that are none.
+// readFrame reads one frame. The caller may retain the payload, which is nil if it is empty. The error is io.EOF if the
+// stream ends between frames, and ErrFrame if the frame is malformed.
 func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error) {
 	head, err := r.Peek(frameLength)
 	if err != nil {
@@ -54,7 +54,7 @@ func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error
 		return 0, 0, nil, err
 	}
 	left := int64(binary.BigEndian.Uint32(head))
-	_, _ = r.Discard(frameLength) // they were peeked at
+	_, _ = r.Discard(frameLength) // cannot fail after a successful Peek
 	if left < 2 || left > MaxFrame {
 		return 0, 0, nil, fmt.Errorf("%w: length %d", ErrFrame, left)
 	}
@@ -64,7 +64,7 @@ func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error
 			return 0, 0, nil, unexpected(err)
 		}
 		left--
-		// The tenth byte holds the last bit of 64, and a kind must follow.
+		// The tenth byte may hold only the last of the 64 bits, and the kind must follow the id.
 		if left == 0 || shift == 63 && c > 1 {
 			return 0, 0, nil, fmt.Errorf("%w: bad id", ErrFrame)
 		}
@@ -86,7 +86,7 @@ func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error
 	return id, kind, payload, nil
 }
 
-// unexpected is the error of an end within a frame.
+// unexpected converts io.EOF in the middle of a frame to io.ErrUnexpectedEOF.
 func unexpected(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
@@ -94,7 +94,7 @@ func unexpected(err error) error {
 	return err
 }
 
-// errorPayload encodes an error answer, cutting what is too long.
+// errorPayload encodes an error response, truncating the code and the text if they are too long.
 func errorPayload(e *RemoteError) []byte {
 	code, text := e.Code, e.Text
 	code = code[:min(len(code), 255)]
@@ -105,7 +105,7 @@ func errorPayload(e *RemoteError) []byte {
 	return append(b, text...)
 }
 
-// parseError decodes an error answer.
+// parseError decodes an error response.
 func parseError(p []byte) (*RemoteError, error) {
 	if len(p) == 0 || len(p) < 1+int(p[0]) {
 		return nil, fmt.Errorf("%w: error answer of %d bytes", ErrFrame, len(p))

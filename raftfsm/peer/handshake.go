@@ -10,30 +10,28 @@ import (
 	"slices"
 )
 
-// The handshake is four messages:
+// The handshake consists of four messages:
 //
-//	dialer → listener  hello      who I am, whom I want, which cluster, which kind, nonce
+//	dialer → listener  hello      dialer name, expected listener name, cluster ID, kind, nonce
 //	listener → dialer  challenge  nonce
 //	dialer → listener  proof      HMAC(secret, label · "dialer" · hello · challenge)
-//	listener → dialer  verdict    accepted or why not, my name, my cluster,
+//	listener → dialer  verdict    acceptance or refusal reason, listener name, cluster ID,
 //	                              HMAC(secret, label · "listener" · hello · challenge · verdict)
 //
-// The dialer proves itself first, so that a stranger who connects learns nothing
-// from the listener but a random number. Both nonces are in both proofs, so no
-// recorded proof is good twice; the role is, so neither side's proof can be sent
-// back to it; the wanted name is, so a proof meant for one member cannot be
-// relayed to another. A dialer that wants any member could have its own hello
-// relayed to itself: that is refused as SameName.
+// The dialer authenticates first, so an unauthenticated client learns only a random number from the listener. Both
+// proofs cover both nonces, so a recorded proof cannot be replayed. They cover the role, so a proof cannot be reflected
+// to its sender. They cover the expected name, so a proof intended for one member cannot be relayed to another. If a
+// dialer accepts any member, its hello could be relayed to its own listener, which refuses it with SameName.
 //
-// All numbers are single bytes, each message has a fixed head, and the reader
-// never reads beyond a message: what follows belongs to the protocol on top.
+// All numbers are single bytes and each message has a fixed-size header. The reader never reads past the end of a
+// message, because the following bytes belong to the next protocol layer.
 
-// Kind is what an authenticated connection carries.
+// Kind identifies the protocol that an authenticated connection carries.
 type Kind byte
 
-// The kinds of connection. Their numbers are part of the protocol.
+// Connection kinds. Their values are part of the wire protocol.
 const (
-	KindRaft  Kind = 'R' // raft's transport
+	KindRaft  Kind = 'R' // the Raft transport
 	KindCalls Kind = 'C' // frames, see calls.go
 )
 
@@ -51,23 +49,23 @@ const (
 	verdictHead   = 1 + 2
 )
 
-// errHello means a first message that is none; the listener hangs up.
+// errHello means that the first message is not a valid hello. The listener closes the connection.
 var errHello = errors.New("not a member's hello")
 
-// errSecret means a dialer that said all in order, and does not know the secret: another one, or a replay.
+// errSecret means that the dialer sent a well-formed handshake with an invalid proof. Either it has a different secret,
+// or the handshake is a replay.
 var errSecret = errors.New("the dialer does not hold the secret")
 
 // hello is the dialer's first message.
 type hello struct {
 	kind    Kind
 	nonce   [nonceSize]byte
-	name    string // the dialer
-	wanted  string // "" for any member
-	cluster string // "" for not known yet
+	name    string // the dialer's name
+	wanted  string // the expected listener name, or "" for any member
+	cluster string // the cluster ID, or "" if it is not known yet
 }
 
-// append adds the message to b. Names are at most MaxName long: Config and
-// dialers check.
+// append appends the encoded message to b. Config.Validate and the dialing code ensure that no name exceeds MaxName.
 func (h *hello) append(b []byte) []byte {
 	b = append(b, magic...)
 	b = append(b, handshakeVersion, byte(h.kind))
@@ -78,7 +76,7 @@ func (h *hello) append(b []byte) []byte {
 	return append(b, h.cluster...)
 }
 
-// readHello reads one hello and also returns its bytes.
+// readHello reads a hello and returns it both decoded and as raw bytes.
 func readHello(r io.Reader) (hello, []byte, error) {
 	var h hello
 	b := make([]byte, helloHead, helloHead+3*MaxName)
@@ -110,7 +108,7 @@ func readHello(r io.Reader) (hello, []byte, error) {
 	return h, b, nil
 }
 
-// newChallenge makes the listener's first message around a fresh nonce.
+// newChallenge returns the listener's first message, which contains a fresh nonce.
 func newChallenge() []byte {
 	b := make([]byte, challengeSize)
 	copy(b, magic)
@@ -131,10 +129,10 @@ func readChallenge(r io.Reader) ([]byte, error) {
 	return b, nil
 }
 
-// verdict is the listener's answer to a dialer that proved itself.
+// verdict is the listener's response to an authenticated dialer.
 type verdict struct {
 	reason  Refusal
-	name    string // the listener
+	name    string // the listener's name
 	cluster string
 }
 
@@ -144,8 +142,7 @@ func (v *verdict) append(b []byte) []byte {
 	return append(b, v.cluster...)
 }
 
-// readVerdict reads the verdict and the proof behind it; the bytes returned are
-// those the proof covers.
+// readVerdict reads the verdict and the proof that follows it. It also returns the bytes that the proof covers.
 func readVerdict(r io.Reader) (v verdict, covered, proof []byte, err error) {
 	b := make([]byte, verdictHead, verdictHead+2*MaxName+proofSize)
 	if _, err := io.ReadFull(r, b); err != nil {
@@ -163,8 +160,8 @@ func readVerdict(r io.Reader) (v verdict, covered, proof []byte, err error) {
 	return v, b[:end], b[end:], nil
 }
 
-// proofOf is the proof of one role over the messages so far. Each message states
-// its own length, so their concatenation can be read in one way only.
+// proofOf computes the proof of a role over the messages exchanged so far. Each message determines its own length, so
+// their concatenation is unambiguous.
 func proofOf(secret []byte, role string, messages ...[]byte) []byte {
 	m := hmac.New(sha256.New, secret)
 	for _, s := range []string{handshakeLabel, role} {
@@ -177,7 +174,7 @@ func proofOf(secret []byte, role string, messages ...[]byte) []byte {
 	return m.Sum(nil)
 }
 
-// greet is the dialer's side. It returns who answered.
+// greet runs the dialer's side of the handshake and returns the listener's name.
 func greet(rw io.ReadWriter, secret []byte, h hello) (name string, err error) {
 	rand.Read(h.nonce[:]) // never fails
 	said := h.append(nil)
@@ -204,9 +201,9 @@ func greet(rw io.ReadWriter, secret []byte, h hello) (name string, err error) {
 	return v.name, nil
 }
 
-// receive is the listener's side. The dialer may hold any form of the secret, and
-// is answered in that one. judge is asked only about a dialer that proved itself;
-// the connection may be used only if the verdict returned is accepted.
+// receive runs the listener's side of the handshake. The dialer may use any form of the secret, and the listener
+// responds with the same form. judge is called only for an authenticated dialer. The connection may be used only if the
+// returned verdict accepts it.
 func receive(rw io.ReadWriter, forms [][]byte, judge func(hello) verdict) (hello, verdict, error) {
 	h, said, err := readHello(rw)
 	if err != nil {

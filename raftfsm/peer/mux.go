@@ -11,34 +11,33 @@ import (
 	"time"
 )
 
-// Mux is one member's end of all its connections to other members. All its
-// methods may be called at the same time.
+// Mux is a member's endpoint for all of its connections to other members. It is safe for concurrent use.
 type Mux struct {
 	cfg     Config
 	log     *slog.Logger
 	ln      net.Listener
 	dial    DialFunc
 	cluster atomic.Pointer[string]
-	nextID  atomic.Uint64 // of incoming call connections
+	nextID  atomic.Uint64 // the last ID assigned to an incoming call connection
 
-	unproven chan struct{} // a token for each connection in handshake
+	unproven chan struct{} // semaphore with one token per handshake in progress
 	ctx      context.Context
 	cancel   context.CancelFunc
 	wg       sync.WaitGroup // accept loop, handshakes, call connections
-	former   atomic.Bool    // the last member that was dialed holds FormerSecret
-	refused  refusals       // of connections that were not let in
+	former   atomic.Bool    // whether the last successful dial used FormerSecret
+	refused  refusals       // counts of refused connections
 	plain    atomic.Int64   // accepted connections without TLS
 
 	mu     sync.Mutex            // guards the fields below
-	open   map[net.Conn]struct{} // accepted and not closed, at most MaxConns + MaxHandshakes
-	proven int                   // how many of them were admitted
+	open   map[net.Conn]struct{} // open accepted connections, at most MaxConns + MaxHandshakes
+	proven int                   // number of open connections that were authenticated and admitted
 	raft   *raftLayer            // nil until RaftLayer
 	routes *routes               // nil until Serve
 	closed bool
 }
 
-// Listen binds the address and starts to accept. Until RaftLayer and Serve are
-// called, the connections they would take are refused with NotServing.
+// Listen binds the address and starts accepting connections. Raft connections are refused with NotServing until
+// RaftLayer is called, and call connections until Serve is called.
 func Listen(cfg Config) (*Mux, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -77,29 +76,28 @@ func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: KeepAlive, Interval: time.Second, Count: 5}
 }
 
-// onThisMachine reports whether only this machine can use the address. An
-// address that is not TCP is one a test made in memory.
+// onThisMachine reports whether the address is reachable only from this machine. A non-TCP address belongs to the
+// in-memory network of a test.
 func onThisMachine(a net.Addr) bool {
 	t, ok := a.(*net.TCPAddr)
 	return !ok || t.IP.IsLoopback()
 }
 
-// Addr is the address the Mux listens on.
+// Addr returns the address that the Mux listens on.
 func (m *Mux) Addr() net.Addr { return m.ln.Addr() }
 
-// Cluster is the cluster id in use, "" while it is not known.
+// Cluster returns the cluster ID, or "" if it is not known yet.
 func (m *Mux) Cluster() string { return *m.cluster.Load() }
 
-// SetCluster gives the cluster id, once a joining member has learnt it. It
-// counts for connections made from now on. An id over MaxName is cut.
+// SetCluster sets the cluster ID once a joining member has learned it. It affects only new connections. An ID longer
+// than MaxName is truncated.
 func (m *Mux) SetCluster(id string) {
 	id = id[:min(len(id), MaxName)]
 	m.cluster.Store(&id)
 }
 
-// Close stops listening, ends all accepted connections and the raft layer, and
-// waits until their goroutines, handlers included, are done. Connections that
-// were dialed belong to whoever dialed them, save those of raft.
+// Close stops listening, closes all accepted connections and the Raft layer, and waits for their goroutines and
+// handlers to finish. Dialed connections other than Raft's must be closed by the code that dialed them.
 func (m *Mux) Close() error {
 	m.mu.Lock()
 	if m.closed {
@@ -126,8 +124,8 @@ func (m *Mux) Close() error {
 	return err
 }
 
-// accept takes connections until the listener is closed. An error of one accept
-// (no file descriptors left, say) is waited out.
+// accept accepts connections until the listener is closed. After an error, such as running out of file descriptors, it
+// retries with backoff.
 func (m *Mux) accept() {
 	wait := BackoffMin
 	for {
@@ -148,7 +146,7 @@ func (m *Mux) accept() {
 	}
 }
 
-// sleep waits and reports whether it was not cut short.
+// sleep waits for d and returns true, or returns false if ctx is done first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -160,8 +158,8 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// admit starts the handshake of a connection, or closes it at once when too many
-// are in handshake already.
+// admit starts the handshake on a connection, or closes the connection immediately if too many handshakes are in
+// progress.
 func (m *Mux) admit(c net.Conn) {
 	select {
 	case m.unproven <- struct{}{}:
@@ -181,7 +179,7 @@ func (m *Mux) admit(c net.Conn) {
 	m.mu.Unlock()
 }
 
-// receive runs the listener's handshake and hands the connection on.
+// receive runs the listener's handshake and then serves the connection until it is closed.
 func (m *Mux) receive(c net.Conn) {
 	tune(c, m.log)
 	var layer *raftLayer
@@ -214,7 +212,7 @@ func (m *Mux) receive(c net.Conn) {
 	}
 }
 
-// prove is the listener's handshake, in TLS if there is any.
+// prove runs the listener's handshake, over TLS if the connection uses it.
 func (m *Mux) prove(c net.Conn, judge func(*link, hello) verdict) (hello, verdict, *link, error) {
 	l, err := m.cfg.TLS.welcome(m.ctx, c)
 	if err != nil {
@@ -224,7 +222,8 @@ func (m *Mux) prove(c net.Conn, judge func(*link, hello) verdict) (hello, verdic
 	return h, v, l, err
 }
 
-// countPlain counts a connection without TLS where there ought to be some, until it ends.
+// countPlain counts a plaintext connection until the returned function is called. It also logs the connection if this
+// member has TLS configured.
 func (m *Mux) countPlain(l *link, h hello) (ended func()) {
 	if l.cert != nil {
 		return func() {}
@@ -236,7 +235,7 @@ func (m *Mux) countPlain(l *link, h hello) (ended func()) {
 	return func() { m.plain.Add(-1) }
 }
 
-// judge compares names and clusters of a dialer that proved itself.
+// judge checks the certificate, the names and the cluster ID of an authenticated dialer.
 func (m *Mux) judge(l *link, h hello) Refusal {
 	own := m.Cluster()
 	switch {
@@ -252,7 +251,8 @@ func (m *Mux) judge(l *link, h hello) Refusal {
 	return accepted
 }
 
-// reserve counts one more admitted connection and says who serves it.
+// reserve counts an admitted connection and returns the Raft layer and the routes that can serve it, or a reason to
+// refuse it.
 func (m *Mux) reserve(k Kind) (*raftLayer, *routes, Refusal) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -266,7 +266,7 @@ func (m *Mux) reserve(k Kind) (*raftLayer, *routes, Refusal) {
 	return m.raft, m.routes, accepted
 }
 
-// forget closes an accepted connection and lets go of it.
+// forget closes an accepted connection and stops tracking it.
 func (m *Mux) forget(c net.Conn, counted bool) {
 	c.Close()
 	m.mu.Lock()

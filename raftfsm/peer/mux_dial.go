@@ -10,9 +10,8 @@ import (
 	"time"
 )
 
-// connect dials a target and proves both sides to each other. It returns the
-// name of the member that answered. Where that one does not take the secret in
-// one form it is dialed again with the other.
+// connect dials a target, authenticates both sides and returns the connection with the remote member's name. If that
+// member rejects one form of the secret, connect dials again with the other form.
 func (m *Mux) connect(ctx context.Context, t Target, k Kind) (net.Conn, string, error) {
 	if len(t.Name) > MaxName {
 		return nil, "", fmt.Errorf("peer: member name of %d bytes", len(t.Name))
@@ -34,7 +33,8 @@ func (m *Mux) connect(ctx context.Context, t Target, k Kind) (net.Conn, string, 
 	}
 }
 
-// connectWith is connect with one form of the secret: in TLS, and without where that is allowed and the other side does not know it.
+// connectWith connects with one form of the secret. It falls back to plaintext if TLS is optional and the peer does not
+// support it.
 func (m *Mux) connectWith(ctx context.Context, t Target, k Kind, secret []byte) (net.Conn, string, error) {
 	c, name, err := m.connectOver(ctx, m.cfg.TLS, t, k, secret)
 	if m.cfg.TLS != nil && m.cfg.TLS.Optional && errors.Is(err, errNoTLS) && ctx.Err() == nil {
@@ -43,7 +43,7 @@ func (m *Mux) connectWith(ctx context.Context, t Target, k Kind, secret []byte) 
 	return c, name, err
 }
 
-// connectOver is connectWith in TLS, or without any if secure is nil.
+// connectOver makes one connection attempt, over TLS unless secure is nil.
 func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, secret []byte) (net.Conn, string, error) {
 	dctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
@@ -77,7 +77,7 @@ func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, se
 	return l.Conn, name, nil
 }
 
-// tune sets the options of a TCP connection; others have none.
+// tune sets the socket options of a TCP connection. It ignores other connections.
 func tune(c net.Conn, log *slog.Logger) {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
@@ -88,11 +88,10 @@ func tune(c net.Conn, log *slog.Logger) {
 	}
 }
 
-// Refused dials the plain address and reports whether every address the host
-// name stands for refused the connection: the machine is up and nobody listens,
-// so the process that did is gone. A timeout, an unknown host or any other error
-// is false, and so is a connection that succeeds. A packet filter that answers
-// with a reset looks the same as a dead process. It takes at most DialTimeout.
+// Refused dials addr without a handshake and reports whether every IP address of the host refused the connection. That
+// means that the machine is up but has no listener, so the member's process has exited. Refused returns false after a
+// successful connection, a timeout, an unknown host or any other error. A packet filter that responds with a reset is
+// indistinguishable from a dead process. The call takes at most DialTimeout.
 func (m *Mux) Refused(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, DialTimeout)
 	defer cancel()
@@ -116,8 +115,8 @@ func (m *Mux) Refused(ctx context.Context, addr string) bool {
 	return len(addrs) > 0
 }
 
-// resolve gives every address of a host:port. A dialer would name the first
-// failure only, and hide that another address timed out.
+// resolve returns all addresses of a host:port. They are dialed separately because net.Dialer reports only the first
+// failure, which could hide a timeout on another address.
 func resolve(ctx context.Context, addr string) ([]string, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {

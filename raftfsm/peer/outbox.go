@@ -7,26 +7,25 @@ import (
 	"sync"
 )
 
-// outbox is what waits to be written on one connection: frames, already encoded
-// one behind the other. Its writer takes all of them at a time, so that many
-// small frames cost one system call. It holds at most QueueFrames frames and
-// QueueBytes bytes (one frame always fits into an empty one); when it is full,
-// senders wait, first come first served.
+// outbox is the send queue of a connection. It holds encoded frames in one contiguous buffer. The writer takes the
+// whole buffer at once, so many small frames cost one system call. The queue holds at most QueueFrames frames and
+// QueueBytes bytes, except that an empty queue accepts a frame of any size. When it is full, senders wait in FIFO
+// order.
 type outbox struct {
-	wake chan struct{} // has a token when there is something to write
-	turn chan struct{} // held by the sender that waits for room next
-	done chan struct{} // closed when the connection has ended
+	wake chan struct{} // holds a token when there are frames to write
+	turn chan struct{} // held by the first sender that is waiting for space
+	done chan struct{} // closed when the connection has terminated
 
 	mu      sync.Mutex // guards the fields below
 	buf     []byte
 	frames  int
-	waiting int           // senders that wait for their turn or for room
+	waiting int           // number of senders waiting for their turn or for space
 	room    chan struct{} // closed, and replaced, when the writer takes buf
-	err     error         // why done is closed
+	err     error         // the reason that done was closed
 }
 
-// keepBuffer is the size in bytes up to which a written buffer is kept for reuse
-// in any case; a larger one only if a quarter of it was needed.
+// keepBuffer is the capacity in bytes up to which a written buffer is always reused. A larger buffer is reused only if
+// it was more than a quarter full.
 const keepBuffer = 256 << 10
 
 func newOutbox() *outbox {
@@ -38,8 +37,8 @@ func newOutbox() *outbox {
 	}
 }
 
-// put queues a frame; the payload is copied. Frames of one goroutine are written
-// in the order it put them. An error means that the frame was not queued.
+// put copies a frame into the queue. Frames from one goroutine are written in the order in which they were queued. An
+// error means that the frame was not queued.
 func (o *outbox) put(ctx context.Context, id uint64, kind byte, payload []byte) error {
 	if len(payload) > MaxPayload {
 		return ErrTooLarge
@@ -61,7 +60,7 @@ func (o *outbox) put(ctx context.Context, id uint64, kind byte, payload []byte) 
 	return err
 }
 
-// putSlow waits in line, then for room.
+// putSlow waits for the sender's turn and then for space in the queue.
 func (o *outbox) putSlow(ctx context.Context, id uint64, kind byte, payload []byte) error {
 	select {
 	case o.turn <- struct{}{}:
@@ -88,7 +87,7 @@ func (o *outbox) putSlow(ctx context.Context, id uint64, kind byte, payload []by
 	}
 }
 
-// fits reports whether there is room. The caller holds mu.
+// fits reports whether the queue has space for the frame. The caller holds mu.
 func (o *outbox) fits(id uint64, payload []byte) bool {
 	return o.frames == 0 || o.frames < QueueFrames && len(o.buf)+frameSize(id, payload) <= QueueBytes
 }
@@ -109,7 +108,7 @@ func (o *outbox) add(id uint64, kind byte, payload []byte) error {
 	return nil
 }
 
-// fail ends the outbox; the first error stays. What is queued is dropped.
+// fail closes the outbox and drops the queued frames. Only the first error is recorded.
 func (o *outbox) fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -120,14 +119,14 @@ func (o *outbox) fail(err error) {
 	}
 }
 
-// cause is why the outbox ended, nil while it has not.
+// cause returns the error that closed the outbox, or nil if it is open.
 func (o *outbox) cause() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.err
 }
 
-// run writes until the outbox fails or a write does, and returns that error.
+// run writes queued frames until the outbox or a write fails, and returns that error.
 func (o *outbox) run(w io.Writer) error {
 	var spare []byte
 	for {
@@ -136,8 +135,8 @@ func (o *outbox) run(w io.Writer) error {
 		case <-o.done:
 			return o.cause()
 		}
-		// Senders that are ready to run add their frames first: fewer, longer
-		// writes. With nobody ready this costs well under a microsecond.
+		// Yield so that runnable senders can add their frames first, which results in fewer and larger writes. If no
+		// goroutine is runnable, this costs well under a microsecond.
 		runtime.Gosched()
 		o.mu.Lock()
 		out := o.buf

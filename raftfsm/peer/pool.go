@@ -10,55 +10,54 @@ import (
 	"time"
 )
 
-// PoolConfig is what a Pool needs from outside. Its functions may be nil.
+// PoolConfig configures a Pool. Its callbacks may be nil.
 type PoolConfig struct {
-	// OnPush is told of pushes, as the OnPush of each connection.
+	// OnPush receives the pushes of all connections, under the same rules as the OnPush type.
 	OnPush func(from Target, kind byte, payload []byte)
-	// OnDown is called when an established connection has ended, unless the pool
-	// ended it. The target is not dialed again before it returns.
+	// OnDown is called when an established connection terminates, unless the pool closed it. The target is not dialed
+	// again until OnDown returns.
 	OnDown func(Target)
 }
 
-// Pool keeps one connection to each target it was asked for. A target is dialed
-// when it is first asked for, and again whenever its connection ends, until it is
-// dropped: so that the next call finds a connection, and OnDown is told early.
-// All methods may be called at the same time.
+// Pool maintains one connection to each requested target. It dials a target on first use and reconnects whenever the
+// connection terminates, until the target is dropped. As a result, the next call finds a connection ready and OnDown
+// reports failures early. A Pool is safe for concurrent use.
 type Pool struct {
 	mux    *Mux
 	cfg    PoolConfig
 	ctx    context.Context
 	cancel context.CancelFunc
-	wg     sync.WaitGroup // keepers
-	lost   atomic.Uint64  // connections
-	failed atomic.Uint64  // dials
+	wg     sync.WaitGroup // tracks the keeper goroutines
+	lost   atomic.Uint64  // number of lost connections
+	failed atomic.Uint64  // number of failed dials
 
 	mu      sync.Mutex // guards the fields below
 	keepers map[Target]*keeper
 	closed  bool
 }
 
-// keeper keeps the connection to one target.
+// keeper maintains the connection to one target.
 type keeper struct {
 	target Target
 	ctx    context.Context
 	cancel context.CancelFunc
 
 	mu   sync.Mutex    // guards the fields below
-	conn *Conn         // nil while there is none
-	up   chan struct{} // closed while there is one
-	last error         // of the last dial
+	conn *Conn         // nil while disconnected
+	up   chan struct{} // closed while connected
+	last error         // the error of the last dial
 }
 
-// NewPool makes an empty pool of connections dialed by the Mux.
+// NewPool returns an empty pool that dials through m.
 func NewPool(m *Mux, cfg PoolConfig) *Pool {
 	p := &Pool{mux: m, cfg: cfg, keepers: make(map[Target]*keeper)}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	return p
 }
 
-// Get returns the live connection to a target, waiting for one as long as ctx
-// allows. It may end at any moment; do not close it. Every error is an
-// ErrNotSent: ctx's with the last dial's, ErrClosed or ErrTooManyTargets.
+// Get returns the connection to a target, waiting for one until ctx is done. The connection may terminate at any time,
+// and the caller must not close it. Every error wraps ErrNotSent, together with ErrClosed, ErrTooManyTargets, or the
+// context error and the last dial error.
 func (p *Pool) Get(ctx context.Context, t Target) (*Conn, error) {
 	k, err := p.keep(t)
 	if err != nil {
@@ -82,8 +81,8 @@ func (p *Pool) Get(ctx context.Context, t Target) (*Conn, error) {
 	}
 }
 
-// Try returns the live connection to a target if there is one now, and sees to it
-// that there will be one.
+// Try returns the connection to a target if one is open now. It does not wait, but it makes the pool start dialing the
+// target.
 func (p *Pool) Try(t Target) (*Conn, bool) {
 	k, err := p.keep(t)
 	if err != nil {
@@ -93,8 +92,7 @@ func (p *Pool) Try(t Target) (*Conn, bool) {
 	return conn, conn != nil
 }
 
-// Drop ends the connection to a target and stops dialing it. It does not wait;
-// OnDown is not called for it.
+// Drop closes the connection to a target and stops dialing it. Drop does not wait, and it does not trigger OnDown.
 func (p *Pool) Drop(t Target) {
 	p.mu.Lock()
 	k := p.keepers[t]
@@ -105,8 +103,8 @@ func (p *Pool) Drop(t Target) {
 	}
 }
 
-// Close ends all connections and waits for the pool's goroutines. Not to be
-// called from OnDown or OnPush.
+// Close closes all connections and waits for the pool's goroutines to exit. It must not be called from OnDown or
+// OnPush.
 func (p *Pool) Close() error {
 	p.mu.Lock()
 	p.closed = true
@@ -117,7 +115,7 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// keep finds the keeper of a target, or starts one.
+// keep returns the keeper of a target, starting one if necessary.
 func (p *Pool) keep(t Target) (*keeper, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,7 +135,7 @@ func (p *Pool) keep(t Target) (*keeper, error) {
 	return k, nil
 }
 
-// run dials a target again and again, until it is dropped or the pool closed.
+// run reconnects to a target with backoff until the target is dropped or the pool is closed.
 func (p *Pool) run(k *keeper) {
 	defer k.cancel()
 	backoff := BackoffMin
@@ -153,8 +151,7 @@ func (p *Pool) run(k *keeper) {
 	}
 }
 
-// hold dials a target once and stays until the connection ends. It reports
-// whether there was one.
+// hold dials a target once and blocks until the connection terminates. It reports whether the dial succeeded.
 func (p *Pool) hold(k *keeper) bool {
 	var push OnPush
 	if p.cfg.OnPush != nil {
@@ -192,14 +189,14 @@ func (k *keeper) state() (*Conn, <-chan struct{}, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.conn != nil && k.conn.Err() != nil {
-		// It ended and the keeper has not noticed yet. up is closed still: a
-		// waiter must not spin on it.
+		// The connection has terminated, but the keeper has not noticed yet. Replace the closed channel up so that
+		// waiters do not spin on it.
 		k.conn, k.up = nil, make(chan struct{})
 	}
 	return k.conn, k.up, k.last
 }
 
-// set publishes a new connection, or that there is none.
+// set publishes a new connection, or the loss of the connection if c is nil.
 func (k *keeper) set(c *Conn) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -212,7 +209,8 @@ func (k *keeper) set(c *Conn) {
 	}
 }
 
-// failed notes why a dial failed, and reports whether that is news.
+// failed records a dial error. It reports whether the error should be logged, which is the case for the first of
+// consecutive failures unless the dial was canceled.
 func (k *keeper) failed(err error) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

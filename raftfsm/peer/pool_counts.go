@@ -1,13 +1,13 @@
 package peer
 
-// PoolCounts is how a Pool has fared.
+// PoolCounts holds the connection statistics of a Pool.
 type PoolCounts struct {
-	Up     int    // connections there are now
-	Lost   uint64 // established connections that ended, but for those that the pool itself ended
-	Failed uint64 // dials
+	Up     int    // connections that are currently open
+	Lost   uint64 // established connections that terminated, except those that the pool closed
+	Failed uint64 // failed dials
 }
 
-// Counts never waits for a connection.
+// Counts returns the pool's statistics. It never waits for a connection.
 func (p *Pool) Counts() PoolCounts {
 	p.mu.Lock()
 	defer p.mu.Unlock()

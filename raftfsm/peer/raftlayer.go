@@ -10,8 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// RaftAddress is a target as an address for raft's transport, which knows no
-// more of a member than its address: see RaftLayer.
+// RaftAddress encodes a target as an address for the Raft transport, which identifies members only by address. See
+// RaftLayer.
 func RaftAddress(t Target) raft.ServerAddress {
 	if t.Name == "" {
 		return raft.ServerAddress(t.Addr)
@@ -19,23 +19,21 @@ func RaftAddress(t Target) raft.ServerAddress {
 	return raft.ServerAddress(t.Name + " " + t.Addr)
 }
 
-// raftTarget undoes RaftAddress: there is no space in a host:port.
+// raftTarget is the inverse of RaftAddress. It relies on the fact that a host:port contains no space.
 func raftTarget(a raft.ServerAddress) Target {
 	s := string(a)
 	i := strings.LastIndexByte(s, ' ')
 	return Target{Name: s[:max(i, 0)], Addr: s[i+1:]}
 }
 
-// RaftLayer is the stream layer for raft's NetworkTransport. Its address is the
-// advertised host:port as text, never resolved. Its Dial takes what RaftAddress
-// makes of a target, authenticates, wants the member of that name (any, where
-// there is only a host:port), and resolves the host each time.
+// RaftLayer returns the stream layer for raft.NetworkTransport. The layer's address is the advertised host:port, which
+// is never resolved. Its Dial method takes an address from RaftAddress, resolves the host each time and authenticates
+// the connection. Dial expects the named member, or any member if the address is only a host:port.
 //
-// Closing the layer ends its connections in both directions: NetworkTransport
-// closes its layer but not the connections it pooled. A second call replaces the
-// first layer and closes it.
+// Closing the layer closes its incoming and outgoing connections, because NetworkTransport closes its layer but not its
+// pooled connections. Calling RaftLayer again replaces and closes the previous layer.
 //
-// An incoming request that stalls for RequestStallTimeout ends its connection.
+// If an incoming request stalls for RequestStallTimeout, its connection is closed.
 func (m *Mux) RaftLayer(advertise string) raft.StreamLayer {
 	return m.RaftLayerWithTimeout(advertise, RequestStallTimeout)
 }
@@ -68,23 +66,23 @@ type raftLayer struct {
 	mux          *Mux
 	advertise    string
 	stallTimeout time.Duration
-	incoming     chan net.Conn   // proven, not accepted yet; when full the next is closed
+	incoming     chan net.Conn   // authenticated connections waiting for Accept; on overflow, new ones are closed
 	done         chan struct{}   // closed by Close
-	ctx          context.Context // of what is being dialed; ends with Close
+	ctx          context.Context // context for dials; canceled by Close
 	cancel       context.CancelFunc
 
 	mu     sync.Mutex             // guards the fields below
-	conns  map[*raftConn]struct{} // open, both directions
+	conns  map[*raftConn]struct{} // open incoming and outgoing connections
 	closed bool
 }
 
-// raftAddr is an address that is only a name.
+// raftAddr is an unresolved host:port.
 type raftAddr string
 
 func (raftAddr) Network() string  { return "tcp" }
 func (a raftAddr) String() string { return string(a) }
 
-// raftConn tells when raft has closed it.
+// raftConn is a connection that notifies its layer when Raft closes it.
 type raftConn struct {
 	net.Conn
 	layer *raftLayer
@@ -103,7 +101,7 @@ func (c *raftConn) Close() error {
 	return err
 }
 
-// track makes the layer own a connection; false when the layer is closed.
+// track registers a connection with the layer. It returns false if the layer is closed.
 func (l *raftLayer) track(c net.Conn) (*raftConn, bool) {
 	rc := &raftConn{Conn: c, layer: l, done: make(chan struct{})}
 	l.mu.Lock()
@@ -115,7 +113,7 @@ func (l *raftLayer) track(c net.Conn) (*raftConn, bool) {
 	return rc, true
 }
 
-// serve hands an accepted connection to raft and stays until it is closed.
+// serve passes an accepted connection to Raft and blocks until the connection is closed.
 func (l *raftLayer) serve(c net.Conn) {
 	rc, ok := l.track(c)
 	if !ok {
@@ -129,7 +127,7 @@ func (l *raftLayer) serve(c net.Conn) {
 	}
 }
 
-// Accept waits for the next proven connection.
+// Accept waits for the next authenticated connection.
 func (l *raftLayer) Accept() (net.Conn, error) {
 	select {
 	case <-l.done:
@@ -144,7 +142,7 @@ func (l *raftLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Dial connects to the member that RaftAddress named.
+// Dial connects to the member at an address created by RaftAddress.
 func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
@@ -160,10 +158,10 @@ func (l *raftLayer) Dial(address raft.ServerAddress, timeout time.Duration) (net
 	return rc, nil
 }
 
-// Addr is the advertised name.
+// Addr returns the advertised address.
 func (l *raftLayer) Addr() net.Addr { return raftAddr(l.advertise) }
 
-// Close ends Accept, Dial and all connections of the layer.
+// Close interrupts Accept and Dial and closes all of the layer's connections.
 func (l *raftLayer) Close() error {
 	l.mu.Lock()
 	if l.closed {

@@ -9,23 +9,24 @@ import (
 	"time"
 )
 
-// refuseEvery is how often one cause of a refusal is worth a line of the log: strangers can cause any number.
+// refuseEvery is the minimum interval between warnings about refusals with the same cause. The log is rate-limited
+// because unauthenticated clients can cause any number of refusals.
 const refuseEvery = time.Second
 
-// errCrowd means that MaxHandshakes connections are unproven already.
+// errCrowd means that MaxHandshakes handshakes are already in progress.
 var errCrowd = errors.New("too many unproven connections: closed at once")
 
-// Cause is why a connection was not let in.
+// Cause classifies the reason that an incoming connection was refused.
 type Cause uint8
 
-// The causes.
+// Refusal causes. Causes is the number of them.
 const (
-	CauseOther       Cause = iota // it broke, or took too long
-	CauseStranger                 // what it said is nothing that a member says
-	CausePlain                    // it came without TLS, which is required, or with TLS, which there is not
-	CauseCertificate              // its certificate is not good, or it did not take this member's
-	CauseSecret                   // it does not hold the secret, or repeats what another said
-	CauseCrowd                    // there were too many at once
+	CauseOther       Cause = iota // the connection failed or timed out
+	CauseStranger                 // the client does not speak the peer protocol
+	CausePlain                    // the client used plaintext where TLS is required, or TLS where it is not configured
+	CauseCertificate              // the client's certificate is invalid, or the client rejected this member's certificate
+	CauseSecret                   // the client does not know the secret, or it replayed a handshake
+	CauseCrowd                    // too many handshakes were in progress
 	Causes
 )
 
@@ -50,15 +51,16 @@ func causeOf(err error) Cause {
 	return CauseOther
 }
 
-// refusals counts connections that were not let in.
+// refusals counts refused connections by cause.
 type refusals struct {
 	mu    sync.Mutex // guards the fields below
 	count [Causes]uint64
-	said  [Causes]uint64    // how many of them the log has told of
-	last  [Causes]time.Time // when it last did
+	said  [Causes]uint64    // the count at the time of the last warning
+	last  [Causes]time.Time // the time of the last warning
 }
 
-// note counts one more. It gives how many the log is to be told of now, 0 if it is too soon.
+// note counts a refusal. It returns the number of refusals to report in a warning now, or 0 if the last warning is too
+// recent.
 func (r *refusals) note(c Cause, now time.Time) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -71,7 +73,7 @@ func (r *refusals) note(c Cause, now time.Time) uint64 {
 	return more
 }
 
-// refuse logs a connection that was not let in, with how many there were for the same cause since the last line.
+// refuse logs a refused connection, with the number of refusals for the same cause since the last warning.
 func (m *Mux) refuse(err error, c net.Conn) {
 	level, cause := slog.LevelWarn, causeOf(err)
 	n := m.refused.note(cause, time.Now())
@@ -81,13 +83,13 @@ func (m *Mux) refuse(err error, c net.Conn) {
 	m.log.Log(m.ctx, level, "connection refused", "remote", c.RemoteAddr().String(), "cause", cause.String(), "error", err, "times", max(n, 1))
 }
 
-// Counts are of connections that other members, or strangers, made to this one.
+// Counts holds statistics about incoming connections, from members and from other clients.
 type Counts struct {
-	Plain   int            // there are now without TLS
-	Refused [Causes]uint64 // were not let in, by Cause
+	Plain   int            // plaintext connections that are currently open
+	Refused [Causes]uint64 // refused connections, indexed by Cause
 }
 
-// Counts never waits.
+// Counts returns the statistics of incoming connections. It never waits for a connection.
 func (m *Mux) Counts() Counts {
 	m.refused.mu.Lock()
 	defer m.refused.mu.Unlock()

@@ -17,34 +17,38 @@ import (
 	"holt/raftfsm/certs"
 )
 
-// TLS has members prove by certificates who they are, and encrypts what they say. The handshake of the secret follows within, also where there
-// is no secret: it tells names and clusters.
+// TLS configures encryption and mutual certificate authentication between members. The shared-secret handshake runs
+// inside the TLS connection even if there is no secret, because it also exchanges member names and cluster IDs.
 //
-//	dialer → listener  TLS 1.3, both with a certificate of a member
-//	listener → dialer  one byte: yours is good. Before it a dialer cannot know
-//	dialer → listener  hello, and so on, each proof also of this very TLS connection
+//	dialer → listener  TLS 1.3 handshake, in which both sides present a member certificate
+//	listener → dialer  one byte to confirm the dialer's certificate; TLS itself sends no confirmation
+//	dialer → listener  hello and the remaining messages, with each proof bound to this TLS connection
 //
-// So neither a certificate without the secret nor the secret without a certificate is enough, and nobody in the middle can pass a proof on.
+// A peer therefore needs both a certificate and the secret, and a man in the middle cannot relay a proof.
 type TLS struct {
-	// Now gives this member's certificate, and who vouches for members. It is asked at each connection, so they may change.
+	// Now returns this member's current certificate and the CAs that are trusted for members. It is called for each
+	// connection, so both can be rotated.
 	Now func() *certs.Set
-	// Optional also takes members that come without TLS, and goes to those without TLS that do not know it: for the time in which a cluster moves.
-	// Who can change what is on the wire can have two members do without.
+	// Optional accepts plaintext connections and falls back to plaintext when dialing a member without TLS. It is
+	// intended for migrating a cluster. While it is set, an attacker that can modify traffic can downgrade a connection
+	// to plaintext.
 	Optional bool
 }
 
 const (
-	// tlsRecord is the first byte of TLS. That of a hello is the first of magic.
+	// tlsRecord is the first byte of a TLS handshake. A hello starts with magic instead.
 	tlsRecord = 0x16
-	// tlsProtocol keeps connections apart from those of any other protocol that the same certificates are used for (ALPN).
+	// tlsProtocol is the ALPN protocol name. It separates peer connections from other protocols that use the same
+	// certificates.
 	tlsProtocol = "holt-peer"
-	// tlsBinding is what the proofs take from a TLS connection (RFC 8446, 7.5).
+	// tlsBinding is the exporter label for the keying material that binds proofs to a TLS connection (RFC 8446, section
+	// 7.5).
 	tlsBinding = "EXPORTER-holt-peer"
-	// taken is what a listener says when it has taken the dialer's certificate.
+	// taken is the byte that a listener sends after it has accepted the dialer's certificate.
 	taken = 1
 )
 
-// Why a connection did not come about, besides a wrong certificate.
+// Errors from setting up TLS on a connection.
 var (
 	errPlain  = errors.New("it comes without TLS, and HOLT_PEER_TLS_OPTIONAL is not set here")
 	errTLS    = errors.New("it comes with TLS, and this member has no certificate (HOLT_PEER_TLS_CERT)")
@@ -54,14 +58,14 @@ var (
 	errCertificate = errors.New("certificate")
 )
 
-// link is a connection on which the handshake can begin. It is the plain one, or one within TLS.
+// link is a plaintext or TLS connection that is ready for the shared-secret handshake.
 type link struct {
 	net.Conn
-	cert    *x509.Certificate // of the other side; nil without TLS
-	binding []byte            // nil without TLS
+	cert    *x509.Certificate // the peer's certificate; nil without TLS
+	binding []byte            // exported keying material; nil without TLS
 }
 
-// secret is one form of the secret as it is proven on this connection.
+// secret derives the key for the proofs on this connection from one form of the secret.
 func (l *link) secret(form []byte) []byte {
 	if l.cert == nil {
 		return form
@@ -79,10 +83,11 @@ func (l *link) secrets(forms [][]byte) [][]byte {
 	return out
 }
 
-// vouches says whether the other side may call itself by a name.
+// vouches reports whether the peer's certificate permits the given member name. Without TLS, every name is permitted.
 func (l *link) vouches(name string) bool { return l.cert == nil || certs.NamesMember(l.cert, name) }
 
-// checkListener says whether the certificate is that of the member that was wanted, or, if any was, of the one that answered.
+// checkListener returns an error unless the listener's certificate belongs to the expected member or, if wanted is
+// empty, to the member that responded.
 func (l *link) checkListener(wanted, name string) error {
 	if name = cmp.Or(wanted, name); l.vouches(name) {
 		return nil
@@ -90,16 +95,16 @@ func (l *link) checkListener(wanted, name string) error {
 	return fmt.Errorf("%w: at the other end is the certificate %s, not that of member %q", ErrAuth, certs.NameOf(l.cert), name)
 }
 
-// secured is a connection within TLS. It ends at once: crypto/tls would say goodbye first, which may take seconds, and where a frame ends it says
-// itself.
+// secured is a TLS connection that closes immediately. crypto/tls would first send a close_notify alert, which can
+// block for seconds. The alert is unnecessary because each frame carries its own length.
 type secured struct{ *tls.Conn }
 
 func (s secured) Close() error { return s.NetConn().Close() }
 
-// begun is a connection of which the first bytes have been read.
+// begun is a connection whose first bytes have already been read. Read returns those bytes first.
 type begun struct {
 	net.Conn
-	ahead []byte // of them, what is not given out yet
+	ahead []byte // the bytes that Read has not returned yet
 }
 
 func (b *begun) Read(p []byte) (int, error) {
@@ -111,7 +116,7 @@ func (b *begun) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// welcome takes TLS on an accepted connection, or lets it go on without.
+// welcome runs the server side of TLS on an accepted connection, or continues in plaintext if that is allowed.
 func (t *TLS) welcome(ctx context.Context, c net.Conn) (*link, error) {
 	if t == nil {
 		return &link{Conn: c}, nil
@@ -149,7 +154,7 @@ func (t *TLS) welcome(ctx context.Context, c net.Conn) (*link, error) {
 	return l, nil
 }
 
-// ofTLS sorts what ended a handshake of TLS into a certificate, a network that failed, and what no member says.
+// ofTLS classifies a TLS handshake error as a certificate problem, a network failure or a protocol violation.
 func ofTLS(err error) error {
 	explained := certs.Explain(err)
 	switch {
@@ -163,7 +168,7 @@ func ofTLS(err error) error {
 	return fmt.Errorf("%w: %w", errRawTLS, err)
 }
 
-// enter begins TLS on a connection that was dialed. errNoTLS means that nothing at all was answered.
+// enter runs the client side of TLS on a dialed connection. errNoTLS means that the peer sent no response at all.
 func (t *TLS) enter(ctx context.Context, c net.Conn) (*link, error) {
 	if t == nil {
 		return &link{Conn: c}, nil
@@ -172,9 +177,11 @@ func (t *TLS) enter(ctx context.Context, c net.Conn) (*link, error) {
 	heard := &listening{Conn: c}
 	l, err := handshake(ctx, tls.Client(heard, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{tlsProtocol},
-		// With Certificates, crypto/tls would send none where the other side does not know its CA, and nobody would be told which is wrong.
+		// With the Certificates field, crypto/tls would send no certificate if the peer does not trust its CA, and
+		// neither side could report which certificate is wrong.
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return now.Cert, nil },
-		// The name to look for is the member's, not that of an address: VerifyConnection judges all else, and vouches the name.
+		// The certificate must match the member name rather than the host name. VerifyConnection performs all other
+		// checks, and checkListener checks the name.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			return certs.Verify(now.Roots, time.Now(), s.PeerCertificates, x509.ExtKeyUsageServerAuth)
@@ -192,7 +199,7 @@ func (t *TLS) enter(ctx context.Context, c net.Conn) (*link, error) {
 	return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, ofTLS(err))
 }
 
-// listening notes whether the other side has said anything.
+// listening is a connection that records whether the peer has sent any bytes.
 type listening struct {
 	net.Conn
 	any bool
@@ -204,7 +211,7 @@ func (l *listening) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// handshake is that of TLS.
+// handshake runs the TLS handshake and returns the resulting link.
 func handshake(ctx context.Context, c *tls.Conn) (*link, error) {
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err

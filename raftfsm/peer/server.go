@@ -9,31 +9,28 @@ import (
 	"sync"
 )
 
-// Handler answers one kind of call. ctx ends when the connection does. The
-// handler may keep the payload; the answer is copied before the handler's next
-// call. The answer to a one-way message is dropped, its error logged.
+// Handler handles one kind of call. ctx is canceled when the connection terminates. The handler may retain the payload.
+// The response is copied before the handler's next call. For a one-way message, the response is dropped and the error
+// is logged.
 type Handler func(ctx context.Context, from Peer, kind byte, payload []byte) (resp []byte, err error)
 
-// Route says how one kind of call is answered.
+// Route specifies how one kind of call is handled.
 type Route struct {
 	Handler Handler
-	// Ordered calls the handler on the connection's reader, one message after
-	// the other in the order they were sent. While it runs nothing else is read
-	// from the connection, which is how it pushes back: soon the senders wait.
-	// Blocked for longer than UserTimeout it costs the connection. Unordered
-	// handlers run in goroutines, MaxConcurrentCalls a connection. Nor is the
-	// connection's end noticed while an ordered handler runs, so its ctx may end
-	// late: it needs a limit of its own.
+	// Ordered runs the handler on the connection's reader goroutine, one message at a time, in the order in which the
+	// messages were sent. Nothing else is read from the connection while the handler runs, which applies backpressure
+	// to the senders. If the handler blocks for longer than UserTimeout, the connection may be lost. A closed
+	// connection is not detected while the handler runs, so its ctx may be canceled late and it needs its own timeout.
+	// Unordered handlers run in separate goroutines, up to MaxConcurrentCalls per connection.
 	//
-	// Calls that must not wait behind an ordered handler need a connection, and
-	// so a Pool, of their own.
+	// Calls that must not wait for an ordered handler need a separate connection, and therefore a separate Pool.
 	Ordered bool
 }
 
 // routes is indexed by kind; a nil handler is an unknown kind.
 type routes [256]Route
 
-// Serve starts to answer calls. May be called once.
+// Serve starts handling calls with the given routes. It may be called only once.
 func (m *Mux) Serve(table map[byte]Route) error {
 	rt := new(routes)
 	for kind, r := range table {
@@ -51,16 +48,16 @@ func (m *Mux) Serve(table map[byte]Route) error {
 	return nil
 }
 
-// Peer is the dialing side of a connection, as its handlers see it. Two Peers are
-// equal if they are the same connection.
+// Peer identifies the dialing side of a connection to its handlers. Two Peers are equal if they refer to the same
+// connection.
 type Peer struct {
-	Name string // the member, proven
-	Conn uint64 // the connection, unique in the life of this Mux; never 0
+	Name string // the authenticated member name
+	Conn uint64 // the connection ID, unique for the lifetime of the Mux; never 0
 	out  *outbox
 }
 
-// Send pushes a one-way message to the dialer's OnPush, behind all this goroutine
-// pushed before. It waits while the queue is full. Every error is an ErrNotSent.
+// Send pushes a one-way message to the dialer's OnPush, after all earlier pushes from this goroutine. It blocks while
+// the queue is full. Every error wraps ErrNotSent.
 func (p Peer) Send(ctx context.Context, kind byte, payload []byte) error {
 	if p.out == nil {
 		return notSent(ErrConnLost)
@@ -78,14 +75,14 @@ type incoming struct {
 	out    *outbox
 	from   Peer
 	routes *routes
-	ctx    context.Context // ends with the connection
+	ctx    context.Context // canceled when the connection terminates
 	cancel context.CancelFunc
-	slots  chan struct{}  // a token for each unordered call that runs
+	slots  chan struct{}  // semaphore with one token per running unordered call
 	wg     sync.WaitGroup // the writer and the unordered calls
 }
 
-// serveCalls answers the calls of a connection until it ends and its handlers
-// have returned.
+// serveCalls handles the calls on a connection. It returns when the connection has terminated and its handlers have
+// returned.
 func serveCalls(m *Mux, nc net.Conn, name string, rt *routes) {
 	out := newOutbox()
 	s := &incoming{
@@ -106,20 +103,20 @@ func serveCalls(m *Mux, nc net.Conn, name string, rt *routes) {
 	s.log.Debug("member gone", "conn", s.from.Conn, "error", out.cause())
 }
 
-// fail ends the connection for a reason; only the first one counts.
+// fail closes the connection. Only the first cause is recorded.
 func (s *incoming) fail(cause error) {
 	s.out.fail(lost(cause))
 	s.cancel()
 	s.nc.Close()
 }
 
-// read takes calls until the connection ends.
+// read dispatches calls until the connection fails.
 func (s *incoming) read() error {
 	r := newFrameReader(s.nc)
 	for {
 		id, kind, payload, err := r.next()
 		if err == nil {
-			err = s.ctx.Err() // what is buffered of a dead connection is not served
+			err = s.ctx.Err() // do not serve buffered requests from a dead connection
 		}
 		if err != nil {
 			return err
@@ -144,14 +141,14 @@ func (s *incoming) read() error {
 	}
 }
 
-// run calls the handler and sends what it returns.
+// run calls the handler and sends its result.
 func (s *incoming) run(h Handler, id uint64, kind byte, payload []byte) {
 	resp, err := h(s.ctx, s.from, kind, payload)
 	s.reply(id, kind, resp, err)
 }
 
-// reply queues the answer to a call, or logs the error of a one-way message. If
-// the queue is full it waits: a dialer that reads no answers gets no calls run.
+// reply queues the response to a call, or logs the error of a one-way message. It blocks while the queue is full, so a
+// dialer that does not read responses cannot run further calls.
 func (s *incoming) reply(id uint64, kind byte, resp []byte, err error) {
 	if id == 0 {
 		if err != nil {
@@ -166,6 +163,6 @@ func (s *incoming) reply(id uint64, kind byte, resp []byte, err error) {
 	if err != nil {
 		answer, resp = answerError, errorPayload(asRemote(err))
 	}
-	// It fails only when the connection has ended, and then nobody waits.
+	// put fails only if the connection has terminated, and then no caller is waiting.
 	_ = s.out.put(s.ctx, id, answer, resp)
 }

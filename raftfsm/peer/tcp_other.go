@@ -4,5 +4,5 @@ package peer
 
 import "net"
 
-// setUserTimeout does nothing here: keepalive alone finds a dead peer.
+// setUserTimeout does nothing on this platform, where only keepalive probes detect a dead peer.
 func setUserTimeout(*net.TCPConn) error { return nil }

@@ -1,12 +1,14 @@
-// Package raftfsmtest is a whole cluster in one test: real members with real raft over a network, disks and a clock in
-// memory, and every fault an operator can have: crashes, cut links, slow, full and broken disks.
+// Package raftfsmtest runs a whole cluster inside a test. The members run real Raft over an in-memory network, with
+// in-memory disks and a virtual clock. Tests can inject the faults that operators encounter: crashes, cut links, and
+// slow, full or broken disks.
 //
-// A Cluster lives in a testing/synctest bubble, so that minutes pass in milliseconds and a test ends with no goroutine
-// left. A crash takes the process and leaves the disk: what a member wrote before is there when it is restarted, and what it
-// does after is not. A power loss also takes what was not synced. Raft's own timers are random; a test that repeats a
-// schedule of faults draws it from a seed.
+// A Cluster runs in a testing/synctest bubble, so minutes pass in milliseconds and a test cannot leak goroutines. A
+// crash stops the process but preserves the disk: writes made before the crash are present after a restart, and later
+// writes are not. A power loss also discards unsynced writes. Raft's own timers are random. A test that needs a
+// repeatable schedule of faults derives it from a seed.
 //
-// It is not a model of a disk that lies or of a network that reorders; package guard has the tests of damaged disks.
+// The package does not model disks that return wrong data or networks that reorder it. Package guard has the tests for
+// damaged disks.
 package raftfsmtest
 
 import (
@@ -33,42 +35,42 @@ import (
 )
 
 const (
-	// MaxMembers bounds the members of a test's cluster, voters and others together.
+	// MaxMembers is the maximum number of members in a test cluster, including non-voters.
 	MaxMembers = 16
-	// MaxLogBytes bounds what is kept of the members' logs, to be shown when a test fails.
+	// MaxLogBytes limits the members' log output that is kept for display when a test fails.
 	MaxLogBytes = 1 << 20
-	// Patience is how long, in the bubble's time, WaitLeader, WaitReady and Converge wait before they fail the test.
+	// Patience is how long WaitLeader, WaitReady and Converge wait, in virtual time, before they fail the test.
 	Patience = 2 * time.Minute
-	// LogLevelVariable names the environment variable that sets what is logged: debug, info, warn (the default).
+	// LogLevelVariable names the environment variable that sets the log level: debug, info or warn (the default).
 	LogLevelVariable = "HOLT_TEST_LOG"
 )
 
-// Cluster is the members, their disks and the network between them. All its methods belong to the test's goroutine,
-// except those that say otherwise.
+// Cluster consists of the members, their disks and the network between them. Its methods must be called from the test's
+// goroutine unless they are documented otherwise.
 type Cluster struct {
 	t       testing.TB
 	cfg     Config
-	members []raftfsm.Member // those the cluster starts from
+	members []raftfsm.Member // the initial members
 	hosts   []*host
-	byIndex [MaxMembers]atomic.Pointer[host] // the same, for any goroutine
+	byIndex [MaxMembers]atomic.Pointer[host] // the same hosts, safe to read from any goroutine
 	net     *peertest.Network
 	dialed  dialed
-	dying   sync.WaitGroup // members whose disks broke
+	dying   sync.WaitGroup // tracks members that are crashing after a fatal error
 	logs    *tail
 	logger  *slog.Logger
 }
 
-// host is a machine: its disk stays when the process is gone.
+// host is a simulated machine. Its disk outlives its process.
 type host struct {
 	name  string
 	disk  *Disk
 	snaps *guardtest.Snapshots
 	up    atomic.Pointer[process] // nil while it is down
-	fatal atomic.Pointer[error]   // the first fatal error since its start
+	fatal atomic.Pointer[error]   // the first fatal error since the process started
 	index int
 
-	addr   string // what it listens on, and calls itself
-	joined bool   // it begins no cluster
+	addr   string // the address that the member listens on and advertises
+	joined bool   // the member joins an existing cluster instead of bootstrapping one
 }
 
 // machine returns the host part of the member's address, by which the network knows it.
@@ -77,7 +79,7 @@ func (h *host) machine() string {
 	return name
 }
 
-// process is what runs on a host from a start to a crash.
+// process is one run of a member on a host, from its start until it stops or crashes.
 type process struct {
 	node  *raftfsm.Node
 	disk  *mounted
@@ -85,7 +87,7 @@ type process struct {
 	dead  atomic.Bool // set when it crashes
 }
 
-// New starts a cluster and stops it when the test ends. It must be called in a bubble.
+// New starts a cluster and stops it when the test ends. It must be called in a synctest bubble.
 func New(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	c := NewStopped(t, cfg)
@@ -95,7 +97,7 @@ func New(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// NewStopped is a cluster whose members have not been started yet.
+// NewStopped is like New but does not start the members.
 func NewStopped(t testing.TB, cfg Config) *Cluster {
 	t.Helper()
 	if cfg.Members == 0 {
@@ -129,7 +131,7 @@ func NewStopped(t testing.TB, cfg Config) *Cluster {
 	return c
 }
 
-// bootstrap writes a first configuration with non-voters, which raftfsm itself does not make yet.
+// bootstrap writes an initial configuration that includes non-voters, which raftfsm itself does not create.
 func (c *Cluster) bootstrap() {
 	var conf raft.Configuration
 	for i, m := range c.members {
@@ -149,10 +151,10 @@ func (c *Cluster) bootstrap() {
 	}
 }
 
-// Len is how many members there are, up or down.
+// Len returns the number of members, whether they are up or down.
 func (c *Cluster) Len() int { return len(c.hosts) }
 
-// Node is member i's, nil while it is down. Any goroutine may ask.
+// Node returns the Node of member i, or nil if the member is down. It may be called from any goroutine.
 func (c *Cluster) Node(i int) *raftfsm.Node {
 	if p := c.byIndex[i].Load().up.Load(); p != nil {
 		return p.node
@@ -160,13 +162,13 @@ func (c *Cluster) Node(i int) *raftfsm.Node {
 	return nil
 }
 
-// Disk is member i's; it is there while the member is down, too.
+// Disk returns the disk of member i, even if the member is down.
 func (c *Cluster) Disk(i int) *Disk { return c.hosts[i].disk }
 
-// Name is member i's.
+// Name returns the name of member i.
 func (c *Cluster) Name(i int) string { return c.hosts[i].name }
 
-// Fatal is the first error after which member i or its storage gave up since its start, or nil.
+// Fatal returns the first fatal error of member i or its storage since the member started, or nil.
 func (c *Cluster) Fatal(i int) error {
 	if p := c.hosts[i].fatal.Load(); p != nil {
 		return *p
@@ -182,7 +184,7 @@ func (c *Cluster) Start(i int) {
 	}
 }
 
-// TryStart is Start of a member that may refuse.
+// TryStart is like Start, but it returns a startup error instead of failing the test.
 func (c *Cluster) TryStart(i int) error {
 	c.t.Helper()
 	h := c.hosts[i]
@@ -194,13 +196,13 @@ func (c *Cluster) TryStart(i int) error {
 		return err
 	}
 	h.up.Store(p)
-	if h.fatal.Load() != nil { // it has died meanwhile
+	if h.fatal.Load() != nil { // the member hit a fatal error during startup
 		c.crash(h)
 	}
 	return nil
 }
 
-// open is what a process does when it starts.
+// open performs the startup of a member's process.
 func (c *Cluster) open(h *host) (_ *process, err error) {
 	h.fatal.Store(nil)
 	disk, err := h.disk.mount(func(err error) { c.die(h, err) })
@@ -258,7 +260,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	return p, nil
 }
 
-// close ends what hangs on the node, then the node.
+// close closes the attachment, the node and the disk, in that order.
 func (p *process) close() error {
 	if p.aside.Closed != nil {
 		p.aside.Closed()
@@ -273,7 +275,7 @@ func checkEntry(l *raft.Log) error {
 	return command.CheckEntry(l.Data)
 }
 
-// Stop ends a member in order: leadership is handed over first, if it leads.
+// Stop shuts member i down gracefully. If the member is the leader, it transfers leadership first.
 func (c *Cluster) Stop(i int) {
 	c.t.Helper()
 	h := c.hosts[i]
@@ -291,11 +293,12 @@ func (c *Cluster) Stop(i int) {
 	}
 }
 
-// Crash is kill -9 of a member: its connections are reset, its port refuses, its disk stays as it is.
+// Crash simulates kill -9 of member i. Its connections are reset, its port refuses connections, and its disk is
+// preserved.
 func (c *Cluster) Crash(i int) { c.crash(c.hosts[i]) }
 
-// LosePower is a crash of the whole machine: what was written to its disk and never synced is gone. It may be called for one whose member
-// was killed before.
+// LosePower simulates a crash of the whole machine, which discards the unsynced writes on its disk. It may also be
+// called for a member that has already crashed.
 func (c *Cluster) LosePower(i int) {
 	c.Crash(i)
 	c.hosts[i].disk.losePower()
@@ -306,23 +309,23 @@ func (c *Cluster) crash(h *host) {
 	if p == nil {
 		return
 	}
-	// In this order: whatever the dead process still stores is what it stored just before, and nobody hears of what it
-	// believes to have stored after.
+	// The network must fail before the disk freezes. Any write that still reaches the disk then counts as made just
+	// before the crash, and the process cannot acknowledge a later write that it wrongly believes to be stored.
 	p.dead.Store(true)
 	c.net.Kill(h.machine())
 	c.net.SetPaused(h.machine(), false)
 	h.disk.freeze()
-	_ = p.close() // its goroutines are all that is left of it; what they say no longer counts
+	_ = p.close() // this only stops the goroutines; errors from a crashed process are irrelevant
 }
 
-// die is what a process does when its storage gives up, or the member itself: it ends at once.
+// die records a fatal error of a member or its storage and crashes the member, as the real process would exit.
 func (c *Cluster) die(h *host, err error) {
 	if h.fatal.CompareAndSwap(nil, &err) {
 		c.dying.Go(func() { c.crash(h) })
 	}
 }
 
-// SnapshotIndex is the raft index of the newest snapshot on member i's disk, 0 if there is none.
+// SnapshotIndex returns the Raft index of the newest snapshot on the disk of member i, or 0 if there is none.
 func (c *Cluster) SnapshotIndex(i int) uint64 {
 	all, err := c.hosts[i].snaps.List()
 	if err != nil || len(all) == 0 {
@@ -331,8 +334,8 @@ func (c *Cluster) SnapshotIndex(i int) uint64 {
 	return all[0].Index
 }
 
-// SnapshotReads is how often member i has read a snapshot on its disk: when it started, when one had been sent to it, and
-// to send one.
+// SnapshotReads returns how many times member i has read a snapshot from its disk. A member reads one at startup, after
+// receiving one, and in order to send one.
 func (c *Cluster) SnapshotReads(i int) int { return c.hosts[i].snaps.Reads() }
 
 // Restart crashes a member, unless it is down, and starts it again.
@@ -342,7 +345,7 @@ func (c *Cluster) Restart(i int) {
 	c.Start(i)
 }
 
-// close stops all members, at the end of the test.
+// close stops all members at the end of the test.
 func (c *Cluster) close() {
 	var wg sync.WaitGroup
 	for i := range c.hosts {
@@ -355,7 +358,7 @@ func (c *Cluster) close() {
 	}
 }
 
-// tail keeps the last of what is written to it.
+// tail is a writer that keeps only the most recent output.
 type tail struct {
 	mu  sync.Mutex // guards buf
 	buf []byte     // at most 2*MaxLogBytes

@@ -6,36 +6,39 @@ import (
 	"holt/raftfsm"
 )
 
-// Config is what a test chooses. The zero Config is three voters.
+// Config configures a test cluster. The zero value describes three voters.
 type Config struct {
-	// Members is how many voters there are. Default 3.
+	// Members is the number of voters. The default is 3.
 	Members int
-	// NonVoters is how many members follow without a vote; they come after the voters.
+	// NonVoters is the number of non-voting members. They are numbered after the voters.
 	NonVoters int
-	// SnapshotBytes, DiskReserve, Heartbeat and MaxStall are those of raftfsm.Config.
+	// SnapshotBytes, DiskReserve, Heartbeat and MaxStall are passed to raftfsm.Config.
 	SnapshotBytes int64
 	DiskReserve   uint64
 	Heartbeat     time.Duration
 	MaxStall      time.Duration
-	// DigestEvery is that of raftfsm.Config: 0 is never.
+	// DigestEvery is passed to raftfsm.Config. Zero disables digests.
 	DigestEvery time.Duration
-	// JournalBytes is the size of each journal. Default 64 KiB, which is used over and over in a history.
+	// JournalBytes is the size of each journal. The default of 64 KiB is small enough to be reused many times in a
+	// test.
 	JournalBytes uint64
-	// Attach gives what a member's process has beside the Node. It is called at every start; nil attaches nothing.
+	// Attach returns the components that a member's process runs alongside its Node. It is called at every start and
+	// may be nil.
 	Attach func(member int) Attachment
 }
 
-// Attachment is what hangs on a Node. All of it may be nil.
+// Attachment holds the components that are attached to a Node. All fields are optional.
 type Attachment struct {
 	Watchers raftfsm.Watchers
 	Sessions raftfsm.Sessions
-	// Streams counts them.
+	// Streams returns the number of open streams.
 	Streams func() int
-	// LogVersion is that of raftfsm.Config: 0 is the newest.
+	// LogVersion is passed to raftfsm.Config. Zero selects the newest version.
 	LogVersion uint8
-	// Now is the member's wall clock, if it is not the bubble's.
+	// Now is the member's wall clock. The default is the clock of the synctest bubble.
 	Now func() time.Time
-	// Opened is called with the Node once it is open, Closed before it is closed, be it by a crash.
+	// Opened is called after the Node has been opened. Closed is called before the Node is closed, including in a
+	// crash.
 	Opened func(*raftfsm.Node)
 	Closed func()
 }

@@ -15,15 +15,15 @@ import (
 	"holt/raftfsm/journal/journaltest"
 )
 
-// Disk is what a member stores its log and its vote on, with a journal beside them. A write is durable when it returns. A kill leaves what was
-// written and not synced yet, and a power loss takes it, unless a later write has made it durable. The log is a file of its own: what is written
-// beside it does not sync it. Its methods may be called at the same time.
+// Disk is the simulated storage for a member's log, vote and journal. A write is durable when it returns. Unsynced
+// writes survive a process crash, but a power loss discards them unless a later write has made them durable. The log is
+// a separate file, so a write to the stable store does not sync it. A Disk is safe for concurrent use.
 type Disk struct {
 	journal journaltest.File
 
 	mu       sync.Mutex // guards the fields below
-	read     *records   // what is read: the page cache and what lies below it
-	durable  *records   // what a power loss leaves
+	read     *records   // the state that reads see, including the page cache
+	durable  *records   // the state that survives a power loss
 	unsynced unsynced
 	slow     time.Duration
 	late     time.Duration // see SlowAppends
@@ -33,25 +33,27 @@ type Disk struct {
 	free     uint64
 }
 
-// unsynced is what is read and not durable, oldest first, of the log and of what is beside it.
+// unsynced holds the writes that are visible but not durable, oldest first. The key is true for the log and false for
+// the stable store.
 type unsynced map[bool][]func(*records)
 
 func newDisk(journalBytes uint64) *Disk {
 	d := &Disk{read: newRecords(), durable: newRecords(), unsynced: make(unsynced), free: math.MaxUint64}
 	if err := journal.Make(&d.journal, [journal.IDBytes]byte{}, journalBytes); err != nil {
-		panic(err) // it is memory
+		panic(err) // an in-memory file cannot fail
 	}
 	return d
 }
 
-// SlowAppends makes it take this long until an append to the log is written, before it is synced; zero makes the disk quick again.
+// SlowAppends delays each append to the log by the given duration before it is written and synced. Zero removes the
+// delay.
 func (d *Disk) SlowAppends(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.late = each
 }
 
-// Slow makes every sync take this long; zero makes the disk quick again.
+// Slow makes every sync take the given duration. Zero removes the delay.
 func (d *Disk) Slow(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -65,28 +67,28 @@ func (d *Disk) SlowSnapshots(each time.Duration) {
 	d.snapshot = each
 }
 
-// Break makes every append to the log fail with err, without effect; nil repairs the disk.
+// Break makes every append to the log fail with err and have no effect. A nil error repairs the disk.
 func (d *Disk) Break(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.broken = err
 }
 
-// SetFree says how many bytes are left. At first there is no end of room.
+// SetFree sets the free space in bytes. Initially the space is unlimited.
 func (d *Disk) SetFree(bytes uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.free = bytes
 }
 
-// Free is how many bytes are left, as raftfsm.Config asks for it.
+// Free returns the free space in bytes. It implements raftfsm.Config.FreeBytes.
 func (d *Disk) Free() (uint64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.free, nil
 }
 
-// freeze makes the disk of a crashed member stay as it is.
+// freeze prevents further changes to the disk of a crashed member.
 func (d *Disk) freeze() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -109,7 +111,8 @@ func (d *Disk) thaw() {
 // goroutines end quietly.
 var ErrNoSpace = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 
-// write does it and syncs, which takes as long as the disk takes. If the member is killed meanwhile, it was written and not synced.
+// write applies a change and syncs it after the configured delay. If the member is killed during the delay, the change
+// is written but not synced.
 func (d *Disk) write(log bool, do func(*records)) error {
 	d.mu.Lock()
 	slow, late := d.slow, d.frozen
@@ -122,7 +125,7 @@ func (d *Disk) write(log bool, do func(*records)) error {
 	if log && d.broken != nil && !d.frozen {
 		return d.broken
 	}
-	if !late { // else it never came to it
+	if !late { // a write that started after the crash never reaches the disk
 		do(d.read)
 		d.unsynced[log] = append(d.unsynced[log], do)
 	}
@@ -132,10 +135,10 @@ func (d *Disk) write(log bool, do func(*records)) error {
 	case log:
 		return ErrNoSpace
 	}
-	return nil // if it is frozen, nobody hears of it: the member's connections are gone
+	return nil // on a frozen disk this success is never observed, because the member's connections are gone
 }
 
-// syncAll makes durable what was written to the log and beside it.
+// syncAll makes all writes to the log and the stable store durable.
 func (d *Disk) syncAll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -150,7 +153,7 @@ func (d *Disk) sync(log bool) {
 	delete(d.unsynced, log)
 }
 
-// losePower takes what is not durable.
+// losePower discards the writes that are not durable.
 func (d *Disk) losePower() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,7 +164,7 @@ func (d *Disk) losePower() {
 	}
 }
 
-// forge puts an entry on the disk of a member that is down.
+// forge writes an entry directly to the disk of a member that is down.
 func (d *Disk) forge(l *raft.Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -172,7 +175,7 @@ func (d *Disk) forge(l *raft.Log) {
 // StoreLog appends one entry.
 func (d *Disk) StoreLog(l *raft.Log) error { return d.StoreLogs([]*raft.Log{l}) }
 
-// StoreLogs appends copies of the entries: what a disk holds does not change with its writer's memory.
+// StoreLogs appends copies of the entries, so that later changes to the caller's memory do not affect the disk.
 func (d *Disk) StoreLogs(logs []*raft.Log) error {
 	kept := make([]*raft.Log, len(logs))
 	for i, l := range logs {
@@ -183,18 +186,18 @@ func (d *Disk) StoreLogs(logs []*raft.Log) error {
 	return d.write(true, func(r *records) { r.store(kept) })
 }
 
-// DeleteRange deletes entries, both ends included.
+// DeleteRange deletes the entries from lo to hi inclusive.
 func (d *Disk) DeleteRange(lo, hi uint64) error {
 	return d.write(true, func(r *records) { r.deleteRange(lo, hi) })
 }
 
-// Set stores bytes.
+// Set stores a value in the stable store.
 func (d *Disk) Set(key, val []byte) error {
 	kept := append([]byte{}, val...)
 	return d.write(false, func(r *records) { r.conf[string(key)] = kept })
 }
 
-// SetUint64 stores a number.
+// SetUint64 stores a number in the stable store.
 func (d *Disk) SetUint64(key []byte, val uint64) error {
 	return d.Set(key, binary.BigEndian.AppendUint64(nil, val))
 }

@@ -9,8 +9,9 @@ import (
 	"holt/raftfsm/command"
 )
 
-// Forge makes the log on the disk of a member that is down say something else, of the same length, wherever it says old, with checksums
-// that are right: the disk of a machine with bad memory. It says in how many entries it did.
+// Forge replaces every occurrence of old with other in the log of member i and writes valid checksums, which simulates
+// a machine with faulty memory. The member must be down, and the strings must have the same length. Forge returns the
+// number of entries that it changed.
 func (c *Cluster) Forge(i int, old, other string) (entries int) {
 	c.t.Helper()
 	if c.Node(i) != nil || len(old) != len(other) {
@@ -34,7 +35,7 @@ func (c *Cluster) Forge(i int, old, other string) (entries int) {
 	return entries
 }
 
-// Log is a copy of what is in the log on the disk of member i, committed or not.
+// Log returns a copy of the log entries on the disk of member i, including uncommitted ones.
 func (c *Cluster) Log(i int) []*raft.Log {
 	c.t.Helper()
 	store := c.logStore(i)
@@ -47,7 +48,7 @@ func (c *Cluster) Log(i int) []*raft.Log {
 	for at := max(first, 1); at <= last; at++ {
 		l := new(raft.Log)
 		if err := store.GetLog(at, l); errors.Is(err, raft.ErrLogNotFound) {
-			continue // dropped since
+			continue // the entry was deleted concurrently
 		} else if err != nil {
 			c.t.Fatal(err)
 		}
@@ -57,7 +58,8 @@ func (c *Cluster) Log(i int) []*raft.Log {
 	return all
 }
 
-// logStore is the log of member i. That of one that is down is all behind the journal afterwards.
+// logStore returns the log store of member i. If the member is down, its journal is first flushed to the underlying
+// log.
 func (c *Cluster) logStore(i int) raft.LogStore {
 	h := c.hosts[i]
 	if p := h.up.Load(); p != nil {
@@ -73,7 +75,7 @@ func (c *Cluster) logStore(i int) raft.LogStore {
 	return h.disk
 }
 
-// LogVersion is the newest version of the log of which something is in the log on the disk of member i.
+// LogVersion returns the highest log version that any command in the log of member i requires.
 func (c *Cluster) LogVersion(i int) uint8 {
 	c.t.Helper()
 	newest := uint8(1)

@@ -17,8 +17,8 @@ func (c *Cluster) addHost(name string) *host {
 	return h
 }
 
-// AddHost is one more machine, with an empty disk, whose process is to join the cluster: it can be started, and becomes a member when
-// the members are asked to add it. It gives its number.
+// AddHost adds a machine with an empty disk and returns its index. Once started, its process waits to join the cluster,
+// and it becomes a member when the existing members are asked to add it.
 func (c *Cluster) AddHost() int {
 	c.t.Helper()
 	if len(c.hosts) >= MaxMembers {
@@ -29,13 +29,13 @@ func (c *Cluster) AddHost() int {
 	return h.index
 }
 
-// Spec is what a member is added with.
+// Spec returns the specification with which host i is added as a member.
 func (c *Cluster) Spec(i int, voter bool) command.MemberSpec {
 	h := c.hosts[i]
 	return command.MemberSpec{Name: h.name, RaftAddr: h.addr, URL: "http://" + h.name, Voter: voter}
 }
 
-// Move gives a member that is down another port, which it has from its next start on.
+// Move changes the port of a member that is down. The change takes effect at the next start.
 func (c *Cluster) Move(i int, port string) {
 	c.t.Helper()
 	h := c.hosts[i]
@@ -78,7 +78,8 @@ func (c *Cluster) SwapAddresses(i, j int) {
 	}
 }
 
-// Wipe puts an empty disk into the machine of a member that is down; the next start is that of a member that joins.
+// Wipe replaces the disk of a member that is down with an empty one. At its next start, the member tries to join an
+// existing cluster.
 func (c *Cluster) Wipe(i int) {
 	c.t.Helper()
 	h := c.hosts[i]
@@ -89,14 +90,15 @@ func (c *Cluster) Wipe(i int) {
 	h.snaps = snapshotsOn(h.disk)
 }
 
-// Empty gives an initial member that is down an empty disk, without a word to whoever starts it: it will begin the cluster once more.
+// Empty is like Wipe for an initial member, but it keeps the initial startup configuration, so the member bootstraps
+// the cluster again.
 func (c *Cluster) Empty(i int) {
 	c.t.Helper()
 	c.Wipe(i)
 	c.hosts[i].joined = false
 }
 
-// memberNodes are the numbers of the nodes that are up and take themselves for members.
+// memberNodes returns the indexes of the running nodes that consider themselves members.
 func (c *Cluster) memberNodes() []int {
 	var out []int
 	for i := range c.hosts {

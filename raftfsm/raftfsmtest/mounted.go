@@ -11,14 +11,15 @@ import (
 	"holt/raftfsm/journal/journaltest"
 )
 
-// mounted is a disk in the hands of a process, with the journal before the log, as in a member's folder.
+// mounted is a disk that a process has opened. The journal is layered on top of the log, as in a member's data
+// directory.
 type mounted struct {
 	*journal.Log
 	raft.StableStore
 	disk *Disk
 }
 
-// mount opens what is on the disk, and makes it durable.
+// mount syncs the disk and opens its contents.
 func (d *Disk) mount(failed func(error)) (*mounted, error) {
 	d.thaw()
 	d.syncAll()
@@ -32,7 +33,7 @@ func (d *Disk) mount(failed func(error)) (*mounted, error) {
 	return &mounted{log, d, d}, nil
 }
 
-// heard is what a process hears of a write to its log: nothing good once it is dead.
+// heard returns the result of a log write as the process sees it. After a crash, every write fails.
 func (m *mounted) heard(err error) error {
 	if m.disk.isFrozen() {
 		return ErrNoSpace
@@ -52,13 +53,13 @@ func (m *mounted) WriteLogs(logs []*raft.Log) (end uint64, err error) {
 	return end, m.heard(err)
 }
 
-// SyncTo makes durable what was written.
+// SyncTo makes the writes up to end durable.
 func (m *mounted) SyncTo(end uint64) error { return m.heard(m.Log.SyncTo(end)) }
 
-// DeleteRange deletes entries, both ends included.
+// DeleteRange deletes the entries from lo to hi inclusive.
 func (m *mounted) DeleteRange(lo, hi uint64) error { return m.heard(m.Log.DeleteRange(lo, hi)) }
 
-// journalFile is the journal on a disk. It syncs as slowly as that does.
+// journalFile is the journal file on a Disk. It is subject to the disk's delays and faults.
 type journalFile struct {
 	*journaltest.File
 	disk *Disk
@@ -83,7 +84,8 @@ func (f journalFile) WriteAt(p []byte, at int64) (int, error) {
 	return f.File.WriteAt(p, at)
 }
 
-// Sync makes durable what was written, unless the process is dead by then: nobody hears of it.
+// Sync makes earlier writes durable. If the process has crashed by then, Sync does nothing, and no other member can
+// observe its result.
 func (f journalFile) Sync() error {
 	f.disk.mu.Lock()
 	slow := f.disk.slow

@@ -11,12 +11,12 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// Partition cuts the network into groups of members: within one all reach each other, between two nobody does. A member
-// in no group is alone. What was cut before is healed first.
+// Partition heals all existing cuts and then splits the network into groups. Members can reach each other only within a
+// group. A member that is not in any group is isolated.
 func (c *Cluster) Partition(groups ...[]int) {
 	of := make([]int, len(c.hosts))
 	for i := range of {
-		of[i] = -1 - i // alone
+		of[i] = -1 - i // a group of its own
 	}
 	for g, members := range groups {
 		for _, i := range members {
@@ -42,10 +42,10 @@ func (c *Cluster) Isolate(i int) {
 	}
 }
 
-// Cut cuts the link between two members, silently.
+// Cut silently cuts the link between two members.
 func (c *Cluster) Cut(i, j int) { c.net.Cut(c.hosts[i].machine(), c.hosts[j].machine()) }
 
-// Mend undoes the Cut of two members: what it swallowed arrives now.
+// Mend undoes a Cut between two members and delivers the data that was held back.
 func (c *Cluster) Mend(i, j int) { c.net.Heal(c.hosts[i].machine(), c.hosts[j].machine()) }
 
 // Heal undoes all cuts, thaws all frozen members and cancels an armed fault.
@@ -57,8 +57,8 @@ func (c *Cluster) Heal() {
 	}
 }
 
-// HangUp ends all connections between two members, as a router that restarts does. What was written before still
-// arrives, and new connections can be made at once.
+// HangUp closes all connections between two members, as a router restart would. Data that was already written still
+// arrives, and new connections can be established immediately.
 func (c *Cluster) HangUp(i, j int) {
 	a, b := c.hosts[i].machine(), c.hosts[j].machine()
 	for _, conn := range append(c.dialed.between(a, b), c.dialed.between(b, a)...) {
@@ -66,7 +66,7 @@ func (c *Cluster) HangUp(i, j int) {
 	}
 }
 
-// dialed are the open connections, as their dialers hold them.
+// dialed tracks the dialing ends of all open connections.
 type dialed struct {
 	mu    sync.Mutex // guards conns
 	conns map[*dialedConn]struct{}
@@ -81,7 +81,7 @@ type dialedConn struct {
 	fault    atomic.Pointer[rpcFault] // the fault that the request in flight has triggered, or nil
 }
 
-// Close closes and forgets the connection.
+// Close closes the connection and stops tracking it.
 func (c *dialedConn) Close() error {
 	c.set.mu.Lock()
 	delete(c.set.conns, c)
@@ -89,14 +89,14 @@ func (c *dialedConn) Close() error {
 	return c.Conn.Close()
 }
 
-// dialer keeps what dial opens from one host. A process that is dead opens nothing.
+// dialer wraps dial to track the connections that a host opens. A crashed process cannot open connections.
 func (d *dialed) dialer(from string, dead *atomic.Bool, dial peer.DialFunc) peer.DialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
-		if dead.Load() { // it died while this was dialed
+		if dead.Load() { // the process crashed during the dial
 			conn.Close()
 			return nil, syscall.ENETDOWN
 		}

@@ -8,10 +8,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// records are a log and what else is kept beside it. What is put in is never changed, so a copy shares it.
+// records holds the contents of a log and a stable store. Stored values are immutable, so clones share them.
 type records struct {
 	logs      map[uint64]*raft.Log
-	low, high uint64 // the ends of the log, 0 when it is empty
+	low, high uint64 // the first and last index of the log, or 0 if it is empty
 	conf      map[string][]byte
 }
 
@@ -49,14 +49,14 @@ func (r *records) deleteRange(lo, hi uint64) {
 	}
 }
 
-// FirstIndex is the oldest index in the log, 0 when it is empty.
+// FirstIndex returns the first index in the log, or 0 if the log is empty.
 func (d *Disk) FirstIndex() (uint64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.read.low, nil
 }
 
-// LastIndex is the newest index in the log, 0 when it is empty.
+// LastIndex returns the last index in the log, or 0 if the log is empty.
 func (d *Disk) LastIndex() (uint64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -75,18 +75,18 @@ func (d *Disk) GetLog(index uint64, out *raft.Log) error {
 	return nil
 }
 
-// Get reads bytes.
+// Get reads a value from the stable store.
 func (d *Disk) Get(key []byte) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	val, ok := d.read.conf[string(key)]
 	if !ok {
-		return nil, errors.New("not found") // raft's own test for it
+		return nil, errors.New("not found") // the Raft library checks for this exact text
 	}
 	return val, nil
 }
 
-// GetUint64 reads a number.
+// GetUint64 reads a number from the stable store.
 func (d *Disk) GetUint64(key []byte) (uint64, error) {
 	val, err := d.Get(key)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"holt/raftfsm/guard/guardtest"
 )
 
-// snapshotsOn is a snapshot store that outlives the member, and takes nothing while disk is frozen.
+// snapshotsOn returns a snapshot store that outlives the member's process and rejects writes while the disk is frozen.
 func snapshotsOn(disk *Disk) *guardtest.Snapshots {
 	return &guardtest.Snapshots{Fault: func() error {
 		disk.mu.Lock()

@@ -9,10 +9,10 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// pollEvery is between two looks at a condition, in the bubble's time.
+// pollEvery is the interval, in virtual time, at which a condition is checked.
 const pollEvery = time.Millisecond
 
-// Eventually waits until ok holds, and fails the test if it does not within Patience.
+// Eventually waits until ok returns true, and fails the test if that takes longer than Patience.
 func (c *Cluster) Eventually(what string, ok func() bool) {
 	c.t.Helper()
 	tick := time.NewTicker(pollEvery)
@@ -24,8 +24,8 @@ func (c *Cluster) Eventually(what string, ok func() bool) {
 	}
 }
 
-// Leader is the member that leads in the highest term, -1 if none does. A member that was cut off may believe for a
-// while that it leads; the term tells.
+// Leader returns the index of the leader with the highest term, or -1 if there is no leader. The term matters because
+// an isolated member may consider itself the leader for a while.
 func (c *Cluster) Leader() int {
 	leader, term := -1, uint64(0)
 	for i := range c.hosts {
@@ -40,7 +40,7 @@ func (c *Cluster) Leader() int {
 	return leader
 }
 
-// WaitLeader waits until some member leads that is not among these.
+// WaitLeader waits until a member other than the given ones is the leader, and returns its index.
 func (c *Cluster) WaitLeader(not ...int) int {
 	c.t.Helper()
 	leader := -1
@@ -56,8 +56,8 @@ func (c *Cluster) WaitLeader(not ...int) int {
 	return leader
 }
 
-// WaitReady waits until every member that is up has caught up, and gives the leader. Who is not a member, or not any more, is not
-// waited for, here and in Converge.
+// WaitReady waits until every running member has caught up, and returns the leader's index. Like Converge, it ignores
+// nodes that have not joined yet or have been removed.
 func (c *Cluster) WaitReady() int {
 	c.t.Helper()
 	c.Eventually("all members ready", func() bool {
@@ -71,7 +71,7 @@ func (c *Cluster) WaitReady() int {
 	return c.Leader()
 }
 
-// Followers are the members that are up and do not lead.
+// Followers returns the indexes of the running members other than the leader.
 func (c *Cluster) Followers() []int {
 	var out []int
 	leader := c.Leader()
@@ -83,8 +83,8 @@ func (c *Cluster) Followers() []int {
 	return out
 }
 
-// Converge waits until all members that are up have applied all that is committed, then compares their states byte for
-// byte, and gives that state.
+// Converge waits until all running members have applied all committed entries, checks that their states are identical
+// byte for byte, and returns that state.
 func (c *Cluster) Converge() *znode.State {
 	c.t.Helper()
 	c.WaitReady()
@@ -123,7 +123,7 @@ func (c *Cluster) Converge() *znode.State {
 	return first
 }
 
-// States are the members' own, nil for one that is down or has not caught up.
+// States returns the local state of each member. The entry is nil for a member that is down or has not caught up.
 func (c *Cluster) States() []*znode.State {
 	out := make([]*znode.State, len(c.hosts))
 	for i := range c.hosts {
@@ -136,10 +136,10 @@ func (c *Cluster) States() []*znode.State {
 	return out
 }
 
-// Logged says whether a text is in what the members logged last.
+// Logged reports whether the members' recent log output contains text.
 func (c *Cluster) Logged(text string) bool { return strings.Contains(c.logs.String(), text) }
 
-// Describe is a line for each member, for the message of a test that fails.
+// Describe returns one status line per member, for use in test failure messages.
 func (c *Cluster) Describe() string {
 	var b strings.Builder
 	for i, h := range c.hosts {
@@ -155,7 +155,7 @@ func (c *Cluster) Describe() string {
 	return b.String()
 }
 
-// List is a state in words, a line for each znode.
+// List formats a state as text, with one line per znode.
 func List(s *znode.State) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "zxid %d, time %d\n", s.Zxid, s.Time)

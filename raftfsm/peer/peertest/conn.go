@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// pipe is one direction of a connection. What is written waits in it until it is
-// read; while it is cut the reader sees nothing of it, not even its end.
+// pipe is one direction of a connection. It buffers written bytes until they are read. While the pipe is cut, the
+// reader receives neither data nor EOF.
 type pipe struct {
 	mu      sync.Mutex // guards the fields below
-	cond    *sync.Cond // anything below changed
-	buf     []byte     // at most Buffer
+	cond    *sync.Cond // signaled when any field below changes
+	buf     []byte     // at most Buffer bytes
 	cut     bool
 	since   time.Time // when it was cut
-	ended   bool      // the writer is done: the reader gets the rest, then io.EOF
-	gone    bool      // the reader is done: the writer gets EPIPE
-	aborted bool      // the writer was killed: the reader gets ECONNRESET, not the rest
+	ended   bool      // the writer closed: the reader gets the remaining data, then io.EOF
+	gone    bool      // the reader closed: the writer gets EPIPE
+	aborted bool      // the writer was killed: the reader gets ECONNRESET instead of the remaining data
 	killed  bool      // the reader was killed: it gets ECONNRESET, the writer EPIPE
-	err     error     // both ends fail with it, cut or not
+	err     error     // returned at both ends, even while the pipe is cut
 
 	read, write deadline
 }
 
-// deadline is a time limit of one end of a pipe.
+// deadline is the deadline of one end of a pipe.
 type deadline struct {
 	at    time.Time // zero for none
 	timer *time.Timer
@@ -38,7 +38,7 @@ func newPipe() *pipe {
 	return p
 }
 
-// change runs f under the lock and wakes whoever waits.
+// change runs f under the lock and wakes all waiters.
 func (p *pipe) change(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -62,7 +62,7 @@ func (p *pipe) cutSince(t time.Time) bool {
 	return p.cut && !p.since.After(t)
 }
 
-// fail ends the pipe for both ends at once.
+// fail makes both ends of the pipe return err immediately.
 func (p *pipe) fail(err error) {
 	p.change(func() {
 		if p.err == nil {
@@ -71,12 +71,12 @@ func (p *pipe) fail(err error) {
 	})
 }
 
-// abort ends the pipe for its writer now, for its reader when the link lets it
-// know.
+// abort resets the pipe because its writer was killed. The writer fails immediately, and the reader as soon as the link
+// is not cut.
 func (p *pipe) abort() { p.change(func() { p.aborted = true }) }
 
-// kill ends the pipe for its reader now, for its writer when the link lets it
-// know.
+// kill resets the pipe because its reader was killed. The reader fails immediately, and the writer as soon as the link
+// is not cut.
 func (p *pipe) kill() { p.change(func() { p.killed = true }) }
 
 // expired reports whether a deadline has passed. The caller holds mu.
@@ -96,7 +96,7 @@ func (p *pipe) setDeadline(d *deadline, at time.Time) {
 	})
 }
 
-// receive is the reader's end.
+// receive reads from the pipe.
 func (p *pipe) receive(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +127,7 @@ func (p *pipe) receive(b []byte) (int, error) {
 	}
 }
 
-// send is the writer's end.
+// send writes to the pipe.
 func (p *pipe) send(b []byte) (n int, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,19 +156,20 @@ func (p *pipe) send(b []byte) (n int, err error) {
 	}
 }
 
-// Conn is one end of a connection in memory.
+// Conn is one end of an in-memory connection.
 type Conn struct {
 	in, out       *pipe
 	local, remote Addr
 	once          sync.Once
-	forget        func() // tells the network that the connection is gone
+	forget        func() // removes the connection from the network
 }
 
 func newConn(in, out *pipe, local, remote Addr, forget func()) *Conn {
 	return &Conn{in: in, out: out, local: local, remote: remote, forget: forget}
 }
 
-// wrap gives an error its place, save io.EOF, which readers compare.
+// wrap adds the operation and the addresses to an error. It leaves io.EOF unchanged because readers compare it
+// directly.
 func (c *Conn) wrap(op string, err error) error {
 	if err == nil || err == io.EOF {
 		return err
@@ -176,19 +177,19 @@ func (c *Conn) wrap(op string, err error) error {
 	return &net.OpError{Op: op, Net: "mem", Source: c.local, Addr: c.remote, Err: err}
 }
 
-// Read waits for bytes.
+// Read blocks until data is available.
 func (c *Conn) Read(b []byte) (int, error) {
 	n, err := c.in.receive(b)
 	return n, c.wrap("read", err)
 }
 
-// Write waits for room for all of b.
+// Write blocks until all of b has been buffered.
 func (c *Conn) Write(b []byte) (int, error) {
 	n, err := c.out.send(b)
 	return n, c.wrap("write", err)
 }
 
-// Close ends this end at once; the other reads what was written, then io.EOF.
+// Close closes this end immediately. The other end reads the remaining data and then gets io.EOF.
 func (c *Conn) Close() error {
 	err := net.ErrClosed
 	c.once.Do(func() {
@@ -203,32 +204,32 @@ func (c *Conn) Close() error {
 	return c.wrap("close", err)
 }
 
-// over reports whether the other end was closed, too.
+// over reports whether the writing end of the pipe has been closed or has failed.
 func (p *pipe) over() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.ended || p.aborted || p.err != nil
 }
 
-// LocalAddr is this end's host:port.
+// LocalAddr returns the host:port of this end.
 func (c *Conn) LocalAddr() net.Addr { return c.local }
 
-// RemoteAddr is the other end's host:port; a dialer's port is 0.
+// RemoteAddr returns the host:port of the other end. A dialer's port is 0.
 func (c *Conn) RemoteAddr() net.Addr { return c.remote }
 
-// SetDeadline limits reads and writes.
+// SetDeadline sets the read and write deadlines.
 func (c *Conn) SetDeadline(t time.Time) error {
 	c.SetReadDeadline(t)
 	return c.SetWriteDeadline(t)
 }
 
-// SetReadDeadline limits reads, running ones too.
+// SetReadDeadline sets the deadline for future and pending reads.
 func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.in.setDeadline(&c.in.read, t)
 	return nil
 }
 
-// SetWriteDeadline limits writes, running ones too.
+// SetWriteDeadline sets the deadline for future and pending writes.
 func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.out.setDeadline(&c.out.write, t)
 	return nil

@@ -1,11 +1,9 @@
-// Package peertest is a network in memory, for tests of members that talk to each
-// other. Its connections behave as TCP's do where it matters: bytes are buffered,
-// a full buffer makes the writer wait, deadlines work, a killed machine resets its
-// connections, and what a cut link swallowed arrives once the link is healed.
+// Package peertest provides an in-memory network for testing communication between members. Its connections behave like
+// TCP connections in the ways that matter: bytes are buffered, a full buffer blocks the writer, deadlines work, killing
+// a host resets its connections, and data sent over a cut link arrives once the link is healed.
 //
-// Everything waits on channels and condition variables, and time comes from
-// package time, so a whole network can live in a testing/synctest bubble. There
-// is no delay and no loss but what a test asks for.
+// All blocking uses channels and condition variables, and all timing uses package time, so a whole network can run in a
+// testing/synctest bubble. There is no delay or loss unless a test injects it.
 package peertest
 
 import (
@@ -19,22 +17,19 @@ import (
 )
 
 const (
-	// Buffer is how many bytes one direction of a connection holds before its
-	// writer waits.
+	// Buffer is the number of bytes that one direction of a connection holds before its writer blocks.
 	Buffer = 64 << 10
-	// Backlog is how many connections a listener holds before they are accepted;
-	// further dials wait.
+	// Backlog is the number of connections that can wait for a listener to accept them. Further dials block.
 	Backlog = 128
 )
 
 // link is one direction between two hosts.
 type link struct{ from, to string }
 
-// Network joins hosts by name. Its methods may be called at the same time.
+// Network connects named hosts. It is safe for concurrent use.
 type Network struct {
-	// DeadAfter is how long after a cut the connections over it break with
-	// ETIMEDOUT at both ends, as TCP_USER_TIMEOUT makes real ones. Zero is never.
-	// To be set before the first use.
+	// DeadAfter is how long a link must be cut before its connections fail with ETIMEDOUT at both ends, which simulates
+	// TCP_USER_TIMEOUT. Zero means never. It must be set before the network is used.
 	DeadAfter time.Duration
 
 	mu        sync.Mutex // guards the fields below
@@ -45,13 +40,13 @@ type Network struct {
 	changed   chan struct{} // closed, and replaced, when listeners or links change
 }
 
-// pair is a connection: two pipes, one a direction.
+// pair is a connection, with one pipe for each direction.
 type pair struct {
 	dialer, listener string // hosts
 	there, back      *pipe  // dialer to listener, listener to dialer
 }
 
-// New makes a network without hosts: a host exists as soon as it is named.
+// New returns an empty network. A host exists as soon as its name is used.
 func New() *Network {
 	return &Network{
 		listeners: make(map[string]*listener),
@@ -62,16 +57,16 @@ func New() *Network {
 	}
 }
 
-// Addr is a host:port by name.
+// Addr is a host:port whose host is a name.
 type Addr string
 
-// Network is "mem".
+// Network returns "mem".
 func (Addr) Network() string { return "mem" }
 
-// String is the host:port.
+// String returns the host:port.
 func (a Addr) String() string { return string(a) }
 
-// host is the part of an address before its port.
+// host returns an address without its port.
 func host(addr string) string {
 	if i := strings.LastIndexByte(addr, ':'); i >= 0 {
 		return addr[:i]
@@ -79,7 +74,7 @@ func host(addr string) string {
 	return addr
 }
 
-// Listen opens a listener on a host:port nobody listens on.
+// Listen opens a listener on a host:port that is not in use.
 func (n *Network) Listen(addr string) (net.Listener, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,8 +87,8 @@ func (n *Network) Listen(addr string) (net.Listener, error) {
 	return l, nil
 }
 
-// Dialer is the dial function of one host. An address nobody listens on refuses
-// with ECONNREFUSED; across a cut link a dial waits until it is healed.
+// Dialer returns the dial function of a host. Dialing an address without a listener fails with ECONNREFUSED. Dialing
+// across a cut link blocks until the link is healed.
 func (n *Network) Dialer(from string) func(ctx context.Context, network, addr string) (net.Conn, error) {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) {
 		c, err := n.dial(ctx, from, addr)
@@ -120,8 +115,8 @@ func (n *Network) dial(ctx context.Context, from, addr string) (*Conn, error) {
 	}
 }
 
-// try connects if it can be done or refused now; else it returns the channel that
-// tells when to try again.
+// try makes one connection attempt. If the attempt can neither succeed nor be refused yet, try returns a channel that
+// is closed when it is time to retry.
 func (n *Network) try(from, addr string) (*Conn, <-chan struct{}, error) {
 	to := host(addr)
 	n.mu.Lock()
@@ -150,26 +145,26 @@ func (n *Network) try(from, addr string) (*Conn, <-chan struct{}, error) {
 	}
 }
 
-// signal wakes the dials that wait. The caller holds mu.
+// signal wakes the blocked dials. The caller holds mu.
 func (n *Network) signal() {
 	close(n.changed)
 	n.changed = make(chan struct{})
 }
 
-// isCut: the caller holds mu.
+// isCut reports whether the link from one host to another is cut. The caller holds mu.
 func (n *Network) isCut(from, to string) bool {
 	_, cut := n.cut[link{from, to}]
 	return cut
 }
 
-// Cut swallows everything between two hosts, silently, until Heal.
+// Cut silently holds back all traffic between two hosts until Heal is called.
 func (n *Network) Cut(a, b string) { n.set(true, link{a, b}, link{b, a}) }
 
-// CutOneWay swallows everything from one host to the other; no new connection
-// between them can be made, but open ones carry what goes the other way.
+// CutOneWay holds back all traffic from one host to another. No new connection can be established between them, but
+// open connections still carry data in the opposite direction.
 func (n *Network) CutOneWay(from, to string) { n.set(true, link{from, to}) }
 
-// Heal undoes the cuts between two hosts: what they swallowed arrives now.
+// Heal undoes the cuts between two hosts and delivers the data that was held back.
 func (n *Network) Heal(a, b string) { n.set(false, link{a, b}, link{b, a}) }
 
 // HealAll undoes all cuts.
@@ -183,7 +178,7 @@ func (n *Network) HealAll() {
 	n.set(false, all...)
 }
 
-// Isolate cuts one host off from the others named.
+// Isolate cuts the links between host a and each of the other given hosts.
 func (n *Network) Isolate(a string, others ...string) {
 	for _, b := range others {
 		if b != a {
@@ -192,7 +187,7 @@ func (n *Network) Isolate(a string, others ...string) {
 	}
 }
 
-// set cuts or heals links, and tells their connections.
+// set cuts or heals links and updates their connections.
 func (n *Network) set(cut bool, links ...link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -251,7 +246,7 @@ func (n *Network) expire(p *pair) {
 	}
 }
 
-// breakPair ends a connection with an error at both ends.
+// breakPair makes both ends of a connection fail with err.
 func (n *Network) breakPair(p *pair, err error) {
 	p.there.fail(err)
 	p.back.fail(err)
@@ -260,9 +255,9 @@ func (n *Network) breakPair(p *pair, err error) {
 	n.mu.Unlock()
 }
 
-// Kill is what the kernel does for a killed process: the host's listeners are
-// gone, so dials are refused, and its connections are reset; across a cut link
-// only its own end notices. The host may listen again.
+// Kill simulates the kernel's cleanup after a killed process. It closes the host's listeners, so that dials are
+// refused, and resets the host's connections. Across a cut link, only the killed end sees the reset. The host may
+// listen again afterwards.
 func (n *Network) Kill(name string) {
 	n.mu.Lock()
 	var dead []*listener
@@ -291,7 +286,7 @@ func (n *Network) Kill(name string) {
 	}
 }
 
-// Conns is how many connections are open, for tests that look for leaks.
+// Conns returns the number of open connections, for tests that check for leaks.
 func (n *Network) Conns() int {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -317,7 +312,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	select {
 	case c := <-l.backlog:
 		l.network.mu.Lock()
-		l.network.signal() // there is room in the backlog
+		l.network.signal() // the backlog has space again
 		l.network.mu.Unlock()
 		return c, nil
 	case <-l.done:
@@ -325,10 +320,10 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Addr is the host:port by name.
+// Addr returns the listener's host:port.
 func (l *listener) Addr() net.Addr { return Addr(l.addr) }
 
-// Close frees the port and resets what was not accepted.
+// Close frees the port and resets the connections that have not been accepted.
 func (l *listener) Close() error {
 	closed := errors.New("closed twice")
 	l.once.Do(func() {
