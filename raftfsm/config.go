@@ -17,90 +17,96 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// DefaultHeartbeat is how long a follower waits for its leader, give or take.
+// DefaultHeartbeat is the default for Config.Heartbeat.
 const DefaultHeartbeat = 500 * time.Millisecond
 
-// heartbeatPatience is for how long raft may let a heartbeat wait before it is answered beside it: one part in so many of Heartbeat. Raft sends
-// one each tenth or fifth part, and the lease is four fifths.
+// heartbeatPatience limits how long an incoming heartbeat may wait for Raft before the transport responds in its place.
+// The limit is Heartbeat divided by this value. Raft sends a heartbeat every 10 to 20% of Heartbeat, and the leader
+// lease is 80% of it.
 const heartbeatPatience = 20
 
-// Config is what a member needs. What touches the world comes in here, so that a whole cluster runs in one test.
+// Config configures a member. Storage, network and clock are injected, so that a whole cluster can run in one test.
 type Config struct {
-	// Name is this member's, for ever.
+	// Name is the permanent name of this member.
 	Name string
-	// Members is the list the cluster starts from. It counts only on the first start, except for the URLs in it. For a member that
-	// joins a cluster it has the members at that time.
+	// Members lists the initial members of the cluster. After the first start, only their URLs are used. For a member
+	// that joins an existing cluster, it lists the members at the time of joining.
 	Members []Member
-	// Joined says that the member does not begin a cluster: it knows of no members until the leader of one tells it.
+	// Joined means that the member does not bootstrap a cluster and waits for a leader to send the configuration.
 	Joined bool
-	// RaftAdvertise is what the others call this member's raft address.
+	// RaftAdvertise is the Raft address at which other members reach this one.
 	RaftAdvertise string
-	// Storage holds log, vote and snapshots. The caller closes it, after the Node.
+	// Storage holds the log, the vote and the snapshots. The caller closes it after closing the Node.
 	Storage *Storage
 	// Mux carries all connections between members. The Node closes it.
 	Mux *peer.Mux
-	// Watchers get every state. May be nil.
+	// Watchers receives every published state. It may be nil.
 	Watchers Watchers
-	// Sessions keeps the leases. Nil: sessions never expire.
+	// Sessions tracks session leases. If it is nil, sessions never expire.
 	Sessions Sessions
-	// Meter gets sizes and durations. May be nil.
+	// Meter records sizes and durations. It may be nil.
 	Meter Meter
-	// Logger gets what happens.
+	// Logger receives the member's log messages.
 	Logger *slog.Logger
-	// Version is that of the program, for the members who ask; at most MaxVersionBytes. Streams tells them how many streams of
-	// events there are; nil: nobody counts.
+	// Version is the program version, of at most MaxVersionBytes. Streams, which may be nil, returns the number of open
+	// event streams. Both are reported to other members.
 	Version string
 	Streams func() int
 
-	// Heartbeat is how long a follower waits for its leader before it asks for votes, give or take; the timeouts of
-	// elections and of the leader's lease follow from it. Default DefaultHeartbeat. An only voter does not wait.
+	// Heartbeat is approximately how long a follower waits for its leader before it starts an election. The election
+	// and leader lease timeouts are derived from it. A sole voter does not wait. The default is DefaultHeartbeat.
 	Heartbeat time.Duration
-	// RPCTimeout bounds one exchange with a member that does not answer. Default 5 s.
+	// RPCTimeout limits one RPC to an unresponsive member. The default is 5 s.
 	RPCTimeout time.Duration
-	// MaxStall is how long the disk may hang before a leader falls silent, so that another takes over. Default 1 s.
+	// MaxStall is how long the disk may stall before a leader stops sending heartbeats, so that another member takes
+	// over. The default is 1 s.
 	MaxStall time.Duration
-	// SnapshotBytes is how much log is applied between snapshots, at least. Default SnapshotBytes.
+	// SnapshotBytes is the minimum number of log bytes between snapshots. The default is the constant SnapshotBytes.
 	SnapshotBytes int64
-	// FreeBytes tells how much room the disk has. Nil: it is not watched.
+	// FreeBytes returns the free disk space. If it is nil, disk space is not monitored.
 	FreeBytes func() (uint64, error)
-	// DiskReserve is how much of it must be left, in bytes. Default DefaultDiskReserve.
+	// DiskReserve is the number of bytes that must remain free. The default is DefaultDiskReserve.
 	DiskReserve uint64
-	// DigestEvery is how often this member, while it leads, has all members compare what they hold. 0: never.
+	// DigestEvery is the interval at which the leader compares the members' state digests. Zero disables the
+	// comparison.
 	DigestEvery time.Duration
-	// LogVersion is the newest version of the log that this member reads and writes. Default command.LogVersion; less makes it behave as
-	// an older program does.
+	// LogVersion is the newest log version that this member reads and writes. The default is command.LogVersion. A
+	// lower value emulates an older program.
 	LogVersion uint8
-	// Fatal is called once, with an error that wraps ErrDiverged or ErrTooOld, when this member must not go on. It should end the
-	// process; the member applies and answers nothing more. Nil: it panics.
+	// Fatal is called once if the member must stop, with an error that wraps ErrDiverged or ErrTooOld. It should exit
+	// the process, because the member no longer applies entries or completes proposals. If it is nil, the member
+	// panics.
 	Fatal func(error)
-	// Now is the wall clock. Default time.Now.
+	// Now returns the wall-clock time. The default is time.Now.
 	Now func() time.Time
 }
 
-// Watchers follows the states of this member.
+// Watchers receives the states that this member publishes.
 type Watchers interface {
-	// Publish is called with each state once it can be read, in order, on the goroutine that applies: it must not block.
-	// After a snapshot was installed the zxid may have jumped.
+	// Publish is called with each state, in order, once the state is readable. It runs on the apply goroutine and must
+	// not block. The zxid may jump after a snapshot is installed.
 	Publish(s *znode.State)
 }
 
-// Sessions keeps the leases of sessions.
+// Sessions tracks session leases.
 type Sessions interface {
-	// Applied is called with what committed commands meant for sessions, in order, once a state that has it can be read,
-	// on the goroutine that applies: it must not block, nor keep the slice. What a snapshot brings is not told.
+	// Applied receives the session changes of committed commands, in order, once a state that includes them is
+	// readable. It runs on the apply goroutine and must not block or retain the slice. Changes that arrive in a
+	// snapshot are not reported.
 	Applied(changes []command.SessionChange)
-	// OnAsk answers what some member asked of its leader with AskLeader. This member may have ceased to lead.
+	// OnAsk handles a request that another member sent with AskLeader. This member may no longer be the leader.
 	OnAsk(ctx context.Context, payload []byte) ([]byte, error)
 }
 
-// Storage is where a member keeps what it must not forget.
+// Storage is a member's durable storage.
 type Storage struct {
 	Logs   raft.LogStore
 	Stable raft.StableStore
 	Snaps  raft.SnapshotStore
 	Stall  *guard.Stall
-	Dir    string // the member's folder, "" if all of this is in memory
-	// DropOlder deletes all snapshots but the newest, and Shrink gives back the room of deleted log. Nil: there is none to give back.
+	Dir    string // the data directory, or "" for in-memory storage
+	// DropOlder deletes all snapshots except the newest. Shrink releases the disk space of deleted log entries. Both
+	// are nil if the storage has no space to release.
 	DropOlder, Shrink func() error
 }
 
@@ -134,7 +140,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// raftConfig is the library's configuration; reference for each choice is in DESIGN.md.
+// raftConfig returns the configuration for hashicorp/raft. DESIGN.md explains the choices.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.cfg.Name)
@@ -142,12 +148,12 @@ func (n *Node) raftConfig() *raft.Config {
 	c.HeartbeatTimeout = n.cfg.Heartbeat
 	c.ElectionTimeout = c.HeartbeatTimeout
 	c.LeaderLeaseTimeout = c.HeartbeatTimeout * 4 / 5
-	c.CommitTimeout = 50 * time.Millisecond // notifyCommits is quicker
+	c.CommitTimeout = 50 * time.Millisecond // notifyCommits usually informs followers sooner
 	c.MaxAppendEntries = 64
 	c.BatchApplyCh = false
 	c.ShutdownOnRemove = false
-	c.SnapshotInterval = 24 * time.Hour  // logSize decides, by bytes:
-	c.SnapshotThreshold = math.MaxUint64 // no log has so many entries, nor one that ends before its snapshot, of which raft counts below zero
+	c.SnapshotInterval = 24 * time.Hour  // logSize triggers snapshots instead
+	c.SnapshotThreshold = math.MaxUint64 // unreachable, even if the log ends before the snapshot and Raft's count underflows
 	c.TrailingLogs = MaxTrailingLogs
 	c.NoLegacyTelemetry = true
 	return c

@@ -14,19 +14,20 @@ import (
 )
 
 var (
-	// ErrTooOld ends a member whose program does not read what the others write.
+	// ErrTooOld stops a member whose program cannot read the data that other members write.
 	ErrTooOld = errors.New("this program is too old for the log of its cluster: start a later version of it")
-	// errHalted says that the state of this member is not to be used.
+	// errHalted means that this member's state must not be used.
 	errHalted = errors.New("this member has stopped")
 )
 
-// fsm applies committed entries, in order, on raft's one goroutine for that. Nothing in it can fail: a refusal is a
-// result, and an entry that cannot be decoded means a damaged disk or a bug, where going on would let members differ.
+// fsm applies committed entries in order, on Raft's apply goroutine. Applying cannot fail, because a rejection is an
+// ordinary result. An undecodable entry indicates disk corruption or a bug and causes a panic, since continuing would
+// let members diverge.
 //
-// A committed command changes the state unless
-//   - its entry is stale: raft stored it in another term than its leader meant it for (apply);
+// A committed command changes the state unless:
+//   - its entry is stale, because Raft stored it in a different term than the leader intended (apply);
 //   - the member has halted (applyLogCommand);
-//   - znode.Machine refuses the transaction (applyCommand), or has its outcome already.
+//   - znode.Machine rejects the transaction or already has its outcome (applyCommand).
 type fsm struct {
 	log       *slog.Logger
 	progress  *progress
@@ -38,15 +39,15 @@ type fsm struct {
 	sessions  Sessions // may be nil
 	committed *committedConfig
 	digests   *digests
-	version   uint8                    // of the log, which is the newest it reads
+	version   uint8                    // the newest log version that this member reads
 	fatal     func(error)              // may be nil
 	halted    bool                     // see halt
-	durable   func(index uint64) error // returns once all up to index is on this member's disk; may be nil
+	durable   func(index uint64) error // blocks until the log is durable up to index; may be nil
 	staging   stagings
 	counts    *counts
 	meter     Meter
 
-	// Reused from entry to entry.
+	// These buffers are reused between entries.
 	entry   command.Entry
 	cmd     command.Command
 	answers []answer
@@ -62,7 +63,8 @@ func newFSM(log *slog.Logger, p *progress, ps *proposals, out *outbox, size *log
 	return f
 }
 
-// publish makes v this member's state. Once it can be read, watchers and sessions are told, and then those that wait for its index are woken.
+// publish makes v the current state. Once v is readable, it notifies watchers and sessions, and then wakes the
+// goroutines that are waiting for its index.
 func (f *fsm) publish(v *view) {
 	f.progress.publish(v)
 	if f.watchers != nil {
@@ -76,11 +78,11 @@ func (f *fsm) publish(v *view) {
 	f.progress.finish(v.index)
 }
 
-// Apply is not used: raft prefers ApplyBatch.
+// Apply implements raft.FSM. Raft calls ApplyBatch instead.
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch applies entries, publishes the state that they lead to, and only then answers proposals: a caller that has its
-// answer reads a state that includes it.
+// ApplyBatch applies entries, publishes the resulting state, and only then completes the proposals. A caller that has
+// received its result therefore reads a state that includes it.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.await(logs[len(logs)-1].Index)
 	begun, before, fired := time.Now(), f.machine.Zxid(), f.machine.Fired()
@@ -117,7 +119,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return f.replies[:len(logs)]
 }
 
-// await waits until this member's disk has all that is about to be applied. If it never will, the member is ending, and applies nothing more.
+// await blocks until the log is durable up to index. An error means that the member is shutting down, so nothing more
+// is applied.
 func (f *fsm) await(index uint64) {
 	if f.durable == nil || f.halted {
 		return
@@ -128,7 +131,8 @@ func (f *fsm) await(index uint64) {
 	}
 }
 
-// apply applies the commands of one entry. Those of a stale entry are not applied, on any member; this member proposes its own again.
+// apply applies the commands of one entry. Every member skips the commands of a stale entry and proposes again those
+// that it originated.
 func (f *fsm) apply(l *raft.Log) {
 	if err := f.entry.Decode(l.Data); err != nil {
 		panic(fmt.Sprintf("raftfsm: committed entry %d of term %d: %v", l.Index, l.Term, err))
@@ -164,8 +168,9 @@ func (f *fsm) apply(l *raft.Log) {
 	}
 }
 
-// applyLogCommand applies a command that is about the log or the rules and not about the tree, and says whether it was one. A stale one does
-// nothing. A command that this program does not know halts the member, and a halted member applies nothing.
+// applyLogCommand applies a command that concerns the log or the rules rather than the tree, and reports whether b
+// needs no further handling. Stale commands are ignored. An unknown command halts the member, and a halted member
+// applies nothing.
 func (f *fsm) applyLogCommand(l *raft.Log, b []byte, stale bool) bool {
 	if f.halted {
 		return true
@@ -195,7 +200,7 @@ func (f *fsm) applyLogCommand(l *raft.Log, b []byte, stale bool) bool {
 	return true
 }
 
-// applyCommand applies the transactions of the command, and gives the results if somebody here waits for them.
+// applyCommand applies the transactions of the current command. It returns their results only if wanted is true.
 func (f *fsm) applyCommand(wanted bool, term uint64) (results []*znode.Result) {
 	if f.cmd.Restore != nil {
 		if r := f.restoreStep(f.cmd.Restore, term); wanted {
@@ -219,7 +224,7 @@ func (f *fsm) applyCommand(wanted bool, term uint64) (results []*znode.Result) {
 	return results
 }
 
-// noteSession notes what a transaction meant for a session's lease.
+// noteSession records the effect of a transaction on a session's lease.
 func (f *fsm) noteSession(r *znode.Result) {
 	note := func(s *znode.Session, kind command.ChangeKind) {
 		f.changes = append(f.changes, command.SessionChange{Session: s, Kind: kind})
@@ -236,7 +241,8 @@ func (f *fsm) noteSession(r *znode.Result) {
 	}
 }
 
-// halt stops the member for good: nothing more is applied, nothing is answered, and no snapshot is made of what is wrong.
+// halt stops the member permanently. It no longer applies entries, completes proposals or takes snapshots of a state
+// that may be wrong.
 func (f *fsm) halt(err error) {
 	f.halted = true
 	if f.fatal == nil {
@@ -246,7 +252,7 @@ func (f *fsm) halt(err error) {
 	f.fatal(err)
 }
 
-// Snapshot is O(1): the state is immutable, and written out beside further Applys.
+// Snapshot takes constant time. The state is immutable, so it can be written while further entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	if f.staging.now != nil {
 		return nil, errStaging
@@ -258,8 +264,8 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 	return &snapshot{view: v, log: f.log, progress: f.progress}, nil
 }
 
-// Restore replaces everything with a snapshot, at start or when this member was away too long. One that was held up on its way, until the state
-// had gone on, is refused: what was applied since would be gone until the next commit.
+// Restore replaces the state with a snapshot, at startup or when this member has fallen too far behind. It rejects a
+// delayed snapshot that is older than the current state, which would hide applied entries until the next commit.
 func (f *fsm) Restore(r io.ReadCloser) error {
 	defer r.Close()
 	if f.halted {
@@ -273,12 +279,12 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("restoring a snapshot: it ends at %d, and %d is applied already", v.index, now)
 	}
 	f.dropStaging()
-	f.committed.Store(nil) // the snapshot comes with a newer one
+	f.committed.Store(nil) // the snapshot has a newer configuration
 	f.machine = znode.FromState(v.state)
 	f.digests.forget()
 	f.progress.saved.Store(&SnapshotMark{Zxid: v.state.Zxid, Time: v.state.Time})
 	f.publish(v)
-	// Results that the snapshot covers were never seen here.
+	// This member never saw the results of the commands that the snapshot covers.
 	f.proposals.endSent(v.index)
 	f.log.Info("restored a snapshot", "zxid", v.state.Zxid, "znodes", v.state.Tree.Len(), "index", v.index)
 	return nil

@@ -23,13 +23,13 @@ type Member struct {
 	URL      string `json:"url"`       // for clients
 }
 
-// MemberSpec is a member as it is to be.
+// MemberSpec describes the desired configuration of a member.
 type MemberSpec = command.MemberSpec
 
-// MaxMembers bounds the servers of one cluster.
+// MaxMembers is the maximum number of members in a cluster.
 const MaxMembers = 63
 
-// ValidateMembers says what is wrong with the list a cluster starts from.
+// ValidateMembers checks the initial member list of a cluster.
 func ValidateMembers(ms []Member) error {
 	if len(ms) == 0 || len(ms) > MaxMembers {
 		return fmt.Errorf("a cluster has 1 to %d members, not %d", MaxMembers, len(ms))
@@ -49,8 +49,8 @@ func ValidateMembers(ms []Member) error {
 	return nil
 }
 
-// ClusterID is the id of the cluster that begins with these members, of which there are several: every one of them, started by itself,
-// comes to the same.
+// ClusterID returns the ID of a cluster that is bootstrapped with several members. Each member computes the same ID
+// independently.
 func ClusterID(ms []Member) string {
 	var lines []string
 	for _, m := range ms {
@@ -61,20 +61,20 @@ func ClusterID(ms []Member) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// server is a member as raft's configuration has it.
+// server is a member as recorded in the Raft configuration.
 type server struct {
 	Name string
 	address
 	Voter bool
-	raw   raft.ServerAddress // what address was read from
+	raw   raft.ServerAddress // the encoded form of address
 }
 
 func (s server) target() peer.Target { return peer.Target{Name: s.Name, Addr: s.Addr} }
 
-// joins says whether the member follows without a vote and is to get one.
+// joins reports whether the member is a non-voter that is waiting for promotion.
 func (s server) joins() bool { return !s.Voter && !s.Observer }
 
-// servers are the members of raft's newest configuration, committed or not, as raft's rules want it.
+// servers returns the members of the latest Raft configuration. As Raft requires, it need not be committed.
 func (n *Node) servers() []server { return serversOf(n.raft.GetConfiguration().Configuration()) }
 
 func serversOf(c raft.Configuration) []server {
@@ -85,7 +85,7 @@ func serversOf(c raft.Configuration) []server {
 	return out
 }
 
-// committedConfig is the newest configuration that is known to be committed; nil while none is known to be.
+// committedConfig holds the latest configuration that is known to be committed, or nil if there is none.
 type committedConfig struct{ atomic.Pointer[[]server] }
 
 func (c *committedConfig) note(conf raft.Configuration) {
@@ -93,8 +93,8 @@ func (c *committedConfig) note(conf raft.Configuration) {
 	c.Store(&all)
 }
 
-// committedServers are the members of the newest committed configuration. Where none is known to be committed, after a start and after a snapshot
-// was installed, they are those of raft's newest configuration, which may still be replaced.
+// committedServers returns the members of the latest committed configuration. After a start or a snapshot installation,
+// none is known to be committed, so it falls back to the latest configuration, which may still be replaced.
 func (n *Node) committedServers() []server {
 	if s := n.committedConfig.Load(); s != nil && n.Ready() {
 		return *s
@@ -102,24 +102,24 @@ func (n *Node) committedServers() []server {
 	return n.servers()
 }
 
-// others are the members without this one.
+// others returns all members except this one.
 func (n *Node) others() []server {
 	return slices.DeleteFunc(n.servers(), func(s server) bool { return s.Name == n.cfg.Name })
 }
 
 func (n *Node) voters() []server { return votersOf(n.servers()) }
 
-// votersOf are those that vote; all is not used again.
+// votersOf returns the voters in all. It overwrites the slice.
 func votersOf(all []server) []server {
 	return slices.DeleteFunc(all, func(s server) bool { return !s.Voter })
 }
 
-// indexOf is where the member of that name is, -1 if it is nowhere.
+// indexOf returns the index of the named member, or -1 if it is not present.
 func indexOf(all []server, name string) int {
 	return slices.IndexFunc(all, func(s server) bool { return s.Name == name })
 }
 
-// askEach calls ask for all members at once and returns what they answered, by name, without those for which it failed.
+// askEach calls ask concurrently for all members and returns the successful responses by member name.
 func askEach[T any](all []server, ask func(server) (T, error)) map[string]T {
 	var mu sync.Mutex // guards answers
 	answers := make(map[string]T)
@@ -137,7 +137,7 @@ func askEach[T any](all []server, ask func(server) (T, error)) map[string]T {
 	return answers
 }
 
-// firstURL is the URL of a member from the cluster's first start, of which raft's configuration has none.
+// firstURL returns the URL of an initial member, which the Raft configuration does not contain.
 func (n *Node) firstURL(name string) string {
 	for _, m := range n.cfg.Members {
 		if m.Name == name {
@@ -147,16 +147,17 @@ func (n *Node) firstURL(name string) string {
 	return ""
 }
 
-// IsMember says whether this server is one of the cluster's members, as far as it knows: one that joins is not at first, one that was
-// removed is not any more, and learns of it from its log or within removalCheckPause of losing its leader.
+// IsMember reports whether this server believes that it belongs to the cluster. It is false before a joining server has
+// been added, and after removal. A server learns of its removal from its log, or within removalCheckPause of losing its
+// leader.
 func (n *Node) IsMember() bool { return !n.removed.Load() && indexOf(n.servers(), n.cfg.Name) >= 0 }
 
-// role is what this member is at the moment.
+// role is this member's current view of the leadership.
 type role struct {
 	leads  bool
 	term   uint64
-	leader string // name; "" while there is none
-	addr   string // of the leader
+	leader string // the leader's name, or "" if there is none
+	addr   string // the leader's address
 }
 
 func (r role) target() peer.Target { return peer.Target{Name: r.leader, Addr: r.addr} }
@@ -167,10 +168,10 @@ func (n *Node) role() role {
 		r.leader = n.cfg.Name
 		return r
 	}
-	// The address is what the leader calls itself, which is good even while the configuration has an old one.
+	// This is the address that the leader advertises. It is valid even if the configuration has an outdated one.
 	addr, id := n.raft.LeaderWithID()
 	if r.leader, r.addr = string(id), parseAddress(addr).Addr; r.leader == n.cfg.Name {
-		r.leader = "" // it was this one
+		r.leader = "" // this member has just stepped down
 	}
 	return r
 }

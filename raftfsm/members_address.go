@@ -6,24 +6,24 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// observerMark ends the address of a member that is never to vote.
+// observerMark is the suffix of the encoded address of an observer.
 const observerMark = "observer"
 
-// address is what raft's configuration says of a member beside its name and its vote. It lies in the field raft has for an address, so
-// that it changes with the configuration and at no other time:
+// address holds the attributes of a member other than its name and suffrage. It is encoded in Raft's address field, so
+// that it changes atomically with the configuration:
 //
-//	host:port                 a voter from the cluster's first start: its URL is in the list the cluster started from
-//	host:port URL             any other member; one without a vote is to get one
-//	host:port URL observer    one that is never to vote
+//	host:port                 an initial voter, whose URL is in the initial member list
+//	host:port URL             any other member; a non-voter in this form is waiting for promotion
+//	host:port URL observer    a member that is never promoted
 //
-// Fields are separated by single spaces; the URL may be empty. Words that this version does not know are ignored.
+// Fields are separated by single spaces, and the URL may be empty. Unknown words are ignored.
 type address struct {
 	Addr     string // host:port; the host is resolved at each dial
 	URL      string
 	Observer bool
 }
 
-// parseAddress never fails: what makes no sense as an address cannot be dialed, and that is all.
+// parseAddress decodes an address. It never fails; a malformed address only causes dial errors later.
 func parseAddress(s raft.ServerAddress) (a address) {
 	var rest string
 	a.Addr, rest, _ = strings.Cut(string(s), " ")
@@ -34,7 +34,7 @@ func parseAddress(s raft.ServerAddress) (a address) {
 	return a
 }
 
-// encode undoes parseAddress. There is no space in Addr and URL: whoever adds a member checks that.
+// encode is the inverse of parseAddress. Addr and URL must not contain spaces, which checkSpec ensures.
 func (a address) encode() raft.ServerAddress {
 	s := a.Addr
 	if a.URL != "" || a.Observer {

@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// MaxVoters bounds the members that vote, or are to.
+	// MaxVoters is the maximum number of voters, including members that are waiting for promotion.
 	MaxVoters = 9
-	// MaxNameBytes, MaxAddrBytes and MaxURLBytes bound what is kept of a member.
+	// MaxNameBytes, MaxAddrBytes and MaxURLBytes limit the length of a member's name, Raft address and URL.
 	MaxNameBytes = peer.MaxName
 	MaxAddrBytes = 261
 	MaxURLBytes  = 1024
-	// changeTimeout bounds a change of the members, asked for again after each change of leader.
+	// changeTimeout limits a membership change, including its retries after leader changes.
 	changeTimeout = 10 * time.Second
-	// changeWait bounds how long a change waits for the one before it.
+	// changeWait limits how long a change waits for the previous one to finish.
 	changeWait = 3 * time.Second
-	// changePause is between two tries.
+	// changePause is the delay between attempts.
 	changePause = 50 * time.Millisecond
-	// shownTime bounds how long a member that asked for a change waits until it has it itself.
+	// shownTime limits how long the requesting member waits for a change to become visible locally.
 	shownTime = time.Second
-	// MaxChangeBytes bounds a change, and what is answered to it, encoded.
+	// MaxChangeBytes limits the encoded size of a change request and of its response.
 	MaxChangeBytes = 16 << 10
 )
 
-// changeKind is what is to be done.
+// changeKind is the type of a membership change.
 type changeKind string
 
 const (
@@ -39,24 +39,25 @@ const (
 	changeTransfer changeKind = "transfer"
 )
 
-// change is asked of the leader. Members of other versions may know other fields, so it goes over the wire as JSON.
+// change is a request to the leader. It is encoded as JSON, because other versions may have different fields.
 type change struct {
 	Kind   changeKind
-	Member command.MemberSpec // of a removal and of a transfer the name alone
+	Member command.MemberSpec // only Name is set for a removal or a transfer
 }
 
-// changeAnswer is how it went. Its zero value but for Index says: done.
+// changeAnswer is the response to a change. The change succeeded if all fields except Index are zero.
 type changeAnswer struct {
-	Index   uint64               `json:",omitempty"` // of the entry that has it
-	Reason  command.ChangeReason `json:",omitempty"` // refused; 0 if not
+	Index   uint64               `json:",omitempty"` // the log index of the change
+	Reason  command.ChangeReason `json:",omitempty"` // nonzero if the change was rejected
 	Detail  string               `json:",omitempty"`
-	Again   bool                 `json:",omitempty"` // not done: this member does not lead, or has just handed over
+	Again   bool                 `json:",omitempty"` // not applied: the recipient is not, or is no longer, the leader
 	Unknown bool                 `json:",omitempty"`
 }
 
-// AddMember makes a server a member, or changes the address, the URL or the kind of one. It may be called on any member and returns
-// once the change is committed; a voter begins without a vote and is promoted by the leader when it has caught up. To ask for what is
-// there already is no error. Errors are *command.ChangeError, ErrNoLeader, ErrUnknown and ErrShuttingDown.
+// AddMember adds a member, or updates the address, URL or role of an existing one. It can be called on any member and
+// returns once the change is committed. A new voter starts as a non-voter, and the leader promotes it when it has
+// caught up. A request that changes nothing succeeds. The possible errors are *command.ChangeError, ErrNoLeader,
+// ErrUnknown and ErrShuttingDown.
 func (n *Node) AddMember(ctx context.Context, m command.MemberSpec) error {
 	if err := checkSpec(m); err != nil {
 		return err
@@ -64,22 +65,23 @@ func (n *Node) AddMember(ctx context.Context, m command.MemberSpec) error {
 	return n.change(ctx, change{changeAdd, m})
 }
 
-// RemoveMember takes a member out. It may be called on any member, of any member: a leader that is to go hands over first.
+// RemoveMember removes a member. It can be called on any member. A leader transfers leadership before it is removed.
 func (n *Node) RemoveMember(ctx context.Context, name string) error {
 	return n.change(ctx, change{changeRemove, command.MemberSpec{Name: name}})
 }
 
-// Transfer gives leadership to a voter, "" to whichever is most up to date, and returns once that one leads. It may be called on any member.
+// Transfer transfers leadership to the named voter, or to the most up-to-date voter if to is empty, and returns once
+// that voter is the leader. It can be called on any member.
 func (n *Node) Transfer(ctx context.Context, to string) error {
 	return n.change(ctx, change{changeTransfer, command.MemberSpec{Name: to}})
 }
 
-// change asks the leader for a change, and the next leader if that one did not make it. To ask twice does no harm: if the first time
-// worked, the second finds the change done.
+// change sends a change to the leader and retries, with the next leader if necessary. Retrying is safe, because a
+// repeated request finds the change already applied.
 func (n *Node) change(ctx context.Context, ch change) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	first, unknown := "", false // who was asked first
+	first, unknown := "", false // first is the leader at the first attempt
 	for {
 		if first != "" && n.transferred(ch, first) {
 			return nil
@@ -115,18 +117,18 @@ func (n *Node) change(ctx context.Context, ch change) error {
 	}
 }
 
-// afterUnknown is the outcome when a change is refused after an earlier request for it had an unknown outcome.
+// afterUnknown returns the error for a rejected change. If unknown is true, an earlier attempt may have succeeded.
 func afterUnknown(ch change, refused *command.ChangeError, unknown bool) error {
 	switch {
 	case unknown && ch.Kind == changeRemove && refused.Reason == command.ChangeNoMember:
 		return nil
 	case unknown && refused.Reason == command.ChangeInProgress:
-		return command.ErrUnknown // that may be the one under way
+		return command.ErrUnknown // the change in progress may be the earlier attempt
 	}
 	return refused
 }
 
-// transferred says whether leadership has gone where it is to go.
+// transferred reports whether ch is a leadership transfer that has completed.
 func (n *Node) transferred(ch change, from string) bool {
 	if ch.Kind != changeTransfer {
 		return false
@@ -138,7 +140,7 @@ func (n *Node) transferred(ch change, from string) bool {
 	return now == ch.Member.Name
 }
 
-// waitShown waits up to shownTime until this member knows of the change, so that the caller finds it here.
+// waitShown waits up to shownTime for the change to become visible on this member, so that the caller can read it here.
 func (n *Node) waitShown(ctx context.Context, ch change, index uint64, from string) {
 	ctx, cancel := context.WithTimeout(ctx, shownTime)
 	defer cancel()
@@ -151,7 +153,7 @@ func (n *Node) waitShown(ctx context.Context, ch change, index uint64, from stri
 	}
 }
 
-// askChange asks the leader once.
+// askChange makes one attempt to have the leader apply a change.
 func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err error) {
 	r := n.role()
 	if r.leads {
@@ -166,7 +168,7 @@ func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err erro
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go n.whileLeads(ctx, r, cancel) // ends with ctx
+	go n.whileLeads(ctx, r, cancel) // exits when ctx is done
 	conn, err := n.asks.Get(ctx, r.target())
 	if err != nil {
 		return 0, errNotReady
@@ -197,7 +199,7 @@ func (a *changeAnswer) err() error {
 	return nil
 }
 
-// onChange makes a change that another member was asked for.
+// onChange handles a change that another member forwarded to the leader.
 func (n *Node) onChange(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	var ch change
 	if len(b) > MaxChangeBytes {

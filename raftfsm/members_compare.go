@@ -16,40 +16,40 @@ import (
 )
 
 const (
-	// DefaultDigestEvery is how often members compare what they hold.
+	// DefaultDigestEvery is the default interval between comparisons of the members' states.
 	DefaultDigestEvery = time.Minute
-	// noteTimeout bounds how long the leader waits for the members' digests.
+	// noteTimeout limits how long the leader waits for the members' digests.
 	noteTimeout = time.Second
-	// MaxNotes bounds the notes that a member keeps. A verdict comes seconds after its mark; one on a mark before the last of these
-	// is not judged.
+	// MaxNotes is how many recent digests a member keeps. A verdict follows its mark within seconds. A verdict on a
+	// mark whose digest has been evicted is ignored.
 	MaxNotes = 16
-	// noteVersion is the version of the log that marks and verdicts came with.
+	// noteVersion is the log version that introduced marks and verdicts.
 	noteVersion = 2
 )
 
-// ErrDiverged ends a member whose state is not that of the majority: a bug, or memory or a disk that returns wrong data. Nothing it says can be
-// trusted, and starting it again helps only if its disk is right.
+// ErrDiverged stops a member whose state differs from the majority's, because of a bug or of memory or disk corruption.
+// Its responses cannot be trusted, and a restart helps only if the data on its disk is intact.
 var ErrDiverged = errors.New("this member's state differs from that of the majority")
 
-// note is what the state of a member came to at a mark.
+// note is the digest of a member's state at a mark, which is a log entry that tells all members to record one.
 type note struct {
-	index   uint64 // of the mark
-	version uint8  // of the digest
+	index   uint64 // the log index of the mark
+	version uint8  // the version of the digest algorithm
 	zxid    znode.Zxid
 	digest  znode.Digest
 }
 
-// digests is what a member knows of how its state compares with that of others.
+// digests tracks how this member's state compares with the states of the others.
 type digests struct {
-	agreed     atomic.Pointer[note] // of the newest verdict that this member agreed with; nil before the first
-	disputed   atomic.Bool          // this member leads, and its last round found no majority
-	logVersion atomic.Uint32        // the newest version of the log of which something was committed since the start
+	agreed     atomic.Pointer[note] // from the latest verdict that matched this member's state, or nil
+	disputed   atomic.Bool          // set on the leader if its last comparison found no majority
+	logVersion atomic.Uint32        // the highest log version of any command applied since startup
 
 	mu    sync.Mutex // guards notes
-	notes []note     // in the order of the log, at most MaxNotes
+	notes []note     // in log order, at most MaxNotes
 }
 
-// add keeps a note, and forgets the oldest of too many.
+// add records a digest and evicts the oldest one if the list is full.
 func (d *digests) add(n note) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -59,7 +59,7 @@ func (d *digests) add(n note) {
 	d.notes = append(d.notes, n)
 }
 
-// at is the note of the mark at an index.
+// at returns the digest recorded at the mark with the given index.
 func (d *digests) at(index uint64) (n note, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,7 +70,7 @@ func (d *digests) at(index uint64) (n note, ok bool) {
 	return d.notes[i], true
 }
 
-// lastAgreed is the note of the newest verdict that this member agreed with; the zero note before the first.
+// lastAgreed returns the digest of the latest verdict that matched this member's state, or the zero value.
 func (d *digests) lastAgreed() note {
 	if n := d.agreed.Load(); n != nil {
 		return *n
@@ -78,14 +78,15 @@ func (d *digests) lastAgreed() note {
 	return note{}
 }
 
-// forget drops all notes: they are about a state that was replaced.
+// forget discards the recorded digests after the state has been replaced.
 func (d *digests) forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.notes = nil
 }
 
-// applyMarkOrVerdict notes the digest at a mark, and compares this member's note with a verdict. A stale one does nothing.
+// applyMarkOrVerdict records the digest at a mark, or checks a recorded digest against a verdict. Stale commands are
+// ignored.
 func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) error {
 	if kind == command.KindVerdict {
 		var v command.Verdict
@@ -103,8 +104,8 @@ func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) 
 	return err
 }
 
-// applyVerdict compares this member's digest with the majority's, and halts the member if they differ. Without a digest of its own, since the
-// state at the mark came with a snapshot, it does nothing.
+// applyVerdict halts the member if its digest differs from the majority's. It does nothing if the member has no digest
+// for the mark, for example because it received that state in a snapshot.
 func (f *fsm) applyVerdict(v *command.Verdict) {
 	theirs := note{v.Index, v.Version, v.Zxid, v.Digest}
 	mine, ok := f.digests.at(v.Index)
@@ -118,7 +119,7 @@ func (f *fsm) applyVerdict(v *command.Verdict) {
 	}
 }
 
-// compareDigests has all members compare what they hold, every DigestEvery while this one leads.
+// compareDigests compares the members' states every DigestEvery while this member is the leader.
 func (n *Node) compareDigests() {
 	if n.cfg.DigestEvery <= 0 || n.cfg.LogVersion < noteVersion {
 		return
@@ -132,15 +133,15 @@ func (n *Node) compareDigests() {
 			return
 		}
 		if term, leads := n.LeaderTerm(); !leads {
-			n.digests.disputed.Store(false) // the leader's to say
+			n.digests.disputed.Store(false) // only the leader reports disputes
 		} else if err := n.compareOnce(term); err != nil {
 			n.log.Debug("the members' states were not compared", "error", err)
 		}
 	}
 }
 
-// compareOnce is one round, unless nothing has changed since the last that all agreed in: a mark, the question what everybody noted there,
-// and the verdict.
+// compareOnce proposes a mark, collects the members' digests and proposes a verdict. It does nothing if the state has
+// not changed since the last matching verdict.
 func (n *Node) compareOnce(term uint64) error {
 	if a := n.digests.agreed.Load(); a != nil && a.zxid == n.progress.latest.Load().state.Zxid {
 		return nil
@@ -168,8 +169,8 @@ func (n *Node) compareOnce(term uint64) error {
 	return err
 }
 
-// majorityNote finds what a majority of the voters noted. If they differ and no note has a majority, nobody can tell who is right: it is logged,
-// and no member stops.
+// majorityNote returns the digest that a majority of the voters recorded. If the digests differ and none has a
+// majority, the correct one is unknown, so the conflict is logged and no member stops.
 func (n *Node) majorityNote(notes map[string]note) (majority note, ok bool) {
 	var voters []string
 	for _, s := range n.voters() {
@@ -186,7 +187,8 @@ func (n *Node) majorityNote(notes map[string]note) (majority note, ok bool) {
 	return majority, ok
 }
 
-// majorityOf is the note that more than half of all voters have. disputed says that there is none, and that voters noted different things.
+// majorityOf returns the digest that more than half of all voters recorded. If there is none, disputed reports whether
+// the voters recorded different digests.
 func majorityOf(notes map[string]note, voters []string) (majority note, ok, disputed bool) {
 	count := make(map[note]int)
 	for _, name := range voters {
@@ -202,7 +204,8 @@ func majorityOf(notes map[string]note, voters []string) (majority note, ok, disp
 	return note{}, false, len(count) > 1
 }
 
-// proposeLogCommand proposes an entry with one command for applyLogCommand, and returns its index once it was applied here.
+// proposeLogCommand proposes an entry with one command for applyLogCommand. It returns the entry's index once this
+// member has applied it.
 func (n *Node) proposeLogCommand(term uint64, b []byte) (index uint64, err error) {
 	o := n.outbox
 	select {
@@ -225,7 +228,7 @@ func (n *Node) proposeLogCommand(term uint64, b []byte) (index uint64, err error
 	}
 }
 
-// askNotes asks all members what they noted at a mark, and gives what came in time, by name.
+// askNotes requests every member's digest at a mark and returns, by member name, those that arrive in time.
 func (n *Node) askNotes(index uint64) map[string]note {
 	ctx, cancel := context.WithTimeout(n.ctx, noteTimeout)
 	defer cancel()
@@ -238,7 +241,7 @@ func (n *Node) askNotes(index uint64) map[string]note {
 	})
 }
 
-// errNoNote says that a member noted nothing at a mark.
+// errNoNote means that a member has no digest for a mark.
 var errNoNote = errors.New("nothing is noted there")
 
 func (n *Node) askNote(ctx context.Context, s server, index uint64) (note, error) {
@@ -264,7 +267,7 @@ func (n *Node) askNote(ctx context.Context, s server, index uint64) (note, error
 	return note{index, uint8(nums[0]), znode.Zxid(nums[1]), znode.Digest(nums[2])}, nil
 }
 
-// onNote tells the leader what this member noted at a mark, once it has applied it.
+// onNote waits until this member has applied a mark, and then returns its digest to the leader.
 func (n *Node) onNote(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	nums, rest, ok := uvarints(b, 1)
 	if !ok || len(rest) != 0 {

@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-// checkSpec refuses what cannot be kept of a member, or means nothing.
+// checkSpec rejects a member specification that is malformed or cannot be stored.
 func checkSpec(m command.MemberSpec) error {
 	for _, f := range []struct {
 		what, is string
@@ -34,9 +34,9 @@ func checkSpec(m command.MemberSpec) error {
 	return nil
 }
 
-// makeChange makes a change on the leader. One is made at a time; the next waits for it, no longer than changeWait. The index is that of
-// the entry with the change, or of one behind it. Errors are *command.ChangeError, ErrUnknown, and others if nothing was done and the
-// member that leads now should be asked.
+// makeChange applies a change on the leader. Changes are serialized, and each waits at most changeWait for its turn. It
+// returns the index of the change's entry or of a later one. Any error other than *command.ChangeError and ErrUnknown
+// means that nothing was changed and that the request should be sent to the current leader.
 func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err error) {
 	wait, cancel := context.WithTimeout(ctx, changeWait)
 	defer cancel()
@@ -66,19 +66,20 @@ func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err err
 	return e.index, err
 }
 
-// edit is a change of raft's configuration as it is being made, by the one goroutine that holds the token.
+// edit is a Raft configuration change in progress. Only the goroutine that holds Node.changing uses it.
 type edit struct {
 	*Node
-	all   []server // the configuration that is changed
-	index uint64   // where it stands in the log; what is changed must be what stands there
+	all   []server // the configuration being changed
+	index uint64   // its log index; Raft rejects a change if the configuration has moved on
 }
 
-// edit reads the configuration and its index in the log. Raft returns that index only when a configuration is written, so this writes the same one
-// again, by removing a member that cannot exist. Once that is committed in this term, no earlier change is pending.
+// edit reads the configuration and its log index. Raft returns that index only when it writes a configuration, so edit
+// rewrites the current one by removing a member that cannot exist. Once that entry is committed in this term, no
+// earlier change is pending.
 func (n *Node) edit(ctx context.Context) (*edit, error) {
 	index, err := n.writeConfig(ctx, func() raft.IndexFuture { return n.raft.RemoveServer("", 0, enqueueTimeout) })
 	if errors.Is(err, command.ErrUnknown) {
-		err = errNotReady // it changes nothing
+		err = errNotReady // the entry changes nothing, so a retry is safe
 	}
 	if err != nil {
 		return nil, err
@@ -86,8 +87,8 @@ func (n *Node) edit(ctx context.Context) (*edit, error) {
 	return &edit{n, n.servers(), index}, nil
 }
 
-// writeConfig has a configuration written and waits until it is committed. Like any entry in flight it has a slot, for which Close waits: a raft
-// that is shut down does not answer for what was committed and not yet applied.
+// writeConfig calls do to write a configuration and waits until it is committed. Like every entry in flight, it holds a
+// slot that Close waits for, because Raft abandons the futures of committed but unapplied entries at shutdown.
 func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (index uint64, err error) {
 	select {
 	case n.outbox.slots <- struct{}{}:
@@ -117,7 +118,7 @@ func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (ind
 	return 0, command.ErrUnknown
 }
 
-// step carries out one change and notes where the configuration stands then.
+// step commits one configuration change and records its log index.
 func (e *edit) step(ctx context.Context, what, name string, do func() raft.IndexFuture) error {
 	index, err := e.writeConfig(ctx, func() raft.IndexFuture { return e.reconfigure(do) })
 	if err != nil {
@@ -128,9 +129,9 @@ func (e *edit) step(ctx context.Context, what, name string, do func() raft.Index
 	return nil
 }
 
-// add makes the member what m says.
+// add adds or updates a member so that it matches m.
 func (e *edit) add(ctx context.Context, m command.MemberSpec) error {
-	// Again, since members of other versions ask too.
+	// Validate again, because the request may come from a member that runs a different version.
 	if err := checkSpec(m); err != nil {
 		return err
 	}
@@ -158,7 +159,7 @@ func (e *edit) add(ctx context.Context, m command.MemberSpec) error {
 	return e.changeVoter(ctx, i, m, want)
 }
 
-// changeVoter gives voter i another address or URL, if a majority answers at the addresses that there will be.
+// changeVoter updates the address or URL of voter i, provided that a quorum is reachable at the resulting addresses.
 func (e *edit) changeVoter(ctx context.Context, i int, m command.MemberSpec, want raft.ServerAddress) error {
 	old := e.all[i]
 	if old.URL == "" {
@@ -177,7 +178,7 @@ func (e *edit) changeVoter(ctx context.Context, i int, m command.MemberSpec, wan
 	})
 }
 
-// checkLimits refuses a member too many, and one whose address is another's.
+// checkLimits rejects a member that would exceed a limit or that has another member's address.
 func (e *edit) checkLimits(m command.MemberSpec) error {
 	voters := 0
 	for _, s := range e.all {
@@ -199,8 +200,8 @@ func (e *edit) checkLimits(m command.MemberSpec) error {
 	return nil
 }
 
-// demote takes the vote of member i. The mark that it is never to vote comes first: should this leader end in between, the next one
-// goes on, and it is not promoted again.
+// demote turns voter i into an observer. It sets the observer flag first, so that if this leader fails between the two
+// steps, the next one completes the demotion and does not promote the member again.
 func (e *edit) demote(ctx context.Context, i int, want raft.ServerAddress) error {
 	s := e.all[i]
 	if err := e.checkRemoval(ctx, s); err != nil {
@@ -219,7 +220,7 @@ func (e *edit) demote(ctx context.Context, i int, want raft.ServerAddress) error
 	})
 }
 
-// remove takes a member out.
+// remove removes the named member.
 func (e *edit) remove(ctx context.Context, name string) error {
 	i := indexOf(e.all, name)
 	if i < 0 {
@@ -235,8 +236,8 @@ func (e *edit) remove(ctx context.Context, name string) error {
 	})
 }
 
-// checkRemoval refuses to go on if the cluster cannot do without the voter. If the voter is this leader, it hands leadership over and returns
-// errNotReady, so that the next leader is asked.
+// checkRemoval returns an error if the cluster cannot safely lose the voter. If the voter is this leader, it transfers
+// leadership and returns errNotReady, so that the request is retried on the next leader.
 func (e *edit) checkRemoval(ctx context.Context, s server) error {
 	after := slices.DeleteFunc(votersOf(slices.Clone(e.all)), func(o server) bool { return o.Name == s.Name })
 	if len(after) == 0 {

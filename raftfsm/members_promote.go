@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// memberCheckPause is between two checks of the members that are to get or to lose a vote.
+	// memberCheckPause is the interval between checks for pending promotions and demotions.
 	memberCheckPause = time.Second
-	// steadyChecks is how many checks in a row must find a member caught up before it gets its vote.
+	// steadyChecks is how many consecutive checks must find a member caught up before it is promoted.
 	steadyChecks = 3
-	// lagLogPause is between two log lines about the same member.
+	// lagLogPause is the minimum interval between warnings about the same member.
 	lagLogPause = time.Minute
 )
 
-// promoteMembers runs on every member and works on the leader. A member that joined gets a vote once it has caught up; one that is marked as
-// an observer and still votes loses its vote.
+// promoteMembers runs on every member but acts only on the leader. It promotes joining members that have caught up, and
+// demotes voters that are marked as observers.
 func (n *Node) promoteMembers() {
 	pending := make(map[string]*pendingMember)
 	tick := time.NewTicker(memberCheckPause)
@@ -39,13 +39,13 @@ func (n *Node) promoteMembers() {
 	}
 }
 
-// pendingMember is a member whose vote differs from what the configuration wants it to have.
+// pendingMember tracks a member that is waiting for promotion or demotion.
 type pendingMember struct {
-	passed int       // checks in a row that found it caught up
-	logged time.Time // the last log line about it; at first, when it was first seen
+	passed int       // consecutive checks that found it caught up
+	logged time.Time // when it was last logged, or else first seen
 }
 
-// logDue says whether to log about the member again, and notes that it is done.
+// logDue reports whether another warning about the member is due. If so, it restarts the interval.
 func (p *pendingMember) logDue() bool {
 	if time.Since(p.logged) < lagLogPause {
 		return false
@@ -54,7 +54,7 @@ func (p *pendingMember) logDue() bool {
 	return true
 }
 
-// checkMembers is one check of all members.
+// checkMembers checks all members once for pending promotions and demotions.
 func (n *Node) checkMembers(pending map[string]*pendingMember) {
 	all := n.servers()
 	for name := range pending {
@@ -62,7 +62,7 @@ func (n *Node) checkMembers(pending map[string]*pendingMember) {
 			delete(pending, name)
 		}
 	}
-	var reports map[string]Report // asked for at most once, and only if a member is to be promoted
+	var reports map[string]Report // fetched at most once, and only if a promotion is pending
 	commit := n.raft.CommitIndex()
 	for _, s := range all {
 		if s.Voter != s.Observer {
@@ -87,7 +87,7 @@ func (n *Node) checkMembers(pending map[string]*pendingMember) {
 	}
 }
 
-// caughtUpSteadily notes the result of a check, and says whether enough in a row found the member caught up.
+// caughtUpSteadily records one check and reports whether the member has passed steadyChecks consecutive ones.
 func (n *Node) caughtUpSteadily(p *pendingMember, s server, r Report, answers bool, commit uint64) bool {
 	if answers && r.Ready && r.AppliedIndex+maxLag >= commit {
 		p.passed++
@@ -101,8 +101,8 @@ func (n *Node) caughtUpSteadily(p *pendingMember, s server, r Report, answers bo
 	return false
 }
 
-// completeChange makes the configuration change that the member is waiting for, unless another change is under way. If it fails, the next
-// check tries again.
+// completeChange performs the member's pending promotion or demotion, unless another change is in progress. After a
+// failure, the next check tries again.
 func (n *Node) completeChange(p *pendingMember, s server, do func(ctx context.Context, e *edit, i int) error) {
 	select {
 	case n.changing <- struct{}{}:
@@ -123,7 +123,7 @@ func (n *Node) completeChange(p *pendingMember, s server, do func(ctx context.Co
 	}
 }
 
-// promote gives member i its vote, if the cluster can count on it.
+// promote makes member i a voter, provided that it has caught up and that the new quorum is reachable.
 func (e *edit) promote(ctx context.Context, i int) error {
 	s := e.all[i]
 	commit := e.raft.CommitIndex()

@@ -10,24 +10,23 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// membershipAnswer tells a member whether it still belongs to the cluster. Members of other versions may know other fields, so it goes over the
-// wire as JSON.
+// membershipAnswer tells a member whether it still belongs to the cluster. It is encoded as JSON, because other
+// versions may have different fields.
 type membershipAnswer struct {
-	Sure   bool // the member that answers has a leader and has caught up
+	Sure   bool // the responder has a leader and has caught up
 	Member bool
 }
 
 const (
-	// maxMembershipBytes bounds it, encoded.
+	// maxMembershipBytes limits the size of an encoded membershipAnswer.
 	maxMembershipBytes = 1 << 10
-	// removalCheckPause is how long a member is without a leader before it asks the others whether it still belongs to the cluster, and
-	// between two times it asks.
+	// removalCheckPause is the interval at which a member without a leader asks the others whether it has been removed.
 	removalCheckPause = 5 * time.Second
-	// silentLogPause is between two log lines about voters that do not answer.
+	// silentLogPause is the minimum interval between warnings about unreachable voters.
 	silentLogPause = time.Minute
 )
 
-// onMember answers another member's askRemoved.
+// onMember handles another member's askRemoved request.
 func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]byte, error) {
 	r := n.role()
 	return json.Marshal(membershipAnswer{
@@ -36,8 +35,8 @@ func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]
 	})
 }
 
-// watchRemoval logs it when this member was removed. Its own log of entries tells it, unless it was down or cut off at the time: then no leader
-// talks to it any more, so it asks the others.
+// watchRemoval logs an error when this member is removed. A member normally learns of its removal from the Raft log. If
+// it was down or partitioned at the time, no leader contacts it again, so it has to ask the others.
 func (n *Node) watchRemoval() {
 	tick := time.NewTicker(removalCheckPause / 10)
 	defer tick.Stop()
@@ -67,7 +66,8 @@ func (n *Node) watchRemoval() {
 	}
 }
 
-// logSilentVoters logs which voters do not answer, and what to do, if too few do for a leader to be elected. It says whether it logged.
+// logSilentVoters logs the unreachable voters and a remedy if too few voters respond to elect a leader. It reports
+// whether it logged.
 func (n *Node) logSilentVoters() bool {
 	voters := n.voters()
 	answers := n.askVoters(n.ctx, voters)
@@ -86,7 +86,7 @@ func (n *Node) logSilentVoters() bool {
 	return true
 }
 
-// askRemoved asks all other members whether this one was removed. One that is sure is enough.
+// askRemoved asks all other members whether this one has been removed. One authoritative response is enough.
 func (n *Node) askRemoved() bool {
 	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
 	defer cancel()

@@ -32,36 +32,36 @@ type Node struct {
 	outbox       *outbox
 	size         *logSize
 	disk         disk
-	reads        rounds // of this member's own readers
-	leaderRounds rounds // of all members' readers, while this one leads
+	reads        rounds // read index requests of local readers
+	leaderRounds rounds // read index requests of all members, while this one is the leader
 	writes       *peer.Pool
-	asks         *peer.Pool // not behind writes: those may be held back
+	asks         *peer.Pool // for calls, which must not queue behind throttled writes
 	reports      reports
 	digests      digests
 	started      time.Time
 	counts       counts
-	lostConns    atomic.Uint64 // how many connections of writes have ended: what is sent next goes over a later one
+	lostConns    atomic.Uint64 // the number of write connections that have closed; see onLost
 
-	fsm       *fsm       // its goroutine is raft's
+	fsm       *fsm       // runs on Raft's apply goroutine
 	restoring sync.Mutex // held while this member proposes a restore
 
-	ready     atomic.Bool // caught up once since the start
+	ready     atomic.Bool // the member has caught up at least once since startup
 	committed chan struct{}
 
 	transferRefusals atomic.Uint64 // counts requests that the library refused because of a leadership transfer
 
 	addressLatch    latch
-	changing        chan struct{} // a token while this member, leading, changes who the members are
+	changing        chan struct{} // semaphore that the leader holds during a membership change
 	committedConfig committedConfig
 	voting          votingRight
-	removed         atomic.Bool // this member has heard that it was removed
+	removed         atomic.Bool // another member reported that this one was removed
 
 	opened     chan struct{} // closed once raft is set
-	termOpened chan struct{} // has room for one: this member has begun to lead, and its first entry is applied
-	notifyMu   sync.Mutex    // guards nudging
+	termOpened chan struct{} // signaled when this member has applied its first entry as leader; capacity 1
+	notifyMu   sync.Mutex    // guards notifying
 	notifying  map[string]bool
 
-	ctx       context.Context // ends with stop
+	ctx       context.Context // canceled by Close; stop is its Done channel
 	cancel    context.CancelFunc
 	stop      <-chan struct{}
 	wg        sync.WaitGroup
@@ -69,7 +69,7 @@ type Node struct {
 	closeErr  error
 }
 
-// Open starts a member and returns at once: it may take a while until it is Ready.
+// Open starts a member. It does not wait for the member to become Ready.
 func Open(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -125,7 +125,8 @@ func (n *Node) open() error {
 	return nil
 }
 
-// openTransport opens raft's transport and the connections for calls. They are there before raft, which may lead before NewRaft returns.
+// openTransport creates the Raft transport and the connection pools. They must exist before Raft starts, because this
+// member can become leader before NewRaft returns.
 func (n *Node) openTransport() (err error) {
 	stream := n.mux.RaftLayerWithTimeout(n.cfg.RaftAdvertise, max(peer.RequestStallTimeout, stallHeartbeats*n.cfg.Heartbeat))
 	inner := raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
@@ -146,7 +147,7 @@ func (n *Node) openTransport() (err error) {
 	return nil
 }
 
-// startRaft restores the newest snapshot and starts raft, which goes on from there.
+// startRaft restores the latest snapshot and starts Raft from it.
 func (n *Node) startRaft() error {
 	f := newFSM(n.log, n.progress, n.proposals, n.outbox, n.size)
 	f.watchers, f.sessions, f.fatal = n.cfg.Watchers, n.cfg.Sessions, n.cfg.Fatal
@@ -162,7 +163,7 @@ func (n *Node) startRaft() error {
 		return err
 	}
 	conf := n.raftConfig()
-	conf.NoSnapshotRestoreOnStart = true // restoreOnStart has done it
+	conf.NoSnapshotRestoreOnStart = true // restoreOnStart has already restored it
 	stable := voteStore{n.cfg.Storage.Stable, &n.voting}
 	r, err := raft.NewRaft(conf, f, n.cfg.Storage.Logs, stable, snaps, retryingTransport{n.trans, n, conf.Logger.Error})
 	if err != nil {
@@ -174,7 +175,7 @@ func (n *Node) startRaft() error {
 	return nil
 }
 
-// routes are the handlers of what other members send.
+// routes returns the handlers for messages from other members.
 func (n *Node) routes() map[byte]peer.Route {
 	return map[byte]peer.Route{
 		kindForward:   {Handler: n.onForward, Ordered: true},
@@ -189,7 +190,7 @@ func (n *Node) routes() map[byte]peer.Route {
 	}
 }
 
-// currentTerm is the term raft is in, 0 until the member is open.
+// currentTerm returns the current Raft term, or 0 until the member is open.
 func (n *Node) currentTerm() uint64 {
 	select {
 	case <-n.opened:
@@ -199,7 +200,7 @@ func (n *Node) currentTerm() uint64 {
 	}
 }
 
-// bootstrap writes the first configuration, unless there is one or it is for others to send.
+// bootstrap writes the initial configuration, unless one exists or this member joins an existing cluster.
 func (n *Node) bootstrap() error {
 	if n.cfg.Joined {
 		return nil
@@ -214,11 +215,11 @@ func (n *Node) bootstrap() error {
 	case err != nil:
 		return err
 	case !has:
-		if len(conf.Servers) > 1 { // first, so that no crash leaves the one without the other
+		if len(conf.Servers) > 1 { // set first, so that a crash cannot leave a configuration without this key
 			err = s.Stable.Set(keyNewFolder, []byte{1})
 		}
 		if err == nil {
-			err = raft.BootstrapCluster(n.raftConfig(), s.Logs, s.Stable, s.Snaps, nil, conf) // which has no use for a transport
+			err = raft.BootstrapCluster(n.raftConfig(), s.Logs, s.Stable, s.Snaps, nil, conf) // the transport is unused
 		}
 	default:
 		var half bool
@@ -232,8 +233,9 @@ func (n *Node) bootstrap() error {
 	return nil
 }
 
-// halfBootstrapped says whether a first start died after it wrote term 1 and before the configuration, the log's first
-// entry. Nobody else has a term of 1 and neither log, snapshot nor vote: the first election is of term 2.
+// halfBootstrapped reports whether a bootstrap crashed after writing term 1 but before writing the configuration, which
+// is the first log entry. No other member can be in term 1 without a log, a snapshot or a vote, because the first
+// election is in term 2.
 func (s *Storage) halfBootstrapped() (bool, error) {
 	last, err := s.Logs.LastIndex()
 	if err != nil || last > 0 {
@@ -250,20 +252,20 @@ func (s *Storage) halfBootstrapped() (bool, error) {
 	switch _, err := s.Stable.GetUint64([]byte("LastVoteTerm")); {
 	case err == nil:
 		return false, nil
-	case err.Error() != "not found": // raft's own test for it
+	case err.Error() != "not found": // Raft also compares the error text
 		return false, err
 	}
 	return true, nil
 }
 
-// newOrigin names this run of the process.
+// newOrigin returns a random identifier for this run of the process.
 func newOrigin() command.Origin {
 	var b [8]byte
 	rand.Read(b[:]) // never fails
 	return command.Origin(binary.LittleEndian.Uint64(b[:]))
 }
 
-// catchUp makes the member ready once it holds all that was committed when it first heard of a leader.
+// catchUp marks the member ready once it has applied all entries that were committed when it first reached a leader.
 func (n *Node) catchUp() {
 	for {
 		_, err := n.Linearizable(n.ctx)
@@ -284,12 +286,12 @@ func (n *Node) catchUp() {
 	}
 }
 
-// Ready says whether the member has caught up since it started.
+// Ready reports whether the member has caught up since it started.
 func (n *Node) Ready() bool { return n.ready.Load() }
 
-// Propose has txn carried out by the cluster and gives its result once this member's own state holds it. Errors are those
-// of package command. A transaction that a change of leader swept away is proposed again, as long as ctx lasts: it is
-// known by then that it was not carried out.
+// Propose submits txn to the cluster and returns its result once this member has applied it. The errors are defined in
+// package command. If a leader change is known to have discarded the transaction, Propose resubmits it until ctx is
+// done.
 func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 	results, err := n.ProposeAll(ctx, []znode.Txn{*txn})
 	if err != nil {
@@ -298,9 +300,9 @@ func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, erro
 	return results[0], nil
 }
 
-// ProposeAll is Propose of several transactions, as one command: they are carried out in this order with nothing in between, each
-// for itself, or with an error none of them was, or none is known to have been. There may be so many as command.Command's Validate
-// allows.
+// ProposeAll proposes several transactions as one command. They are applied consecutively and in order, and each
+// succeeds or is rejected independently. An error applies to all of them: either none was applied, or the outcome of
+// all is unknown. The Validate method of command.Command limits their number.
 func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
 	results, err := n.propose(ctx, &command.Command{Txns: txns})
 	n.counts.wrote(results, err, len(txns))
@@ -329,7 +331,7 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command) ([]*znode.Resu
 	return o.results, o.err
 }
 
-// State is this member's own, without waiting for anyone.
+// State returns this member's local state without blocking. The state may be stale.
 func (n *Node) State() (*znode.State, error) {
 	if !n.ready.Load() {
 		return nil, n.behind()
@@ -337,7 +339,7 @@ func (n *Node) State() (*znode.State, error) {
 	return n.progress.latest.Load().state, nil
 }
 
-// behind says why this member, which is not ready, does not answer.
+// behind returns the error that explains why this member is not ready.
 func (n *Node) behind() error {
 	if n.role().leader == "" {
 		return command.ErrAlone
@@ -345,7 +347,7 @@ func (n *Node) behind() error {
 	return command.ErrBehind
 }
 
-// StateAt is a state of at least z.
+// StateAt waits for a state whose zxid is at least z.
 func (n *Node) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, error) {
 	if v := n.progress.atZxid(ctx, z); v != nil && n.ready.Load() {
 		return v.state, nil
@@ -353,13 +355,13 @@ func (n *Node) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, error) 
 	return nil, command.ErrBehind
 }
 
-// stateBytes is about how large the state is in a log.
+// stateBytes estimates how many bytes the state would occupy in the log.
 func (n *Node) stateBytes() int64 {
 	t := n.progress.latest.Load().state.Tree
 	return t.Bytes() + int64(t.Len())*znodeOverhead
 }
 
-// sleep waits, and says whether the node still runs.
+// sleep waits for d and returns true, or returns false as soon as the node stops.
 func (n *Node) sleep(d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -371,19 +373,20 @@ func (n *Node) sleep(d time.Duration) bool {
 	}
 }
 
-// Close stops the member and waits for all of it. Requests under way end with ErrShuttingDown or ErrUnknown. To hand
-// leadership over first is the caller's business: HandOver.
+// Close stops the member and waits for its goroutines. Requests in flight fail with ErrShuttingDown or ErrUnknown.
+// Close does not transfer leadership; call HandOver first to do that.
 func (n *Node) Close() error {
 	n.closeOnce.Do(func() {
 		n.cancel()
 		left := n.outbox.drain(MaxEntriesInFlight)
 		ended := n.raft.Shutdown()
-		// Raft waits for its goroutines. One may be waiting for a member that does not answer to a snapshot, for which it has minutes.
+		// Close the transport before waiting for Raft, which could otherwise spend minutes sending a snapshot to an
+		// unresponsive member.
 		err := errors.Join(n.trans.Close(), ended.Error())
 		n.fsm.staging.drop()
 		n.outbox.drain(left)
 		n.proposals.endAll(command.ErrShuttingDown)
-		// Whatever could start a goroutine ends before the wait for all of them.
+		// Stop all sources of new goroutines before waiting for the existing ones.
 		n.reads.close()
 		n.leaderRounds.close()
 		n.reports.close()

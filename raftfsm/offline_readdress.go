@@ -15,18 +15,19 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// snapshotMetaFile is where the library keeps what it knows of a snapshot, the configuration among it.
+// snapshotMetaFile is the file in which Raft stores a snapshot's metadata, including the configuration.
 const snapshotMetaFile = "meta.json"
 
-// Readdressed is a member of a folder's newest configuration, as it was and as it is known now.
+// Readdressed describes a member of the latest configuration before and after Readdress.
 type Readdressed struct{ Was, Is Member }
 
-// Readdress tells the folder of a member that does not run where the members are now. It is for a cluster of which so many have moved at once
-// that no majority finds each other. Members that are not in moved keep their addresses.
+// Readdress updates the member addresses in the data directory of a stopped member. Use it when so many members have
+// moved at once that they cannot form a quorum. Members that are not in moved keep their addresses.
 //
-// An address is in raft's configurations, in the log and in the snapshots, and in the list that the folder began with. It is replaced in
-// place: raft goes by names, votes and the terms of entries, and never compares what is in a configuration between members. So nothing that
-// was acknowledged is touched, and a folder that was told, one that was not and one in which this was cut short all go together.
+// Addresses are stored in the Raft configurations of the log and the snapshots, and in the initial member list. They
+// can be rewritten in place, because Raft relies on names, votes and entry terms, and never compares the contents of
+// configurations between members. No acknowledged write is affected, and updated, partly updated and unchanged
+// directories are compatible with each other.
 func Readdress(dir string, moved []Member) (all []Readdressed, err error) {
 	store, err := guard.OpenStore(dir, guard.Identity{})
 	if err != nil {
@@ -49,27 +50,27 @@ func Readdress(dir string, moved []Member) (all []Readdressed, err error) {
 	return all, r.write()
 }
 
-// readdressing is what is to be replaced in a folder, and by what.
+// readdressing holds the new addresses and the records of a data directory that must be rewritten.
 type readdressing struct {
 	dir   string
 	store *guard.Store
 	moved map[string]Member // by name
 
-	entries []*raft.Log        // that hold a configuration
-	metas   map[string]*meta   // of snapshots, by path
-	newest  raft.Configuration // as it was
-	at      uint64             // index up to which that is the newest
-	members []Member           // as in MembersFile; nil if there is none
-	join    *Join              // as in JoinFile; nil if there is none
+	entries []*raft.Log        // the configuration entries
+	metas   map[string]*meta   // snapshot metadata, by path
+	newest  raft.Configuration // the latest configuration, before the change
+	at      uint64             // the log or snapshot index at which newest was found
+	members []Member           // the contents of MembersFile, or nil
+	join    *Join              // the contents of JoinFile, or nil
 }
 
-// meta is what the library knows of a snapshot.
+// meta is the contents of a snapshotMetaFile.
 type meta struct {
 	fields        map[string]json.RawMessage
 	configuration raft.Configuration
 }
 
-// configurationField is the one of meta's that is replaced.
+// configurationField is the metadata field that Readdress rewrites.
 const configurationField = "Configuration"
 
 func (r *readdressing) read() error {
@@ -85,7 +86,7 @@ func (r *readdressing) read() error {
 		var l raft.Log
 		switch err := r.store.GetLog(i, &l); {
 		case errors.Is(err, raft.ErrLogNotFound):
-			continue // what a snapshot has replaced
+			continue // replaced by a snapshot
 		case err != nil:
 			return fmt.Errorf("reading entry %d: %w", i, err)
 		}
@@ -128,14 +129,14 @@ func (r *readdressing) readSnapshots() error {
 	return nil
 }
 
-// plan says what the members of the newest configuration become, and refuses what cannot be.
+// plan computes and validates the new addresses of the members in the latest configuration.
 func (r *readdressing) plan() ([]Readdressed, error) {
 	urls := make(map[string]string)
 	for _, m := range r.members {
 		urls[m.Name] = m.URL
 	}
 	servers := r.newest.Servers
-	if len(servers) == 0 && r.join != nil { // it has joined and was never told
+	if len(servers) == 0 && r.join != nil { // the member joined but never received a configuration
 		for _, m := range r.join.Members {
 			servers = append(servers, raft.Server{ID: raft.ServerID(m.Name), Address: address{m.RaftAddr, m.URL, m.Observer}.encode()})
 		}
@@ -158,7 +159,7 @@ func (r *readdressing) plan() ([]Readdressed, error) {
 	return all, nil
 }
 
-// server is a server of a configuration where it is now.
+// server returns s with its new address, if it has moved.
 func (r *readdressing) server(s raft.Server) raft.Server {
 	if m, ok := r.moved[string(s.ID)]; ok {
 		s.Address = address{m.RaftAddr, m.URL, parseAddress(s.Address).Observer}.encode()
@@ -174,7 +175,8 @@ func (r *readdressing) configuration(c raft.Configuration) raft.Configuration {
 	return c
 }
 
-// listed says whether a member stays in the folder's list. One that was removed does not, since its address may be another member's by now.
+// listed reports whether a member stays in the stored member list. Removed members are dropped, because their addresses
+// may have been reused.
 func (r *readdressing) listed(name string) bool {
 	return len(r.newest.Servers) == 0 || name == r.store.Identity.Name ||
 		slices.ContainsFunc(r.newest.Servers, func(s raft.Server) bool { return string(s.ID) == name })
@@ -230,13 +232,13 @@ func (r *readdressing) writeLists() error {
 			list = append(list, m)
 		}
 	}
-	if len(list) > 0 { // else all that it knew when it came are gone; it needs none of them
+	if len(list) > 0 { // otherwise all listed members were removed, and the old list is harmless
 		r.join.Members = list
 	}
 	return guard.WriteJSON(filepath.Join(r.dir, JoinFile), r.join)
 }
 
-// syncFolder makes the names in a folder durable.
+// syncFolder makes the entries of a directory durable.
 func syncFolder(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {

@@ -20,61 +20,64 @@ import (
 )
 
 const (
-	// RecoveryLift is how far a recovery lifts the zxid at least, and RecoveryLiftPerSecond for each second since the last transaction the
-	// member knows of: more than a cluster carries out. So no zxid of a transaction that was acknowledged and is lost is given again.
+	// A recovery advances the zxid by RecoveryLift, plus RecoveryLiftPerSecond for each second since the member's last
+	// transaction. That exceeds the throughput of any cluster, so the zxid of an acknowledged but lost transaction is
+	// never reused.
 	RecoveryLift          = 1_000_000
 	RecoveryLiftPerSecond = 200_000
-	// maxRecoveryLift bounds it, should the clock be wrong.
+	// maxRecoveryLift limits the increase in case the clock is wrong.
 	maxRecoveryLift = 1 << 48
 )
 
-// keyCurrentTerm is where raft keeps its term.
+// keyCurrentTerm is the stable store key of Raft's current term.
 const keyCurrentTerm = "CurrentTerm"
 
-// RecoverConfig is what OpenRecovery needs.
+// RecoverConfig configures OpenRecovery.
 type RecoverConfig struct {
-	// Dir is the data folder of a member that does not run.
+	// Dir is the data directory of a stopped member.
 	Dir string
-	// Now is the wall clock. Default time.Now.
+	// Now returns the wall-clock time. The default is time.Now.
 	Now    func() time.Time
 	Logger *slog.Logger
 }
 
-// RecoveryPlan is what a recovery finds and what it would do.
+// RecoveryPlan describes the contents of a data directory and the changes that a recovery would make.
 type RecoveryPlan struct {
-	Self    Member   // the member, which is to be the whole cluster
-	Members []Member // of the old cluster, as far as this member knows; a name alone is all that is known of some
-	// Voter says whether the member had a vote in it.
+	Self    Member   // the only member of the new cluster
+	Members []Member // the known members of the old cluster; some may have only a name
+	// Voter reports whether the member was a voter in the old cluster.
 	Voter            bool
-	Cluster, Renamed string // the id of the old and that of the new cluster
-	// LastIndex and LastTerm are those of the last entry the member holds, be it committed or not. Stale is how many entries behind it are
-	// left out, since a snapshot the member was sent shows that they were never committed.
+	Cluster, Renamed string // the IDs of the old and the new cluster
+	// LastIndex and LastTerm identify the last entry that is recovered, whether or not it was committed. Stale is the
+	// number of later entries that are discarded because a received snapshot shows that they were never committed.
 	LastIndex, LastTerm uint64
 	Stale               uint64
-	Zxid, Lifted        znode.Zxid // now, and afterwards
-	Time                int64      // of the last transaction, ms since the Unix epoch
+	Zxid, Lifted        znode.Zxid // the zxid before and after the recovery
+	Time                int64      // the time of the last transaction, in Unix milliseconds
 	Znodes, Sessions    int
-	// Resumed says that the state was recovered before, by a recovery that was not finished.
+	// Resumed reports whether an interrupted recovery has already written the recovered state.
 	Resumed bool
 }
 
-// Recovery makes the member of a folder the only one of a new cluster, with the state it holds. It is for a cluster that has lost its
-// majority for good: whatever this member had not received is lost. It holds the folder's lock until Close.
+// Recovery turns a member into a new single-member cluster with its current state. Use it when a cluster has
+// permanently lost its quorum. Any write that this member did not receive is lost. The data directory stays locked
+// until Close.
 //
-// The state is written as a snapshot beyond all the folder's log, of a term of its own, with a configuration of this member alone. Nothing
-// in the folder is taken away before that is durable, and the folder is noted as one in recovery until all is done.
+// The state is written as a snapshot with a new term, an index beyond the end of the log, and a configuration that
+// contains only this member. Nothing is deleted until that snapshot is durable, and the directory is marked as being in
+// recovery until the last step.
 type Recovery struct {
 	cfg   RecoverConfig
 	store *guard.Store
 	snaps *raft.FileSnapshotStore
 	plan  RecoveryPlan
-	view  *view // what becomes the snapshot
+	view  *view // the state to write as a snapshot
 	index uint64
 	term  uint64
 }
 
-// OpenRecovery opens a folder and finds out what a recovery comes to, without changing it. A folder that is locked or not whole is
-// refused with a *guard.StoreError.
+// OpenRecovery opens a data directory and plans a recovery without changing it. It returns a *guard.StoreError if the
+// directory is locked or damaged.
 func OpenRecovery(cfg RecoverConfig) (*Recovery, error) {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
@@ -90,14 +93,14 @@ func OpenRecovery(cfg RecoverConfig) (*Recovery, error) {
 	return r, nil
 }
 
-// Plan is what Run will do.
+// Plan describes the changes that Run will make.
 func (r *Recovery) Plan() RecoveryPlan { return r.plan }
 
-// Close lets go of the folder.
+// Close releases the data directory.
 func (r *Recovery) Close() error { return r.store.Close() }
 
 func (r *Recovery) open() error {
-	quiet := slog.New(slog.DiscardHandler) // what the library says of its steps
+	quiet := slog.New(slog.DiscardHandler) // discards the library's progress messages
 	var err error
 	if r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, snapshotsKept, raftLogger(quiet)); err != nil {
 		return fmt.Errorf("opening the snapshots: %w", err)
@@ -127,7 +130,7 @@ func (r *Recovery) open() error {
 		return nil
 	}
 	current, err := r.store.GetUint64([]byte(keyCurrentTerm))
-	if err != nil && err.Error() != "not found" { // raft's own test for it
+	if err != nil && err.Error() != "not found" { // Raft also compares the error text
 		return fmt.Errorf("reading the term: %w", err)
 	}
 	r.index, r.term = held.last+1, max(current, held.term)+1
@@ -135,19 +138,19 @@ func (r *Recovery) open() error {
 	return nil
 }
 
-// lift is the zxid the new cluster begins with.
+// lift returns the initial zxid of the new cluster.
 func (r *Recovery) lift(s *znode.State) znode.Zxid {
 	away := max(0, r.cfg.Now().UnixMilli()-s.Time) / 1000
 	if s.Time == 0 {
-		away = 0 // nothing ever happened
+		away = 0 // no transaction was ever applied
 	}
 	return s.Zxid + min(RecoveryLift+znode.Zxid(away)*RecoveryLiftPerSecond, maxRecoveryLift)
 }
 
-// findSelf finds the member in its last configuration, or in the list the folder began with.
+// findSelf looks up this member in its last configuration, or else in the initial member list.
 func (r *Recovery) findSelf(conf raft.Configuration) error {
 	name := r.store.Identity.Name
-	var listed []Member // none in the folder of one that joined: its address has all
+	var listed []Member // empty for a member that joined, whose Raft address includes its URL
 	if err := readJSON(filepath.Join(r.cfg.Dir, MembersFile), &listed); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
@@ -171,20 +174,21 @@ func (r *Recovery) findSelf(conf raft.Configuration) error {
 	return nil
 }
 
-// memberOf is a server of raft's configuration; url is that of one whose address does not hold it.
+// memberOf converts a Raft server to a Member. It uses url if the server's address contains no URL.
 func memberOf(s raft.Server, url string) Member {
 	a := parseAddress(s.Address)
 	return Member{Name: string(s.ID), RaftAddr: a.Addr, URL: cmp.Or(a.URL, url)}
 }
 
-// newClusterID draws the id of a new cluster.
+// newClusterID returns a random cluster ID.
 func newClusterID() string {
 	var b [16]byte
 	rand.Read(b[:]) // never fails
 	return hex.EncodeToString(b[:])
 }
 
-// Run recovers. Wherever it is cut short, the folder is either as it was or refused by OpenFolder until a recovery finishes it.
+// Run performs the recovery. If it is interrupted, either the directory is unchanged or OpenFolder rejects it until
+// another recovery completes.
 func (r *Recovery) Run() error {
 	for _, s := range r.steps() {
 		if err := s.do(); err != nil {
@@ -195,7 +199,7 @@ func (r *Recovery) Run() error {
 	return nil
 }
 
-// step is one part of a recovery. Each can be done again.
+// step is one idempotent step of a recovery.
 type step struct {
 	what string
 	do   func() error
@@ -226,13 +230,13 @@ func (r *Recovery) raiseTerm() error {
 
 func (r *Recovery) writeState() error {
 	if r.view == nil {
-		return nil // done before
+		return nil // written by an earlier attempt
 	}
 	if _, err := guard.ReapTmp(filepath.Join(r.cfg.Dir, guard.SnapshotDir)); err != nil {
 		return err
 	}
 	self := raft.Server{Suffrage: raft.Voter, ID: raft.ServerID(r.plan.Self.Name), Address: raft.ServerAddress(r.plan.Self.RaftAddr)}
-	_, trans := raft.NewInmemTransport(self.Address) // which the library wants, for how addresses are written
+	_, trans := raft.NewInmemTransport(self.Address) // Create needs a transport to encode addresses
 	sink, err := r.snaps.Create(1, r.index, r.term, raft.Configuration{Servers: []raft.Server{self}}, r.index, trans)
 	if err != nil {
 		return err
@@ -259,7 +263,7 @@ func (r *Recovery) dropLog() error {
 	}
 }
 
-// dropSnapshots deletes all but the one the new cluster begins with: what they go on from is gone.
+// dropSnapshots deletes all snapshots except the recovered one. The others are useless without the log.
 func (r *Recovery) dropSnapshots() error {
 	dir := filepath.Join(r.cfg.Dir, guard.SnapshotDir)
 	names, err := snapshotNames(dir)
@@ -300,13 +304,13 @@ func (r *Recovery) writeList() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// snapshotName is what the library calls a snapshot.
+// snapshotName is the parsed name of a snapshot directory.
 type snapshotName struct {
 	name        string
 	term, index uint64
 }
 
-// snapshotNames are the snapshots in a folder, readable or not, without unfinished ones.
+// snapshotNames lists the finished snapshots in dir, including unreadable ones.
 func snapshotNames(dir string) ([]snapshotName, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, os.ErrNotExist) {
@@ -317,7 +321,7 @@ func snapshotNames(dir string) ([]snapshotName, error) {
 	}
 	var names []snapshotName
 	for _, e := range entries {
-		fields := strings.Split(e.Name(), "-") // an unfinished one has more to its last
+		fields := strings.Split(e.Name(), "-") // an unfinished snapshot has a suffix on its last field
 		if len(fields) != 3 {
 			continue
 		}

@@ -15,18 +15,18 @@ import (
 // replayBatch is how many entries are applied at a time.
 const replayBatch = 256
 
-// replayed is all that a member's folder holds.
+// replayed is the result of replaying a data directory.
 type replayed struct {
 	view          *view
-	snapshot      raft.SnapshotMeta  // the newest; of index 0 if there is none
-	configuration raft.Configuration // the last in it, be it committed or not
-	index, term   uint64             // of the last entry applied, or of the snapshot
-	last          uint64             // index of the last entry there is, of the log or the snapshot
-	stale         uint64             // entries behind index that were left out
-	halted        error              // why applying it stopped; nil if it did not
+	snapshot      raft.SnapshotMeta  // the latest snapshot; Index is 0 if there is none
+	configuration raft.Configuration // the latest configuration, committed or not
+	index, term   uint64             // the last applied entry, or else the snapshot
+	last          uint64             // the highest index in the log or the snapshot
+	stale         uint64             // the number of discarded entries after index
+	halted        error              // the error that halted the replay, if any
 }
 
-// replay reads what a member's folder holds: the newest snapshot, then all of the log behind it.
+// replay restores the latest snapshot of a data directory and applies all log entries after it.
 func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed, error) {
 	last, err := logs.LastIndex()
 	if err != nil {
@@ -37,7 +37,7 @@ func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed
 	})
 	h := &replayed{}
 	f.fatal = func(err error) { h.halted = err }
-	defer f.dropStaging() // of a restore the rest of which is nowhere
+	defer f.dropStaging() // discards an incomplete restore
 	meta, err := restoreNewest(f, logs, snaps, dir)
 	if err != nil {
 		return nil, err
@@ -60,12 +60,12 @@ func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed
 	return h, nil
 }
 
-// apply applies the log behind the snapshot, committed or not. Entries of an earlier term than what is before them are the remains of
-// another log, which a leader would have replaced.
+// apply applies the entries after the snapshot, committed or not. It stops at an entry whose term is lower than its
+// predecessor's. Such entries remain from a conflicting log, which a leader would have overwritten.
 func (h *replayed) apply(f *fsm, logs raft.LogStore, last uint64) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			err = fmt.Errorf("%v", p) // applying what cannot be applied panics, as does reading a damaged page
+			err = fmt.Errorf("%v", p) // an invalid entry or a damaged database page causes a panic
 		}
 	}()
 	var batch []*raft.Log

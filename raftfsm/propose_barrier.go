@@ -10,37 +10,38 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// barrier tells what became of the commands that were sent to the leader over a connection that broke, while the leader
-// stayed: it may have proposed them, may be about to, or may never have received them.
+// barrier resolves the commands that were forwarded over a connection that broke while the leader stayed the same. The
+// leader may have proposed them, may be about to, or may never have received them.
 //
-// Frames carry the number of the connection they went over. The member that lost it asks the leader, over another
-// connection, to propose nothing more that came over this or an earlier one, and then to commit an empty entry. What was
-// given to raft before lies before that entry. So a member that has applied it has the results of all commands of the lost
-// connection that were proposed, and the others are certain never to be.
+// Each frame carries the number of its connection. After losing a connection, the sender uses another one to ask the
+// leader to block all commands from the lost and earlier connections, and then to commit an empty entry. Every command
+// that the leader had already passed to Raft precedes that entry. Once the sender has applied it, the sender has the
+// results of all proposed commands and knows that the others will never be proposed.
 type barrier struct {
 	attempt
-	index uint64 // of the empty entry
+	index uint64 // the log index of the empty entry
 }
 
 const (
-	// MaxBarriers is how many members' barriers a leader keeps in one term; more are refused.
+	// MaxBarriers is the number of origins for which a leader keeps barriers in one term. Further requests are
+	// rejected.
 	MaxBarriers = 256
-	// barrierPause is between two tries to get a barrier.
+	// barrierPause is the delay between attempts to obtain a barrier.
 	barrierPause = 20 * time.Millisecond
 )
 
-// onLost is called when a connection for writes ended, before the next is made.
+// onLost is called after a write connection has closed and before the next one is opened.
 //
-// A connection's number is the count of connections for writes that had ended before, plus one. A sender reads it before it
-// takes a connection, so what went over this one has this number or a lower one. What goes over the next may have, too, if
-// its sender was slow; the leader then refuses it.
+// A connection's number is one more than the number of write connections that closed before it. A sender reads the
+// number before it obtains a connection, so all frames on the lost connection carry its number or a lower one. A slow
+// sender may also use such a number on the next connection, in which case the leader rejects the frame.
 func (n *Node) onLost(t peer.Target) {
 	conn := n.lostConns.Add(1)
 	n.wg.Go(func() { n.sendBarrier(t, conn) })
 	n.replaceDeadLeader(t)
 }
 
-// sendBarrier gets a barrier for what was sent to the leader over connections up to conn. A new term makes it needless.
+// sendBarrier obtains a barrier for the commands sent over connections up to conn. A new term makes it unnecessary.
 func (n *Node) sendBarrier(to peer.Target, conn uint64) {
 	for {
 		r := n.role()
@@ -86,11 +87,11 @@ func (n *Node) askBarrier(to peer.Target, a attempt) (index uint64, err error) {
 	return nums[0], nil
 }
 
-// barrierRequest asks the goroutine that proposes for a barrier.
+// barrierRequest asks the outbox goroutine for a barrier.
 type barrierRequest struct {
 	attempt
 	origin command.Origin
-	done   chan barrierAnswer // has room for it
+	done   chan barrierAnswer // buffered, so that sending never blocks
 }
 
 type barrierAnswer struct {
@@ -98,7 +99,7 @@ type barrierAnswer struct {
 	err   error
 }
 
-// onBarrier makes a barrier for another member.
+// onBarrier handles another member's request for a barrier.
 func (n *Node) onBarrier(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	nums, _, ok := uvarints(b, 3)
 	if !ok {
@@ -122,8 +123,8 @@ func (n *Node) onBarrier(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]
 	}
 }
 
-// addBarrier blocks what the request names and proposes the barrier's entry. It runs on the goroutine that proposes: what
-// that gave to raft before comes before the entry, and it gives it nothing blocked after.
+// addBarrier blocks the connections named in req and proposes the barrier entry. It runs on the outbox goroutine, so
+// all earlier proposals precede the entry and no blocked command follows it.
 func (o *outbox) addBarrier(req *barrierRequest) {
 	n := o.node
 	if r := n.role(); !r.leads || r.term != req.term || !o.barriers.add(req) {
@@ -150,13 +151,13 @@ func (o *outbox) addBarrier(req *barrierRequest) {
 	})
 }
 
-// barriers are those a leader has made in one term: for each origin the highest connection that is blocked.
+// barriers records the highest blocked connection of each origin during one term of this leader.
 type barriers struct {
 	term uint64
 	upTo map[command.Origin]uint64 // at most MaxBarriers
 }
 
-// add says whether there was room for another.
+// add records a barrier. It returns false if that would exceed MaxBarriers.
 func (bs *barriers) add(req *barrierRequest) bool {
 	if bs.term != req.term {
 		*bs = barriers{req.term, make(map[command.Origin]uint64)}
@@ -168,12 +169,12 @@ func (bs *barriers) add(req *barrierRequest) bool {
 	return true
 }
 
-// block says whether a bundle must not be proposed.
+// block reports whether a barrier forbids proposing b.
 func (bs *barriers) block(b *bundle) bool {
 	return bs.term == b.attempt.term && b.attempt.conn <= bs.upTo[b.origin]
 }
 
-// anySent says whether a covers any sent proposal.
+// anySent reports whether a covers any sent proposal.
 func (ps *proposals) anySent(a attempt) bool {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -185,24 +186,25 @@ func (ps *proposals) anySent(a attempt) bool {
 	return false
 }
 
-// covers says whether o is of the same term and went over this connection or an earlier one.
+// covers reports whether o was forwarded in the same term as a, over the same connection or an earlier one.
 func (a attempt) covers(o attempt) bool { return o.term == a.term && o.conn > 0 && o.conn <= a.conn }
 
-// addBarrier returns the proposals that the barrier takes back, or keeps it until its index is applied.
+// addBarrier records a barrier. If its entry has already been applied, it returns the proposals to retry.
 func (ps *proposals) addBarrier(b barrier) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	switch {
 	case b.term > ps.barrier.term:
-		ps.barrier = b // the first entry of the new term takes back what the other was for
+		ps.barrier = b // the first entry of the new term resolves the old barrier's proposals
 	case b.term == ps.barrier.term:
-		// One barrier for both: later than necessary for one of them, and as certain.
+		// Merge the barriers. One of them resolves later than necessary, which is safe.
 		ps.barrier.conn, ps.barrier.index = max(ps.barrier.conn, b.conn), max(ps.barrier.index, b.index)
 	}
 	return ps.passBarrierLocked()
 }
 
-// passBarrierLocked takes back the proposals that the barrier covers, once everything up to its index is answered.
+// passBarrierLocked takes back the proposals that the barrier covers, once all results up to its index have been
+// delivered.
 func (ps *proposals) passBarrierLocked() []*proposal {
 	b := ps.barrier
 	if b.index == 0 || b.index > ps.answered {

@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/command"
 )
 
-// bundle is the commands of one frame that another member forwarded to this one. They are for one term.
+// bundle holds the commands of one frame that another member forwarded. They are valid for one term only.
 type bundle struct {
 	attempt  attempt
 	origin   command.Origin
@@ -19,7 +19,7 @@ type bundle struct {
 	refuse   func(reason byte, seqs []uint64)
 }
 
-// propose puts what is waiting into one entry and hands it to raft.
+// propose batches waiting commands into one entry and passes it to Raft. It reports whether more work may be ready.
 func (o *outbox) propose(term uint64) bool {
 	n := o.node
 	if o.openedTerm.Load() != term {
@@ -30,7 +30,7 @@ func (o *outbox) propose(term uint64) bool {
 	}
 	if !o.enoughWaiting() {
 		if len(o.slots) > 0 {
-			return false // the entry in flight wakes the outbox, and more has gathered by then
+			return false // keep batching until the entry in flight wakes the outbox
 		}
 		if d := o.pace.linger(o.waiting()); d > 0 {
 			o.timer.Reset(d)
@@ -64,8 +64,8 @@ func (o *outbox) propose(term uint64) bool {
 	return true
 }
 
-// whenDone calls ended once raft knows what became of an entry, and frees its slot. The node does not wait for this goroutine:
-// a raft that is shut down does not answer for what was committed and not yet applied.
+// whenDone calls ended when f resolves, and then releases the entry's slot. The node does not wait for this goroutine,
+// because Raft abandons the futures of committed but unapplied entries at shutdown.
 func (o *outbox) whenDone(f raft.Future, ended func(error)) {
 	go func() {
 		ended(f.Error())
@@ -74,9 +74,9 @@ func (o *outbox) whenDone(f raft.Future, ended func(error)) {
 	}()
 }
 
-// enoughWaiting says whether half an entry is waiting. Smaller ones wait for the entry in flight, since each entry is a sync on
-// every member. With 64 writers on three members, one at a time took 84 µs of CPU a write and 4.7 ms, three at a time 111 µs
-// and 5.5 ms.
+// enoughWaiting reports whether the waiting commands fill half an entry. Smaller batches wait for the entry in flight,
+// because each entry costs a sync on every member. With 64 writers on three members, a write took 84 µs of CPU and 4.7
+// ms with one entry in flight, compared with 111 µs and 5.5 ms with three.
 func (o *outbox) enoughWaiting() bool {
 	waiting := o.waiting()
 	o.mu.Lock()
@@ -84,7 +84,7 @@ func (o *outbox) enoughWaiting() bool {
 	return waiting >= command.MaxEntryCommands/2 || o.bytes >= command.SoftEntryBytes/2 || len(o.bundles) >= MaxBundles/2
 }
 
-// openTerm proposes the first entry of a term that this member has begun to lead.
+// openTerm proposes this member's first entry as the leader of term.
 func (o *outbox) openTerm(term uint64) {
 	n := o.node
 	select {
@@ -108,15 +108,15 @@ func (o *outbox) openTerm(term uint64) {
 	})
 }
 
-// batch is what went into an entry, so that it can be taken back.
+// batch records the contents of an entry, so that its commands can be retried if it fails.
 type batch struct {
 	commands [][]byte
-	bytes    int // of the bundles
+	bytes    int // the total size of the bundles
 	own      []*proposal
 	bundles  []*bundle
 }
 
-// gather collects the commands of one entry: those of others and those of this member, up to the limits.
+// gather collects forwarded and local commands for one entry, up to the size limits.
 func (o *outbox) gather(term uint64) *batch {
 	n, e := o.node, &batch{}
 	full := n.disk.full.Load()
@@ -136,8 +136,8 @@ func (o *outbox) gather(term uint64) *batch {
 	return e
 }
 
-// gatherBundles adds bundles to an entry, and refuses those that must not be proposed in this term. If this member has proposals of
-// its own, half of the entry is for these.
+// gatherBundles adds bundles to an entry and rejects those that must not be proposed in this term. If local proposals
+// are waiting, half of the entry is reserved for them.
 func (o *outbox) gatherBundles(e *batch, term uint64, full bool) {
 	share := command.MaxEntryCommands
 	if !o.empty() {
@@ -167,7 +167,7 @@ func (o *outbox) gatherBundles(e *batch, term uint64, full bool) {
 	}
 }
 
-// nextBundle is the one that did not fit into the last entry, or the next that waits; nil if there is none.
+// nextBundle returns the bundle that did not fit into the last entry, or else the next waiting one, or nil.
 func (o *outbox) nextBundle() *bundle {
 	if b := o.held; b != nil {
 		o.held = nil
@@ -183,8 +183,8 @@ func (o *outbox) nextBundle() *bundle {
 	}
 }
 
-// entryFailed takes back an entry that is certainly not in the log. Of every other failure the log will tell: the entry is
-// applied here, or one of a later term is, or the callers stop waiting.
+// entryFailed retries the commands of an entry that is certainly not in the log. After any other failure, the proposals
+// stay pending until this member applies the entry or one of a later term, or until their callers give up.
 func (o *outbox) entryFailed(err error, e *batch, term uint64) {
 	n := o.node
 	switch {
@@ -202,12 +202,12 @@ func (o *outbox) entryFailed(err error, e *batch, term uint64) {
 	}
 }
 
-// notInLog says whether an error of raft means that an entry is certainly not in the log, and never will be. Other errors prove nothing.
+// notInLog reports whether a Raft error proves that an entry is not in the log and never will be.
 func notInLog(err error) bool {
 	return errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrEnqueueTimeout) || errors.Is(err, raft.ErrLeadershipTransferInProgress)
 }
 
-// refuseGrowth ends the proposals that would make the state larger, and returns the others.
+// refuseGrowth fails the proposals that would grow the state and returns the others.
 func (n *Node) refuseGrowth(own []*proposal) []*proposal {
 	kept := own[:0]
 	for _, p := range own {
@@ -227,7 +227,7 @@ func (b *bundle) bytes() (n int) {
 	return n
 }
 
-// withoutGrowth returns the part of the bundle that does not make the state larger, and refuses the rest.
+// withoutGrowth rejects the commands that would grow the state and returns a bundle with the others.
 func (b *bundle) withoutGrowth() *bundle {
 	kept, refused := &bundle{attempt: b.attempt, origin: b.origin, refuse: b.refuse}, []uint64(nil)
 	for i, c := range b.commands {

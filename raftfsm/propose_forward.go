@@ -11,52 +11,52 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// What members ask of one another. A number is never used twice.
+// Kinds of messages between members. A number must never be reused.
 const (
 	kindForward   = 1 // one-way, ordered: commands for the leader to propose
-	kindRefused   = 2 // pushed back: numbers of commands that will not be proposed, and why
+	kindRefused   = 2 // pushed to the sender: the sequence numbers of rejected commands, and the reason
 	kindReadIndex = 3 // call: the leader's read index
 	kindTerm      = 4 // call: the current term of a member
-	kindBarrier   = 5 // call: the index after which nothing more comes of what was sent over lost connections
-	kindAsk       = 6 // call: something about sessions, for the leader to answer
-	kindReport    = 7 // call: how a member is
-	kindDigest    = 8 // call: what a member noted at a mark
-	// 9 to 15 are for others
-	kindChange = 16 // call: a change of the members, for the leader to make
+	kindBarrier   = 5 // call: a barrier for commands sent over lost connections
+	kindAsk       = 6 // call: a session request for the leader
+	kindReport    = 7 // call: a member's status report
+	kindDigest    = 8 // call: a member's digest at a mark
+	// Kinds 9 to 15 are reserved.
+	kindChange = 16 // call: a membership change for the leader
 	kindMember = 17 // call: whether the caller is a member
 )
 
-// Why a leader does not propose a forwarded command.
+// Reasons for which a leader rejects a forwarded command.
 const (
 	reasonNotLeader = 1
 	reasonDiskFull  = 2
 )
 
-// Limits of a frame of forwarded commands; one command alone may be larger. Half an entry, so that the leader can put
-// its own beside them.
+// Limits for a frame of forwarded commands. A single command may exceed the byte limit. A frame fills at most half an
+// entry, which leaves space for the leader's own commands.
 const (
 	MaxForwardCommands = command.MaxEntryCommands / 2
 	SoftForwardBytes   = command.SoftEntryBytes / 2
 )
 
-// The largest command must fit into a frame: it could never be sent, and what waits behind it neither.
+// The largest command must fit into a frame, or it would block the queue forever.
 const _ = uint(peer.MaxPayload - 4*binary.MaxVarintLen64 - command.MaxCommandBytes)
 
 const (
-	// sendTimeout bounds how long the outbox waits for room in the connection to the leader. It can do nothing else
-	// meanwhile, and if that leader is gone this member may be the next: what had no room is not sent, and comes again.
+	// sendTimeout limits how long the outbox blocks on a full connection to the leader. It is short because the outbox
+	// can do nothing else meanwhile, and this member may become the next leader. Unsent commands are requeued.
 	sendTimeout = 100 * time.Millisecond
-	// forwardTimeout bounds how long a refusal or a barrier may take.
+	// forwardTimeout limits the time for sending a rejection or obtaining a barrier.
 	forwardTimeout = 5 * time.Second
 )
 
-// forward sends the next proposals to the leader in one frame, and says whether there may be more to do.
+// forward sends the next proposals to the leader in one frame. It reports whether more work may be ready.
 func (n *Node) forward(r role) bool {
 	o := n.outbox
 	if r.leader == "" {
-		return false // the observer of leadership wakes the outbox
+		return false // observe wakes the outbox when there is a leader
 	}
-	a := attempt{r.term, n.lostConns.Load() + 1} // before Try, see onLost
+	a := attempt{r.term, n.lostConns.Load() + 1} // must be read before Try; see onLost
 	conn, ok := n.writes.Try(r.target())
 	if !ok {
 		o.pause()
@@ -67,8 +67,8 @@ func (n *Node) forward(r role) bool {
 		return true
 	}
 	if n.progress.latest.Load().term > r.term {
-		// The first entry of a new leader was applied since the role was read. It took back the proposals of earlier terms,
-		// but not these.
+		// A new leader's first entry was applied after the role was read. That took back the proposals of earlier
+		// terms, but missed this batch.
 		o.pause()
 		o.requeue(n.proposals.takeBack(batch, a))
 		return true
@@ -99,8 +99,8 @@ func frameSize(batch []*proposal) int {
 	return size
 }
 
-// onForward takes another member's frame. It checks every command before it goes near the log, and waits while too many
-// bundles are waiting, which holds the sender back.
+// onForward receives a frame from another member and validates every command before it can reach the log. It blocks
+// while MaxBundles bundles are waiting, which applies backpressure to the sender.
 func (n *Node) onForward(ctx context.Context, from peer.Peer, _ byte, frame []byte) ([]byte, error) {
 	nums, frame, ok := uvarints(frame, 2)
 	if !ok {
@@ -121,13 +121,13 @@ func (n *Node) onForward(ctx context.Context, from peer.Peer, _ byte, frame []by
 		b.commands = append(b.commands, body)
 		b.grows = append(b.grows, c.Grows())
 		b.seqs = append(b.seqs, c.Seq)
-		b.origin = c.Origin // all are the sender's
+		b.origin = c.Origin // the same for all commands of a frame
 		frame = frame[k+int(size):]
 	}
 	n.outbox.bundled.Add(int64(len(b.commands)))
 	select {
 	case n.outbox.bundles <- b:
-		n.outbox.signal() // it may be waiting for company
+		n.outbox.signal() // the outbox may be lingering for more commands
 		return nil, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
@@ -136,7 +136,7 @@ func (n *Node) onForward(ctx context.Context, from peer.Peer, _ byte, frame []by
 	}
 }
 
-// uvarints reads so many numbers from the front of b and gives the rest.
+// uvarints decodes count varints from the start of b and returns them with the remaining bytes.
 func uvarints(b []byte, count int) (nums []uint64, rest []byte, ok bool) {
 	for range count {
 		v, k := binary.Uvarint(b)
@@ -148,8 +148,8 @@ func uvarints(b []byte, count int) (nums []uint64, rest []byte, ok bool) {
 	return nums, b, true
 }
 
-// refuse tells a member which of its commands will not be proposed. If it cannot be told, its connection has ended, and it asks
-// for a barrier over the next, or learns it from an entry of a later term.
+// refuse tells a member which of its commands will not be proposed. If the message is lost with its connection, the
+// member resolves those commands through a barrier or an entry of a later term.
 func (n *Node) refuse(to peer.Peer, reason byte, a attempt, seqs []uint64) {
 	if len(seqs) == 0 {
 		return
@@ -168,7 +168,7 @@ func (n *Node) refuse(to peer.Peer, reason byte, a attempt, seqs []uint64) {
 	})
 }
 
-// onRefused takes back commands the leader does not propose.
+// onRefused retries the commands that the leader rejected, or fails them if the leader's disk is full.
 func (n *Node) onRefused(from peer.Target, kind byte, b []byte) {
 	if kind != kindRefused || len(b) == 0 {
 		return

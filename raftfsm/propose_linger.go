@@ -6,33 +6,35 @@ import (
 )
 
 const (
-	// slowEntry is how long an entry takes at least for the next to wait for company. Below that, waiting costs more than it saves.
+	// slowEntry is the commit latency from which the next entry lingers for more commands. At lower latencies, waiting
+	// costs more than it saves.
 	slowEntry = 2 * time.Millisecond
-	// maxLinger bounds that wait.
+	// maxLinger limits how long an entry lingers.
 	maxLinger = 10 * time.Millisecond
 )
 
-// pace is what the next entry waits for.
+// pace decides how long the next entry lingers for more commands.
 //
-// Whoever is answered often writes again at once. The first of them would get an entry for itself, and all others would wait until that is on the
-// disks; or two halves of the writers would wait for each other's entries in turn. Where an entry takes long, it is better to wait for all who write:
-// those of the last entry, and those that waited when it was applied. Most of them are enough, and the wait is at most half as long as an entry takes. Who
-// does not come back is not counted the next time.
+// Clients often write again as soon as they get a response. Without lingering, the first client would get an entry to
+// itself while all others waited for its sync, or two groups of clients would alternate. When commits are slow, it is
+// better to wait for all active writers: those in the last entry and those that were queued when it was applied. The
+// wait ends when most of them have arrived, or after half the latency of the last entry. A writer that does not return
+// is not counted the next time.
 type pace struct {
 	mu     sync.Mutex // guards the fields below
-	waited int        // commands that waited when the last entry was applied
+	waited int        // commands that were queued when the last entry was applied
 	enough int
 	until  time.Time
 }
 
-// applied notes how many commands are waiting, before who wrote the last ones is answered.
+// applied records the number of queued commands. It is called before the results of the last entry are delivered.
 func (p *pace) applied(waiting int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waited = waiting
 }
 
-// ended notes an entry of so many commands, that was proposed at begun.
+// ended records the completion of an entry that was proposed at begun with the given number of commands.
 func (p *pace) ended(begun time.Time, commands int) {
 	now := time.Now()
 	p.mu.Lock()
@@ -44,7 +46,7 @@ func (p *pace) ended(begun time.Time, commands int) {
 	}
 }
 
-// linger is how long the next entry should still wait, when so many commands are waiting.
+// linger returns how much longer the next entry should wait, given the number of queued commands.
 func (p *pace) linger(waiting int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -54,7 +56,7 @@ func (p *pace) linger(waiting int) time.Duration {
 	return max(0, time.Until(p.until))
 }
 
-// waiting is how many commands wait to be proposed.
+// waiting returns the number of commands that are waiting to be proposed.
 func (o *outbox) waiting() int {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -6,15 +6,16 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// notifyPauseMin and notifyPauseMax bound the pauses between telling a member of a commit again; they double.
+// The delay between repeated commit notifications doubles from notifyPauseMin to notifyPauseMax.
 const (
 	notifyPauseMin = 500 * time.Microsecond
 	notifyPauseMax = 16 * time.Millisecond
 )
 
-// notifyCommits tells followers of a commit at once. Raft tells them with the next entry or after its CommitTimeout, and a
-// request to a follower waits for that. The message is the empty append that raft would send. All it says stays true: this
-// entry is committed, in the term this member led. So it may arrive late or twice, and a log that it does not fit refuses it.
+// notifyCommits informs followers of a commit immediately. Raft would do so only with the next entry or after
+// CommitTimeout, which would delay requests on followers. The notification is the same empty append that Raft sends. It
+// states only that an entry was committed in this leader's term, which remains true, so late and duplicate messages are
+// harmless. A follower whose log does not match rejects it.
 func (n *Node) notifyCommits() {
 	for {
 		select {
@@ -31,8 +32,8 @@ func (n *Node) notifyCommits() {
 	}
 }
 
-// commitToSend is the commit that a member should be told of after the one at told: nil if there is none, if this member does
-// not lead, or if an entry that follows will tell it.
+// commitToSend returns the view to announce to a member that knows of the commits up to told. It returns nil if there
+// is no newer commit, if this member is not the leader, or if a later entry will carry the commit index.
 func (n *Node) commitToSend(told uint64) *view {
 	v := n.progress.latest.Load()
 	if v.index <= told || !n.leads() || n.raft.CurrentTerm() != v.term || n.raft.LastIndex() != v.index {
@@ -41,8 +42,8 @@ func (n *Node) commitToSend(told uint64) *view {
 	return v
 }
 
-// notifyCommit tells a member of commits until it knows the newest; one goroutine a member does so. A member that was not
-// needed for the quorum may get the entry after the message, so it is sent a few times.
+// notifyCommit sends notifications to a member until it knows the latest commit, using at most one goroutine per
+// member. A member outside the quorum may receive the notification before the entry, so it is retried a few times.
 func (n *Node) notifyCommit(s server) {
 	n.notifyMu.Lock()
 	defer n.notifyMu.Unlock()
@@ -67,7 +68,7 @@ func (n *Node) notifyCommit(s server) {
 				continue
 			}
 			if pause > notifyPauseMax {
-				return // it lags or is away: leave it to raft
+				return // the member is lagging or down, so leave it to Raft
 			}
 			if !n.sleep(pause) {
 				return
@@ -77,7 +78,7 @@ func (n *Node) notifyCommit(s server) {
 	})
 }
 
-// sendCommit sends one message and says whether it was accepted.
+// sendCommit sends one notification and reports whether the member accepted it.
 func (n *Node) sendCommit(s server, v *view) bool {
 	self := n.trans.EncodePeer(raft.ServerID(n.cfg.Name), n.trans.LocalAddr())
 	req := &raft.AppendEntriesRequest{

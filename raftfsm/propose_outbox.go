@@ -7,49 +7,51 @@ import (
 )
 
 const (
-	// MaxEntriesInFlight is how many raft entries a leader has outstanding: one being agreed on, one being written, one
-	// waiting for raft to take it. More would only make them smaller.
+	// MaxEntriesInFlight limits a leader's outstanding Raft entries: one being replicated, one being written and one
+	// waiting for Raft to accept it. A higher limit would only make the entries smaller.
 	MaxEntriesInFlight = 3
-	// MaxBundles is how many bundles of other members' commands may wait on the leader; then their connections are not
-	// read, which holds their senders back.
+	// MaxBundles limits the forwarded bundles that wait on the leader. At the limit, the leader stops reading from the
+	// senders' connections.
 	MaxBundles = 64
-	// enqueueTimeout bounds how long raft may take to accept an entry; after it, the entry is certainly not in the log.
+	// enqueueTimeout limits how long Raft may take to accept an entry. An entry that times out is certainly not in the
+	// log.
 	enqueueTimeout = 2 * time.Second
-	// refusedPause is how long this member waits before it tries again after its leader refused or could not be reached.
+	// refusedPause is the delay before a retry when the leader rejected a command or was unreachable.
 	refusedPause = 10 * time.Millisecond
-	// drainTimeout bounds how long a member that stops waits for the entries it has in flight.
+	// drainTimeout limits how long a stopping member waits for its entries in flight.
 	drainTimeout = 200 * time.Millisecond
 )
 
-// Limits of the queue. What waits in it is bounded by MaxProposals and MaxProposalBytes; what its callers have given up stays
-// until the queue reaches these.
+// Limits of the queue. MaxProposals and MaxProposalBytes bound the live proposals. Abandoned proposals stay in the
+// queue until it reaches these limits.
 const (
 	maxQueue      = 2 * MaxProposals
 	maxQueueBytes = 2 * MaxProposalBytes
 )
 
-// outbox holds the commands that wait to be proposed, in order. One goroutine empties it: on the leader into raft
-// entries, as many commands each as are waiting (propose_entries.go); elsewhere into frames to the leader (propose_forward.go).
+// outbox queues the commands that are waiting to be proposed. A single goroutine drains it. On the leader, it batches
+// the commands into Raft entries (propose_entries.go). On other members, it forwards them to the leader in frames
+// (propose_forward.go).
 type outbox struct {
 	node *Node
 
-	mu    sync.Mutex // guards the next three
+	mu    sync.Mutex // guards the next three fields
 	queue []*proposal
-	bytes int       // of the bodies in queue
-	after time.Time // when a pause ends; zero: there is none
+	bytes int       // the total size of the queued commands
+	after time.Time // the end of the current pause, or zero
 
-	wake            chan struct{} // has room for one
+	wake            chan struct{} // capacity 1
 	bundles         chan *bundle
 	bundled         atomic.Int64 // commands in bundles
 	pace            pace
 	barrierRequests chan *barrierRequest
-	held            *bundle       // did not fit into the last entry
+	held            *bundle       // the bundle that did not fit into the last entry
 	slots           chan struct{} // a token for each entry in flight
-	timer           *time.Timer   // wakes after a pause
-	barriers        barriers      // of the term this member leads
-	ownFirst        bool          // others filled the last entry: the next begins with this member's own proposals
+	timer           *time.Timer   // wakes the outbox after a pause
+	barriers        barriers      // for this leader's current term
+	ownFirst        bool          // bundles filled the last entry, so local proposals go first in the next
 
-	openedTerm atomic.Uint64 // the term that this member has last proposed the first entry of
+	openedTerm atomic.Uint64 // the latest term whose first entry this member proposed
 }
 
 func newOutbox() *outbox {
@@ -63,7 +65,7 @@ func newOutbox() *outbox {
 func (o *outbox) add(p *proposal) {
 	o.mu.Lock()
 	if len(o.queue) >= maxQueue || o.bytes+len(p.body) > maxQueueBytes {
-		o.queue = o.node.proposals.onlyWaiting(o.queue) // the rest was given up
+		o.queue = o.node.proposals.onlyWaiting(o.queue) // drops abandoned proposals
 		o.bytes = sizeOf(o.queue)
 	}
 	o.queue = append(o.queue, p)
@@ -72,7 +74,7 @@ func (o *outbox) add(p *proposal) {
 	o.signal()
 }
 
-// requeue puts proposals that were taken back before the others.
+// requeue puts proposals at the front of the queue to be retried.
 func (o *outbox) requeue(batch []*proposal) {
 	if len(batch) == 0 {
 		return
@@ -84,7 +86,7 @@ func (o *outbox) requeue(batch []*proposal) {
 	o.signal()
 }
 
-// sizeOf is the sum of the sizes of the bodies.
+// sizeOf returns the total size of the encoded commands.
 func sizeOf(batch []*proposal) (n int) {
 	for _, p := range batch {
 		n += len(p.body)
@@ -92,7 +94,7 @@ func sizeOf(batch []*proposal) (n int) {
 	return n
 }
 
-// pause lets the outbox wait for refusedPause: its leader is not there, or not yet.
+// pause suspends the outbox for refusedPause, because the leader is unavailable.
 func (o *outbox) pause() {
 	o.mu.Lock()
 	o.after = time.Now().Add(refusedPause)
@@ -107,7 +109,7 @@ func (o *outbox) signal() {
 	}
 }
 
-// take removes proposals from the front: at most room of them and so many bytes, but at least one if there is any room.
+// take dequeues proposals up to the given count and size. The first proposal is exempt from the size limit.
 func (o *outbox) take(room, bytes int) []*proposal {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -130,7 +132,7 @@ func (o *outbox) empty() bool {
 	return len(o.queue) == 0
 }
 
-// pauseLeft is how long the present pause still lasts.
+// pauseLeft returns the remaining duration of the current pause.
 func (o *outbox) pauseLeft() time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -144,7 +146,7 @@ func (o *outbox) pauseLeft() time.Duration {
 	return d
 }
 
-// run empties the outbox until the node stops.
+// run drains the outbox until the node stops.
 func (o *outbox) run() {
 	n := o.node
 	o.timer = time.AfterFunc(refusedPause, o.signal)
@@ -168,16 +170,16 @@ func (o *outbox) run() {
 	}
 }
 
-// step does one thing and says whether there may be more to do at once.
+// step performs one unit of work and reports whether more may be ready.
 func (o *outbox) step() bool {
 	n := o.node
 	select {
-	case req := <-o.barrierRequests: // before the writes that wait
+	case req := <-o.barrierRequests: // barriers take priority over queued writes
 		o.addBarrier(req)
 	default:
 	}
 	r := n.role()
-	// During a pause nothing is proposed, but a bundle that another leader has to propose is refused at once.
+	// Nothing is proposed during a pause, but a member that is not the leader still rejects bundles immediately.
 	if d := o.pauseLeft(); d > 0 && (o.held == nil || r.leads) {
 		o.timer.Reset(d)
 		return false
@@ -196,7 +198,8 @@ func (o *outbox) step() bool {
 	return n.forward(r)
 }
 
-// drain takes this many slots, so that no entry is in flight nor can be, and gives how many it could not get in time.
+// drain acquires slots, which waits for the entries in flight and prevents new ones. It returns the number of slots
+// that it could not acquire within drainTimeout.
 func (o *outbox) drain(slots int) (left int) {
 	limit := time.NewTimer(drainTimeout)
 	defer limit.Stop()

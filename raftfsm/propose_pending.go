@@ -11,26 +11,27 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// proposal is what one request to this member proposes, one transaction or a batch, from Propose to its answer.
+// proposal tracks one local request, a transaction or a batch of them, from Propose until its outcome.
 //
-// Its stages are waiting (in the outbox, certainly not in a log), sent (may be committed, in entries of one term only) and
-// ended. It goes back from sent to waiting once it is certain that this attempt will not be applied: the leader refused it,
-// its entry was stale, an entry of a later term was applied here, or a barrier was.
+// A proposal is waiting (in the outbox and certainly not in any log), sent (possibly committed, but only in one term)
+// or ended. It returns from sent to waiting, or is "taken back", once its attempt can no longer be applied. That is the
+// case when the leader rejects it, when its entry is stale, or when this member applies a barrier or an entry of a
+// later term.
 type proposal struct {
 	seq   uint64
 	body  []byte // the encoded command
 	grows bool
-	done  chan outcome // has room for the one outcome
+	done  chan outcome // capacity 1
 
 	// Guarded by proposals.mu.
 	stage   stage
-	attempt attempt // the last one
+	attempt attempt // the latest attempt
 }
 
-// attempt identifies one sending of a proposal. No proposal is sent twice with the same attempt.
+// attempt identifies one transmission of a proposal. No proposal is sent twice with the same attempt.
 type attempt struct {
 	term uint64 // the only term whose entries can carry it
-	conn uint64 // number of the connection to the leader, see Node.onLost; 0: proposed by this member. In matches, 0 is any
+	conn uint64 // the connection number (see Node.onLost), or 0 if proposed locally; matches treats 0 as a wildcard
 }
 
 func (a attempt) matches(p *proposal) bool {
@@ -45,25 +46,25 @@ const (
 	ended
 )
 
-// outcome is how a proposal ended: one of the two is set.
+// outcome is the result of a proposal. Exactly one field is set.
 type outcome struct {
 	results []*znode.Result // one for each transaction
 	err     error
 }
 
-// proposals are those of this member that have not ended.
+// proposals tracks this member's pending proposals.
 type proposals struct {
 	origin command.Origin
-	next   atomic.Uint64 // the last number given
+	next   atomic.Uint64 // the last assigned sequence number
 
-	mu       sync.Mutex           // guards what follows
+	mu       sync.Mutex           // guards the fields below
 	open     map[uint64]*proposal // by seq
-	bytes    int                  // of their bodies
-	answered uint64               // the raft index up to which all answers were given
-	barrier  barrier              // the one that waits for its index, if any
+	bytes    int                  // the total size of their commands
+	answered uint64               // the Raft index up to which all results have been delivered
+	barrier  barrier              // the barrier whose entry has not been applied yet, if any
 }
 
-// Limits of the proposals of one member that have not ended; more are refused with ErrThrottled.
+// Limits on a member's pending proposals. Further proposals fail with ErrThrottled.
 const (
 	MaxProposals     = 16384
 	MaxProposalBytes = 128 << 20
@@ -73,11 +74,11 @@ func newProposals(origin command.Origin) *proposals {
 	return &proposals{origin: origin, open: make(map[uint64]*proposal)}
 }
 
-// start gives a command its number and encodes it.
+// start assigns a sequence number to a command, encodes it and registers it as pending.
 func (ps *proposals) start(cmd *command.Command) (*proposal, error) {
 	cmd.Origin = ps.origin
 	if err := cmd.Validate(); err != nil {
-		return nil, fmt.Errorf("proposing: %w", err) // the caller's bug; in the log it would end every member
+		return nil, fmt.Errorf("proposing: %w", err) // a bug in the caller; committing it would crash every member
 	}
 	cmd.Seq = ps.next.Add(1)
 	p := &proposal{seq: cmd.Seq, grows: cmd.Grows(), done: make(chan outcome, 1)}
@@ -92,7 +93,7 @@ func (ps *proposals) start(cmd *command.Command) (*proposal, error) {
 	return p, nil
 }
 
-// markSent marks proposals as sent and returns them, without those that have ended.
+// markSent marks the waiting proposals in batch as sent and returns them.
 func (ps *proposals) markSent(batch []*proposal, a attempt) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -105,7 +106,8 @@ func (ps *proposals) markSent(batch []*proposal, a attempt) []*proposal {
 	})
 }
 
-// takeBack puts the proposals whose last attempt is a back to waiting, and returns them. That attempt is certain not to be applied.
+// takeBack resets the proposals whose latest attempt is a to waiting, and returns them. The caller must be certain that
+// the attempt will never be applied.
 func (ps *proposals) takeBack(batch []*proposal, a attempt) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -118,7 +120,7 @@ func (ps *proposals) takeBack(batch []*proposal, a attempt) []*proposal {
 	})
 }
 
-// find returns the open proposals with these numbers.
+// find returns the pending proposals with the given sequence numbers.
 func (ps *proposals) find(seqs []uint64) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -131,15 +133,15 @@ func (ps *proposals) find(seqs []uint64) []*proposal {
 	return out
 }
 
-// takeBackBefore puts every proposal that was sent in a term before this one back to waiting, and returns them in order: an
-// entry of this term was applied here, so no further entry of an earlier term will be.
+// takeBackBefore resets the proposals sent in earlier terms to waiting, and returns them in order. It is called after
+// an entry of term has been applied, when no entry of an earlier term can follow.
 func (ps *proposals) takeBackBefore(term uint64) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return ps.takeBackLocked(func(p *proposal) bool { return p.attempt.term < term })
 }
 
-// takeBackLocked puts the sent proposals for which ok holds back to waiting, and returns them in order.
+// takeBackLocked resets the sent proposals that satisfy ok to waiting, and returns them in order.
 func (ps *proposals) takeBackLocked(ok func(*proposal) bool) []*proposal {
 	var out []*proposal
 	for _, p := range ps.open {
@@ -152,7 +154,7 @@ func (ps *proposals) takeBackLocked(ok func(*proposal) bool) []*proposal {
 	return out
 }
 
-// end removes the proposal and gives its outcome to the caller of Propose.
+// end removes the proposal and delivers its outcome to the caller of Propose.
 func (ps *proposals) end(p *proposal, o outcome) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -169,13 +171,14 @@ func (ps *proposals) endLocked(p *proposal, o outcome) {
 	p.done <- o
 }
 
-// answer is the results of one of this member's commands, which it has applied.
+// answer holds the results of an applied command that this member proposed.
 type answer struct {
 	seq     uint64
 	results []*znode.Result
 }
 
-// answerAll ends the proposals that were applied up to index, and returns those that a barrier there takes back.
+// answerAll delivers the results of the commands applied up to index. It returns the proposals to retry if that index
+// passes a barrier.
 func (ps *proposals) answerAll(answers []answer, index uint64) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -188,7 +191,8 @@ func (ps *proposals) answerAll(answers []answer, index uint64) []*proposal {
 	return ps.passBarrierLocked()
 }
 
-// endSent ends every sent proposal with ErrUnknown: a snapshot up to index was installed, which does not tell their results.
+// endSent fails every sent proposal with ErrUnknown. It is called after installing a snapshot up to index, which does
+// not contain their results.
 func (ps *proposals) endSent(index uint64) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -200,8 +204,8 @@ func (ps *proposals) endSent(index uint64) {
 	}
 }
 
-// giveUp ends a proposal whose caller waits no longer. The outcome is idle if it was not sent, ErrUnknown if it was, and the
-// real one if it has just ended.
+// giveUp ends a proposal whose caller has stopped waiting. The outcome is the error idle if the proposal was not sent,
+// ErrUnknown if it was sent, or the actual outcome if it has just completed.
 func (ps *proposals) giveUp(p *proposal, idle error) outcome {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -214,14 +218,14 @@ func (ps *proposals) giveUp(p *proposal, idle error) outcome {
 	return <-p.done
 }
 
-// onlyWaiting drops the proposals that ended while they waited.
+// onlyWaiting removes the proposals that are no longer waiting from queue.
 func (ps *proposals) onlyWaiting(queue []*proposal) []*proposal {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	return slices.DeleteFunc(queue, func(p *proposal) bool { return p.stage != waiting })
 }
 
-// endAll ends every proposal: those that are not sent with idle, the others with ErrUnknown.
+// endAll fails all pending proposals: unsent ones with the error idle, and sent ones with ErrUnknown.
 func (ps *proposals) endAll(idle error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
@@ -234,7 +238,7 @@ func (ps *proposals) endAll(idle error) {
 	}
 }
 
-// len is how many proposals have not ended.
+// len returns the number of pending proposals.
 func (ps *proposals) len() int {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()

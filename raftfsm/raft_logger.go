@@ -15,7 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// raftLogger lets the library log through ours. What it calls information is about its own steps, and is debug to us.
+// raftLogger adapts l for hashicorp/raft. The library's info messages describe its internals, so they are logged at
+// debug level.
 func raftLogger(l *slog.Logger) hclog.Logger {
 	return &hclogger{log: l.With("component", "raft"), throttle: &throttle{last: make(map[string]time.Time)}}
 }
@@ -32,27 +33,27 @@ var levels = map[hclog.Level]slog.Level{
 	hclog.Error: slog.LevelError,
 }
 
-// expected is what the library warns of and a healthy cluster does: a follower is told of a commit before it has the entry,
-// a member starts and hears of no leader yet. Changes of leader are logged by observe.
+// expected lists library warnings that also occur in a healthy cluster, such as when a follower hears of a commit
+// before it has the entry, or a starting member has no leader yet. Leader changes are logged by observe.
 var expected = map[string]bool{
 	"failed to get previous log": true, "heartbeat timeout reached, starting election": true,
 }
 
-// unreachable is what the library says at each try while another member is away. Once in a while is enough.
+// unreachable lists messages that the library repeats on every retry while a member is down. They are throttled.
 var unreachable = map[string]bool{
 	"failed to make requestVote RPC": true, "failed to appendEntries to": true, "failed to heartbeat to": true,
 	"failed to make requestPreVote RPC": true, "failed to pre-vote for": true,
 	"Election timeout reached, restarting election": true,
 }
 
-// unreachableEvery is how often one of the messages above is let through.
+// unreachableEvery is the minimum interval between warnings with the same throttled message.
 const unreachableEvery = 10 * time.Second
 
-// disconnecting is what the library says of a connection it reads from or writes to; when the other end is gone, that is no error of anybody's,
-// and package peer has told of it.
+// disconnecting lists the library's messages about failed reads and writes on a connection. They are not errors if the
+// connection was closed, which package peer already logs.
 var disconnecting = map[string]bool{"failed to decode incoming command": true, "failed to flush response": true}
 
-// disconnected says whether one of the values is an error that means that a connection has ended.
+// disconnected reports whether args contains an error that indicates a closed connection.
 func disconnected(args []any) bool {
 	for _, a := range args {
 		if err, ok := a.(error); ok && connectionEnded(err) {
@@ -68,7 +69,7 @@ func connectionEnded(err error) bool {
 		errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, raft.ErrTransportShutdown)
 }
 
-// Log is hclog's.
+// Log implements hclog.Logger.
 func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 	switch {
 	case expected[msg], disconnecting[msg] && disconnected(args):
@@ -81,7 +82,7 @@ func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 	h.log.Log(context.Background(), levels[level], msg, args...)
 }
 
-// throttle remembers when each message was last let through.
+// throttle records when each message was last logged as a warning.
 type throttle struct {
 	mu   sync.Mutex // guards last
 	last map[string]time.Time
@@ -123,7 +124,7 @@ func (h *hclogger) Named(name string) hclog.Logger {
 }
 func (h *hclogger) ResetNamed(name string) hclog.Logger { return h.Named(name) }
 
-// SetLevel does nothing: slog decides.
+// SetLevel does nothing, because the slog handler controls the level.
 func (h *hclogger) SetLevel(hclog.Level) {}
 
 func (h *hclogger) GetLevel() hclog.Level {

@@ -20,18 +20,19 @@ const (
 	stallHeartbeats = 2
 )
 
-// memberTransport stands between raft, to which a member's address is what its configuration has, and the layer that dials, which needs the
-// member's name and host:port. It also keeps a member without a vote from asking for others' votes.
+// memberTransport translates the addresses in the Raft configuration into the name and host:port that the dialer needs.
+// It also prevents a member that may not vote from requesting votes.
 type memberTransport struct {
 	*raft.NetworkTransport
 	node     *Node
 	consumer <-chan raft.RPC
 }
 
-// Consumer is where raft takes from what members ask.
+// Consumer returns the channel from which Raft receives incoming RPCs.
 func (d memberTransport) Consumer() <-chan raft.RPC { return d.consumer }
 
-// SetHeartbeatHandler has heartbeats handled on the goroutines of their connections, except those that refuseLeader answers.
+// SetHeartbeatHandler makes handle process heartbeats on the goroutines of their connections, except those that
+// refuseLeader rejects.
 func (d memberTransport) SetHeartbeatHandler(handle func(raft.RPC)) {
 	d.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 		if d.node.voting.granted.Load() || !d.node.refuseLeader(rpc) {
@@ -49,7 +50,7 @@ func (d memberTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerA
 	return d.NetworkTransport.AppendEntriesPipeline(id, raftAddress(id, at))
 }
 
-// AppendEntries asks a member to take entries.
+// AppendEntries sends log entries to a member.
 func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := d.NetworkTransport.AppendEntries(id, raftAddress(id, at), req, resp)
 	if err == nil && (len(req.Entries) > 0 || resp.Term > req.Term) {
@@ -66,7 +67,7 @@ func (d memberTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, re
 	return skipDeadConns(func() error { return d.NetworkTransport.RequestVote(id, raftAddress(id, at), req, resp) })
 }
 
-// RequestPreVote asks a member whether it would vote.
+// RequestPreVote asks a member whether it would grant its vote.
 func (d memberTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	if !d.node.voting.granted.Load() {
 		return errNoVote
@@ -79,7 +80,7 @@ func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress
 	return d.NetworkTransport.InstallSnapshot(id, raftAddress(id, at), req, resp, data)
 }
 
-// TimeoutNow asks a member to take over.
+// TimeoutNow asks a member to start an election immediately.
 func (d memberTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
 	return skipDeadConns(func() error { return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp) })
 }
@@ -98,18 +99,19 @@ func skipDeadConns(send func() error) error {
 	return err
 }
 
-// latchTime is how long the latch is closed before the configuration changes, so that those that have just passed it are through.
+// latchTime is how long the latch is closed before a configuration change, so that goroutines that have just passed it
+// can finish.
 const latchTime = time.Millisecond
 
-// latch holds back the answers to appends while raft takes in a configuration with another address for a member. When an append was
-// taken, raft reads the member's name without the lock under which it replaces name and address together (hashicorp/raft v1.8.0,
-// updateLastAppended). The name stays the same, so this does no harm, but it is a data race. Heartbeats, which keep the leader leading, are
-// not held back.
+// latch delays append responses while Raft installs a configuration that changes a member's address. After a successful
+// append, Raft reads the member's name without the lock under which it replaces the name and address (hashicorp/raft
+// v1.8.0, updateLastAppended). This is harmless because the name does not change, but it is a data race. Heartbeats are
+// not delayed, because the leader needs them to keep its lease.
 type latch struct {
 	shut atomic.Pointer[chan struct{}] // closed when the latch is opened; nil while it is open
 }
 
-// wait waits while the latch is closed.
+// wait blocks while the latch is closed.
 func (l *latch) wait() {
 	if c := l.shut.Load(); c != nil {
 		<-*c
@@ -126,13 +128,14 @@ func (l *latch) close() (open func()) {
 	}
 }
 
-// reconfigure has raft take in a new configuration while the latch is closed.
+// reconfigure calls do with the latch closed and waits until Raft has installed the new configuration.
 func (n *Node) reconfigure(do func() raft.IndexFuture) raft.IndexFuture {
 	open := n.addressLatch.close()
 	defer open()
 	n.sleep(latchTime)
 	f := do()
-	// Raft's main loop answers this after the change. An empty configuration is refused, so it does nothing else.
+	// Raft's main loop handles this call after the change. It rejects the empty configuration, so the call only
+	// synchronizes.
 	_ = n.raft.BootstrapCluster(raft.Configuration{}).Error()
 	return f
 }

@@ -13,28 +13,28 @@ import (
 )
 
 const (
-	// roundTimeout bounds one round of asking for a read index.
+	// roundTimeout limits one read index round.
 	roundTimeout = 2 * time.Second
-	// roundPause is between two rounds when the first found no leader, or not yet one that can answer.
+	// roundPause is the delay before the next round if no leader was ready to respond.
 	roundPause = 5 * time.Millisecond
 )
 
-// errNotReady says that this member cannot answer as the leader now: it does not lead, has not committed anything in its
-// term, or has lost its quorum. Nothing was done.
+// errNotReady means that this member cannot act as the leader: it is not the leader, has not yet committed an entry in
+// its term, or has lost its quorum. The request had no effect.
 var errNotReady = errors.New("no read index at the moment")
 
-// rounds shares one round of asking among all that waited when it began. A read that comes while a round runs waits for the
-// next: what the round finds may be older than the read.
+// rounds batches read index requests, so that one round serves all readers that were waiting when it began. A read that
+// arrives during a round waits for the next one, because the current result may predate the read.
 type rounds struct {
 	ask   func(ctx context.Context) (index uint64, err error)
-	ctx   context.Context // ends all rounds
+	ctx   context.Context // cancels all rounds
 	spawn func(func())
-	ended func(took time.Duration, err error) // told of each round; nil: nobody is
+	ended func(took time.Duration, err error) // called after each round; may be nil
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	running bool
 	closed  bool
-	next    *round // gathers who waits for the next round; nil if nobody does
+	next    *round // the round that new readers join, or nil if none is waiting
 }
 
 type round struct {
@@ -43,7 +43,7 @@ type round struct {
 	err   error
 }
 
-// index is a read index asked for after the call began.
+// index returns a read index that was requested after the call began.
 func (rs *rounds) index(ctx context.Context) (uint64, error) {
 	rs.mu.Lock()
 	if rs.closed {
@@ -67,14 +67,14 @@ func (rs *rounds) index(ctx context.Context) (uint64, error) {
 	}
 }
 
-// close lets no further round begin; one that runs ends by itself, with rs.ctx.
+// close prevents new requests. A running round ends when rs.ctx is canceled.
 func (rs *rounds) close() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.closed = true
 }
 
-// run does rounds until nobody waits.
+// run performs rounds until no reader is waiting.
 func (rs *rounds) run() {
 	for {
 		rs.mu.Lock()
@@ -97,7 +97,7 @@ func (rs *rounds) run() {
 	}
 }
 
-// Linearizable is a state that holds every write acknowledged by any member before the call.
+// Linearizable returns a state that includes every write that any member acknowledged before the call.
 func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 	for {
 		if n.ctx.Err() != nil {
@@ -111,7 +111,7 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 			if n.ctx.Err() != nil {
 				return nil, command.ErrShuttingDown
 			}
-			return nil, command.ErrNoLeader // ctx ended
+			return nil, command.ErrNoLeader // ctx is done
 		}
 		pause := time.NewTimer(roundPause)
 		select {
@@ -126,7 +126,7 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 	}
 }
 
-// readIndex asks the leader, be it this member or another, for a read index.
+// readIndex obtains a read index from the leader, which may be this member.
 func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	r := n.role()
 	if r.leads {
@@ -150,11 +150,12 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// leaderIndex is this leader's commit index, once a quorum of voters was seen in this term after the index was read.
+// leaderIndex reads this leader's commit index and returns it after confirming that a quorum of voters is still in its
+// term.
 //
-// That is enough: if another leader had been elected before, a quorum would have entered its term, and one of them would have
-// been asked here. The index covers all that earlier leaders committed, since an entry of this term is applied. Members
-// without a vote are not asked (the library's VerifyLeader counts them).
+// If another leader had been elected earlier, a quorum would have entered the later term, and at least one of its
+// voters would have reported that term here. The index covers all commits of earlier leaders, because an entry of this
+// term has been applied. Non-voters are not consulted, whereas the library's VerifyLeader counts them.
 func (n *Node) leaderIndex(ctx context.Context) (uint64, error) {
 	v := n.progress.latest.Load()
 	term := n.raft.CurrentTerm()
@@ -168,7 +169,7 @@ func (n *Node) leaderIndex(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// quorumInTerm asks the voters for their terms, and says whether a majority, this member included, is in term.
+// quorumInTerm queries the voters and reports whether a quorum, including this member, is in term.
 func (n *Node) quorumInTerm(ctx context.Context, term uint64) bool {
 	voters := n.voters()
 	acks, needed := make(chan bool, len(voters)), len(voters)/2+1
@@ -203,7 +204,7 @@ func (n *Node) quorumInTerm(ctx context.Context, term uint64) bool {
 	return false
 }
 
-// onReadIndex answers another member that serves a linearizable read.
+// onReadIndex handles a read index request from another member.
 func (n *Node) onReadIndex(ctx context.Context, _ peer.Peer, _ byte, _ []byte) ([]byte, error) {
 	if !n.leads() {
 		return nil, errNotReady

@@ -9,33 +9,33 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// view is a published state and the place in the raft log it stands for.
+// view is a published state and its position in the Raft log.
 type view struct {
 	state *znode.State
-	index uint64 // of the last raft entry applied
-	term  uint64 // of that entry
+	index uint64 // the index of the last applied entry
+	term  uint64 // the term of that entry
 }
 
-// progress holds the newest view and those who wait for a newer one.
+// progress holds the latest view and the waiters for later ones.
 type progress struct {
 	latest   atomic.Pointer[view]
-	finished atomic.Uint64                // raft index up to which watchers and sessions were told
-	saved    atomic.Pointer[SnapshotMark] // the newest snapshot; nil before the first
-	stop     <-chan struct{}              // ends all waits
+	finished atomic.Uint64                // the Raft index up to which watchers and sessions have been notified
+	saved    atomic.Pointer[SnapshotMark] // the latest snapshot, or nil
+	stop     <-chan struct{}              // aborts all waits when closed
 
-	mu      sync.Mutex // guards what follows
+	mu      sync.Mutex // guards the fields below
 	byZxid  waiters
 	byIndex waiters
 }
 
-// waiter waits for a zxid or a raft index.
+// waiter waits for a zxid or a Raft index.
 type waiter struct {
 	at    uint64
 	woken chan struct{}
-	slot  int // in the heap, -1 once taken out
+	slot  int // the heap index, or -1 after removal
 }
 
-// publish makes v the newest view and wakes those that wait for its zxid.
+// publish makes v the latest view and wakes the waiters for its zxid.
 func (p *progress) publish(v *view) {
 	p.latest.Store(v)
 	p.mu.Lock()
@@ -43,7 +43,7 @@ func (p *progress) publish(v *view) {
 	p.byZxid.wake(uint64(v.state.Zxid))
 }
 
-// finish wakes those that wait for a raft index. It follows publish, once watchers and sessions were told of the view.
+// finish wakes the waiters for a Raft index. It is called after publish, once watchers and sessions have been notified.
 func (p *progress) finish(index uint64) {
 	p.finished.Store(index)
 	p.mu.Lock()
@@ -51,24 +51,25 @@ func (p *progress) finish(index uint64) {
 	p.byIndex.wake(index)
 }
 
-// atZxid waits for a state of at least z; nil when ctx or the member ends first.
+// atZxid waits for a state whose zxid is at least z. It returns nil if ctx is done or the member stops first.
 func (p *progress) atZxid(ctx context.Context, z znode.Zxid) *view {
 	return p.wait(ctx, &p.byZxid, uint64(z), func() uint64 { return uint64(p.latest.Load().state.Zxid) })
 }
 
-// atIndex waits until the raft entry at index was applied, and watchers and sessions were told; nil when ctx or the member ends first.
+// atIndex waits until the entry at index has been applied and watchers and sessions have been notified. It returns nil
+// if ctx is done or the member stops first.
 func (p *progress) atIndex(ctx context.Context, index uint64) *view {
 	return p.wait(ctx, &p.byIndex, index, p.finished.Load)
 }
 
-// wait waits in q until now is at least at.
+// wait blocks in q until now returns a value of at least at.
 func (p *progress) wait(ctx context.Context, q *waiters, at uint64, now func() uint64) *view {
 	if now() >= at {
 		return p.latest.Load()
 	}
 	w := &waiter{at: at, woken: make(chan struct{})}
 	p.mu.Lock()
-	// now changes before p.mu is taken to wake: what is not seen here will wake w.
+	// The value changes before the waker takes p.mu, so any update that this check misses will wake w.
 	if now() >= at {
 		p.mu.Unlock()
 		return p.latest.Load()
@@ -89,7 +90,7 @@ func (p *progress) wait(ctx context.Context, q *waiters, at uint64, now func() u
 	return nil
 }
 
-// waiters is a heap, the lowest place first. Its length is bounded by the requests a server takes at a time.
+// waiters is a min-heap ordered by waiter.at. The server's limit on concurrent requests bounds its length.
 type waiters []*waiter
 
 func (q *waiters) wake(at uint64) {
@@ -105,14 +106,14 @@ func (q waiters) Swap(i, j int) {
 	q[i].slot, q[j].slot = i, j
 }
 
-// Push is for container/heap.
+// Push implements heap.Interface.
 func (q *waiters) Push(x any) {
 	w := x.(*waiter)
 	w.slot = len(*q)
 	*q = append(*q, w)
 }
 
-// Pop is for container/heap.
+// Pop implements heap.Interface.
 func (q *waiters) Pop() any {
 	old := *q
 	w := old[len(old)-1]

@@ -9,19 +9,20 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// LeaderTerm says whether this member leads, in which term, and has applied an entry of that term: its state then holds all
-// that was committed before its term. It may have ceased to lead without knowing; see Confirm.
+// LeaderTerm returns the current term and true if this member is the leader and has applied an entry of that term. Its
+// state then includes all commits of earlier terms. The member may have been deposed without knowing it; see Confirm.
 func (n *Node) LeaderTerm() (term uint64, leads bool) {
 	v := n.progress.latest.Load()
-	// The role's term is read before whether it leads; if a term began in between, it is not the same any more.
+	// role reads the term before the leadership state, so read the term again to detect a change in between.
 	if r := n.role(); r.leads && r.term == v.term && r.term == n.raft.CurrentTerm() {
 		return r.term, true
 	}
 	return 0, false
 }
 
-// Confirm returns nil once a quorum has confirmed, after the call, that this member leads, and all that was committed
-// before is applied here and told to Sessions. It gives up soon: the error is command.ErrNoLeader or ErrShuttingDown.
+// Confirm returns nil once a quorum has confirmed this member's leadership after the call began, and all earlier
+// commits have been applied and reported to Sessions. It does not retry. The error matches command.ErrNoLeader or
+// ErrShuttingDown.
 func (n *Node) Confirm(ctx context.Context) error {
 	index, err := n.leaderRounds.index(ctx)
 	if err == nil {
@@ -36,8 +37,8 @@ func (n *Node) Confirm(ctx context.Context) error {
 	return errors.Join(command.ErrNoLeader, err)
 }
 
-// AskLeader sends a question to the Sessions of the member that leads, if that is another, and returns the answer. Any error
-// wraps command.ErrNoLeader or ErrShuttingDown; the question may have been answered all the same.
+// AskLeader sends a request to the Sessions of the leader, which must be another member, and returns the response.
+// Every error wraps command.ErrNoLeader or ErrShuttingDown. The leader may have processed the request despite an error.
 func (n *Node) AskLeader(ctx context.Context, payload []byte) ([]byte, error) {
 	if n.ctx.Err() != nil {
 		return nil, command.ErrShuttingDown
@@ -52,7 +53,7 @@ func (n *Node) AskLeader(ctx context.Context, payload []byte) ([]byte, error) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go n.whileLeads(ctx, r, cancel) // ends with ctx
+	go n.whileLeads(ctx, r, cancel) // exits when ctx is done
 	answer, err := conn.Call(ctx, kindAsk, payload)
 	if err != nil {
 		return nil, errors.Join(command.ErrNoLeader, err)
@@ -60,10 +61,10 @@ func (n *Node) AskLeader(ctx context.Context, payload []byte) ([]byte, error) {
 	return answer, nil
 }
 
-// roleEvery is how often it is checked who leads while the leader is asked something.
+// roleEvery is the interval between checks for a leader change during a call to the leader.
 const roleEvery = 50 * time.Millisecond
 
-// whileLeads cancels a question to the leader when another member leads: the old one may never answer.
+// whileLeads cancels a call to the leader when the leadership changes, because the old leader may never respond.
 func (n *Node) whileLeads(ctx context.Context, r role, cancel context.CancelFunc) {
 	for {
 		t := time.NewTimer(roleEvery)
@@ -80,7 +81,7 @@ func (n *Node) whileLeads(ctx context.Context, r role, cancel context.CancelFunc
 	}
 }
 
-// onAsk answers another member's AskLeader.
+// onAsk handles another member's AskLeader request.
 func (n *Node) onAsk(ctx context.Context, _ peer.Peer, _ byte, payload []byte) ([]byte, error) {
 	if n.cfg.Sessions == nil || !n.leads() {
 		return nil, errNotReady

@@ -15,24 +15,24 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A snapshot is a head (magic, version, raft index and term it stands for) and the state in its own encoding, compressed.
-// The state carries its checksum.
+// A snapshot consists of a header (magic, version, Raft index and term) followed by the compressed encoding of the
+// state. That encoding includes a checksum.
 const (
 	snapshotMagic   = "holtsnap"
 	snapshotVersion = 1
 	snapshotHead    = len(snapshotMagic) + 1 + 8 + 8
-	// snapshotBuffer is the unit of writing to the store, whose own is 4 KiB.
+	// snapshotBuffer is the I/O buffer size. The store's own buffer is only 4 KiB.
 	snapshotBuffer = 1 << 20
 )
 
-// snapshot is a view on its way to the disk.
+// snapshot implements raft.FSMSnapshot for a view.
 type snapshot struct {
 	view     *view
 	log      *slog.Logger
 	progress *progress
 }
 
-// Persist writes it; raft runs it beside Apply.
+// Persist writes the snapshot. Raft calls it concurrently with Apply.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	start := time.Now()
 	if err := writeSnapshot(sink, s.view); err != nil {
@@ -46,7 +46,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	return nil
 }
 
-// Release is for raft; there is nothing to let go.
+// Release implements raft.FSMSnapshot. There are no resources to release.
 func (s *snapshot) Release() {}
 
 func writeSnapshot(w io.Writer, v *view) error {

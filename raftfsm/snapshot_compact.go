@@ -9,16 +9,16 @@ import (
 )
 
 const (
-	// SnapshotBytes is how many bytes of log are applied before a snapshot is taken, at least; for a larger state it is
-	// a quarter of the state, so that all snapshots together write no more than a few times what the log does.
+	// SnapshotBytes is the minimum number of log bytes between snapshots. For a large state, the threshold is a quarter
+	// of the state's size, so that snapshots write at most a few times as much as the log.
 	SnapshotBytes = 64 << 20
-	// TrailingShare of SnapshotBytes is about how much log is kept behind a snapshot for members that lag: one part in so
-	// many.
+	// TrailingShare determines how much log is kept after a snapshot for lagging members: about
+	// SnapshotBytes/TrailingShare bytes.
 	TrailingShare = 2
-	// MinTrailingLogs and MaxTrailingLogs bound that in entries.
+	// MinTrailingLogs and MaxTrailingLogs bound the number of entries that are kept.
 	MinTrailingLogs = 128
 	MaxTrailingLogs = 16384
-	// znodeOverhead is about what a znode takes in a log entry besides its data.
+	// znodeOverhead is the approximate size of a znode in a log entry, excluding its data.
 	znodeOverhead = 64
 	// minEntryBytes is how much an entry counts towards the next snapshot, however small it is. Storing and replaying
 	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very long.
@@ -30,16 +30,16 @@ const (
 type logSize struct {
 	limit   int64 // bytes; SnapshotBytes unless configured
 	due     func()
-	state   func() int64 // bytes of the state, about
+	state   func() int64 // returns the approximate size of the state in bytes
 	entries int64
 	bytes   int64
-	held    bool // none may be taken for now
-	urgent  bool // the next is due at any size
+	held    bool // snapshots are suspended
+	urgent  bool // the next snapshot is due regardless of size
 	running atomic.Bool
 	overdue atomic.Bool // another snapshot became due while one was running
 }
 
-// applied counts entries; only the goroutine that applies them calls it.
+// applied counts applied entries. Only the apply goroutine calls it.
 func (s *logSize) applied(logs []*raft.Log) {
 	for _, l := range logs {
 		s.bytes += int64(len(l.Data))
@@ -71,13 +71,14 @@ func (s *logSize) overLimit() bool {
 	return s.bytes > limit || s.entries > max(limit/minEntryBytes, MaxTrailingLogs)
 }
 
-// hold lets no snapshot become due until it is called with false.
+// hold suspends or resumes snapshots.
 func (s *logSize) hold(on bool) { s.held = on }
 
-// makeDue makes one due with the next entries: after a restore the log is much larger than the state.
+// makeDue requests a snapshot after the next entries, for example because a restore has left a log much larger than the
+// state.
 func (s *logSize) makeDue() { s.urgent = true }
 
-// trailing is how many entries of the present size are kept behind the next snapshot.
+// trailing returns how many entries to keep after the next snapshot, based on their current average size.
 func (s *logSize) trailing() uint64 {
 	return uint64(min(max(s.limit/TrailingShare*s.entries/max(s.bytes, 1), MinTrailingLogs), MaxTrailingLogs))
 }

@@ -11,42 +11,44 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// stagingTime is how long, by the time in the log, a restore may pause between two steps before another may begin, in ms.
+// stagingTime is the longest pause between two steps of a restore, in milliseconds of log time. After that, the restore
+// is abandoned and another may begin.
 const stagingTime = 30_000
 
 var (
-	// errStaging: a snapshot of this moment could not hold the pieces of a restore that have come so far.
+	// errStaging postpones a snapshot, which could not include the pieces of a restore in progress.
 	errStaging = errors.New("a restore is on its way through the log: a snapshot has to wait")
-	// errStagingOver ends the reading of pieces of which no more come.
+	// errStagingOver stops the decoder when no more pieces will arrive.
 	errStagingOver = errors.New("the restore was given up")
 )
 
-// staging is a state that comes through the log in pieces. It is read as it comes, so that a member holds two states and not the bytes
-// of one as well. What becomes of it depends on the log alone, like all else here, and no snapshot is taken meanwhile.
+// staging is a state that is arriving through the log in pieces. It is decoded incrementally, so that a member holds
+// two states but not the encoded bytes as well. Its outcome depends only on the log, and no snapshot is taken while it
+// exists.
 type staging struct {
 	id     command.RestoreID
 	term   uint64
-	pieces uint64         // that have come
+	pieces uint64         // the number of pieces received
 	last   int64          // time of the last step
-	state  *znode.State   // of a restore that this member proposes: it has it already; otherwise there once done is closed
-	err    error          // why there is none, once done is closed
-	pipe   *io.PipeWriter // to the goroutine that reads; nil where nothing need be read
+	state  *znode.State   // valid once done is closed, or immediately if this member proposed the restore
+	err    error          // the decoding error, valid once done is closed
+	pipe   *io.PipeWriter // feeds the decoder goroutine; nil if the state is already known
 	done   chan struct{}  // closed by that goroutine
 }
 
-// offer is the state of a restore that this member proposes, so that it need not read it from the log.
+// offer holds the state of a restore that this member proposes, so that it need not be decoded from the log.
 type offer struct {
 	id    command.RestoreID
 	state *znode.State
 }
 
-// stagings is where restores pass through.
+// stagings tracks the restore in progress.
 type stagings struct {
 	offered atomic.Pointer[offer]
-	now     *staging // the applying goroutine's; nil if there is none
+	now     *staging // owned by the apply goroutine; nil if no restore is in progress
 }
 
-// begin starts one.
+// begin starts staging a restore.
 func (ss *stagings) begin(id command.RestoreID, term uint64, now int64) {
 	s := &staging{id: id, term: term, last: now}
 	ss.now = s
@@ -60,11 +62,11 @@ func (ss *stagings) begin(id command.RestoreID, term uint64, now int64) {
 	go s.read(r)
 }
 
-// read makes the state of the pieces, on a goroutine of its own: end or drop ends it.
+// read decodes the state from the pieces. It runs on its own goroutine until end or drop stops it.
 func (s *staging) read(r *io.PipeReader) {
 	defer close(s.done)
 	s.state, s.err = readPieces(r)
-	_ = r.CloseWithError(errStagingOver) // who writes more is not held up
+	_ = r.CloseWithError(errStagingOver) // unblocks further writes
 }
 
 func readPieces(r io.Reader) (*znode.State, error) {
@@ -76,16 +78,16 @@ func readPieces(r io.Reader) (*znode.State, error) {
 	return znode.DecodeState(z)
 }
 
-// piece takes the next bytes.
+// piece passes the next piece to the decoder.
 func (s *staging) piece(data string, now int64) {
 	s.pieces++
 	s.last = now
 	if s.pipe != nil {
-		_, _ = io.WriteString(s.pipe, data) // an error is the reader's, and told by end
+		_, _ = io.WriteString(s.pipe, data) // end reports any decoding error
 	}
 }
 
-// end is what the pieces came to.
+// end waits for the decoder and returns the state.
 func (s *staging) end() (*znode.State, error) {
 	if s.pipe != nil {
 		_ = s.pipe.Close()
@@ -94,7 +96,7 @@ func (s *staging) end() (*znode.State, error) {
 	return s.state, s.err
 }
 
-// drop forgets what has come so far.
+// drop discards the restore in progress.
 func (ss *stagings) drop() {
 	if s := ss.now; s != nil && s.pipe != nil {
 		_ = s.pipe.CloseWithError(errStagingOver)
@@ -103,13 +105,15 @@ func (ss *stagings) drop() {
 	ss.now = nil
 }
 
-// over says whether there is a restore that cannot be completed any more: its term has ended, or no step came for stagingTime.
+// over reports whether the restore in progress can no longer complete, because its term has ended or no step has
+// arrived for stagingTime.
 func (ss *stagings) over(term uint64, now int64) bool {
 	s := ss.now
 	return s != nil && (s.term != term || now-s.last > stagingTime)
 }
 
-// restoreStep carries out one step of a restore. A refusal has one of the codes below, for Node.Restore alone.
+// restoreStep applies one step of a restore. A rejection has one of the codes below, which only Node.Restore
+// interprets.
 func (f *fsm) restoreStep(step *command.RestoreStep, term uint64) *znode.Result {
 	s, now := f.staging.now, f.machine.Now()
 	if step.Kind == command.RestoreBegin {
@@ -134,20 +138,20 @@ func (f *fsm) restoreStep(step *command.RestoreStep, term uint64) *znode.Result 
 	return f.stepResult(stepOver)
 }
 
-// Why a step of a restore is refused.
+// Result codes for a rejected restore step.
 const (
-	stepBusy       = znode.QuotaExceeded // there is another restore
-	stepOver       = znode.StaleTerm     // there is no such restore any more
+	stepBusy       = znode.QuotaExceeded // another restore is in progress
+	stepOver       = znode.StaleTerm     // the restore is no longer in progress
 	stepUnreadable = znode.BadArguments
 	stepNotEmpty   = znode.NotEmpty
 )
 
-// stepResult is the result of a step.
+// stepResult returns the result of a restore step with the given code.
 func (f *fsm) stepResult(code znode.Code) *znode.Result {
 	return &znode.Result{Code: code, Failed: -1, Zxid: f.machine.Zxid()}
 }
 
-// endRestore puts the restored state in the place of the present one.
+// endRestore replaces the current state with the restored one.
 func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 	state, err := f.staging.now.end()
 	f.dropStaging()

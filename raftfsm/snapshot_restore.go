@@ -15,27 +15,27 @@ import (
 )
 
 const (
-	// MaxRestoreTries bounds how often a restore begins again after a change of leader swept it away.
+	// MaxRestoreTries limits the attempts of a restore that is interrupted by leader changes.
 	MaxRestoreTries = 16
-	// restoreVersion is the version of the log that restores came with.
+	// restoreVersion is the log version that introduced restores.
 	restoreVersion = 2
-	// abortTime bounds telling the others that a restore is given up; they find out by themselves after stagingTime.
+	// abortTime limits the time for proposing an abort. Without one, members discard the restore after stagingTime.
 	abortTime = 2 * time.Second
 )
 
-// errSwept says that a restore was swept away by a change of leader before it was carried out.
+// errSwept means that a leader change interrupted a restore before it took effect.
 var errSwept = errors.New("a change of leader swept the restore away")
 
-// Restore replaces the tree on all members by the one in s: all sessions end, the zxid is lifted above the present one, streams are told to
-// read again (znode.Machine.Restore). It may be called on any member and gives the zxid of the restored state. Unless replace is true
-// there must be no znodes besides the root.
+// Restore replaces the tree on all members with the tree in s and returns the zxid of the restored state. All sessions
+// end, the zxid advances beyond the current one, and streams are told to read again (see znode.Machine.Restore). It can
+// be called on any member. Unless replace is true, the tree must contain only the root.
 //
-// The state goes through the log in pieces, writes go on meanwhile, and what they did is gone with the last piece. Until that is
-// committed nothing has changed, then all has, on whichever members hold it: as with any write. Errors are those of package
-// command; all but ErrUnknown say that nothing was done and nothing is to come.
+// The state passes through the log in pieces. Writes continue meanwhile, but the last step discards their effects. Like
+// any write, the restore takes effect atomically when that step is committed. The errors are defined in package
+// command, and all except ErrUnknown mean that the restore has not taken effect and never will.
 //
-// Raft's own Restore was not taken: it replaces the leader's state before a quorum has the new one. If that leader dies, the others
-// go on from the old state, and when it comes back it keeps the new one.
+// Raft's own Restore is not used, because it replaces the leader's state before a quorum has the new one. If that
+// leader failed, the others would continue from the old state, while it would keep the new one after a restart.
 func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
 	if err := s.Restorable(); err != nil {
 		return 0, fmt.Errorf("%w: %w", command.ErrUnreadable, err)
@@ -50,7 +50,7 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 	if s.Tree.Guarded() && n.progress.latest.Load().state.Rules < znode.FourthRules {
 		return 0, fmt.Errorf("%w: the backup has ACLs, and not every member is known to have them", command.ErrOldMember)
 	}
-	s = s.Plain() // not every member may read more
+	s = s.Plain() // some members may read only the plain format
 	for try := 1; ; try++ {
 		r := &restore{node: n, ctx: ctx}
 		rand.Read(r.id[:]) // never fails
@@ -67,8 +67,9 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 	}
 }
 
-// noneOlder refuses a restore that a member says it could not read. One that does not answer is taken to be able to: a member that is
-// down must not prevent a restore. If its program is older after all, it stops at that entry and logs why.
+// noneOlder rejects a restore if any member reports that it cannot read one. Unreachable members are assumed to be
+// compatible, because a member that is down must not prevent a restore. If such a member is too old, it stops at that
+// entry and logs the reason.
 func (n *Node) noneOlder(ctx context.Context) error {
 	n.Reports(ctx)
 	n.reports.mu.Lock()
@@ -81,13 +82,13 @@ func (n *Node) noneOlder(ctx context.Context) error {
 	return nil
 }
 
-// restore is one attempt.
+// restore is one attempt to restore a backup.
 type restore struct {
 	node *Node
 	ctx  context.Context
 	id   command.RestoreID
 	next uint64 // number of the next piece
-	buf  []byte // what does not make a piece yet
+	buf  []byte // bytes that do not yet fill a piece
 }
 
 func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
@@ -106,8 +107,8 @@ func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
 	return z, err
 }
 
-// notDone is the error of an attempt of which the last step was not proposed: whatever is not known of those before it, it was not
-// carried out.
+// notDone converts the error of an attempt whose last step was never proposed. Such a restore certainly had no effect,
+// even if the outcome of an earlier step is unknown.
 func (r *restore) notDone(err error) error {
 	if errors.Is(err, command.ErrUnknown) {
 		return fmt.Errorf("%w: it broke off before the last step", command.ErrNoLeader)
@@ -115,7 +116,7 @@ func (r *restore) notDone(err error) error {
 	return err
 }
 
-// send proposes the pieces.
+// send encodes s and proposes it in pieces.
 func (r *restore) send(s *znode.State) error {
 	z, err := zstd.NewWriter(r, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	if err != nil {
@@ -130,7 +131,7 @@ func (r *restore) send(s *znode.State) error {
 	return r.flush()
 }
 
-// Write proposes a piece whenever there is enough for one.
+// Write buffers b and proposes each full piece.
 func (r *restore) Write(b []byte) (written int, err error) {
 	for len(b) > 0 {
 		k := min(len(b), command.MaxPieceBytes-len(r.buf))
@@ -158,7 +159,7 @@ func (r *restore) flush() error {
 	return err
 }
 
-// step proposes a step and waits for what becomes of it.
+// step proposes a step and waits for its outcome.
 func (r *restore) step(s command.RestoreStep) (znode.Zxid, error) {
 	s.ID = r.id
 	return r.propose(r.ctx, &s)
@@ -183,7 +184,7 @@ func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zx
 	}
 }
 
-// abort has the members forget the pieces, if they can be told and have not already.
+// abort makes a best-effort attempt to have the members discard the pieces, unless they already have.
 func (r *restore) abort(why error) {
 	if errors.Is(why, errSwept) {
 		return

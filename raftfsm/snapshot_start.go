@@ -13,13 +13,14 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// restoreNewest restores the newest snapshot that can be read into f, as long as the log goes on from it to where the newest of all ends. It gives
-// what the snapshot says of itself, or nil if there is none and the log has its beginning; all else is a *guard.StoreError, or ErrTooOld. Raft itself would
-// go on from any snapshot that it can read, and panic where the log does not reach back to it. dir is the member's folder, "" if it has none.
+// restoreNewest restores the newest readable snapshot into f, provided that the log covers the gap between it and the
+// newest snapshot. It returns the snapshot's metadata, or nil if there is no snapshot and the log is complete. Unusable
+// data causes a *guard.StoreError or ErrTooOld. Raft itself would start from any readable snapshot and panic if the log
+// did not reach back to it. dir is the data directory, or "" if there is none.
 func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*raft.SnapshotMeta, error) {
 	first, err1 := logs.FirstIndex()
 	last, err2 := logs.LastIndex()
-	list, err3 := snaps.List() // newest first, without those it cannot read the head of
+	list, err3 := snaps.List() // newest first; omits snapshots with unreadable metadata
 	newest, err4 := newestIndex(list, dir)
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return nil, fmt.Errorf("reading the log and the list of snapshots: %w", err)
@@ -27,7 +28,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 	var failed error
 	for _, meta := range list {
 		if meta.Index < newest && (first == 0 || first > meta.Index+1 || last < newest) {
-			break // what lies between it and the newest is not in the log
+			break // the log does not cover the gap to the newest snapshot
 		}
 		if err := restoreOne(f, snaps, meta.ID); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("snapshot %s: %w", meta.ID, err))
@@ -44,7 +45,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 	return nil, checkReach(dir, 0, first, last)
 }
 
-// newestIndex is where the newest snapshot ends, be it readable or not; 0 if there is none.
+// newestIndex returns the index of the newest snapshot, readable or not, or 0 if there is none.
 func newestIndex(list []*raft.SnapshotMeta, dir string) (newest uint64, err error) {
 	for _, meta := range list {
 		newest = max(newest, meta.Index)
@@ -59,7 +60,7 @@ func newestIndex(list []*raft.SnapshotMeta, dir string) (newest uint64, err erro
 	return newest, err
 }
 
-// checkReach refuses a log that begins behind what is known without it.
+// checkReach returns an error if there is a gap between index known and the start of the log.
 func checkReach(dir string, known, first, last uint64) error {
 	if last > known && first > known+1 {
 		return guard.Damaged(filepath.Join(dir, guard.BoltFile), nil, "the log begins at %d, but what comes before it is known up to %d only", first, known)
@@ -75,17 +76,18 @@ func restoreOne(f *fsm, snaps raft.SnapshotStore, id string) error {
 	return f.Restore(r)
 }
 
-// readableSnapshots is a snapshot store without the snapshots that could not be read. Raft takes the first of the list for the one this member started
-// from, and sends it to members that lag, again and again if it cannot be opened.
+// readableSnapshots is a snapshot store that hides unreadable snapshots. Raft assumes that this member started from the
+// first snapshot in the list, and would keep trying to send it to lagging members even if it cannot be opened.
 type readableSnapshots struct {
 	raft.SnapshotStore
-	damaged func(id string, err error) // told once of each that cannot be opened
+	damaged func(id string, err error) // called once for each snapshot that cannot be opened
 
 	mu  sync.Mutex      // guards bad
-	bad map[string]bool // by id
+	bad map[string]bool // by snapshot ID
 }
 
-// hideNewer leaves out all that are newer than meta: this member started from that, since they cannot be read. It says whether there are any.
+// hideNewer hides the snapshots that are newer than meta, which were unreadable at startup. It reports whether there
+// were any.
 func (l *readableSnapshots) hideNewer(meta *raft.SnapshotMeta) (newer bool, err error) {
 	all, err := l.SnapshotStore.List()
 	l.mu.Lock()
@@ -99,7 +101,7 @@ func (l *readableSnapshots) hideNewer(meta *raft.SnapshotMeta) (newer bool, err 
 	return newer, err
 }
 
-// List is the others, newest first.
+// List returns the snapshots that are not hidden, newest first.
 func (l *readableSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	all, err := l.SnapshotStore.List()
 	l.mu.Lock()
@@ -113,7 +115,7 @@ func (l *readableSnapshots) List() ([]*raft.SnapshotMeta, error) {
 	return good, err
 }
 
-// Open opens one.
+// Open opens a snapshot. If that fails, the snapshot is hidden from then on.
 func (l *readableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	meta, r, err := l.SnapshotStore.Open(id)
 	if err != nil {
@@ -128,7 +130,7 @@ func (l *readableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 	return meta, r, err
 }
 
-// restoreOnStart restores what this member's disk holds besides the log.
+// restoreOnStart restores the newest usable snapshot and returns the snapshot store for Raft.
 func (n *Node) restoreOnStart() (raft.SnapshotStore, error) {
 	s := n.cfg.Storage
 	snaps := &readableSnapshots{SnapshotStore: s.Snaps, bad: make(map[string]bool), damaged: func(id string, err error) {
@@ -146,7 +148,7 @@ func (n *Node) restoreOnStart() (raft.SnapshotStore, error) {
 	return snaps, err
 }
 
-// replaceSnapshot takes a snapshot now, in place of a damaged one.
+// replaceSnapshot takes a snapshot immediately to replace a damaged one.
 func (n *Node) replaceSnapshot() {
 	select {
 	case <-n.opened:

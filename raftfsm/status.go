@@ -6,25 +6,25 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Status is the cluster as this member knows it. Its members and their votes are those of a committed configuration.
+// Status is this member's view of the cluster. The members and their roles come from a committed configuration.
 type Status struct {
 	Name    string
-	Cluster string // its id, in hex
-	Leader  string // "" while there is none
+	Cluster string // the cluster ID, in hex
+	Leader  string // "" if there is no leader
 	Term    uint64
 	Zxid    znode.Zxid
 	Members []MemberStatus
 }
 
-// MemberStatus is one member of it.
+// MemberStatus describes a member and its role.
 type MemberStatus struct {
 	Member
 	Voter bool `json:"voter"`
-	// Observer says that it is never to vote. A member that neither votes nor is an observer gets its vote once it has caught up.
+	// Observer means that the member is never promoted. Any other non-voter is promoted once it has caught up.
 	Observer bool `json:"observer"`
 }
 
-// Status never waits.
+// Status returns this member's view of the cluster without blocking.
 func (n *Node) Status() Status {
 	r := n.role()
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
@@ -37,32 +37,32 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// Stats are the numbers worth watching.
+// Stats holds a member's statistics for monitoring.
 type Stats struct {
 	Report
 	Term        uint64
 	CommitIndex uint64
-	LastIndex   uint64 // of the log
+	LastIndex   uint64 // the index of the last log entry
 	Leader      bool
 	HasLeader   bool
-	NoVote      bool // its folder is new and it has not caught up
-	Proposals   int  // not answered yet
+	NoVote      bool // the member has a new data directory and has not caught up
+	Proposals   int  // pending proposals
 	Ephemerals  int
-	Watches     int // of sessions
-	History     int // records
-	// The newest comparison of the members' states that this one agreed with: the log index of the mark and the zxid there; 0 before the
-	// first. DigestDisputed says, on the leader, that members differ and there was no majority.
+	Watches     int // watches held by sessions
+	History     int // records in the history
+	// DigestIndex and DigestZxid identify the mark of the latest state comparison that this member passed, or are 0 if
+	// there was none. DigestDisputed is set on the leader if the states differed and none had a majority.
 	DigestIndex    uint64
 	DigestZxid     znode.Zxid
 	DigestDisputed bool
-	Members        int           // of the cluster
-	Voters         int           // of them
-	PeersUp        int           // of the others that this one has a connection to
-	LastContact    time.Duration // since this member heard of its leader; 0 if it leads
+	Members        int           // members in the cluster
+	Voters         int           // voting members
+	PeersUp        int           // other members to which this one is connected
+	LastContact    time.Duration // time since the last contact with the leader; 0 on the leader
 	Counts         Counts
 }
 
-// Stats never waits.
+// Stats returns the current statistics without blocking.
 func (n *Node) Stats() Stats {
 	state, r := n.progress.latest.Load().state, n.role()
 	s := Stats{

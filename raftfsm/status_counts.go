@@ -15,17 +15,17 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Meter gets sizes and durations from the goroutines that do the work: it must be quick and must not block.
+// Meter records sizes and durations. Its methods are called on hot paths, so they must be fast and must not block.
 type Meter interface {
-	// Proposed is an entry that this member, which leads, gave to raft: so many commands, so many bytes in all.
+	// Proposed records the number of commands and the size of an entry that this leader passed to Raft.
 	Proposed(commands, bytes int)
-	// Applied is how long it took to apply entries and to publish the state they led to.
+	// Applied records the time taken to apply a batch of entries and publish the resulting state.
 	Applied(took time.Duration)
-	// ReadIndex is how long it took until a quorum had confirmed a read index for readers on this member.
+	// ReadIndex records the time taken to obtain a confirmed read index for local readers.
 	ReadIndex(took time.Duration)
 }
 
-// unmetered is the Meter of a member that has none.
+// unmetered is a Meter that records nothing.
 type unmetered struct{}
 
 func (unmetered) Proposed(int, int)       {}
@@ -35,53 +35,53 @@ func (unmetered) ReadIndex(time.Duration) {}
 // WriteEnd is the outcome of a transaction that was proposed on this member.
 type WriteEnd uint8
 
-// How a transaction can end. Those from WriteNoLeader on were not carried out and never will be.
+// Outcomes of a transaction. WriteNoLeader and later values mean that it was not applied and never will be.
 const (
 	WriteDone     WriteEnd = iota
-	WriteRefused           // by what the tree was like: nothing was changed
-	WriteReplayed          // the outcome of an earlier one under the same key
+	WriteRefused           // rejected by the state machine, with no effect
+	WriteReplayed          // returned the stored outcome for its idempotency key
 	WriteUnknown
 	WriteNoLeader
 	WriteThrottled
 	WriteDiskFull
 	WriteShuttingDown
-	WriteFailed // for another reason
-	WriteEnds   // how many there are
+	WriteFailed // failed for any other reason
+	WriteEnds   // the number of outcomes
 )
 
 var writeEnds = [WriteEnds]string{"done", "refused", "replayed", "unknown", "no_leader", "throttled", "disk_full", "shutting_down", "failed"}
 
 func (e WriteEnd) String() string { return writeEnds[e] }
 
-// SessionEnds are the reasons sessions end for, the index of Counts.SessionsEnded.
+// SessionEnds lists the reasons for which a session can end, in the order of Counts.SessionsEnded.
 var SessionEnds = [...]znode.Reason{znode.Closed, znode.Expired, znode.Killed}
 
-// Counts is what a member has counted since it started. What is counted while entries are applied is counted from when the member was
-// ready: what a start reads again from the log was counted before.
+// Counts holds a member's counters since startup. Counters of applied entries start when the member becomes ready, so
+// that entries replayed from the log are not counted twice.
 type Counts struct {
 	Writes        [WriteEnds]uint64 // transactions proposed on this member
-	Transactions  uint64            // applied, those that were refused too
-	WatchesFired  uint64            // of sessions
-	SessionsOpen  uint64            // that were opened
+	Transactions  uint64            // transactions applied, including rejected ones
+	WatchesFired  uint64            // session watches fired
+	SessionsOpen  uint64            // sessions opened
 	SessionsEnded [len(SessionEnds)]uint64
 
-	Forwarded    uint64 // commands sent to another member that leads
-	TakenBack    uint64 // of those: refused there, to be sent again
-	Elections    uint64 // that this member started
-	Leaders      uint64 // times that this member heard of a new leader, or became it
+	Forwarded    uint64 // commands forwarded to the leader
+	TakenBack    uint64 // forwarded commands that the leader rejected
+	Elections    uint64 // elections that this member started
+	Leaders      uint64 // new leaders observed, including this member
 	Leaderless   time.Duration
-	ReadIndexes  uint64 // rounds of asking for one
-	NoReadIndex  uint64 // of those: in vain
-	PeersLost    uint64 // connections to other members that ended
+	ReadIndexes  uint64 // read index rounds
+	NoReadIndex  uint64 // read index rounds that failed
+	PeersLost    uint64 // connections to other members that closed
 	DialsFailed  uint64
-	Snapshots    uint64 // taken by this member
+	Snapshots    uint64 // snapshots that this member took
 	SnapshotErrs uint64
-	SnapshotTook time.Duration // of the last
+	SnapshotTook time.Duration // the duration of the last snapshot
 }
 
-// counts is where Counts come from.
+// counts holds the live counters behind Counts.
 type counts struct {
-	live atomic.Bool // whether what is applied counts
+	live atomic.Bool // whether applied entries are counted
 
 	writes        [WriteEnds]atomic.Uint64
 	transactions  atomic.Uint64
@@ -97,10 +97,10 @@ type counts struct {
 	snapshotFails atomic.Uint64
 	snapshotTook  atomic.Int64 // ns
 
-	mu         sync.Mutex // guards what follows
+	mu         sync.Mutex // guards the fields below
 	leaders    uint64
-	leaderless time.Duration // before since
-	since      time.Time     // when there was no leader any more; zero while there is one
+	leaderless time.Duration // total time without a leader, excluding the current period
+	since      time.Time     // the start of the current period without a leader, or zero
 }
 
 // wrote counts transactions that were proposed together.
@@ -126,7 +126,7 @@ func writeEnd(err error) WriteEnd {
 		err error
 		end WriteEnd
 	}{
-		{command.ErrUnknown, WriteUnknown}, // first: it must not pass for one that was not carried out
+		{command.ErrUnknown, WriteUnknown}, // checked first, so that it is never counted as a definite failure
 		{command.ErrNoLeader, WriteNoLeader}, {command.ErrThrottled, WriteThrottled}, {command.ErrDiskFull, WriteDiskFull},
 		{command.ErrShuttingDown, WriteShuttingDown},
 	} {
@@ -137,7 +137,7 @@ func writeEnd(err error) WriteEnd {
 	return WriteFailed
 }
 
-// batchCounts gathers what applying some entries did, on the goroutine that applies.
+// batchCounts accumulates the counters for one batch of entries on the apply goroutine.
 type batchCounts struct {
 	transactions, opened uint64
 	ended                [len(SessionEnds)]uint64
@@ -149,7 +149,7 @@ func (b *batchCounts) note(txn *znode.Txn, r *znode.Result) {
 	if r.Code != znode.OK || r.Replayed {
 		return
 	}
-	switch txn.Ops[0].Kind { // what ends or opens a session is alone
+	switch txn.Ops[0].Kind { // a session op is always the only op of its transaction
 	case znode.OpenSession:
 		b.opened++
 	case znode.CloseSession:
@@ -159,8 +159,8 @@ func (b *batchCounts) note(txn *znode.Txn, r *znode.Result) {
 	}
 }
 
-// applied takes over what was gathered, and forgets it there; and the watches that a machine had fired before and has now, which is less
-// where another has taken its place.
+// applied adds b to the counters and resets it. before and now are the state machine's counts of fired watches around
+// the batch. now can be lower if the machine was replaced.
 func (c *counts) applied(b *batchCounts, before, now uint64) {
 	if c.live.Load() {
 		c.transactions.Add(b.transactions)
@@ -179,7 +179,7 @@ func (c *counts) applied(b *batchCounts, before, now uint64) {
 	*b = batchCounts{}
 }
 
-// leader notes that there is one now, another than before, or none.
+// leader records that a new leader is known or, if is is false, that there is no leader.
 func (c *counts) leader(is bool, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -195,14 +195,14 @@ func (c *counts) leader(is bool, now time.Time) {
 	}
 }
 
-// observed counts elections; raft calls it for everything that it shows to observers.
+// observed counts elections. It is called for every Raft observation.
 func (c *counts) observed(o *raft.Observation) {
 	if state, ok := o.Data.(raft.RaftState); ok && state == raft.Candidate {
 		c.elections.Add(1)
 	}
 }
 
-// countRound counts a round of asking for a read index.
+// countRound counts a read index round.
 func (n *Node) countRound(took time.Duration, err error) {
 	n.counts.readIndexes.Add(1)
 	if err != nil {
@@ -212,7 +212,7 @@ func (n *Node) countRound(took time.Duration, err error) {
 	n.cfg.Meter.ReadIndex(took)
 }
 
-// snapshot counts one that was to be taken.
+// snapshot counts an attempt to take a snapshot.
 func (c *counts) snapshot(took time.Duration, err error) {
 	if err != nil {
 		c.snapshotFails.Add(1)
@@ -222,7 +222,7 @@ func (c *counts) snapshot(took time.Duration, err error) {
 	c.snapshotTook.Store(int64(took))
 }
 
-// counted is Counts now.
+// counted returns the current counter values.
 func (n *Node) counted() Counts {
 	c := &n.counts
 	out := Counts{
@@ -247,13 +247,13 @@ func (n *Node) counted() Counts {
 	return out
 }
 
-// Disk is how much a member has on its disk.
+// Disk describes a member's disk usage.
 type Disk struct {
 	LogEntries    uint64
-	SnapshotBytes int64 // of the newest; 0 before the first
+	SnapshotBytes int64 // the size of the latest snapshot, or 0
 }
 
-// Disk asks the stores, which reads some small files: it is not for frequent calls.
+// Disk returns the disk usage. It reads several small files, so it should not be called frequently.
 func (n *Node) Disk() (d Disk, err error) {
 	first, err := n.cfg.Storage.Logs.FirstIndex()
 	if err != nil {
@@ -273,7 +273,7 @@ func (n *Node) Disk() (d Disk, err error) {
 	return d, err
 }
 
-// lastContact is how long ago this member heard of its leader; 0 if it leads.
+// lastContact returns the time since the last contact with the leader, or 0 on the leader.
 func (n *Node) lastContact(leads bool) time.Duration {
 	if leads {
 		return 0
@@ -285,8 +285,8 @@ func (n *Node) lastContact(leads bool) time.Duration {
 	return max(0, time.Since(last))
 }
 
-// logProposal logs the outcome of a proposal, so that one request can be followed through the members' logs: the access log has its zxid,
-// and the leader's log its origin and number.
+// logProposal logs the outcome of a proposal, so that a request can be traced across members. The access log contains
+// its zxid, and the leader's log contains its origin and sequence number.
 func (n *Node) logProposal(p *proposal, o *outcome) {
 	if !n.log.Enabled(n.ctx, slog.LevelDebug) {
 		return
@@ -298,7 +298,7 @@ func (n *Node) logProposal(p *proposal, o *outcome) {
 	n.log.Debug("proposal", "origin", originName(n.proposals.origin), "seq", p.seq, "zxid", uint64(o.results[len(o.results)-1].Zxid))
 }
 
-// logEntry logs on the leader which proposals are in an entry.
+// logEntry logs the proposals that an entry contains. It runs on the leader.
 func (n *Node) logEntry(f raft.ApplyFuture, e *batch, term uint64, err error) {
 	if !n.log.Enabled(n.ctx, slog.LevelDebug) {
 		return
@@ -321,10 +321,10 @@ func (n *Node) logEntry(f raft.ApplyFuture, e *batch, term uint64, err error) {
 	n.log.Debug("entry", append(args, "from", from)...)
 }
 
-// originName is how logs have an origin.
+// originName formats an origin for log messages.
 func originName(o command.Origin) string { return fmt.Sprintf("%016x", uint64(o)) }
 
-// span is the commands of one origin in an entry: its name, and the first and the last number.
+// span formats an origin and the range of its sequence numbers in an entry.
 func span(origin command.Origin, first, last uint64) string {
 	return fmt.Sprintf("%s:%d-%d", originName(origin), first, last)
 }

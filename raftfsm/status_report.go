@@ -13,45 +13,46 @@ import (
 )
 
 const (
-	// reportTimeout bounds how long this member waits for the reports of others.
+	// reportTimeout limits how long this member waits for the reports of other members.
 	reportTimeout = time.Second
-	// MaxReportBytes bounds what one of them may say, encoded.
+	// MaxReportBytes limits the size of an encoded report.
 	MaxReportBytes = 4 << 10
-	// MaxVersionBytes bounds the version of its program.
+	// MaxVersionBytes limits the length of the program version in a report.
 	MaxVersionBytes = 128
 )
 
-// Report is a member's status by its own account.
+// Report is the status that a member reports about itself.
 type Report = command.Report
 
 // SnapshotMark identifies the state of a snapshot.
 type SnapshotMark = command.SnapshotMark
 
-// reports shares one round of asking among all callers, so that no member is asked twice at the same time.
+// reports shares one round of report requests among concurrent callers, so that each member has at most one request in
+// flight.
 type reports struct {
-	mu       sync.Mutex // guards what follows
+	mu       sync.Mutex // guards the fields below
 	running  *reportRound
 	closed   bool
-	versions map[string]memberVersion // of present members, by name
+	versions map[string]memberVersion // for current members, by name
 }
 
-// memberVersion is the version of the log that a member reads, by its last report.
+// memberVersion is the log version that a member last reported.
 type memberVersion struct {
 	version uint8
 	at      time.Time
 }
 
-// versionTime is how long that counts: the member may have been started again with another program since.
+// versionTime is how long a reported version is trusted. The member may since have restarted with a different program.
 const versionTime = time.Minute
 
-// reportRound is one round; of is there once done is closed, and nobody changes it then.
+// reportRound is one round of report requests. Its result is valid and immutable once done is closed.
 type reportRound struct {
 	done chan struct{}
 	of   map[string]Report
 }
 
-// Reports asks all members for their reports, and returns those that came within a second, by name. This member's is always
-// there. The map is shared: nobody may change it.
+// Reports requests reports from all members and returns, by name, those that arrive within a second. This member's
+// report is always included. The map is shared and must not be modified.
 func (n *Node) Reports(ctx context.Context) map[string]Report {
 	rs := &n.reports
 	rs.mu.Lock()
@@ -80,25 +81,25 @@ func (n *Node) Reports(ctx context.Context) map[string]Report {
 	return map[string]Report{n.cfg.Name: n.report()}
 }
 
-// keepVersions notes which version of the log each member reads, and forgets those that are no members any more. It is called with
-// reports.mu held.
+// keepVersions records the log version of each member and forgets removed members. The caller must hold reports.mu.
 func (n *Node) keepVersions(of map[string]Report) {
 	versions := make(map[string]memberVersion)
 	for _, s := range n.servers() {
 		if r, ok := of[s.Name]; ok {
 			versions[s.Name] = memberVersion{max(r.LogVersion, 1), time.Now()}
 		} else if v, ok := n.reports.versions[s.Name]; ok && (time.Since(v.at) <= versionTime || uint32(v.version) >= n.digests.logVersion.Load()) {
-			versions[s.Name] = v // once something newer is in the log, an old report does not count: the member was upgraded, or will stop
+			versions[s.Name] = v // an expired version below the log's is dropped: that member was upgraded or will stop
 		}
 	}
 	n.reports.versions = versions
 }
 
-// errNotReadByAll says that some member may not read what is to be written.
+// errNotReadByAll means that some member may be unable to read a new log version.
 var errNotReadByAll = errors.New("not every member is known to read this version of the log")
 
-// checkReadByAll returns nil if all members read a version of the log: all have reported so within versionTime, or something of that version
-// is in the log already and none reports an older one. The leader asks before it writes anything that came with the version.
+// checkReadByAll returns nil if all members can read the given log version. Either all must have reported so within
+// versionTime, or the log must already use that version and no member may report an older one. The leader calls it
+// before writing a command that requires the version.
 func (n *Node) checkReadByAll(ctx context.Context, version uint8) error {
 	n.Reports(ctx)
 	n.reports.mu.Lock()
@@ -116,14 +117,14 @@ func (n *Node) checkReadByAll(ctx context.Context, version uint8) error {
 	return nil
 }
 
-// close lets no further round begin; one that runs ends by itself, with n.ctx.
+// close prevents new rounds. A running round ends when the node's context is canceled.
 func (rs *reports) close() {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
 	rs.closed = true
 }
 
-// askAll is one round.
+// askAll performs one round of report requests.
 func (n *Node) askAll() map[string]Report {
 	ctx, cancel := context.WithTimeout(n.ctx, reportTimeout)
 	defer cancel()
@@ -159,7 +160,7 @@ func (n *Node) askReport(ctx context.Context, to peer.Target) (r Report, err err
 	return r, nil
 }
 
-// report is this member's own. It never waits.
+// report returns this member's report without blocking.
 func (n *Node) report() Report {
 	v := n.progress.latest.Load()
 	r := Report{
@@ -167,7 +168,7 @@ func (n *Node) report() Report {
 		DiskFree: n.disk.free.Load(), DiskFull: n.disk.full.Load(), Sessions: uint64(v.state.Sessions.Len()), Version: n.cfg.Version,
 		UptimeMs: uint64(time.Since(n.started).Milliseconds()),
 	}
-	if n.cfg.LogVersion > 1 { // version 1 did not say
+	if n.cfg.LogVersion > 1 { // version 1 did not have this field
 		r.LogVersion = n.cfg.LogVersion
 	}
 	if mark := n.progress.saved.Load(); mark != nil {
@@ -179,7 +180,7 @@ func (n *Node) report() Report {
 	return r
 }
 
-// onReport answers another member's Reports.
+// onReport handles another member's request for a report.
 func (n *Node) onReport(context.Context, peer.Peer, byte, []byte) ([]byte, error) {
 	return json.Marshal(n.report())
 }

@@ -15,27 +15,28 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// The files of this package in a member's folder.
+// Files that this package keeps in the data directory.
 const (
-	// MembersFile has the list the cluster started from, in the folder of a member that was there then.
+	// MembersFile contains the initial member list. Only initial members have it.
 	MembersFile = "members.json"
-	// JoinFile is in the folder of any other member instead: it never begins a cluster. It has what the member was told when it came.
+	// JoinFile contains the cluster ID and members that a joining member received. A member that has this file never
+	// bootstraps a cluster.
 	JoinFile = "join.json"
 )
 
-// maxMembersBytes bounds either.
+// maxMembersBytes limits the size of MembersFile and JoinFile.
 const maxMembersBytes = 1 << 20
 
-// Join is a cluster that a new member is to join.
+// Join describes the cluster that a new member joins.
 type Join struct {
-	Cluster string         `json:"cluster"` // its id
-	Members []MemberStatus `json:"members"` // who is in it
+	Cluster string         `json:"cluster"` // the cluster ID
+	Members []MemberStatus `json:"members"` // the current members
 }
 
 // snapshotsKept is how many snapshots stay on disk.
 const snapshotsKept = 2
 
-// Folder is a member's open data folder.
+// Folder is a member's open data directory.
 type Folder struct {
 	Storage
 	Name    string
@@ -45,24 +46,24 @@ type Folder struct {
 	store   *guard.Store
 }
 
-// FolderConfig is what OpenFolder needs.
+// FolderConfig configures OpenFolder.
 type FolderConfig struct {
 	Dir string
-	// Name of the member; "" means the one whose folder it is.
+	// Name is the member's name. If it is empty, the name stored in the directory is used.
 	Name string
-	// Members are the list for the first start; on later ones the stored list counts.
+	// Members is the initial member list. After the first start, the stored list is used instead.
 	Members []Member
-	// Join, on the first start, has the member join a cluster instead of beginning one with Members. On later ones it is not needed;
-	// the id, if it is given, must be the folder's.
+	// Join makes the member join an existing cluster on its first start, instead of bootstrapping one from Members. It
+	// is optional on later starts, but its cluster ID, if set, must match the stored one.
 	Join   *Join
 	Logger *slog.Logger
-	// Fatal is called with the first error after which the disk cannot be trusted. It should end the process.
+	// Fatal is called with the first error after which the disk cannot be trusted. It should exit the process.
 	Fatal func(error)
-	// ObserveAppend is told how long each write to the log took. May be nil.
+	// ObserveAppend receives the duration and size of each log write. It may be nil.
 	ObserveAppend func(took time.Duration, entries, bytes int)
 }
 
-// Lived says whether a member has ever started in the folder.
+// Lived reports whether a member has ever started in dir.
 func Lived(dir string) (bool, error) {
 	_, err := os.Stat(filepath.Join(dir, guard.IdentityFile))
 	if errors.Is(err, os.ErrNotExist) {
@@ -71,8 +72,8 @@ func Lived(dir string) (bool, error) {
 	return err == nil, err
 }
 
-// OpenFolder opens a member's folder or makes a new one. Whatever is not that member's, or not whole, is refused with a
-// *guard.StoreError that says what to do.
+// OpenFolder opens or creates a member's data directory. If the directory is damaged or belongs to another member, it
+// returns a *guard.StoreError that describes the remedy.
 func OpenFolder(cfg FolderConfig) (*Folder, error) {
 	lived, err := Lived(cfg.Dir)
 	if err != nil {
@@ -98,7 +99,8 @@ func OpenFolder(cfg FolderConfig) (*Folder, error) {
 	return f, nil
 }
 
-// firstStart does what must be done before the folder has an identity, from when on it is never asked again how it came to be.
+// firstStart prepares a new directory. It must run before the identity is written, because the choice between
+// bootstrapping and joining is final from then on.
 func firstStart(cfg FolderConfig, want *guard.Identity) error {
 	path := filepath.Join(cfg.Dir, JoinFile)
 	if cfg.Join == nil {
@@ -106,12 +108,12 @@ func firstStart(cfg FolderConfig, want *guard.Identity) error {
 			return err
 		}
 		if want.Cluster = ClusterID(cfg.Members); len(cfg.Members) == 1 {
-			// No other member has to compute the same id. A random one also protects a cluster that has grown since: if the first
-			// member loses its folder and begins a new cluster, the others must not take it for a member of theirs.
+			// No other member has to compute the same ID. A random ID also protects a cluster that grows later: if the
+			// first member loses its directory and bootstraps again, the others must not mistake it for their member.
 			want.Cluster = newClusterID()
 		}
 		if err := os.Remove(path); !errors.Is(err, os.ErrNotExist) {
-			return err // nil if it removed the file of a start that failed
+			return err // nil if a failed start had left the file
 		}
 		return nil
 	}
@@ -124,8 +126,8 @@ func firstStart(cfg FolderConfig, want *guard.Identity) error {
 	return guard.WriteJSON(path, cfg.Join)
 }
 
-// check refuses to join under the name of a voter: one that lost its folder has forgotten what it acknowledged and whom it voted for, and must
-// not go on as the same member.
+// check rejects joining under the name of an existing voter. A voter that has lost its directory has forgotten its
+// acknowledgments and votes, so it must not continue as the same member.
 func (j *Join) check(name string) error {
 	if j.Cluster == "" {
 		return errors.New("the id of the cluster to join is not known")
@@ -138,7 +140,7 @@ func (j *Join) check(name string) error {
 	return ValidateMembers(j.list())
 }
 
-// list is the members without what changes.
+// list returns the members without their roles.
 func (j *Join) list() (ms []Member) {
 	for _, m := range j.Members {
 		ms = append(ms, m.Member)
@@ -146,7 +148,7 @@ func (j *Join) list() (ms []Member) {
 	return ms
 }
 
-// keepList reads the list of members the folder has, or writes it on the first start.
+// keepList loads the stored member list, or stores first on the first start.
 func (f *Folder) keepList(first []Member) (err error) {
 	var j Join
 	switch err := readJSON(filepath.Join(f.Dir, JoinFile), &j); {
@@ -191,7 +193,7 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	return nil
 }
 
-// checkEntry judges an entry read from disk.
+// checkEntry validates an entry read from disk.
 func checkEntry(l *raft.Log) error {
 	if l.Type != raft.LogCommand {
 		return nil
@@ -199,7 +201,7 @@ func checkEntry(l *raft.Log) error {
 	return command.CheckEntry(l.Data)
 }
 
-// keepMembers reads the list of members, or writes it where there is none yet.
+// keepMembers reads the member list at path. If the file does not exist, it writes first to it.
 func keepMembers(path string, first []Member) (ms []Member, err error) {
 	err = readJSON(path, &ms)
 	if errors.Is(err, os.ErrNotExist) {
@@ -230,8 +232,8 @@ func readJSON(path string, v any) error {
 	return nil
 }
 
-// FreeBytes is the room left on the folder's disk.
+// FreeBytes returns the free space on the disk that holds the directory.
 func (f *Folder) FreeBytes() (uint64, error) { return guard.FreeBytes(f.Dir) }
 
-// Close closes the files, after the Node.
+// Close closes the files. Call it after closing the Node.
 func (f *Folder) Close() error { return f.store.Close() }

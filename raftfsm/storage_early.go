@@ -6,14 +6,14 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// guarded is the log as package guard made it, nil if it is another.
+// guarded returns the log store as a *guard.Logs, or nil if it has another type.
 func (s *Storage) guarded() *guard.Logs {
 	logs, _ := s.Logs.(*guard.Logs)
 	return logs
 }
 
-// leadsOthers says whether a member leads and needs others for a majority. Raft's main loop asks while it stores entries, and both are as they are
-// for these.
+// leadsOthers reports whether this member is the leader and needs other voters for a quorum. Raft's main loop calls it
+// while storing entries, so the role and the configuration are those that apply to these entries.
 func leadsOthers(r *raft.Raft) bool {
 	voters := 0
 	for _, s := range r.GetConfiguration().Configuration().Servers {

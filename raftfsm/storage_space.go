@@ -6,26 +6,27 @@ import (
 )
 
 const (
-	// diskCheckEvery is how often the room on the disk is looked at.
+	// diskCheckEvery is the interval between checks of free disk space.
 	diskCheckEvery = time.Second
-	// DefaultDiskReserve is how much room must be left, in bytes, before what grows the state is refused.
+	// DefaultDiskReserve is the free space, in bytes, below which writes that grow the state are rejected.
 	DefaultDiskReserve = 256 << 20
-	// reclaimTrailing is how many entries of the log a member that is short of room keeps for others. Members that lag more are sent a snapshot.
+	// reclaimTrailing is how many log entries a member keeps when disk space is low. Members that lag further receive a
+	// snapshot.
 	reclaimTrailing = 16
-	// reclaimPause is the least time between two attempts to make room, and reclaimShare says what part of the time they may take: one in so
-	// many.
+	// reclaimPause is the minimum interval between attempts to reclaim space. The interval is also at least
+	// reclaimShare times the duration of the last attempt.
 	reclaimPause = 5 * time.Second
 	reclaimShare = 10
 )
 
-// disk watches the room that is left.
+// disk tracks free disk space.
 type disk struct {
 	full    atomic.Bool
-	free    atomic.Uint64 // bytes, when last looked
+	free    atomic.Uint64 // free bytes at the last check
 	reclaim reclaim
 }
 
-// watchDisk refuses growth while there is too little room, and takes it again when there is.
+// watchDisk monitors free space, so that writes that grow the state are rejected while it is low.
 func (n *Node) watchDisk() {
 	if n.cfg.FreeBytes == nil {
 		return
@@ -63,21 +64,21 @@ func (n *Node) checkDisk() {
 	}
 }
 
-// reclaim is when room was made last; only the goroutine that looks at the disk uses it.
+// reclaim records the last attempt to reclaim space. Only watchDisk's goroutine uses it.
 type reclaim struct {
 	next  time.Time
-	index uint64 // applied by then
+	index uint64 // the applied index at that attempt
 }
 
-// reclaimSpace gives back what the member's own files hold and it does not need: what was deleted is still in the log and in older snapshots. It
-// says whether it tried: not too often, and not if nothing happened since.
+// reclaimSpace frees the space that deleted data still occupies in the log and in older snapshots, and reports whether
+// it tried. It does nothing if the last attempt was recent or no entry has been applied since.
 func (n *Node) reclaimSpace() bool {
 	r, s, index := &n.disk.reclaim, n.cfg.Storage, n.progress.latest.Load().index
 	if s.DropOlder == nil || s.Shrink == nil || index == r.index || time.Now().Before(r.next) || !n.size.running.CompareAndSwap(false, true) {
 		return false
 	}
 	begun := time.Now()
-	n.dropOlder() // so that there is room for the next
+	n.dropOlder() // frees space for the new snapshot
 	n.compact(reclaimTrailing)
 	n.dropOlder()
 	if err := s.Shrink(); err != nil {

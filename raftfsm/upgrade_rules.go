@@ -7,18 +7,18 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// firstRulesPause and longRulesPause are the pauses between asking whether all members know newer rules; they double. Those who start together
-// are there within the first.
+// The delay between checks for whether all members support newer rules doubles from firstRulesPause to longRulesPause.
+// Members that start together are usually up within the first delay.
 const firstRulesPause, longRulesPause = 25 * time.Millisecond, 8 * time.Second
 
-// newerRules are the newest rules that this member may write, if transactions are carried out by older ones.
+// newerRules returns the newest rules that this member supports, and whether they are newer than the active rules.
 func (n *Node) newerRules() (newest znode.Rules, newer bool) {
 	newest = command.RulesOf(n.cfg.LogVersion)
 	return newest, n.progress.latest.Load().state.Rules < newest
 }
 
-// initialRules are the commands of the first entry of a term. A leader without other members need not ask anybody whether they know the newest
-// rules, so it begins with these.
+// initialRules returns the commands for the first entry of a term. A leader without other members need not check for
+// compatibility, so it enables the newest rules immediately.
 func (n *Node) initialRules() [][]byte {
 	newest, newer := n.newerRules()
 	if len(n.servers()) > 1 || !newer {
@@ -27,7 +27,8 @@ func (n *Node) initialRules() [][]byte {
 	return [][]byte{command.NewRules{Rules: newest}.Append(nil)}
 }
 
-// upgradeRules has the cluster go on by the newest rules, once this member leads and all read them. It ends when that is done, by whomever.
+// upgradeRules enables the newest rules once this member is the leader and all members support them. It returns when
+// any leader has enabled them.
 func (n *Node) upgradeRules() {
 	for pause := firstRulesPause; ; pause = min(2*pause, longRulesPause) {
 		newest, newer := n.newerRules()
@@ -43,7 +44,7 @@ func (n *Node) upgradeRules() {
 		select {
 		case <-again.C:
 		case <-n.termOpened:
-			pause = firstRulesPause / 2 // it doubles
+			pause = firstRulesPause / 2 // the loop doubles it
 		case <-n.stop:
 		}
 		again.Stop()
@@ -53,7 +54,7 @@ func (n *Node) upgradeRules() {
 	}
 }
 
-// proposeRules writes the newest rules that all members read, if these are newer than today's.
+// proposeRules proposes the newest rules that all members support, if they are newer than the active rules.
 func (n *Node) proposeRules(term uint64, newest znode.Rules) error {
 	var err error
 	for r := newest; r > n.progress.latest.Load().state.Rules; r-- {
@@ -65,7 +66,7 @@ func (n *Node) proposeRules(term uint64, newest znode.Rules) error {
 	return err
 }
 
-// applyRules carries out a change of the rules. A stale one does nothing.
+// applyRules applies a change of rules. A stale command is ignored.
 func (f *fsm) applyRules(b []byte, stale bool) error {
 	var r command.NewRules
 	err := r.Decode(b)

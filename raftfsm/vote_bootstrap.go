@@ -10,30 +10,34 @@ import (
 )
 
 const (
-	// bootstrapPause is between two rounds of asking whether there is a cluster already.
+	// bootstrapPause is the interval between checks for whether the cluster already exists.
 	bootstrapPause = 50 * time.Millisecond
-	// bootstrapGrace is how long a majority with new folders waits for initial members that do not answer, before it begins without them.
+	// bootstrapGrace is how long a quorum of new members waits for unreachable initial members before bootstrapping
+	// without them.
 	bootstrapGrace = 10 * time.Second
-	// bootstrapLogPause is between two log lines while the member waits.
+	// bootstrapLogPause is the interval between warnings while the member waits.
 	bootstrapLogPause = 10 * time.Second
-	// newFolderText is what the log says of a member without a vote.
+	// newFolderText is the warning that a member logs while it may not vote.
 	newFolderText = "this member's folder is new, so it has no vote until it has caught up, or all members, or a majority for ten seconds, say that theirs are new, too"
-	// emptyLogIndex is the last index of a log that holds the first configuration and nothing else.
+	// emptyLogIndex is the last index of a log that contains only the initial configuration.
 	emptyLogIndex = 1
 )
 
-// voteAtBootstrap grants the vote to a member that begins a cluster with others, once it is known that there is no such cluster yet. Its own new
-// folder does not prove that: an older one may have been lost, with writes that it had acknowledged. So it asks the other initial members:
-//   - All have new logs: nothing was ever acknowledged, and it votes.
-//   - One has an older log: it must catch up with that first (voteOnceCaughtUp).
-//   - Some do not answer: if a majority has never voted, it votes after bootstrapGrace, so that a machine that is down on the first day does not
-//     stop the others. A member that has voted does not count, unless it was seen before that: it may have begun with the silent ones.
+// voteAtBootstrap allows an initial member to vote once it knows that the cluster does not exist yet. A new data
+// directory does not prove that, because an earlier one with acknowledged writes may have been lost. The member
+// therefore queries the other initial members:
+//   - If all have empty logs, no write was ever acknowledged, and it may vote.
+//   - If any has log entries, it must catch up first (voteOnceCaughtUp).
+//   - If some are unreachable but a quorum has never voted, it may vote after bootstrapGrace, so that one machine
+//     that is down does not block the bootstrap. A member that has voted counts only if it was seen before it voted,
+//     because it may have bootstrapped with the unreachable members.
 //
-// The last rule errs if one initial member never started, another has lost its folder, and all members with an older log are silent for that long.
+// The last rule is unsafe if one initial member never started, another has lost its directory, and all members with log
+// entries are unreachable for the whole grace period.
 func (n *Node) voteAtBootstrap() {
 	logged := time.Now()
-	var quorumSince time.Time     // since when quorum has been true; zero while it is not
-	seen := make(map[string]bool) // members that have been seen in fresh
+	var quorumSince time.Time     // when m.quorum became true, or zero while it is false
+	seen := make(map[string]bool) // members that have appeared in m.fresh
 	for !n.cfg.Joined && !n.voting.granted.Load() {
 		m := n.askInitialMembers(seen)
 		switch {
@@ -59,19 +63,20 @@ func (n *Node) voteAtBootstrap() {
 	}
 }
 
-// grantFirstVote grants the vote to a member that had none when its cluster began.
+// grantFirstVote allows an initial member to vote in a new cluster.
 func (n *Node) grantFirstVote(m *initialMembers) {
 	if err := n.voting.grant(&n.cfg, m.term); err != nil {
-		return // the first error of the disk ends the member
+		return // a disk error stops the member anyway
 	}
 	if len(m.silent) > 0 {
 		n.log.Warn("beginning the cluster without members that do not answer: the folders of all others are new", "silent", strings.Join(m.silent, ","))
 	}
 }
 
-// confirmLeaders learns the newest term for a member with a new folder. It checks that a quorum is in the term of a member that claims to lead,
-// not counting members that have not learned it themselves. At least one of that quorum was also in any quorum that this member's lost folder was
-// part of, and would know of a newer term.
+// confirmLeaders determines the current term for a member with a new data directory. It verifies that a quorum is in
+// the term of a member that claims to be the leader, excluding members that have not confirmed a term themselves. That
+// quorum overlaps every quorum that included this member before it lost its directory, so one of its voters would know
+// of any newer term.
 func (n *Node) confirmLeaders() {
 	for !n.voting.confirmed.Load() {
 		select {
@@ -85,8 +90,8 @@ func (n *Node) confirmLeaders() {
 	}
 }
 
-// confirmLeader says whether a quorum is in the term of a member that claims to lead, and notes that term. A leader that answers a read index has
-// just checked that.
+// confirmLeader reports whether a quorum is in the term of a member that claims to be the leader, and records that
+// term. A successful read index request proves this.
 func (n *Node) confirmLeader(to peer.Target) bool {
 	ctx, cancel := context.WithTimeout(n.ctx, roundTimeout)
 	defer cancel()
@@ -109,25 +114,25 @@ func (n *Node) confirmLeader(to peer.Target) bool {
 	return true
 }
 
-// initialMembers are the names of the members of the first configuration, this one included, by what they answer.
+// initialMembers groups the names of the initial members, including this one, by their status.
 type initialMembers struct {
-	fresh   []string // new log, and never voted
-	started []string // new log, and may have voted before this member asked
+	fresh   []string // empty log, never voted
+	started []string // empty log, but may have voted before this member asked
 	older   []string // the log has entries
-	silent  []string // no answer
-	term    uint64   // the newest of those that answer
+	silent  []string // no response
+	term    uint64   // the highest reported term
 }
 
 func (m *initialMembers) count() int {
 	return len(m.fresh) + len(m.older) + len(m.silent) + len(m.started)
 }
 
-// quorum says whether a majority is fresh, and none is known to be older.
+// quorum reports whether a majority is fresh and no member is known to have log entries.
 func (m *initialMembers) quorum() bool {
 	return len(m.older) == 0 && len(m.fresh) > m.count()/2
 }
 
-// askInitialMembers asks all of them at once.
+// askInitialMembers queries all initial members concurrently.
 func (n *Node) askInitialMembers(seen map[string]bool) (m initialMembers) {
 	all := n.servers()
 	answers := n.askVoters(n.ctx, all)

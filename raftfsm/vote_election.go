@@ -11,17 +11,17 @@ import (
 )
 
 const (
-	// electionStep is how much later each further voter starts an election when its leader's process has died. An
-	// election takes two round trips and a few syncs on two members, which a busy disk draws out.
+	// electionStep is the delay between the voters' turns to start an election after the leader's process has died. An
+	// election takes two round trips and several syncs on two members, which can be slow on a busy disk.
 	electionStep = 120 * time.Millisecond
-	// logWriteTime is how long a survivor waits before it asks how long the logs are: entries that the dead leader sent last
-	// are still being written.
+	// logWriteTime is how long a voter waits before comparing log lengths, because the dead leader's last entries may
+	// still be being written.
 	logWriteTime = 6 * time.Millisecond
-	// refusedTries is how often a dead leader's port is tried.
+	// refusedTries is how many times the port of a suspected dead leader is probed.
 	refusedTries = 3
 )
 
-// observe wakes the outbox when the leader changes and keeps connections to whom this member will want to talk to.
+// observe wakes the outbox when the leader changes, and maintains the connections that this member needs.
 func (n *Node) observe() {
 	ch := make(chan raft.Observation, 16)
 	o := raft.NewObserver(ch, false, func(o *raft.Observation) bool {
@@ -34,7 +34,7 @@ func (n *Node) observe() {
 	})
 	n.raft.RegisterObserver(o)
 	defer n.raft.DeregisterObserver(o)
-	// An observation can be dropped when many come at once; the tick makes up for it.
+	// Observations can be dropped in a burst, so poll as well.
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()
 	led, known := "", make(map[peer.Target]bool)
@@ -67,8 +67,8 @@ func (n *Node) logLeader(r role) {
 	}
 }
 
-// connect opens the connections that this member needs in its role before the first request does, and drops those that it no
-// longer needs. The end of the one to the leader also tells that the leader has died.
+// connect opens the connections for this member's role ahead of the first request, and drops those that are no longer
+// needed. The connection to the leader also serves to detect the leader's failure.
 func (n *Node) connect(r role, known map[peer.Target]bool) (now map[peer.Target]bool) {
 	now = make(map[peer.Target]bool)
 	if !r.leads && r.leader != "" {
@@ -101,8 +101,9 @@ func (n *Node) electOnlyVoter() {
 	}
 }
 
-// replaceDeadLeader is called when the connection to a member ended. If that was the leader and nobody listens at its address any
-// more, its process is dead, and this member starts an election without waiting for heartbeats to be missed.
+// replaceDeadLeader is called when the connection to a member closes. If that member was the leader and its port
+// refuses connections, its process is dead, so this member starts an election without waiting for the heartbeat
+// timeout.
 func (n *Node) replaceDeadLeader(t peer.Target) {
 	n.wg.Go(func() {
 		before := n.role()
@@ -116,7 +117,8 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 		if mine < 0 || !n.voting.granted.Load() {
 			return
 		}
-		// Voters take turns, since two elections at once split the vote, and twice, since the order is only a guess.
+		// Voters take turns, because concurrent elections split the vote. Each gets two turns, because the order is
+		// only a heuristic.
 		for turn := range 2 * voters {
 			if turn%voters == mine {
 				r := n.role()
@@ -129,10 +131,10 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 						n.log.Debug("could not start an election", "error", err)
 					}
 				}
-				// In a later term an election is under way, which another would disturb. It has until the next turn.
+				// A later term means that an election is in progress. Leave it undisturbed until the next turn.
 				before = r
 			}
-			// Chance separates two that have come to the same turn.
+			// Jitter separates two voters that computed the same turn.
 			if !n.sleep(electionStep + rand.N(electionStep/4)) {
 				return
 			}
@@ -140,8 +142,8 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 	})
 }
 
-// processGone says whether nobody listens at a member's address. The connections of a process that was killed can end a moment
-// before its port closes, so it is asked more than once.
+// processGone reports whether addr refuses connections. It probes several times, because the connections of a killed
+// process can close just before its listening port does.
 func (n *Node) processGone(addr string) bool {
 	for range refusedTries {
 		if n.mux.Refused(n.ctx, addr) {
@@ -154,9 +156,9 @@ func (n *Node) processGone(addr string) bool {
 	return false
 }
 
-// electionTurn is this voter's turn among the voters without the dead leader, and how many they are; -1 if it does not vote. The
-// longest log comes first, since a voter does not vote for a log that ends before its own, and of equal ones the first by name.
-// The log of one that does not answer is taken to be as long as this member's.
+// electionTurn returns this member's turn among the surviving voters, or -1 if it is not a voter, and the number of
+// those voters. The longest log goes first, because no member votes for a log shorter than its own. Ties are broken by
+// name. An unreachable voter's log is assumed to be as long as this member's.
 func (n *Node) electionTurn(dead string) (turn, of int) {
 	ctx, cancel := context.WithTimeout(n.ctx, electionStep/2)
 	defer cancel()

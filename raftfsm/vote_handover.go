@@ -9,11 +9,12 @@ import (
 	"holt/raftfsm/command"
 )
 
-// successorTimeout bounds the first search for a voter that answers. A member that stops should not wait for one that does not.
+// successorTimeout limits the first search for a reachable voter, so that a stopping member does not wait for one that
+// is down.
 const successorTimeout = 200 * time.Millisecond
 
-// HandOver gives leadership to another voter, if this member leads and there is one. It is for a member that stops:
-// requests under way then go to the new leader.
+// HandOver transfers leadership to another voter, if this member is the leader and there is one. Call it before
+// stopping a member, so that requests in flight move to the new leader.
 func (n *Node) HandOver(ctx context.Context) error {
 	if !n.leads() || len(n.voters()) < 2 {
 		return nil
@@ -21,7 +22,8 @@ func (n *Node) HandOver(ctx context.Context) error {
 	return n.handOver(ctx, "")
 }
 
-// handOver gives leadership to a voter, "" to the one that is most up to date. Errors are as makeChange's.
+// handOver transfers leadership to the named voter, or to the most up-to-date voter if to is empty. It returns the same
+// errors as makeChange.
 func (n *Node) handOver(ctx context.Context, to string) error {
 	if !n.leads() {
 		return errNotReady
@@ -53,7 +55,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	return command.Refuse(command.ChangeUnsafe, "%q did not take over: %v", next.Name, err)
 }
 
-// chooseSuccessor returns the voter of that name, if it can take over, or the best one for "".
+// chooseSuccessor returns the named voter if it is able to take over, or the most up-to-date voter if to is empty.
 func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err error) {
 	all := n.servers()
 	if to == "" {
@@ -77,7 +79,7 @@ func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err
 	return all[i], nil
 }
 
-// mostUpToDate is the other voter with the longest log among those that answer.
+// mostUpToDate returns the reachable voter with the longest log, excluding this member.
 func (n *Node) mostUpToDate(ctx context.Context, voters []server) (best server, err error) {
 	if len(voters) < 2 {
 		return best, command.Refuse(command.ChangeInvalid, "there is no other voter")

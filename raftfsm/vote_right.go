@@ -13,44 +13,45 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// votingRight says whether this member may vote. A member with a new folder may not until it has caught up once, or, if it begins a cluster with
-// others, until it is known that there is no such cluster yet (vote_bootstrap.go).
+// votingRight tracks whether this member may vote. A member with a new data directory may not vote until it has caught
+// up once or, if it is an initial member, until it knows that the cluster does not exist yet (vote_bootstrap.go).
 //
-// The reason is that a member of the same name may have lost its disk. Other members may still count on what that one had acknowledged, and on its
-// refusal to vote for a shorter log. The new one has an empty log and would vote for anybody: acknowledged writes could be lost, or two members
-// lead at the same time.
+// The member may be replacing one of the same name that lost its disk. Other members may still rely on that
+// predecessor's acknowledgments, and on its refusal to vote for a shorter log. With an empty log, the new member would
+// vote for any candidate, which could lose acknowledged writes or elect two leaders.
 //
-// The lost member may also have been in newer terms than the new one knows of, and have voted in them. So until its vote is granted
-//   - the new one refuses every leader until a majority, without it and others like it, is known to be in that leader's term (confirmed),
-//   - then it refuses leaders of older terms (minTerm),
-//
-// and after that it does not vote in the terms up to then (votedTerm).
+// The predecessor may also have entered and voted in terms that the new member does not know. Therefore:
+//   - The new member rejects every leader until a quorum, excluding itself and other unconfirmed members, is known to
+//     be in that leader's term (confirmed).
+//   - It then rejects leaders of older terms until it may vote (minTerm).
+//   - Once it may vote, it does so only in later terms (votedTerm).
 type votingRight struct {
-	granting  sync.Mutex // held while the vote is granted
+	granting  sync.Mutex // serializes grant
 	granted   atomic.Bool
-	confirmed atomic.Bool      // a majority was seen in minTerm; true from the start if the vote was granted before
-	minTerm   atomic.Uint64    // leaders of earlier terms are refused while the vote is not granted
-	votedTerm atomic.Uint64    // the member does not vote in this term and earlier ones
-	claims    chan peer.Target // has room for one: a member that claims to lead and is not confirmed yet
+	confirmed atomic.Bool      // a quorum was seen in minTerm, or the member could already vote at startup
+	minTerm   atomic.Uint64    // leaders of earlier terms are rejected until granted is set
+	votedTerm atomic.Uint64    // the member does not vote in this term or earlier ones
+	claims    chan peer.Target // an unconfirmed member that claims to be the leader; capacity 1
 }
 
 var (
-	// errNoVote refuses requests for this member's vote, and to lead.
+	// errNoVote rejects requests for this member to vote or to take over leadership.
 	errNoVote = errors.New("the member has a new folder and has not caught up yet: it does not vote")
-	// errUnconfirmedLeader refuses a leader that is not confirmed yet.
+	// errUnconfirmedLeader rejects a leader whose term has not been confirmed yet.
 	errUnconfirmedLeader = errors.New("the member that was asked has a new folder and has not heard yet that a majority follows this leader: it takes part in nothing")
 )
 
 var (
-	// keyNewFolder is set when a folder is made to begin a cluster with others. Older versions did not set it.
+	// keyNewFolder is set when a directory is created to bootstrap a cluster of several members. Older versions did not
+	// set it.
 	keyNewFolder = []byte("HoltNewborn")
-	// keyCaughtUp is set when the vote is granted to a member that had none when its folder was made.
+	// keyCaughtUp is set when a member with a new directory is allowed to vote.
 	keyCaughtUp = []byte("HoltCaughtUp")
-	// keyVoted has votedTerm.
+	// keyVoted stores votedTerm.
 	keyVoted = []byte("HoltVoted")
 )
 
-// load finds out whether the member may vote, of a folder that has its first configuration.
+// load reads the voting rights from the stable store. It must be called after bootstrap.
 func (v *votingRight) load(cfg *Config) error {
 	v.claims = make(chan peer.Target, 1)
 	mustCatchUp := cfg.Joined
@@ -67,23 +68,23 @@ func (v *votingRight) load(cfg *Config) error {
 		return err
 	}
 	voted, err := cfg.Storage.Stable.GetUint64(keyVoted)
-	if err != nil && err.Error() != "not found" { // raft's own test for it
+	if err != nil && err.Error() != "not found" { // Raft also compares the error text
 		return fmt.Errorf("reading where this member may have voted: %w", err)
 	}
 	v.votedTerm.Store(voted)
 	return nil
 }
 
-// hasKey says whether something is stored under a key.
+// hasKey reports whether a non-empty value is stored under key.
 func hasKey(s raft.StableStore, key []byte) (bool, error) {
 	b, err := s.Get(key)
-	if err != nil && err.Error() != "not found" { // raft's own test for it
+	if err != nil && err.Error() != "not found" { // Raft also compares the error text
 		return false, fmt.Errorf("reading whether this member may vote: %w", err)
 	}
 	return len(b) > 0, nil
 }
 
-// grant gives the member its vote, on its disk first. It does not vote in terms up to voted.
+// grant allows the member to vote in terms after voted. It persists the decision before it takes effect.
 func (v *votingRight) grant(cfg *Config, voted uint64) error {
 	v.granting.Lock()
 	defer v.granting.Unlock()
@@ -101,13 +102,13 @@ func (v *votingRight) grant(cfg *Config, voted uint64) error {
 	return nil
 }
 
-// voteStore is raft's stable store. It refuses to store a vote that this member must not give, be it for itself.
+// voteStore wraps Raft's stable store and refuses to record a vote that this member must not cast, even for itself.
 type voteStore struct {
 	raft.StableStore
 	voting *votingRight
 }
 
-// SetUint64 stores a number.
+// SetUint64 stores val unless it records a forbidden vote.
 func (b voteStore) SetUint64(key []byte, val uint64) error {
 	if string(key) == "LastVoteTerm" && (!b.voting.granted.Load() || val <= b.voting.votedTerm.Load()) {
 		return errNoVote
@@ -115,7 +116,8 @@ func (b voteStore) SetUint64(key []byte, val uint64) error {
 	return b.StableStore.SetUint64(key, val)
 }
 
-// filterRPCs passes raft's requests on to raft, but for those that it would answer wrongly while this member has no vote.
+// filterRPCs passes incoming RPCs to Raft, except those that Raft would handle incorrectly while this member may not
+// vote.
 func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
 	if n.voting.granted.Load() {
 		return from
@@ -141,7 +143,8 @@ func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
 	return to
 }
 
-// refuseVote answers a request for a vote, and says whether it was one. Raft would enter the candidate's term, and disturb its leader by that.
+// refuseVote denies rpc if it is a vote or pre-vote request, and reports whether it did. Raft would adopt the
+// candidate's term and thereby disrupt the leader.
 func (n *Node) refuseVote(rpc raft.RPC) bool {
 	switch rpc.Command.(type) {
 	case *raft.RequestVoteRequest:
@@ -155,7 +158,7 @@ func (n *Node) refuseVote(rpc raft.RPC) bool {
 	return true
 }
 
-// refuseLeader refuses requests of a leader that is not confirmed or of an old term, and says whether it did.
+// refuseLeader rejects rpc if it comes from an unconfirmed or outdated leader, and reports whether it did.
 func (n *Node) refuseLeader(rpc raft.RPC) bool {
 	if !n.voting.confirmed.Load() {
 		if c, ok := rpc.Command.(raft.WithRPCHeader); ok {
@@ -193,7 +196,7 @@ func (n *Node) refuseLeader(rpc raft.RPC) bool {
 	return true
 }
 
-// discardSnapshot reads the snapshot that follows a request, so that the connection's next request can be read.
+// discardSnapshot consumes the snapshot data after a request, so that the next request on the connection can be read.
 func discardSnapshot(rpc raft.RPC) {
 	if rpc.Reader != nil {
 		_, _ = io.Copy(io.Discard, rpc.Reader)
@@ -204,8 +207,8 @@ func (n *Node) rpcHeader() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.Name), Addr: []byte(n.cfg.RaftAdvertise)}
 }
 
-// voteOnceCaughtUp grants the vote once this member holds all that its leader has in its log now, committed or not: the leader may count entries that
-// this member had acknowledged before its folder was lost.
+// voteOnceCaughtUp allows this member to vote once it has every entry that is now in the leader's log, committed or
+// not. The leader may still be counting acknowledgments that this member sent before it lost its directory.
 func (n *Node) voteOnceCaughtUp(ctx context.Context) error {
 	if n.voting.granted.Load() {
 		return nil
@@ -214,7 +217,7 @@ func (n *Node) voteOnceCaughtUp(ctx context.Context) error {
 	if r.leads || r.leader == "" {
 		return errNotReady
 	}
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout) // the last entries of the leader may never be committed
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout) // the leader's last entries may never be committed
 	defer cancel()
 	leader, err := n.dialVoter(ctx, r.target())
 	switch {

@@ -12,20 +12,20 @@ import (
 )
 
 const (
-	// askVotersTimeout bounds how long voters are waited for before a change that needs them.
+	// askVotersTimeout limits the wait for voters' responses before a change that depends on them.
 	askVotersTimeout = time.Second
-	// maxLag is how many entries a member may be behind to count as caught up.
+	// maxLag is how many entries a member may lag and still count as caught up.
 	maxLag = 64
 )
 
-// voterStatus is what a member answers when it is asked for its term.
+// voterStatus is a member's response to a request for its term.
 type voterStatus struct {
-	term       uint64 // 0 of a member that must not vouch for a term yet, see votingRight
-	lastIndex  uint64 // of its log
-	neverVoted bool   // its folder was made to begin a cluster, and it has had no vote since
+	term       uint64 // 0 if the member has not confirmed a term yet; see votingRight
+	lastIndex  uint64 // the index of its last log entry
+	neverVoted bool   // it is an initial member that has not yet been allowed to vote
 }
 
-// voterStatus is this member's own.
+// voterStatus returns this member's status.
 func (n *Node) voterStatus() (s voterStatus) {
 	granted := n.voting.granted.Load()
 	if granted || n.voting.confirmed.Load() {
@@ -35,7 +35,7 @@ func (n *Node) voterStatus() (s voterStatus) {
 	return s
 }
 
-// onTerm answers another member's askVoter. The term is read after the question came.
+// onTerm handles another member's askVoter request. The term is read after the request arrives.
 func (n *Node) onTerm(context.Context, peer.Peer, byte, []byte) ([]byte, error) {
 	s := n.voterStatus()
 	b := binary.AppendUvarint(nil, s.term)
@@ -46,7 +46,7 @@ func (n *Node) onTerm(context.Context, peer.Peer, byte, []byte) ([]byte, error) 
 	return append(b, 0), nil
 }
 
-// askVoter asks the member at the other end of a connection for its status.
+// askVoter requests the status of the member at the other end of conn.
 func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	b, err := conn.Call(ctx, kindTerm, nil)
 	if err != nil {
@@ -56,7 +56,7 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	for i, v := range []*uint64{&s.term, &s.lastIndex, &never} {
 		num, size := binary.Uvarint(b)
 		if size <= 0 {
-			if i < 2 { // older programs do not send the third
+			if i < 2 { // older versions do not send the third field
 				return s, errors.New("the answer is not a voter's status")
 			}
 			break
@@ -67,7 +67,8 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	return s, nil
 }
 
-// askVoters asks members for their status and returns what came within askVotersTimeout, by name. This member's own is always there.
+// askVoters returns, by name, the statuses that arrive within askVotersTimeout. This member's status is always included
+// if it is in all.
 func (n *Node) askVoters(ctx context.Context, all []server) map[string]voterStatus {
 	ctx, cancel := context.WithTimeout(ctx, askVotersTimeout)
 	defer cancel()
@@ -79,7 +80,7 @@ func (n *Node) askVoters(ctx context.Context, all []server) map[string]voterStat
 	})
 }
 
-// dialVoter is askVoter of a member that there may be no connection to yet.
+// dialVoter is like askVoter, but connects to the member first if necessary.
 func (n *Node) dialVoter(ctx context.Context, to peer.Target) (voterStatus, error) {
 	conn, err := n.asks.Get(ctx, to)
 	if err != nil {
@@ -88,8 +89,8 @@ func (n *Node) dialVoter(ctx context.Context, to peer.Target) (voterStatus, erro
 	return askVoter(ctx, conn)
 }
 
-// checkQuorum refuses a change after which so few of the voters, those given, answer that nothing could be written. It asks them now, at the
-// addresses they will have: earlier answers would not do.
+// checkQuorum rejects a change unless a quorum of the resulting voters responds. It queries them now, at their new
+// addresses, because earlier responses may be out of date.
 func (n *Node) checkQuorum(ctx context.Context, after []server) error {
 	answers := n.askVoters(ctx, after)
 	needed := len(after)/2 + 1
