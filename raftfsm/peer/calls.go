@@ -62,12 +62,12 @@ func (c *Conn) Name() string { return c.name }
 // as a *RemoteError. ErrNotSent means that nothing was sent. After any other error, including a context error, the
 // handler may have run.
 func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
-	id, k, err := c.expect()
+	id, k, err := c.registerCall()
 	if err != nil {
 		return nil, notSent(err)
 	}
 	if err := c.out.put(ctx, id, kind, payload); err != nil {
-		if c.abandon(id) == nil {
+		if c.removeCall(id) == nil {
 			<-k.result // the connection closed, and fail removed the call first
 		}
 		c.release(k)
@@ -79,13 +79,13 @@ func (c *Conn) Call(ctx context.Context, kind byte, payload []byte) ([]byte, err
 		return r.payload, r.err
 	case <-ctx.Done():
 	}
-	if c.abandon(id) == nil {
+	if c.removeCall(id) == nil {
 		r := <-k.result // the result arrived just as ctx was done
 		c.release(k)
 		return r.payload, r.err
 	}
 	c.release(k)
-	return nil, fmt.Errorf("peer: waiting for the answer of %q: %w", c.name, ctx.Err())
+	return nil, fmt.Errorf("peer: waiting for the response from %q: %w", c.name, ctx.Err())
 }
 
 // Send sends a one-way message. It returns once the message is queued after all earlier messages from this goroutine,
@@ -112,8 +112,8 @@ func (c *Conn) Close() error {
 	return nil
 }
 
-// expect registers a new call.
-func (c *Conn) expect() (uint64, *call, error) {
+// registerCall registers a new call.
+func (c *Conn) registerCall() (uint64, *call, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.pending == nil {
@@ -133,9 +133,9 @@ func (c *Conn) expect() (uint64, *call, error) {
 	return c.nextID, k, nil
 }
 
-// abandon removes a call from pending and returns it. It returns nil if another goroutine has already removed the call,
+// removeCall removes a call from pending and returns it. It returns nil if another goroutine has already removed the call,
 // in which case that goroutine sends the result.
-func (c *Conn) abandon(id uint64) *call {
+func (c *Conn) removeCall(id uint64) *call {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.pending[id]
@@ -155,7 +155,7 @@ func (c *Conn) release(k *call) {
 
 // fail closes the connection and fails its pending calls. Only the first cause is recorded.
 func (c *Conn) fail(cause error) {
-	c.out.fail(lost(cause))
+	c.out.fail(connLost(cause))
 	c.nc.Close()
 	c.mu.Lock()
 	pending := c.pending
@@ -182,18 +182,18 @@ func (c *Conn) read() error {
 		}
 		res := result{payload: payload}
 		switch kind {
-		case answerOK:
-		case answerError:
+		case responseOK:
+		case responseError:
 			remote, err := parseError(payload)
 			if err != nil {
 				return err
 			}
 			res = result{err: remote}
 		default:
-			return fmt.Errorf("%w: answer of kind %d", ErrFrame, kind)
+			return fmt.Errorf("%w: unknown response kind %d", ErrFrame, kind)
 		}
 		// Drop the response if its caller is no longer waiting.
-		if k := c.abandon(id); k != nil {
+		if k := c.removeCall(id); k != nil {
 			k.result <- res
 		}
 	}

@@ -393,8 +393,8 @@ func TestProvenConnectionsAreLimited(t *testing.T) {
 		synctest.Wait()
 		dial(t, birch, at("ash"), nil)
 		ash.Close()
-		if len(ash.open) != 0 || ash.proven != 0 {
-			t.Errorf("after Close: %d open, %d proven", len(ash.open), ash.proven)
+		if len(ash.open) != 0 || ash.admitted != 0 {
+			t.Errorf("after Close: %d open, %d proven", len(ash.open), ash.admitted)
 		}
 	})
 }

@@ -118,23 +118,23 @@ type Config struct {
 func (c *Config) Validate() error {
 	switch {
 	case c.Name == "" || len(c.Name) > MaxName:
-		return fmt.Errorf("peer: member name must have 1 to %d bytes, has %d", MaxName, len(c.Name))
+		return fmt.Errorf("peer: member name must be 1 to %d bytes long, got %d", MaxName, len(c.Name))
 	case len(c.Cluster) > MaxName:
-		return fmt.Errorf("peer: cluster id must have at most %d bytes, has %d", MaxName, len(c.Cluster))
+		return fmt.Errorf("peer: cluster ID must be at most %d bytes long, got %d", MaxName, len(c.Cluster))
 	case len(c.Secret) == 0 && !c.LoopbackOnly && (c.TLS == nil || c.TLS.Optional):
 		return errors.New("peer: a secret or TLS is required unless all members are on this machine")
 	case c.Listener == nil && c.BindAddr == "":
 		return errors.New("peer: no address to listen on")
 	case c.HandshakeTimeout < 0 || c.MaxHandshakes < 0:
-		return errors.New("peer: negative handshake limit")
+		return errors.New("peer: handshake limits must not be negative")
 	case c.Logger == nil:
-		return errors.New("peer: no logger")
+		return errors.New("peer: a logger is required")
 	}
 	return nil
 }
 
-// forms returns the forms of the secret that a handshake may use.
-func (c *Config) forms() [][]byte {
+// secretForms returns the forms of the secret that a handshake may use.
+func (c *Config) secretForms() [][]byte {
 	if c.FormerSecret == nil {
 		return [][]byte{c.Secret}
 	}

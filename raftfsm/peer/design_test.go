@@ -27,7 +27,7 @@ func TestTheHandshakeInTheDesignIsWhatIsSent(t *testing.T) {
 }
 
 func TestTheFramesInTheDesignAreWhatIsSent(t *testing.T) {
-	got := appendFrame(appendFrame(nil, 1, 4, nil), 1, answerOK, []byte{7, 0xac, 2, 0})
+	got := appendFrame(appendFrame(nil, 1, 4, nil), 1, responseOK, []byte{7, 0xac, 2, 0})
 	if want := tour.Hex(t, "../DESIGN.md", "frames"); !bytes.Equal(got, want) {
 		t.Errorf("sent is\n%s\nshown is\n%s", hex.Dump(got), hex.Dump(want))
 	}

@@ -82,13 +82,13 @@ type RefusedError struct {
 func (e *RefusedError) Error() string {
 	switch e.Reason {
 	case WrongName:
-		return fmt.Sprintf("peer: wanted member %q, but member %q listens there", e.Wanted, e.Name)
+		return fmt.Sprintf("peer: expected member %q, but the address belongs to member %q", e.Wanted, e.Name)
 	case WrongCluster:
 		return fmt.Sprintf("peer: member %q belongs to another cluster, %q", e.Name, e.Cluster)
 	case SameName:
-		return fmt.Sprintf("peer: the member that listens there is also named %q: dialed itself, or a name used twice", e.Name)
+		return fmt.Sprintf("peer: the remote member is also named %q: either this member dialed itself or two members share a name", e.Name)
 	}
-	return fmt.Sprintf("peer: member %q refused: %v", e.Name, e.Reason)
+	return fmt.Sprintf("peer: member %q refused the connection: %v", e.Name, e.Reason)
 }
 
 // RemoteError codes that this package generates.
@@ -111,8 +111,8 @@ func (e *RemoteError) Error() string { return "peer: remote error " + e.Code + "
 // notSent wraps err with ErrNotSent to show that the operation had no effect.
 func notSent(err error) error { return fmt.Errorf("%w: %w", ErrNotSent, err) }
 
-// lost returns the error for a connection that terminated because of cause.
-func lost(cause error) error {
+// connLost returns the error for a connection that terminated because of cause.
+func connLost(cause error) error {
 	if cause == nil || errors.Is(cause, ErrConnLost) {
 		return ErrConnLost
 	}

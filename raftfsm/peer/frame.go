@@ -19,8 +19,8 @@ import (
 // one of the two constants below.
 
 const (
-	answerOK    byte = 0 // payload: the handler's response
-	answerError byte = 1 // payload: length of the code (a byte), the code, the text
+	responseOK    byte = 0 // payload: the handler's response
+	responseError byte = 1 // payload: length of the code (a byte), the code, the text
 
 	frameLength  = 4
 	maxFrameHead = binary.MaxVarintLen64 + 1
@@ -56,17 +56,17 @@ func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error
 	left := int64(binary.BigEndian.Uint32(head))
 	_, _ = r.Discard(frameLength) // cannot fail after a successful Peek
 	if left < 2 || left > MaxFrame {
-		return 0, 0, nil, fmt.Errorf("%w: length %d", ErrFrame, left)
+		return 0, 0, nil, fmt.Errorf("%w: invalid length %d", ErrFrame, left)
 	}
 	for shift := 0; ; shift += 7 {
 		c, err := r.ReadByte()
 		if err != nil {
-			return 0, 0, nil, unexpected(err)
+			return 0, 0, nil, unexpectedEOF(err)
 		}
 		left--
 		// The tenth byte may hold only the last of the 64 bits, and the kind must follow the id.
 		if left == 0 || shift == 63 && c > 1 {
-			return 0, 0, nil, fmt.Errorf("%w: bad id", ErrFrame)
+			return 0, 0, nil, fmt.Errorf("%w: invalid call ID", ErrFrame)
 		}
 		id |= uint64(c&0x7f) << shift
 		if c < 0x80 {
@@ -74,20 +74,20 @@ func readFrame(r *bufio.Reader) (id uint64, kind byte, payload []byte, err error
 		}
 	}
 	if kind, err = r.ReadByte(); err != nil {
-		return 0, 0, nil, unexpected(err)
+		return 0, 0, nil, unexpectedEOF(err)
 	}
 	if left--; left == 0 {
 		return id, kind, nil, nil
 	}
 	payload = make([]byte, left)
 	if _, err := io.ReadFull(r, payload); err != nil {
-		return 0, 0, nil, unexpected(err)
+		return 0, 0, nil, unexpectedEOF(err)
 	}
 	return id, kind, payload, nil
 }
 
-// unexpected converts io.EOF in the middle of a frame to io.ErrUnexpectedEOF.
-func unexpected(err error) error {
+// unexpectedEOF converts io.EOF in the middle of a frame to io.ErrUnexpectedEOF.
+func unexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
@@ -108,7 +108,7 @@ func errorPayload(e *RemoteError) []byte {
 // parseError decodes an error response.
 func parseError(p []byte) (*RemoteError, error) {
 	if len(p) == 0 || len(p) < 1+int(p[0]) {
-		return nil, fmt.Errorf("%w: error answer of %d bytes", ErrFrame, len(p))
+		return nil, fmt.Errorf("%w: truncated error response (%d bytes)", ErrFrame, len(p))
 	}
 	n := 1 + int(p[0])
 	return &RemoteError{Code: string(p[1:n]), Text: string(p[n:])}, nil

@@ -102,7 +102,7 @@ func FuzzReceive(f *testing.F) {
 			io.Reader
 			io.Writer
 		}{bytes.NewReader(data), &told}
-		_, _, err := receive(rw, [][]byte{[]byte(secret)}, func(hello) verdict {
+		_, _, err := serverHandshake(rw, [][]byte{[]byte(secret)}, func(hello) verdict {
 			t.Error("a stranger was judged")
 			return verdict{}
 		})

@@ -50,11 +50,11 @@ const (
 )
 
 // errHello means that the first message is not a valid hello. The listener closes the connection.
-var errHello = errors.New("not a member's hello")
+var errHello = errors.New("the client does not speak the holt peer protocol")
 
 // errSecret means that the dialer sent a well-formed handshake with an invalid proof. Either it has a different secret,
 // or the handshake is a replay.
-var errSecret = errors.New("the dialer does not hold the secret")
+var errSecret = errors.New("the dialer does not know the shared secret")
 
 // hello is the dialer's first message.
 type hello struct {
@@ -124,7 +124,7 @@ func readChallenge(r io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if string(b[:len(magic)]) != magic || b[len(magic)] != handshakeVersion {
-		return nil, errors.New("not a member's answer")
+		return nil, errors.New("the server does not speak the holt peer protocol")
 	}
 	return b, nil
 }
@@ -174,26 +174,26 @@ func proofOf(secret []byte, role string, messages ...[]byte) []byte {
 	return m.Sum(nil)
 }
 
-// greet runs the dialer's side of the handshake and returns the listener's name.
-func greet(rw io.ReadWriter, secret []byte, h hello) (name string, err error) {
+// clientHandshake runs the dialer's side of the handshake and returns the listener's name.
+func clientHandshake(rw io.ReadWriter, secret []byte, h hello) (name string, err error) {
 	rand.Read(h.nonce[:]) // never fails
-	said := h.append(nil)
-	if _, err := rw.Write(said); err != nil {
-		return "", fmt.Errorf("%w: sending hello: %w", ErrAuth, err)
+	rawHello := h.append(nil)
+	if _, err := rw.Write(rawHello); err != nil {
+		return "", fmt.Errorf("%w: sending the hello: %w", ErrAuth, err)
 	}
 	challenge, err := readChallenge(rw)
 	if err != nil {
-		return "", fmt.Errorf("%w: reading the challenge (does the other side want TLS?): %w", ErrAuth, err)
+		return "", fmt.Errorf("%w: reading the challenge (does the peer require TLS?): %w", ErrAuth, err)
 	}
-	if _, err := rw.Write(proofOf(secret, roleDialer, said, challenge)); err != nil {
+	if _, err := rw.Write(proofOf(secret, roleDialer, rawHello, challenge)); err != nil {
 		return "", fmt.Errorf("%w: sending the proof: %w", ErrAuth, err)
 	}
 	v, covered, proof, err := readVerdict(rw)
 	if err != nil {
-		return "", fmt.Errorf("%w: the other side did not accept our proof (is the secret the same?): %w", ErrAuth, err)
+		return "", fmt.Errorf("%w: the peer did not accept this member's proof (do both use the same secret?): %w", ErrAuth, err)
 	}
-	if !hmac.Equal(proof, proofOf(secret, roleListener, said, challenge, covered)) {
-		return "", fmt.Errorf("%w: the other side does not hold the secret", ErrAuth)
+	if !hmac.Equal(proof, proofOf(secret, roleListener, rawHello, challenge, covered)) {
+		return "", fmt.Errorf("%w: the peer does not know the shared secret", ErrAuth)
 	}
 	if v.reason != accepted {
 		return "", &RefusedError{Reason: v.reason, Wanted: h.wanted, Name: v.name, Cluster: v.cluster}
@@ -201,11 +201,11 @@ func greet(rw io.ReadWriter, secret []byte, h hello) (name string, err error) {
 	return v.name, nil
 }
 
-// receive runs the listener's side of the handshake. The dialer may use any form of the secret, and the listener
-// responds with the same form. judge is called only for an authenticated dialer. The connection may be used only if the
+// serverHandshake runs the listener's side of the handshake. The dialer may use any form of the secret, and the listener
+// responds with the same form. decide is called only for an authenticated dialer. The connection may be used only if the
 // returned verdict accepts it.
-func receive(rw io.ReadWriter, forms [][]byte, judge func(hello) verdict) (hello, verdict, error) {
-	h, said, err := readHello(rw)
+func serverHandshake(rw io.ReadWriter, forms [][]byte, decide func(hello) verdict) (hello, verdict, error) {
+	h, rawHello, err := readHello(rw)
 	if err != nil {
 		return h, verdict{}, fmt.Errorf("%w: reading the hello: %w", ErrAuth, err)
 	}
@@ -217,13 +217,15 @@ func receive(rw io.ReadWriter, forms [][]byte, judge func(hello) verdict) (hello
 	if _, err := io.ReadFull(rw, proof[:]); err != nil {
 		return h, verdict{}, fmt.Errorf("%w: reading the proof: %w", ErrAuth, err)
 	}
-	held := slices.IndexFunc(forms, func(secret []byte) bool { return hmac.Equal(proof[:], proofOf(secret, roleDialer, said, challenge)) })
-	if held < 0 {
+	match := slices.IndexFunc(forms, func(secret []byte) bool {
+		return hmac.Equal(proof[:], proofOf(secret, roleDialer, rawHello, challenge))
+	})
+	if match < 0 {
 		return h, verdict{}, fmt.Errorf("%w: %w", ErrAuth, errSecret)
 	}
-	v := judge(h)
+	v := decide(h)
 	b := v.append(nil)
-	b = append(b, proofOf(forms[held], roleListener, said, challenge, b)...)
+	b = append(b, proofOf(forms[match], roleListener, rawHello, challenge, b)...)
 	if _, err := rw.Write(b); err != nil {
 		return h, v, fmt.Errorf("%w: sending the verdict: %w", ErrAuth, err)
 	}

@@ -168,11 +168,11 @@ func handshakeOver(flipThere, flipBack int) (changed, content bool) {
 	go relay(aEnd, bEnd, flipBack, &seen)
 	heard := make(chan error, 1)
 	go func() {
-		_, _, err := receive(b, [][]byte{[]byte(secret)}, func(hello) verdict { return verdict{name: "ash", cluster: "c1"} })
+		_, _, err := serverHandshake(b, [][]byte{[]byte(secret)}, func(hello) verdict { return verdict{name: "ash", cluster: "c1"} })
 		b.Close()
 		heard <- err
 	}()
-	_, err := greet(a, []byte(secret), hello{kind: KindRaft, name: "birch", wanted: "ash", cluster: "c1"})
+	_, err := clientHandshake(a, []byte(secret), hello{kind: KindRaft, name: "birch", wanted: "ash", cluster: "c1"})
 	a.Close()
 	return seen.Load(), <-heard == nil && err == nil
 }

@@ -61,9 +61,9 @@ func TestADialerIsTurnedDown(t *testing.T) {
 	}{
 		{name: "dialer has another secret", dialer: func(c *Config) { c.Secret = []byte("guess") }, to: at("ash"), auth: true},
 		{name: "dialer has no secret", dialer: func(c *Config) { c.Secret, c.LoopbackOnly = nil, true }, to: at("ash"), auth: true},
-		{name: "another member wanted", to: Target{Name: "cedar", Addr: "ash:7"}, reason: WrongName, says: `"ash" listens there`},
+		{name: "another member wanted", to: Target{Name: "cedar", Addr: "ash:7"}, reason: WrongName, says: `belongs to member "ash"`},
 		{name: "another cluster", dialer: func(c *Config) { c.Cluster = "c2" }, to: at("ash"), reason: WrongCluster, says: `another cluster, "c1"`},
-		{name: "same name", dialer: func(c *Config) { c.Name = "ash" }, to: at("ash"), reason: SameName, says: "a name used twice"},
+		{name: "same name", dialer: func(c *Config) { c.Name = "ash" }, to: at("ash"), reason: SameName, says: "two members share a name"},
 		{name: "wrong secret hides a wrong name", dialer: func(c *Config) { c.Secret = []byte("guess") },
 			to: Target{Name: "cedar", Addr: "ash:7"}, auth: true},
 	}
@@ -122,7 +122,7 @@ func TestAListenerWithAnotherSecretIsNotBelieved(t *testing.T) {
 			c.Write(append(b, proofOf([]byte("guess"), roleListener, said, challenge, b)...))
 		}()
 		_, err := member(t, n, "birch", nil).Dial(t.Context(), at("ash"), nil)
-		if !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "does not hold the secret") {
+		if !errors.Is(err, ErrAuth) || !strings.Contains(err.Error(), "does not know the shared secret") {
 			t.Errorf("error %v", err)
 		}
 	})

@@ -20,20 +20,20 @@ type Mux struct {
 	cluster atomic.Pointer[string]
 	nextID  atomic.Uint64 // the last ID assigned to an incoming call connection
 
-	unproven chan struct{} // semaphore with one token per handshake in progress
-	ctx      context.Context
-	cancel   context.CancelFunc
-	wg       sync.WaitGroup // accept loop, handshakes, call connections
-	former   atomic.Bool    // whether the last successful dial used FormerSecret
-	refused  refusals       // counts of refused connections
-	plain    atomic.Int64   // accepted connections without TLS
+	handshakes      chan struct{} // semaphore with one token per handshake in progress
+	ctx             context.Context
+	cancel          context.CancelFunc
+	wg              sync.WaitGroup // accept loop, handshakes, call connections
+	useFormerSecret atomic.Bool    // whether the last successful dial used FormerSecret
+	refused         refusals       // counts of refused connections
+	plain           atomic.Int64   // accepted connections without TLS
 
-	mu     sync.Mutex            // guards the fields below
-	open   map[net.Conn]struct{} // open accepted connections, at most MaxConns + MaxHandshakes
-	proven int                   // number of open connections that were authenticated and admitted
-	raft   *raftLayer            // nil until RaftLayer
-	routes *routes               // nil until Serve
-	closed bool
+	mu       sync.Mutex            // guards the fields below
+	open     map[net.Conn]struct{} // open accepted connections, at most MaxConns + MaxHandshakes
+	admitted int                   // number of open connections that were authenticated and admitted
+	raft     *raftLayer            // nil until RaftLayer
+	routes   *routes               // nil until Serve
+	closed   bool
 }
 
 // Listen binds the address and starts accepting connections. Raft connections are refused with NotServing until
@@ -51,17 +51,17 @@ func Listen(cfg Config) (*Mux, error) {
 			return nil, fmt.Errorf("peer: listening on %s: %w", cfg.BindAddr, err)
 		}
 	}
-	if cfg.LoopbackOnly && !onThisMachine(ln.Addr()) {
+	if cfg.LoopbackOnly && !isLoopback(ln.Addr()) {
 		ln.Close()
-		return nil, fmt.Errorf("peer: %v can be reached from other machines: set a secret", ln.Addr())
+		return nil, fmt.Errorf("peer: %v is reachable from other machines, so a shared secret is required", ln.Addr())
 	}
 	m := &Mux{
-		cfg:      cfg,
-		log:      cfg.Logger.With("component", "peer"),
-		ln:       ln,
-		dial:     cfg.Dial,
-		unproven: make(chan struct{}, cfg.MaxHandshakes),
-		open:     make(map[net.Conn]struct{}),
+		cfg:        cfg,
+		log:        cfg.Logger.With("component", "peer"),
+		ln:         ln,
+		dial:       cfg.Dial,
+		handshakes: make(chan struct{}, cfg.MaxHandshakes),
+		open:       make(map[net.Conn]struct{}),
 	}
 	if m.dial == nil {
 		m.dial = (&net.Dialer{KeepAliveConfig: keepAlive()}).DialContext
@@ -76,9 +76,9 @@ func keepAlive() net.KeepAliveConfig {
 	return net.KeepAliveConfig{Enable: true, Idle: KeepAlive, Interval: time.Second, Count: 5}
 }
 
-// onThisMachine reports whether the address is reachable only from this machine. A non-TCP address belongs to the
+// isLoopback reports whether the address is reachable only from this machine. A non-TCP address belongs to the
 // in-memory network of a test.
-func onThisMachine(a net.Addr) bool {
+func isLoopback(a net.Addr) bool {
 	t, ok := a.(*net.TCPAddr)
 	return !ok || t.IP.IsLoopback()
 }
@@ -162,10 +162,10 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // progress.
 func (m *Mux) admit(c net.Conn) {
 	select {
-	case m.unproven <- struct{}{}:
+	case m.handshakes <- struct{}{}:
 	default:
 		c.Close()
-		m.refuse(errCrowd, c)
+		m.logRefusal(errTooManyHandshakes, c)
 		return
 	}
 	m.mu.Lock()
@@ -175,30 +175,30 @@ func (m *Mux) admit(c net.Conn) {
 		return
 	}
 	m.open[c] = struct{}{}
-	m.wg.Go(func() { m.receive(c) })
+	m.wg.Go(func() { m.handleConn(c) })
 	m.mu.Unlock()
 }
 
-// receive runs the listener's handshake and then serves the connection until it is closed.
-func (m *Mux) receive(c net.Conn) {
-	tune(c, m.log)
+// handleConn runs the listener's handshake and then serves the connection until it is closed.
+func (m *Mux) handleConn(c net.Conn) {
+	setSocketOptions(c, m.log)
 	var layer *raftLayer
 	var rt *routes
 	counted := false
 	c.SetDeadline(time.Now().Add(m.cfg.HandshakeTimeout))
-	h, v, l, err := m.prove(c, func(l *link, h hello) verdict {
-		v := verdict{reason: m.judge(l, h), name: m.cfg.Name, cluster: m.Cluster()}
+	h, v, l, err := m.authenticate(c, func(l *link, h hello) verdict {
+		v := verdict{reason: m.checkDialer(l, h), name: m.cfg.Name, cluster: m.Cluster()}
 		if v.reason == accepted {
 			layer, rt, v.reason = m.reserve(h.kind)
 			counted = v.reason == accepted
 		}
 		return v
 	})
-	<-m.unproven
-	defer m.forget(c, counted)
+	<-m.handshakes
+	defer m.untrack(c, counted)
 	switch {
 	case err != nil:
-		m.refuse(err, c)
+		m.logRefusal(err, c)
 	case v.reason != accepted:
 		m.log.Warn("member refused", "member", h.name, "wanted", h.wanted, "reason", v.reason.String())
 	default:
@@ -212,13 +212,13 @@ func (m *Mux) receive(c net.Conn) {
 	}
 }
 
-// prove runs the listener's handshake, over TLS if the connection uses it.
-func (m *Mux) prove(c net.Conn, judge func(*link, hello) verdict) (hello, verdict, *link, error) {
-	l, err := m.cfg.TLS.welcome(m.ctx, c)
+// authenticate runs the listener's handshake, over TLS if the connection uses it.
+func (m *Mux) authenticate(c net.Conn, decide func(*link, hello) verdict) (hello, verdict, *link, error) {
+	l, err := m.cfg.TLS.serverLink(m.ctx, c)
 	if err != nil {
 		return hello{}, verdict{}, nil, err
 	}
-	h, v, err := receive(l, l.secrets(m.cfg.forms()), func(h hello) verdict { return judge(l, h) })
+	h, v, err := serverHandshake(l, l.secrets(m.cfg.secretForms()), func(h hello) verdict { return decide(l, h) })
 	return h, v, l, err
 }
 
@@ -229,17 +229,17 @@ func (m *Mux) countPlain(l *link, h hello) (ended func()) {
 		return func() {}
 	}
 	if m.cfg.TLS != nil {
-		m.log.Info("a member speaks without TLS", "member", h.name)
+		m.log.Info("member connected without TLS", "member", h.name)
 	}
 	m.plain.Add(1)
 	return func() { m.plain.Add(-1) }
 }
 
-// judge checks the certificate, the names and the cluster ID of an authenticated dialer.
-func (m *Mux) judge(l *link, h hello) Refusal {
+// checkDialer checks the certificate, the names and the cluster ID of an authenticated dialer.
+func (m *Mux) checkDialer(l *link, h hello) Refusal {
 	own := m.Cluster()
 	switch {
-	case !l.vouches(h.name):
+	case !l.permitsName(h.name):
 		return WrongCertificate
 	case h.wanted != "" && h.wanted != m.cfg.Name:
 		return WrongName
@@ -259,20 +259,20 @@ func (m *Mux) reserve(k Kind) (*raftLayer, *routes, Refusal) {
 	if k == KindRaft && m.raft == nil || k == KindCalls && m.routes == nil {
 		return nil, nil, NotServing
 	}
-	if m.proven >= MaxConns {
+	if m.admitted >= MaxConns {
 		return nil, nil, Busy
 	}
-	m.proven++
+	m.admitted++
 	return m.raft, m.routes, accepted
 }
 
-// forget closes an accepted connection and stops tracking it.
-func (m *Mux) forget(c net.Conn, counted bool) {
+// untrack closes an accepted connection and stops tracking it.
+func (m *Mux) untrack(c net.Conn, counted bool) {
 	c.Close()
 	m.mu.Lock()
 	delete(m.open, c)
 	if counted {
-		m.proven--
+		m.admitted--
 	}
 	m.mu.Unlock()
 }

@@ -14,18 +14,18 @@ import (
 // member rejects one form of the secret, connect dials again with the other form.
 func (m *Mux) connect(ctx context.Context, t Target, k Kind) (net.Conn, string, error) {
 	if len(t.Name) > MaxName {
-		return nil, "", fmt.Errorf("peer: member name of %d bytes", len(t.Name))
+		return nil, "", fmt.Errorf("peer: member name is too long (%d bytes)", len(t.Name))
 	}
-	forms := m.cfg.forms()
+	forms := m.cfg.secretForms()
 	first := 0
-	if len(forms) > 1 && m.former.Load() {
+	if len(forms) > 1 && m.useFormerSecret.Load() {
 		first = 1
 	}
 	for i := 0; ; i++ {
 		at := (first + i) % len(forms)
 		c, name, err := m.connectWith(ctx, t, k, forms[at])
 		if err == nil {
-			m.former.Store(at > 0)
+			m.useFormerSecret.Store(at > 0)
 		}
 		if i+1 == len(forms) || !errors.Is(err, ErrAuth) || ctx.Err() != nil {
 			return c, name, err
@@ -51,17 +51,17 @@ func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, se
 	if err != nil {
 		return nil, "", fmt.Errorf("peer: dialing %v: %w", t, err)
 	}
-	if m.cfg.LoopbackOnly && !onThisMachine(c.RemoteAddr()) {
+	if m.cfg.LoopbackOnly && !isLoopback(c.RemoteAddr()) {
 		c.Close()
-		return nil, "", fmt.Errorf("peer: %v is on another machine: set a secret", t)
+		return nil, "", fmt.Errorf("peer: %v is on another machine, so a shared secret is required", t)
 	}
-	tune(c, m.log)
+	setSocketOptions(c, m.log)
 	c.SetDeadline(time.Now().Add(m.cfg.HandshakeTimeout))
 	stop := context.AfterFunc(ctx, func() { c.Close() })
-	l, err := secure.enter(ctx, c)
+	l, err := secure.clientLink(ctx, c)
 	var name string
 	if err == nil {
-		name, err = greet(l, l.secret(secret), hello{kind: k, name: m.cfg.Name, wanted: t.Name, cluster: m.Cluster()})
+		name, err = clientHandshake(l, l.secret(secret), hello{kind: k, name: m.cfg.Name, wanted: t.Name, cluster: m.Cluster()})
 	}
 	if err == nil {
 		err = l.checkListener(t.Name, name)
@@ -71,14 +71,14 @@ func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, se
 	}
 	if err != nil {
 		c.Close()
-		return nil, "", fmt.Errorf("peer: greeting %v: %w", t, err)
+		return nil, "", fmt.Errorf("peer: handshake with %v: %w", t, err)
 	}
 	c.SetDeadline(time.Time{})
 	return l.Conn, name, nil
 }
 
-// tune sets the socket options of a TCP connection. It ignores other connections.
-func tune(c net.Conn, log *slog.Logger) {
+// setSocketOptions sets the socket options of a TCP connection. It ignores other connections.
+func setSocketOptions(c net.Conn, log *slog.Logger) {
 	t, ok := c.(*net.TCPConn)
 	if !ok {
 		return

@@ -20,20 +20,20 @@ type outbox struct {
 	buf     []byte
 	frames  int
 	waiting int           // number of senders waiting for their turn or for space
-	room    chan struct{} // closed, and replaced, when the writer takes buf
+	drained chan struct{} // closed, and replaced, when the writer takes buf
 	err     error         // the reason that done was closed
 }
 
-// keepBuffer is the capacity in bytes up to which a written buffer is always reused. A larger buffer is reused only if
+// maxIdleBuffer is the capacity in bytes up to which a written buffer is always reused. A larger buffer is reused only if
 // it was more than a quarter full.
-const keepBuffer = 256 << 10
+const maxIdleBuffer = 256 << 10
 
 func newOutbox() *outbox {
 	return &outbox{
-		wake: make(chan struct{}, 1),
-		turn: make(chan struct{}, 1),
-		done: make(chan struct{}),
-		room: make(chan struct{}),
+		wake:    make(chan struct{}, 1),
+		turn:    make(chan struct{}, 1),
+		done:    make(chan struct{}),
+		drained: make(chan struct{}),
 	}
 }
 
@@ -76,7 +76,7 @@ func (o *outbox) putSlow(ctx context.Context, id uint64, kind byte, payload []by
 			defer o.mu.Unlock()
 			return o.add(id, kind, payload)
 		}
-		room := o.room
+		room := o.drained
 		o.mu.Unlock()
 		select {
 		case <-room:
@@ -142,14 +142,14 @@ func (o *outbox) run(w io.Writer) error {
 		out := o.buf
 		o.buf, o.frames = spare, 0
 		if o.waiting > 0 {
-			close(o.room)
-			o.room = make(chan struct{})
+			close(o.drained)
+			o.drained = make(chan struct{})
 		}
 		o.mu.Unlock()
 		if _, err := w.Write(out); err != nil {
 			return err
 		}
-		if spare = nil; cap(out) <= keepBuffer || len(out) > cap(out)/4 {
+		if spare = nil; cap(out) <= maxIdleBuffer || len(out) > cap(out)/4 {
 			spare = out[:0]
 		}
 	}

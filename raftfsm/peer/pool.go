@@ -42,10 +42,10 @@ type keeper struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	mu   sync.Mutex    // guards the fields below
-	conn *Conn         // nil while disconnected
-	up   chan struct{} // closed while connected
-	last error         // the error of the last dial
+	mu      sync.Mutex    // guards the fields below
+	conn    *Conn         // nil while disconnected
+	up      chan struct{} // closed while connected
+	lastErr error         // the error of the last dial
 }
 
 // NewPool returns an empty pool that dials through m.
@@ -59,7 +59,7 @@ func NewPool(m *Mux, cfg PoolConfig) *Pool {
 // and the caller must not close it. Every error wraps ErrNotSent, together with ErrClosed, ErrTooManyTargets, or the
 // context error and the last dial error.
 func (p *Pool) Get(ctx context.Context, t Target) (*Conn, error) {
-	k, err := p.keep(t)
+	k, err := p.keeperFor(t)
 	if err != nil {
 		return nil, notSent(err)
 	}
@@ -84,7 +84,7 @@ func (p *Pool) Get(ctx context.Context, t Target) (*Conn, error) {
 // Try returns the connection to a target if one is open now. It does not wait, but it makes the pool start dialing the
 // target.
 func (p *Pool) Try(t Target) (*Conn, bool) {
-	k, err := p.keep(t)
+	k, err := p.keeperFor(t)
 	if err != nil {
 		return nil, false
 	}
@@ -115,8 +115,8 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// keep returns the keeper of a target, starting one if necessary.
-func (p *Pool) keep(t Target) (*keeper, error) {
+// keeperFor returns the keeper of a target, starting one if necessary.
+func (p *Pool) keeperFor(t Target) (*keeper, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed {
@@ -141,7 +141,7 @@ func (p *Pool) run(k *keeper) {
 	backoff := BackoffMin
 	for {
 		since := time.Now()
-		if p.hold(k) && time.Since(since) > BackoffMax {
+		if p.connectOnce(k) && time.Since(since) > BackoffMax {
 			backoff = BackoffMin
 		}
 		if !sleep(k.ctx, backoff/2+rand.N(backoff/2)) {
@@ -151,8 +151,8 @@ func (p *Pool) run(k *keeper) {
 	}
 }
 
-// hold dials a target once and blocks until the connection terminates. It reports whether the dial succeeded.
-func (p *Pool) hold(k *keeper) bool {
+// connectOnce dials a target once and blocks until the connection terminates. It reports whether the dial succeeded.
+func (p *Pool) connectOnce(k *keeper) bool {
 	var push OnPush
 	if p.cfg.OnPush != nil {
 		push = func(kind byte, payload []byte) { p.cfg.OnPush(k.target, kind, payload) }
@@ -162,7 +162,7 @@ func (p *Pool) hold(k *keeper) bool {
 		if k.ctx.Err() == nil {
 			p.failed.Add(1)
 		}
-		if k.failed(err) {
+		if k.recordDialError(err) {
 			p.mux.log.Warn("member cannot be reached", "target", k.target.String(), "error", err)
 		}
 		return false
@@ -177,7 +177,7 @@ func (p *Pool) hold(k *keeper) bool {
 	conn.Close()
 	if k.ctx.Err() == nil {
 		p.lost.Add(1)
-		p.mux.log.Info("connection to member ended", "target", k.target.String(), "error", err)
+		p.mux.log.Info("connection to member lost", "target", k.target.String(), "error", err)
 		if p.cfg.OnDown != nil {
 			p.cfg.OnDown(k.target)
 		}
@@ -193,7 +193,7 @@ func (k *keeper) state() (*Conn, <-chan struct{}, error) {
 		// waiters do not spin on it.
 		k.conn, k.up = nil, make(chan struct{})
 	}
-	return k.conn, k.up, k.last
+	return k.conn, k.up, k.lastErr
 }
 
 // set publishes a new connection, or the loss of the connection if c is nil.
@@ -202,19 +202,19 @@ func (k *keeper) set(c *Conn) {
 	defer k.mu.Unlock()
 	switch {
 	case c != nil:
-		k.conn, k.last = c, nil
+		k.conn, k.lastErr = c, nil
 		close(k.up)
 	case k.conn != nil:
 		k.conn, k.up = nil, make(chan struct{})
 	}
 }
 
-// failed records a dial error. It reports whether the error should be logged, which is the case for the first of
+// recordDialError records a dial error. It reports whether the error should be logged, which is the case for the first of
 // consecutive failures unless the dial was canceled.
-func (k *keeper) failed(err error) bool {
+func (k *keeper) recordDialError(err error) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	news := k.last == nil && !errors.Is(err, context.Canceled)
-	k.last = err
-	return news
+	first := k.lastErr == nil && !errors.Is(err, context.Canceled)
+	k.lastErr = err
+	return first
 }

@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// refuseEvery is the minimum interval between warnings about refusals with the same cause. The log is rate-limited
+// refusalLogInterval is the minimum interval between warnings about refusals with the same cause. The log is rate-limited
 // because unauthenticated clients can cause any number of refusals.
-const refuseEvery = time.Second
+const refusalLogInterval = time.Second
 
-// errCrowd means that MaxHandshakes handshakes are already in progress.
-var errCrowd = errors.New("too many unproven connections: closed at once")
+// errTooManyHandshakes means that MaxHandshakes handshakes are already in progress.
+var errTooManyHandshakes = errors.New("too many handshakes in progress")
 
 // Cause classifies the reason that an incoming connection was refused.
 type Cause uint8
@@ -37,13 +37,13 @@ func (c Cause) String() string { return causeNames[c] }
 func causeOf(err error) Cause {
 	var header tls.RecordHeaderError
 	switch {
-	case errors.Is(err, errHello), errors.Is(err, errRawTLS), errors.As(err, &header):
+	case errors.Is(err, errHello), errors.Is(err, errForeignTLS), errors.As(err, &header):
 		return CauseStranger
 	case errors.Is(err, errPlain), errors.Is(err, errTLS):
 		return CausePlain
 	case errors.Is(err, errSecret):
 		return CauseSecret
-	case errors.Is(err, errCrowd):
+	case errors.Is(err, errTooManyHandshakes):
 		return CauseCrowd
 	case errors.Is(err, errCertificate):
 		return CauseCertificate
@@ -53,30 +53,30 @@ func causeOf(err error) Cause {
 
 // refusals counts refused connections by cause.
 type refusals struct {
-	mu    sync.Mutex // guards the fields below
-	count [Causes]uint64
-	said  [Causes]uint64    // the count at the time of the last warning
-	last  [Causes]time.Time // the time of the last warning
+	mu       sync.Mutex // guards the fields below
+	count    [Causes]uint64
+	logged   [Causes]uint64    // the count at the time of the last warning
+	loggedAt [Causes]time.Time // the time of the last warning
 }
 
-// note counts a refusal. It returns the number of refusals to report in a warning now, or 0 if the last warning is too
+// record counts a refusal. It returns the number of refusals to report in a warning now, or 0 if the last warning is too
 // recent.
-func (r *refusals) note(c Cause, now time.Time) uint64 {
+func (r *refusals) record(c Cause, now time.Time) uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.count[c]++
-	if now.Sub(r.last[c]) < refuseEvery {
+	if now.Sub(r.loggedAt[c]) < refusalLogInterval {
 		return 0
 	}
-	more := r.count[c] - r.said[c]
-	r.said[c], r.last[c] = r.count[c], now
-	return more
+	unlogged := r.count[c] - r.logged[c]
+	r.logged[c], r.loggedAt[c] = r.count[c], now
+	return unlogged
 }
 
-// refuse logs a refused connection, with the number of refusals for the same cause since the last warning.
-func (m *Mux) refuse(err error, c net.Conn) {
+// logRefusal logs a refused connection, with the number of refusals for the same cause since the last warning.
+func (m *Mux) logRefusal(err error, c net.Conn) {
 	level, cause := slog.LevelWarn, causeOf(err)
-	n := m.refused.note(cause, time.Now())
+	n := m.refused.record(cause, time.Now())
 	if n == 0 {
 		level = slog.LevelDebug
 	}

@@ -44,16 +44,16 @@ const (
 	// tlsBinding is the exporter label for the keying material that binds proofs to a TLS connection (RFC 8446, section
 	// 7.5).
 	tlsBinding = "EXPORTER-holt-peer"
-	// taken is the byte that a listener sends after it has accepted the dialer's certificate.
-	taken = 1
+	// certAccepted is the byte that a listener sends after it has accepted the dialer's certificate.
+	certAccepted = 1
 )
 
 // Errors from setting up TLS on a connection.
 var (
-	errPlain  = errors.New("it comes without TLS, and HOLT_PEER_TLS_OPTIONAL is not set here")
-	errTLS    = errors.New("it comes with TLS, and this member has no certificate (HOLT_PEER_TLS_CERT)")
-	errNoTLS  = errors.New("the other side does not speak TLS, or hung up")
-	errRawTLS = errors.New("it speaks TLS, but not as a member does")
+	errPlain      = errors.New("the peer connected without TLS, and HOLT_PEER_TLS_OPTIONAL is not set on this member")
+	errTLS        = errors.New("the peer connected with TLS, but this member has no certificate (HOLT_PEER_TLS_CERT)")
+	errNoTLS      = errors.New("the peer does not support TLS or closed the connection")
+	errForeignTLS = errors.New("the TLS handshake does not follow the holt peer protocol")
 
 	errCertificate = errors.New("certificate")
 )
@@ -83,51 +83,51 @@ func (l *link) secrets(forms [][]byte) [][]byte {
 	return out
 }
 
-// vouches reports whether the peer's certificate permits the given member name. Without TLS, every name is permitted.
-func (l *link) vouches(name string) bool { return l.cert == nil || certs.NamesMember(l.cert, name) }
+// permitsName reports whether the peer's certificate permits the given member name. Without TLS, every name is permitted.
+func (l *link) permitsName(name string) bool { return l.cert == nil || certs.NamesMember(l.cert, name) }
 
 // checkListener returns an error unless the listener's certificate belongs to the expected member or, if wanted is
 // empty, to the member that responded.
 func (l *link) checkListener(wanted, name string) error {
-	if name = cmp.Or(wanted, name); l.vouches(name) {
+	if name = cmp.Or(wanted, name); l.permitsName(name) {
 		return nil
 	}
-	return fmt.Errorf("%w: at the other end is the certificate %s, not that of member %q", ErrAuth, certs.NameOf(l.cert), name)
+	return fmt.Errorf("%w: the peer presented the certificate %s, which does not belong to member %q", ErrAuth, certs.NameOf(l.cert), name)
 }
 
-// secured is a TLS connection that closes immediately. crypto/tls would first send a close_notify alert, which can
+// tlsConn is a TLS connection that closes immediately. crypto/tls would first send a close_notify alert, which can
 // block for seconds. The alert is unnecessary because each frame carries its own length.
-type secured struct{ *tls.Conn }
+type tlsConn struct{ *tls.Conn }
 
-func (s secured) Close() error { return s.NetConn().Close() }
+func (s tlsConn) Close() error { return s.NetConn().Close() }
 
-// begun is a connection whose first bytes have already been read. Read returns those bytes first.
-type begun struct {
+// prefixConn is a connection whose first bytes have already been read. Read returns those bytes first.
+type prefixConn struct {
 	net.Conn
-	ahead []byte // the bytes that Read has not returned yet
+	prefix []byte // the bytes that Read has not returned yet
 }
 
-func (b *begun) Read(p []byte) (int, error) {
-	if len(b.ahead) == 0 {
+func (b *prefixConn) Read(p []byte) (int, error) {
+	if len(b.prefix) == 0 {
 		return b.Conn.Read(p)
 	}
-	n := copy(p, b.ahead)
-	b.ahead = b.ahead[n:]
+	n := copy(p, b.prefix)
+	b.prefix = b.prefix[n:]
 	return n, nil
 }
 
-// welcome runs the server side of TLS on an accepted connection, or continues in plaintext if that is allowed.
-func (t *TLS) welcome(ctx context.Context, c net.Conn) (*link, error) {
+// serverLink runs the server side of TLS on an accepted connection, or continues in plaintext if that is allowed.
+func (t *TLS) serverLink(ctx context.Context, c net.Conn) (*link, error) {
 	if t == nil {
 		return &link{Conn: c}, nil
 	}
-	b := &begun{Conn: c, ahead: make([]byte, len(magic))}
-	if _, err := io.ReadFull(c, b.ahead); err != nil {
+	b := &prefixConn{Conn: c, prefix: make([]byte, len(magic))}
+	if _, err := io.ReadFull(c, b.prefix); err != nil {
 		return nil, fmt.Errorf("%w: reading the hello: %w", ErrAuth, err)
 	}
 	switch {
-	case b.ahead[0] == tlsRecord:
-	case string(b.ahead) != magic:
+	case b.prefix[0] == tlsRecord:
+	case string(b.prefix) != magic:
 		return nil, fmt.Errorf("%w: %w", ErrAuth, errHello)
 	case !t.Optional:
 		return nil, fmt.Errorf("%w: %w", ErrAuth, errPlain)
@@ -135,7 +135,7 @@ func (t *TLS) welcome(ctx context.Context, c net.Conn) (*link, error) {
 		return &link{Conn: b}, nil
 	}
 	now := t.Now()
-	l, err := handshake(ctx, tls.Server(b, &tls.Config{
+	l, err := tlsHandshake(ctx, tls.Server(b, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{tlsProtocol}, SessionTicketsDisabled: true,
 		Certificates: []tls.Certificate{*now.Cert}, ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: now.Roots,
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -146,16 +146,16 @@ func (t *TLS) welcome(ctx context.Context, c net.Conn) (*link, error) {
 		},
 	}))
 	if err == nil {
-		_, err = l.Write([]byte{taken})
+		_, err = l.Write([]byte{certAccepted})
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, ofTLS(err))
+		return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, classifyTLSError(err))
 	}
 	return l, nil
 }
 
-// ofTLS classifies a TLS handshake error as a certificate problem, a network failure or a protocol violation.
-func ofTLS(err error) error {
+// classifyTLSError classifies a TLS handshake error as a certificate problem, a network failure or a protocol violation.
+func classifyTLSError(err error) error {
 	explained := certs.Explain(err)
 	switch {
 	case errors.Is(err, errCertificate), errors.Is(err, io.EOF), errors.Is(err, context.Canceled):
@@ -165,17 +165,17 @@ func ofTLS(err error) error {
 	case errors.As(err, new(net.Error)):
 		return err
 	}
-	return fmt.Errorf("%w: %w", errRawTLS, err)
+	return fmt.Errorf("%w: %w", errForeignTLS, err)
 }
 
-// enter runs the client side of TLS on a dialed connection. errNoTLS means that the peer sent no response at all.
-func (t *TLS) enter(ctx context.Context, c net.Conn) (*link, error) {
+// clientLink runs the client side of TLS on a dialed connection. errNoTLS means that the peer sent no response at all.
+func (t *TLS) clientLink(ctx context.Context, c net.Conn) (*link, error) {
 	if t == nil {
 		return &link{Conn: c}, nil
 	}
 	now := t.Now()
-	heard := &listening{Conn: c}
-	l, err := handshake(ctx, tls.Client(heard, &tls.Config{
+	tracker := &readTracker{Conn: c}
+	l, err := tlsHandshake(ctx, tls.Client(tracker, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{tlsProtocol},
 		// With the Certificates field, crypto/tls would send no certificate if the peer does not trust its CA, and
 		// neither side could report which certificate is wrong.
@@ -193,33 +193,33 @@ func (t *TLS) enter(ctx context.Context, c net.Conn) (*link, error) {
 	switch {
 	case err == nil:
 		return l, nil
-	case !heard.any && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded):
+	case !tracker.received && ctx.Err() == nil && !errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, fmt.Errorf("%w: %w: %w", ErrAuth, errNoTLS, err)
 	}
-	return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, ofTLS(err))
+	return nil, fmt.Errorf("%w: TLS: %w", ErrAuth, classifyTLSError(err))
 }
 
-// listening is a connection that records whether the peer has sent any bytes.
-type listening struct {
+// readTracker is a connection that records whether the peer has sent any bytes.
+type readTracker struct {
 	net.Conn
-	any bool
+	received bool
 }
 
-func (l *listening) Read(p []byte) (int, error) {
+func (l *readTracker) Read(p []byte) (int, error) {
 	n, err := l.Conn.Read(p)
-	l.any = l.any || n > 0
+	l.received = l.received || n > 0
 	return n, err
 }
 
-// handshake runs the TLS handshake and returns the resulting link.
-func handshake(ctx context.Context, c *tls.Conn) (*link, error) {
+// tlsHandshake runs the TLS handshake and returns the resulting link.
+func tlsHandshake(ctx context.Context, c *tls.Conn) (*link, error) {
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
 	s := c.ConnectionState()
 	if s.NegotiatedProtocol != tlsProtocol {
-		return nil, errRawTLS
+		return nil, errForeignTLS
 	}
 	binding, err := s.ExportKeyingMaterial(tlsBinding, nil, sha256.Size)
-	return &link{Conn: secured{c}, cert: s.PeerCertificates[0], binding: binding}, err
+	return &link{Conn: tlsConn{c}, cert: s.PeerCertificates[0], binding: binding}, err
 }

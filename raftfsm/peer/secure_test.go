@@ -203,7 +203,7 @@ func TestNoListenerWithAWrongCertificateIsBelieved(t *testing.T) {
 		"expired on": func(t *testing.T, oak *certs.Authority) *certs.Set {
 			return cert(t, oak.IssueMember, certs.For{Name: "ash", From: time.Now().Add(-2 * time.Hour)}, oak)
 		},
-		"not that of member \"ash\"": func(t *testing.T, oak *certs.Authority) *certs.Set {
+		"does not belong to member \"ash\"": func(t *testing.T, oak *certs.Authority) *certs.Set {
 			return cert(t, oak.IssueMember, certs.For{Name: "cedar"}, oak)
 		},
 		"another use": func(t *testing.T, oak *certs.Authority) *certs.Set {
@@ -219,7 +219,7 @@ func TestNoListenerWithAWrongCertificateIsBelieved(t *testing.T) {
 					t.Errorf("the dialer says %v", err)
 				}
 				synctest.Wait()
-				if !strings.Contains(says, "not that") && !strings.Contains(said.String(), "refused this certificate") {
+				if !strings.Contains(says, "does not belong") && !strings.Contains(said.String(), "refused this certificate") {
 					t.Errorf("the listener says\n%s", said)
 				}
 			})
@@ -238,7 +238,7 @@ func TestAStrangerOnAPortWithTLSGetsNothing(t *testing.T) {
 			if got, err := io.ReadAll(c); len(got) != 0 || err != nil {
 				t.Errorf("%q is answered %q, %v", raw, got, err)
 			}
-			time.Sleep(2 * refuseEvery)
+			time.Sleep(2 * refusalLogInterval)
 		}
 		for cause, cfg := range map[string]*tls.Config{
 			"didn't provide a certificate":      {InsecureSkipVerify: true, NextProtos: []string{tlsProtocol}},
@@ -256,7 +256,7 @@ func TestAStrangerOnAPortWithTLSGetsNothing(t *testing.T) {
 			if !strings.Contains(said.String(), cause) {
 				t.Errorf("nothing of %q in\n%s", cause, said)
 			}
-			time.Sleep(2 * refuseEvery)
+			time.Sleep(2 * refusalLogInterval)
 		}
 		counts := ash.Counts()
 		if counts.Refused[CauseStranger] != 4 || counts.Refused[CausePlain] != 1 || strings.Count(said.String(), "connection refused") != 5 {
@@ -301,12 +301,12 @@ func TestNothingInTLSCanBeReplayedOrPassedOn(t *testing.T) {
 				return
 			}
 			defer in.Close()
-			from, err := always(thief).welcome(t.Context(), in)
+			from, err := always(thief).serverLink(t.Context(), in)
 			if err != nil {
 				return
 			}
 			out, _ := n.Dialer("cedar")(t.Context(), "tcp", "ash:7")
-			to, err := always(thief).enter(t.Context(), out)
+			to, err := always(thief).clientLink(t.Context(), out)
 			if err != nil {
 				return
 			}
@@ -314,7 +314,7 @@ func TestNothingInTLSCanBeReplayedOrPassedOn(t *testing.T) {
 			go io.Copy(to, from)
 			io.Copy(from, to)
 		}()
-		time.Sleep(2 * refuseEvery)
+		time.Sleep(2 * refusalLogInterval)
 		if c, err := birch.Dial(t.Context(), Target{Addr: "cedar:7"}, nil); err == nil {
 			c.Close()
 			t.Error("birch talks to ash through somebody else")

@@ -100,12 +100,12 @@ func serveCalls(m *Mux, nc net.Conn, name string, rt *routes) {
 	s.wg.Go(func() { s.fail(out.run(nc)) })
 	s.fail(s.read())
 	s.wg.Wait()
-	s.log.Debug("member gone", "conn", s.from.Conn, "error", out.cause())
+	s.log.Debug("member disconnected", "conn", s.from.Conn, "error", out.cause())
 }
 
 // fail closes the connection. Only the first cause is recorded.
 func (s *incoming) fail(cause error) {
-	s.out.fail(lost(cause))
+	s.out.fail(connLost(cause))
 	s.cancel()
 	s.nc.Close()
 }
@@ -159,9 +159,9 @@ func (s *incoming) reply(id uint64, kind byte, resp []byte, err error) {
 	if err == nil && len(resp) > MaxPayload {
 		err = &RemoteError{Code: CodeTooLarge, Text: fmt.Sprintf("answer of %d bytes", len(resp))}
 	}
-	answer := answerOK
+	answer := responseOK
 	if err != nil {
-		answer, resp = answerError, errorPayload(asRemote(err))
+		answer, resp = responseError, errorPayload(asRemote(err))
 	}
 	// put fails only if the connection has terminated, and then no caller is waiting.
 	_ = s.out.put(s.ctx, id, answer, resp)

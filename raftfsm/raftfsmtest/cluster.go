@@ -56,7 +56,7 @@ type Cluster struct {
 	net     *peertest.Network
 	dialed  dialed
 	dying   sync.WaitGroup // tracks members that are crashing after a fatal error
-	logs    *tail
+	logs    *tailBuffer
 	logger  *slog.Logger
 }
 
@@ -81,10 +81,10 @@ func (h *host) machine() string {
 
 // process is one run of a member on a host, from its start until it stops or crashes.
 type process struct {
-	node  *raftfsm.Node
-	disk  *mounted
-	aside Attachment
-	dead  atomic.Bool // set when it crashes
+	node       *raftfsm.Node
+	disk       *mounted
+	attachment Attachment
+	dead       atomic.Bool // set when it crashes
 }
 
 // New starts a cluster and stops it when the test ends. It must be called in a synctest bubble.
@@ -108,9 +108,9 @@ func NewStopped(t testing.TB, cfg Config) *Cluster {
 	}
 	all := cfg.Members + cfg.NonVoters
 	if all > MaxMembers {
-		t.Fatalf("a cluster of %d members, the limit is %d", all, MaxMembers)
+		t.Fatalf("the cluster has %d members, but the limit is %d", all, MaxMembers)
 	}
-	c := &Cluster{t: t, cfg: cfg, net: peertest.New(), logs: &tail{}}
+	c := &Cluster{t: t, cfg: cfg, net: peertest.New(), logs: &tailBuffer{}}
 	c.net.DeadAfter = peer.UserTimeout
 	level := slog.LevelWarn
 	if s := os.Getenv(LogLevelVariable); s != "" {
@@ -189,7 +189,7 @@ func (c *Cluster) TryStart(i int) error {
 	c.t.Helper()
 	h := c.hosts[i]
 	if h.up.Load() != nil {
-		c.t.Fatalf("%s is up already", h.name)
+		c.t.Fatalf("%s is already running", h.name)
 	}
 	p, err := c.open(h)
 	if err != nil {
@@ -239,31 +239,31 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 		return nil, err
 	}
 	if c.cfg.Attach != nil {
-		p.aside = c.cfg.Attach(h.index)
+		p.attachment = c.cfg.Attach(h.index)
 	}
 	p.node, err = raftfsm.Open(raftfsm.Config{
-		Watchers: p.aside.Watchers, Sessions: p.aside.Sessions, Now: p.aside.Now, Streams: p.aside.Streams, Version: "of " + h.name,
+		Watchers: p.attachment.Watchers, Sessions: p.attachment.Sessions, Now: p.attachment.Now, Streams: p.attachment.Streams, Version: "of " + h.name,
 		Name: h.name, Members: c.members, Joined: h.joined, RaftAdvertise: h.addr, Mux: mux, Logger: c.logger,
 		Storage: &raftfsm.Storage{
 			Logs: logs, Stable: stable, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder, Shrink: logs.Shrink,
 		},
 		Heartbeat: c.cfg.Heartbeat, MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve,
-		DigestEvery: c.cfg.DigestEvery, LogVersion: p.aside.LogVersion, Fatal: func(err error) { c.die(h, err) },
+		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Fatal: func(err error) { c.die(h, err) },
 	})
 	if err != nil {
 		return nil, errors.Join(err, mux.Close())
 	}
-	if p.aside.Opened != nil {
-		p.aside.Opened(p.node)
+	if p.attachment.Opened != nil {
+		p.attachment.Opened(p.node)
 	}
 	return p, nil
 }
 
 // close closes the attachment, the node and the disk, in that order.
 func (p *process) close() error {
-	if p.aside.Closed != nil {
-		p.aside.Closed()
+	if p.attachment.Closed != nil {
+		p.attachment.Closed()
 	}
 	return errors.Join(p.node.Close(), p.disk.Close())
 }
@@ -286,7 +286,7 @@ func (c *Cluster) Stop(i int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if err := p.node.HandOver(ctx); err != nil {
-		c.t.Logf("%s could not hand over: %v", h.name, err)
+		c.t.Logf("%s could not transfer leadership: %v", h.name, err)
 	}
 	if err := p.close(); err != nil {
 		c.t.Errorf("closing %s: %v", h.name, err)
@@ -354,18 +354,18 @@ func (c *Cluster) close() {
 	wg.Wait()
 	c.dying.Wait()
 	if c.t.Failed() {
-		c.t.Logf("what the members logged last:\n%s", c.logs.String())
+		c.t.Logf("recent log output of the members:\n%s", c.logs.String())
 	}
 }
 
-// tail is a writer that keeps only the most recent output.
-type tail struct {
+// tailBuffer is a writer that keeps only the most recent output.
+type tailBuffer struct {
 	mu  sync.Mutex // guards buf
 	buf []byte     // at most 2*MaxLogBytes
 }
 
 // Write never fails.
-func (l *tail) Write(p []byte) (int, error) {
+func (l *tailBuffer) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.buf = append(l.buf, p...); len(l.buf) > 2*MaxLogBytes {
@@ -374,7 +374,7 @@ func (l *tail) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func (l *tail) String() string {
+func (l *tailBuffer) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return string(bytes.ToValidUTF8(l.buf[max(0, len(l.buf)-MaxLogBytes):], nil))

@@ -21,16 +21,16 @@ import (
 type Disk struct {
 	journal journaltest.File
 
-	mu       sync.Mutex // guards the fields below
-	read     *records   // the state that reads see, including the page cache
-	durable  *records   // the state that survives a power loss
-	unsynced unsynced
-	slow     time.Duration
-	late     time.Duration // see SlowAppends
-	snapshot time.Duration // see SlowSnapshots
-	broken   error
-	frozen   bool
-	free     uint64
+	mu            sync.Mutex // guards the fields below
+	visible       *records   // the state that reads see, including the page cache
+	durable       *records   // the state that survives a power loss
+	unsynced      unsynced
+	syncDelay     time.Duration
+	appendDelay   time.Duration // see SlowAppends
+	snapshotDelay time.Duration // see SlowSnapshots
+	broken        error
+	frozen        bool
+	free          uint64
 }
 
 // unsynced holds the writes that are visible but not durable, oldest first. The key is true for the log and false for
@@ -38,7 +38,7 @@ type Disk struct {
 type unsynced map[bool][]func(*records)
 
 func newDisk(journalBytes uint64) *Disk {
-	d := &Disk{read: newRecords(), durable: newRecords(), unsynced: make(unsynced), free: math.MaxUint64}
+	d := &Disk{visible: newRecords(), durable: newRecords(), unsynced: make(unsynced), free: math.MaxUint64}
 	if err := journal.Make(&d.journal, [journal.IDBytes]byte{}, journalBytes); err != nil {
 		panic(err) // an in-memory file cannot fail
 	}
@@ -50,21 +50,21 @@ func newDisk(journalBytes uint64) *Disk {
 func (d *Disk) SlowAppends(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.late = each
+	d.appendDelay = each
 }
 
 // Slow makes every sync take the given duration. Zero removes the delay.
 func (d *Disk) Slow(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.slow = each
+	d.syncDelay = each
 }
 
 // SlowSnapshots makes it take this long to finish writing a snapshot. Zero removes the delay.
 func (d *Disk) SlowSnapshots(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.snapshot = each
+	d.snapshotDelay = each
 }
 
 // Break makes every append to the log fail with err and have no effect. A nil error repairs the disk.
@@ -115,7 +115,7 @@ var ErrNoSpace = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 // is written but not synced.
 func (d *Disk) write(log bool, do func(*records)) error {
 	d.mu.Lock()
-	slow, late := d.slow, d.frozen
+	slow, crashed := d.syncDelay, d.frozen
 	d.mu.Unlock()
 	if slow > 0 {
 		time.Sleep(slow)
@@ -125,8 +125,8 @@ func (d *Disk) write(log bool, do func(*records)) error {
 	if log && d.broken != nil && !d.frozen {
 		return d.broken
 	}
-	if !late { // a write that started after the crash never reaches the disk
-		do(d.read)
+	if !crashed { // a write that started after the crash never reaches the disk
+		do(d.visible)
 		d.unsynced[log] = append(d.unsynced[log], do)
 	}
 	switch {
@@ -159,7 +159,7 @@ func (d *Disk) losePower() {
 	defer d.mu.Unlock()
 	d.journal.LosePower(rand.New(rand.NewPCG(rand.Uint64(), 0)))
 	if len(d.unsynced) > 0 {
-		d.read = d.durable.clone()
+		d.visible = d.durable.clone()
 		clear(d.unsynced)
 	}
 }
@@ -168,7 +168,7 @@ func (d *Disk) losePower() {
 func (d *Disk) forge(l *raft.Log) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.read.store([]*raft.Log{l})
+	d.visible.store([]*raft.Log{l})
 	d.durable.store([]*raft.Log{l})
 }
 

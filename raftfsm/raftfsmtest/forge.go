@@ -15,7 +15,7 @@ import (
 func (c *Cluster) Forge(i int, old, other string) (entries int) {
 	c.t.Helper()
 	if c.Node(i) != nil || len(old) != len(other) {
-		c.t.Fatalf("forging %q as %q on %s, which is up: %t", old, other, c.Name(i), c.Node(i) != nil)
+		c.t.Fatalf("cannot replace %q with %q on %s (running: %t): the member must be down and the lengths must be equal", old, other, c.Name(i), c.Node(i) != nil)
 	}
 	for _, l := range c.Log(i) {
 		if l.Type != raft.LogCommand || !bytes.Contains(l.Data, []byte(old)) {

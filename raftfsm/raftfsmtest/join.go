@@ -22,7 +22,7 @@ func (c *Cluster) addHost(name string) *host {
 func (c *Cluster) AddHost() int {
 	c.t.Helper()
 	if len(c.hosts) >= MaxMembers {
-		c.t.Fatalf("a cluster of %d machines is the largest", MaxMembers)
+		c.t.Fatalf("a cluster can have at most %d machines", MaxMembers)
 	}
 	h := c.addHost(fmt.Sprintf("m%d", len(c.hosts)))
 	h.joined = true
@@ -40,7 +40,7 @@ func (c *Cluster) Move(i int, port string) {
 	c.t.Helper()
 	h := c.hosts[i]
 	if h.up.Load() != nil {
-		c.t.Fatalf("%s is up: it cannot move", h.name)
+		c.t.Fatalf("cannot move %s while it is up", h.name)
 	}
 	h.addr = h.machine() + ":" + port
 }
@@ -84,7 +84,7 @@ func (c *Cluster) Wipe(i int) {
 	c.t.Helper()
 	h := c.hosts[i]
 	if h.up.Load() != nil {
-		c.t.Fatalf("%s is up: it has its disk", h.name)
+		c.t.Fatalf("cannot wipe the disk of %s while it is up", h.name)
 	}
 	h.disk, h.joined = newDisk(c.cfg.JournalBytes), true
 	h.snaps = snapshotsOn(h.disk)

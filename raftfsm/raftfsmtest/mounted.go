@@ -33,8 +33,8 @@ func (d *Disk) mount(failed func(error)) (*mounted, error) {
 	return &mounted{log, d, d}, nil
 }
 
-// heard returns the result of a log write as the process sees it. After a crash, every write fails.
-func (m *mounted) heard(err error) error {
+// failIfCrashed returns the result of a log write as the process sees it. After a crash, every write fails.
+func (m *mounted) failIfCrashed(err error) error {
 	if m.disk.isFrozen() {
 		return ErrNoSpace
 	}
@@ -45,19 +45,19 @@ func (m *mounted) heard(err error) error {
 func (m *mounted) StoreLog(l *raft.Log) error { return m.StoreLogs([]*raft.Log{l}) }
 
 // StoreLogs appends entries.
-func (m *mounted) StoreLogs(logs []*raft.Log) error { return m.heard(m.Log.StoreLogs(logs)) }
+func (m *mounted) StoreLogs(logs []*raft.Log) error { return m.failIfCrashed(m.Log.StoreLogs(logs)) }
 
 // WriteLogs appends entries that are not durable yet.
 func (m *mounted) WriteLogs(logs []*raft.Log) (end uint64, err error) {
 	end, err = m.Log.WriteLogs(logs)
-	return end, m.heard(err)
+	return end, m.failIfCrashed(err)
 }
 
 // SyncTo makes the writes up to end durable.
-func (m *mounted) SyncTo(end uint64) error { return m.heard(m.Log.SyncTo(end)) }
+func (m *mounted) SyncTo(end uint64) error { return m.failIfCrashed(m.Log.SyncTo(end)) }
 
 // DeleteRange deletes the entries from lo to hi inclusive.
-func (m *mounted) DeleteRange(lo, hi uint64) error { return m.heard(m.Log.DeleteRange(lo, hi)) }
+func (m *mounted) DeleteRange(lo, hi uint64) error { return m.failIfCrashed(m.Log.DeleteRange(lo, hi)) }
 
 // journalFile is the journal file on a Disk. It is subject to the disk's delays and faults.
 type journalFile struct {
@@ -68,10 +68,10 @@ type journalFile struct {
 // WriteAt writes without syncing.
 func (f journalFile) WriteAt(p []byte, at int64) (int, error) {
 	f.disk.mu.Lock()
-	late := f.disk.late
+	delay := f.disk.appendDelay
 	f.disk.mu.Unlock()
-	if late > 0 {
-		time.Sleep(late)
+	if delay > 0 {
+		time.Sleep(delay)
 	}
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
@@ -88,7 +88,7 @@ func (f journalFile) WriteAt(p []byte, at int64) (int, error) {
 // observe its result.
 func (f journalFile) Sync() error {
 	f.disk.mu.Lock()
-	slow := f.disk.slow
+	slow := f.disk.syncDelay
 	f.disk.mu.Unlock()
 	if slow > 0 {
 		time.Sleep(slow)

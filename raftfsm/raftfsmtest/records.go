@@ -53,21 +53,21 @@ func (r *records) deleteRange(lo, hi uint64) {
 func (d *Disk) FirstIndex() (uint64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.read.low, nil
+	return d.visible.low, nil
 }
 
 // LastIndex returns the last index in the log, or 0 if the log is empty.
 func (d *Disk) LastIndex() (uint64, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.read.high, nil
+	return d.visible.high, nil
 }
 
 // GetLog reads an entry.
 func (d *Disk) GetLog(index uint64, out *raft.Log) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	l, ok := d.read.logs[index]
+	l, ok := d.visible.logs[index]
 	if !ok {
 		return raft.ErrLogNotFound
 	}
@@ -79,7 +79,7 @@ func (d *Disk) GetLog(index uint64, out *raft.Log) error {
 func (d *Disk) Get(key []byte) ([]byte, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	val, ok := d.read.conf[string(key)]
+	val, ok := d.visible.conf[string(key)]
 	if !ok {
 		return nil, errors.New("not found") // the Raft library checks for this exact text
 	}

@@ -10,7 +10,7 @@ import (
 func snapshotsOn(disk *Disk) *guardtest.Snapshots {
 	return &guardtest.Snapshots{Fault: func() error {
 		disk.mu.Lock()
-		delay := disk.snapshot
+		delay := disk.snapshotDelay
 		disk.mu.Unlock()
 		time.Sleep(delay)
 		if disk.isFrozen() {

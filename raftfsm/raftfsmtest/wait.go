@@ -19,7 +19,7 @@ func (c *Cluster) Eventually(what string, ok func() bool) {
 	defer tick.Stop()
 	for limit := time.Now().Add(Patience); !ok(); <-tick.C {
 		if time.Now().After(limit) {
-			c.t.Fatalf("%s: not within %v\n%s", what, Patience, c.Describe())
+			c.t.Fatalf("%s: timed out after %v\n%s", what, Patience, c.Describe())
 		}
 	}
 }
@@ -117,7 +117,7 @@ func (c *Cluster) Converge() *znode.State {
 		if first == nil {
 			first, wantBytes = s, b.Bytes()
 		} else if !bytes.Equal(b.Bytes(), wantBytes) {
-			c.t.Fatalf("%s holds another state than the members before it:\n%s\nand\n%s", c.hosts[i].name, List(first), List(s))
+			c.t.Fatalf("%s has a different state from the preceding members:\n%s\nand\n%s", c.hosts[i].name, List(first), List(s))
 		}
 	}
 	return first

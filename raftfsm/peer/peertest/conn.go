@@ -12,16 +12,16 @@ import (
 // pipe is one direction of a connection. It buffers written bytes until they are read. While the pipe is cut, the
 // reader receives neither data nor EOF.
 type pipe struct {
-	mu      sync.Mutex // guards the fields below
-	cond    *sync.Cond // signaled when any field below changes
-	buf     []byte     // at most Buffer bytes
-	cut     bool
-	since   time.Time // when it was cut
-	ended   bool      // the writer closed: the reader gets the remaining data, then io.EOF
-	gone    bool      // the reader closed: the writer gets EPIPE
-	aborted bool      // the writer was killed: the reader gets ECONNRESET instead of the remaining data
-	killed  bool      // the reader was killed: it gets ECONNRESET, the writer EPIPE
-	err     error     // returned at both ends, even while the pipe is cut
+	mu           sync.Mutex // guards the fields below
+	cond         *sync.Cond // signaled when any field below changes
+	buf          []byte     // at most Buffer bytes
+	cut          bool
+	since        time.Time // when it was cut
+	writerClosed bool      // the writer closed: the reader gets the remaining data, then io.EOF
+	readerClosed bool      // the reader closed: the writer gets EPIPE
+	writerKilled bool      // the writer was killed: the reader gets ECONNRESET instead of the remaining data
+	readerKilled bool      // the reader was killed: it gets ECONNRESET, the writer EPIPE
+	err          error     // returned at both ends, even while the pipe is cut
 
 	read, write deadline
 }
@@ -71,13 +71,13 @@ func (p *pipe) fail(err error) {
 	})
 }
 
-// abort resets the pipe because its writer was killed. The writer fails immediately, and the reader as soon as the link
+// killWriter resets the pipe because its writer was killed. The writer fails immediately, and the reader as soon as the link
 // is not cut.
-func (p *pipe) abort() { p.change(func() { p.aborted = true }) }
+func (p *pipe) killWriter() { p.change(func() { p.writerKilled = true }) }
 
-// kill resets the pipe because its reader was killed. The reader fails immediately, and the writer as soon as the link
+// killReader resets the pipe because its reader was killed. The reader fails immediately, and the writer as soon as the link
 // is not cut.
-func (p *pipe) kill() { p.change(func() { p.killed = true }) }
+func (p *pipe) killReader() { p.change(func() { p.readerKilled = true }) }
 
 // expired reports whether a deadline has passed. The caller holds mu.
 func (d *deadline) expired() bool { return !d.at.IsZero() && !time.Now().Before(d.at) }
@@ -102,9 +102,9 @@ func (p *pipe) receive(b []byte) (int, error) {
 	defer p.mu.Unlock()
 	for {
 		switch {
-		case p.gone:
+		case p.readerClosed:
 			return 0, net.ErrClosed
-		case p.killed:
+		case p.readerKilled:
 			return 0, syscall.ECONNRESET
 		case p.err != nil:
 			return 0, p.err
@@ -113,14 +113,14 @@ func (p *pipe) receive(b []byte) (int, error) {
 		case len(b) == 0:
 			return 0, nil
 		case p.cut:
-		case p.aborted:
+		case p.writerKilled:
 			return 0, syscall.ECONNRESET
 		case len(p.buf) > 0:
 			n := copy(b, p.buf)
 			p.buf = p.buf[n:]
 			p.cond.Broadcast()
 			return n, nil
-		case p.ended:
+		case p.writerClosed:
 			return 0, io.EOF
 		}
 		p.cond.Wait()
@@ -133,15 +133,15 @@ func (p *pipe) send(b []byte) (n int, err error) {
 	defer p.mu.Unlock()
 	for {
 		switch {
-		case p.ended:
+		case p.writerClosed:
 			return n, net.ErrClosed
-		case p.aborted:
+		case p.writerKilled:
 			return n, syscall.ECONNRESET
 		case p.err != nil:
 			return n, p.err
 		case p.write.expired():
 			return n, os.ErrDeadlineExceeded
-		case (p.gone || p.killed) && !p.cut:
+		case (p.readerClosed || p.readerKilled) && !p.cut:
 			return n, syscall.EPIPE
 		case len(b) == 0:
 			return n, nil
@@ -195,20 +195,20 @@ func (c *Conn) Close() error {
 	c.once.Do(func() {
 		err = nil
 		c.SetDeadline(time.Time{}) // stops the timers
-		c.out.change(func() { c.out.ended = true })
-		c.in.change(func() { c.in.gone = true })
-		if c.in.over() {
+		c.out.change(func() { c.out.writerClosed = true })
+		c.in.change(func() { c.in.readerClosed = true })
+		if c.in.writerDone() {
 			c.forget()
 		}
 	})
 	return c.wrap("close", err)
 }
 
-// over reports whether the writing end of the pipe has been closed or has failed.
-func (p *pipe) over() bool {
+// writerDone reports whether the writing end of the pipe has been closed or has failed.
+func (p *pipe) writerDone() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ended || p.aborted || p.err != nil
+	return p.writerClosed || p.writerKilled || p.err != nil
 }
 
 // LocalAddr returns the host:port of this end.

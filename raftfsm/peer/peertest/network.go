@@ -43,7 +43,7 @@ type Network struct {
 // pair is a connection, with one pipe for each direction.
 type pair struct {
 	dialer, listener string // hosts
-	there, back      *pipe  // dialer to listener, listener to dialer
+	forward, reverse *pipe  // dialer to listener, listener to dialer
 }
 
 // New returns an empty network. A host exists as soon as its name is used.
@@ -128,14 +128,14 @@ func (n *Network) try(from, addr string) (*Conn, <-chan struct{}, error) {
 	if l == nil {
 		return nil, nil, syscall.ECONNREFUSED
 	}
-	p := &pair{dialer: from, listener: to, there: newPipe(), back: newPipe()}
+	p := &pair{dialer: from, listener: to, forward: newPipe(), reverse: newPipe()}
 	forget := func() {
 		n.mu.Lock()
 		delete(n.conns, p)
 		n.mu.Unlock()
 	}
-	ours := newConn(p.back, p.there, Addr(from+":0"), Addr(addr), forget)
-	theirs := newConn(p.there, p.back, Addr(addr), Addr(from+":0"), forget)
+	ours := newConn(p.reverse, p.forward, Addr(from+":0"), Addr(addr), forget)
+	theirs := newConn(p.forward, p.reverse, Addr(addr), Addr(from+":0"), forget)
 	select {
 	case l.backlog <- theirs:
 		n.conns[p] = struct{}{}
@@ -224,11 +224,11 @@ func (n *Network) Paused(name string) bool {
 // waiting dials. The caller holds mu.
 func (n *Network) updateConns() {
 	for p := range n.conns {
-		there, back := n.isCut(p.dialer, p.listener), n.isCut(p.listener, p.dialer)
+		forward, reverse := n.isCut(p.dialer, p.listener), n.isCut(p.listener, p.dialer)
 		paused := n.paused[p.dialer] || n.paused[p.listener]
-		p.there.setCut(there || paused)
-		p.back.setCut(back || paused)
-		if (there || back) && n.DeadAfter > 0 {
+		p.forward.setCut(forward || paused)
+		p.reverse.setCut(reverse || paused)
+		if (forward || reverse) && n.DeadAfter > 0 {
 			time.AfterFunc(n.DeadAfter, func() { n.expire(p) })
 		}
 	}
@@ -241,15 +241,15 @@ func (n *Network) expire(p *pair) {
 	n.mu.Lock()
 	cut := n.isCut(p.dialer, p.listener) || n.isCut(p.listener, p.dialer) // It may only be paused by now.
 	n.mu.Unlock()
-	if cut && (p.there.cutSince(since) || p.back.cutSince(since)) {
+	if cut && (p.forward.cutSince(since) || p.reverse.cutSince(since)) {
 		n.breakPair(p, syscall.ETIMEDOUT)
 	}
 }
 
 // breakPair makes both ends of a connection fail with err.
 func (n *Network) breakPair(p *pair, err error) {
-	p.there.fail(err)
-	p.back.fail(err)
+	p.forward.fail(err)
+	p.reverse.fail(err)
 	n.mu.Lock()
 	delete(n.conns, p)
 	n.mu.Unlock()
@@ -271,9 +271,9 @@ func (n *Network) Kill(name string) {
 	for p := range n.conns {
 		switch name {
 		case p.dialer:
-			ends = append(ends, end{p.back, p.there})
+			ends = append(ends, end{p.reverse, p.forward})
 		case p.listener:
-			ends = append(ends, end{p.there, p.back})
+			ends = append(ends, end{p.forward, p.reverse})
 		}
 	}
 	n.mu.Unlock()
@@ -281,8 +281,8 @@ func (n *Network) Kill(name string) {
 		l.Close()
 	}
 	for _, e := range ends {
-		e.p.kill()
-		e.other.abort()
+		e.p.killReader()
+		e.other.killWriter()
 	}
 }
 
@@ -336,7 +336,7 @@ func (l *listener) Close() error {
 		for {
 			select {
 			case c := <-l.backlog:
-				c.out.abort()
+				c.out.killWriter()
 				c.Close()
 			default:
 				return
