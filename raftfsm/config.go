@@ -20,10 +20,10 @@ import (
 // DefaultHeartbeat is the default for Config.Heartbeat.
 const DefaultHeartbeat = 500 * time.Millisecond
 
-// heartbeatPatience limits how long an incoming heartbeat may wait for Raft before the transport responds in its place.
-// The limit is Heartbeat divided by this value. Raft sends a heartbeat every 10 to 20% of Heartbeat, and the leader
-// lease is 80% of it.
-const heartbeatPatience = 20
+// heartbeatWaitDivisor limits how long an incoming heartbeat may wait for Raft before the transport responds in its
+// place. The limit is Heartbeat divided by this value. Raft sends a heartbeat every 10 to 20% of Heartbeat, and the
+// leader lease is 80% of it.
+const heartbeatWaitDivisor = 20
 
 // Config configures a member. Storage, network and clock are injected, so that a whole cluster can run in one test.
 type Config struct {
@@ -117,7 +117,7 @@ func (c *Config) validate() error {
 	case len(c.Version) > MaxVersionBytes:
 		return fmt.Errorf("the version has %d bytes, the limit is %d", len(c.Version), MaxVersionBytes)
 	case c.LogVersion > command.LogVersion:
-		return fmt.Errorf("version %d of the log is not known yet, the newest is %d", c.LogVersion, command.LogVersion)
+		return fmt.Errorf("unsupported log version %d: the newest is %d", c.LogVersion, command.LogVersion)
 	case c.Storage == nil || c.Mux == nil || c.Logger == nil:
 		return errors.New("a member needs storage, a mux and a logger")
 	}
@@ -132,7 +132,7 @@ func (c Config) withDefaults() Config {
 	c.DiskReserve = cmp.Or(c.DiskReserve, DefaultDiskReserve)
 	c.LogVersion = cmp.Or(c.LogVersion, command.LogVersion)
 	if c.Meter == nil {
-		c.Meter = unmetered{}
+		c.Meter = nopMeter{}
 	}
 	if c.Now == nil {
 		c.Now = time.Now

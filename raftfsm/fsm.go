@@ -15,7 +15,7 @@ import (
 
 var (
 	// ErrTooOld stops a member whose program cannot read the data that other members write.
-	ErrTooOld = errors.New("this program is too old for the log of its cluster: start a later version of it")
+	ErrTooOld = errors.New("this program is too old for the cluster's log: upgrade to a later version")
 	// errHalted means that this member's state must not be used.
 	errHalted = errors.New("this member has stopped")
 )
@@ -43,7 +43,7 @@ type fsm struct {
 	fatal     func(error)              // may be nil
 	halted    bool                     // see halt
 	durable   func(index uint64) error // blocks until the log is durable up to index; may be nil
-	staging   stagings
+	staging   restoreStager
 	counts    *counts
 	meter     Meter
 
@@ -58,7 +58,7 @@ type fsm struct {
 }
 
 func newFSM(log *slog.Logger, p *progress, ps *proposals, out *outbox, size *logSize) *fsm {
-	f := &fsm{log: log, progress: p, proposals: ps, outbox: out, machine: znode.NewMachine(), size: size, committed: &committedConfig{}, digests: &digests{}, version: command.LogVersion, counts: &counts{}, meter: unmetered{}}
+	f := &fsm{log: log, progress: p, proposals: ps, outbox: out, machine: znode.NewMachine(), size: size, committed: &committedConfig{}, digests: &digests{}, version: command.LogVersion, counts: &counts{}, meter: nopMeter{}}
 	p.publish(&view{state: f.machine.State()})
 	return f
 }
@@ -127,7 +127,7 @@ func (f *fsm) await(index uint64) {
 	}
 	if err := f.durable(index); err != nil {
 		f.halted = true
-		f.log.Info("this member applies nothing more", "index", index, "reason", err)
+		f.log.Info("stopped applying entries", "index", index, "reason", err)
 	}
 }
 
@@ -138,7 +138,7 @@ func (f *fsm) apply(l *raft.Log) {
 		panic(fmt.Sprintf("raftfsm: committed entry %d of term %d: %v", l.Index, l.Term, err))
 	}
 	f.machine.Advance(f.entry.Time, l.Term)
-	if f.staging.over(l.Term, f.machine.Now()) {
+	if f.staging.expired(l.Term, f.machine.Now()) {
 		f.dropStaging()
 	}
 	stale := f.entry.Term != l.Term
@@ -248,13 +248,13 @@ func (f *fsm) halt(err error) {
 	if f.fatal == nil {
 		panic("raftfsm: " + err.Error())
 	}
-	f.log.Error("this member stops", "error", err)
+	f.log.Error("stopping this member after a fatal error", "error", err)
 	f.fatal(err)
 }
 
 // Snapshot takes constant time. The state is immutable, so it can be written while further entries are applied.
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
-	if f.staging.now != nil {
+	if f.staging.current != nil {
 		return nil, errStaging
 	}
 	if f.halted {
@@ -276,7 +276,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 		return fmt.Errorf("restoring a snapshot: %w", err)
 	}
 	if now := f.progress.latest.Load().index; v.index < now {
-		return fmt.Errorf("restoring a snapshot: it ends at %d, and %d is applied already", v.index, now)
+		return fmt.Errorf("restoring a snapshot: it ends at index %d, but index %d is already applied", v.index, now)
 	}
 	f.dropStaging()
 	f.committed.Store(nil) // the snapshot has a newer configuration

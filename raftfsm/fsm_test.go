@@ -174,7 +174,7 @@ func TestASnapshotIsReadAsItWasWritten(t *testing.T) {
 		t.Fatal(err)
 	}
 	const golden = "686f6c74736e617001" + "0102030405060708" + "1112131415161718" // magic and version, index, term
-	if got := hex.EncodeToString(b.Bytes()[:snapshotHead]); got != golden {
+	if got := hex.EncodeToString(b.Bytes()[:snapshotHeaderSize]); got != golden {
 		t.Errorf("head %s\nwant %s", got, golden)
 	}
 	got, err := readSnapshot(bytes.NewReader(b.Bytes()))

@@ -32,7 +32,7 @@ const MaxMembers = 63
 // ValidateMembers checks the initial member list of a cluster.
 func ValidateMembers(ms []Member) error {
 	if len(ms) == 0 || len(ms) > MaxMembers {
-		return fmt.Errorf("a cluster has 1 to %d members, not %d", MaxMembers, len(ms))
+		return fmt.Errorf("a cluster must have 1 to %d members, not %d", MaxMembers, len(ms))
 	}
 	names, addrs := map[string]bool{}, map[string]bool{}
 	for _, m := range ms {
@@ -71,8 +71,8 @@ type server struct {
 
 func (s server) target() peer.Target { return peer.Target{Name: s.Name, Addr: s.Addr} }
 
-// joins reports whether the member is a non-voter that is waiting for promotion.
-func (s server) joins() bool { return !s.Voter && !s.Observer }
+// awaitsPromotion reports whether the member is a non-voter that is waiting for promotion.
+func (s server) awaitsPromotion() bool { return !s.Voter && !s.Observer }
 
 // servers returns the members of the latest Raft configuration. As Raft requires, it need not be committed.
 func (n *Node) servers() []server { return serversOf(n.raft.GetConfiguration().Configuration()) }
@@ -137,8 +137,8 @@ func askEach[T any](all []server, ask func(server) (T, error)) map[string]T {
 	return answers
 }
 
-// firstURL returns the URL of an initial member, which the Raft configuration does not contain.
-func (n *Node) firstURL(name string) string {
+// initialURL returns the URL of an initial member, which the Raft configuration does not contain.
+func (n *Node) initialURL(name string) string {
 	for _, m := range n.cfg.Members {
 		if m.Name == name {
 			return m.URL

@@ -76,15 +76,15 @@ func TestASpecThatCannotBeKeptIsRefused(t *testing.T) {
 		says  string
 	}{
 		{func(m *command.MemberSpec) { m.Name = "" }, "needs a name"},
-		{func(m *command.MemberSpec) { m.Name = "a b" }, "no spaces"},
+		{func(m *command.MemberSpec) { m.Name = "a b" }, "must not contain spaces"},
 		{func(m *command.MemberSpec) { m.Name = strings.Repeat("n", MaxNameBytes+1) }, "at most 255 bytes"},
 		{func(m *command.MemberSpec) { m.RaftAddr = "" }, "needs a raft address"},
-		{func(m *command.MemberSpec) { m.RaftAddr = "m:7071 observer" }, "no spaces"},
+		{func(m *command.MemberSpec) { m.RaftAddr = "m:7071 observer" }, "must not contain spaces"},
 		{func(m *command.MemberSpec) { m.RaftAddr = "m" }, "host:port"},
 		{func(m *command.MemberSpec) { m.RaftAddr = strings.Repeat("h", MaxAddrBytes) + ":1" }, "at most 261 bytes"},
 		{func(m *command.MemberSpec) { m.URL = "" }, "needs a URL"},
-		{func(m *command.MemberSpec) { m.URL = "http://m\tobserver" }, "no spaces"},
-		{func(m *command.MemberSpec) { m.URL = "http://m\x00" }, "no spaces"},
+		{func(m *command.MemberSpec) { m.URL = "http://m\tobserver" }, "must not contain spaces"},
+		{func(m *command.MemberSpec) { m.URL = "http://m\x00" }, "must not contain spaces"},
 		{func(m *command.MemberSpec) { m.URL = "http://" + strings.Repeat("u", MaxURLBytes) }, "at most 1024 bytes"},
 	} {
 		m := good

@@ -24,8 +24,8 @@ const (
 	changeWait = 3 * time.Second
 	// changePause is the delay between attempts.
 	changePause = 50 * time.Millisecond
-	// shownTime limits how long the requesting member waits for a change to become visible locally.
-	shownTime = time.Second
+	// changeVisibleTimeout limits how long the requesting member waits for a change to become visible locally.
+	changeVisibleTimeout = time.Second
 	// MaxChangeBytes limits the encoded size of a change request and of its response.
 	MaxChangeBytes = 16 << 10
 )
@@ -45,8 +45,8 @@ type change struct {
 	Member command.MemberSpec // only Name is set for a removal or a transfer
 }
 
-// changeAnswer is the response to a change. The change succeeded if all fields except Index are zero.
-type changeAnswer struct {
+// changeResponse is the response to a change. The change succeeded if all fields except Index are zero.
+type changeResponse struct {
 	Index   uint64               `json:",omitempty"` // the log index of the change
 	Reason  command.ChangeReason `json:",omitempty"` // nonzero if the change was rejected
 	Detail  string               `json:",omitempty"`
@@ -93,7 +93,7 @@ func (n *Node) change(ctx context.Context, ch change) error {
 		var refused *command.ChangeError
 		switch {
 		case err == nil:
-			n.waitShown(ctx, ch, index, first)
+			n.waitChangeVisible(ctx, ch, index, first)
 			return nil
 		case errors.As(err, &refused):
 			return afterUnknown(ch, refused, unknown)
@@ -140,9 +140,10 @@ func (n *Node) transferred(ch change, from string) bool {
 	return now == ch.Member.Name
 }
 
-// waitShown waits up to shownTime for the change to become visible on this member, so that the caller can read it here.
-func (n *Node) waitShown(ctx context.Context, ch change, index uint64, from string) {
-	ctx, cancel := context.WithTimeout(ctx, shownTime)
+// waitChangeVisible waits up to changeVisibleTimeout for the change to become visible on this member, so that the
+// caller can read it here.
+func (n *Node) waitChangeVisible(ctx context.Context, ch change, index uint64, from string) {
+	ctx, cancel := context.WithTimeout(ctx, changeVisibleTimeout)
 	defer cancel()
 	if ch.Kind != changeTransfer {
 		n.progress.atIndex(ctx, index)
@@ -168,8 +169,8 @@ func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err erro
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go n.whileLeads(ctx, r, cancel) // exits when ctx is done
-	conn, err := n.asks.Get(ctx, r.target())
+	go n.cancelOnLeaderChange(ctx, r, cancel) // exits when ctx is done
+	conn, err := n.calls.Get(ctx, r.target())
 	if err != nil {
 		return 0, errNotReady
 	}
@@ -180,14 +181,14 @@ func (n *Node) askChange(ctx context.Context, ch change) (index uint64, err erro
 		}
 		return 0, command.ErrUnknown
 	}
-	var a changeAnswer
+	var a changeResponse
 	if err := json.Unmarshal(b, &a); err != nil {
 		return 0, command.ErrUnknown
 	}
 	return a.Index, a.err()
 }
 
-func (a *changeAnswer) err() error {
+func (a *changeResponse) err() error {
 	switch {
 	case a.Unknown:
 		return command.ErrUnknown
@@ -203,15 +204,15 @@ func (a *changeAnswer) err() error {
 func (n *Node) onChange(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	var ch change
 	if len(b) > MaxChangeBytes {
-		return nil, fmt.Errorf("a change of %d bytes, the limit is %d", len(b), MaxChangeBytes)
+		return nil, fmt.Errorf("membership change is too large: %d bytes, the limit is %d", len(b), MaxChangeBytes)
 	}
 	if err := json.Unmarshal(b, &ch); err != nil {
-		return nil, fmt.Errorf("a change that cannot be read: %w", err)
+		return nil, fmt.Errorf("decoding a membership change: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	index, err := n.makeChange(ctx, ch)
-	a := changeAnswer{Index: index}
+	a := changeResponse{Index: index}
 	var refused *command.ChangeError
 	switch {
 	case err == nil:

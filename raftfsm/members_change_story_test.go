@@ -44,7 +44,7 @@ func TestAVoterThatIsNeededIsNotRemoved(t *testing.T) {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 		defer cancel()
 		for _, via := range []int{leader, f[1]} {
-			refused(t, removeMember(t, c, via, f[1]), command.ChangeUnsafe, c.Name(f[0]), "2 of the 2", "1 answer")
+			refused(t, removeMember(t, c, via, f[1]), command.ChangeUnsafe, c.Name(f[0]), "2 of the 2", "1 responded")
 			refused(t, removeMember(t, c, via, leader), command.ChangeUnsafe, c.Name(f[0]))
 			observer := c.Spec(f[1], false)
 			refused(t, c.Node(via).AddMember(ctx, observer), command.ChangeUnsafe, c.Name(f[0]))
@@ -280,11 +280,11 @@ func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 		if err := transfer(c, 3, c.Name(leader)); err != nil {
 			t.Errorf("to who leads already: %v", err)
 		}
-		refused(t, transfer(c, 3, "m3"), command.ChangeInvalid, "does not vote")
+		refused(t, transfer(c, 3, "m3"), command.ChangeInvalid, "is not a voter")
 		refused(t, transfer(c, 3, "nobody"), command.ChangeNoMember, "nobody")
 		away := c.Followers()[0] // the observer is the last of them
 		c.Isolate(away)
-		refused(t, transfer(c, leader, c.Name(away)), command.ChangeUnsafe, "does not answer")
+		refused(t, transfer(c, leader, c.Name(away)), command.ChangeUnsafe, "is unreachable")
 		if s := c.Node(leader).Stats(); !s.Leader || s.Term != term {
 			t.Errorf("to refuse cost an election\n%s", c.Describe())
 		}

@@ -18,21 +18,21 @@ import (
 const (
 	// DefaultDigestEvery is the default interval between comparisons of the members' states.
 	DefaultDigestEvery = time.Minute
-	// noteTimeout limits how long the leader waits for the members' digests.
-	noteTimeout = time.Second
+	// digestTimeout limits how long the leader waits for the members' digests.
+	digestTimeout = time.Second
 	// MaxNotes is how many recent digests a member keeps. A verdict follows its mark within seconds. A verdict on a
 	// mark whose digest has been evicted is ignored.
 	MaxNotes = 16
-	// noteVersion is the log version that introduced marks and verdicts.
-	noteVersion = 2
+	// digestLogVersion is the log version that introduced marks and verdicts.
+	digestLogVersion = 2
 )
 
 // ErrDiverged stops a member whose state differs from the majority's, because of a bug or of memory or disk corruption.
 // Its responses cannot be trusted, and a restart helps only if the data on its disk is intact.
 var ErrDiverged = errors.New("this member's state differs from that of the majority")
 
-// note is the digest of a member's state at a mark, which is a log entry that tells all members to record one.
-type note struct {
+// stateDigest is the digest of a member's state at a mark, which is a log entry that tells all members to record one.
+type stateDigest struct {
 	index   uint64 // the log index of the mark
 	version uint8  // the version of the digest algorithm
 	zxid    znode.Zxid
@@ -41,48 +41,48 @@ type note struct {
 
 // digests tracks how this member's state compares with the states of the others.
 type digests struct {
-	agreed     atomic.Pointer[note] // from the latest verdict that matched this member's state, or nil
-	disputed   atomic.Bool          // set on the leader if its last comparison found no majority
-	logVersion atomic.Uint32        // the highest log version of any command applied since startup
+	agreed     atomic.Pointer[stateDigest] // from the latest verdict that matched this member's state, or nil
+	disputed   atomic.Bool                 // set on the leader if its last comparison found no majority
+	logVersion atomic.Uint32               // the highest log version of any command applied since startup
 
-	mu    sync.Mutex // guards notes
-	notes []note     // in log order, at most MaxNotes
+	mu     sync.Mutex    // guards recent
+	recent []stateDigest // in log order, at most MaxNotes
 }
 
 // add records a digest and evicts the oldest one if the list is full.
-func (d *digests) add(n note) {
+func (d *digests) add(n stateDigest) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if len(d.notes) == MaxNotes {
-		d.notes = append(d.notes[:0], d.notes[1:]...)
+	if len(d.recent) == MaxNotes {
+		d.recent = append(d.recent[:0], d.recent[1:]...)
 	}
-	d.notes = append(d.notes, n)
+	d.recent = append(d.recent, n)
 }
 
 // at returns the digest recorded at the mark with the given index.
-func (d *digests) at(index uint64) (n note, ok bool) {
+func (d *digests) at(index uint64) (n stateDigest, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	i := slices.IndexFunc(d.notes, func(n note) bool { return n.index == index })
+	i := slices.IndexFunc(d.recent, func(n stateDigest) bool { return n.index == index })
 	if i < 0 {
 		return n, false
 	}
-	return d.notes[i], true
+	return d.recent[i], true
 }
 
 // lastAgreed returns the digest of the latest verdict that matched this member's state, or the zero value.
-func (d *digests) lastAgreed() note {
+func (d *digests) lastAgreed() stateDigest {
 	if n := d.agreed.Load(); n != nil {
 		return *n
 	}
-	return note{}
+	return stateDigest{}
 }
 
 // forget discards the recorded digests after the state has been replaced.
 func (d *digests) forget() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.notes = nil
+	d.recent = nil
 }
 
 // applyMarkOrVerdict records the digest at a mark, or checks a recorded digest against a verdict. Stale commands are
@@ -99,7 +99,7 @@ func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) 
 	var m command.Mark
 	err := m.Decode(b)
 	if err == nil && !stale && m.Version == znode.DigestVersion {
-		f.digests.add(note{index, m.Version, f.machine.Zxid(), f.machine.Digest()})
+		f.digests.add(stateDigest{index, m.Version, f.machine.Zxid(), f.machine.Digest()})
 	}
 	return err
 }
@@ -107,21 +107,21 @@ func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) 
 // applyVerdict halts the member if its digest differs from the majority's. It does nothing if the member has no digest
 // for the mark, for example because it received that state in a snapshot.
 func (f *fsm) applyVerdict(v *command.Verdict) {
-	theirs := note{v.Index, v.Version, v.Zxid, v.Digest}
+	theirs := stateDigest{v.Index, v.Version, v.Zxid, v.Digest}
 	mine, ok := f.digests.at(v.Index)
 	switch {
 	case !ok || mine.version != theirs.version:
 	case mine == theirs:
 		f.digests.agreed.Store(&mine)
 	default:
-		f.halt(fmt.Errorf("%w: after log entry %d it is at zxid %d with digest %s, theirs is at zxid %d with digest %s",
+		f.halt(fmt.Errorf("%w: after log entry %d it is at zxid %d with digest %s, but the majority is at zxid %d with digest %s",
 			ErrDiverged, v.Index, mine.zxid, mine.digest, theirs.zxid, theirs.digest))
 	}
 }
 
 // compareDigests compares the members' states every DigestEvery while this member is the leader.
 func (n *Node) compareDigests() {
-	if n.cfg.DigestEvery <= 0 || n.cfg.LogVersion < noteVersion {
+	if n.cfg.DigestEvery <= 0 || n.cfg.LogVersion < digestLogVersion {
 		return
 	}
 	tick := time.NewTicker(n.cfg.DigestEvery)
@@ -146,15 +146,15 @@ func (n *Node) compareOnce(term uint64) error {
 	if a := n.digests.agreed.Load(); a != nil && a.zxid == n.progress.latest.Load().state.Zxid {
 		return nil
 	}
-	if err := n.checkReadByAll(n.ctx, noteVersion); err != nil {
+	if err := n.checkReadByAll(n.ctx, digestLogVersion); err != nil {
 		return err
 	}
 	index, err := n.proposeLogCommand(term, command.Mark{Version: znode.DigestVersion}.Append(nil))
 	if err != nil {
 		return err
 	}
-	notes := n.askNotes(index)
-	majority, ok := n.majorityNote(notes)
+	notes := n.askDigests(index)
+	majority, ok := n.majorityDigest(notes)
 	if !ok {
 		return nil
 	}
@@ -169,9 +169,9 @@ func (n *Node) compareOnce(term uint64) error {
 	return err
 }
 
-// majorityNote returns the digest that a majority of the voters recorded. If the digests differ and none has a
+// majorityDigest returns the digest that a majority of the voters recorded. If the digests differ and none has a
 // majority, the correct one is unknown, so the conflict is logged and no member stops.
-func (n *Node) majorityNote(notes map[string]note) (majority note, ok bool) {
+func (n *Node) majorityDigest(notes map[string]stateDigest) (majority stateDigest, ok bool) {
 	var voters []string
 	for _, s := range n.voters() {
 		voters = append(voters, s.Name)
@@ -180,7 +180,7 @@ func (n *Node) majorityNote(notes map[string]note) (majority note, ok bool) {
 	n.digests.disputed.Store(disputed)
 	if disputed {
 		for name, theirs := range notes {
-			n.log.Error("the members' states differ and there is no majority: some of them are wrong, and a backup may be needed",
+			n.log.Error("the members' states differ and there is no majority: some are corrupt, and a restore from backup may be needed",
 				"peer", name, "index", theirs.index, "zxid", theirs.zxid, "digest", theirs.digest.String())
 		}
 	}
@@ -189,8 +189,8 @@ func (n *Node) majorityNote(notes map[string]note) (majority note, ok bool) {
 
 // majorityOf returns the digest that more than half of all voters recorded. If there is none, disputed reports whether
 // the voters recorded different digests.
-func majorityOf(notes map[string]note, voters []string) (majority note, ok, disputed bool) {
-	count := make(map[note]int)
+func majorityOf(notes map[string]stateDigest, voters []string) (majority stateDigest, ok, disputed bool) {
+	count := make(map[stateDigest]int)
 	for _, name := range voters {
 		if theirs, ok := notes[name]; ok {
 			count[theirs]++
@@ -201,7 +201,7 @@ func majorityOf(notes map[string]note, voters []string) (majority note, ok, disp
 			return theirs, true, false
 		}
 	}
-	return note{}, false, len(count) > 1
+	return stateDigest{}, false, len(count) > 1
 }
 
 // proposeLogCommand proposes an entry with one command for applyLogCommand. It returns the entry's index once this
@@ -228,59 +228,59 @@ func (n *Node) proposeLogCommand(term uint64, b []byte) (index uint64, err error
 	}
 }
 
-// askNotes requests every member's digest at a mark and returns, by member name, those that arrive in time.
-func (n *Node) askNotes(index uint64) map[string]note {
-	ctx, cancel := context.WithTimeout(n.ctx, noteTimeout)
+// askDigests requests every member's digest at a mark and returns, by member name, those that arrive in time.
+func (n *Node) askDigests(index uint64) map[string]stateDigest {
+	ctx, cancel := context.WithTimeout(n.ctx, digestTimeout)
 	defer cancel()
-	return askEach(n.servers(), func(s server) (note, error) {
-		theirs, err := n.askNote(ctx, s, index)
+	return askEach(n.servers(), func(s server) (stateDigest, error) {
+		theirs, err := n.askDigest(ctx, s, index)
 		if err != nil {
-			n.log.Debug("a member does not say what it noted", "peer", s.Name, "index", index, "error", err)
+			n.log.Debug("failed to get a member's digest", "peer", s.Name, "index", index, "error", err)
 		}
 		return theirs, err
 	})
 }
 
-// errNoNote means that a member has no digest for a mark.
-var errNoNote = errors.New("nothing is noted there")
+// errNoDigest means that a member has no digest for a mark.
+var errNoDigest = errors.New("no digest was recorded at that index")
 
-func (n *Node) askNote(ctx context.Context, s server, index uint64) (note, error) {
+func (n *Node) askDigest(ctx context.Context, s server, index uint64) (stateDigest, error) {
 	if s.Name == n.cfg.Name {
 		mine, ok := n.digests.at(index)
 		if !ok {
-			return note{}, errNoNote
+			return stateDigest{}, errNoDigest
 		}
 		return mine, nil
 	}
-	conn, err := n.asks.Get(ctx, s.target())
+	conn, err := n.calls.Get(ctx, s.target())
 	if err != nil {
-		return note{}, err
+		return stateDigest{}, err
 	}
 	b, err := conn.Call(ctx, kindDigest, binary.AppendUvarint(nil, index))
 	if err != nil {
-		return note{}, err
+		return stateDigest{}, err
 	}
 	nums, rest, ok := uvarints(b, 3)
 	if !ok || len(rest) != 0 || nums[0] != znode.DigestVersion {
-		return note{}, errors.New("a note that cannot be read")
+		return stateDigest{}, errors.New("malformed digest response")
 	}
-	return note{index, uint8(nums[0]), znode.Zxid(nums[1]), znode.Digest(nums[2])}, nil
+	return stateDigest{index, uint8(nums[0]), znode.Zxid(nums[1]), znode.Digest(nums[2])}, nil
 }
 
-// onNote waits until this member has applied a mark, and then returns its digest to the leader.
-func (n *Node) onNote(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
+// onDigest waits until this member has applied a mark, and then returns its digest to the leader.
+func (n *Node) onDigest(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	nums, rest, ok := uvarints(b, 1)
 	if !ok || len(rest) != 0 {
-		return nil, errNoNote
+		return nil, errNoDigest
 	}
-	ctx, cancel := context.WithTimeout(ctx, noteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, digestTimeout)
 	defer cancel()
 	if n.progress.atIndex(ctx, nums[0]) == nil {
-		return nil, errNoNote
+		return nil, errNoDigest
 	}
 	mine, ok := n.digests.at(nums[0])
 	if !ok {
-		return nil, errNoNote
+		return nil, errNoDigest
 	}
 	b = binary.AppendUvarint(nil, uint64(mine.version))
 	b = binary.AppendUvarint(b, uint64(mine.zxid))

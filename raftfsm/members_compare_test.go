@@ -19,7 +19,7 @@ func putBody(data string) []byte {
 
 func markBody(version uint8) []byte { return command.Mark{Version: version}.Append(nil) }
 
-func verdictBody(n note) []byte {
+func verdictBody(n stateDigest) []byte {
 	v := command.Verdict{Version: n.version, Index: n.index, Zxid: n.zxid, Digest: n.digest}
 	return v.Append(nil)
 }
@@ -57,11 +57,11 @@ func TestWhatIsNotNoted(t *testing.T) {
 	}
 	// Nor is anybody held to what was not noted.
 	f.ApplyBatch([]*raft.Log{
-		entryOf(3, 2, 2, 10, verdictBody(note{1, znode.DigestVersion, 7, 7})),
-		entryOf(4, 2, 2, 10, verdictBody(note{2, znode.DigestVersion + 1, 7, 7})),
-		entryOf(5, 2, 2, 10, verdictBody(note{99, znode.DigestVersion, 7, 7})),
+		entryOf(3, 2, 2, 10, verdictBody(stateDigest{1, znode.DigestVersion, 7, 7})),
+		entryOf(4, 2, 2, 10, verdictBody(stateDigest{2, znode.DigestVersion + 1, 7, 7})),
+		entryOf(5, 2, 2, 10, verdictBody(stateDigest{99, znode.DigestVersion, 7, 7})),
 	})
-	if *why != nil || f.digests.lastAgreed() != (note{}) {
+	if *why != nil || f.digests.lastAgreed() != (stateDigest{}) {
 		t.Errorf("%v, %+v", *why, f.digests.lastAgreed())
 	}
 }
@@ -73,8 +73,8 @@ func TestNotesAreFewAndGoWithTheState(t *testing.T) {
 	}
 	_, first := f.digests.at(2*MaxNotes + 1)
 	_, before := f.digests.at(2 * MaxNotes)
-	if len(f.digests.notes) != MaxNotes || !first || before {
-		t.Errorf("%d notes, the first is there: %t, the one before: %t", len(f.digests.notes), first, before)
+	if len(f.digests.recent) != MaxNotes || !first || before {
+		t.Errorf("%d notes, the first is there: %t, the one before: %t", len(f.digests.recent), first, before)
 	}
 	var b bytes.Buffer
 	if err := writeSnapshot(&b, n.progress.latest.Load()); err != nil {
@@ -83,7 +83,7 @@ func TestNotesAreFewAndGoWithTheState(t *testing.T) {
 	if err := f.Restore(readCloser{bytes.NewReader(b.Bytes())}); err != nil {
 		t.Fatal(err)
 	}
-	f.ApplyBatch([]*raft.Log{entryOf(100, 1, 1, 10, verdictBody(note{3 * MaxNotes, znode.DigestVersion, 7, 7}))})
+	f.ApplyBatch([]*raft.Log{entryOf(100, 1, 1, 10, verdictBody(stateDigest{3 * MaxNotes, znode.DigestVersion, 7, 7}))})
 	if *why != nil {
 		t.Errorf("held to what it was before the snapshot: %v", *why)
 	}
@@ -143,26 +143,26 @@ func TestAMemberThatIsTooOldStops(t *testing.T) {
 
 // Of five voters three must agree; observers are asked, and have no vote.
 func TestAMajorityOfAllVotersDecides(t *testing.T) {
-	a, b, c := note{1, 1, 5, 10}, note{1, 1, 5, 11}, note{1, 1, 5, 12}
+	a, b, c := stateDigest{1, 1, 5, 10}, stateDigest{1, 1, 5, 11}, stateDigest{1, 1, 5, 12}
 	voters := []string{"v1", "v2", "v3", "v4", "v5"}
 	for _, tt := range []struct {
 		name     string
-		notes    map[string]note
-		want     note
+		notes    map[string]stateDigest
+		want     stateDigest
 		disputed bool
 	}{
-		{"all", map[string]note{"v1": a, "v2": a, "v3": a, "v4": a, "v5": a}, a, false},
-		{"three of three that answer", map[string]note{"v1": a, "v2": a, "v3": a}, a, false},
-		{"two that answer", map[string]note{"v1": a, "v2": a}, note{}, false},
-		{"one that differs", map[string]note{"v1": a, "v2": a, "v3": a, "v4": b}, a, false},
-		{"two against two", map[string]note{"v1": a, "v2": a, "v3": b, "v4": b}, note{}, true},
-		{"two against three", map[string]note{"v1": a, "v2": a, "v3": b, "v4": b, "v5": b}, b, false},
-		{"three attempts", map[string]note{"v1": a, "v2": a, "v3": b, "v4": b, "v5": c}, note{}, true},
-		{"observers", map[string]note{"v1": a, "v2": a, "o1": a, "o2": a, "o3": b}, note{}, false},
-		{"nobody", nil, note{}, false},
+		{"all", map[string]stateDigest{"v1": a, "v2": a, "v3": a, "v4": a, "v5": a}, a, false},
+		{"three of three that answer", map[string]stateDigest{"v1": a, "v2": a, "v3": a}, a, false},
+		{"two that answer", map[string]stateDigest{"v1": a, "v2": a}, stateDigest{}, false},
+		{"one that differs", map[string]stateDigest{"v1": a, "v2": a, "v3": a, "v4": b}, a, false},
+		{"two against two", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b}, stateDigest{}, true},
+		{"two against three", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b, "v5": b}, b, false},
+		{"three attempts", map[string]stateDigest{"v1": a, "v2": a, "v3": b, "v4": b, "v5": c}, stateDigest{}, true},
+		{"observers", map[string]stateDigest{"v1": a, "v2": a, "o1": a, "o2": a, "o3": b}, stateDigest{}, false},
+		{"nobody", nil, stateDigest{}, false},
 	} {
 		got, ok, disputed := majorityOf(tt.notes, voters)
-		if got != tt.want || ok != (tt.want != note{}) || disputed != tt.disputed {
+		if got != tt.want || ok != (tt.want != stateDigest{}) || disputed != tt.disputed {
 			t.Errorf("%s: %+v, %t, disputed: %t", tt.name, got, ok, disputed)
 		}
 	}

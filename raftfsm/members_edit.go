@@ -16,20 +16,20 @@ import (
 // checkSpec rejects a member specification that is malformed or cannot be stored.
 func checkSpec(m command.MemberSpec) error {
 	for _, f := range []struct {
-		what, is string
-		limit    int
+		field, value string
+		limit        int
 	}{{"name", m.Name, MaxNameBytes}, {"raft address", m.RaftAddr, MaxAddrBytes}, {"URL", m.URL, MaxURLBytes}} {
 		switch {
-		case f.is == "":
-			return command.Refuse(command.ChangeInvalid, "a member needs a %s", f.what)
-		case len(f.is) > f.limit:
-			return command.Refuse(command.ChangeInvalid, "the %s of a member has at most %d bytes, not %d", f.what, f.limit, len(f.is))
-		case strings.ContainsFunc(f.is, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }):
-			return command.Refuse(command.ChangeInvalid, "the %s of a member has no spaces in it, as %q has", f.what, f.is)
+		case f.value == "":
+			return command.Refuse(command.ChangeInvalid, "a member needs a %s", f.field)
+		case len(f.value) > f.limit:
+			return command.Refuse(command.ChangeInvalid, "the %s of a member must be at most %d bytes, not %d", f.field, f.limit, len(f.value))
+		case strings.ContainsFunc(f.value, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }):
+			return command.Refuse(command.ChangeInvalid, "the %s of a member must not contain spaces or control characters: %q", f.field, f.value)
 		}
 	}
 	if _, _, err := net.SplitHostPort(m.RaftAddr); err != nil {
-		return command.Refuse(command.ChangeInvalid, "the raft address of a member is host:port, not %q", m.RaftAddr)
+		return command.Refuse(command.ChangeInvalid, "the raft address of a member must be host:port, not %q", m.RaftAddr)
 	}
 	return nil
 }
@@ -44,7 +44,7 @@ func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err err
 	case n.changing <- struct{}{}:
 		defer func() { <-n.changing }()
 	case <-wait.Done():
-		return 0, command.Refuse(command.ChangeInProgress, "another change of the members is under way")
+		return 0, command.Refuse(command.ChangeInProgress, "another membership change is in progress")
 	case <-n.stop:
 		return 0, command.ErrShuttingDown
 	}
@@ -61,7 +61,7 @@ func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err err
 	case changeRemove:
 		err = e.remove(ctx, ch.Member.Name)
 	default:
-		err = command.Refuse(command.ChangeInvalid, "the leader knows no change %q: its program is older", ch.Kind)
+		err = command.Refuse(command.ChangeInvalid, "the leader runs an older version that does not support the change %q", ch.Kind)
 	}
 	return e.index, err
 }
@@ -114,7 +114,7 @@ func (n *Node) writeConfig(ctx context.Context, do func() raft.IndexFuture) (ind
 		n.noteTransferRefusal(err)
 		return 0, errNotReady
 	}
-	n.log.Warn("it is not known whether a change of the members is committed", "error", err)
+	n.log.Warn("the outcome of a membership change is unknown", "error", err)
 	return 0, command.ErrUnknown
 }
 
@@ -125,7 +125,7 @@ func (e *edit) step(ctx context.Context, what, name string, do func() raft.Index
 		return err
 	}
 	e.index = index
-	e.log.Info("the members have changed", "change", what, "member", name, "index", index)
+	e.log.Info("membership changed", "change", what, "member", name, "index", index)
 	return nil
 }
 
@@ -163,7 +163,7 @@ func (e *edit) add(ctx context.Context, m command.MemberSpec) error {
 func (e *edit) changeVoter(ctx context.Context, i int, m command.MemberSpec, want raft.ServerAddress) error {
 	old := e.all[i]
 	if old.URL == "" {
-		old.URL = e.firstURL(old.Name)
+		old.URL = e.initialURL(old.Name)
 	}
 	if old.Addr == m.RaftAddr && old.URL == m.URL && !old.Observer {
 		return nil
@@ -187,15 +187,15 @@ func (e *edit) checkLimits(m command.MemberSpec) error {
 			continue
 		case s.Addr == m.RaftAddr:
 			return command.Refuse(command.ChangeInvalid, "%s is the raft address of member %q", m.RaftAddr, s.Name)
-		case s.Voter || s.joins():
+		case s.Voter || s.awaitsPromotion():
 			voters++
 		}
 	}
 	switch {
 	case m.Voter && voters >= MaxVoters:
-		return command.Refuse(command.ChangeInvalid, "at most %d members vote: add %q as an observer", MaxVoters, m.Name)
+		return command.Refuse(command.ChangeInvalid, "a cluster can have at most %d voters: add %q as an observer", MaxVoters, m.Name)
 	case indexOf(e.all, m.Name) < 0 && len(e.all) >= MaxMembers:
-		return command.Refuse(command.ChangeInvalid, "a cluster has at most %d members", MaxMembers)
+		return command.Refuse(command.ChangeInvalid, "a cluster can have at most %d members", MaxMembers)
 	}
 	return nil
 }
@@ -209,13 +209,13 @@ func (e *edit) demote(ctx context.Context, i int, want raft.ServerAddress) error
 	}
 	id := raft.ServerID(s.Name)
 	if s.raw != want {
-		if err := e.step(ctx, "to lose its vote", s.Name, func() raft.IndexFuture {
+		if err := e.step(ctx, "marked for demotion", s.Name, func() raft.IndexFuture {
 			return e.raft.AddVoter(id, want, e.index, enqueueTimeout)
 		}); err != nil {
 			return err
 		}
 	}
-	return e.step(ctx, "votes no more", s.Name, func() raft.IndexFuture {
+	return e.step(ctx, "demoted", s.Name, func() raft.IndexFuture {
 		return e.raft.DemoteVoter(id, e.index, enqueueTimeout)
 	})
 }

@@ -95,7 +95,7 @@ func (n *Node) caughtUpSteadily(p *pendingMember, s server, r Report, answers bo
 	}
 	p.passed = 0
 	if p.logDue() {
-		n.log.Warn("a member that joined does not catch up and has no vote yet", "member", s.Name, "answers", answers,
+		n.log.Warn("a joining member has not caught up and cannot be promoted yet", "member", s.Name, "answers", answers,
 			"applied", r.AppliedIndex, "committed", commit)
 	}
 	return false
@@ -119,7 +119,7 @@ func (n *Node) completeChange(p *pendingMember, s server, do func(ctx context.Co
 		}
 	}
 	if err != nil && p.logDue() {
-		n.log.Warn("a member is not what it is to be yet", "member", s.Name, "voter", s.Voter, "error", err)
+		n.log.Warn("failed to promote or demote a member", "member", s.Name, "voter", s.Voter, "error", err)
 	}
 }
 
@@ -133,7 +133,7 @@ func (e *edit) promote(ctx context.Context, i int) error {
 	if err := e.checkQuorum(ctx, append(votersOf(slices.Clone(e.all)), s)); err != nil {
 		return err
 	}
-	return e.step(ctx, "votes", s.Name, func() raft.IndexFuture {
+	return e.step(ctx, "promoted", s.Name, func() raft.IndexFuture {
 		return e.raft.AddVoter(raft.ServerID(s.Name), s.raw, e.index, enqueueTimeout)
 	})
 }

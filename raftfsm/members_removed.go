@@ -10,15 +10,15 @@ import (
 	"holt/raftfsm/peer"
 )
 
-// membershipAnswer tells a member whether it still belongs to the cluster. It is encoded as JSON, because other
+// membershipResponse tells a member whether it still belongs to the cluster. It is encoded as JSON, because other
 // versions may have different fields.
-type membershipAnswer struct {
+type membershipResponse struct {
 	Sure   bool // the responder has a leader and has caught up
 	Member bool
 }
 
 const (
-	// maxMembershipBytes limits the size of an encoded membershipAnswer.
+	// maxMembershipBytes limits the size of an encoded membershipResponse.
 	maxMembershipBytes = 1 << 10
 	// removalCheckPause is the interval at which a member without a leader asks the others whether it has been removed.
 	removalCheckPause = 5 * time.Second
@@ -29,7 +29,7 @@ const (
 // onMember handles another member's askRemoved request.
 func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]byte, error) {
 	r := n.role()
-	return json.Marshal(membershipAnswer{
+	return json.Marshal(membershipResponse{
 		Sure:   n.Ready() && n.IsMember() && r.leader != "" && r.leader != from.Name,
 		Member: indexOf(n.servers(), from.Name) >= 0,
 	})
@@ -60,7 +60,7 @@ func (n *Node) watchRemoval() {
 		}
 		isMember := n.IsMember()
 		if wasMember && !isMember {
-			n.log.Error("this member has been removed from the cluster: stop it; to have it back, empty its folder and let it join")
+			n.log.Error("this member has been removed from the cluster: stop it; to add it again, empty its data directory and rejoin")
 		}
 		wasMember = isMember
 	}
@@ -80,8 +80,8 @@ func (n *Node) logSilentVoters() bool {
 			silent = append(silent, s.Name+" at "+s.Addr)
 		}
 	}
-	n.log.Warn("there is no leader, since too few voters answer where this member looks for them: start those that are down; if they have moved, "+
-		"stop all members, run holt readdress with the new addresses on each folder, and start them again",
+	n.log.Warn("there is no leader because too few voters are reachable at their known addresses: start those that are down; if they have moved, "+
+		"stop all members, run holt readdress with the new addresses on each data directory, and start them again",
 		"silent", strings.Join(silent, ", "), "answer", len(answers), "needed", len(voters)/2+1)
 	return true
 }
@@ -90,7 +90,7 @@ func (n *Node) logSilentVoters() bool {
 func (n *Node) askRemoved() bool {
 	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
 	defer cancel()
-	answers := askEach(n.others(), func(s server) (membershipAnswer, error) { return n.askMembership(ctx, s.target()) })
+	answers := askEach(n.others(), func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target()) })
 	for _, a := range answers {
 		if a.Sure && !a.Member {
 			return true
@@ -100,8 +100,8 @@ func (n *Node) askRemoved() bool {
 }
 
 // askMembership asks a member whether this one belongs to the cluster.
-func (n *Node) askMembership(ctx context.Context, to peer.Target) (a membershipAnswer, err error) {
-	conn, err := n.asks.Get(ctx, to)
+func (n *Node) askMembership(ctx context.Context, to peer.Target) (a membershipResponse, err error) {
+	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return a, err
 	}
@@ -110,7 +110,7 @@ func (n *Node) askMembership(ctx context.Context, to peer.Target) (a membershipA
 		return a, err
 	}
 	if len(b) > maxMembershipBytes {
-		return a, fmt.Errorf("an answer of %d bytes, the limit is %d", len(b), maxMembershipBytes)
+		return a, fmt.Errorf("membership response is too large: %d bytes, the limit is %d", len(b), maxMembershipBytes)
 	}
 	err = json.Unmarshal(b, &a)
 	return a, err

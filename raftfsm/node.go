@@ -35,7 +35,7 @@ type Node struct {
 	reads        rounds // read index requests of local readers
 	leaderRounds rounds // read index requests of all members, while this one is the leader
 	writes       *peer.Pool
-	asks         *peer.Pool // for calls, which must not queue behind throttled writes
+	calls        *peer.Pool // for calls, which must not queue behind throttled writes
 	reports      reports
 	digests      digests
 	started      time.Time
@@ -136,14 +136,14 @@ func (n *Node) openTransport() (err error) {
 	n.trans, err = guard.NewTransport(guard.TransportConfig{
 		Logs:  n.cfg.Storage.guarded(),
 		Inner: memberTransport{inner, n, n.filterRPCs(inner.Consumer())}, Stall: n.cfg.Storage.Stall, MaxStall: n.cfg.MaxStall,
-		Term: n.currentTerm, Patience: n.cfg.Heartbeat / heartbeatPatience,
+		Term: n.currentTerm, Patience: n.cfg.Heartbeat / heartbeatWaitDivisor,
 		Applied: func() uint64 { return n.progress.latest.Load().index },
 	})
 	if err != nil {
 		return err
 	}
 	n.writes = peer.NewPool(n.mux, peer.PoolConfig{OnPush: n.onRefused, OnDown: n.onLost})
-	n.asks = peer.NewPool(n.mux, peer.PoolConfig{})
+	n.calls = peer.NewPool(n.mux, peer.PoolConfig{})
 	return nil
 }
 
@@ -184,7 +184,7 @@ func (n *Node) routes() map[byte]peer.Route {
 		kindBarrier:   {Handler: n.onBarrier},
 		kindAsk:       {Handler: n.onAsk},
 		kindReport:    {Handler: n.onReport},
-		kindDigest:    {Handler: n.onNote},
+		kindDigest:    {Handler: n.onDigest},
 		kindChange:    {Handler: n.onChange},
 		kindMember:    {Handler: n.onMember},
 	}
@@ -228,7 +228,7 @@ func (n *Node) bootstrap() error {
 		}
 	}
 	if err != nil {
-		return fmt.Errorf("writing the first configuration: %w", err)
+		return fmt.Errorf("writing the initial configuration: %w", err)
 	}
 	return nil
 }
@@ -323,9 +323,9 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command) ([]*znode.Resu
 	select {
 	case o = <-p.done:
 	case <-ctx.Done():
-		o = n.proposals.giveUp(p, command.ErrNoLeader)
+		o = n.proposals.abandon(p, command.ErrNoLeader)
 	case <-n.stop:
-		o = n.proposals.giveUp(p, command.ErrShuttingDown)
+		o = n.proposals.abandon(p, command.ErrShuttingDown)
 	}
 	n.logProposal(p, &o)
 	return o.results, o.err
@@ -334,13 +334,13 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command) ([]*znode.Resu
 // State returns this member's local state without blocking. The state may be stale.
 func (n *Node) State() (*znode.State, error) {
 	if !n.ready.Load() {
-		return nil, n.behind()
+		return nil, n.notReadyError()
 	}
 	return n.progress.latest.Load().state, nil
 }
 
-// behind returns the error that explains why this member is not ready.
-func (n *Node) behind() error {
+// notReadyError returns the error that explains why this member is not ready.
+func (n *Node) notReadyError() error {
 	if n.role().leader == "" {
 		return command.ErrAlone
 	}
@@ -390,7 +390,7 @@ func (n *Node) Close() error {
 		n.reads.close()
 		n.leaderRounds.close()
 		n.reports.close()
-		n.closeErr = errors.Join(err, n.writes.Close(), n.asks.Close(), n.mux.Close())
+		n.closeErr = errors.Join(err, n.writes.Close(), n.calls.Close(), n.mux.Close())
 		n.wg.Wait()
 	})
 	return n.closeErr

@@ -151,7 +151,7 @@ func (r *readdressing) plan() ([]Readdressed, error) {
 		delete(left, was.Name)
 	}
 	for name := range left {
-		return nil, fmt.Errorf("there is no member %q in the cluster of this folder", name)
+		return nil, fmt.Errorf("there is no member %q in this data directory's cluster", name)
 	}
 	if err := ValidateMembers(is); err != nil {
 		return nil, fmt.Errorf("after this change: %w", err)
@@ -195,14 +195,14 @@ func (r *readdressing) write() error {
 			return err
 		}
 		m.fields[configurationField] = b
-		if err := errors.Join(guard.WriteJSON(path, m.fields), syncFolder(filepath.Dir(path))); err != nil {
+		if err := errors.Join(guard.WriteJSON(path, m.fields), syncDir(filepath.Dir(path))); err != nil {
 			return err
 		}
 	}
 	if err := r.writeLists(); err != nil {
 		return err
 	}
-	return syncFolder(r.dir)
+	return syncDir(r.dir)
 }
 
 func (r *readdressing) writeLists() error {
@@ -238,8 +238,8 @@ func (r *readdressing) writeLists() error {
 	return guard.WriteJSON(filepath.Join(r.dir, JoinFile), r.join)
 }
 
-// syncFolder makes the entries of a directory durable.
-func syncFolder(dir string) error {
+// syncDir makes the entries of a directory durable.
+func syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
 		return err

@@ -169,7 +169,7 @@ func (r *Recovery) findSelf(conf raft.Configuration) error {
 		p.Self = byName[name]
 	}
 	if p.Self.Name == "" {
-		return fmt.Errorf("the folder of member %q does not know its address: neither its log nor %s has it", name, MembersFile)
+		return fmt.Errorf("cannot find the address of member %q in its log or in %s", name, MembersFile)
 	}
 	return nil
 }
@@ -207,14 +207,14 @@ type step struct {
 
 func (r *Recovery) steps() []step {
 	return []step{
-		{"noting that a recovery was begun", func() error {
+		{"recording the start of the recovery", func() error {
 			return r.store.BeginRecovery(guard.Recovery{Cluster: r.plan.Renamed, Index: r.index, Term: r.term})
 		}},
 		{"raising the term", r.raiseTerm},
 		{"writing the state", r.writeState},
 		{"dropping the log", r.dropLog},
 		{"dropping older snapshots", r.dropSnapshots},
-		{"granting it its vote", func() error { return r.store.Set(keyCaughtUp, []byte{1}) }},
+		{"allowing the member to vote", func() error { return r.store.Set(keyCaughtUp, []byte{1}) }},
 		{"writing the list of members", r.writeList},
 		{"ending the recovery", r.store.EndRecovery},
 	}

@@ -52,7 +52,7 @@ func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed
 	case errors.Is(h.halted, ErrTooOld):
 		return nil, h.halted
 	case h.halted != nil:
-		return nil, guard.Damaged(dir, h.halted, "what it holds is wrong")
+		return nil, guard.Damaged(dir, h.halted, "the stored state is corrupt")
 	case err != nil:
 		return nil, guard.Damaged(filepath.Join(dir, guard.BoltFile), err, "the log cannot be read to its end")
 	}

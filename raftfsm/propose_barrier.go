@@ -55,7 +55,7 @@ func (n *Node) sendBarrier(to peer.Target, conn uint64) {
 				n.outbox.requeue(n.proposals.addBarrier(barrier{lost, index}))
 				return
 			}
-			n.log.Debug("no barrier yet", "leader", to.Name, "term", r.term, "error", err)
+			n.log.Debug("failed to obtain a barrier; retrying", "leader", to.Name, "term", r.term, "error", err)
 		}
 		pause := time.NewTimer(barrierPause)
 		select {
@@ -70,7 +70,7 @@ func (n *Node) sendBarrier(to peer.Target, conn uint64) {
 func (n *Node) askBarrier(to peer.Target, a attempt) (index uint64, err error) {
 	ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
 	defer cancel()
-	conn, err := n.asks.Get(ctx, to)
+	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return 0, err
 	}
@@ -82,7 +82,7 @@ func (n *Node) askBarrier(to peer.Target, a attempt) (index uint64, err error) {
 	}
 	nums, _, ok := uvarints(b, 1)
 	if !ok {
-		return 0, errors.New("a barrier without an index")
+		return 0, errors.New("barrier response has no index")
 	}
 	return nums[0], nil
 }
@@ -91,10 +91,10 @@ func (n *Node) askBarrier(to peer.Target, a attempt) (index uint64, err error) {
 type barrierRequest struct {
 	attempt
 	origin command.Origin
-	done   chan barrierAnswer // buffered, so that sending never blocks
+	done   chan barrierResponse // buffered, so that sending never blocks
 }
 
-type barrierAnswer struct {
+type barrierResponse struct {
 	index uint64
 	err   error
 }
@@ -103,9 +103,9 @@ type barrierAnswer struct {
 func (n *Node) onBarrier(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]byte, error) {
 	nums, _, ok := uvarints(b, 3)
 	if !ok {
-		return nil, errors.New("a request for a barrier is cut short")
+		return nil, errors.New("truncated barrier request")
 	}
-	req := &barrierRequest{attempt{nums[0], nums[1]}, command.Origin(nums[2]), make(chan barrierAnswer, 1)}
+	req := &barrierRequest{attempt{nums[0], nums[1]}, command.Origin(nums[2]), make(chan barrierResponse, 1)}
 	select {
 	case n.outbox.barrierRequests <- req:
 	case <-ctx.Done():
@@ -128,7 +128,7 @@ func (n *Node) onBarrier(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]
 func (o *outbox) addBarrier(req *barrierRequest) {
 	n := o.node
 	if r := n.role(); !r.leads || r.term != req.term || !o.barriers.add(req) {
-		req.done <- barrierAnswer{err: errNotReady}
+		req.done <- barrierResponse{err: errNotReady}
 		return
 	}
 	select {
@@ -144,10 +144,10 @@ func (o *outbox) addBarrier(req *barrierRequest) {
 		default:
 		}
 		if err != nil {
-			req.done <- barrierAnswer{err: err}
+			req.done <- barrierResponse{err: err}
 			return
 		}
-		req.done <- barrierAnswer{index: a.Index()}
+		req.done <- barrierResponse{index: a.Index()}
 	})
 }
 

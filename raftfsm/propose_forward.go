@@ -163,7 +163,7 @@ func (n *Node) refuse(to peer.Peer, reason byte, a attempt, seqs []uint64) {
 		ctx, cancel := context.WithTimeout(n.ctx, forwardTimeout)
 		defer cancel()
 		if err := to.Send(ctx, kindRefused, b); err != nil {
-			n.log.Debug("a member could not be told that its commands are refused", "peer", to.Name, "error", err)
+			n.log.Debug("failed to notify a member of rejected commands", "peer", to.Name, "error", err)
 		}
 	})
 }
@@ -182,7 +182,7 @@ func (n *Node) onRefused(from peer.Target, kind byte, b []byte) {
 		}
 	}
 	if !ok {
-		n.log.Warn("a refusal cannot be read", "peer", from.Name)
+		n.log.Warn("received a malformed rejection", "peer", from.Name)
 		return
 	}
 	back := n.proposals.takeBack(n.proposals.find(seqs), attempt{nums[0], nums[1]})

@@ -13,14 +13,14 @@ const (
 	maxLinger = 10 * time.Millisecond
 )
 
-// pace decides how long the next entry lingers for more commands.
+// lingerPolicy decides how long the next entry lingers for more commands.
 //
 // Clients often write again as soon as they get a response. Without lingering, the first client would get an entry to
 // itself while all others waited for its sync, or two groups of clients would alternate. When commits are slow, it is
 // better to wait for all active writers: those in the last entry and those that were queued when it was applied. The
 // wait ends when most of them have arrived, or after half the latency of the last entry. A writer that does not return
 // is not counted the next time.
-type pace struct {
+type lingerPolicy struct {
 	mu     sync.Mutex // guards the fields below
 	waited int        // commands that were queued when the last entry was applied
 	enough int
@@ -28,14 +28,14 @@ type pace struct {
 }
 
 // applied records the number of queued commands. It is called before the results of the last entry are delivered.
-func (p *pace) applied(waiting int) {
+func (p *lingerPolicy) applied(waiting int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.waited = waiting
 }
 
 // ended records the completion of an entry that was proposed at begun with the given number of commands.
-func (p *pace) ended(begun time.Time, commands int) {
+func (p *lingerPolicy) ended(begun time.Time, commands int) {
 	now := time.Now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -47,7 +47,7 @@ func (p *pace) ended(begun time.Time, commands int) {
 }
 
 // linger returns how much longer the next entry should wait, given the number of queued commands.
-func (p *pace) linger(waiting int) time.Duration {
+func (p *lingerPolicy) linger(waiting int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if waiting >= p.enough {

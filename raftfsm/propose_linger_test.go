@@ -27,7 +27,7 @@ func TestHowLongAnEntryWaitsForCompany(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				var p pace
+				var p lingerPolicy
 				p.applied(c.waited)
 				p.ended(time.Now().Add(-c.took), c.commands)
 				time.Sleep(c.since)

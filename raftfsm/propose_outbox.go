@@ -35,15 +35,15 @@ const (
 type outbox struct {
 	node *Node
 
-	mu    sync.Mutex // guards the next three fields
-	queue []*proposal
-	bytes int       // the total size of the queued commands
-	after time.Time // the end of the current pause, or zero
+	mu          sync.Mutex // guards the next three fields
+	queue       []*proposal
+	bytes       int       // the total size of the queued commands
+	pausedUntil time.Time // the end of the current pause, or zero
 
 	wake            chan struct{} // capacity 1
 	bundles         chan *bundle
 	bundled         atomic.Int64 // commands in bundles
-	pace            pace
+	pace            lingerPolicy
 	barrierRequests chan *barrierRequest
 	held            *bundle       // the bundle that did not fit into the last entry
 	slots           chan struct{} // a token for each entry in flight
@@ -97,7 +97,7 @@ func sizeOf(batch []*proposal) (n int) {
 // pause suspends the outbox for refusedPause, because the leader is unavailable.
 func (o *outbox) pause() {
 	o.mu.Lock()
-	o.after = time.Now().Add(refusedPause)
+	o.pausedUntil = time.Now().Add(refusedPause)
 	o.mu.Unlock()
 	o.signal()
 }
@@ -136,12 +136,12 @@ func (o *outbox) empty() bool {
 func (o *outbox) pauseLeft() time.Duration {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.after.IsZero() {
+	if o.pausedUntil.IsZero() {
 		return 0
 	}
-	d := time.Until(o.after)
+	d := time.Until(o.pausedUntil)
 	if d <= 0 {
-		o.after = time.Time{}
+		o.pausedUntil = time.Time{}
 	}
 	return d
 }

@@ -204,14 +204,14 @@ func (ps *proposals) endSent(index uint64) {
 	}
 }
 
-// giveUp ends a proposal whose caller has stopped waiting. The outcome is the error idle if the proposal was not sent,
+// abandon ends a proposal whose caller has stopped waiting. The outcome is unsentErr if the proposal was not sent,
 // ErrUnknown if it was sent, or the actual outcome if it has just completed.
-func (ps *proposals) giveUp(p *proposal, idle error) outcome {
+func (ps *proposals) abandon(p *proposal, unsentErr error) outcome {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	switch p.stage {
 	case waiting:
-		ps.endLocked(p, outcome{err: idle})
+		ps.endLocked(p, outcome{err: unsentErr})
 	case sent:
 		ps.endLocked(p, outcome{err: command.ErrUnknown})
 	}
@@ -225,13 +225,13 @@ func (ps *proposals) onlyWaiting(queue []*proposal) []*proposal {
 	return slices.DeleteFunc(queue, func(p *proposal) bool { return p.stage != waiting })
 }
 
-// endAll fails all pending proposals: unsent ones with the error idle, and sent ones with ErrUnknown.
-func (ps *proposals) endAll(idle error) {
+// endAll fails all pending proposals: unsent ones with unsentErr, and sent ones with ErrUnknown.
+func (ps *proposals) endAll(unsentErr error) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	for _, p := range ps.open {
 		if p.stage == waiting {
-			ps.endLocked(p, outcome{err: idle})
+			ps.endLocked(p, outcome{err: unsentErr})
 		} else {
 			ps.endLocked(p, outcome{err: command.ErrUnknown})
 		}

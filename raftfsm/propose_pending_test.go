@@ -101,7 +101,7 @@ func TestWhereACallStandsWhenItIsGivenUp(t *testing.T) {
 			ps := newProposals(7)
 			p := startAll(t, ps, 1)[0]
 			tt.do(ps, p)
-			if o := ps.giveUp(p, idle); !errors.Is(o.err, tt.want) || (o.err == nil) != (o.results != nil) {
+			if o := ps.abandon(p, idle); !errors.Is(o.err, tt.want) || (o.err == nil) != (o.results != nil) {
 				t.Errorf("given up: %v, want %v", o, tt.want)
 			}
 			if ps.len() != 0 || ps.bytes != 0 {
@@ -157,7 +157,7 @@ func TestCallsAreLimited(t *testing.T) {
 		if _, err := ps.start(&command.Command{Txns: []znode.Txn{*deleteTxn()}}); !errors.Is(err, command.ErrThrottled) {
 			t.Errorf("one too many: %v", err)
 		}
-		ps.giveUp(all[0], io.EOF)
+		ps.abandon(all[0], io.EOF)
 		if _, err := ps.start(&command.Command{Txns: []znode.Txn{*deleteTxn()}}); err != nil {
 			t.Errorf("after one has ended: %v", err)
 		}
@@ -270,7 +270,7 @@ func TestTheQueueIsBounded(t *testing.T) {
 	for range 3 * maxQueueBytes >> 20 {
 		p := startLarge(t, n.proposals, big)
 		o.add(p)
-		n.proposals.giveUp(p, io.EOF)
+		n.proposals.abandon(p, io.EOF)
 		if got := sizeOf(o.queue); got > maxQueueBytes || got != o.bytes {
 			t.Fatalf("%d bytes in the queue, counted %d, the limit is %d", got, o.bytes, maxQueueBytes)
 		}

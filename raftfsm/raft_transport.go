@@ -85,9 +85,9 @@ func (d memberTransport) TimeoutNow(id raft.ServerID, at raft.ServerAddress, req
 	return skipDeadConns(func() error { return d.NetworkTransport.TimeoutNow(id, raftAddress(id, at), req, resp) })
 }
 
-// skipDeadConns repeats a request that failed because its connection was dead. The library does not notice that a pooled
-// connection has ended until it uses it, and it sends a request for a vote only once. After a member has restarted,
-// each dead connection to it would cost one election.
+// skipDeadConns repeats a request that failed because its connection was dead. The library does not notice that a
+// pooled connection has ended until it uses it, and it sends a request for a vote only once. After a member has
+// restarted, each dead connection to it would cost one election.
 func skipDeadConns(send func() error) error {
 	err := send()
 	for range maxPooledConns {

@@ -21,7 +21,7 @@ const (
 
 // errNotReady means that this member cannot act as the leader: it is not the leader, has not yet committed an entry in
 // its term, or has lost its quorum. The request had no effect.
-var errNotReady = errors.New("no read index at the moment")
+var errNotReady = errors.New("no leader is ready to handle the request")
 
 // rounds batches read index requests, so that one round serves all readers that were waiting when it began. A read that
 // arrives during a round waits for the next one, because the current result may predate the read.
@@ -135,7 +135,7 @@ func (n *Node) readIndex(ctx context.Context) (uint64, error) {
 	if r.leader == "" {
 		return 0, errNotReady
 	}
-	conn, ok := n.asks.Try(r.target())
+	conn, ok := n.calls.Try(r.target())
 	if !ok {
 		return 0, errNotReady
 	}
@@ -179,7 +179,7 @@ func (n *Node) quorumInTerm(ctx context.Context, term uint64) bool {
 			continue
 		}
 		n.wg.Go(func() {
-			conn, ok := n.asks.Try(m.target())
+			conn, ok := n.calls.Try(m.target())
 			if !ok {
 				acks <- false
 				return

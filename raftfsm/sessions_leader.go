@@ -47,13 +47,13 @@ func (n *Node) AskLeader(ctx context.Context, payload []byte) ([]byte, error) {
 	if r.leads || r.leader == "" {
 		return nil, command.ErrNoLeader
 	}
-	conn, ok := n.asks.Try(r.target())
+	conn, ok := n.calls.Try(r.target())
 	if !ok {
 		return nil, command.ErrNoLeader
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go n.whileLeads(ctx, r, cancel) // exits when ctx is done
+	go n.cancelOnLeaderChange(ctx, r, cancel) // exits when ctx is done
 	answer, err := conn.Call(ctx, kindAsk, payload)
 	if err != nil {
 		return nil, errors.Join(command.ErrNoLeader, err)
@@ -61,13 +61,14 @@ func (n *Node) AskLeader(ctx context.Context, payload []byte) ([]byte, error) {
 	return answer, nil
 }
 
-// roleEvery is the interval between checks for a leader change during a call to the leader.
-const roleEvery = 50 * time.Millisecond
+// leaderCheckInterval is the interval between checks for a leader change during a call to the leader.
+const leaderCheckInterval = 50 * time.Millisecond
 
-// whileLeads cancels a call to the leader when the leadership changes, because the old leader may never respond.
-func (n *Node) whileLeads(ctx context.Context, r role, cancel context.CancelFunc) {
+// cancelOnLeaderChange cancels a call to the leader when the leadership changes, because the old leader may never
+// respond.
+func (n *Node) cancelOnLeaderChange(ctx context.Context, r role, cancel context.CancelFunc) {
 	for {
-		t := time.NewTimer(roleEvery)
+		t := time.NewTimer(leaderCheckInterval)
 		select {
 		case <-t.C:
 			if n.role() != r {

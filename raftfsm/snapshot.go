@@ -18,9 +18,9 @@ import (
 // A snapshot consists of a header (magic, version, Raft index and term) followed by the compressed encoding of the
 // state. That encoding includes a checksum.
 const (
-	snapshotMagic   = "holtsnap"
-	snapshotVersion = 1
-	snapshotHead    = len(snapshotMagic) + 1 + 8 + 8
+	snapshotMagic      = "holtsnap"
+	snapshotVersion    = 1
+	snapshotHeaderSize = len(snapshotMagic) + 1 + 8 + 8
 	// snapshotBuffer is the I/O buffer size. The store's own buffer is only 4 KiB.
 	snapshotBuffer = 1 << 20
 )
@@ -72,9 +72,9 @@ func writeSnapshot(w io.Writer, v *view) error {
 
 func readSnapshot(r io.Reader) (*view, error) {
 	in := bufio.NewReaderSize(r, snapshotBuffer)
-	head := make([]byte, snapshotHead)
+	head := make([]byte, snapshotHeaderSize)
 	if _, err := io.ReadFull(in, head); err != nil {
-		return nil, fmt.Errorf("its head: %w", err)
+		return nil, fmt.Errorf("reading the header: %w", err)
 	}
 	magic, rest := string(head[:len(snapshotMagic)]), head[len(snapshotMagic):]
 	if magic != snapshotMagic || rest[0] != snapshotVersion {

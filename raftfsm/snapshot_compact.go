@@ -21,7 +21,8 @@ const (
 	// znodeOverhead is the approximate size of a znode in a log entry, excluding its data.
 	znodeOverhead = 64
 	// minEntryBytes is how much an entry counts towards the next snapshot, however small it is. Storing and replaying
-	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very long.
+	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very
+	// long.
 	minEntryBytes = 1 << 10
 )
 
@@ -105,7 +106,7 @@ func (n *Node) takeSnapshot(trailing uint64) {
 	conf := n.raft.ReloadableConfig()
 	conf.TrailingLogs = trailing
 	if err := n.raft.ReloadConfig(conf); err != nil {
-		n.log.Warn("setting how much log is kept", "error", err)
+		n.log.Warn("failed to set the number of trailing log entries", "error", err)
 	}
 	begun := time.Now()
 	err := n.raft.Snapshot().Error()
@@ -114,6 +115,6 @@ func (n *Node) takeSnapshot(trailing uint64) {
 	}
 	n.counts.snapshot(time.Since(begun), err)
 	if err != nil {
-		n.log.Warn("taking a snapshot", "error", err)
+		n.log.Warn("failed to take a snapshot", "error", err)
 	}
 }

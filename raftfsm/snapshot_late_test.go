@@ -27,7 +27,7 @@ func TestASnapshotThatComesLateDoesNotTakeTheStateBack(t *testing.T) {
 		t.Errorf("the state it stands for is the present one: %v", err)
 	}
 	write(8, "y")
-	if err := restore(); err == nil || !strings.Contains(err.Error(), "applied already") {
+	if err := restore(); err == nil || !strings.Contains(err.Error(), "already applied") {
 		t.Errorf("the state has gone on: %v", err)
 	}
 	if v := n.progress.latest.Load(); v.index != 8 || v.state.Zxid != 2 {

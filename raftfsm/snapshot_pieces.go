@@ -11,15 +11,15 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// stagingTime is the longest pause between two steps of a restore, in milliseconds of log time. After that, the restore
-// is abandoned and another may begin.
-const stagingTime = 30_000
+// stagingTimeoutMillis is the longest pause between two steps of a restore, in milliseconds of log time. After that,
+// the restore is abandoned and another may begin.
+const stagingTimeoutMillis = 30_000
 
 var (
 	// errStaging postpones a snapshot, which could not include the pieces of a restore in progress.
-	errStaging = errors.New("a restore is on its way through the log: a snapshot has to wait")
-	// errStagingOver stops the decoder when no more pieces will arrive.
-	errStagingOver = errors.New("the restore was given up")
+	errStaging = errors.New("cannot take a snapshot while a restore is in progress")
+	// errRestoreAborted stops the decoder when no more pieces will arrive.
+	errRestoreAborted = errors.New("the restore was aborted")
 )
 
 // staging is a state that is arriving through the log in pieces. It is decoded incrementally, so that a member holds
@@ -42,16 +42,16 @@ type offer struct {
 	state *znode.State
 }
 
-// stagings tracks the restore in progress.
-type stagings struct {
+// restoreStager tracks the restore in progress.
+type restoreStager struct {
 	offered atomic.Pointer[offer]
-	now     *staging // owned by the apply goroutine; nil if no restore is in progress
+	current *staging // owned by the apply goroutine; nil if no restore is in progress
 }
 
 // begin starts staging a restore.
-func (ss *stagings) begin(id command.RestoreID, term uint64, now int64) {
+func (ss *restoreStager) begin(id command.RestoreID, term uint64, now int64) {
 	s := &staging{id: id, term: term, last: now}
-	ss.now = s
+	ss.current = s
 	if o := ss.offered.Load(); o != nil && o.id == id {
 		s.state = o.state
 		return
@@ -66,7 +66,7 @@ func (ss *stagings) begin(id command.RestoreID, term uint64, now int64) {
 func (s *staging) read(r *io.PipeReader) {
 	defer close(s.done)
 	s.state, s.err = readPieces(r)
-	_ = r.CloseWithError(errStagingOver) // unblocks further writes
+	_ = r.CloseWithError(errRestoreAborted) // unblocks further writes
 }
 
 func readPieces(r io.Reader) (*znode.State, error) {
@@ -97,25 +97,25 @@ func (s *staging) end() (*znode.State, error) {
 }
 
 // drop discards the restore in progress.
-func (ss *stagings) drop() {
-	if s := ss.now; s != nil && s.pipe != nil {
-		_ = s.pipe.CloseWithError(errStagingOver)
+func (ss *restoreStager) drop() {
+	if s := ss.current; s != nil && s.pipe != nil {
+		_ = s.pipe.CloseWithError(errRestoreAborted)
 		<-s.done
 	}
-	ss.now = nil
+	ss.current = nil
 }
 
-// over reports whether the restore in progress can no longer complete, because its term has ended or no step has
-// arrived for stagingTime.
-func (ss *stagings) over(term uint64, now int64) bool {
-	s := ss.now
-	return s != nil && (s.term != term || now-s.last > stagingTime)
+// expired reports whether the restore in progress can no longer complete, because its term has ended or no step has
+// arrived for stagingTimeoutMillis.
+func (ss *restoreStager) expired(term uint64, now int64) bool {
+	s := ss.current
+	return s != nil && (s.term != term || now-s.last > stagingTimeoutMillis)
 }
 
 // restoreStep applies one step of a restore. A rejection has one of the codes below, which only Node.Restore
 // interprets.
 func (f *fsm) restoreStep(step *command.RestoreStep, term uint64) *znode.Result {
-	s, now := f.staging.now, f.machine.Now()
+	s, now := f.staging.current, f.machine.Now()
 	if step.Kind == command.RestoreBegin {
 		if s != nil {
 			return f.stepResult(stepBusy)
@@ -153,14 +153,14 @@ func (f *fsm) stepResult(code znode.Code) *znode.Result {
 
 // endRestore replaces the current state with the restored one.
 func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
-	state, err := f.staging.now.end()
+	state, err := f.staging.current.end()
 	f.dropStaging()
 	if err == nil {
 		err = state.Restorable()
 	}
 	switch {
 	case err != nil:
-		f.log.Error("a restore cannot be read", "error", err)
+		f.log.Error("failed to decode a restored backup", "error", err)
 		return f.stepResult(stepUnreadable)
 	case !step.Replace && !f.machine.Empty():
 		return f.stepResult(stepNotEmpty)

@@ -19,12 +19,13 @@ const (
 	MaxRestoreTries = 16
 	// restoreVersion is the log version that introduced restores.
 	restoreVersion = 2
-	// abortTime limits the time for proposing an abort. Without one, members discard the restore after stagingTime.
-	abortTime = 2 * time.Second
+	// abortTimeout limits the time for proposing an abort. Without one, members discard the restore after
+	// stagingTimeoutMillis.
+	abortTimeout = 2 * time.Second
 )
 
-// errSwept means that a leader change interrupted a restore before it took effect.
-var errSwept = errors.New("a change of leader swept the restore away")
+// errRestoreInterrupted means that a leader change interrupted a restore before it took effect.
+var errRestoreInterrupted = errors.New("a leader change interrupted the restore")
 
 // Restore replaces the tree on all members with the tree in s and returns the zxid of the restored state. All sessions
 // end, the zxid advances beyond the current one, and streams are told to read again (see znode.Machine.Restore). It can
@@ -44,11 +45,11 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 		return 0, command.ErrRestoring
 	}
 	defer n.restoring.Unlock()
-	if err := n.noneOlder(ctx); err != nil {
+	if err := n.checkRestoreSupported(ctx); err != nil {
 		return 0, err
 	}
 	if s.Tree.Guarded() && n.progress.latest.Load().state.Rules < znode.FourthRules {
-		return 0, fmt.Errorf("%w: the backup has ACLs, and not every member is known to have them", command.ErrOldMember)
+		return 0, fmt.Errorf("%w: the backup has ACLs, and not every member is known to support them", command.ErrOldMember)
 	}
 	s = s.Plain() // some members may read only the plain format
 	for try := 1; ; try++ {
@@ -57,26 +58,26 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 		n.fsm.staging.offered.Store(&offer{r.id, s})
 		z, err := r.run(s, replace)
 		n.fsm.staging.offered.Store(nil)
-		if !errors.Is(err, errSwept) {
+		if !errors.Is(err, errRestoreInterrupted) {
 			return z, err
 		}
 		if ctx.Err() != nil || try == MaxRestoreTries {
-			return 0, fmt.Errorf("%w: %w", command.ErrNoLeader, errSwept)
+			return 0, fmt.Errorf("%w: %w", command.ErrNoLeader, errRestoreInterrupted)
 		}
-		n.log.Info("a restore begins again", "reason", err)
+		n.log.Info("retrying the restore", "reason", err)
 	}
 }
 
-// noneOlder rejects a restore if any member reports that it cannot read one. Unreachable members are assumed to be
-// compatible, because a member that is down must not prevent a restore. If such a member is too old, it stops at that
-// entry and logs the reason.
-func (n *Node) noneOlder(ctx context.Context) error {
+// checkRestoreSupported rejects a restore if any member reports that it cannot read one. Unreachable members are
+// assumed to be compatible, because a member that is down must not prevent a restore. If such a member is too old, it
+// stops at that entry and logs the reason.
+func (n *Node) checkRestoreSupported(ctx context.Context) error {
 	n.Reports(ctx)
 	n.reports.mu.Lock()
 	defer n.reports.mu.Unlock()
 	for _, s := range n.servers() {
 		if w, ok := n.reports.versions[s.Name]; ok && w.version < restoreVersion {
-			return fmt.Errorf("%w: %s reads version %d of the log, a restore is of version %d", command.ErrOldMember, s.Name, w.version, restoreVersion)
+			return fmt.Errorf("%w: %s reads version %d of the log, but a restore requires version %d", command.ErrOldMember, s.Name, w.version, restoreVersion)
 		}
 	}
 	return nil
@@ -93,12 +94,12 @@ type restore struct {
 
 func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
 	if _, err := r.step(command.RestoreStep{Kind: command.RestoreBegin}); err != nil {
-		return 0, r.notDone(err)
+		return 0, r.notAppliedError(err)
 	}
 	err := r.send(s)
 	if err != nil {
 		r.abort(err)
-		return 0, r.notDone(err)
+		return 0, r.notAppliedError(err)
 	}
 	z, err := r.step(command.RestoreStep{Kind: command.RestoreEnd, Number: r.next, Replace: replace})
 	if err != nil && !errors.Is(err, command.ErrUnknown) {
@@ -107,11 +108,11 @@ func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
 	return z, err
 }
 
-// notDone converts the error of an attempt whose last step was never proposed. Such a restore certainly had no effect,
-// even if the outcome of an earlier step is unknown.
-func (r *restore) notDone(err error) error {
+// notAppliedError converts the error of an attempt whose last step was never proposed. Such a restore certainly had no
+// effect, even if the outcome of an earlier step is unknown.
+func (r *restore) notAppliedError(err error) error {
 	if errors.Is(err, command.ErrUnknown) {
-		return fmt.Errorf("%w: it broke off before the last step", command.ErrNoLeader)
+		return fmt.Errorf("%w: the restore was interrupted before its last step", command.ErrNoLeader)
 	}
 	return err
 }
@@ -178,7 +179,7 @@ func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zx
 	case stepNotEmpty:
 		return 0, command.ErrNotEmpty
 	case stepOver:
-		return 0, errSwept
+		return 0, errRestoreInterrupted
 	default:
 		return 0, command.ErrUnreadable
 	}
@@ -186,13 +187,13 @@ func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zx
 
 // abort makes a best-effort attempt to have the members discard the pieces, unless they already have.
 func (r *restore) abort(why error) {
-	if errors.Is(why, errSwept) {
+	if errors.Is(why, errRestoreInterrupted) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.node.ctx, abortTime)
+	ctx, cancel := context.WithTimeout(r.node.ctx, abortTimeout)
 	defer cancel()
 	_, err := r.propose(ctx, &command.RestoreStep{Kind: command.RestoreAbort, ID: r.id})
-	if err != nil && !errors.Is(err, errSwept) {
-		r.node.log.Debug("a restore that was given up is still in the members' memory", "error", err)
+	if err != nil && !errors.Is(err, errRestoreInterrupted) {
+		r.node.log.Debug("failed to abort a restore; members keep its data until it expires", "error", err)
 	}
 }

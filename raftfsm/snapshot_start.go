@@ -34,7 +34,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 			failed = errors.Join(failed, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
 		}
-		return meta, checkReach(dir, meta.Index, first, last)
+		return meta, checkLogGap(dir, meta.Index, first, last)
 	}
 	if errors.Is(failed, znode.ErrLaterFormat) {
 		return nil, fmt.Errorf("%w: %w", ErrTooOld, failed)
@@ -42,7 +42,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 	if newest > 0 {
 		return nil, guard.Damaged(filepath.Join(dir, guard.SnapshotDir), failed, "the newest snapshot, up to %d, cannot be read", newest)
 	}
-	return nil, checkReach(dir, 0, first, last)
+	return nil, checkLogGap(dir, 0, first, last)
 }
 
 // newestIndex returns the index of the newest snapshot, readable or not, or 0 if there is none.
@@ -60,10 +60,10 @@ func newestIndex(list []*raft.SnapshotMeta, dir string) (newest uint64, err erro
 	return newest, err
 }
 
-// checkReach returns an error if there is a gap between index known and the start of the log.
-func checkReach(dir string, known, first, last uint64) error {
+// checkLogGap returns an error if there is a gap between index known and the start of the log.
+func checkLogGap(dir string, known, first, last uint64) error {
 	if last > known && first > known+1 {
-		return guard.Damaged(filepath.Join(dir, guard.BoltFile), nil, "the log begins at %d, but what comes before it is known up to %d only", first, known)
+		return guard.Damaged(filepath.Join(dir, guard.BoltFile), nil, "the log begins at %d, but snapshots cover only the entries up to %d", first, known)
 	}
 	return nil
 }
@@ -134,7 +134,7 @@ func (l *readableSnapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, 
 func (n *Node) restoreOnStart() (raft.SnapshotStore, error) {
 	s := n.cfg.Storage
 	snaps := &readableSnapshots{SnapshotStore: s.Snaps, bad: make(map[string]bool), damaged: func(id string, err error) {
-		n.log.Error("a snapshot on the disk of this member cannot be read: taking another", "snapshot", id, "error", err)
+		n.log.Error("a local snapshot cannot be read: taking another", "snapshot", id, "error", err)
 		n.wg.Go(n.replaceSnapshot)
 	}}
 	meta, err := restoreNewest(n.fsm, s.Logs, snaps, s.Dir)
@@ -157,6 +157,6 @@ func (n *Node) replaceSnapshot() {
 	}
 	err := n.raft.Snapshot().Error()
 	if err != nil && !errors.Is(err, raft.ErrNothingNewToSnapshot) && !errors.Is(err, raft.ErrRaftShutdown) {
-		n.log.Warn("taking a snapshot", "error", err)
+		n.log.Warn("failed to take a snapshot", "error", err)
 	}
 }

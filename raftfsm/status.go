@@ -30,7 +30,7 @@ func (n *Node) Status() Status {
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
 	for _, m := range n.committedServers() {
 		if m.URL == "" {
-			m.URL = n.firstURL(m.Name)
+			m.URL = n.initialURL(m.Name)
 		}
 		s.Members = append(s.Members, MemberStatus{Member{m.Name, m.Addr, m.URL}, m.Voter, m.Observer})
 	}
@@ -69,7 +69,7 @@ func (n *Node) Stats() Stats {
 		Report: n.report(), Term: r.term, CommitIndex: n.raft.CommitIndex(), LastIndex: n.raft.LastIndex(),
 		Leader: r.leads, HasLeader: r.leader != "", NoVote: !n.voting.granted.Load(), Proposals: n.proposals.len(),
 		Ephemerals: state.Sessions.NumEphemerals(), Watches: state.Sessions.NumWatches(), History: state.History.Len(),
-		PeersUp: n.asks.Counts().Up, LastContact: n.lastContact(r.leads), Counts: n.counted(),
+		PeersUp: n.calls.Counts().Up, LastContact: n.lastContact(r.leads), Counts: n.currentCounts(),
 	}
 	for _, m := range n.servers() {
 		s.Members++

@@ -25,12 +25,12 @@ type Meter interface {
 	ReadIndex(took time.Duration)
 }
 
-// unmetered is a Meter that records nothing.
-type unmetered struct{}
+// nopMeter is a Meter that records nothing.
+type nopMeter struct{}
 
-func (unmetered) Proposed(int, int)       {}
-func (unmetered) Applied(time.Duration)   {}
-func (unmetered) ReadIndex(time.Duration) {}
+func (nopMeter) Proposed(int, int)       {}
+func (nopMeter) Applied(time.Duration)   {}
+func (nopMeter) ReadIndex(time.Duration) {}
 
 // WriteEnd is the outcome of a transaction that was proposed on this member.
 type WriteEnd uint8
@@ -97,10 +97,10 @@ type counts struct {
 	snapshotFails atomic.Uint64
 	snapshotTook  atomic.Int64 // ns
 
-	mu         sync.Mutex // guards the fields below
-	leaders    uint64
-	leaderless time.Duration // total time without a leader, excluding the current period
-	since      time.Time     // the start of the current period without a leader, or zero
+	mu              sync.Mutex // guards the fields below
+	leaders         uint64
+	leaderless      time.Duration // total time without a leader, excluding the current period
+	leaderlessSince time.Time     // the start of the current period without a leader, or zero
 }
 
 // wrote counts transactions that were proposed together.
@@ -179,19 +179,19 @@ func (c *counts) applied(b *batchCounts, before, now uint64) {
 	*b = batchCounts{}
 }
 
-// leader records that a new leader is known or, if is is false, that there is no leader.
-func (c *counts) leader(is bool, now time.Time) {
+// leader records that a new leader is known or, if known is false, that there is no leader.
+func (c *counts) leader(known bool, now time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch {
-	case is:
+	case known:
 		c.leaders++
-		if !c.since.IsZero() {
-			c.leaderless += now.Sub(c.since)
-			c.since = time.Time{}
+		if !c.leaderlessSince.IsZero() {
+			c.leaderless += now.Sub(c.leaderlessSince)
+			c.leaderlessSince = time.Time{}
 		}
-	case c.since.IsZero():
-		c.since = now
+	case c.leaderlessSince.IsZero():
+		c.leaderlessSince = now
 	}
 }
 
@@ -222,8 +222,8 @@ func (c *counts) snapshot(took time.Duration, err error) {
 	c.snapshotTook.Store(int64(took))
 }
 
-// counted returns the current counter values.
-func (n *Node) counted() Counts {
+// currentCounts returns the current counter values.
+func (n *Node) currentCounts() Counts {
 	c := &n.counts
 	out := Counts{
 		Transactions: c.transactions.Load(), WatchesFired: c.fired.Load(), SessionsOpen: c.opened.Load(), Forwarded: c.forwarded.Load(),
@@ -238,11 +238,11 @@ func (n *Node) counted() Counts {
 	}
 	c.mu.Lock()
 	out.Leaders, out.Leaderless = c.leaders, c.leaderless
-	if !c.since.IsZero() {
-		out.Leaderless += time.Since(c.since)
+	if !c.leaderlessSince.IsZero() {
+		out.Leaderless += time.Since(c.leaderlessSince)
 	}
 	c.mu.Unlock()
-	writes, asks := n.writes.Counts(), n.asks.Counts()
+	writes, asks := n.writes.Counts(), n.calls.Counts()
 	out.PeersLost, out.DialsFailed = writes.Lost+asks.Lost, writes.Failed+asks.Failed
 	return out
 }

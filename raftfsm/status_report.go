@@ -42,13 +42,13 @@ type memberVersion struct {
 	at      time.Time
 }
 
-// versionTime is how long a reported version is trusted. The member may since have restarted with a different program.
-const versionTime = time.Minute
+// versionTTL is how long a reported version is trusted. The member may since have restarted with a different program.
+const versionTTL = time.Minute
 
 // reportRound is one round of report requests. Its result is valid and immutable once done is closed.
 type reportRound struct {
-	done chan struct{}
-	of   map[string]Report
+	done   chan struct{}
+	byName map[string]Report
 }
 
 // Reports requests reports from all members and returns, by name, those that arrive within a second. This member's
@@ -61,10 +61,10 @@ func (n *Node) Reports(ctx context.Context) map[string]Report {
 		r = &reportRound{done: make(chan struct{})}
 		rs.running = r
 		n.wg.Go(func() {
-			r.of = n.askAll()
+			r.byName = n.collectReports()
 			rs.mu.Lock()
 			rs.running = nil
-			n.keepVersions(r.of)
+			n.recordVersions(r.byName)
 			rs.mu.Unlock()
 			close(r.done)
 		})
@@ -73,7 +73,7 @@ func (n *Node) Reports(ctx context.Context) map[string]Report {
 	if r != nil {
 		select {
 		case <-r.done:
-			return r.of
+			return r.byName
 		case <-ctx.Done():
 		case <-n.stop:
 		}
@@ -81,13 +81,13 @@ func (n *Node) Reports(ctx context.Context) map[string]Report {
 	return map[string]Report{n.cfg.Name: n.report()}
 }
 
-// keepVersions records the log version of each member and forgets removed members. The caller must hold reports.mu.
-func (n *Node) keepVersions(of map[string]Report) {
+// recordVersions records the log version of each member and forgets removed members. The caller must hold reports.mu.
+func (n *Node) recordVersions(of map[string]Report) {
 	versions := make(map[string]memberVersion)
 	for _, s := range n.servers() {
 		if r, ok := of[s.Name]; ok {
 			versions[s.Name] = memberVersion{max(r.LogVersion, 1), time.Now()}
-		} else if v, ok := n.reports.versions[s.Name]; ok && (time.Since(v.at) <= versionTime || uint32(v.version) >= n.digests.logVersion.Load()) {
+		} else if v, ok := n.reports.versions[s.Name]; ok && (time.Since(v.at) <= versionTTL || uint32(v.version) >= n.digests.logVersion.Load()) {
 			versions[s.Name] = v // an expired version below the log's is dropped: that member was upgraded or will stop
 		}
 	}
@@ -98,7 +98,7 @@ func (n *Node) keepVersions(of map[string]Report) {
 var errNotReadByAll = errors.New("not every member is known to read this version of the log")
 
 // checkReadByAll returns nil if all members can read the given log version. Either all must have reported so within
-// versionTime, or the log must already use that version and no member may report an older one. The leader calls it
+// versionTTL, or the log must already use that version and no member may report an older one. The leader calls it
 // before writing a command that requires the version.
 func (n *Node) checkReadByAll(ctx context.Context, version uint8) error {
 	n.Reports(ctx)
@@ -109,9 +109,9 @@ func (n *Node) checkReadByAll(ctx context.Context, version uint8) error {
 		w, ok := n.reports.versions[s.Name]
 		switch {
 		case ok && w.version < version:
-			return fmt.Errorf("%w: %s reads version %d, this is of version %d", errNotReadByAll, s.Name, w.version, version)
-		case !begun && (!ok || time.Since(w.at) > versionTime):
-			return fmt.Errorf("%w: %s has not said", errNotReadByAll, s.Name)
+			return fmt.Errorf("%w: %s reads version %d, but version %d is required", errNotReadByAll, s.Name, w.version, version)
+		case !begun && (!ok || time.Since(w.at) > versionTTL):
+			return fmt.Errorf("%w: %s has not reported its version", errNotReadByAll, s.Name)
 		}
 	}
 	return nil
@@ -124,14 +124,14 @@ func (rs *reports) close() {
 	rs.closed = true
 }
 
-// askAll performs one round of report requests.
-func (n *Node) askAll() map[string]Report {
+// collectReports performs one round of report requests.
+func (n *Node) collectReports() map[string]Report {
 	ctx, cancel := context.WithTimeout(n.ctx, reportTimeout)
 	defer cancel()
 	of := askEach(n.others(), func(s server) (Report, error) {
 		r, err := n.askReport(ctx, s.target())
 		if err != nil {
-			n.log.Debug("a member does not say how it is", "peer", s.Name, "error", err)
+			n.log.Debug("failed to get a member's status report", "peer", s.Name, "error", err)
 		}
 		return r, err
 	})
@@ -140,7 +140,7 @@ func (n *Node) askAll() map[string]Report {
 }
 
 func (n *Node) askReport(ctx context.Context, to peer.Target) (r Report, err error) {
-	conn, err := n.asks.Get(ctx, to)
+	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return r, err
 	}
@@ -149,13 +149,13 @@ func (n *Node) askReport(ctx context.Context, to peer.Target) (r Report, err err
 		return r, err
 	}
 	if len(b) > MaxReportBytes {
-		return r, fmt.Errorf("a report of %d bytes, the limit is %d", len(b), MaxReportBytes)
+		return r, fmt.Errorf("status report is too large: %d bytes, the limit is %d", len(b), MaxReportBytes)
 	}
 	if err := json.Unmarshal(b, &r); err != nil {
-		return r, fmt.Errorf("a report that cannot be read: %w", err)
+		return r, fmt.Errorf("decoding a status report: %w", err)
 	}
 	if len(r.Version) > MaxVersionBytes {
-		return r, errors.New("a report with too long a version")
+		return r, errors.New("the version in a status report is too long")
 	}
 	return r, nil
 }

@@ -121,7 +121,7 @@ func firstStart(cfg FolderConfig, want *guard.Identity) error {
 		return err
 	}
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
-		return fmt.Errorf("make folder: %w", err)
+		return fmt.Errorf("creating the data directory: %w", err)
 	}
 	return guard.WriteJSON(path, cfg.Join)
 }
@@ -130,11 +130,11 @@ func firstStart(cfg FolderConfig, want *guard.Identity) error {
 // acknowledgments and votes, so it must not continue as the same member.
 func (j *Join) check(name string) error {
 	if j.Cluster == "" {
-		return errors.New("the id of the cluster to join is not known")
+		return errors.New("the ID of the cluster to join is unknown")
 	}
 	for _, m := range j.Members {
 		if m.Name == name && m.Voter {
-			return fmt.Errorf("member %q votes in the cluster already, and this folder is new: if the member has lost its folder, remove it from the cluster first (holt cluster remove %s)", name, name)
+			return fmt.Errorf("member %q is already a voter, but this data directory is new: if the member has lost its data, remove it from the cluster first (holt cluster remove %s)", name, name)
 		}
 	}
 	return ValidateMembers(j.list())
@@ -148,8 +148,8 @@ func (j *Join) list() (ms []Member) {
 	return ms
 }
 
-// keepList loads the stored member list, or stores first on the first start.
-func (f *Folder) keepList(first []Member) (err error) {
+// loadMemberList loads the stored member list, or stores first on the first start.
+func (f *Folder) loadMemberList(first []Member) (err error) {
 	var j Join
 	switch err := readJSON(filepath.Join(f.Dir, JoinFile), &j); {
 	case err == nil:
@@ -158,12 +158,12 @@ func (f *Folder) keepList(first []Member) (err error) {
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
-	f.Members, err = keepMembers(filepath.Join(f.Dir, MembersFile), first)
+	f.Members, err = loadOrStoreMembers(filepath.Join(f.Dir, MembersFile), first)
 	return err
 }
 
 func (f *Folder) open(cfg FolderConfig) (err error) {
-	if err := f.keepList(cfg.Members); err != nil {
+	if err := f.loadMemberList(cfg.Members); err != nil {
 		return err
 	}
 	f.Stall = &guard.Stall{}
@@ -201,8 +201,8 @@ func checkEntry(l *raft.Log) error {
 	return command.CheckEntry(l.Data)
 }
 
-// keepMembers reads the member list at path. If the file does not exist, it writes first to it.
-func keepMembers(path string, first []Member) (ms []Member, err error) {
+// loadOrStoreMembers reads the member list at path. If the file does not exist, it writes first to it.
+func loadOrStoreMembers(path string, first []Member) (ms []Member, err error) {
 	err = readJSON(path, &ms)
 	if errors.Is(err, os.ErrNotExist) {
 		if err := ValidateMembers(first); err != nil {

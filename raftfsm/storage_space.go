@@ -49,7 +49,7 @@ func (n *Node) watchDisk() {
 func (n *Node) checkDisk() {
 	free, err := n.cfg.FreeBytes()
 	if err != nil {
-		n.log.Warn("the room on the disk is not known", "error", err)
+		n.log.Warn("failed to check free disk space", "error", err)
 		return
 	}
 	n.disk.free.Store(free)
@@ -58,9 +58,9 @@ func (n *Node) checkDisk() {
 		return
 	}
 	if full {
-		n.log.Error("the disk is nearly full: only deletes are taken", "free_bytes", free, "reserve_bytes", n.cfg.DiskReserve)
+		n.log.Error("the disk is nearly full: only deletes are accepted", "free_bytes", free, "reserve_bytes", n.cfg.DiskReserve)
 	} else {
-		n.log.Info("there is room on the disk again", "free_bytes", free)
+		n.log.Info("the disk has enough free space again", "free_bytes", free)
 	}
 }
 
@@ -82,16 +82,16 @@ func (n *Node) reclaimSpace() bool {
 	n.compact(reclaimTrailing)
 	n.dropOlder()
 	if err := s.Shrink(); err != nil {
-		n.log.Warn("giving back the room of deleted log", "error", err)
+		n.log.Warn("failed to release the disk space of deleted log entries", "error", err)
 	}
 	took := time.Since(begun)
 	r.next, r.index = time.Now().Add(max(reclaimPause, reclaimShare*took)), index
-	n.log.Info("dropped old log and snapshots, as the disk is nearly full", "took", took.String())
+	n.log.Info("deleted old log entries and snapshots because the disk is nearly full", "took", took.String())
 	return true
 }
 
 func (n *Node) dropOlder() {
 	if err := n.cfg.Storage.DropOlder(); err != nil {
-		n.log.Warn("deleting older snapshots", "error", err)
+		n.log.Warn("failed to delete older snapshots", "error", err)
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The delay between checks for whether all members support newer rules doubles from firstRulesPause to longRulesPause.
+// The delay between checks for whether all members support newer rules doubles from minRulesPause to maxRulesPause.
 // Members that start together are usually up within the first delay.
-const firstRulesPause, longRulesPause = 25 * time.Millisecond, 8 * time.Second
+const minRulesPause, maxRulesPause = 25 * time.Millisecond, 8 * time.Second
 
 // newerRules returns the newest rules that this member supports, and whether they are newer than the active rules.
 func (n *Node) newerRules() (newest znode.Rules, newer bool) {
@@ -30,21 +30,21 @@ func (n *Node) initialRules() [][]byte {
 // upgradeRules enables the newest rules once this member is the leader and all members support them. It returns when
 // any leader has enabled them.
 func (n *Node) upgradeRules() {
-	for pause := firstRulesPause; ; pause = min(2*pause, longRulesPause) {
+	for pause := minRulesPause; ; pause = min(2*pause, maxRulesPause) {
 		newest, newer := n.newerRules()
 		if !newer {
 			return
 		}
 		if term, leads := n.LeaderTerm(); leads {
 			if err := n.proposeRules(term, newest); err != nil {
-				n.log.Debug("the rules stay as they are", "error", err)
+				n.log.Debug("cannot enable newer rules yet", "error", err)
 			}
 		}
 		again := time.NewTimer(pause)
 		select {
 		case <-again.C:
 		case <-n.termOpened:
-			pause = firstRulesPause / 2 // the loop doubles it
+			pause = minRulesPause / 2 // the loop doubles it
 		case <-n.stop:
 		}
 		again.Stop()

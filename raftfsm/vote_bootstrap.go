@@ -18,7 +18,7 @@ const (
 	// bootstrapLogPause is the interval between warnings while the member waits.
 	bootstrapLogPause = 10 * time.Second
 	// newFolderText is the warning that a member logs while it may not vote.
-	newFolderText = "this member's folder is new, so it has no vote until it has caught up, or all members, or a majority for ten seconds, say that theirs are new, too"
+	newFolderText = "this member's data directory is new, so it cannot vote until it has caught up, or until all members (or a majority, for ten seconds) report new directories too"
 	// emptyLogIndex is the last index of a log that contains only the initial configuration.
 	emptyLogIndex = 1
 )
@@ -53,7 +53,7 @@ func (n *Node) voteAtBootstrap() {
 			logged = time.Now()
 			text := newFolderText
 			if len(m.older) > 0 && m.count()-len(m.fresh) <= m.count()/2 {
-				text += "; so many folders are new that there will be no leader: run holt recover on the member that is older and has the highest log index, and have the others join it"
+				text += "; too many data directories are new to elect a leader: run holt recover on the member with the highest log index among those listed as older, and have the others join it"
 			}
 			n.log.Warn(text, "new", strings.Join(m.fresh, ","), "begun", strings.Join(m.started, ","), "silent", strings.Join(m.silent, ","), "older", strings.Join(m.older, ","))
 		}
@@ -69,7 +69,7 @@ func (n *Node) grantFirstVote(m *initialMembers) {
 		return // a disk error stops the member anyway
 	}
 	if len(m.silent) > 0 {
-		n.log.Warn("beginning the cluster without members that do not answer: the folders of all others are new", "silent", strings.Join(m.silent, ","))
+		n.log.Warn("bootstrapping the cluster without its unreachable members: all other members have new data directories", "silent", strings.Join(m.silent, ","))
 	}
 }
 
@@ -95,7 +95,7 @@ func (n *Node) confirmLeaders() {
 func (n *Node) confirmLeader(to peer.Target) bool {
 	ctx, cancel := context.WithTimeout(n.ctx, roundTimeout)
 	defer cancel()
-	conn, err := n.asks.Get(ctx, to)
+	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return false
 	}

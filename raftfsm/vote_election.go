@@ -76,12 +76,12 @@ func (n *Node) connect(r role, known map[peer.Target]bool) (now map[peer.Target]
 		now[r.target()] = true
 	}
 	for _, s := range n.others() {
-		n.asks.Try(s.target())
+		n.calls.Try(s.target())
 		now[s.target()] = true
 	}
 	for t := range known {
 		if !now[t] {
-			n.asks.Drop(t)
+			n.calls.Drop(t)
 			n.writes.Drop(t)
 		}
 	}
@@ -180,7 +180,7 @@ func (n *Node) electionTurn(dead string) (turn, of int) {
 	for _, s := range others {
 		go func() {
 			last := mine
-			if conn, ok := n.asks.Try(s.target()); ok {
+			if conn, ok := n.calls.Try(s.target()); ok {
 				if status, err := askVoter(ctx, conn); err == nil {
 					last = status.lastIndex
 				}

@@ -35,7 +35,7 @@ func (n *Node) handOver(ctx context.Context, to string) error {
 	if err != nil {
 		return err
 	}
-	n.log.Info("handing leadership over", "to", next.Name)
+	n.log.Info("transferring leadership", "to", next.Name)
 	done := make(chan error, 1)
 	go func() { done <- n.raft.LeadershipTransferToServer(raft.ServerID(next.Name), next.raw).Error() }()
 	select {
@@ -66,13 +66,13 @@ func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err
 	case i < 0:
 		return next, command.Refuse(command.ChangeNoMember, "there is no member %q", to)
 	case !all[i].Voter:
-		return next, command.Refuse(command.ChangeInvalid, "%q does not vote, so it cannot lead", to)
+		return next, command.Refuse(command.ChangeInvalid, "%q is not a voter, so it cannot be the leader", to)
 	}
 	commit := n.raft.CommitIndex()
 	status, answers := n.askVoters(ctx, all[i:i+1])[to]
 	switch {
 	case !answers:
-		return next, command.Refuse(command.ChangeUnsafe, "%q does not answer", to)
+		return next, command.Refuse(command.ChangeUnsafe, "%q is unreachable", to)
 	case status.lastIndex+maxLag < commit:
 		return next, command.Refuse(command.ChangeUnsafe, "%q is %d entries behind", to, commit-status.lastIndex)
 	}
@@ -99,5 +99,5 @@ func (n *Node) mostUpToDate(ctx context.Context, voters []server) (best server, 
 			return best, nil
 		}
 	}
-	return best, command.Refuse(command.ChangeUnsafe, "no other voter answers")
+	return best, command.Refuse(command.ChangeUnsafe, "no other voter is reachable")
 }

@@ -36,9 +36,9 @@ type votingRight struct {
 
 var (
 	// errNoVote rejects requests for this member to vote or to take over leadership.
-	errNoVote = errors.New("the member has a new folder and has not caught up yet: it does not vote")
+	errNoVote = errors.New("the member has a new data directory and cannot vote until it has caught up")
 	// errUnconfirmedLeader rejects a leader whose term has not been confirmed yet.
-	errUnconfirmedLeader = errors.New("the member that was asked has a new folder and has not heard yet that a majority follows this leader: it takes part in nothing")
+	errUnconfirmedLeader = errors.New("the member has a new data directory and rejects requests until it has confirmed that a quorum follows this leader")
 )
 
 var (
@@ -69,7 +69,7 @@ func (v *votingRight) load(cfg *Config) error {
 	}
 	voted, err := cfg.Storage.Stable.GetUint64(keyVoted)
 	if err != nil && err.Error() != "not found" { // Raft also compares the error text
-		return fmt.Errorf("reading where this member may have voted: %w", err)
+		return fmt.Errorf("reading the last term in which this member may have voted: %w", err)
 	}
 	v.votedTerm.Store(voted)
 	return nil
@@ -92,11 +92,11 @@ func (v *votingRight) grant(cfg *Config, voted uint64) error {
 		return nil
 	}
 	if err := cfg.Storage.Stable.SetUint64(keyVoted, voted); err != nil {
-		return fmt.Errorf("noting where this member may have voted: %w", err)
+		return fmt.Errorf("storing the last term in which this member may have voted: %w", err)
 	}
 	v.votedTerm.Store(voted)
 	if err := cfg.Storage.Stable.Set(keyCaughtUp, []byte{1}); err != nil {
-		return fmt.Errorf("noting that this member may vote: %w", err)
+		return fmt.Errorf("recording that this member may vote: %w", err)
 	}
 	v.granted.Store(true)
 	return nil
@@ -154,7 +154,7 @@ func (n *Node) refuseVote(rpc raft.RPC) bool {
 	default:
 		return false
 	}
-	n.log.Debug("a vote is wanted of this member, which has none yet")
+	n.log.Debug("denied a vote request because this member may not vote yet")
 	return true
 }
 
@@ -192,7 +192,7 @@ func (n *Node) refuseLeader(rpc raft.RPC) bool {
 	default:
 		return false
 	}
-	n.log.Info("refused to follow a leader of a term that is over", "newer", minTerm)
+	n.log.Info("rejected a leader with an outdated term", "newer", minTerm)
 	return true
 }
 

@@ -57,7 +57,7 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 		num, size := binary.Uvarint(b)
 		if size <= 0 {
 			if i < 2 { // older versions do not send the third field
-				return s, errors.New("the answer is not a voter's status")
+				return s, errors.New("malformed voter status response")
 			}
 			break
 		}
@@ -82,7 +82,7 @@ func (n *Node) askVoters(ctx context.Context, all []server) map[string]voterStat
 
 // dialVoter is like askVoter, but connects to the member first if necessary.
 func (n *Node) dialVoter(ctx context.Context, to peer.Target) (voterStatus, error) {
-	conn, err := n.asks.Get(ctx, to)
+	conn, err := n.calls.Get(ctx, to)
 	if err != nil {
 		return voterStatus{}, err
 	}
@@ -103,6 +103,6 @@ func (n *Node) checkQuorum(ctx context.Context, after []server) error {
 			silent = append(silent, s.Name)
 		}
 	}
-	return command.Refuse(command.ChangeUnsafe, "nothing could be written after this change: %d of the %d voters are needed and %d answer (no answer from %s)",
+	return command.Refuse(command.ChangeUnsafe, "this change would lose quorum: %d of the %d voters are needed and %d responded (no response from %s)",
 		needed, len(after), len(answers), strings.Join(silent, ", "))
 }
