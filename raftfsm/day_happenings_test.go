@@ -10,13 +10,13 @@ import (
 	"holt/raftfsm/command"
 )
 
-// happening is what a day may bring. It waits for what it needs, and may leave something broken.
+// happening is an event in a simulated day. It waits for its preconditions and may leave a fault in place.
 type happening struct {
 	name string
 	do   func(*day)
 }
 
-// happenings are all of them; what is there twice happens twice as often.
+// happenings lists all events. An event that is listed twice occurs twice as often.
 func happenings() []happening {
 	return []happening{
 		{"all is well", (*day).mend},
@@ -40,7 +40,7 @@ func happenings() []happening {
 	}
 }
 
-// happen lets one thing happen.
+// happen runs one event.
 func (d *day) happen() {
 	if d.unmended++; d.unmended > dayUnmended {
 		d.mend()
@@ -55,7 +55,7 @@ func (d *day) happen() {
 	h.do(d)
 }
 
-// running are the members that are, or are to be, up or down.
+// running returns the current and prospective members, whether they are up or down.
 func (d *day) running() (out []int) {
 	for i := range d.Len() {
 		if d.runs[i] {
@@ -65,7 +65,7 @@ func (d *day) running() (out []int) {
 	return out
 }
 
-// anybody is one of them, every other time the one that leads.
+// anybody returns one of the running members. Half of the time, it is the leader.
 func (d *day) anybody() int {
 	if l := d.Leader(); l >= 0 && d.rng.IntN(2) == 0 {
 		return l
@@ -80,7 +80,7 @@ func (d *day) two() (i, j int) {
 	return all[p[0]], all[p[1]]
 }
 
-// roster are the members as the leader has them; nil if nobody leads.
+// roster returns the leader's member list, or nil if there is no leader.
 func (d *day) roster() []raftfsm.MemberStatus {
 	l := d.Leader()
 	if l < 0 {
@@ -93,10 +93,10 @@ func (d *day) roster() []raftfsm.MemberStatus {
 	return n.Status().Members
 }
 
-// leads says whether somebody does.
+// leads reports whether there is a leader.
 func (d *day) leads() bool { return d.roster() != nil }
 
-// voters are the names of those who vote.
+// voters returns the names of the voters.
 func (d *day) voters() (out []string) {
 	for _, m := range d.roster() {
 		if m.Voter {
@@ -106,7 +106,7 @@ func (d *day) voters() (out []string) {
 	return out
 }
 
-// mend ends all that is broken.
+// mend repairs all faults.
 func (d *day) mend() {
 	d.unmended = 0
 	d.Heal()
@@ -118,7 +118,7 @@ func (d *day) mend() {
 	}
 }
 
-// start is Start of a member that did not stop by itself.
+// start starts a member, which must not have stopped by itself.
 func (d *day) start(i int) {
 	if err := d.Fatal(i); err != nil {
 		d.t.Errorf("%s has stopped: %v", d.Name(i), err)
@@ -158,7 +158,8 @@ func (d *day) jump() {
 	d.drift[d.anybody()].Store(d.rng.Int64N(int64(2*dayDrift)) - int64(dayDrift))
 }
 
-// asked has some member asked for a change of the members, and says whether it was made. What it may be told is known.
+// asked requests a membership change through some member and reports whether it was applied. Only known errors are
+// allowed.
 func (d *day) asked(what string, ask func(ctx context.Context, n *raftfsm.Node) error) bool {
 	d.t.Helper()
 	all := d.running()
@@ -192,7 +193,7 @@ func (d *day) handOver() {
 	d.asked("transferred", func(ctx context.Context, n *raftfsm.Node) error { return n.Transfer(ctx, to) })
 }
 
-// grow makes the cluster larger. Who joins may fall and come back.
+// grow enlarges the cluster. A joining member may crash and restart.
 func (d *day) grow() {
 	if d.rng.IntN(2) == 0 {
 		d.mend()
@@ -204,7 +205,8 @@ func (d *day) grow() {
 	}
 }
 
-// join starts a machine that is free, with an empty disk, and has it added. It gives its number, -1 if none is free.
+// join starts a free machine with an empty disk and adds it to the cluster. It returns the machine's number, or -1 if
+// none is free.
 func (d *day) join(voter bool) int {
 	i := slices.Index(d.runs[:d.Len()], false)
 	if i < 0 {
@@ -228,7 +230,8 @@ func (d *day) join(voter bool) int {
 	return i
 }
 
-// shrink takes a member out, alive or dead, the leader too, as long as three vote. One that is dead may be one of three: it is replaced.
+// shrink removes a member, which may be down or the leader, provided that three voters remain. If a dead member is one
+// of three voters, it is replaced.
 func (d *day) shrink() {
 	i := d.anybody()
 	if v := d.voters(); len(v) <= dayMembers && slices.Contains(v, d.Name(i)) {
@@ -240,7 +243,7 @@ func (d *day) shrink() {
 	d.remove(i)
 }
 
-// refill has three vote again, if it can be had soon.
+// refill restores three voters, if that is possible quickly.
 func (d *day) refill() {
 	d.mend()
 	d.WaitReady()
@@ -268,7 +271,7 @@ func (d *day) remove(i int) {
 	}
 }
 
-// change makes an observer of a voter, and the reverse.
+// change turns a voter into an observer, or the reverse.
 func (d *day) change() {
 	i := d.anybody()
 	m, there := listed(d.Cluster, i)
@@ -282,8 +285,8 @@ func (d *day) change() {
 	d.asked(what, func(ctx context.Context, n *raftfsm.Node) error { return n.AddMember(ctx, d.Spec(i, !m.Voter)) })
 }
 
-// reconcile finds out what became of changes of which nobody was told: who runs and is no member has its machine freed, and who is a
-// member runs.
+// reconcile resolves membership changes with unknown outcomes. It frees the machines that are not members and starts
+// those that are.
 func (d *day) reconcile() {
 	for i := range d.Len() {
 		_, there := listed(d.Cluster, i)

@@ -16,8 +16,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A day as it is lived: few clients who do not stop, and everything that happens to a cluster. HOLT_TEST_DAY sets how long it is; a whole
-// one takes minutes, so that the tests of every day live a part of it.
+// Parameters of a simulated day, with a few continuous clients and every kind of cluster event. HOLT_TEST_DAY sets its
+// length. A whole day takes minutes to simulate, so the default is shorter.
 const (
 	dayLength   = 15 * time.Minute
 	dayMembers  = 3
@@ -35,7 +35,7 @@ const (
 	dayDrift = 2 * time.Minute
 )
 
-// day is a cluster on a day, and those who live with it.
+// day holds the cluster and the clients of a simulated day.
 type day struct {
 	*served
 	rng    *rand.Rand
@@ -111,7 +111,7 @@ func newDay(t *testing.T, seed uint64) *day {
 	return d
 }
 
-// live lets the day pass.
+// live runs the simulation for the given duration.
 func (d *day) live(length time.Duration) {
 	began := time.Now()
 	for n := 1; time.Since(began) < length; n++ {
@@ -131,13 +131,13 @@ func (d *day) live(length time.Duration) {
 		(time.Since(began) + time.Duration(d.age.Load())).Round(time.Minute), d.told)
 }
 
-// hold waits until nothing is being written, and lets nobody begin.
+// hold waits for the writes in flight and blocks new ones.
 func (d *day) hold() {
 	d.held.Store(true)
 	d.until("nothing is being written", func() bool { return d.busy.Load() == 0 })
 }
 
-// until is Eventually for what takes seconds.
+// until is like Eventually, for conditions that take seconds.
 func (d *day) until(what string, ok func() bool) {
 	d.t.Helper()
 	for limit := time.Now().Add(raftfsmtest.Patience); !ok(); time.Sleep(100 * time.Millisecond) {
@@ -147,7 +147,7 @@ func (d *day) until(what string, ok func() bool) {
 	}
 }
 
-// visit has somebody come who will go before it is calm.
+// visit starts a short-lived client that leaves before the next calm period.
 func (d *day) visit() {
 	n := &tenant{rng: rand.New(rand.NewPCG(d.rng.Uint64(), 1))}
 	n.timeout = time.Second + time.Duration(d.rng.IntN(int(dayTimeout/time.Millisecond)))*time.Millisecond
@@ -156,8 +156,8 @@ func (d *day) visit() {
 	d.visits.Go(func() { n.live(d.served, quiet, d.over) })
 }
 
-// calm mends everything, waits until those who are gone must be gone, and compares what is there with what must be. Then an hour or
-// more passes by the members' clocks.
+// calm repairs all faults, waits until departed clients must have expired, and compares the state with the expected
+// one. It then advances the members' clocks by at least an hour.
 func (d *day) calm() {
 	d.mend()
 	d.visits.Wait()
@@ -201,7 +201,7 @@ func (d *day) calm() {
 	d.held.Store(false)
 }
 
-// check holds the day to what those who lived it know.
+// check verifies the state against the clients' records.
 func (d *day) check(s *znode.State) {
 	for _, w := range d.writers {
 		w.check(s)
@@ -235,13 +235,14 @@ func (d *day) check(s *znode.State) {
 	}
 }
 
-// guest is somebody who stays.
+// guest is a client with a long-lived session.
 type guest struct {
 	holder
 	acks int
 }
 
-// stays renews the session all day: a few times within its timeout it asks one member after the other until one says that it is renewed.
+// stays renews the session all day. Several times per timeout, it tries the members in turn until one confirms the
+// renewal.
 func (g *guest) stays(d *day, rng *rand.Rand) {
 	for {
 		for k := range rng.Perm(d.Len()) {
@@ -263,8 +264,8 @@ func (g *guest) stays(d *day, rng *rand.Rand) {
 	}
 }
 
-// diarist writes all day, each write under a key until it is told what came of it. It alone writes at its znode and below, so that
-// it knows what must be there.
+// diarist is a client that writes all day and retries each write with an idempotency key until it knows the outcome. It
+// is the only writer of its subtree, so it knows the expected contents.
 type diarist struct {
 	d         *day
 	at        string
@@ -295,7 +296,7 @@ func (w *diarist) write() {
 	}
 }
 
-// once does the next thing.
+// once performs the next operation.
 func (w *diarist) once() {
 	switch w.rng.IntN(4) {
 	case 0:
@@ -318,7 +319,7 @@ func (w *diarist) once() {
 	}
 }
 
-// read reads what it has written, through anybody.
+// read reads back the client's writes through any member.
 func (w *diarist) read() {
 	i := w.rng.IntN(w.d.Len())
 	if w.d.Node(i) == nil {
@@ -330,7 +331,7 @@ func (w *diarist) read() {
 	}
 }
 
-// insist sends a write through one member after the other until there is a definite answer.
+// insist sends a write through the members in turn until it gets a definite result.
 func (w *diarist) insist(op znode.Op) *znode.Result {
 	w.keys++
 	for limit := time.Now().Add(znode.OutcomeTime * time.Millisecond / 2); time.Now().Before(limit); w.again++ {
@@ -375,5 +376,5 @@ func (w *diarist) check(s *znode.State) {
 	}
 }
 
-// known are errors that somebody who asks for something on such a day may be told.
+// known lists the errors that clients may receive during the simulation.
 var known = []error{command.ErrNoLeader, command.ErrUnknown, command.ErrShuttingDown}

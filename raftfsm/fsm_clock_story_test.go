@@ -7,7 +7,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// timeKept has something written, and holds the time of the state to that of the one before.
+// timeKept performs a write and checks the state's time against the previous one.
 func (c *reaped) timeKept(last *int64) {
 	c.t.Helper()
 	must(c.t, c.Cluster, c.WaitLeader(), plainPut("/tick"))
@@ -23,8 +23,8 @@ func (c *reaped) timeKept(last *int64) {
 
 func plainPut(p string) znode.Op { return znode.PutOp(path(p), "x") }
 
-// Somebody sets the clock of the leader's machine while it leads. Sessions go by how long it is since they were heard of, which no clock
-// on a wall says; only what is to go at a time goes by the time of the log.
+// The leader's wall clock is changed while it leads. Sessions expire by elapsed time and are unaffected. Only znodes
+// with a deadline depend on the time in the log.
 func TestTheLeadersClockJumps(t *testing.T) {
 	const timeout, ttl, jump = 10 * time.Second, 50 * time.Second, time.Hour
 	for name, ahead := range map[string]time.Duration{"ahead": jump, "back": -jump} {
@@ -71,7 +71,7 @@ func TestTheLeadersClockJumps(t *testing.T) {
 	}
 }
 
-// All are started again, and their clocks are two minutes back: those are in the log.
+// All members restart with their clocks two minutes behind the time in the log.
 func TestAllClocksAreSetBackOverARestart(t *testing.T) {
 	const timeout, back = 10 * time.Second, 2 * time.Minute
 	reapStory(t, func(t *testing.T, c *reaped) {

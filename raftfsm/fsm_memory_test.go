@@ -9,8 +9,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// What was decoded to be applied is let go of: commands that are each a little smaller than the one before leave nothing behind in
-// the room they share.
+// Decoded commands are released after they are applied. Commands of decreasing size must leave no references in the
+// reused buffers.
 func TestAppliedCommandsAreLetGoOf(t *testing.T) {
 	const entries, size = 32, 1 << 18
 	big := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, strings.Repeat("x", size))}}
@@ -51,7 +51,7 @@ func TestAppliedCommandsAreLetGoOf(t *testing.T) {
 	}
 }
 
-// inUse is how many bytes are in use.
+// inUse returns the number of bytes in use.
 func inUse() int64 {
 	runtime.GC()
 	runtime.GC() // what finalizers and pools held goes with the second

@@ -21,14 +21,14 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// newTestFSM is an FSM and what it tells.
+// newTestFSM returns an FSM and the node that it reports to.
 func newTestFSM() (*fsm, *Node) {
 	o, n := newBox()
 	n.size = &logSize{limit: 1 << 40, state: func() int64 { return 0 }}
 	return newFSM(quiet, n.progress, n.proposals, o, n.size), n
 }
 
-// entryOf is a raft entry of raftTerm that was stamped with term, with these commands.
+// entryOf returns a Raft entry of raftTerm that is stamped with term and contains the given commands.
 func entryOf(index, raftTerm, term uint64, now int64, commands ...[]byte) *raft.Log {
 	e := command.Entry{Term: term, Time: now, Commands: commands}
 	return &raft.Log{Index: index, Term: raftTerm, Type: raft.LogCommand, Data: e.Append(nil)}
@@ -65,7 +65,7 @@ func TestAnEntryOfAnotherTermIsVoid(t *testing.T) {
 	}
 }
 
-// Entries that this member's disk will never have are not applied, nor is what follows.
+// Entries that never become durable on this member are not applied, and neither are later ones.
 func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {
 	f, n := newTestFSM()
 	var asked []uint64
@@ -89,7 +89,8 @@ func TestNothingIsAppliedBeforeTheDiskHasIt(t *testing.T) {
 	}
 }
 
-// A stale entry in the term the member already knows: nothing but its content says that the proposal will not be carried out.
+// A stale entry arrives in a term that the member already knows, so only its content shows that the proposal will not
+// be applied.
 func TestACallInAVoidEntryOfTheSameTermComesBack(t *testing.T) {
 	f, n := newTestFSM()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 6, 6, 10)})
@@ -101,7 +102,7 @@ func TestACallInAVoidEntryOfTheSameTermComesBack(t *testing.T) {
 	}
 }
 
-// However entries fall into batches, what is published after the same entry is the same, byte for byte.
+// The state published after an entry is byte-identical however the entries are batched.
 func TestBatchesDoNotShowInTheState(t *testing.T) {
 	var logs []*raft.Log
 	body := func(i int) []byte {
@@ -311,7 +312,7 @@ func TestWaitersAreAHeap(t *testing.T) {
 	}
 }
 
-// A read may share a round with others only if it was there before the round began.
+// A read may share a round only if it arrived before the round began.
 func TestARoundBeginsAfterAllWhoShareIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Uint64

@@ -23,7 +23,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The size of one history. HOLT_TEST_SEEDS sets how many seeds are tried, HOLT_TEST_SEED the one to repeat.
+// The size of one history. HOLT_TEST_SEEDS sets the number of seeds, and HOLT_TEST_SEED selects a single one.
 const (
 	historySeeds   = 4
 	historyClients = 6
@@ -36,8 +36,8 @@ const (
 	checkTimeout    = 3 * time.Minute
 )
 
-// what one client did to one znode. A znode is told by its data, which is never written twice, its version and its
-// czxid, so that a znode made again cannot pass for the old one.
+// input is one client operation on one znode. A znode is identified by its unique data, its version and its czxid, so
+// that a recreated znode cannot be mistaken for the old one.
 type input struct {
 	kind byte // 'r'ead, 'p'ut, 's'et at tag, 'd'elete at tag, 'c'reate
 	key  int
@@ -45,7 +45,7 @@ type input struct {
 	tag  znode.Tag
 }
 
-// seen is a znode as a client saw it, or none.
+// seen is a znode, or its absence, as a client observed it.
 type seen struct {
 	there   bool
 	data    string
@@ -59,8 +59,8 @@ type output struct {
 	seen    seen // after the op; of a read, what was read
 }
 
-// model is one znode. Its czxid is not known in advance, so an op of unknown outcome that creates it leaves it open
-// until somebody has seen it.
+// model returns the model of one znode. The czxid is not known in advance, so after a create with an unknown outcome it
+// stays undetermined until a client observes it.
 func model() porcupine.Model {
 	m := porcupine.NondeterministicModel{
 		Partition: func(history []porcupine.Operation) [][]porcupine.Operation {
@@ -79,7 +79,8 @@ func model() porcupine.Model {
 	return m.ToModel()
 }
 
-// step is every state the znode can be in after the op, given what its client was told: none if that is impossible.
+// step returns all possible states of the znode after the op, given the client's result. It returns none if that result
+// is impossible.
 func step(s seen, in input, out output) []any {
 	if in.kind == 'r' {
 		return matching(s, out.seen)
@@ -100,7 +101,7 @@ func step(s seen, in input, out output) []any {
 	return decided(s, in, out)
 }
 
-// decided is step for a znode that is known.
+// decided is like step, for a znode whose state is known.
 func decided(s seen, in input, out output) []any {
 	next, code := apply(s, in)
 	switch {
@@ -116,7 +117,7 @@ func decided(s seen, in input, out output) []any {
 	return matching(next, out.seen)
 }
 
-// matching is s, completed by what was seen of it, if both can be the same znode.
+// matching returns s completed with the observed fields, if both can describe the same znode.
 func matching(s, got seen) []any {
 	if s.there && got.there && s.czxid == 0 {
 		s.czxid = got.czxid
@@ -127,7 +128,7 @@ func matching(s, got seen) []any {
 	return []any{s}
 }
 
-// apply is what the op does to the znode.
+// apply returns the effect of the op on the znode.
 func apply(s seen, in input) (seen, znode.Code) {
 	switch {
 	case in.kind == 'c' && s.there:
@@ -146,14 +147,14 @@ func apply(s seen, in input) (seen, znode.Code) {
 	return seen{true, in.data, s.version + 1, s.czxid}, znode.OK
 }
 
-// history is what all clients did.
+// history records the operations of all clients.
 type history struct {
 	mu  sync.Mutex // guards ops and seq
 	ops []porcupine.Operation
 	seq int64
 }
 
-// now is a place in the order of what happened: time alone does not move while the bubble computes.
+// now returns a logical timestamp, because virtual time does not advance while the bubble is computing.
 func (h *history) now() int64 {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -171,7 +172,8 @@ func (h *history) add(client int, in input, out output, call int64) {
 	h.ops = append(h.ops, porcupine.Operation{ClientId: client, Input: in, Output: out, Call: call, Return: ret})
 }
 
-// client works on random znodes through random members until ctx ends, and pauses for less than pause in between. read is how it reads.
+// client operates on random znodes through random members until ctx is done, waiting less than pause between
+// operations. It uses read for reads.
 func (h *history) client(ctx context.Context, c *raftfsmtest.Cluster, id int, pause time.Duration, rng *rand.Rand, read readFunc) {
 	known := make([]seen, historyKeys) // as it last saw them
 	for n := 0; ctx.Err() == nil; n++ {
@@ -213,7 +215,7 @@ func byOwnState(_ context.Context, n node) (*znode.State, error)    { return n.S
 
 func keyPath(key int) znode.Path { return znode.MustPath(fmt.Sprintf("/k%d", key)) }
 
-// do carries out one op and says whether anything may have come of it.
+// do performs one op and reports whether it may have had an effect.
 func do(ctx context.Context, n node, in input, read readFunc) (out output, done bool) {
 	p := keyPath(in.key)
 	var op znode.Op
@@ -267,8 +269,8 @@ func run(t *testing.T, seed uint64, read readFunc) []porcupine.Operation {
 	return h.ops
 }
 
-// during adds what clients do for so long, while there are faults. Then all comes back, mended (which may be nil) is called, the members are
-// compared, and what they hold is part of the history.
+// during records client operations under faults for the given duration. It then repairs all faults, calls mended if it
+// is not nil, compares the members, and adds their final state to the history.
 func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Duration, read readFunc, faults func(context.Context), mended func()) {
 	c.WaitReady()
 	ctx, cancel := context.WithTimeout(context.Background(), length)
@@ -313,7 +315,7 @@ func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
 	}
 }
 
-// explain is the ops around the first one that fits nowhere, on each znode.
+// explain describes, for each znode, the ops around the first one that cannot be linearized.
 func explain(ops []porcupine.Operation) string {
 	var b strings.Builder
 	m := model()
@@ -332,7 +334,7 @@ func explain(ops []porcupine.Operation) string {
 	return b.String()
 }
 
-// The checker finds what it is there for: reads without a read index are stale sooner or later.
+// The checker must detect violations: reads without a read index are eventually stale.
 func TestStaleReadsAreFound(t *testing.T) {
 	const most = 50
 	for seed := uint64(1); seed <= most; seed++ {
@@ -343,7 +345,7 @@ func TestStaleReadsAreFound(t *testing.T) {
 	t.Error("members' own states passed for linearizable reads")
 }
 
-// seeds are those to try: HOLT_TEST_SEED alone, or from 1 to HOLT_TEST_SEEDS, which is few unless it is set.
+// seeds returns the seeds to try: either HOLT_TEST_SEED, or 1 to HOLT_TEST_SEEDS, which defaults to few.
 func seeds(t *testing.T, few uint64) []uint64 {
 	number := func(name string) (uint64, bool) {
 		s := os.Getenv(name)
@@ -370,7 +372,7 @@ func seeds(t *testing.T, few uint64) []uint64 {
 	return out
 }
 
-// The model itself is held to a few histories whose verdict is plain.
+// The model is checked against a few histories with obvious verdicts.
 func TestTheModel(t *testing.T) {
 	op := func(call, ret int64, in input, out output) porcupine.Operation {
 		return porcupine.Operation{Input: in, Output: out, Call: call, Return: ret}

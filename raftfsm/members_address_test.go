@@ -47,7 +47,8 @@ func TestAddressesAsRaftKeepsThem(t *testing.T) {
 	}
 }
 
-// FuzzAddress holds that nothing in raft's configuration can make a member fall over, and that what is read once is read alike again.
+// FuzzAddress checks that no address in the Raft configuration can crash a member, and that a parsed address survives a
+// round trip.
 func FuzzAddress(f *testing.F) {
 	for _, s := range []string{"", " ", "a:7 http://a observer", "a:7  observer", "\xff \x00 observer ", "a:7 u observer observer"} {
 		f.Add(s)

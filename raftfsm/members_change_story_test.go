@@ -16,7 +16,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// refused holds err to be a refusal for this reason, with all of these words in its sentence.
+// refused checks that err is a rejection with the given reason and that its message contains all the given words.
 func refused(t *testing.T, err error, reason command.ChangeReason, words ...string) {
 	t.Helper()
 	var e *command.ChangeError
@@ -67,7 +67,7 @@ func TestAVoterThatIsNeededIsNotRemoved(t *testing.T) {
 	})
 }
 
-// Five become one, the leader first each time, and nobody who writes elsewhere notices.
+// Five members shrink to one by removing the leader each time. Writers on other members are unaffected.
 func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		const last = 4
@@ -116,7 +116,7 @@ func TestTheLeaderIsRemovedUnderLoad(t *testing.T) {
 	})
 }
 
-// A member that is removed while it is cut off cannot read of it in its log.
+// A member that is removed while partitioned cannot learn of the removal from its log.
 func TestAMemberRemovedWhileItIsAwayDisturbsNobodyAndLearnsIt(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		away := c.Followers()[0]
@@ -149,7 +149,7 @@ func TestAMemberRemovedWhileItIsAwayDisturbsNobodyAndLearnsIt(t *testing.T) {
 	})
 }
 
-// Changes that are asked for at once are made one after the other.
+// Concurrent membership changes are applied one at a time.
 func TestManyChangesAtOnceAreMadeOneByOne(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
@@ -195,7 +195,7 @@ func TestManyChangesAtOnceAreMadeOneByOne(t *testing.T) {
 	})
 }
 
-// Whoever asked for a change is told that it is done, that it is not, or that nobody knows: never the wrong one of the first two.
+// A change is reported as applied, not applied or unknown. A definite result is never wrong.
 func TestAChangeWhoseLeaderDiesIsNotToldWrongly(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		r := rand.New(rand.NewPCG(6, 1))
@@ -300,7 +300,7 @@ func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 	})
 }
 
-// A member that lags is not made the leader: everyone would wait until it has caught up.
+// Leadership is not transferred to a lagging member, because all clients would have to wait for it to catch up.
 func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lags := c.Leader(), c.Followers()[0]
@@ -317,7 +317,7 @@ func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	})
 }
 
-// A member moves while it is down and comes back elsewhere; the network and its port are new, the name and the disk are not.
+// A member restarts with a new network address and port, but with the same name and disk.
 func TestAMemberChangesItsAddress(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, time.Minute)
@@ -358,7 +358,7 @@ func TestAMemberChangesItsAddress(t *testing.T) {
 	})
 }
 
-// One of two that moves cannot be reached by the other, but can reach it.
+// When one of two members moves, the other cannot reach it, but it can still reach the other.
 func TestOneOfTwoMembersChangesItsAddress(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, moves := c.Leader(), c.Followers()[0]

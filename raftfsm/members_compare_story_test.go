@@ -16,10 +16,10 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// round is between two comparisons in these stories.
+// round is the interval between comparisons in these tests.
 const round = 10 * time.Second
 
-// forged is a cluster where one member's disk says "wrong" where the others' say "right", and that member has been started again.
+// forged restarts the given members with "wrong" on their disks where the others have "right".
 func forged(t *testing.T, c *raftfsmtest.Cluster, liars ...int) {
 	t.Helper()
 	must(t, c, c.WaitLeader(), znode.PutOp(path("/a"), "right"))
@@ -34,7 +34,7 @@ func forged(t *testing.T, c *raftfsmtest.Cluster, liars ...int) {
 	}
 }
 
-// wantFatal waits until a member has stopped because its state is another.
+// wantFatal waits until a member has stopped because its state diverged.
 func wantFatal(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	t.Helper()
 	begun := time.Now()
@@ -47,7 +47,7 @@ func wantFatal(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	}
 }
 
-// wantUp fails the test if one of these has stopped.
+// wantUp fails the test if any of the given members has stopped.
 func wantUp(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
 	for _, i := range members {
@@ -57,8 +57,8 @@ func wantUp(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	}
 }
 
-// A follower serves what nobody wrote. It is found, it stops, and nobody else does; started again it finds out by itself. On an empty
-// disk it begins anew.
+// A follower with corrupt data is detected and stops, while the others continue. After a restart it detects the
+// divergence by itself. It can start again with an empty disk.
 func TestAFollowerThatHoldsSomethingElseStops(t *testing.T) {
 	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
@@ -81,7 +81,8 @@ func TestAFollowerThatHoldsSomethingElseStops(t *testing.T) {
 	})
 }
 
-// The leader is the one: it has its own end committed. Another takes over, and nothing that was acknowledged is lost.
+// A leader with corrupt data commits the verdict that stops it. Another member takes over, and no acknowledged write is
+// lost.
 func TestALeaderThatHoldsSomethingElseStops(t *testing.T) {
 	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
@@ -129,7 +130,8 @@ func TestALeaderThatHoldsSomethingElseStops(t *testing.T) {
 	})
 }
 
-// Three members hold three things. Nobody can tell who is right, so nobody stops; it is said, as long as it is so.
+// Three members have three different states. The correct one is unknown, so no member stops, and the dispute is
+// reported for as long as it lasts.
 func TestWithoutAMajorityNobodyStops(t *testing.T) {
 	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
@@ -162,7 +164,7 @@ func TestWithoutAMajorityNobodyStops(t *testing.T) {
 	})
 }
 
-// A cluster where nothing happens writes nothing: members that agreed once have nothing to compare.
+// An idle cluster writes nothing, because members that have agreed once have nothing new to compare.
 func TestAnIdleClusterComparesOnce(t *testing.T) {
 	story(t, raftfsmtest.Config{DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		z := must(t, c, 0, znode.PutOp(path("/a"), "x")).Zxid
@@ -184,7 +186,7 @@ func TestAnIdleClusterComparesOnce(t *testing.T) {
 	})
 }
 
-// A member alone compares too: what it says of its state stands in its log, and the next start is held to it.
+// A single member also records digests in its log, and the next start is checked against them.
 func TestAMemberAloneIsHeldToWhatItWas(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1, DigestEvery: round}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		z := must(t, c, 0, znode.PutOp(path("/a"), "right")).Zxid
@@ -201,8 +203,9 @@ func TestAMemberAloneIsHeldToWhatItWas(t *testing.T) {
 	})
 }
 
-// An honest cluster: members are killed, cut off and sent snapshots, leaders change, sessions and whole trees come and go. Nobody is ever
-// told that it is wrong, and the comparing never ceases. 120 turns of a minute each were run as well; most of what that takes is idle raft.
+// In a cluster without corruption, members are killed, partitioned and sent snapshots, leaders change, and sessions and
+// subtrees are created and deleted. No member is ever reported as diverged, and comparisons continue. The test has also
+// been run with 120 turns of one minute each, which mostly simulates idle Raft time.
 func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 	const turns, turn = 48, 10 * time.Second
 	cfg := raftfsmtest.Config{Members: 3, NonVoters: 1, DigestEvery: turn, SnapshotBytes: 48 << 10, Heartbeat: 2 * time.Second}
@@ -249,7 +252,7 @@ func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 	})
 }
 
-// churn is clients that do some of everything.
+// churn is a workload with all kinds of operations.
 type churn struct {
 	c        *raftfsmtest.Cluster
 	rng      *rand.Rand
@@ -258,7 +261,7 @@ type churn struct {
 
 func newChurn(c *raftfsmtest.Cluster, rng *rand.Rand) *churn { return &churn{c: c, rng: rng} }
 
-// run has so many transactions proposed, through any member that is not among these.
+// run proposes the given number of transactions through any member except those in not.
 func (ch *churn) run(t *testing.T, transactions int, not ...int) {
 	t.Helper()
 	for range transactions {
@@ -274,7 +277,7 @@ func (ch *churn) run(t *testing.T, transactions int, not ...int) {
 	}
 }
 
-// draw is some transaction, which may well be refused.
+// draw returns a random transaction, which may be rejected.
 func (ch *churn) draw() *znode.Txn {
 	rng := ch.rng
 	p := path(fmt.Sprintf("/d%d", rng.IntN(4)))

@@ -12,7 +12,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// putBody is an encoded command that puts data.
+// putBody returns an encoded command that puts data.
 func putBody(data string) []byte {
 	return (&command.Command{Origin: 1, Seq: 1, Txns: []znode.Txn{*putTxn(data)}}).Append(nil)
 }
@@ -24,7 +24,7 @@ func verdictBody(n stateDigest) []byte {
 	return v.Append(nil)
 }
 
-// stoppable is an FSM that keeps why it stopped.
+// stoppable returns an FSM that records why it halted.
 func stoppable() (f *fsm, n *Node, why *error) {
 	f, n = newTestFSM()
 	why = new(error)
@@ -32,7 +32,7 @@ func stoppable() (f *fsm, n *Node, why *error) {
 	return f, n, why
 }
 
-// A note is of the place of the mark in the log: what comes before it in the same entry counts, what comes behind does not.
+// A digest reflects the mark's exact position: it includes earlier commands of the same entry, but not later ones.
 func TestANoteIsOfThePlaceOfTheMark(t *testing.T) {
 	f, n, _ := stoppable()
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, putBody("a"))})
@@ -89,7 +89,7 @@ func TestNotesAreFewAndGoWithTheState(t *testing.T) {
 	}
 }
 
-// Who stops applies nothing more, answers nobody, and leaves no snapshot of what is wrong.
+// A halted member applies nothing, completes no proposals and takes no snapshot of its wrong state.
 func TestAMemberThatDiffersStops(t *testing.T) {
 	f, n, why := stoppable()
 	p := startAll(t, n.proposals, 1)[0]
@@ -119,7 +119,7 @@ func TestAMemberThatDiffersStops(t *testing.T) {
 	}
 }
 
-// A command of a version to come is no damage: the member says that it is too old, in a stale entry as well.
+// A command from a later version is not corruption. The member reports that it is too old, even if the entry is stale.
 func TestAMemberThatIsTooOldStops(t *testing.T) {
 	for _, version := range []uint8{1, command.LogVersion} {
 		for _, body := range [][]byte{{200, 1, 2, 3}, markBody(1)} {
@@ -141,7 +141,7 @@ func TestAMemberThatIsTooOldStops(t *testing.T) {
 	f.ApplyBatch([]*raft.Log{entryOf(1, 1, 1, 10, []byte{200})})
 }
 
-// Of five voters three must agree; observers are asked, and have no vote.
+// Three of five voters must agree. Observers are queried but do not count.
 func TestAMajorityOfAllVotersDecides(t *testing.T) {
 	a, b, c := stateDigest{1, 1, 5, 10}, stateDigest{1, 1, 5, 11}, stateDigest{1, 1, 5, 12}
 	voters := []string{"v1", "v2", "v3", "v4", "v5"}

@@ -12,7 +12,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// addMember asks member via for it, and fails the test unless it is done.
+// addMember requests an addition through member via and fails the test unless it succeeds.
 func addMember(t *testing.T, c *raftfsmtest.Cluster, via int, m command.MemberSpec) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -22,7 +22,7 @@ func addMember(t *testing.T, c *raftfsmtest.Cluster, via int, m command.MemberSp
 	}
 }
 
-// join starts one more machine and has it added through member via.
+// join starts another machine and adds it through member via.
 func join(t *testing.T, c *raftfsmtest.Cluster, via int, voter bool) int {
 	t.Helper()
 	i := c.AddHost()
@@ -31,7 +31,7 @@ func join(t *testing.T, c *raftfsmtest.Cluster, via int, voter bool) int {
 	return i
 }
 
-// removeMember asks member via, whatever comes of it.
+// removeMember requests a removal through member via, which may fail.
 func removeMember(t *testing.T, c *raftfsmtest.Cluster, via, i int) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -39,7 +39,7 @@ func removeMember(t *testing.T, c *raftfsmtest.Cluster, via, i int) error {
 	return c.Node(via).RemoveMember(ctx, c.Name(i))
 }
 
-// listed is member i as the leader's configuration has it.
+// listed returns member i as recorded in the leader's configuration.
 func listed(c *raftfsmtest.Cluster, i int) (m raftfsm.MemberStatus, there bool) {
 	leader := c.Leader()
 	if leader < 0 {
@@ -53,7 +53,7 @@ func listed(c *raftfsmtest.Cluster, i int) (m raftfsm.MemberStatus, there bool) 
 	return all[at], true
 }
 
-// waitVoter waits until the leader counts member i among the voters.
+// waitVoter waits until the leader lists member i as a voter.
 func waitVoter(c *raftfsmtest.Cluster, i int) {
 	c.Eventually(c.Name(i)+" votes", func() bool {
 		m, there := listed(c, i)
@@ -96,7 +96,7 @@ func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 	})
 }
 
-// A member of a cluster of one that grew is not quicker to lose patience than the others: its leader's lease is theirs.
+// After a single-member cluster has grown, its first member has the same leader lease as the others.
 func TestTheFirstOfAClusterThatGrewLeadsAsSteadilyAsAnyOther(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 2 {
@@ -144,7 +144,7 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 	})
 }
 
-// Whatever becomes of a member that joins, the others go on, and when it is back it is promoted.
+// The cluster stays available whenever a joining member fails, and promotes that member when it returns.
 func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	stages := []struct {
 		name string
@@ -214,7 +214,7 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	}
 }
 
-// A member that cannot keep up gets no vote, since a write would then wait for it.
+// A member that cannot keep up is not promoted, because writes would have to wait for it.
 func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 3*time.Millisecond, []int{0}, 2, 3*time.Second)
@@ -305,8 +305,8 @@ func TestADeadMemberIsReplacedUnderLoad(t *testing.T) {
 	})
 }
 
-// A removed member that does not know of it is a danger together with one whose disk was emptied: by its own account the two are a
-// majority. The emptied one would have known better, and must not vote until it does again.
+// A member that is unaware of its removal and a member with an emptied disk form a quorum of the old configuration. The
+// emptied member has forgotten the removal, so it must not vote until it has caught up.
 func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -350,7 +350,8 @@ func TestAMemberWithAnEmptyDiskHasNoVoteForOneThatWasRemoved(t *testing.T) {
 	})
 }
 
-// The first of a cluster is in the first configuration alone, and meets it again when it joins with an empty disk.
+// The first member is the only one in the initial configuration, which it receives again when it rejoins with an empty
+// disk.
 func TestTheFirstMemberComesBackWithAnEmptyDiskAndBeginsNothing(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 300 { // several appends before the others come

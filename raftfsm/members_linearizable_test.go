@@ -13,14 +13,14 @@ import (
 	"holt/raftfsm/raftfsmtest"
 )
 
-// The size of one history with changes of members.
+// The size of one history with membership changes.
 const (
 	churnMachines = 6 // three of them begin the cluster
 	churnSeeds    = 4
 	churnLength   = 50 * time.Second
 )
 
-// comeAndGo changes who the members are, again and again, while machines fail. It says how many changes were made.
+// comeAndGo changes the membership repeatedly while machines fail. It returns the number of changes applied.
 func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (changes int) {
 	for ctx.Err() == nil {
 		time.Sleep(time.Duration(rng.IntN(400)) * time.Millisecond)
@@ -79,7 +79,7 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 	return changes
 }
 
-// Members come, go, lose their vote and get it back, hand over and fail, and no client can tell.
+// Histories stay linearizable while members are added, removed, demoted and promoted, transfer leadership, and fail.
 func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 	all := seeds(t, churnSeeds)
 	allOps, allChanges := 0, 0

@@ -52,7 +52,7 @@ func TestObserversServeAndNeverVote(t *testing.T) {
 	})
 }
 
-// Observers are no majority, however many they are.
+// Observers never count towards a quorum.
 func TestObserversDoNotMakeAQuorum(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 4 {
@@ -93,7 +93,7 @@ func TestObserversDoNotMakeAQuorum(t *testing.T) {
 	})
 }
 
-// A voter loses its vote and gets it back, the leader too.
+// A voter, which may be the leader, is demoted and promoted again.
 func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
@@ -120,7 +120,7 @@ func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	})
 }
 
-// The vote is taken in two steps; a leader that dies between them, or anywhere, leaves a member that becomes what it is to be.
+// Demotion takes two steps. The member still reaches its intended role if the leader dies at any point.
 func TestALeaderDiesWhileAVoteIsTaken(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for round := range 8 {

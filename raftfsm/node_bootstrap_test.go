@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The first start writes the term, then the list of members. One that died in between must not leave members that know of
-// nobody, not even of themselves, and never elect a leader.
+// Bootstrap writes the term and then the configuration. A crash in between must not leave members without a
+// configuration, which could never elect a leader.
 func TestAFirstStartThatDiedHalfwayIsFinishedByTheNext(t *testing.T) {
 	for _, members := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// whole is all that is in a folder but the log's file, in which bolt counts its transactions.
+// whole returns the contents of a directory except the log file, in which bbolt counts its transactions.
 func whole(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
@@ -31,7 +31,7 @@ func whole(t *testing.T, dir string) string {
 	return b.String()
 }
 
-// Whatever a folder has its configuration in, the new addresses are in all of it, and nothing else is another.
+// Readdress updates every stored configuration and changes nothing else.
 func TestAFolderIsToldWhereTheMembersAreNow(t *testing.T) {
 	is := three()
 	is[0].RaftAddr, is[1].RaftAddr = is[1].RaftAddr, is[0].RaftAddr // they have changed places

@@ -19,13 +19,13 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// oldTerm is the term of the cluster that lost its majority, begunAt the time of its entries.
+// oldTerm is the term of the cluster that lost its quorum, and begunAt is the time of its entries.
 const (
 	oldTerm = 5
 	begunAt = int64(1_700_000_000_000)
 )
 
-// past is what happened in a folder before the others were lost.
+// past describes the history of a data directory before the other members were lost.
 type past struct {
 	entries  int    // of one transaction each, behind the configuration
 	snapshot uint64 // index of the snapshot; 0: none
@@ -35,14 +35,14 @@ type past struct {
 	voteless bool   // the folder was new a while before
 }
 
-// puts is entry i, which makes a znode of its number.
+// puts returns entry i, which creates a znode named after i.
 func puts(t *testing.T, i, term uint64) *raft.Log {
 	t.Helper()
 	c := command.Command{Origin: 3, Seq: i, Txns: []znode.Txn{{Ops: []znode.Op{znode.PutOp(znode.MustPath(fmt.Sprintf("/n%d", i)), "x")}}}}
 	return entryOf(i, term, term, begunAt+int64(i), c.Append(nil))
 }
 
-// left is the folder of the member that is left of three, and the state it holds.
+// left returns the data directory and the state of the only survivor of three members.
 func left(t *testing.T, p past) (string, *znode.State) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "data")
@@ -92,12 +92,12 @@ func left(t *testing.T, p past) (string, *znode.State) {
 	return dir, n.progress.latest.Load().state
 }
 
-// recoveryOf opens the recovery of a folder ten seconds after the last of its transactions.
+// recoveryOf opens a recovery ten seconds after the directory's last transaction.
 func recoveryOf(dir string) (*Recovery, error) {
 	return OpenRecovery(RecoverConfig{Dir: dir, Logger: quiet, Now: func() time.Time { return time.UnixMilli(begunAt).Add(10 * time.Second) }})
 }
 
-// recovered recovers a folder and gives the plan.
+// recovered recovers a directory and returns the plan.
 func recovered(t *testing.T, dir string) RecoveryPlan {
 	t.Helper()
 	r, err := recoveryOf(dir)
@@ -134,7 +134,7 @@ func TestTheMemberThatIsLeftBecomesTheCluster(t *testing.T) {
 	}
 }
 
-// lives starts the member of a recovered folder, which must have all of a state, and go on.
+// lives starts a member from a recovered directory and checks that it has the expected state and keeps working.
 func lives(t *testing.T, dir string, plan RecoveryPlan, want *znode.State) {
 	t.Helper()
 	folder, err := open(t, FolderConfig{Dir: dir})
@@ -178,7 +178,8 @@ func treeOf(s *znode.State) string {
 	return b.String()
 }
 
-// Wherever the recovery dies, the folder is as before, or refused until the recovery is done again, and nothing is lost.
+// After a crash at any step, the directory is either unchanged or rejected until the recovery is repeated. No data is
+// lost.
 func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 	steps := len((&Recovery{}).steps())
 	for _, p := range []past{{entries: 50}, {entries: 300, snapshot: 100, second: 200, dropped: 150}, {entries: 60, snapshot: 61, dropped: 61}} {
@@ -288,14 +289,14 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 	}
 }
 
-// damagedEntry is an entry whose checksum is not that of its bytes.
+// damagedEntry returns an entry with a wrong checksum.
 func damagedEntry(t *testing.T, i uint64) *raft.Log {
 	l := puts(t, i, oldTerm)
 	l.Data[len(l.Data)-1] ^= 1
 	return l
 }
 
-// A restore that was on its way through the log when the others were lost is as if it had never begun.
+// A restore that was incomplete when the other members were lost has no effect.
 func TestHalfARestoreIsLeftOut(t *testing.T) {
 	dir, want := left(t, past{entries: 50})
 	s, err := guard.OpenStore(dir, guard.Identity{})

@@ -12,8 +12,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// While ann shuts a znode and opens it again, bob writes through members that may not know yet: each write is judged by the ACL at its own place of the
-// log, whatever was so where it was asked for.
+// While ann revokes and restores access to a znode, bob writes through members that may be stale. Each write is checked
+// against the ACL at its position in the log, not against the state of the receiving member.
 func TestAnACLCannotBeSlippedThrough(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)

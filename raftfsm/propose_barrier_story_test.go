@@ -11,8 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A cut that is longer than connections live swallows what was sent into it, while the leader stays: only a barrier can
-// tell that nothing comes of it.
+// A partition outlasts the connection and drops the forwarded commands, while the leader stays the same. Only a barrier
+// can prove that they will not be applied.
 func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
@@ -48,8 +48,8 @@ func TestWhatALostConnectionSwallowedIsSentAgain(t *testing.T) {
 	})
 }
 
-// Connections that break under load, again and again, leave the leader with frames it has read, half read and not read.
-// Whatever becomes of them, each write is carried out once, and nobody has to wait for a change of term.
+// Connections break repeatedly under load, leaving the leader with read, partly read and unread frames. Each write is
+// applied exactly once, without waiting for a new term.
 func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.Leader()
@@ -75,8 +75,8 @@ func TestConnectionsThatBreakUnderLoadCostNoWrite(t *testing.T) {
 	})
 }
 
-// The leader has frames in its queue when their connection breaks: those behind the barrier must never be proposed, since
-// their commands come again.
+// The leader has queued frames when their connection breaks. Frames after the barrier must never be proposed, because
+// their commands are sent again.
 func TestWhatTheLeaderHadNotProposedYetIsBarred(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]

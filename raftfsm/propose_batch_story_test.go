@@ -15,8 +15,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// lines are what one client sends: creates of numbered znodes whose data says which line they are, each to be done once. It sends them in
-// batches, the next when the one before is answered, and what it has no answer to again, wherever a member listens.
+// lines is one client's workload: creates of numbered znodes that contain their line number, each to be applied once.
+// The client sends one batch at a time, and resends a batch without a response to any available member.
 type lines struct {
 	name     string
 	answered int // lines that were
@@ -25,10 +25,10 @@ type lines struct {
 	names    []string
 }
 
-// parent is where the client's znodes are.
+// parent returns the parent path of the client's znodes.
 func (l *lines) parent() string { return "/" + l.name }
 
-// batch is the next n lines.
+// batch returns the next n lines.
 func (l *lines) batch(n int) (txns []znode.Txn) {
 	prefix, err := znode.ParsePrefix(l.parent() + "/n-")
 	if err != nil {
@@ -43,7 +43,7 @@ func (l *lines) batch(n int) (txns []znode.Txn) {
 	return txns
 }
 
-// send has n lines carried out through one of the members, and again through others until there is an answer.
+// send submits n lines through one member, and retries through others until it gets a response.
 func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int) {
 	txns := l.batch(n)
 	for tries := 0; ; tries++ {
@@ -81,7 +81,7 @@ func (l *lines) send(t *testing.T, c *raftfsmtest.Cluster, rng *rand.Rand, n int
 	}
 }
 
-// check holds what became of the lines to what was sent: every one once, in order, under the name that was answered.
+// check verifies that each line was applied once, in order, and with the name that was returned.
 func (l *lines) check(t *testing.T, s *znode.State) {
 	t.Helper()
 	i := 0
@@ -96,8 +96,8 @@ func (l *lines) check(t *testing.T, s *znode.State) {
 	}
 }
 
-// Leaders crash, are cut off and hand over; batches are given up and sent again: every line is carried out once, in the order sent, and
-// its answer is the first one's, whoever gives it.
+// Leaders crash, are partitioned and transfer leadership while batches are abandoned and resent. Each line is applied
+// once and in order, and every member returns the result of its first application.
 func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
 	for _, seed := range seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

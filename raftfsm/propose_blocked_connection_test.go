@@ -11,8 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A follower that has filled its connection to a leader that is cut off may be the next leader: it must not wait for room in
-// that connection before it leads.
+// A follower whose connection to a partitioned leader is full may become the next leader. It must not block on that
+// connection.
 func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, followers := c.Leader(), c.Followers()

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// lane is a node without raft that forwards to a leader that is only a handler.
+// lane returns a node without Raft that forwards to a stub leader.
 func lane(t *testing.T) (n *Node, frames chan []byte) {
 	t.Helper()
 	network := peertest.New()
@@ -42,8 +42,8 @@ func lane(t *testing.T) (n *Node, frames chan []byte) {
 	return n, frames
 }
 
-// The role is asked for, then an entry of a later term is applied, then the proposal is marked as sent: nobody would ever
-// take it back.
+// An entry of a later term is applied after the role is read but before the proposal is marked as sent. Without a
+// further check, the proposal would never be retried.
 func TestACallIsNotSentInATermThatIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, frames := lane(t)
@@ -68,7 +68,7 @@ func TestACallIsNotSentInATermThatIsOver(t *testing.T) {
 	})
 }
 
-// Frames and refusals come from members, but a damaged one must not do damage.
+// Malformed frames and rejections must be harmless, even though they come from other members.
 func TestDamagedFramesAreRefusedWhole(t *testing.T) {
 	n, _ := withProposals(t)
 	good := binary.AppendUvarint(nil, 5)
@@ -118,7 +118,7 @@ func TestARefusalTakesBackOnlyWhatItRefuses(t *testing.T) {
 	}
 }
 
-// withProposals is a node without raft or network, with three proposals.
+// withProposals returns a node with three proposals and without Raft or a network.
 func withProposals(t *testing.T) (*Node, []*proposal) {
 	t.Helper()
 	_, n := newBox()

@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// What members could not decode must not get into the log, or it ends every one of them, for ever. On the leader nothing
-// else looks at a command before it is there.
+// An undecodable command must not reach the log, where it would crash every member permanently. The leader has no other
+// check before that point.
 func TestWhatCannotBeDecodedIsNotProposed(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		mega := strings.Repeat("x", znode.MaxDataBytes)

@@ -9,7 +9,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The largest transaction there can be goes through a follower as through the leader, and holds up no other write.
+// The largest valid transaction succeeds through a follower as it does through the leader, and blocks no other write.
 func TestTheLargestTransactionGoesThroughAFollower(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]

@@ -10,8 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// failpoint stops a member between carrying out a transaction and answering for it: the state that has the znode is published, and the
-// answers come after. It is a member's Watchers.
+// failpoint implements Watchers. It blocks a member after it has published the state that contains a znode, but before
+// it delivers the transaction's result.
 type failpoint struct {
 	at       znode.Path
 	reached  chan struct{} // closed when the member stands there
@@ -30,7 +30,7 @@ func (f *failpoint) Publish(s *znode.State) {
 	<-f.released
 }
 
-// withFailpoints is a cluster whose members stand still once they have carried out the create of a path, each at its own failpoint.
+// withFailpoints runs a test with a cluster whose members each block at a failpoint after creating the given path.
 func withFailpoints(t *testing.T, at string, tell func(t *testing.T, c *raftfsmtest.Cluster, points []*failpoint)) {
 	points := make([]*failpoint, 3)
 	cfg := raftfsmtest.Config{Attach: func(member int) raftfsmtest.Attachment {
@@ -50,15 +50,15 @@ func withFailpoints(t *testing.T, at string, tell func(t *testing.T, c *raftfsmt
 	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) { tell(t, c, points) })
 }
 
-// keyedCreate is a transaction to be done once under a key.
+// keyedCreate returns a create transaction with an idempotency key.
 func keyedCreate(p, key string) *znode.Txn {
 	txn := &znode.Txn{Ops: []znode.Op{znode.CreateOp(path(p), "once", znode.Persistent)}}
 	txn.Once = znode.NewOnce(key, txn)
 	return txn
 }
 
-// A leader that has carried out a write and dies before it says so: whoever asks another member again is told what happened, and it does
-// not happen again. The same of a follower that had forwarded it.
+// A leader, or a forwarding follower, applies a write and dies before responding. A retry through another member
+// returns the original outcome and does not apply the write again.
 func TestAMemberThatDiesBetweenCommitAndAnswerLeavesTheAnswerBehind(t *testing.T) {
 	for _, who := range []string{"leader", "follower"} {
 		t.Run(who, func(t *testing.T) {
@@ -106,8 +106,8 @@ func TestAMemberThatDiesBetweenCommitAndAnswerLeavesTheAnswerBehind(t *testing.T
 	}
 }
 
-// A leader that is cut off with a write it cannot have committed: the write is done by the next, under the same key once, and what the
-// first leader had in its log is not done when it is back.
+// A partitioned leader holds an uncommitted write. The next leader applies a retry with the same key once, and the
+// original entry is not applied when the old leader returns.
 func TestAWriteThatACutOffLeaderHoldsIsDoneOnceByTheNext(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.WaitLeader()
@@ -138,7 +138,7 @@ func TestAWriteThatACutOffLeaderHoldsIsDoneOnceByTheNext(t *testing.T) {
 	})
 }
 
-// Outcomes come with the snapshot that a member which was away is sent.
+// A member that catches up from a snapshot receives the stored outcomes with it.
 func TestOutcomesComeWithASnapshot(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 16 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		c.WaitLeader()

@@ -9,8 +9,9 @@ import (
 	"holt/raftfsm/raftfsmtest"
 )
 
-// A leader that hands over before it has proposed anything is refused by raft at once. It waits before it tries again,
-// also with writes of followers in hand: whoever tries without a pause keeps a core busy and fills the log, and here no time passes.
+// Raft immediately rejects the proposals of a leader that starts a transfer before it has proposed anything. The leader
+// must pause before retrying, even with forwarded writes waiting. A busy loop would waste CPU, flood the log and, in
+// this test, stop virtual time.
 func TestALeaderThatIsRefusedWaitsBeforeItTriesAgain(t *testing.T) {
 	const most = 100 // looks at a clock in one moment: each entry takes one
 	synctest.Test(t, func(t *testing.T) {

@@ -39,7 +39,8 @@ func startAll(t *testing.T, ps *proposals, n int) []*proposal {
 	return out
 }
 
-// startLarge starts a proposal that comes to this body, which all of them may share: a copy for each takes longer than all that is told of them.
+// startLarge starts a proposal with the given body. Proposals may share the body, because copying it would dominate the
+// test's run time.
 func startLarge(t *testing.T, ps *proposals, body []byte) *proposal {
 	t.Helper()
 	p := startAll(t, ps, 1)[0]
@@ -48,10 +49,10 @@ func startLarge(t *testing.T, ps *proposals, body []byte) *proposal {
 	return p
 }
 
-// copyOf keeps a batch that a method of proposals will reuse.
+// copyOf copies a batch that a method of proposals will overwrite.
 func copyOf(batch []*proposal) []*proposal { return append([]*proposal(nil), batch...) }
 
-// stages are those of the proposals, as a word each.
+// stages returns the stage of each proposal as a word.
 func stages(batch []*proposal) string {
 	s := ""
 	for _, p := range batch {
@@ -199,14 +200,14 @@ func TestCallsComeBackInOrder(t *testing.T) {
 	}
 }
 
-// newBox is an outbox of a node that has neither raft nor a network.
+// newBox returns the outbox of a node without Raft or a network.
 func newBox() (*outbox, *Node) {
 	n := &Node{log: quiet, proposals: newProposals(7), progress: &progress{}, outbox: newOutbox()}
 	n.outbox.node = n
 	return n.outbox, n
 }
 
-// bundleOf is so many commands of another member, of size bytes each. refused gets the numbers of those that are refused.
+// bundleOf returns a bundle of count commands of size bytes each. Rejected sequence numbers are appended to refused.
 func bundleOf(term uint64, count, size int, refused *[]string) *bundle {
 	b := &bundle{attempt: attempt{term, 1}, origin: 99}
 	for i := range count {
@@ -261,7 +262,7 @@ func TestTakeKeepsToItsLimits(t *testing.T) {
 	}
 }
 
-// Callers that give up leave their proposals in the queue; they are swept out before they come to more than the limits.
+// Abandoned proposals stay in the queue, but are removed before it exceeds its limits.
 func TestTheQueueIsBounded(t *testing.T) {
 	o, n := newBox()
 	big := make([]byte, 1<<20)
@@ -309,7 +310,7 @@ func TestAnEntryGathersOwnCallsAndBundles(t *testing.T) {
 	}
 }
 
-// Bundles that fill entry after entry leave every other one to the member's own proposals.
+// When bundles keep filling entries, every second entry goes to local proposals.
 func TestOwnCallsAreNotStarvedByBundles(t *testing.T) {
 	o, n := newBox()
 	p, err := n.proposals.start(&command.Command{Txns: []znode.Txn{*putTxn("mine")}})

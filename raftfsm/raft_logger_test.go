@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// What raft calls errors and is none is not told as such, and what is one is.
+// Harmless conditions that Raft logs as errors are downgraded, and real errors are not.
 func TestHowLoudRaftIs(t *testing.T) {
 	reset := &net.OpError{Op: "read", Net: "tcp", Err: os.NewSyscallError("read", syscall.ECONNRESET)}
 	for _, c := range []struct {

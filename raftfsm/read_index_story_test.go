@@ -12,8 +12,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A read that follows a write, on whatever member, sees it: also on members without a vote, and while nothing else is
-// written.
+// A read on any member sees every earlier write, including on non-voters and in an otherwise idle cluster.
 func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 3, NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range 60 {
@@ -27,7 +26,7 @@ func TestALinearizableReadSeesEveryWriteBeforeIt(t *testing.T) {
 	})
 }
 
-// Many readers share rounds of asking, beside writers; each sees at least what was acknowledged when it began.
+// Many readers share read index rounds while writers are active. Each sees all writes acknowledged before it began.
 func TestManyReadersBesideWriters(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		var mu sync.Mutex // guards acked
@@ -75,8 +74,8 @@ func TestManyReadersBesideWriters(t *testing.T) {
 	})
 }
 
-// A leader that was cut off does not know yet that it leads no more. It must not answer, whoever is cut off with it: a
-// member without a vote is no witness.
+// A partitioned leader does not yet know that it was deposed. It must not serve reads, even if non-voters are on its
+// side of the partition.
 func TestACutOffLeaderDoesNotAnswerReads(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 3, NonVoters: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()

@@ -18,7 +18,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// reaped is a served cluster whose members reap, each by a clock of its own.
+// reaped is a served cluster whose members run reapers, each with its own clock.
 type reaped struct {
 	*served
 	ahead   [raftfsmtest.MaxMembers]atomic.Int64 // ns, of a member's clock
@@ -26,7 +26,7 @@ type reaped struct {
 	refused [raftfsmtest.MaxMembers]atomic.Int64 // that a member proposed
 }
 
-// reapStory runs a test in a bubble with such a cluster, ready.
+// reapStory runs a test in a synctest bubble with a ready reaped cluster.
 func reapStory(t *testing.T, tell func(t *testing.T, c *reaped)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -55,7 +55,7 @@ func (c *reaped) attach(i int) raftfsmtest.Attachment {
 	return a
 }
 
-// seenProposing counts what is refused of a member's proposals.
+// seenProposing counts a member's rejected proposals.
 type seenProposing struct {
 	*raftfsm.Node
 	refused *atomic.Int64
@@ -71,10 +71,10 @@ func (s seenProposing) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*zno
 	return results, err
 }
 
-// clock sets a member's clock ahead of the bubble's, or back.
+// clock sets the offset of a member's clock from the bubble's clock.
 func (c *reaped) clock(i int, ahead time.Duration) { c.ahead[i].Store(int64(ahead)) }
 
-// there says whether a znode is there, by the state of the member that leads.
+// there reports whether a znode exists in the leader's state.
 func (c *reaped) there(p string) bool {
 	c.t.Helper()
 	s, err := c.Node(c.WaitLeader()).State()
@@ -84,7 +84,7 @@ func (c *reaped) there(p string) bool {
 	return s.Tree.Get(path(p)) != nil
 }
 
-// goesWithin waits until a znode is gone and holds that to a window.
+// goesWithin waits until a znode is deleted and checks that this happened between from and to.
 func (c *reaped) goesWithin(p string, from, to time.Time) {
 	c.t.Helper()
 	c.Eventually(p+" being reaped", func() bool { return !c.there(p) })
@@ -106,13 +106,13 @@ func withTTL(p string, ttl time.Duration) znode.Op {
 
 func plain(p string) znode.Op { return znode.CreateOp(path(p), "", znode.Persistent) }
 
-// linger is how long a container stays after its last child.
+// linger is how long a container remains after its last child is deleted.
 const linger = znode.ContainerLinger * time.Millisecond
 
-// reapSlack is how much later than it is due a znode may go.
+// reapSlack is how long after its deadline a znode may still exist.
 const reapSlack = reaper.CheckEvery + 100*time.Millisecond
 
-// Whichever member it is made, set or used through, a znode goes when its time has come, everywhere, and stays as long as it has not.
+// A znode is deleted on all members when it expires and not earlier, whichever member created, updated or used it.
 func TestWhatIsDueGoesOnEveryMember(t *testing.T) {
 	const ttl = 10 * time.Second
 	reapStory(t, func(t *testing.T, c *reaped) {
@@ -142,7 +142,7 @@ func TestWhatIsDueGoesOnEveryMember(t *testing.T) {
 	})
 }
 
-// Streams and sessions are told of it as of any other delete.
+// Streams and sessions are notified of a reaped znode as of any other delete.
 func TestWatchesAreToldOfWhatIsReaped(t *testing.T) {
 	reapStory(t, func(t *testing.T, c *reaped) {
 		h := c.open(0, time.Hour)
@@ -193,8 +193,8 @@ func messages(sub *watch.Subscription) string {
 	return strings.Join(out, " ")
 }
 
-// The leader changes while thousands are being reaped, and clients set some of them at that very time. Those that were set in
-// time stay, and those with children; all others go; and all members agree.
+// The leader changes while thousands of znodes are being reaped and clients are updating some of them. Znodes that were
+// updated in time or have children remain, all others are deleted, and all members agree.
 func TestAChangeOfLeaderInTheMiddleReapsWhatIsDueAndNothingElse(t *testing.T) {
 	const many, ttl = 1500, 20 * time.Second
 	changes := map[string]func(c *reaped, leader int){
@@ -264,7 +264,7 @@ func TestAChangeOfLeaderInTheMiddleReapsWhatIsDueAndNothingElse(t *testing.T) {
 	}
 }
 
-// handOver has another member lead.
+// handOver transfers leadership to another member.
 func (c *reaped) handOver(leader int) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
@@ -275,7 +275,8 @@ func (c *reaped) handOver(leader int) {
 	c.WaitLeader(leader)
 }
 
-// A leader that is cut off proposes what is due by what it knows. It arrives when others have long led, and made it untrue.
+// A partitioned leader proposes deletions based on its stale state. They arrive long after newer leaders have
+// invalidated them.
 func TestWhatADeposedLeaderProposesDoesNoHarm(t *testing.T) {
 	const ttl = linger // so that all are due together
 	reapStory(t, func(t *testing.T, c *reaped) {
@@ -305,8 +306,8 @@ func TestWhatADeposedLeaderProposesDoesNoHarm(t *testing.T) {
 	})
 }
 
-// The clocks of the members are apart, and leadership changes. Nothing goes early by the time of the log: behind a leader
-// whose clock is behind, late; and early only by as much as the clock of a leader is ahead.
+// The members' clocks are skewed, and leadership changes. No znode is deleted early by log time. A leader with a slow
+// clock deletes late, and one with a fast clock deletes early by at most its skew.
 func TestClocksThatAreApart(t *testing.T) {
 	const apart, ttl = 20 * time.Second, 50 * time.Second
 	t.Run("behind", func(t *testing.T) {

@@ -20,7 +20,8 @@ import (
 	"holt/tests/properties"
 )
 
-// served is a cluster whose members carry streams and keep leases, as servers do, and a witness of all they do.
+// served is a cluster whose members serve streams and track leases like real servers, with a witness that records all
+// changes.
 type served struct {
 	*raftfsmtest.Cluster
 	t       *testing.T
@@ -34,7 +35,7 @@ type served struct {
 	ends map[znode.Owner]time.Time
 }
 
-// shown is what states are shown to: the witness first, so that it has seen what a stream is told of.
+// shown passes each state to the witness first, so that the witness has seen every event before a stream receives it.
 type shown struct {
 	c   *served
 	hub *watch.Hub
@@ -46,7 +47,7 @@ func (b shown) Publish(s *znode.State) {
 	b.hub.Publish(s)
 }
 
-// note notes when sessions end: when the first member has applied it.
+// note records the time at which the first member applies the end of each session.
 func (c *served) note(s *znode.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -67,14 +68,14 @@ func (c *served) note(s *znode.State) {
 	}
 }
 
-// ended says when a session ended, the zero time if it has not.
+// ended returns when a session ended, or the zero time if it is alive.
 func (c *served) ended(o znode.Owner) time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.ends[o]
 }
 
-// servedStory runs a test in a bubble with such a cluster, ready.
+// servedStory runs a test in a synctest bubble with a ready served cluster.
 func servedStory(t *testing.T, cfg raftfsmtest.Config, tell func(t *testing.T, c *served)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,7 +107,7 @@ func (c *served) attach(i int) raftfsmtest.Attachment {
 	}
 }
 
-// truth is what all transactions so far did.
+// truth returns the effects of all transactions so far.
 func (c *served) truth() *properties.Truth {
 	c.t.Helper()
 	truth, err := c.witness.Truth()
@@ -116,14 +117,14 @@ func (c *served) truth() *properties.Truth {
 	return truth
 }
 
-// holder is who holds a session.
+// holder is the client that holds a session.
 type holder struct {
 	key     znode.SessionKey
 	owner   znode.Owner
 	timeout time.Duration
 }
 
-// repair ends all faults and waits until every member has caught up; it gives the leader.
+// repair removes all faults, waits until every member has caught up, and returns the leader.
 func (c *served) repair() int {
 	c.Heal()
 	for i := range c.Len() {
@@ -135,13 +136,13 @@ func (c *served) repair() int {
 	return c.WaitReady()
 }
 
-// newKey is one that nobody has had.
+// newKey returns an unused session key.
 func (c *served) newKey() (k znode.SessionKey) {
 	binary.BigEndian.PutUint64(k[:], c.opened.Add(1))
 	return k
 }
 
-// open opens a session through member i, which has to succeed.
+// open opens a session through member i and fails the test on error.
 func (c *served) open(i int, timeout time.Duration) holder {
 	c.t.Helper()
 	k := c.newKey()
@@ -149,7 +150,7 @@ func (c *served) open(i int, timeout time.Duration) holder {
 	return holder{k, r.Ops[0].Session.Owner, timeout}
 }
 
-// do has a transaction carried out through member i, within the time given.
+// do proposes a transaction through member i with the given timeout.
 func (c *served) do(i int, within time.Duration, txn *znode.Txn) (*znode.Result, error) {
 	n := c.Node(i)
 	if n == nil {
@@ -160,17 +161,17 @@ func (c *served) do(i int, within time.Duration, txn *znode.Txn) (*znode.Result,
 	return n.Propose(ctx, txn)
 }
 
-// as is do of one op of a session.
+// as is like do, for one op of a session.
 func (c *served) as(h holder, i int, within time.Duration, op znode.Op) (*znode.Result, error) {
 	return c.do(i, within, &znode.Txn{Ops: []znode.Op{op}, Session: &h.key})
 }
 
-// anyhow is do of one op that belongs to no session.
+// anyhow is like do, for one op without a session.
 func (c *served) anyhow(i int, within time.Duration, op znode.Op) (*znode.Result, error) {
 	return c.do(i, within, &znode.Txn{Ops: []znode.Op{op}})
 }
 
-// mustAs is as that has to be done.
+// mustAs is like as, but fails the test unless the op succeeds.
 func (c *served) mustAs(h holder, i int, op znode.Op) *znode.Result {
 	c.t.Helper()
 	r, err := c.as(h, i, time.Minute, op)
@@ -195,7 +196,7 @@ func (c *served) keepalive(h holder, i int, within time.Duration) (command.Lease
 	return leases[0], nil
 }
 
-// alive renews a session through member i and fails the test if that does not work.
+// alive renews a session through member i and fails the test on error.
 func (c *served) alive(h holder, i int) {
 	c.t.Helper()
 	l, err := c.keepalive(h, i, 10*time.Second)
@@ -207,7 +208,7 @@ func (c *served) alive(h holder, i int) {
 	}
 }
 
-// lives says whether the session is alive in member i's state. Of a member that is down it is.
+// lives reports whether the session is alive in member i's state. It returns true if the member is down.
 func (c *served) lives(h holder, i int) bool {
 	if n := c.Node(i); n != nil {
 		if s, err := n.State(); err == nil {
@@ -217,7 +218,7 @@ func (c *served) lives(h holder, i int) bool {
 	return true
 }
 
-// endsWithin waits for the end of a session and holds it to a window.
+// endsWithin waits for a session to end and checks that this happened between from and to.
 func (c *served) endsWithin(h holder, from, to time.Time) {
 	c.t.Helper()
 	c.Eventually(fmt.Sprintf("the end of %s", h.owner), func() bool { return !c.ended(h.owner).IsZero() })
@@ -229,10 +230,10 @@ func (c *served) endsWithin(h holder, from, to time.Time) {
 	}
 }
 
-// grace is how much later than at its timeout a silent session may end.
+// grace is how long after its timeout a silent session may still be alive.
 const grace = time.Second
 
-// orphans are ephemeral znodes whose session is not alive, and those that the table of sessions does not know.
+// orphans returns the ephemeral znodes whose session has ended or that are missing from the session table.
 func orphans(s *znode.State) (out []string) {
 	n := 0
 	for node := range s.Tree.All() {
@@ -251,8 +252,8 @@ func orphans(s *znode.State) (out []string) {
 	return out
 }
 
-// goneTogether holds the end of a session to what its ephemerals, which are all of these paths, must have come to: deleted
-// in the very transaction that ended it, for that reason.
+// goneTogether checks that the given paths, which are all of a session's ephemerals, were deleted by the transaction
+// that ended the session, and for that reason.
 func goneTogether(t *testing.T, truth *properties.Truth, o znode.Owner, reason znode.Reason, paths ...string) {
 	t.Helper()
 	end, over := truth.Ends()[o]

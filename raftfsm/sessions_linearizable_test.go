@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The size of one course of many sessions.
+// The size of one run with many sessions.
 const (
 	manySessions = 2000
 	manySeeds    = 1
@@ -21,7 +21,7 @@ const (
 	manyTimeout  = 2 * time.Second // the shortest; the longest is three times that
 )
 
-// tenant is one of many sessions, and what its holder knows about it.
+// tenant is one session and its client's knowledge of it.
 type tenant struct {
 	holder
 	rng       *rand.Rand
@@ -35,8 +35,8 @@ type tenant struct {
 	ephemeral []string     // that were acknowledged
 }
 
-// live opens the session and is heard of through random members until quiet, or forever ends, or it is told that the
-// session is over.
+// live opens the session and renews it through random members until the time quiet, until forever is closed, or until
+// the session is reported as ended.
 func (n *tenant) live(c *served, quiet time.Time, forever <-chan struct{}) {
 	n.enter(c, forever)
 	for n.owner != 0 && n.told == 0 {
@@ -69,7 +69,7 @@ func (n *tenant) live(c *served, quiet time.Time, forever <-chan struct{}) {
 	}
 }
 
-// enter opens the session, through whichever member does it. One that it is not sure of is not its own.
+// enter opens the session through any member. It does not use a session whose creation had an unknown outcome.
 func (n *tenant) enter(c *served, forever <-chan struct{}) {
 	for n.owner == 0 {
 		select {
@@ -100,7 +100,7 @@ func (n *tenant) create(c *served, i int, within time.Duration) {
 	}
 }
 
-// leave closes one session in eight; the others just fall silent.
+// leave closes one session in eight. The others stop renewing.
 func (n *tenant) leave(c *served) {
 	if n.rng.IntN(8) > 0 {
 		return
@@ -110,7 +110,7 @@ func (n *tenant) leave(c *served) {
 	n.tried = time.Now()
 }
 
-// terms notes when the term was seen to change last.
+// terms records the time of the last observed term change.
 func (c *served) terms(stop <-chan struct{}, changed *atomic.Pointer[time.Time]) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -133,9 +133,9 @@ func (c *served) terms(stop <-chan struct{}, changed *atomic.Pointer[time.Time])
 	}
 }
 
-// Many sessions, of which some fall silent, while leaders crash, are cut off and have slow disks. Nobody ends before the
-// timeout since the last acknowledged renewal is over, all who are silent end in time once it is calm, and none leaves an
-// ephemeral behind.
+// Some of many sessions stop renewing while leaders crash, are partitioned and have slow disks. No session expires
+// within its timeout of the last acknowledged renewal, all silent sessions expire in time once the faults stop, and
+// none leaves an ephemeral behind.
 func TestOfManySessionsNobodyEndsEarlyAndAllWhoAreSilentEnd(t *testing.T) {
 	for _, seed := range seeds(t, manySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -183,8 +183,8 @@ func manyLive(t *testing.T, c *served, seed uint64) {
 	}
 }
 
-// judge holds all sessions to what their holders know. Since calm there was one leader that all could reach, until done
-// those that stay were heard of.
+// judge checks all sessions against their clients' records. From the time calm there was one reachable leader, and the
+// remaining sessions were renewed until done.
 func judge(t *testing.T, c *served, all []*tenant, calm, done time.Time) {
 	expired, closed, acks := 0, 0, 0
 	ends := c.truth().Ends()

@@ -10,8 +10,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A keepalive that begins after a session was closed is told so; one that races with it is told one or the other; and
-// none brings the session back.
+// A keepalive that starts after a session is closed fails. One that races with the close may succeed or fail, but never
+// revives the session.
 func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
 		alive, over := 0, 0
@@ -65,8 +65,8 @@ func TestACloseThatRacesWithKeepalivesIsFinal(t *testing.T) {
 	})
 }
 
-// Ephemerals are created just when their sessions come to their ends. Either one is made, which is a sign of life, and goes
-// with its session later, or it is refused.
+// Ephemerals are created just as their sessions expire. A create either succeeds, which renews the session, and is
+// deleted with it later, or it is rejected.
 func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 	const timeout = time.Second
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
@@ -114,7 +114,7 @@ func TestAnEphemeralNeverOutlivesItsSession(t *testing.T) {
 	})
 }
 
-// The end of a session can be asked for at the same time by its holder, an operator and the leader. It ends once.
+// A session ends only once, even if its client, an operator and the leader end it concurrently.
 func TestASessionEndsOnce(t *testing.T) {
 	const timeout = 500 * time.Millisecond
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {

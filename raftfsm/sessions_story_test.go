@@ -48,7 +48,7 @@ func TestASilentSessionEndsWithinASecondOfItsTimeout(t *testing.T) {
 	})
 }
 
-// Whatever a session does counts as a sign of life: a keepalive through any member, a transaction, a touch.
+// Any activity renews a session: a keepalive through any member, a transaction or a touch.
 func TestASessionThatIsHeardOfLives(t *testing.T) {
 	const timeout = time.Second
 	signs := map[string]func(c *served, h holder, i int){
@@ -83,7 +83,7 @@ func TestASessionThatIsHeardOfLives(t *testing.T) {
 	}
 }
 
-// A change of leader never ends a session that keeps alive, and grants the silent one its timeout once more.
+// A leader change never ends a session that is being renewed, and it restarts the timeout of a silent one.
 func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 	const timeout = 2 * time.Second
 	changes := map[string]func(c *served, leader int){
@@ -131,8 +131,8 @@ func TestAChangeOfLeaderGrantsEverySessionItsTimeout(t *testing.T) {
 	}
 }
 
-// A leader is cut off together with a client that goes on renewing its session there, and another client is with the
-// majority. Only what the majority says counts.
+// A partitioned leader keeps receiving one client's renewals, while another client is on the majority side. Only the
+// majority's decisions count.
 func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
 	const timeout = 2 * time.Second
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
@@ -202,8 +202,8 @@ func TestALeaderThatIsCutOffKeepsNobodyAliveAndEndsNobody(t *testing.T) {
 	})
 }
 
-// A leader that was cut off for a while, and stays the leader, could not hear of anybody. When it notices that, since no quorum
-// answered when it was about to end a session, it ends nobody: every session has its timeout once more.
+// A leader that was briefly partitioned but stays the leader could not receive renewals. It notices this when no quorum
+// responds before an expiry, and restarts every session's timeout instead.
 func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) {
 	const timeout, away = time.Second, 1200 * time.Millisecond
 	servedStory(t, raftfsmtest.Config{Heartbeat: 4 * time.Second}, func(t *testing.T, c *served) {
@@ -237,7 +237,7 @@ func TestALeaderThatCouldNotBeReachedGrantsEverySessionItsTimeout(t *testing.T) 
 	})
 }
 
-// Sessions outlive all members: however long those are down, whoever comes back in time is alive.
+// Sessions survive a restart of all members, however long it takes, if their clients return in time.
 func TestSessionsOutliveARestartOfAllMembers(t *testing.T) {
 	const timeout = 2 * time.Second
 	servedStory(t, raftfsmtest.Config{SnapshotBytes: 2048}, func(t *testing.T, c *served) {

@@ -8,7 +8,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Raft looks once a day whether its own threshold is reached, which counts entries.
+// Raft checks its own snapshot threshold, which counts entries, once a day.
 func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f, _ := newTestFSM()

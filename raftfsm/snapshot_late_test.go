@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A copy of the newest snapshot may come again at any time; see guard.Snaps.
+// A duplicate of the latest snapshot may arrive at any time; see guard.Snaps.
 func TestASnapshotThatComesLateDoesNotTakeTheStateBack(t *testing.T) {
 	f, n := newTestFSM()
 	write := func(index uint64, p string) {

@@ -16,10 +16,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// oldTree is what a story's cluster holds before the restore, newTree what the backup does.
+// oldTree marks the cluster's contents before the restore, and newTree marks the backup's.
 const oldTree, newTree = "old", "new"
 
-// backup is a state of another cluster: so many znodes of 100 kB that do not compress, an ephemeral, and the word new.
+// backup returns another cluster's state, with the given number of incompressible 100 kB znodes, an ephemeral, and the
+// marker newTree.
 func backup(t *testing.T, znodes int) *znode.State {
 	t.Helper()
 	m := znode.NewMachine()
@@ -46,7 +47,7 @@ func backup(t *testing.T, znodes int) *znode.State {
 	return reread(t, m.State())
 }
 
-// reread is s as it comes out of a file.
+// reread returns s after encoding and decoding it.
 func reread(t *testing.T, s *znode.State) *znode.State {
 	t.Helper()
 	var b bytes.Buffer
@@ -60,7 +61,7 @@ func reread(t *testing.T, s *znode.State) *znode.State {
 	return out
 }
 
-// restored says which of the two trees s is, and fails where it is a mixture.
+// restored determines which of the two trees s contains, and fails the test if it is a mixture.
 func restored(t *testing.T, s *znode.State, b *znode.State) bool {
 	t.Helper()
 	if data(s, "/which") == oldTree {
@@ -90,14 +91,14 @@ func restored(t *testing.T, s *znode.State, b *znode.State) bool {
 	return true
 }
 
-// restore has b restored through member i.
+// restore restores b through member i.
 func restore(c *raftfsmtest.Cluster, i int, within time.Duration, b *znode.State) (znode.Zxid, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), within)
 	defer cancel()
 	return c.Node(i).Restore(ctx, b, true)
 }
 
-// fill makes the tree that a restore is to replace.
+// fill creates the tree that a restore will replace.
 func fill(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	t.Helper()
 	must(t, c, i, znode.PutOp(path("/which"), oldTree))
@@ -136,7 +137,8 @@ func TestARestoreReplacesTheTreeOnAllMembers(t *testing.T) {
 	}
 }
 
-// Which wins is decided where the restore stands in the log: what was acknowledged with a lower zxid is gone, with a higher one there.
+// Log order decides: writes acknowledged with a lower zxid than the restore are replaced, and those with a higher zxid
+// remain.
 func TestWritersGoOnThroughARestore(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 8)
@@ -196,7 +198,8 @@ func TestWritersGoOnThroughARestore(t *testing.T) {
 	})
 }
 
-// However a restore is interrupted, all members hold the old tree or all hold the new one, and its caller was not told otherwise.
+// After any interruption of a restore, all members have the old tree or all have the new one, consistent with the
+// result that the caller received.
 func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 	faults := map[string]func(c *raftfsmtest.Cluster, leader, through int){
 		"the leader crashes":            func(c *raftfsmtest.Cluster, l, _ int) { c.Restart(l) },
@@ -241,7 +244,7 @@ const (
 	interruptible = 68 * time.Millisecond
 )
 
-// interrupted is one round: a restore through a follower of about 100 ms, and a fault somewhere in it.
+// interrupted runs one restore of about 100 ms through a follower and injects a fault during it.
 func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest.Cluster, leader, through int), round uint64, what string) string {
 	b := backup(t, 8)
 	fill(t, c, 0)
@@ -291,7 +294,8 @@ func interrupted(t *testing.T, c *raftfsmtest.Cluster, fault func(c *raftfsmtest
 	return "not done"
 }
 
-// A member that was away during a restore comes to the same state: by the log if that reaches back, by a snapshot if not.
+// A member that was down during a restore reaches the same state, from the log if possible and otherwise from a
+// snapshot.
 func TestAMemberThatWasAwayDuringARestore(t *testing.T) {
 	for _, snapshotBytes := range []int64{1 << 30, 64 << 10} {
 		story(t, raftfsmtest.Config{SnapshotBytes: snapshotBytes}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -315,7 +319,7 @@ func TestAMemberThatWasAwayDuringARestore(t *testing.T) {
 	}
 }
 
-// A snapshot could not hold half a restore: it waits, and is taken soon after.
+// A snapshot cannot contain a partial restore, so it is postponed until just after the restore.
 func TestNoSnapshotIsTakenInTheMiddleOfARestore(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 200 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 20)
@@ -382,7 +386,7 @@ func TestOneRestoreAtATime(t *testing.T) {
 	})
 }
 
-// Without room for the pieces nothing is done, and the members forget what came.
+// If there is no disk space for the pieces, the restore has no effect and the members discard those received.
 func TestAFullDiskEndsARestore(t *testing.T) {
 	story(t, raftfsmtest.Config{DiskReserve: 1000}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		b := backup(t, 8)
@@ -412,7 +416,7 @@ func TestAFullDiskEndsARestore(t *testing.T) {
 	})
 }
 
-// A state that nothing can go on from is refused before anything is proposed.
+// A state that cannot accept further writes is rejected before anything is proposed.
 func TestAStateWithoutRoomForMoreIsNotRestored(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		last := c.Node(0).Stats().LastIndex
@@ -424,7 +428,7 @@ func TestAStateWithoutRoomForMoreIsNotRestored(t *testing.T) {
 	})
 }
 
-// All sessions end with a restore: on every member the leases are over, the table says so, and who follows one is told.
+// A restore ends all sessions. Every member drops their leases, updates its session table and notifies their streams.
 func TestSessionsEndWithARestore(t *testing.T) {
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
 		b := backup(t, 1)
@@ -460,7 +464,7 @@ func TestSessionsEndWithARestore(t *testing.T) {
 	})
 }
 
-// A member that is too old to read a restore stops it before anything is in the log; one that is down does not.
+// A member that is too old to read a restore prevents it before anything is logged. A member that is down does not.
 func TestAMemberThatIsTooOldStopsARestore(t *testing.T) {
 	var version [3]atomic.Uint32
 	version[1].Store(1)

@@ -12,7 +12,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// beyondTheLog has so much written that the log of a member does not reach back to where it was.
+// beyondTheLog writes until a member's log no longer contains its earlier position.
 func beyondTheLog(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	t.Helper()
 	data, before := string(make([]byte, 1000)), c.Node(i).Stats().LastIndex
@@ -23,7 +23,8 @@ func beyondTheLog(t *testing.T, c *raftfsmtest.Cluster, i int) {
 	})
 }
 
-// The leader's snapshot is damaged where it lies. A member that needs it is not behind until the next one is due.
+// The leader's snapshot is corrupted on disk. A member that needs it must not have to wait for the next scheduled
+// snapshot.
 func TestADamagedSnapshotOfTheLeaderKeepsNobodyBehind(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, away := c.Leader(), c.Followers()[0]
@@ -39,7 +40,7 @@ func TestADamagedSnapshotOfTheLeaderKeepsNobodyBehind(t *testing.T) {
 	})
 }
 
-// No snapshot can be read, and the log does not reach back to the beginning.
+// No snapshot is readable, and the start of the log has been compacted.
 func TestAMemberWithoutItsPastDoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.New(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 32 << 10})
@@ -54,7 +55,7 @@ func TestAMemberWithoutItsPastDoesNotStart(t *testing.T) {
 	})
 }
 
-// What was committed while it was away, a member alone cannot know.
+// A member that starts alone cannot know which writes were committed while it was down.
 func TestAMemberThatStartsAloneSaysWhatItLacks(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range c.Len() {

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// Nothing is wrong with a folder that a later version wrote: nobody is to delete it.
+// A directory written by a later version must not be reported as damaged, or an operator might delete it.
 func TestAnOlderProgramDoesNotCallALaterSnapshotDamaged(t *testing.T) {
 	f, n := newTestFSM()
 	state := encoded(t, n.progress.latest.Load().state)

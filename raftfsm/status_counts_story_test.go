@@ -14,10 +14,10 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// counts is what member i has counted.
+// counts returns the counters of member i.
 func counts(c *raftfsmtest.Cluster, i int) raftfsm.Counts { return c.Node(i).Stats().Counts }
 
-// ended is how many sessions ended, by reason.
+// ended returns the number of ended sessions by reason.
 func ended(c raftfsm.Counts) map[string]uint64 {
 	out := make(map[string]uint64)
 	for i, reason := range raftfsm.SessionEnds {
@@ -26,7 +26,7 @@ func ended(c raftfsm.Counts) map[string]uint64 {
 	return out
 }
 
-// Writes count where they were proposed, what they did everywhere.
+// Writes are counted on the proposing member, and their effects on every member.
 func TestWhatIsWrittenIsCounted(t *testing.T) {
 	servedStory(t, raftfsmtest.Config{}, func(t *testing.T, c *served) {
 		leader := c.WaitLeader()
@@ -67,7 +67,7 @@ func TestWhatIsWrittenIsCounted(t *testing.T) {
 	})
 }
 
-// What a restart reads again from the log has been counted before.
+// Entries that are replayed at a restart are not counted again.
 func TestARestartCountsNothingAgain(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for range 5 {
@@ -85,7 +85,7 @@ func TestARestartCountsNothingAgain(t *testing.T) {
 	})
 }
 
-// A follower that is cut off has no leader, and what is proposed there is unknown or was not done.
+// A partitioned follower has no leader, and its proposals are counted as unknown or not applied.
 func TestTheTimeWithoutALeaderIsCounted(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()

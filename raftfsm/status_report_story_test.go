@@ -14,14 +14,14 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// reported is who says how it is when member i asks, and how long that took.
+// reported returns the reports that member i collects and the time that this took.
 func reported(c *raftfsmtest.Cluster, i int) (map[string]raftfsm.Report, []string, time.Duration) {
 	begun := time.Now()
 	of := c.Node(i).Reports(context.Background())
 	return of, slices.Sorted(maps.Keys(of)), time.Since(begun)
 }
 
-// An operator asks any member how all of them are, while one is cut off, is back, and is down.
+// Any member can collect status reports while another is partitioned, reconnected or down.
 func TestMembersTellEachOtherHowTheyAre(t *testing.T) {
 	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
 		return raftfsmtest.Attachment{Streams: func() int { return 10 * (i + 1) }}
@@ -70,7 +70,7 @@ func TestMembersTellEachOtherHowTheyAre(t *testing.T) {
 	})
 }
 
-// However many ask, each waits no longer than one, and who gives up has at least what this member knows itself.
+// Concurrent callers wait no longer than a single one, and a caller that gives up still gets the local report.
 func TestManyWhoAskShareARound(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader := c.WaitLeader()
@@ -97,7 +97,7 @@ func TestManyWhoAskShareARound(t *testing.T) {
 	})
 }
 
-// The mark is of the newest snapshot, and is there again after a restart.
+// The report identifies the latest snapshot, including after a restart.
 func TestAMemberTellsOfItsSnapshot(t *testing.T) {
 	cfg := raftfsmtest.Config{Members: 1, SnapshotBytes: 64 << 10}
 	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {

@@ -12,11 +12,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// full is what a disk without space answers: nothing became of the write, and the member goes on.
+// full is the error of a full disk. The write has no effect, and the member keeps running.
 var full = &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 
-// A leader that was cut off has entries nobody else has. When it is back, its disk is full, so it cannot drop them for a
-// long time. Its new leader must not walk back through its log meanwhile and have it commit what it should have dropped.
+// A partitioned leader has entries that no other member has. When it returns, a full disk keeps it from truncating them
+// for a long time. Meanwhile, the new leader must not backtrack through its log and make it commit those entries.
 func TestADeposedLeaderWithAFullDiskDoesNotCommitWhatWasReplaced(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()

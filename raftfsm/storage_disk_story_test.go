@@ -13,8 +13,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member that was away for longer than the log reaches back is sent a snapshot. What its own proposals came to lies before
-// the snapshot's end, where nobody can see it.
+// A member that has fallen behind the start of the log receives a snapshot. The snapshot covers its own proposals, so
+// their results are unavailable.
 func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()[0]
@@ -53,7 +53,7 @@ func TestAMemberAwayTooLongCatchesUpBySnapshot(t *testing.T) {
 	})
 }
 
-// Snapshots are taken by size while writes go on, and a member starts from one and the rest of the log.
+// Snapshots are triggered by size while writes continue, and a member restarts from a snapshot and the rest of the log.
 func TestMembersStartFromSnapshots(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: 32 << 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := write(c, []int{0, 1, 2}, 10, time.Minute)
@@ -119,7 +119,8 @@ func TestOneSlowFollowerSlowsNobodyElse(t *testing.T) {
 	})
 }
 
-// A leader with too little room takes what does not grow the state, and everything again once there is room.
+// A leader with low disk space accepts only writes that do not grow the state, and accepts all writes again once space
+// is free.
 func TestAFullDisk(t *testing.T) {
 	const reserve = 1000
 	story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -155,7 +156,7 @@ func TestAFullDisk(t *testing.T) {
 	})
 }
 
-// A mixed load on a full disk: among what is refused the rest gets through, in the same entries.
+// Under a mixed load on a full disk, permitted writes succeed even when they are batched with rejected ones.
 func TestAFullDiskUnderLoad(t *testing.T) {
 	story(t, raftfsmtest.Config{DiskReserve: 10}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		l, f := c.Leader(), c.Followers()[0]
@@ -221,7 +222,7 @@ func TestTheFirstStorageErrorEndsTheMember(t *testing.T) {
 	}
 }
 
-// StateAt waits for the zxid it is asked for, and no longer than its caller.
+// StateAt waits for the requested zxid, but not beyond the caller's deadline.
 func TestStateAtWaitsForItsZxid(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]

@@ -13,7 +13,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The disks of leader and followers sync side by side, and a write waits for one sync.
+// The leader and the followers sync concurrently, so a write waits for only one sync.
 func TestAWriteWaitsForOneSync(t *testing.T) {
 	story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for i := range c.Len() {
@@ -27,7 +27,8 @@ func TestAWriteWaitsForOneSync(t *testing.T) {
 	})
 }
 
-// A follower has the entry, and the leader's disk does not. The follower may be gone next, so both have to have it before anybody is told.
+// A follower has an entry that is not yet on the leader's disk. The follower could fail next, so both must have the
+// entry before it is acknowledged.
 func TestALeaderTellsNobodyWhatItsOwnDiskLacks(t *testing.T) {
 	for _, throughLeader := range []bool{true, false} {
 		story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -48,7 +49,8 @@ func TestALeaderTellsNobodyWhatItsOwnDiskLacks(t *testing.T) {
 	}
 }
 
-// A member that is a majority by itself has nobody to wait for but its own disk, from its first entry on, and when the others have left.
+// A sole voter waits for its own disk before it acknowledges a write, both from its first entry and after the other
+// members have left.
 func TestWhatAMemberAloneAcknowledgesIsOnItsDisk(t *testing.T) {
 	for _, members := range []int{1, 2} {
 		story(t, raftfsmtest.Config{Members: members, Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -75,11 +77,11 @@ func TestWhatAMemberAloneAcknowledgesIsOnItsDisk(t *testing.T) {
 	}
 }
 
-// earlySeeds are few: each takes half a second.
+// earlySeeds is small, because each seed takes half a second.
 const earlySeeds = 4
 
-// Each disk is as slow as chance has it. Again and again the leader loses its power and one of the others dies, so that the third has to have
-// whatever was acknowledged, or the leader's disk.
+// Disks have random latencies. Repeatedly, the leader loses power and another member dies, so every acknowledged write
+// must be on the third member or on the leader's disk.
 func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 	all := seeds(t, earlySeeds)
 	for _, seed := range all {
@@ -119,7 +121,7 @@ func losePowerOfLeader(c *raftfsmtest.Cluster, rng *rand.Rand) {
 	c.Start(dies)
 }
 
-// Writers who write again as soon as they are answered share an entry, and none waits for that of another.
+// Clients that write again immediately after each response share one entry, and none waits for another client's entry.
 func TestWritersOfAllMembersShareASync(t *testing.T) {
 	story(t, raftfsmtest.Config{JournalBytes: 8 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		const each, writers, times = 5 * time.Millisecond, 48, 10

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/guard"
 )
 
-// there is what a member that joins is told of a cluster.
+// there returns the cluster description that a joining member receives.
 func there() *Join {
 	j := &Join{Cluster: "c0ffee"}
 	for _, m := range three() {
@@ -61,7 +61,7 @@ func TestAFolderThatJoinedNeverBeginsACluster(t *testing.T) {
 	}
 }
 
-// A voter that lost its disk has forgotten its vote and what it acknowledged.
+// A voter that lost its disk has forgotten its votes and acknowledgments.
 func TestAnEmptyFolderIsNoVoterThatIsThere(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	_, err := open(t, FolderConfig{Dir: dir, Name: "a", Join: there()})
@@ -88,7 +88,7 @@ func TestAnEmptyFolderIsNoVoterThatIsThere(t *testing.T) {
 	}
 }
 
-// What a start left that died before it had made the folder a member's does not bind the next.
+// Files left by a start that crashed before writing the directory's identity do not affect the next start.
 func TestAStartThatCameToNothing(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := os.MkdirAll(dir, 0o700); err != nil {

@@ -8,8 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// A member is killed while an entry is on its way to the disk. The next start finds it in the page cache and tells the leader that it has it,
-// and with that the write is acknowledged. So it must be on the disk by then: the power fails next.
+// A member is killed before an entry is synced. After a restart, it finds the entry in the page cache and reports it to
+// the leader, which acknowledges the write. The entry must be durable by then, because the power fails next.
 func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
 	// The leader goes on leading meanwhile: the first entry of another would sync the log.
 	story(t, raftfsmtest.Config{Heartbeat: 10 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -47,7 +47,7 @@ func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
 	})
 }
 
-// The power goes for all members at once, again and again, while they are written to. The journal of each is used over and over meanwhile.
+// All members repeatedly lose power at once under a write load, while their journals are reused many times.
 func TestAPowerCutOfAllMembersTakesNothingThatWasAcknowledged(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := write(c, []int{0, 1, 2}, 5, time.Second)

@@ -62,7 +62,7 @@ func TestClusterID(t *testing.T) {
 	}
 }
 
-// open opens a folder that the test closes.
+// open opens a data directory that is closed by the test.
 func open(t *testing.T, cfg FolderConfig) (*Folder, error) {
 	t.Helper()
 	cfg.Logger = quiet

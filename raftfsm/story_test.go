@@ -16,7 +16,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// story runs a test in a bubble with a cluster that is ready.
+// story runs a test in a synctest bubble with a ready cluster.
 func story(t *testing.T, cfg raftfsmtest.Config, tell func(t *testing.T, c *raftfsmtest.Cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
@@ -26,7 +26,7 @@ func story(t *testing.T, cfg raftfsmtest.Config, tell func(t *testing.T, c *raft
 	})
 }
 
-// propose has one op carried out through member i, within the time given.
+// propose proposes a transaction through member i with the given timeout.
 func propose(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Duration, ops ...znode.Op) (*znode.Result, error) {
 	t.Helper()
 	n := c.Node(i)
@@ -38,7 +38,7 @@ func propose(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Duration, 
 	return n.Propose(ctx, &znode.Txn{Ops: ops})
 }
 
-// must is propose that has to be done.
+// must is like propose, but fails the test unless the transaction succeeds.
 func must(t *testing.T, c *raftfsmtest.Cluster, i int, ops ...znode.Op) *znode.Result {
 	t.Helper()
 	r, err := propose(t, c, i, time.Minute, ops...)
@@ -50,7 +50,7 @@ func must(t *testing.T, c *raftfsmtest.Cluster, i int, ops ...znode.Op) *znode.R
 
 func path(s string) znode.Path { return znode.MustPath(s) }
 
-// sequential creates the next znode named /n and a number.
+// sequential returns an op that creates a sequential znode with the prefix /n.
 func sequential(data string) znode.Op {
 	p, err := znode.ParsePrefix("/n")
 	if err != nil {
@@ -59,7 +59,7 @@ func sequential(data string) znode.Op {
 	return znode.CreateSequentialOp(p, data, znode.PersistentSequential)
 }
 
-// data is what is at p in s, "" when nothing is.
+// data returns the data at p in s, or "" if the znode does not exist.
 func data(s *znode.State, p string) string {
 	if n := s.Tree.Get(path(p)); n != nil {
 		return n.Data()
@@ -75,7 +75,8 @@ func linearizable(t *testing.T, c *raftfsmtest.Cluster, i int, within time.Durat
 	return c.Node(i).Linearizable(ctx)
 }
 
-// writers write sequential znodes through all members given, each with its own name in the data, until they are stopped.
+// writers create sequential znodes through the given members until they are stopped. Each writer puts its name in the
+// data.
 type writers struct {
 	wg    sync.WaitGroup
 	stop  chan struct{}
@@ -87,13 +88,13 @@ type writers struct {
 	errs    map[error]int
 }
 
-// write starts per writers on each of the members. A write's ctx ends after within. They pause for so long that most begin their writes at the
-// same instant, and that what they write does not cost more than all the rest of a story.
+// write starts per writers on each member, with the timeout within for each write. Their pause is long enough that most
+// writes start at the same instant and that the writes do not dominate the test's run time.
 func write(c *raftfsmtest.Cluster, members []int, per int, within time.Duration) *writers {
 	return writeEvery(c, 10*time.Millisecond, members, per, within)
 }
 
-// writeEvery is write by writers who pause for as long as they are told.
+// writeEvery is like write, with the given pause between writes.
 func writeEvery(c *raftfsmtest.Cluster, pause time.Duration, members []int, per int, within time.Duration) *writers {
 	w := &writers{stop: make(chan struct{}), pause: pause, done: map[string]bool{}, unknown: map[string]bool{}, errs: map[error]int{}}
 	for _, m := range members {
@@ -141,8 +142,8 @@ func (w *writers) halt() {
 	w.wg.Wait()
 }
 
-// check holds the end state to what the writers were told: what was done is there once, what is unknown at most once, and
-// nothing else is.
+// check verifies the final state: acknowledged writes appear exactly once, writes with an unknown outcome at most once,
+// and no others.
 func (w *writers) check(t *testing.T, s *znode.State) {
 	t.Helper()
 	seen := map[string]int{}

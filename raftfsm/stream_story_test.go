@@ -14,7 +14,7 @@ import (
 	"holt/tests/properties"
 )
 
-// The size of one course of streams.
+// The size of one run with streams.
 const (
 	streamSeeds   = 3
 	streamTrouble = 3 * time.Second // twice
@@ -23,8 +23,8 @@ const (
 	streamWriters = 5
 )
 
-// Streams of every kind, on members that crash, restart, are cut off and are sent snapshots, are what they are promised
-// to be: so are the watches of sessions.
+// Streams of every kind and session watches keep their guarantees while members crash, restart, are partitioned and
+// receive snapshots.
 func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
 	for _, seed := range seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -59,7 +59,8 @@ func readAll(t *testing.T, c *served, seed uint64) {
 	r.finish(t)
 }
 
-// keepAway cuts a follower off until the log of the leader no longer reaches back to it, nor to what is on its way.
+// keepAway partitions a follower until the leader has compacted its log past the follower's position and past any
+// entries in flight.
 func keepAway(c *served, leader int) {
 	f := c.Followers()[0]
 	c.Isolate(f)
@@ -75,10 +76,10 @@ func keepAway(c *served, leader int) {
 	c.WaitReady()
 }
 
-// inFlight is how many entries may be on their way to a member that is cut off.
+// inFlight is the maximum number of entries in flight to a partitioned member.
 const inFlight = 3 * 64
 
-// flood makes the history forget all that was before.
+// flood writes until all earlier records are evicted from the history.
 func flood(t *testing.T, c *served, through int) {
 	t.Helper()
 	long := path("/" + strings.Repeat("x", 4000))
@@ -93,14 +94,14 @@ func flood(t *testing.T, c *served, through int) {
 	}
 }
 
-// expectedResets are streams of which it is known how often they must be reset.
+// expectedResets tracks streams that must be reset a known number of times.
 type expectedResets struct {
 	*reading
 	t      *testing.T
 	resets map[*properties.Recording]int
 }
 
-// begin subscribes on member i, and gives a function that begins to read.
+// begin subscribes on member i and returns a function that starts reading.
 func (s *expectedResets) begin(i int, f properties.Filter, from znode.Zxid, resets int) (read func()) {
 	s.t.Helper()
 	rec := s.add(f)
@@ -116,7 +117,7 @@ func (s *expectedResets) begin(i int, f properties.Filter, from znode.Zxid, rese
 	}
 }
 
-// check holds all streams to the promises, and counts their resets.
+// check verifies the guarantees of all streams and counts their resets.
 func (s *expectedResets) check() {
 	s.t.Helper()
 	s.finish(s.t)
@@ -133,8 +134,8 @@ func (s *expectedResets) check() {
 	}
 }
 
-// Streams that stand still while the history forgets what they were to be given, and streams that are resumed too late, are
-// told, once, and go on; those who keep up are not. It is the same on a member that was sent a snapshot.
+// A stream that stalls until its events are evicted, or that is resumed too late, receives one reset and continues.
+// Streams that keep up receive none. The same holds on a member that received a snapshot.
 func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 	servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) {
 		leader, f := c.Leader(), c.Followers()
@@ -184,7 +185,8 @@ func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 	})
 }
 
-// afterSnapshot writes until the log no longer reaches back to a follower that is cut off, and has it sent a snapshot.
+// afterSnapshot writes until the log is compacted past a partitioned follower, and then lets it catch up from a
+// snapshot.
 func afterSnapshot(t *testing.T, c *served, leader, f int) {
 	t.Helper()
 	for last, first := c.Node(f).Stats().LastIndex, uint64(0); first <= last+1; {

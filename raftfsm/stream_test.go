@@ -15,7 +15,7 @@ import (
 	"holt/tests/properties"
 )
 
-// reading is all streams that are read from a cluster, and what was received on them.
+// reading tracks all streams that are read from a cluster and the events that they received.
 type reading struct {
 	c       *served
 	doers   sync.WaitGroup
@@ -28,7 +28,7 @@ type reading struct {
 	holders    []*watcher
 }
 
-// filters are what streams ask for in these tests.
+// filters returns a random stream filter.
 func filters(rng *rand.Rand) properties.Filter {
 	some := universe[rng.IntN(len(universe)):]
 	some = some[:1+rng.IntN(len(some))]
@@ -56,7 +56,7 @@ func filters(rng *rand.Rand) properties.Filter {
 
 var universe = []znode.Path{path("/a"), path("/a/b"), path("/a/b/c"), path("/a/bb"), path("/a/bb/c"), path("/d"), path("/d/e")}
 
-// begin is a position around where the cluster is now.
+// begin returns a start position near the cluster's current zxid.
 func (r *reading) begin(rng *rand.Rand) znode.Zxid {
 	now := int64(0)
 	for _, s := range r.c.States() {
@@ -67,7 +67,7 @@ func (r *reading) begin(rng *rand.Rand) znode.Zxid {
 	return znode.Zxid(max(now-100+int64(rng.IntN(201)), 0))
 }
 
-// add is a new recording.
+// add creates a recording.
 func (r *reading) add(f properties.Filter) *properties.Recording {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +84,7 @@ func (r *reading) readMany(rng *rand.Rand, slow bool) {
 	}
 }
 
-// read follows a stream from one position for that long, or to the end: on one member, then on another, wherever it is up.
+// read follows a stream for the given duration or to its end, moving between the members that are up.
 func (r *reading) read(rec *properties.Recording, rng *rand.Rand, from znode.Zxid, slow bool, long time.Duration) {
 	for over := time.Now().Add(long); time.Now().Before(over); time.Sleep(5 * time.Millisecond) {
 		i := rng.IntN(r.c.Len())
@@ -101,10 +101,10 @@ func (r *reading) read(rec *properties.Recording, rng *rand.Rand, from znode.Zxi
 	}
 }
 
-// carry follows a subscription until it is cut off, and says whether that is all that was to be read.
+// carry follows a subscription until it is disconnected, and reports whether the stream is complete.
 //
-// The times are no channels: under the race detector, Go 1.26 can crash where goroutines of one bubble find at the same time
-// that timers have fired on which nobody waited.
+// Deadlines are passed as times, not as channels. Under the race detector, Go 1.26 can crash when goroutines in one
+// bubble simultaneously find expired timers that had no waiter.
 func (r *reading) carry(rec *properties.Recording, rng *rand.Rand, sub *watch.Subscription, slow bool, cut, over time.Time) bool {
 	defer sub.Close()
 	reason := properties.ReasonHistory
@@ -144,8 +144,8 @@ func (r *reading) carry(rec *properties.Recording, rng *rand.Rand, sub *watch.Su
 	}
 }
 
-// finish lets all sessions end and all readers come to the last state there is, and holds what they received to every
-// promise.
+// finish waits until all sessions have ended and all readers have reached the final state, and then checks the received
+// events against every guarantee.
 func (r *reading) finish(t *testing.T) {
 	t.Helper()
 	r.stop.Store(true)
@@ -199,7 +199,7 @@ type watcher struct {
 	sure    bool // it knows what became of every watch it asked for
 }
 
-// hold opens sessions, one after another, each with watches and a stream of its own.
+// hold opens sessions one after another, each with its own watches and stream.
 func (r *reading) hold(rng *rand.Rand, seed uint64) {
 	for !r.stop.Load() {
 		h := &watcher{sure: true}
@@ -225,7 +225,7 @@ func (r *reading) hold(rng *rand.Rand, seed uint64) {
 	}
 }
 
-// watch sets and removes watches for a while, until the session is over or falls silent.
+// watch adds and removes watches for a while, until the session ends or stops renewing.
 func (r *reading) watch(h *watcher, rng *rand.Rand) {
 	for range 10 + rng.IntN(60) {
 		if r.stop.Load() {
@@ -266,7 +266,7 @@ func (r *reading) watch(h *watcher, rng *rand.Rand) {
 	}
 }
 
-// write changes the universe at random, with transactions of one and of more ops, and with ephemerals.
+// write makes random changes with single-op and multi-op transactions, including ephemerals.
 func (r *reading) write(rng *rand.Rand) {
 	var h holder
 	for !r.stop.Load() {

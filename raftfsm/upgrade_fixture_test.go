@@ -21,10 +21,11 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// The folders that older programs left, by the newest version of the log they knew. That of version 2 was killed, and has a restored backup
-// and marks in its log, and states in format 4. That of version 5 was killed, too, and has a journal, ACLs, and states in format 6; so has that
-// of version 6, with a tree that brought its ACLs along. That of version 7 was killed with named sessions in its snapshot and in its log,
-// and has states in format 7.
+// Data directories written by older programs, named after their newest log version:
+//   - Version 2 was killed, has a restored backup and marks in its log, and uses state format 4.
+//   - Version 5 was killed, has a journal and ACLs, and uses state format 6.
+//   - Version 6 is like version 5, and also has a tree that was loaded with its ACLs.
+//   - Version 7 was killed with named sessions in its snapshot and its log, and uses state format 7.
 const (
 	folderV1 = "testdata/folder-v1.tar.gz"
 	folderV2 = "testdata/folder-v2.tar.gz"
@@ -41,8 +42,9 @@ const (
 	folderE026988 = "testdata/folder-e026988.tar.gz"
 )
 
-// unpacked is a member's data folder, as an older program left it, and its last state. It has a snapshot and log behind it, and some of all
-// that there was: sessions alive and ended, watches, kept outcomes, containers, refused transactions, batches.
+// unpacked returns a data directory written by an older program, and its last state. The directory has a snapshot
+// followed by log entries, and uses every feature of its time: live and ended sessions, watches, stored outcomes,
+// containers, rejected transactions and batches.
 func unpacked(t *testing.T, folder string) (dir string, state []byte) {
 	t.Helper()
 	f, err := os.Open(folder)
@@ -85,8 +87,8 @@ func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 	return f
 }
 
-// A member is upgraded: the folder of the version before opens, and holds what it held. It goes on, compares, and is what it was after the
-// next start as well.
+// After an upgrade, an older data directory opens with its contents intact. The member accepts writes, compares
+// digests, and keeps its state across another restart.
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
@@ -159,7 +161,7 @@ func TestVoteOfAReleasedVersionIsKept(t *testing.T) {
 	}
 }
 
-// What version 1 wrote is still what is written, to the byte: a member that was not upgraded yet reads it.
+// The encoding of version 1 is unchanged, byte for byte, so that members that are not yet upgraded can read it.
 func TestWhatVersionOneWroteIsWrittenAlike(t *testing.T) {
 	dir, state := unpacked(t, folderV1)
 	f := openFixture(t, dir)

@@ -12,15 +12,16 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// awaitRules waits until a new cluster goes by the newest rules: then nothing comes into its log of itself.
+// awaitRules waits until a new cluster uses the newest rules. After that, it writes no entries on its own.
 func awaitRules(c *raftfsmtest.Cluster) {
 	c.Eventually("all members go by the newest rules", func() bool {
 		return !slices.ContainsFunc(c.States(), func(s *znode.State) bool { return s == nil || s.Rules < znode.NewestRules })
 	})
 }
 
-// A cluster of the version before is upgraded member by member, under writes and whoever leads. Until the last is upgraded all goes by the rules it
-// knows; soon after, by the new ones, for every member from the same place of the log on, also when they read it again.
+// A cluster is upgraded member by member, under a write load and with any leader. It keeps the old rules until the last
+// member is upgraded. Soon afterwards, all members switch to the new rules at the same log position, including on
+// replay.
 func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 	versions := programs{2, 2, 2}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -78,7 +79,7 @@ func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 	})
 }
 
-// A member that is alone has nobody to ask: what it is asked for first goes by the newest rules.
+// A single member needs no compatibility check, so its first request already uses the newest rules.
 func TestAMemberAloneBeginsWithTheNewestRules(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		if s, err := c.Node(0).State(); err != nil || s.Rules != znode.NewestRules || s.Zxid != 0 {

@@ -14,7 +14,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// programs says which version of the log the program of each member reads at its next start.
+// programs holds the log version that each member will support at its next start.
 type programs []uint8
 
 func (p programs) cluster(every time.Duration) raftfsmtest.Config {
@@ -23,7 +23,7 @@ func (p programs) cluster(every time.Duration) raftfsmtest.Config {
 	}}
 }
 
-// wantLogVersion holds the logs of all members to a version: nothing in them may be newer.
+// wantLogVersion checks that no member's log contains anything newer than the given version.
 func wantLogVersion(t *testing.T, c *raftfsmtest.Cluster, want uint8) {
 	t.Helper()
 	for i := range c.Len() {
@@ -33,7 +33,7 @@ func wantLogVersion(t *testing.T, c *raftfsmtest.Cluster, want uint8) {
 	}
 }
 
-// wantCompared waits until members have agreed on a state of at least now.
+// wantCompared waits until the members have agreed on the current state or a later one.
 func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	t.Helper()
 	z := must(t, c, members[0], znode.PutOp(path("/a"), "x")).Zxid
@@ -47,8 +47,8 @@ func wantCompared(t *testing.T, c *raftfsmtest.Cluster, members ...int) {
 	})
 }
 
-// An operator upgrades three members one by one, under load. While one is left that reads version 1, nothing newer is written, whoever
-// leads; a member that was upgraded goes back without harm. Once all are new, they begin to compare.
+// Three members are upgraded one by one under load. While any member reads only version 1, no leader writes anything
+// newer, and an upgraded member can be downgraded safely. Digest comparisons begin once all are upgraded.
 func TestARollingUpgrade(t *testing.T) {
 	versions := programs{1, 1, 1}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -104,8 +104,8 @@ func TestARollingUpgrade(t *testing.T) {
 	})
 }
 
-// While the last member that may be old is away, nobody knows what it will read when it comes back: nothing new is written. Once
-// something new is in the log there is no way back any more, and a member that is away holds nobody up.
+// While the last member that may be old is down, its version is unknown, so nothing newer is written. Once the log uses
+// the new version, a downgrade is impossible and a member that is down no longer blocks anything.
 func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
 	versions := programs{2, 2, 1}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -141,7 +141,7 @@ func TestAMemberThatIsAwayHoldsTheUpgradeUp(t *testing.T) {
 	})
 }
 
-// The way back is closed: an older program does not read the log. It says so and stops, instead of guessing; the others go on.
+// An older program cannot read a newer log. It reports this and stops, while the other members continue.
 func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
 	versions := programs{2, 2, 2}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -165,7 +165,7 @@ func TestAnOlderProgramDoesNotReadANewerLog(t *testing.T) {
 	})
 }
 
-// A member of version 1 says and writes what it always did.
+// The reports and log entries of a version 1 member are unchanged.
 func TestVersionOneSaysNothingNew(t *testing.T) {
 	story(t, programs{1, 1, 1}.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {
 		must(t, c, 0, znode.PutOp(path("/a"), "x"))

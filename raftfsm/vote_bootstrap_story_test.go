@@ -14,7 +14,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// nobodyLeads fails the test if a member that is up leads or follows at any time.
+// nobodyLeads fails the test if any running member has or becomes a leader during the given period.
 func nobodyLeads(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
 	t.Helper()
 	for end := time.Now().Add(during); time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
@@ -26,8 +26,8 @@ func nobodyLeads(t *testing.T, c *raftfsmtest.Cluster, during time.Duration) {
 	}
 }
 
-// One of three acknowledged a write, lost its folder, and is started as on the first day. The only other one that is there never had
-// the write. The two are a majority, and must not take themselves for a cluster.
+// One of three members acknowledges a write, loses its data directory and restarts with its original configuration. The
+// only other running member never received the write. The two are a quorum, but must not form a cluster.
 func TestAnInitialMemberWhoseFolderIsLostHasNoVoteForOneThatLags(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -60,7 +60,7 @@ func TestAnInitialMemberWhoseFolderIsLostHasNoVoteForOneThatLags(t *testing.T) {
 	})
 }
 
-// A machine that is not there on the first day does not keep the others from beginning, but they wait for it for a while.
+// An initial member that is down delays the bootstrap but does not prevent it.
 func TestAClusterBeginsWithoutTheOneThatIsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.NewStopped(t, raftfsmtest.Config{})
@@ -91,7 +91,7 @@ func TestAClusterWhoseMembersAreAllThereBeginsAtOnce(t *testing.T) {
 	})
 }
 
-// An initial member that crashes while it catches up has a log, and is no wiser for it.
+// An initial member that crashes while catching up has log entries, but still may not vote.
 func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -119,7 +119,8 @@ func TestAnInitialMemberThatDiesWhileItCatchesUpHasNoVoteYet(t *testing.T) {
 	})
 }
 
-// When most folders are lost, nobody can tell what was acknowledged. Whoever runs the cluster has to say that what is left is all.
+// When most data directories are lost, the acknowledged writes are unknown. An operator must explicitly accept the
+// remaining data.
 func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		must(t, c, 0, znode.PutOp(path("/x"), "x"))
@@ -139,10 +140,11 @@ func TestWhenMostFoldersAreLostNobodyLeads(t *testing.T) {
 	})
 }
 
-// lostSeeds is how many histories with lost folders there are.
+// lostSeeds is the number of histories with lost data directories.
 const lostSeeds = 4
 
-// loseFolders crashes, cuts off and restarts machines, and has them lose their folders, each once the one before has caught up.
+// loseFolders crashes, partitions and restarts machines, and wipes their data directories. Each wipe waits until the
+// previously wiped member has caught up.
 func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (lost int) {
 	last := -1
 	for ctx.Err() == nil {
@@ -175,7 +177,8 @@ func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (l
 	return lost
 }
 
-// Members lose their folders one after another, are started as if nothing were, and no client can tell.
+// Histories stay linearizable while members lose their data directories one after another and restart with unchanged
+// configurations.
 func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
 	all := seeds(t, lostSeeds)
 	for _, seed := range all {

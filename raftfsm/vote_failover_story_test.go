@@ -70,7 +70,8 @@ func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 	})
 }
 
-// An election takes longer than the turn of the next survivor where disks are slow. That one has voted by then, and does not undo it.
+// With slow disks, an election lasts into the next voter's turn. That voter has already voted and must not disrupt the
+// election.
 func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 	const heartbeat = 20 * time.Second
 	for _, sync := range []time.Duration{20 * time.Millisecond, 40 * time.Millisecond} {
@@ -93,7 +94,7 @@ func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 	}
 }
 
-// Followers that have just started and carried nothing to their leader notice its death all the same.
+// Followers detect the leader's death even if they have just started and have forwarded nothing.
 func TestFollowersThatHaveJustRestartedReplaceADeadLeaderAtOnce(t *testing.T) {
 	const heartbeat = 2 * time.Second
 	story(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
@@ -138,8 +139,8 @@ func TestACutConnectionToALiveLeaderCausesNoElection(t *testing.T) {
 	})
 }
 
-// Both sides of a partition have clients. The side without a quorum must not say done to anything, nor "not done" to
-// what was sent; what it never sent it may promise not to have done.
+// Both sides of a partition have clients. The minority side must not report any write as applied, or a sent write as
+// not applied. It may report that an unsent write was not applied.
 func TestOnlyTheMajorityOfAPartitionWrites(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -198,7 +199,7 @@ func TestAllMembersRestart(t *testing.T) {
 	})
 }
 
-// A member alone restarts and has all that was acknowledged.
+// A single member keeps all acknowledged writes across a restart.
 func TestAClusterOfOneKeepsWhatItAcknowledged(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 2048}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		for round := range 4 {
@@ -218,7 +219,7 @@ func TestAClusterOfOneKeepsWhatItAcknowledged(t *testing.T) {
 	})
 }
 
-// The two clients of one number: two members, one of which is gone, can do nothing.
+// A two-member cluster cannot write while one member is down.
 func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 2}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
@@ -236,7 +237,7 @@ func TestNothingIsWrittenWithoutAQuorum(t *testing.T) {
 	})
 }
 
-// Every way for a caller to stop waiting.
+// This test covers every way in which a caller can stop waiting.
 func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
 	tests := []struct {
 		name string
@@ -303,7 +304,7 @@ func TestACallGivenUpSaysWhatIsKnown(t *testing.T) {
 	}
 }
 
-// Whoever waits when a member is closed is told so, and nobody is left behind: the bubble sees to that.
+// Closing a member fails all waiting callers. The synctest bubble detects any leaked goroutine.
 func TestCloseEndsEverybodyWhoWaits(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		i := c.Leader()

@@ -8,7 +8,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// One of three is dead, and the disk of another takes longer for each sync than the leader's lease lasts. Its heartbeats are answered meanwhile.
+// One of three members is dead, and each sync on another takes longer than the leader lease. That member keeps
+// responding to heartbeats meanwhile.
 func TestALeaderGoesOnLeadingWhileItsQuorumWaitsForTheDisk(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, others := c.Leader(), c.Followers()

@@ -11,7 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// begun waits until all members have taken their votes for the first time, which is before the first election.
+// begun waits until all members are allowed to vote, which happens before the first election.
 func begun(c *raftfsmtest.Cluster) {
 	c.Eventually("all have begun", func() bool {
 		for i := range c.Len() {
@@ -23,8 +23,9 @@ func begun(c *raftfsmtest.Cluster) {
 	})
 }
 
-// One of three was there on the first day and began with the others, and was cut off before it had the first entry. It says that its log
-// is new. It must not help one whose folder is lost to begin once more, however long the third is silent.
+// One of three members takes part in the bootstrap but is partitioned before it receives the first entry, so it reports
+// an empty log. It must not bootstrap again with a member that lost its data directory, however long the third is
+// unreachable.
 func TestOneThatBeganWithTheOthersDoesNotBeginOnceMore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := raftfsmtest.New(t, raftfsmtest.Config{})
@@ -58,8 +59,8 @@ func TestOneThatBeganWithTheOthersDoesNotBeginOnceMore(t *testing.T) {
 	})
 }
 
-// The first leader has the vote of one that loses its folder before it has an entry. All of them say truly that their logs are new, so that
-// one may vote; but not once more in the same term.
+// A member votes for the first leader and loses its data directory before receiving an entry. All members truthfully
+// report empty logs, so it may vote again, but not in the same term.
 func TestAnInitialMemberWhoseFolderIsLostDoesNotVoteTwiceInATerm(t *testing.T) {
 	told := false
 	for range 100 { // until chance has the first elected: one in three
@@ -112,8 +113,8 @@ func TestAnInitialMemberWhoseFolderIsLostDoesNotVoteTwiceInATerm(t *testing.T) {
 	t.Error("the first was never elected")
 }
 
-// An initial member was replaced since: it answers no more. Another, whose folder is lost, is started with the list of the first day, and catches up
-// with the leader there is.
+// One initial member has been replaced and no longer responds. Another loses its data directory, restarts with the
+// initial member list, and catches up with the current leader.
 func TestAnInitialMemberWhoseFolderIsLostCatchesUpAfterAnotherWasReplaced(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, f := c.Leader(), c.Followers()
@@ -131,7 +132,7 @@ func TestAnInitialMemberWhoseFolderIsLostCatchesUpAfterAnotherWasReplaced(t *tes
 	})
 }
 
-// The leader reaches all, and two of the followers do not reach each other. One of them has lost its folder.
+// The leader reaches all members, but two followers cannot reach each other. One of them has lost its data directory.
 func TestAnInitialMemberWhoseFolderIsLostCatchesUpWithALeaderAlone(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()
@@ -145,8 +146,8 @@ func TestAnInitialMemberWhoseFolderIsLostCatchesUpWithALeaderAlone(t *testing.T)
 	})
 }
 
-// The leader names the end of its log, and dies before what it has there is committed. The one whose folder is lost does not wait for entries
-// that nobody will write again.
+// The leader reports its last index and dies before those entries are committed. A member that lost its data directory
+// must not wait forever for them.
 func TestAnInitialMemberWhoseFolderIsLostDoesNotWaitForEntriesThatWereSweptAway(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
@@ -184,8 +185,8 @@ func TestAnInitialMemberWhoseFolderIsLostDoesNotWaitForEntriesThatWereSweptAway(
 	})
 }
 
-// deposed makes newer lead in a term that the old leader and the one with it do not hear of: they are cut off when newer asks
-// for votes. What newer then acknowledges is held by it and the others.
+// deposed makes newer the leader in a term unknown to the old leader and its companion, which are partitioned during
+// the election. Only newer and the remaining members hold the writes that it then acknowledges.
 func deposed(t *testing.T, c *raftfsmtest.Cluster, old, with, newer int, others ...int) {
 	t.Helper()
 	c.Converge()
@@ -203,7 +204,7 @@ func deposed(t *testing.T, c *raftfsmtest.Cluster, old, with, newer int, others 
 	}
 }
 
-// stillOne has the old leader write, which must come to nothing, and heals.
+// stillOne checks that a write through the old leader has no effect, and then heals the partition.
 func stillOne(t *testing.T, c *raftfsmtest.Cluster, old int) {
 	t.Helper()
 	if _, err := propose(t, c, old, 10*time.Second, znode.PutOp(path("/old"), "acknowledged")); err == nil {
@@ -215,8 +216,8 @@ func stillOne(t *testing.T, c *raftfsmtest.Cluster, old int) {
 	}
 }
 
-// Three initial members became five members. One of the initial members loses its folder and hears the other two, which is all that its list has: but the
-// newest term is that of others.
+// Three initial members have grown to five. One initial member loses its data directory and reaches the other two,
+// which are all that it knows of, but only the added members know the latest term.
 func TestAnInitialMemberWhoseFolderIsLostHearsAQuorumOfThePresentMembers(t *testing.T) {
 	story(t, raftfsmtest.Config{Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
@@ -233,7 +234,7 @@ func TestAnInitialMemberWhoseFolderIsLostHearsAQuorumOfThePresentMembers(t *test
 	})
 }
 
-// Two of five initial members lose their folders. What each hears of the other is nothing to go by.
+// Two of five initial members lose their data directories. Neither may rely on the other's reported term.
 func TestInitialMembersWhoseFoldersAreLostDoNotHearOfOneAnother(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()
@@ -251,7 +252,7 @@ func TestInitialMembersWhoseFoldersAreLostDoNotHearOfOneAnother(t *testing.T) {
 	})
 }
 
-// What was lost is a member's of three, and it joins with its name as a new one does. A leader of a term that is over finds it first.
+// One of three members loses its data directory and rejoins under its old name. A deposed leader contacts it first.
 func TestAMemberThatJoinsWithItsOldNameFollowsNoLeaderOfATermThatIsOver(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 4, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old, f := c.Leader(), c.Followers()

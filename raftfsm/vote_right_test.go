@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A member whose folder is new takes part in nothing until a majority has confirmed the leader, and then follows no leader of an
-// older one. Those who want its vote get none. Once it has its vote, all is raft's own matter.
+// A member with a new data directory rejects all leaders until a quorum has confirmed one, and then rejects leaders of
+// older terms. It denies all vote requests. Once it may vote, Raft handles every request.
 func TestWhomAMemberWithoutAVoteFollows(t *testing.T) {
 	const before, floor = 4, 5
 	appendOf := func(term uint64) any { return &raft.AppendEntriesRequest{Term: term} }
