@@ -267,7 +267,7 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 		spoil func(dir string)
 		says  string
 	}{
-		"a folder of nobody":  {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.IdentityFile))) }, "is not the data folder of a member"},
+		"a folder of nobody":  {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.IdentityFile))) }, "is not a member's data directory"},
 		"the log is gone":     {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.BoltFile))) }, "missing or empty"},
 		"an entry is damaged": {past{entries: 5}, func(dir string) { inLog(dir, func(s *guard.Store) error { return s.StoreLog(damagedEntry(t, 4)) }) }, "entry 4"},
 		"a later version's entry": {past{entries: 5}, func(dir string) {

@@ -124,7 +124,7 @@ func TestAMemberThatLostItsDiskIsReplaced(t *testing.T) {
 	delete(dead.Env, "HOLT_CLUSTER")
 	dead.Env["HOLT_JOIN"] = strings.Join(c.URLs(0), ",")
 	l.goOn(100)
-	if code := dead.Start().Exit(endTime); code == 0 || !dead.Log.Has("votes in the cluster already", "holt cluster remove "+dead.Name) {
+	if code := dead.Start().Exit(endTime); code == 0 || !dead.Log.Has("is already a voter", "holt cluster remove "+dead.Name) {
 		t.Errorf("exit code %d, and it said:\n%s", code, dead.Log)
 	}
 	if err := c.Client(0).RemoveMember(t.Context(), dead.Name); err != nil {
@@ -168,7 +168,7 @@ func TestMembersOfTheFirstDayLoseTheirFolders(t *testing.T) {
 	lost.Start().Listening()
 	harness.Eventually(t, endTime, "it says why it is not ready", func() bool {
 		_, _, body := lost.Get("/readyz?verbose")
-		return strings.Contains(body, "does not vote until it has caught up") && lost.Log.Has("folder is new", "silent="+leader.Name)
+		return strings.Contains(body, "does not vote until it has caught up") && lost.Log.Has("data directory is new", "silent="+leader.Name)
 	})
 	for _, m := range []*harness.Member{lags, lost} {
 		if m.Metric("holt_raft_has_leader") != 0 {

@@ -93,7 +93,7 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 		t.Fatalf("what it would do: exit code %d\n%s", code, out)
 	}
 	left.Start().Listening()
-	if code, out := holt(t, "recover", "--data-dir", left.Dir, "--yes"); code != exitStorage || !strings.Contains(out, "another holt holds this folder") {
+	if code, out := holt(t, "recover", "--data-dir", left.Dir, "--yes"); code != exitStorage || !strings.Contains(out, "another holt process is using this data directory") {
 		t.Fatalf("while the member runs: exit code %d\n%s", code, out)
 	}
 	left.Kill()
