@@ -55,7 +55,7 @@ func KindOf(b []byte, version uint8) (kind byte, since uint8, err error) {
 			return k, since, nil
 		}
 	}
-	return 0, 0, fmt.Errorf("%w: command kind %d is not supported by log version %d, which this member reads", ErrTooNew, b[0], version)
+	return 0, 0, fmt.Errorf("%w: command kind %d does not exist in log version %d, the newest version that this member can read", ErrTooNew, b[0], version)
 }
 
 // Mark asks every member to record the digest of its state at this position in the log.

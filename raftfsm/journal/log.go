@@ -198,8 +198,9 @@ func (l *Log) extendsLog(entries []*raft.Log) bool {
 	return true
 }
 
-// reserve waits until a record of the given size fits and returns its position. Flushed records are overwritten only
-// after durable marks have released them. The caller must hold appendMu.
+// reserve waits until the ring has space for a record of the given size, and returns the position to write at. The
+// space of a flushed record is reused only after the marks that record the flush are on disk. The caller must hold
+// appendMu.
 func (l *Log) reserve(size uint64) (position, error) {
 	for {
 		l.mu.Lock()

@@ -62,7 +62,7 @@ type Config struct {
 	WriteWait           time.Duration `help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
 	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
-	SnapshotBytes int64         `help:"Bytes of log after which a snapshot is taken. A large state raises the limit, and many small entries reach it earlier. [67108864]" placeholder:"N"`
+	SnapshotBytes int64         `help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
 	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state. 0 disables the comparison. [1m]" placeholder:"DURATION"`
 

@@ -59,7 +59,7 @@ func Read(ctx context.Context, source string, w io.Writer, opt Options) (*Report
 	case err == nil && info.IsDir():
 		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readDataDir(ctx, source, opt.LogDir, notes) })
 	case opt.LogDir != "":
-		return nil, fmt.Errorf("%s is not a data directory, so a log directory cannot be used with it", source)
+		return nil, fmt.Errorf("%s is not a data directory; pass ZooKeeper's dataDir, or omit the log directory", source)
 	case err == nil && info.Mode().IsRegular():
 		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readSnapshotAlone(ctx, source, notes) })
 	case err == nil:
