@@ -12,8 +12,8 @@ import (
 	"holt/sessions/service"
 )
 
-// getLock handles GET /v1/locks{path}. It lists the holders and waiters from a single state. The ETag is that of the
-// list of children.
+// getLock handles GET /v1/locks{path}. It lists the holders and waiters from one consistent view. The ETag is
+// the same as for a listing of the lock's children.
 func (a *API) getLock(req *request) error {
 	limit, err := req.limit(0, math.MaxInt)
 	if err != nil {

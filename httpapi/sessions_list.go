@@ -147,7 +147,7 @@ func (l *sessionList) compare(a, b sessionRank) int {
 	return cmp.Or(strings.Compare(a.key, b.key), cmp.Compare(a.owner, b.owner))
 }
 
-// key returns the session's sort key as a string with the same order.
+// key encodes the session's sort key, so that comparing the strings gives the order of the sessions.
 func (l *sessionList) key(s *znode.Session) string {
 	switch l.sort {
 	case "name":

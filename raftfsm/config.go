@@ -115,7 +115,7 @@ func (c *Config) validate() error {
 	case c.Name == "" || c.RaftAdvertise == "":
 		return errors.New("a member needs a name and a raft address")
 	case len(c.Version) > MaxVersionBytes:
-		return fmt.Errorf("the version has %d bytes, the limit is %d", len(c.Version), MaxVersionBytes)
+		return fmt.Errorf("the program version is too long: it has %d bytes, and the limit is %d", len(c.Version), MaxVersionBytes)
 	case c.LogVersion > command.LogVersion:
 		return fmt.Errorf("unsupported log version %d: the newest is %d", c.LogVersion, command.LogVersion)
 	case c.Storage == nil || c.Mux == nil || c.Logger == nil:

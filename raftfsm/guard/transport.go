@@ -41,7 +41,8 @@ type TransportConfig struct {
 	Inner Underlying
 	// Stall reports stalls of the local disk. It must be the same value as Config.Stall.
 	Stall *Stall
-	// MaxStall is how long a store call may run before appends are withheld. It should be close to the heartbeat
+	// MaxStall is how long a store call may run before the leader stops sending appends to its followers, so that
+	// they elect another leader. It should be close to the heartbeat
 	// timeout and longer than the disk's normal latency spikes. If it is zero, appends are never withheld.
 	MaxStall time.Duration
 	// Term returns the current term of the local Raft instance, or 0 if it is not known yet. It is called from any

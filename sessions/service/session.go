@@ -52,7 +52,8 @@ func (s *Service) SessionEnded(ref SessionRef, z znode.Zxid) *Error {
 	return EndedError(reason).at(z)
 }
 
-// RequireNotEnded returns an error if the caller has a session that has ended in this state. It renews nothing.
+// RequireNotEnded returns an error if, according to this view, the caller's session has ended. It does not renew the
+// session.
 func (v View) RequireNotEnded() error {
 	if v.caller.Session == nil {
 		return nil
