@@ -67,7 +67,7 @@ func TestAMemberIsKilledBetweenInstallingASnapshotAndAnswering(t *testing.T) {
 	}
 	c.StartMember(behind).Listening()
 	status, _, body := behind.Get("/v1/znodes/small")
-	if status != http.StatusServiceUnavailable || problemCode(body) != "behind" || !strings.Contains(body, "a majority of the members has to run") {
+	if status != http.StatusServiceUnavailable || problemCode(body) != "behind" || !strings.Contains(body, "a majority of the members must be running") {
 		t.Errorf("a member alone: %d %s", status, body)
 	}
 }
