@@ -225,7 +225,7 @@ linters:
             - golang.org/x/term
         cmd-member: # subcommands that run a member or work on its data directory, and code that needs its errors or variables
           list-mode: strict
-          files: ["**/cmd/holt/member_*.go"]
+          files: ["**/cmd/holt/member_*.go", "!$test"]
           allow:
             - $gostd
             - holt/cmd/holt/member
@@ -244,6 +244,7 @@ linters:
             - holt/httpapi/wire
             - holt/raftfsm/znode
             - holt/tests
+            - holt/cmd/holt/processtest
             - github.com/anishathalye/porcupine
             - github.com/chromedp/cdproto
             - github.com/chromedp/chromedp

@@ -147,7 +147,7 @@ func TestCreate(t *testing.T) {
 		{args: "create /new two", out: "/new\n", at: "/new=two"},
 		{args: "create /new - --json", in: "two", out: `{"path":"/new","stat":{.*}}\n`, at: "/new=two"},
 		{args: "create /app two", exit: exitPrecondition, err: "(node_exists)", at: "/app=one"},
-		{args: "create /no/parent", exit: exitNotFound, err: "holt create: there is no znode at /no (no_node)"},
+		{args: "create /no/parent", exit: exitNotFound, err: "holt create: znode /no does not exist (no_node)"},
 		{args: "create --sequential /app/job- two", out: "/app/job-0000000002\n", at: "/app/job-0000000002=two"},
 		{args: "create /new/and/newer two --parents", out: "/new/and/newer\n", at: "/new/and/newer=two"},
 		{args: "create /new --mode container", out: "/new\n", at: "/new="},

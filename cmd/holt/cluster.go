@@ -211,7 +211,7 @@ func (f *clientFlags) setVoter(ctx context.Context, con *console, name string, v
 		}
 	}
 	none := &client.Error{Op: "GET /v1/cluster"}
-	none.Problem = wire.Problem{Code: wire.NoMember, Title: "There is no such member", Detail: fmt.Sprintf("there is no member %q", name)}
+	none.Problem = wire.Problem{Code: wire.NoMember, Title: "The member does not exist", Detail: fmt.Sprintf("there is no member %q", name)}
 	return none
 }
 

@@ -81,7 +81,7 @@ func TestInputsAsPeopleSaveThem(t *testing.T) {
 		{args: "set /app -- -5", at: "/app=-5"},
 		{args: "set /none/x 5", exit: exitNotFound, err: "--parents to create"},
 		{args: "create /none/x 5", exit: exitNotFound, err: "--parents to create"},
-		{args: "rm /", exit: exitUsage, err: "/ itself always stays"},
+		{args: "rm /", exit: exitUsage, err: "the root znode / cannot be deleted"},
 		{args: "set /app -", in: "\uFEFFas it is\r\n", at: "/app=\uFEFFas it is\r\n"},
 	})
 }

@@ -167,7 +167,7 @@ func TestTxn(t *testing.T) {
 		{args: "txn --json", in: reads, out: `{"zxid":4,"results":\[{"op":"create","path":"/new","stat":{.*},{"op":"delete",.*"deleted":3}\]}\n`, at: "/new=\xff"},
 		{args: "txn @" + file, out: "set /app version 1\n", at: "/app=two"},
 		{args: `txn [{"op":"set","path":"/app","data":"two"},{"op":"delete","path":"/none"}]`, exit: exitNotFound,
-			err: "holt txn: op 1: there is no znode at /none (no_node)", at: "/app=one"},
+			err: "holt txn: op 1: znode /none does not exist (no_node)", at: "/app=one"},
 		{args: `txn [{"op":"check","path":"/app","version":3}]`, exit: exitPrecondition, err: "op 0: ", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app"}]`, exit: exitUsage, err: "op 0: set requires the field data", at: "/app=one"},
 		{args: `txn [{"op":"set","path":"/app","dat":"x"}]`, exit: exitUsage, err: "unknown field", at: "/app=one"},

@@ -143,7 +143,7 @@ func responseError(q *call, endpoint string, res *http.Response, body []byte) *E
 		if code, ok := headCodes[res.StatusCode]; ok && q.method == http.MethodHead {
 			e.Problem.Code, e.Problem.Detail = code, ""
 			if code == wire.NoNode {
-				e.Problem.Detail = "there is no znode at " + q.path
+				e.Problem.Detail = "znode " + q.path + " does not exist"
 			}
 		}
 	}

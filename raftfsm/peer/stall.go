@@ -25,9 +25,9 @@ func (r *stallReader) Read(b []byte) (int, error) {
 	if !r.inMessage {
 		return r.conn.Read(b)
 	}
-	r.conn.SetReadDeadline(time.Now().Add(r.limit))
+	_ = r.conn.SetReadDeadline(time.Now().Add(r.limit))
 	n, err := r.conn.Read(b)
-	r.conn.SetReadDeadline(time.Time{})
+	_ = r.conn.SetReadDeadline(time.Time{})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		r.conn.Close()
 		err = fmt.Errorf("peer: %v stopped sending for %v in the middle of a message: %w", r.conn.RemoteAddr(), r.limit, err)

@@ -132,4 +132,6 @@ func (d *listableDirs) listable(p znode.Path) bool {
 
 // CanSeeInSession is CanSee for the path of an ephemeral znode or a watch of the given session. A caller that named
 // the session by its secret ID sees all of them.
-func (v View) CanSeeInSession(ref SessionRef, p znode.Path) bool { return ref.Key != nil || v.CanSee(p) }
+func (v View) CanSeeInSession(ref SessionRef, p znode.Path) bool {
+	return ref.Key != nil || v.CanSee(p)
+}

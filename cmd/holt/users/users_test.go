@@ -73,7 +73,7 @@ func TestAListIsReadAgain(t *testing.T) {
 func TestListsThatCannotBe(t *testing.T) {
 	const hash = "$2a$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa"
 	for text, want := range map[string]string{
-		"bob": "line 1", "#\nbob:leak": "line 2", ":" + hash: "line 1", "bob:" + hash + "\nbob:" + hash: "line 2: the same user",
+		"bob": "line 1", "#\nbob:leak": "line 2", ":" + hash: "line 1", "bob:" + hash + "\nbob:" + hash: "line 2: the user is listed twice",
 		"bob:" + strings.Replace(hash, "$04", "$15", 1): "cost 15", "bob:{SHA}leak": "htpasswd -B",
 	} {
 		if _, err := parse([]byte(text)); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "leak") {
