@@ -157,8 +157,8 @@ func TestWaitingCommandsSurviveRotatedCredentials(t *testing.T) {
 		m.Kill()
 		issueCredentials("second")
 		m.Start().Ready()
-		// Every waiter first retries with the old password. Hashing those, and the rate limit that follows, can take longer
-		// on a busy machine than a holder allows for closing its session.
+		// Every waiter first retries with the old password. The rate limit that follows can last longer than a holder
+		// allows for closing its session.
 		h.await("holt get /config")
 	})
 }

@@ -31,14 +31,15 @@ const (
 // ipv6SiteBits is the length of the IPv6 prefix that counts as one address, since one customer controls all of it.
 const ipv6SiteBits = 64
 
-// passwordChecker verifies passwords against slow hashes. It caches successes and rate-limits failures.
+// passwordChecker verifies passwords against slow hashes. It caches the results and rate-limits failures.
 type passwordChecker struct {
-	salt    [16]byte      // for the keys of verified
+	salt    [16]byte      // for the keys of verified and wrong
 	slots   chan struct{} // one is taken while a password is hashed
 	waiting atomic.Int64  // checks that hold a slot or wait for one
 
 	mu       sync.Mutex                        // guards the caches
 	verified *cache[[sha256.Size]byte, string] // from user and password to the hash that they matched
+	wrong    *cache[[sha256.Size]byte, string] // the same for the hash that they did not match
 	known    *cache[source, struct{}]          // the addresses from which each user has logged in
 	failed   *cache[source, failures]          // keyed by an address alone and by a user alone
 }
@@ -66,6 +67,7 @@ func newPasswordChecker() *passwordChecker {
 	p := &passwordChecker{
 		slots:    make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
 		verified: newCache[[sha256.Size]byte, string](MaxKnownLogins),
+		wrong:    newCache[[sha256.Size]byte, string](MaxKnownLogins),
 		known:    newCache[source, struct{}](MaxKnownLogins),
 		failed:   newCache[source, failures](MaxKnownLogins),
 	}
@@ -82,6 +84,12 @@ func (p *passwordChecker) check(ctx context.Context, from source, password, hash
 	if allowed, _ := p.allowAttempt(from, key, hash); !allowed {
 		return rateLimited
 	}
+	// After a password is rotated, all of its clients present the old one. They must learn that promptly, without
+	// queueing for a hash each.
+	if p.isKnownWrong(key, hash) {
+		p.recordFailure(from, key, hash)
+		return rejected
+	}
 	defer p.waiting.Add(-1)
 	if p.waiting.Add(1) > MaxPasswordChecks {
 		return overloaded
@@ -96,8 +104,8 @@ func (p *passwordChecker) check(ctx context.Context, from source, password, hash
 	switch allowed, cached := p.allowAttempt(from, key, hash); {
 	case !allowed:
 		return rateLimited
-	case !cached && !matches(hash, password):
-		p.recordFailure(from)
+	case !cached && (p.isKnownWrong(key, hash) || !matches(hash, password)):
+		p.recordFailure(from, key, hash)
 		return rejected
 	}
 	p.mu.Lock()
@@ -140,9 +148,17 @@ func (p *passwordChecker) allowAttempt(from source, key [sha256.Size]byte, hash 
 	return true, ok && matched == hash
 }
 
-func (p *passwordChecker) recordFailure(from source) {
+func (p *passwordChecker) isKnownWrong(key [sha256.Size]byte, hash string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	mismatched, ok := p.wrong.get(key)
+	return ok && mismatched == hash
+}
+
+func (p *passwordChecker) recordFailure(from source, key [sha256.Size]byte, hash string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.wrong.put(key, hash)
 	now := time.Now()
 	for _, b := range from.buckets() {
 		f, _ := p.failed.get(b.key)

@@ -113,3 +113,14 @@ func TestPasswordChecksAreBounded(t *testing.T) {
 		}
 	})
 }
+
+func TestARepeatedWrongPasswordIsHashedOnce(t *testing.T) {
+	d := &door{T: t, logins: newPasswordChecker()}
+	for n := range 20 {
+		d.login(fmt.Sprintf("10.0.0.%d", n), "ann", "old", "new", rejected)
+	}
+	if d.hashed != 1 {
+		t.Errorf("the password was hashed %d times", d.hashed)
+	}
+	d.login("10.0.0.1", "ann", "old", "old", accepted) // The stored password has changed back.
+}

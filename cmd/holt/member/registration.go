@@ -162,7 +162,10 @@ func (r *registration) endpoints() []string {
 		}
 	}
 	slices.Sort(all)
-	all = slices.DeleteFunc(slices.Compact(all), func(u string) bool { return (client.Config{Endpoints: []string{u}}).Validate() != nil })
+	all = slices.DeleteFunc(slices.Compact(all), func(u string) bool {
+		// HOLT_JOIN may list this member too. It has no leader to forward to, and would use up the time for the request.
+		return strings.TrimSuffix(u, "/") == r.self.URL || (client.Config{Endpoints: []string{u}}).Validate() != nil
+	})
 	return all[:min(len(all), client.MaxEndpoints)]
 }
 

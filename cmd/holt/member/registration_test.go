@@ -169,3 +169,16 @@ func TestAnIntroductionThatIsRefusedSaysWhy(t *testing.T) {
 	cancel()
 	<-done
 }
+
+func TestAMemberDoesNotAskItselfToRegister(t *testing.T) {
+	r := &registration{node: emptyCluster{}, urls: []string{"http://a:7070/", "http://b:7070"}}
+	r.self.URL = "http://a:7070"
+	if got := r.endpoints(); len(got) != 1 || got[0] != "http://b:7070" {
+		t.Errorf("the member asks %q", got)
+	}
+}
+
+// emptyCluster is a registrar that knows no members.
+type emptyCluster struct{ registrar }
+
+func (emptyCluster) Status() raftfsm.Status { return raftfsm.Status{} }
