@@ -254,3 +254,10 @@ func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 		t.Errorf("the confirmation says %q", asked)
 	}
 }
+
+// awaitACLRead waits until the UI has fetched the ACL of a znode. If the znode is deleted before that, the UI asks for
+// confirmation before it recreates the znode.
+func awaitACLRead(p *Page, path string) {
+	p.Until("the UI has read the ACL of "+path,
+		`performance.getEntriesByType("resource").some((e) => e.name.endsWith("/v1/acl`+path+`") && e.responseStatus === 200)`)
+}

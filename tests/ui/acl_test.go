@@ -71,6 +71,7 @@ func TestSignInAndEditACL(t *testing.T) {
 	p.AxeInBoth("the list of who may")
 
 	p.Click("button", "ann")
+	p.See("User ann:") // The identities arrive after the dialog opens, and move its buttons.
 	p.Click("button", "Sign out")
 	p.See("You have no permission to edit its data, create children, delete children, or edit its ACL.", "You have no permission to edit this ACL.")
 	if p.Has("button", "Edit") {

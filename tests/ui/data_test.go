@@ -165,6 +165,7 @@ func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	put(t, m, "/gone", "its last words")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/gone", Options{})
 	p.See("its last words", "Up to date.")
+	awaitACLRead(p, "/gone")
 	if _, err := m.Client().Delete(context.Background(), "/gone", client.Any()); err != nil {
 		t.Fatal(err)
 	}

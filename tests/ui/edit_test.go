@@ -143,6 +143,7 @@ func TestDeletedWhileEdited(t *testing.T) {
 	put(t, m, "/config", "old")
 	p := chromium.Open(t, m.URL+"/ui/#/tree/config", Options{})
 	p.Click("button", "Edit")
+	awaitACLRead(p, "/config")
 	p.Fill("Data of /config", "new")
 	if _, err := m.Client().Delete(context.Background(), "/config", client.Any()); err != nil {
 		t.Fatal(err)
@@ -166,6 +167,7 @@ func TestMadeAgainAsItWas(t *testing.T) {
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/tree/lease", Options{})
 	p.Click("button", "Edit")
+	awaitACLRead(p, "/lease")
 	p.Fill("Data of /lease", "new")
 	if _, err := c.Delete(t.Context(), "/lease", client.Any()); err != nil {
 		t.Fatal(err)

@@ -67,6 +67,7 @@ func TestPathsAsPeopleHaveThem(t *testing.T) {
 		p.Click("option", "Create /my_app/x/y with its missing parents")
 		p.Within("dialog", "Create a znode").Click("button", "Create")
 		p.See("/my_app/x/y created.", "No data")
+		awaitACLRead(p, "/my_app/x/y")
 
 		for _, path := range []string{"/my_app/x/y", "/my_app/x"} {
 			drop(t, m, path)
