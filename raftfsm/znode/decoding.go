@@ -120,6 +120,11 @@ func (d *decoder) state() (*State, error) {
 			return nil, err
 		}
 	}
+	if d.version >= formatOptional {
+		if err := d.optionalSections(s); err != nil {
+			return nil, err
+		}
+	}
 	if err := d.linkEphemerals(); err != nil {
 		return nil, err
 	}

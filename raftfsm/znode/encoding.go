@@ -19,6 +19,7 @@ import (
 //	outcomes   stored outcomes of idempotent transactions (since version 3)
 //	restored   the zxid of the last restore (since version 4)
 //	rules      the rules in force and the retained spent watches (since version 5)
+//	optional   any number of the optionalSections (since version 8)
 //	end        the little-endian CRC32C of all preceding bytes
 //
 // Numbers are uvarints. Equal states encode to equal bytes on every member. Version 3 also added containers and TTLs,
@@ -26,7 +27,8 @@ import (
 // lowest version from 3 upwards that can represent the state; see formatVersion.
 const (
 	stateMagic     = "holtstate"
-	stateVersion   = 7
+	stateVersion   = 8
+	formatOptional = 8
 	formatLabels   = 7
 	formatACLs     = 6
 	formatRules    = 5
@@ -85,6 +87,9 @@ func (s *State) Encode(w io.Writer) error {
 	if s.formatVersion() >= formatRules {
 		e.rules(s)
 	}
+	if s.formatVersion() >= formatOptional {
+		e.optionalSections(s)
+	}
 	e.byte(sectionEnd)
 	if e.err == nil {
 		e.err = e.w.Flush()
@@ -99,6 +104,8 @@ func (s *State) Encode(w io.Writer) error {
 // upgrade.
 func (s *State) formatVersion() byte {
 	switch {
+	case s.Rules >= SeventhRules:
+		return formatOptional
 	case s.Rules >= SixthRules:
 		return formatLabels
 	case s.Rules >= FourthRules || s.Tree.Guarded():

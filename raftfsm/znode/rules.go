@@ -19,9 +19,11 @@ const (
 	FifthRules
 	// SixthRules add session labels (see Label).
 	SixthRules
+	// SeventhRules add every kind of op after SetACL, and the parts of the state that are stored in optional sections.
+	SeventhRules
 
 	// NewestRules are the newest rules that this version of holt supports.
-	NewestRules = SixthRules
+	NewestRules = SeventhRules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
@@ -30,3 +32,17 @@ func (m *Machine) SetRules(r Rules) { m.rules = max(m.rules, r) }
 
 // Rules returns the rules for the next transaction.
 func (m *Machine) Rules() Rules { return m.rules }
+
+// NeedsSeventhRules reports whether the transaction uses a feature that a member without SeventhRules cannot decode.
+func (t *Txn) NeedsSeventhRules() bool {
+	for i := range t.Ops {
+		if t.Ops[i].needsSeventhRules() {
+			return true
+		}
+	}
+	return false
+}
+
+func (op *Op) needsSeventhRules() bool {
+	return op.Kind > SetACL
+}

@@ -21,7 +21,7 @@ func TestALabelIsPartOfTheState(t *testing.T) {
 		r.do(openWith(l))
 		r.by("ann", fleeting("/a"))
 		s := decode(t, r.encoded())
-		if got := s.Sessions.ByKey(key("ann")).Label; got != l || s.Format() != 7 || s.Digest() != r.Digest() {
+		if got := s.Sessions.ByKey(key("ann")).Label; got != l || s.Format() != stateVersion || s.Digest() != r.Digest() {
 			t.Errorf("%+v is read as %+v, in format %d", l, got, s.Format())
 		}
 		if plain := decode(t, encode(t, s.Plain())); plain.Format() != 3 {

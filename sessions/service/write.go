@@ -166,6 +166,13 @@ func (s *Service) proposeWithRetries(ctx context.Context, txns []znode.Txn, retr
 
 // propose is the only place where a client's transactions are handed to the log.
 func (s *Service) propose(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+	for i := range txns {
+		if txns[i].NeedsSeventhRules() { // An older member would stop at such an entry.
+			if err := s.RequireRules("this operation", znode.SeventhRules); err != nil {
+				return nil, err
+			}
+		}
+	}
 	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
 	defer cancel()
 	results, err := s.proposer.ProposeAll(ctx, txns)
