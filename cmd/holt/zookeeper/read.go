@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/znode"
 )
 
@@ -42,7 +43,7 @@ func (e *ACLError) Error() string {
 }
 
 // ErrCorrupt is wrapped by errors about files that are damaged or were not written by ZooKeeper.
-var ErrCorrupt = errors.New("damaged or not a ZooKeeper file")
+var ErrCorrupt = jute.ErrCorrupt
 
 // Read writes the tree at source to w as one JSON line per znode, with parents first and siblings sorted by name.
 // source is the path of a snapshot file, the path of a data directory (version-2 or its parent), or

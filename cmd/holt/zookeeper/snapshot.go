@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/adler32"
 	"io"
 	"os"
 	"path/filepath"
@@ -88,41 +89,42 @@ func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 	case bytes.HasPrefix(head, []byte(logMagic)):
 		return nil, fmt.Errorf("%w: this is a transaction log; read the data directory that contains it", ErrCorrupt)
 	}
-	d := newChecksumDecoder(in)
+	checksum := adler32.New()
+	d := newStreamDecoder(in, checksum)
 	readHeader(d, snapshotMagic)
 	t := newTree()
-	for n := d.count(); n > 0 && d.err == nil; n-- {
-		t.sessions[d.long()] = struct{}{}
-		d.int() // session timeout
+	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
+		t.sessions[d.Long()] = struct{}{}
+		d.Int() // session timeout
 	}
 	acls := readACLs(d)
 	if err := readNodes(ctx, d, t, acls); err != nil {
 		return nil, err
 	}
-	sum := int64(d.sum.Sum32())
-	if d.long() != sum || d.text() != "/" || d.err != nil {
-		d.corrupt("checksum mismatch")
-		return nil, d.err
+	sum := int64(checksum.Sum32())
+	if d.Long() != sum || d.Text() != "/" || d.Err() != nil {
+		d.Corrupt("checksum mismatch")
+		return nil, d.Err()
 	}
 	return t, nil
 }
 
 // readHeader reads the file header that snapshots and logs share.
 func readHeader(d *decoder, magic string) {
-	got := d.bytes(len(magic))
-	if d.err == nil && string(got) != magic {
-		d.corrupt("the file starts with %q instead of %s", got, magic)
+	got := d.Bytes(len(magic))
+	if d.Err() == nil && string(got) != magic {
+		d.Corrupt("the file starts with %q instead of %s", got, magic)
 	}
-	if v := d.int(); d.err == nil && v != formatVersion {
-		d.corrupt("unsupported format version %d; only version %d is supported", v, formatVersion)
+	if v := d.Int(); d.Err() == nil && v != formatVersion {
+		d.Corrupt("unsupported format version %d; only version %d is supported", v, formatVersion)
 	}
-	d.long() // database ID, unused
+	d.Long() // database ID, unused
 }
 
 func readACLs(d *decoder) map[int64]*acl {
 	acls := map[int64]*acl{}
-	for n := d.count(); n > 0 && d.err == nil; n-- {
-		number := d.long()
+	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
+		number := d.Long()
 		acls[number] = d.acl()
 	}
 	acls[openACLNumber] = nil
@@ -132,9 +134,9 @@ func readACLs(d *decoder) map[int64]*acl {
 // readNodes reads the znodes. The root has the path "", and the path "/" ends the list.
 func readNodes(ctx context.Context, d *decoder, t *tree, acls map[int64]*acl) error {
 	for i := 0; ; i++ {
-		path := d.text()
-		if d.err != nil {
-			return d.err
+		path := d.Text()
+		if d.Err() != nil {
+			return d.Err()
 		}
 		if path == "/" {
 			break
@@ -143,8 +145,8 @@ func readNodes(ctx context.Context, d *decoder, t *tree, acls map[int64]*acl) er
 			return ctx.Err()
 		}
 		n := readNode(d, t, acls)
-		if d.err != nil {
-			return d.err
+		if d.Err() != nil {
+			return d.Err()
 		}
 		if err := t.put(path, n); err != nil {
 			return err
@@ -160,16 +162,16 @@ func readNodes(ctx context.Context, d *decoder, t *tree, acls map[int64]*acl) er
 func readNode(d *decoder, t *tree, acls map[int64]*acl) *node {
 	n := &node{}
 	n.data, n.size = d.data()
-	number := d.long()
-	n.czxid = d.long()
-	mzxid := d.long()
-	d.long() // ctime
-	d.long() // mtime
-	d.int()  // version
-	n.created = d.int()
-	d.int() // aversion
-	n.owner = d.long()
-	pzxid := d.long()
+	number := d.Long()
+	n.czxid = d.Long()
+	mzxid := d.Long()
+	d.Long() // ctime
+	d.Long() // mtime
+	d.Int()  // version
+	n.created = d.Int()
+	d.Int() // aversion
+	n.owner = d.Long()
+	pzxid := d.Long()
 	t.newest = max(t.newest, uint64(n.czxid), uint64(mzxid), uint64(pzxid))
 	var ok bool
 	if n.acl, ok = acls[number]; !ok {

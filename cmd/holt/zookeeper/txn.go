@@ -38,13 +38,13 @@ type header struct {
 func (t *tree) applyRecord(record []byte) error {
 	d := newDecoder(record)
 	var h header
-	h.session = d.long()
-	d.int() // cxid
-	h.zxid = uint64(d.long())
-	d.long() // time
-	h.kind = d.int()
-	if d.err != nil {
-		return d.err
+	h.session = d.Long()
+	d.Int() // cxid
+	h.zxid = uint64(d.Long())
+	d.Long() // time
+	h.kind = d.Int()
+	if d.Err() != nil {
+		return d.Err()
 	}
 	if h.zxid <= t.zxid {
 		return nil
@@ -52,7 +52,7 @@ func (t *tree) applyRecord(record []byte) error {
 	if missing := t.missingBefore(h.zxid); missing != 0 {
 		return missingError(missing, t.zxid)
 	}
-	if err := t.apply(h, record[len(record)-d.left():], true); err != nil {
+	if err := t.apply(h, record[len(record)-d.Left():], true); err != nil {
 		return fmt.Errorf("transaction %#x: %w", h.zxid, err)
 	}
 	t.zxid = h.zxid
@@ -103,18 +103,18 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 	case txnCreate, txnCreate2, txnCreateContainer, txnCreateTTL:
 		t.applyCreate(h, d)
 	case txnDelete, txnDeleteContainer:
-		if path := d.text(); d.err == nil {
+		if path := d.Text(); d.Err() == nil {
 			t.remove(path)
 		}
 	case txnSetData, txnReconfig:
-		path := d.text()
+		path := d.Text()
 		data, size := d.data()
-		if n := t.find(path); n != nil && d.err == nil {
+		if n := t.find(path); n != nil && d.Err() == nil {
 			n.data, n.size = data, size
 		}
 	case txnSetACL:
-		path, a := d.text(), d.acl()
-		if n := t.find(path); n != nil && d.err == nil {
+		path, a := d.Text(), d.acl()
+		if n := t.find(path); n != nil && d.Err() == nil {
 			n.acl = a
 		}
 	case txnCreateSession:
@@ -130,12 +130,12 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 	default:
 		return fmt.Errorf("unknown transaction type %d", h.kind)
 	}
-	return d.err
+	return d.Err()
 }
 
 // applyCreate replays any of the four create transactions.
 func (t *tree) applyCreate(h header, d *decoder) {
-	path := d.text()
+	path := d.Text()
 	n := &node{czxid: int64(h.zxid)}
 	n.data, n.size = d.data()
 	n.acl = d.acl()
@@ -143,18 +143,18 @@ func (t *tree) applyCreate(h header, d *decoder) {
 	case txnCreateContainer:
 		n.owner = -1 << 63 // containerOwner
 	case txnCreate, txnCreate2:
-		if d.bool() {
+		if d.Bool() {
 			n.owner = h.session
 		}
 	}
 	created := int32(-1)
-	if d.err == nil && (d.left() > 0 || h.kind != txnCreate) { // Early versions did not log the count.
-		created = d.int()
+	if d.Err() == nil && (d.Left() > 0 || h.kind != txnCreate) { // Early versions did not log the count.
+		created = d.Int()
 	}
 	if h.kind == txnCreateTTL {
-		n.owner = int64(ttlOwner | uint64(d.long())&ttlMask)
+		n.owner = int64(ttlOwner | uint64(d.Long())&ttlMask)
 	}
-	if d.err != nil {
+	if d.Err() != nil {
 		return
 	}
 	if n.owner == h.session && n.owner != 0 {
@@ -171,18 +171,15 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 	}
 	var ops []op
 	failed := false
-	for n := d.count(); n > 0 && d.err == nil; n-- {
-		o := op{kind: d.int()}
-		size, _ := d.length()
-		if size > d.left() {
-			d.fail(errTruncated)
-		}
-		o.body = d.bytes(size)
+	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
+		o := op{kind: d.Int()}
+		size, _ := d.Length()
+		o.body = d.Bytes(size)
 		failed = failed || o.kind == txnError
 		ops = append(ops, o)
 	}
-	if d.err != nil || failed {
-		return d.err
+	if d.Err() != nil || failed {
+		return d.Err()
 	}
 	for _, o := range ops {
 		if err := t.apply(header{h.session, h.zxid, o.kind}, o.body, false); err != nil {
@@ -197,10 +194,10 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 func closedPaths(body []byte) []string {
 	d := newDecoder(body)
 	var paths []string
-	for n := d.count(); n > 0 && d.err == nil; n-- {
-		paths = append(paths, d.text())
+	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
+		paths = append(paths, d.Text())
 	}
-	if d.err != nil || d.left() != 0 && d.left() != digestBytes {
+	if d.Err() != nil || d.Left() != 0 && d.Left() != digestBytes {
 		return nil
 	}
 	return paths

@@ -10,6 +10,8 @@ import (
 	"hash/adler32"
 	"io"
 	"os"
+
+	"holt/cmd/holt/zookeeper/jute"
 )
 
 const (
@@ -50,17 +52,17 @@ func replay(ctx context.Context, r io.Reader, t *tree) error {
 		}
 		in = bufio.NewReaderSize(z, readBuffer)
 	}
-	d := &decoder{src: in}
+	d := newStreamDecoder(in, nil)
 	head, _ := in.Peek(16)
 	if len(head) < 16 {
 		return errPartial
 	}
 	readHeader(d, logMagic)
-	for i := 0; d.err == nil; i++ {
+	for i := 0; d.Err() == nil; i++ {
 		if i%checkEvery == 0 && ctx.Err() != nil {
 			return ctx.Err()
 		}
-		record, err := readRecord(d)
+		record, err := readRecord(in, d)
 		switch {
 		case errors.Is(err, ErrCorrupt):
 			return fmt.Errorf("after transaction %#x: %w", t.zxid, err)
@@ -71,29 +73,29 @@ func replay(ctx context.Context, r io.Reader, t *tree) error {
 			return err
 		}
 	}
-	return d.err
+	return d.Err()
 }
 
-// readRecord reads one transaction. It returns nil at the end of the log.
-func readRecord(d *decoder) ([]byte, error) {
-	if _, err := d.src.(*bufio.Reader).Peek(1); errors.Is(err, io.EOF) {
+// readRecord reads one transaction with d, which decodes in. It returns nil at the end of the log.
+func readRecord(in *bufio.Reader, d *decoder) ([]byte, error) {
+	if _, err := in.Peek(1); errors.Is(err, io.EOF) {
 		return nil, nil
 	}
-	sum := d.long()
-	n, _ := d.length()
-	if d.err == nil && n == 0 {
+	sum := d.Long()
+	n, _ := d.Length()
+	if d.Err() == nil && n == 0 {
 		return nil, nil
 	}
 	if n > maxRecord {
-		d.corrupt("a transaction of %d bytes is too large", n)
+		d.Corrupt("a transaction of %d bytes is too large", n)
 	}
-	record := d.bytes(n)
-	end := d.byte()
+	record := d.Bytes(n)
+	end := d.Byte()
 	switch {
-	case errors.Is(d.err, errTruncated), d.err == nil && end != endOfRecord:
+	case errors.Is(d.Err(), jute.ErrTruncated), d.Err() == nil && end != endOfRecord:
 		return nil, errPartial
-	case d.err != nil:
-		return nil, d.err
+	case d.Err() != nil:
+		return nil, d.Err()
 	case sum != int64(adler32.Checksum(record)):
 		return nil, fmt.Errorf("%w: checksum mismatch", ErrCorrupt)
 	}

@@ -1,0 +1,59 @@
+package jute
+
+import (
+	"bytes"
+	"errors"
+	"hash/adler32"
+	"testing"
+)
+
+// decoders returns both kinds of Decoder for the same input.
+func decoders(input []byte) map[string]Decoder {
+	return map[string]Decoder{"memory": NewDecoder(input), "stream": NewStreamDecoder(bytes.NewReader(input), nil)}
+}
+
+func TestValuesSurviveARoundTrip(t *testing.T) {
+	b := AppendText(AppendNull(AppendText(AppendLong(AppendInt(AppendBool(nil, true), -2), 1<<40), "ab")), "")
+	const want = "\x01\xff\xff\xff\xfe\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x02ab\xff\xff\xff\xff\x00\x00\x00\x00"
+	if string(b) != want {
+		t.Fatalf("encoded %q, want %q", b, want)
+	}
+	for kind, d := range decoders(b) {
+		if !d.Bool() || d.Int() != -2 || d.Long() != 1<<40 || d.Text() != "ab" {
+			t.Errorf("%s: a value changed", kind)
+		}
+		_, first := d.Buffer()
+		_, second := d.Buffer()
+		if !first || second || d.Err() != nil {
+			t.Errorf("%s: null is %v for a null buffer and %v for an empty one; error %v", kind, first, second, d.Err())
+		}
+	}
+}
+
+func TestMalformedInputIsAStickyError(t *testing.T) {
+	for input, want := range map[string]error{
+		"\x00\x00":                         ErrTruncated,
+		"\x00\x00\x00\x09abcd":             ErrTruncated,
+		"\x00\x20\x00\x00abcd":             ErrTruncated,
+		"\xff\xff\xff\xfe\x00\x00\x00\x01": ErrCorrupt,
+		"\x7f\xff\xff\xff\x00\x00\x00\x01": ErrCorrupt,
+	} {
+		for kind, d := range decoders([]byte(input)) {
+			if text, next := d.Text(), d.Int(); text != "" || next != 0 || !errors.Is(d.Err(), want) {
+				t.Errorf("%s, %q: read %q and %d with error %v, want %v", kind, input, text, next, d.Err(), want)
+			}
+		}
+	}
+}
+
+func TestTheChecksumCoversSkippedAndLongValues(t *testing.T) {
+	input := bytes.Repeat([]byte("abc"), maxPrealloc)
+	sum := adler32.New()
+	d := NewStreamDecoder(bytes.NewReader(input), sum)
+	d.Long()
+	d.Skip(100)
+	d.Bytes(len(input) - 108)
+	if d.Err() != nil || sum.Sum32() != adler32.Checksum(input) {
+		t.Errorf("checksum %#x with error %v, want %#x", sum.Sum32(), d.Err(), adler32.Checksum(input))
+	}
+}
