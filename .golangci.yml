@@ -154,7 +154,15 @@ linters:
         zookeeper:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, github.com/go-zookeeper/zk]
+          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, github.com/go-zookeeper/zk]
+        jute:
+          list-mode: strict
+          files: ["**/cmd/holt/zookeeper/jute/*.go", "!$test"]
+          allow: [$gostd]
+        zookeeper-server:
+          list-mode: strict
+          files: ["**/cmd/holt/zookeeper/server/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
@@ -171,6 +179,7 @@ linters:
             - holt/cmd/holt/atomicfile
             - holt/cmd/holt/setting
             - holt/cmd/holt/users
+            - holt/cmd/holt/zookeeper/server
             - holt/httpapi
             - holt/raftfsm$
             - holt/raftfsm/certs
