@@ -2,9 +2,9 @@ package wire
 
 import "fmt"
 
-// ACLEntry grants permissions to an identity. Scheme is world, digest, ip or x509. When an ACL is set, Scheme can also
-// be auth, which expands to the caller's identities. Perms consists of the letters c (create children), d (delete
-// children), r (read), w (write) and a (admin).
+// ACLEntry grants permissions to an identity. Scheme is world, user, group, digest, ip or x509. When an ACL is set,
+// Scheme can also be auth, which expands to the caller's identities. Perms consists of the letters c (create children),
+// d (delete children), r (read), w (write) and a (admin).
 type ACLEntry struct {
 	Scheme string `json:"scheme"`
 	ID     string `json:"id"`
@@ -27,7 +27,8 @@ type NewACL struct {
 	ACL []ACLEntry `json:"acl"`
 }
 
-// Identity identifies a caller within one scheme: world, digest, ip, x509 or super. The superuser has every permission.
+// Identity identifies a caller within one scheme: world, user, group, digest, ip, x509 or super. The superuser has
+// every permission.
 type Identity struct {
 	Scheme string `json:"scheme"`
 	ID     string `json:"id"`

@@ -35,13 +35,19 @@ const (
 	OldDigest
 	// Auth is a placeholder for the caller that sets an ACL. Expand replaces it.
 	Auth
+	// User identifies a caller by a verified user name, whichever password or token proved it.
+	User
+	// Group identifies the accounts that belong to a group.
+	Group
 	schemes
 )
 
 // Anyone is the name of World's one identity.
 const Anyone = "anyone"
 
-var schemeNames = [schemes]string{World: "world", Digest: "digest", IP: "ip", X509: "x509", Super: "super", OldDigest: "digest", Auth: "auth"}
+var schemeNames = [schemes]string{
+	World: "world", Digest: "digest", IP: "ip", X509: "x509", Super: "super", OldDigest: "digest", Auth: "auth", User: "user", Group: "group",
+}
 
 func (s Scheme) String() string {
 	if s > 0 && s < schemes {
@@ -51,7 +57,7 @@ func (s Scheme) String() string {
 }
 
 // listSchemes are the schemes that a client may use in an ACL.
-var listSchemes = [...]Scheme{World, Digest, IP, X509, Auth}
+var listSchemes = [...]Scheme{World, Digest, IP, X509, Auth, User, Group}
 
 // ParseScheme returns the scheme with the given name. It accepts only the schemes that may appear in an ACL.
 func ParseScheme(name string) (Scheme, error) {
@@ -60,7 +66,7 @@ func ParseScheme(name string) (Scheme, error) {
 			return s, nil
 		}
 	}
-	return 0, fmt.Errorf("the scheme must be world, auth, digest, ip or x509, not %q", strings.ToValidUTF8(name, "?"))
+	return 0, fmt.Errorf("the scheme must be world, auth, user, group, digest, ip or x509, not %q", strings.ToValidUTF8(name, "?"))
 }
 
 // ID is one identity.
@@ -93,6 +99,8 @@ func CheckUser(name string) string {
 		return "a user name must be UTF-8 text of 1 to " + strconv.Itoa(maxUserBytes) + " bytes"
 	case strings.Contains(name, ":"):
 		return "a user name must not contain a colon"
+	case hasControl(name):
+		return "a user name must not contain control characters"
 	}
 	return ""
 }
@@ -144,6 +152,14 @@ func (id ID) normalize() (ID, error) {
 	case X509:
 		if id.Name == "" {
 			return id, errors.New("an x509 id must be a certificate subject, such as CN=bob,O=Example")
+		}
+	case User:
+		if problem := CheckUser(id.Name); problem != "" {
+			return id, errors.New(problem)
+		}
+	case Group:
+		if problem := CheckGroup(id.Name); problem != "" {
+			return id, errors.New(problem)
 		}
 	default:
 		return id, fmt.Errorf("the scheme %s cannot be used in an ACL", id.Scheme)

@@ -59,23 +59,31 @@ func parseEntry(s string) (e Entry, err error) {
 // certificate.
 var ErrNobody = errors.New("the scheme auth stands for the caller, but the request has neither a login nor a client certificate")
 
-// Expand replaces each Auth entry with the caller's authenticated identities. The caller's IP address is not included.
+// Expand replaces each Auth entry with the caller's digests and certificate subject. The caller's IP address is not
+// included.
 func Expand(entries []Entry, who Who) ([]Entry, error) {
+	var ids []ID
+	for id := range who.IDs() {
+		if id.Scheme == Digest || id.Scheme == X509 {
+			ids = append(ids, id)
+		}
+	}
+	return ExpandTo(entries, ids)
+}
+
+// ExpandTo replaces each Auth entry with one entry for each of the given identities.
+func ExpandTo(entries []Entry, ids []ID) ([]Entry, error) {
 	var all []Entry
 	for _, e := range entries {
 		if e.Scheme != Auth {
 			all = append(all, e)
 			continue
 		}
-		shown := 0
-		for id := range who.IDs() {
-			if id.Scheme == Digest || id.Scheme == X509 {
-				all = append(all, Entry{id, e.Perms})
-				shown++
-			}
-		}
-		if shown == 0 {
+		if len(ids) == 0 {
 			return nil, ErrNobody
+		}
+		for _, id := range ids {
+			all = append(all, Entry{id, e.Perms})
 		}
 	}
 	return all, nil

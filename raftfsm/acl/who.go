@@ -8,10 +8,13 @@ import (
 )
 
 // MaxIDs limits the number of identities of one caller.
-const MaxIDs = 4
+const MaxIDs = 64
 
-// MaxWhoBytes is an upper bound on the length of a Who.
-const MaxWhoBytes = MaxIDs * (headBytes + MaxIDBytes)
+// maxLegacyIDs is the limit of the members that predate the schemes User and Group.
+const maxLegacyIDs = 4
+
+// MaxWhoBytes limits the length of a Who.
+const MaxWhoBytes = maxLegacyIDs * (headBytes + MaxIDBytes)
 
 // Who holds all identities of a caller except world:anyone, which every caller has. The empty Who is an anonymous
 // caller.
@@ -36,7 +39,7 @@ func NewWho(ids ...ID) (Who, error) {
 		case Super:
 			b = append(appendEntry(nil, Super, 0, ""), b...)
 			continue
-		case Digest, OldDigest, X509:
+		case Digest, OldDigest, X509, User, Group:
 		case IP:
 			a, err := netip.ParseAddr(name)
 			if err != nil {
@@ -50,6 +53,9 @@ func NewWho(ids ...ID) (Who, error) {
 			return "", fmt.Errorf("an identity is %d bytes; the limit is %d", len(name), MaxIDBytes)
 		}
 		b = appendEntry(b, id.Scheme, 0, name)
+	}
+	if len(b) > MaxWhoBytes {
+		return "", fmt.Errorf("the caller's identities are %d bytes; the limit is %d", len(b), MaxWhoBytes)
 	}
 	return Who(b), nil
 }
@@ -79,7 +85,7 @@ func (w Who) IDs() iter.Seq[ID] {
 func (w Who) Validate() error {
 	n := 0
 	for s := string(w); s != ""; n++ {
-		if !hasEntry(s) || n == MaxIDs {
+		if !hasEntry(s) || n == MaxIDs || len(w) > MaxWhoBytes {
 			return errors.New("the encoded identities are truncated or too numerous")
 		}
 		var h rawEntry
@@ -89,7 +95,7 @@ func (w Who) Validate() error {
 		case h.perms != 0,
 			h.scheme == Super && (size > 0 || !first),
 			h.scheme == IP && size != 4 && size != 16,
-			h.scheme != Super && h.scheme != IP && h.scheme != Digest && h.scheme != OldDigest && h.scheme != X509:
+			h.scheme <= World || h.scheme == Auth || h.scheme >= schemes:
 			return errors.New("the encoded identities are invalid")
 		}
 	}

@@ -4,41 +4,151 @@ import (
 	"crypto/x509"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/certs"
 )
 
-// role says how the user name of an Identity was verified.
+// MaxLogins limits the logins of one Identity. A ZooKeeper client may log in several times on one connection.
+const MaxLogins = 8
+
+// role says how the user name of a credential was verified.
 type role uint8
 
 const (
-	roleUnverified role = iota // there is no user name, or there is no list to check it against
-	roleUser                   // Config.Users accepted the password
+	roleUnverified role = iota // there is no list to check the name against
+	roleFileUser               // Config.Users accepted the password
+	roleAccount                // the password of a replicated account
+	roleToken                  // a token of a replicated account
 	roleMember
 	roleSuperuser
 )
 
+// credential is one accepted login.
+type credential struct {
+	role     role
+	user     string
+	password string   // "" for a token
+	hash     string   // the stored hash that the password or token matched
+	groups   []string // the account's groups at the time of the login; never modified
+}
+
+// namesUser reports whether ACL entries of the scheme user match the login.
+func (c *credential) namesUser() bool { return c.role == roleFileUser || c.isAccount() }
+
+func (c *credential) isAccount() bool { return c.role == roleAccount || c.role == roleToken }
+
+func (c *credential) isSuperuser() bool {
+	return c.role == roleSuperuser || slices.Contains(c.groups, acl.Superusers)
+}
+
+// appendIDs appends the identities that the login proves. An account's name precedes its digests, which
+// acl.Who.User relies on.
+func (c *credential) appendIDs(ids []acl.ID) []acl.ID {
+	if c.isAccount() {
+		ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
+		for _, g := range c.groups {
+			ids = append(ids, acl.ID{Scheme: acl.Group, Name: g})
+		}
+	}
+	if c.role != roleToken {
+		ids = append(ids, acl.DigestOf(c.user, c.password))
+	}
+	if c.role != roleToken && c.role != roleSuperuser { // The superuser needs no second digest.
+		ids = append(ids, acl.OldDigestOf(c.user, c.password))
+	}
+	if c.role == roleFileUser {
+		ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
+	}
+	return ids
+}
+
 // Identity is everything that a client has shown about itself. The zero value is an anonymous client. An Identity can
-// be copied. It is safe for concurrent reads once Who has been called.
+// be copied, and a login that is added to the copy does not affect the original. It is safe for concurrent reads once
+// Who has been called.
 type Identity struct {
 	// Peer is the address at the other end of the connection, which ACLs of the scheme ip match. It is never an
 	// address that a proxy reports.
 	Peer netip.Addr
 
-	user, password string
-	role           role
-	hash           string            // the entry in Config.Users at the time of the login
-	subject        acl.ID            // from the client certificate; zero without one
-	memberCert     *x509.Certificate // set if the client is a member by its peer certificate
-	who            acl.Who           // cached by Who
+	logins     []credential      // superusers first, otherwise in order of arrival; never modified in place
+	cert       *x509.Certificate // the client certificate, or nil
+	subject    acl.ID            // the subject of cert
+	memberCert *x509.Certificate // set if the client is a member by its peer certificate
+	who        acl.Who           // cached by Who
 }
 
-// IsSuperuser reports whether the client has logged in as the superuser.
-func (id *Identity) IsSuperuser() bool { return id.role == roleSuperuser }
+// add adds a login, unless the identity already has it.
+func (id *Identity) add(c credential) error {
+	next := *id
+	next.who = ""
+	next.logins = slices.DeleteFunc(slices.Clone(id.logins), func(old credential) bool {
+		return old.user == c.user && old.password == c.password && (c.role != roleToken || old.hash == c.hash)
+	})
+	switch at := slices.IndexFunc(id.logins, func(old credential) bool { return old.user == c.user }); {
+	case len(next.logins) == MaxLogins:
+		return &Error{Detail: fmt.Sprintf("a connection can have at most %d logins", MaxLogins)}
+	case c.isSuperuser():
+		next.logins = slices.Insert(next.logins, 0, c)
+	case len(next.logins) < len(id.logins): // A repeated login keeps its position.
+		next.logins = slices.Insert(next.logins, at, c)
+	default:
+		next.logins = append(next.logins, c)
+	}
+	return id.replace(next)
+}
+
+// replace sets id to next, unless the identities of next do not fit in an acl.Who. One login always fits.
+func (id *Identity) replace(next Identity) error {
+	if len(next.logins) > 1 {
+		if _, err := next.newWho(); err != nil {
+			return &Error{Detail: "the connection has too many logins: " + err.Error()}
+		}
+	}
+	*id = next
+	return nil
+}
+
+// find returns the first login for which match returns true, or nil.
+func (id *Identity) find(match func(*credential) bool) *credential {
+	for i := range id.logins {
+		if match(&id.logins[i]) {
+			return &id.logins[i]
+		}
+	}
+	return nil
+}
+
+func (id *Identity) hasRole(r role) bool {
+	return id.find(func(c *credential) bool { return c.role == r }) != nil
+}
+
+// User returns the client's verified user name, or "" if there is none. The name belongs to an account, to the users
+// file or to the superuser.
+func (id *Identity) User() string {
+	if c := id.find(func(c *credential) bool { return c.namesUser() || c.role == roleSuperuser }); c != nil {
+		return c.user
+	}
+	return ""
+}
+
+// ClaimedUser is like User, but falls back to a name that was not verified.
+func (id *Identity) ClaimedUser() string {
+	if user := id.User(); user != "" || len(id.logins) == 0 {
+		return user
+	}
+	return id.logins[0].user
+}
+
+// UsesToken reports whether the client has logged in with a token.
+func (id *Identity) UsesToken() bool { return id.hasRole(roleToken) }
+
+// IsSuperuser reports whether the client has logged in as the superuser or as a member of the group superusers.
+func (id *Identity) IsSuperuser() bool { return id.find((*credential).isSuperuser) != nil }
 
 // IsMember reports whether the client is a member of this cluster, or a server with the credentials to become one.
-func (id *Identity) IsMember() bool { return id.role == roleMember }
+func (id *Identity) IsMember() bool { return id.memberCert != nil || id.hasRole(roleMember) }
 
 // IsMemberNamed reports whether the client may speak for the member with this name. The shared password stands for
 // every member, but a certificate only for the member that it names.
@@ -46,31 +156,18 @@ func (id *Identity) IsMemberNamed(name string) bool {
 	return id.IsMember() && (id.memberCert == nil || certs.NamesMember(id.memberCert, name))
 }
 
-// Verified reports whether the client has proved an identity with a checked password or a certificate.
-func (id *Identity) Verified() bool { return id.role != roleUnverified || id.subject.Scheme != 0 }
+// Verified reports whether the client has proved an identity with a checked password, a token or a certificate.
+func (id *Identity) Verified() bool { return id.cert != nil || id.User() != "" || id.IsMember() }
+
+// Revocable reports whether the client has a credential that Authenticator.Check may reject later.
+func (id *Identity) Revocable() bool { return id.cert != nil || len(id.logins) > 0 }
 
 // Who returns the identities that ACLs match. They are computed on first use, because most requests meet no ACL.
 func (id *Identity) Who() acl.Who {
 	if id.who != "" {
 		return id.who
 	}
-	ids := make([]acl.ID, 0, acl.MaxIDs)
-	if id.IsSuperuser() {
-		ids = append(ids, acl.ID{Scheme: acl.Super})
-	}
-	if id.user != "" {
-		ids = append(ids, acl.DigestOf(id.user, id.password))
-		if !id.IsSuperuser() { // The superuser needs no second digest, and would exceed acl.MaxIDs with a certificate.
-			ids = append(ids, acl.OldDigestOf(id.user, id.password))
-		}
-	}
-	if id.subject.Scheme != 0 {
-		ids = append(ids, id.subject)
-	}
-	if id.Peer.IsValid() {
-		ids = append(ids, acl.AddrID(id.Peer))
-	}
-	who, err := acl.NewWho(ids...)
+	who, err := id.newWho()
 	if err != nil {
 		panic("login: a validated identity is invalid: " + err.Error())
 	}
@@ -80,13 +177,58 @@ func (id *Identity) Who() acl.Who {
 	return who
 }
 
-// ScopeKey qualifies an idempotency key with the client's identity, so that different users cannot collide or read
-// each other's results. The separator is a NUL, which no client's key contains. The format is part of stored outcomes.
-func (id *Identity) ScopeKey(key string) string {
-	if id.user != "" {
-		key += "\x00of " + acl.DigestOf(id.user, id.password).Name
+func (id *Identity) newWho() (acl.Who, error) {
+	ids := make([]acl.ID, 0, 8)
+	if id.IsSuperuser() {
+		ids = append(ids, acl.ID{Scheme: acl.Super})
 	}
-	if id.subject.Scheme != 0 {
+	for i := range id.logins {
+		ids = id.logins[i].appendIDs(ids)
+	}
+	if id.cert != nil {
+		ids = append(ids, id.subject)
+	}
+	if id.Peer.IsValid() {
+		ids = append(ids, acl.AddrID(id.Peer))
+	}
+	return acl.NewWho(ids...)
+}
+
+// AuthIDs returns the identities that the scheme auth stands for in a new ACL: the name of an account, the digest of
+// any other login, the name of a user from the users file, and the subject of a certificate. With sha1, the digests
+// are ZooKeeper's.
+func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
+	for i := range id.logins {
+		c := &id.logins[i]
+		switch {
+		case c.isAccount():
+		case sha1:
+			ids = append(ids, acl.ID{Scheme: acl.Digest, Name: acl.OldDigestOf(c.user, c.password).Name})
+		default:
+			ids = append(ids, acl.DigestOf(c.user, c.password))
+		}
+		if c.namesUser() {
+			ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
+		}
+	}
+	if id.cert != nil {
+		ids = append(ids, id.subject)
+	}
+	return ids
+}
+
+// ScopeKey qualifies an idempotency key with the client's identity, so that different users cannot collide or read
+// each other's results. An account is identified by its name, so a retry is recognized after a new password or token.
+// The separator is a NUL, which no client's key contains. The format is part of stored outcomes.
+func (id *Identity) ScopeKey(key string) string {
+	for i := range id.logins {
+		if c := &id.logins[i]; c.isAccount() {
+			key += "\x00by " + c.user
+		} else {
+			key += "\x00of " + acl.DigestOf(c.user, c.password).Name
+		}
+	}
+	if id.cert != nil {
 		key += "\x00as " + id.subject.Name
 	}
 	return key
@@ -95,9 +237,9 @@ func (id *Identity) ScopeKey(key string) string {
 // String names the client for an error message. It contains no secret.
 func (id *Identity) String() string {
 	switch {
-	case id.user != "":
-		return fmt.Sprintf("user %.100q", id.user)
-	case id.subject.Scheme != 0:
+	case len(id.logins) > 0:
+		return fmt.Sprintf("user %.100q", id.ClaimedUser())
+	case id.cert != nil:
 		return fmt.Sprintf("certificate %.100q", id.subject.Name)
 	default:
 		return "an anonymous caller"

@@ -50,6 +50,8 @@ type Config struct {
 type Error struct {
 	// Throttled means that the credentials were not examined, and that the same login may succeed later.
 	Throttled bool
+	// Transient means that the credentials may be correct, and that the client should log in again, on any member.
+	Transient bool
 	Detail    string
 }
 
@@ -86,29 +88,26 @@ func (a *Authenticator) HasSuperuser() bool { return a.cfg.Super != "" }
 // LoginRequired reports whether anonymous clients are rejected.
 func (a *Authenticator) LoginRequired() bool { return a.cfg.RequireLogin }
 
-// Password verifies a user's password and adds the user to id. Failures count against the address from. The error is
+// Password verifies a user's password and adds the login to id. Failures count against the address from. The error is
 // an *Error, and then id is unchanged.
 func (a *Authenticator) Password(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
 	if problem := acl.CheckUser(user); problem != "" {
 		return &Error{Detail: problem}
 	}
-	next := Identity{Peer: id.Peer, subject: id.subject, user: user, password: password}
-	var hash string
+	next := credential{user: user, password: password}
 	var matches func(hash, password string) bool
 	switch superuser, _, _ := strings.Cut(a.cfg.Super, ":"); {
 	case user == superuser:
-		next.role, hash = roleSuperuser, a.cfg.Super
+		next.role, next.hash = roleSuperuser, a.cfg.Super
 		matches = func(digest, password string) bool { return equal(digest, acl.DigestOf(user, password).Name) }
 	case user == MemberUser && a.cfg.MemberPassword != "":
-		next.role, hash, matches = roleMember, a.cfg.MemberPassword, equal
+		next.role, next.hash, matches = roleMember, a.cfg.MemberPassword, equal
 	case a.cfg.Users != nil:
-		next.role, hash, matches = roleUser, a.cfg.Users.Hash(user), a.cfg.Users.Fits
-		next.hash = hash
+		next.role, next.hash, matches = roleFileUser, a.cfg.Users.Hash(user), a.cfg.Users.Fits
 	default:
-		*id = next
-		return nil
+		return id.add(next)
 	}
-	switch a.passwords.check(ctx, source{user, site(from)}, password, hash, matches) {
+	switch a.passwords.check(ctx, source{user, site(from)}, password, next.hash, matches) {
 	case rejected:
 		a.cfg.OnFailure(false)
 		return &Error{Detail: fmt.Sprintf("login failed for user %.100q: unknown user or wrong password", user)}
@@ -118,8 +117,7 @@ func (a *Authenticator) Password(ctx context.Context, id *Identity, user, passwo
 	case overloaded:
 		return &Error{Throttled: true, Detail: fmt.Sprintf("this member is already checking %d passwords; retry later", MaxPasswordChecks)}
 	}
-	*id = next
-	return nil
+	return id.add(next)
 }
 
 // equal compares two secrets in constant time.
@@ -128,20 +126,41 @@ func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []by
 // Certificate adds the subject of a client certificate to id. crypto/tls must have verified the certificate. Its
 // expiry is checked again, because a connection can outlive it. The error is an *Error.
 func (a *Authenticator) Certificate(id *Identity, leaf *x509.Certificate) error {
-	if time.Now().After(leaf.NotAfter) {
-		return &Error{Detail: "the client certificate of this connection expired at " + leaf.NotAfter.UTC().Format(time.RFC3339) +
-			"; reconnect with a new certificate"}
+	if err := checkExpiry(leaf); err != nil {
+		return err
 	}
 	subject, err := acl.SubjectID(leaf.RawSubject)
 	if err != nil {
 		return &Error{Detail: err.Error()}
 	}
-	id.subject, id.who = subject, ""
+	next := *id
+	next.subject, next.cert, next.who = subject, leaf, ""
+	return id.replace(next)
+}
+
+func checkExpiry(leaf *x509.Certificate) error {
+	if time.Now().After(leaf.NotAfter) {
+		return &Error{Detail: "the client certificate of this connection expired at " + leaf.NotAfter.UTC().Format(time.RFC3339) +
+			"; reconnect with a new certificate"}
+	}
 	return nil
 }
 
-// StillValid reports whether the password that id logged in with is still the user's password. It is cheap, so a
-// connection can keep an Identity and ask on each request.
-func (a *Authenticator) StillValid(id *Identity) bool {
-	return id.role != roleUser || a.cfg.Users.Hash(id.user) == id.hash
+// Check returns an *Error if a credential of id has been revoked or has expired since it was verified. It is cheap, so
+// a connection can keep an Identity and check it on each request.
+func (a *Authenticator) Check(id *Identity) error {
+	if id.cert != nil {
+		if err := checkExpiry(id.cert); err != nil {
+			return err
+		}
+	}
+	for i := range id.logins {
+		if c := &id.logins[i]; c.role == roleFileUser && a.cfg.Users.Hash(c.user) != c.hash {
+			return &Error{Detail: fmt.Sprintf("the login of user %.100q is no longer valid: the user was removed or the password was changed", c.user)}
+		}
+	}
+	return nil
 }
+
+// StillValid reports whether Check accepts id.
+func (a *Authenticator) StillValid(id *Identity) bool { return a.Check(id) == nil }

@@ -69,7 +69,7 @@ func (a *Authenticator) MemberProof(id *Identity, proof string) error {
 		a.cfg.OnFailure(false)
 		return &Error{Detail: "the member's peer certificate was not accepted: " + err.Error()}
 	}
-	id.role, id.memberCert = roleMember, leaf
+	id.memberCert = leaf
 	return nil
 }
 

@@ -20,6 +20,8 @@ type Caller struct {
 	Session *znode.SessionKey
 	// Seen is the last zxid that the client has seen. Reads and writes wait until this member has reached it.
 	Seen znode.Zxid
+	// SHA1Digests makes the scheme auth expand to ZooKeeper's SHA-1 digests, which its clients compare with their own.
+	SHA1Digests bool
 }
 
 // Permissions returns all permissions that an ACL grants to the caller.
@@ -33,20 +35,6 @@ func (c *Caller) Permissions(l acl.List) (granted acl.Perms) {
 		}
 	}
 	return granted
-}
-
-// NewACL validates the entries of an ACL and replaces the scheme auth with the caller's identities.
-func (s *Service) NewACL(c *Caller, entries []acl.Entry) (l acl.List, err error) {
-	if err := s.RequireRules("an ACL", znode.FourthRules); err != nil {
-		return l, err
-	}
-	if entries, err = acl.Expand(entries, c.Identity.Who()); err == nil {
-		l, err = acl.NewList(entries)
-	}
-	if err != nil {
-		return l, &Error{Code: InvalidACL, Detail: err.Error()}
-	}
-	return l, nil
 }
 
 // RequireSuperuser guards operations on the whole cluster. They are open to everyone as long as no superuser is

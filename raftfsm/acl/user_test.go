@@ -1,0 +1,101 @@
+package acl
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func callerOf(t *testing.T, ids ...ID) Who {
+	t.Helper()
+	w, err := NewWho(ids...)
+	if err != nil || w.Validate() != nil {
+		t.Fatalf("NewWho: %v; Validate: %v", err, w.Validate())
+	}
+	return w
+}
+
+func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
+	entries, err := Parse("user:ann:rw,group:pay:c")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l, err := NewList(entries)
+	if decoded, decodeErr := Decode(l.Encoded()); err != nil || decodeErr != nil || decoded != l || !l.NamesUsers() {
+		t.Fatalf("NewList: %v; Decode: %v; NamesUsers: %t", err, decodeErr, l.NamesUsers())
+	}
+	for _, c := range []struct {
+		ids  []ID
+		want Perms
+	}{
+		{[]ID{{User, "ann"}}, Read | Write},
+		{[]ID{{User, "bob"}, {Group, "pay"}}, Create},
+		{[]ID{{User, "ann"}, {Group, "pay"}}, Read | Write | Create},
+		{[]ID{{User, "pay"}, {Group, "ann"}}, 0},
+		{[]ID{DigestOf("ann", "secret"), {X509, "ann"}}, 0},
+	} {
+		for p := Read; p <= Admin; p <<= 1 {
+			if got := l.Allows(callerOf(t, c.ids...), p); got != (c.want&p != 0) {
+				t.Errorf("%v has permission %s: %t", c.ids, p, got)
+			}
+		}
+	}
+}
+
+func TestInvalidUserAndGroupNamesAreRejected(t *testing.T) {
+	for _, id := range []ID{
+		{User, ""}, {User, "a:b"}, {User, "a\x1b[2J"}, {User, "a\u009b"}, {Group, ""}, {Group, "a,b"}, {Group, "a b"},
+		{Group, "a\n"}, {Group, strings.Repeat("g", MaxGroupBytes+1)},
+	} {
+		if _, err := NewList([]Entry{{id, Read}}); err == nil {
+			t.Errorf("%q was accepted", id)
+		}
+	}
+}
+
+// A stored ACL may have a control character in a digest entry, so only new ones are rejected.
+func TestControlCharactersInStoredDigestsStayReadable(t *testing.T) {
+	entries := []Entry{{DigestOf("a\x1b[2J", "secret"), Read}}
+	l, _ := NewList(entries)
+	if _, err := Decode(l.Encoded()); err != nil || l.IsOpen() {
+		t.Errorf("Decode: %v", err)
+	}
+	if err := CheckNames(entries); err == nil || strings.Contains(err.Error(), "\x1b") {
+		t.Errorf("CheckNames: %q", err)
+	}
+}
+
+func TestWhoUserIsAVerifiedName(t *testing.T) {
+	for want, ids := range map[string][]ID{
+		"":     {DigestOf("ann", "secret"), {X509, "CN=ann"}},
+		"bob":  {DigestOf("ann", "secret"), DigestOf("bob", "secret"), {User, "bob"}},
+		"root": {{Scheme: Super}, DigestOf("root", "secret"), {User, "bob"}},
+		"eve":  {{Scheme: Super}, {User, "eve"}, {Group, Superusers}, DigestOf("ann", "secret")},
+	} {
+		if got := callerOf(t, ids...).User(); got != want {
+			t.Errorf("%v: got %q, want %q", ids, got, want)
+		}
+	}
+}
+
+func TestReducedIdentities(t *testing.T) {
+	ann, oldAnn, bob, ip := DigestOf("ann", "a"), OldDigestOf("ann", "a"), DigestOf("bob", "b"), ID{IP, "10.0.0.1"}
+	w := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, ann, oldAnn, bob, ip, ID{X509, "CN=ann"})
+	if got, want := w.Legacy(), callerOf(t, ann, oldAnn, bob, ip); got != want {
+		t.Errorf("Legacy: got %q, want %q", got, want)
+	}
+	got := w.WithoutDigests(func(user string) bool { return user == "ann" })
+	if want := callerOf(t, ID{User, "ann"}, ID{Group, "pay"}, bob, ip, ID{X509, "CN=ann"}); got != want {
+		t.Errorf("WithoutDigests: got %q, want %q", got, want)
+	}
+}
+
+func TestWhoIsLimitedInCountAndSize(t *testing.T) {
+	small, large := ID{Group, "g"}, ID{X509, strings.Repeat("x", MaxIDBytes)}
+	for _, ids := range [][]ID{slices.Repeat([]ID{small}, MaxIDs), slices.Repeat([]ID{large}, maxLegacyIDs)} {
+		full := callerOf(t, ids...)
+		if _, err := NewWho(append(ids, small)...); err == nil || (full+callerOf(t, small)).Validate() == nil {
+			t.Errorf("%d identities were accepted", len(ids)+1)
+		}
+	}
+}

@@ -1,0 +1,54 @@
+package service
+
+import (
+	"slices"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// NewACL validates the entries of an ACL and replaces the scheme auth with the caller's identities.
+func (s *Service) NewACL(c *Caller, entries []acl.Entry) (l acl.List, err error) {
+	if err := s.RequireRules("an ACL", znode.FourthRules); err != nil {
+		return l, err
+	}
+	usersUnsupported := s.RequireRules("an ACL entry with the scheme user or group", znode.SeventhRules)
+	self := c.Identity.AuthIDs(c.SHA1Digests)
+	if usersUnsupported != nil {
+		self = slices.DeleteFunc(self, func(id acl.ID) bool { return id.Scheme == acl.User })
+	}
+	if err = acl.CheckNames(entries); err == nil {
+		entries, err = acl.ExpandTo(entries, self)
+	}
+	if err == nil {
+		l, err = acl.NewList(entries)
+	}
+	switch {
+	case err != nil:
+		return l, &Error{Code: InvalidACL, Detail: err.Error()}
+	case l.NamesUsers() && usersUnsupported != nil:
+		return acl.List{}, usersUnsupported
+	}
+	return l, nil
+}
+
+// loggableWho returns those identities of a caller that may enter the log. Older members cannot decode users and
+// groups.
+func (s *Service) loggableWho(who acl.Who) acl.Who {
+	state, err := s.reader.State()
+	if err != nil || state.Rules < znode.SeventhRules {
+		return who.Legacy()
+	}
+	return who
+}
+
+// reduceIdentities applies loggableWho to each transaction.
+func (s *Service) reduceIdentities(txns []znode.Txn) {
+	var full, reduced acl.Who
+	for i := range txns {
+		if who := txns[i].Who; who != full {
+			full, reduced = who, s.loggableWho(who)
+		}
+		txns[i].Who = reduced
+	}
+}
