@@ -3500,8 +3500,8 @@ components:
       additionalProperties: false
       required: [scheme, id, perms]
       properties:
-        scheme: {type: string, enum: [world, auth, digest, ip, x509], description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
-        id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
+        scheme: {type: string, enum: [world, auth, user, group, digest, ip, x509], description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
+        id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `user` and `group` it is the name of a verified user or of a group. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
         perms: {type: string, pattern: "^[cdrwa]*$", description: "The permissions: `c` (create children), `d` (delete children), `r` (read), `w` (write) and `a` (administer the ACL)."}
     ACL:
       type: object
@@ -3531,7 +3531,7 @@ components:
             additionalProperties: false
             required: [scheme, id]
             properties:
-              scheme: {type: string, enum: [super, digest, ip, x509, world]}
+              scheme: {type: string, enum: [super, user, group, digest, ip, x509, world]}
               id: {type: string}
     TxnDone:
       type: object

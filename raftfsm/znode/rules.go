@@ -44,5 +44,5 @@ func (t *Txn) NeedsSeventhRules() bool {
 }
 
 func (op *Op) needsSeventhRules() bool {
-	return op.Kind > SetACL
+	return op.Kind > SetACL || op.ACL.NamesUsers()
 }

@@ -86,6 +86,8 @@ func ErrorOf(err error) *Error {
 	switch e, ok := errors.AsType[*login.Error](err); {
 	case !ok:
 		return &Error{Code: Internal}
+	case e.Transient:
+		return &Error{Code: Behind, Detail: e.Detail}
 	case e.Throttled:
 		return &Error{Code: Throttled, Detail: e.Detail}
 	default:

@@ -66,6 +66,7 @@ type Service struct {
 
 	leases        leaseTracker
 	subscriptions subscriptionSet
+	openLogins    loginWatcher
 }
 
 // New returns a Service, or an error if cfg is invalid.

@@ -49,7 +49,7 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 		txn.Who = c.Identity.Who()
 	}
 	results, err := s.proposeWithRetries(ctx, txns, retry)
-	if err == nil && results[0].Code == znode.NoAuth && txn.Who == "" {
+	if err == nil && results[0].Code == znode.NoAuth && txn.Who != s.loggableWho(c.Identity.Who()) {
 		txn.Who = c.Identity.Who()
 		results, err = s.proposeWithRetries(ctx, txns, retry)
 	}
@@ -173,6 +173,7 @@ func (s *Service) propose(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 			}
 		}
 	}
+	s.reduceIdentities(txns)
 	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
 	defer cancel()
 	results, err := s.proposer.ProposeAll(ctx, txns)
