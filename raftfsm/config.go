@@ -67,6 +67,8 @@ type Config struct {
 	FreeBytes func() (uint64, error)
 	// DiskReserve is the number of bytes that must remain free. The default is DefaultDiskReserve.
 	DiskReserve uint64
+	// Capacity is what this member can hold. If it is zero, the member proposes no settings when it leads.
+	Capacity Capacity
 	// DigestEvery is the interval at which the leader compares the members' state digests. Zero disables the
 	// comparison.
 	DigestEvery time.Duration
@@ -120,6 +122,9 @@ func (c *Config) validate() error {
 		return fmt.Errorf("unsupported log version %d: the newest is %d", c.LogVersion, command.LogVersion)
 	case c.Storage == nil || c.Mux == nil || c.Logger == nil:
 		return errors.New("a member needs storage, a mux and a logger")
+	}
+	if err := c.Capacity.Validate(); err != nil {
+		return err
 	}
 	return ValidateMembers(c.Members)
 }

@@ -47,6 +47,8 @@ type fsm struct {
 	counts    *counts
 	meter     Meter
 
+	settingsChanged bool // since the last published state
+
 	// These buffers are reused between entries.
 	entry   command.Entry
 	cmd     command.Command
@@ -99,8 +101,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	last, old := logs[len(logs)-1], f.progress.latest.Load()
 	v := &view{index: last.Index, term: last.Term, state: old.state}
-	if f.machine.Zxid() != before || f.machine.Rules() != old.state.Rules {
-		v.state = f.machine.State()
+	if f.machine.Zxid() != before || f.machine.Rules() != old.state.Rules || f.settingsChanged {
+		v.state, f.settingsChanged = f.machine.State(), false
 	}
 	f.publish(v)
 	f.counts.applied(&f.batch, fired, f.machine.Fired())
@@ -186,6 +188,8 @@ func (f *fsm) applyLogCommand(l *raft.Log, b []byte, stale bool) bool {
 	switch kind {
 	case command.KindMark, command.KindVerdict:
 		err = f.applyMarkOrVerdict(l.Index, kind, b, stale)
+	case command.KindSettings:
+		err = f.applySettings(b, stale)
 	case command.KindRules:
 		if err = f.applyRules(b, stale); errors.Is(err, command.ErrTooNew) {
 			f.halt(fmt.Errorf("%w: entry %d of term %d: %w", ErrTooOld, l.Index, l.Term, err))

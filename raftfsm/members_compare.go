@@ -204,16 +204,16 @@ func majorityOf(notes map[string]stateDigest, voters []string) (majority stateDi
 	return stateDigest{}, false, len(count) > 1
 }
 
-// proposeLogCommand proposes an entry with one command for applyLogCommand. It returns the entry's index once this
+// proposeLogCommand proposes an entry with commands for applyLogCommand. It returns the entry's index once this
 // member has applied it.
-func (n *Node) proposeLogCommand(term uint64, b []byte) (index uint64, err error) {
+func (n *Node) proposeLogCommand(term uint64, commands ...[]byte) (index uint64, err error) {
 	o := n.outbox
 	select {
 	case o.slots <- struct{}{}:
 	case <-n.stop:
 		return 0, command.ErrShuttingDown
 	}
-	entry := command.Entry{Term: term, Time: n.cfg.Now().UnixMilli(), Commands: [][]byte{b}}
+	entry := command.Entry{Term: term, Time: n.cfg.Now().UnixMilli(), Commands: commands}
 	f := n.raft.Apply(entry.Append(nil), enqueueTimeout)
 	done := make(chan error, 1)
 	o.whenDone(f, func(err error) { done <- err })

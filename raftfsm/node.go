@@ -115,7 +115,7 @@ func (n *Node) open() error {
 	}
 	for _, run := range []func(){
 		n.outbox.run, n.notifyCommits, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders,
-		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.watchDisk,
+		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
 	} {
 		n.wg.Go(run)
 	}

@@ -166,7 +166,7 @@ func (n *Node) report() Report {
 	r := Report{
 		Zxid: v.state.Zxid, Ready: n.Ready(), AppliedIndex: v.index, Znodes: uint64(v.state.Tree.Len()), DataBytes: uint64(v.state.Tree.Bytes()),
 		DiskFree: n.disk.free.Load(), DiskFull: n.disk.full.Load(), Sessions: uint64(v.state.Sessions.Len()), Version: n.cfg.Version,
-		UptimeMs: uint64(time.Since(n.started).Milliseconds()),
+		UptimeMs: uint64(time.Since(n.started).Milliseconds()), Capacity: n.cfg.Capacity,
 	}
 	if n.cfg.LogVersion > 1 { // version 1 did not have this field
 		r.LogVersion = n.cfg.LogVersion

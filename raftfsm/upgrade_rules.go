@@ -59,7 +59,7 @@ func (n *Node) proposeRules(term uint64, newest znode.Rules) error {
 	var err error
 	for r := newest; r > n.progress.latest.Load().state.Rules; r-- {
 		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err == nil {
-			_, err = n.proposeLogCommand(term, command.NewRules{Rules: r}.Append(nil))
+			_, err = n.proposeLogCommand(term, n.rulesCommands(r)...)
 			return err
 		}
 	}

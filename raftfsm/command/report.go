@@ -17,7 +17,8 @@ type Report struct {
 	Streams      uint64 // open event streams and long polls
 	Version      string // version of holt
 	UptimeMs     uint64
-	LogVersion   uint8 `json:",omitempty"` // newest log version that the member reads; omitted by version 1
+	LogVersion   uint8    `json:",omitempty"` // newest log version that the member reads; omitted by version 1
+	Capacity     Capacity `json:",omitzero"`
 }
 
 // SnapshotMark describes the newest snapshot on a member's disk. The zero value means that there is none.

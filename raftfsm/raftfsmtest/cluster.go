@@ -249,7 +249,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 		},
 		Heartbeat: c.cfg.Heartbeat, MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve,
-		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Fatal: func(err error) { c.die(h, err) },
+		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: func(err error) { c.die(h, err) },
 	})
 	if err != nil {
 		return nil, errors.Join(err, mux.Close())

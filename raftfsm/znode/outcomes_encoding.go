@@ -18,6 +18,9 @@ const (
 	keptNumber    // the suffix of a sequential create follows
 )
 
+// keptLimitShift is the position of OpResult.Limit in the byte that also holds OpResult.Loaded.
+const keptLimitShift = 4
+
 // appendOutcome appends the outcome body from which a retry of txn gets its result.
 func appendOutcome(b []byte, txn *Txn, r *Result) []byte {
 	b = appendNums(append(b, byte(r.Code)), uint64(len(txn.Ops)))
@@ -50,7 +53,7 @@ func appendOpOutcome(b []byte, op *Op, r *OpResult, z Zxid) []byte {
 	set(keptNames, r.Code == OK && op.Kind == Children)
 	set(keptSession, r.Session != nil)
 	set(keptDeleted, r.Deleted > 0)
-	b = append(b, flags, byte(r.Loaded))
+	b = append(b, flags, byte(r.Loaded)|byte(r.Limit)<<keptLimitShift)
 	if flags&keptOtherPath != 0 {
 		b = appendString(b, where.String())
 	}
@@ -123,8 +126,9 @@ func (c *checkedReader) outcome(r *Result, z Zxid, ops int) bool {
 
 func (c *checkedReader) opOutcome(z Zxid) (r OpResult) {
 	flags := c.byte()
-	r.Loaded = Loaded(c.byte())
-	if r.Loaded >= numLoaded || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
+	effect := c.byte()
+	r.Loaded, r.Limit = Loaded(effect&(1<<keptLimitShift-1)), Limit(effect>>keptLimitShift)
+	if r.Loaded >= numLoaded || r.Limit >= numLimits || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
 		c.bad = true
 		return r
 	}

@@ -19,6 +19,7 @@ func (s *State) Lift(z Zxid) *State {
 func (s *State) Plain() *State {
 	plain := *s
 	plain.Rules = FirstRules
+	plain.Settings, plain.overage, plain.Outcomes = Settings{}, 0, Outcomes{}
 	plain.History.resetTo(s.Zxid)
 	return &plain
 }

@@ -41,6 +41,8 @@ type OpResult struct {
 	Deleted int
 	// Loaded is the effect of a Load op.
 	Loaded Loaded
+	// Limit is the limit that was reached, for the code QuotaExceeded.
+	Limit Limit
 	// Session is the session that was opened or closed.
 	Session *Session
 	// Seal is the seal from the OpenSession op that originally opened the session.

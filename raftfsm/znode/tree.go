@@ -16,6 +16,7 @@ const degree = 32
 type Tree struct {
 	znodes  *btree.BTreeG[*Znode]
 	bytes   int64                // total size of the data
+	size    int64                // contribution to the size of the state
 	guarded int                  // number of znodes whose ACL is not open
 	sum     uint64               // sum of the hashes of all znodes
 	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
@@ -102,7 +103,7 @@ func (t *Tree) Guarded() bool { return t.guarded > 0 }
 
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, guarded: t.guarded, sum: t.sum}
+	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, sum: t.sum}
 	if t.due != nil {
 		c.due = t.due.Copy()
 	}
@@ -173,6 +174,7 @@ func (t *Tree) remove(n *Znode) {
 // updateTotals adds n to the tree's totals if sign is +1, and subtracts it if sign is -1.
 func (t *Tree) updateTotals(n *Znode, sign int) {
 	t.bytes += int64(sign * len(n.Data()))
+	t.size += int64(sign) * n.size()
 	t.sum += uint64(sign) * n.hash()
 	if !n.acl.IsOpen() {
 		t.guarded += sign

@@ -140,13 +140,16 @@ func (s *Sessions) numCounted() int { return s.byOwner.Len() + s.spent.Len() }
 // keepSpent stores w, replacing an earlier firing of the same watch.
 func (s *Sessions) keepSpent(w SpentWatch) {
 	if old, ok := s.spent.Set(w); ok {
+		s.size -= old.size()
 		s.sum -= old.hash()
 	}
+	s.size += w.size()
 	s.sum += w.hash()
 }
 
 func (s *Sessions) forgetSpent(w SpentWatch) {
 	if old, ok := s.spent.Delete(w); ok {
+		s.size -= old.size()
 		s.sum -= old.hash()
 	}
 }

@@ -1,0 +1,48 @@
+package command
+
+import (
+	"encoding/binary"
+
+	"holt/raftfsm/znode"
+)
+
+// KindSettings is the kind of a NewSettings command.
+const KindSettings = 8
+
+// NewSettings changes the settings for all later transactions. It requires znode.SeventhRules.
+type NewSettings struct{ Settings znode.Settings }
+
+// Append appends the encoding of s to b: the kind, and the two sizes as uvarints.
+func (s NewSettings) Append(b []byte) []byte {
+	b = binary.AppendUvarint(append(b, KindSettings), uint64(s.Settings.QuotaBytes))
+	return binary.AppendUvarint(b, uint64(s.Settings.HistoryBytes))
+}
+
+// Decode decodes and validates a NewSettings, which must occupy all of b.
+func (s *NewSettings) Decode(b []byte) error {
+	r := reader{b: b}
+	if k := r.byte(); k != KindSettings {
+		return malformed("found kind %d, expected a change of settings", k)
+	}
+	s.Settings = znode.Settings{QuotaBytes: int64(r.num()), HistoryBytes: int64(r.num())}
+	if err := s.Settings.Validate(); err != nil {
+		return malformed("%v", err)
+	}
+	return r.end()
+}
+
+// Capacity is what one member is configured to hold. The leader derives the settings from the capacities of all
+// members.
+type Capacity struct {
+	// QuotaBytes is the largest state that the member accepts. 0 means that the member sets no limit.
+	QuotaBytes int64
+	// HistoryBytes limits the previous versions of znodes, if HasHistoryBytes is set. Otherwise the member leaves the
+	// choice to the others.
+	HistoryBytes    int64
+	HasHistoryBytes bool
+}
+
+// Validate returns an error if a size is out of range.
+func (c Capacity) Validate() error {
+	return znode.Settings{QuotaBytes: c.QuotaBytes, HistoryBytes: c.HistoryBytes}.Validate()
+}

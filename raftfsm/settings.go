@@ -1,0 +1,122 @@
+package raftfsm
+
+import (
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+const (
+	// settingsEvery is how often the leader compares the settings with the members' capacities.
+	settingsEvery = 2 * time.Second
+	// DefaultHistoryBytes is the size of the history if no member configures one. It is reduced to the quota divided by
+	// defaultHistoryDivisor if that is less.
+	DefaultHistoryBytes   = 32 << 20
+	defaultHistoryDivisor = 8
+)
+
+// Capacity is what one member is configured to hold.
+type Capacity = command.Capacity
+
+// deriveSettings returns the settings for members with the given capacities: the smallest quota, and the smallest
+// history that any of them configures.
+//
+// complete is false if some member's capacity is unknown. That member may be the smallest one, so nothing is raised
+// above the current settings, and the history is not reset to its default.
+func deriveSettings(current znode.Settings, capacities []Capacity, complete bool) znode.Settings {
+	var s znode.Settings
+	hasHistory := false
+	if !complete && current.QuotaBytes != 0 {
+		s, hasHistory = current, true
+	}
+	for _, c := range capacities {
+		if c.QuotaBytes != 0 && (s.QuotaBytes == 0 || c.QuotaBytes < s.QuotaBytes) {
+			s.QuotaBytes = c.QuotaBytes
+		}
+		if c.HasHistoryBytes && (!hasHistory || c.HistoryBytes < s.HistoryBytes) {
+			s.HistoryBytes, hasHistory = c.HistoryBytes, true
+		}
+	}
+	if !hasHistory {
+		s.HistoryBytes = min(DefaultHistoryBytes, s.QuotaBytes/defaultHistoryDivisor)
+	}
+	return s
+}
+
+// wantedSettings requests the members' capacities and returns the settings that follow from them.
+func (n *Node) wantedSettings() znode.Settings {
+	reports := n.Reports(n.ctx)
+	servers := n.servers()
+	var capacities []Capacity
+	for _, s := range servers {
+		if r, ok := reports[s.Name]; ok && r.Capacity.Validate() == nil {
+			capacities = append(capacities, r.Capacity)
+		}
+	}
+	return deriveSettings(n.progress.latest.Load().state.Settings, capacities, len(capacities) == len(servers))
+}
+
+// replicatesSettings reports whether this member proposes settings when it leads under the given rules.
+func (n *Node) replicatesSettings(rules znode.Rules) bool {
+	return rules >= znode.SeventhRules && n.cfg.Capacity != Capacity{}
+}
+
+// initialSettings returns the settings command for the first entry of a term, if this member has no others to ask. It
+// is written even if the settings seem unchanged, because the member may not have replayed its log yet.
+func (n *Node) initialSettings() [][]byte {
+	if len(n.servers()) > 1 || !n.replicatesSettings(command.RulesOf(n.cfg.LogVersion)) {
+		return nil
+	}
+	s := deriveSettings(znode.Settings{}, []Capacity{n.cfg.Capacity}, true)
+	return [][]byte{command.NewSettings{Settings: s}.Append(nil)}
+}
+
+// rulesCommands returns the commands that switch to the rules r. The first settings share the entry, so that no
+// transaction is applied under rules that support settings but without them.
+func (n *Node) rulesCommands(r znode.Rules) [][]byte {
+	commands := [][]byte{command.NewRules{Rules: r}.Append(nil)}
+	if n.replicatesSettings(r) {
+		commands = append(commands, command.NewSettings{Settings: n.wantedSettings()}.Append(nil))
+	}
+	return commands
+}
+
+// replicateSettings keeps the settings in line with the members' capacities while this member is the leader.
+func (n *Node) replicateSettings() {
+	if !n.replicatesSettings(command.RulesOf(n.cfg.LogVersion)) {
+		return
+	}
+	tick := time.NewTicker(settingsEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-n.stop:
+			return
+		}
+		// The state has the current settings only once an entry of this term has been applied.
+		term, leads := n.LeaderTerm()
+		v := n.progress.latest.Load()
+		if !leads || v.term != term || !n.replicatesSettings(v.state.Rules) {
+			continue
+		}
+		if s := n.wantedSettings(); s != v.state.Settings {
+			if _, err := n.proposeLogCommand(term, command.NewSettings{Settings: s}.Append(nil)); err != nil {
+				n.log.Debug("cannot change the settings yet", "error", err)
+			}
+		}
+	}
+}
+
+// applySettings applies a change of settings. A stale command is ignored.
+func (f *fsm) applySettings(b []byte, stale bool) error {
+	var s command.NewSettings
+	err := s.Decode(b)
+	if err == nil && !stale && s.Settings != f.machine.Settings() {
+		f.machine.SetSettings(s.Settings)
+		f.settingsChanged = true
+		f.log.Info("the cluster's size limits changed", "quota_bytes", s.Settings.QuotaBytes, "history_bytes", s.Settings.HistoryBytes)
+	}
+	return err
+}

@@ -1,0 +1,227 @@
+package znode
+
+import (
+	"errors"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+	"github.com/tidwall/btree"
+)
+
+const (
+	// MaxQuotas limits the number of subtree quotas.
+	MaxQuotas = 10_000
+	// MaxQuotaValue is the largest limit of a quota. JSON numbers up to this value are exact in every language.
+	MaxQuotaValue = 1<<53 - 1
+	// Unlimited is the value of a limit that a quota does not have.
+	Unlimited = -1
+)
+
+// Usage measures a subtree as ZooKeeper does.
+type Usage struct {
+	Count int64 // znodes, including the root of the subtree
+	Bytes int64 // data of those znodes
+}
+
+func (u Usage) plus(o Usage) Usage { return Usage{u.Count + o.Count, u.Bytes + o.Bytes} }
+
+// QuotaLimits are the limits of a subtree.
+type QuotaLimits struct {
+	// Count and Bytes limit the fields of Usage. One of them may be Unlimited.
+	Count, Bytes int64
+	// Hard makes Apply reject growth beyond a limit. A soft quota is only reported.
+	Hard bool
+}
+
+// Validate returns an error that is suitable for showing to the client if the limits are out of range.
+func (l QuotaLimits) Validate() error {
+	switch {
+	case l.Count == Unlimited && l.Bytes == Unlimited:
+		return errors.New("a quota needs a limit on count, on bytes or on both")
+	case min(l.Count, l.Bytes) < Unlimited || max(l.Count, l.Bytes) > MaxQuotaValue:
+		return fmt.Errorf("the limits of a quota must be from 0 to %d", int64(MaxQuotaValue))
+	}
+	return nil
+}
+
+// Quota is the quota of the subtree at a path. It is attached to the path, whether or not a znode exists there.
+type Quota struct {
+	Path Path
+	QuotaLimits
+	Used Usage
+}
+
+// Exceeded reports whether the usage is above a limit. A hard quota can be exceeded too, if it was set on a larger
+// subtree or a larger subtree was restored.
+func (q Quota) Exceeded() bool { return above(q.Used.Count, q.Count) || above(q.Used.Bytes, q.Bytes) }
+
+func above(used, limit int64) bool { return limit != Unlimited && used > limit }
+
+// rejects reports whether the quota forbids a change in usage. A measure that is above its limit may stay or shrink.
+func (q Quota) rejects(delta Usage) bool {
+	after := q.Used.plus(delta)
+	return q.Hard && (delta.Count > 0 && above(after.Count, q.Count) || delta.Bytes > 0 && above(after.Bytes, q.Bytes))
+}
+
+func (q Quota) size() int64 { return int64(quotaOverhead + len(q.Path.String())) }
+
+// hash includes the usage, so that the digest reveals a running total that differs from a recount.
+func (q Quota) hash() uint64 {
+	var h hasher
+	h.add(sectionQuotas, xxhash.Sum64String(q.Path.String()), xxhash.Sum64(q.QuotaLimits.append(nil)), uint64(q.Used.Count), uint64(q.Used.Bytes))
+	return h.sum()
+}
+
+// Quotas is the set of subtree quotas with their usage. The zero value is empty. As with Tree, one goroutine may modify
+// it while others read its copies.
+type Quotas struct {
+	byPath *btree.BTreeG[Quota] // nil until the first quota is set
+	size   int64                // contribution to the size of the state
+	sum    uint64               // sum of the hashes of all quotas
+}
+
+// Len returns the number of quotas.
+func (qs *Quotas) Len() int {
+	if qs.byPath == nil {
+		return 0
+	}
+	return qs.byPath.Len()
+}
+
+// Get returns the quota that is attached to exactly p.
+func (qs *Quotas) Get(p Path) (q Quota, ok bool) {
+	if qs.byPath == nil {
+		return q, false
+	}
+	return qs.byPath.Get(Quota{Path: p})
+}
+
+// All yields the quotas, sorted by path.
+func (qs *Quotas) All() iter.Seq[Quota] {
+	return func(yield func(Quota) bool) {
+		if qs.byPath != nil {
+			qs.byPath.Scan(yield)
+		}
+	}
+}
+
+// copy returns a copy-on-write copy in O(1) time.
+func (qs Quotas) copy() Quotas {
+	if qs.byPath != nil {
+		qs.byPath = qs.byPath.Copy()
+	}
+	return qs
+}
+
+func (qs *Quotas) set(q Quota) {
+	if qs.byPath == nil {
+		qs.byPath = newBTree(func(a, b Quota) bool { return a.Path.String() < b.Path.String() })
+	}
+	if old, ok := qs.byPath.Set(q); ok {
+		qs.size, qs.sum = qs.size-old.size(), qs.sum-old.hash()
+	}
+	qs.size, qs.sum = qs.size+q.size(), qs.sum+q.hash()
+}
+
+func (qs *Quotas) remove(q Quota) {
+	qs.byPath.Delete(q)
+	qs.size, qs.sum = qs.size-q.size(), qs.sum-q.hash()
+}
+
+// recounted returns the same quotas with their usage in t.
+func (qs *Quotas) recounted(t *Tree) (out Quotas) {
+	for q := range qs.All() {
+		q.Used = t.usage(q.Path)
+		out.set(q)
+	}
+	return out
+}
+
+// usage measures the subtree at p by visiting all of its znodes.
+func (t *Tree) usage(p Path) (u Usage) {
+	if p.IsRoot() {
+		return Usage{int64(t.Len()), t.bytes}
+	}
+	for n := range t.Within(p, "") {
+		u = u.plus(n.usage())
+	}
+	return u
+}
+
+// usage returns the znode's own contribution to a Usage, which is zero if n is nil.
+func (n *Znode) usage() Usage {
+	if n == nil {
+		return Usage{}
+	}
+	return Usage{1, int64(len(n.Data()))}
+}
+
+// covers reports whether p is root or one of its descendants.
+func covers(root, p Path) bool {
+	rest, ok := strings.CutPrefix(p.String(), root.String())
+	return root.IsRoot() || ok && (rest == "" || rest[0] == '/')
+}
+
+// append appends the encoding of l: the count and the bytes, each plus 1, and 1 for a hard or 0 for a soft quota.
+func (l QuotaLimits) append(b []byte) []byte {
+	var hard uint64
+	if l.Hard {
+		hard = 1
+	}
+	return appendNums(b, uint64(l.Count-Unlimited), uint64(l.Bytes-Unlimited), hard)
+}
+
+// maxQuotaLimitsBytes is an upper bound on the size of encoded QuotaLimits.
+const maxQuotaLimitsBytes = 32
+
+// decodeQuotaLimits decodes and validates limits, which must occupy all of data.
+func decodeQuotaLimits(data string) (QuotaLimits, error) {
+	c := checkedReader{b: []byte(data)}
+	l := QuotaLimits{Count: int64(c.num()) + Unlimited, Bytes: int64(c.num()) + Unlimited, Hard: c.num() == 1}
+	if string(l.append(nil)) != data {
+		return l, errors.New("the limits of the quota are malformed")
+	}
+	return l, l.Validate()
+}
+
+// sectionQuotas is the tag of quotasSection, and the prefix of the hash of a quota.
+const sectionQuotas = 9
+
+// quotasSection stores the paths and limits of the quotas. The decoder recounts their usage.
+var quotasSection = optionalSection{
+	tag:     sectionQuotas,
+	present: func(s *State) bool { return s.Quotas.Len() > 0 },
+	encode: func(e *encoder, s *State) {
+		e.num(uint64(s.Quotas.Len()))
+		for q := range s.Quotas.All() {
+			e.write(appendString(appendString(e.buf[:0], q.Path.String()), string(q.QuotaLimits.append(nil))))
+		}
+	},
+	decode: (*decoder).quotas,
+}
+
+func (d *decoder) quotas(s *State) error {
+	last := ""
+	for range d.count(MaxQuotas) {
+		b, err := d.str(MaxPathBytes)
+		if err != nil {
+			return err
+		}
+		p, err := ParsePath(string(b))
+		if err != nil || p.String() <= last {
+			return corrupt("the path of the quota after %q is invalid or out of order", last)
+		}
+		if b, err = d.str(maxQuotaLimitsBytes); err != nil {
+			return err
+		}
+		limits, err := decodeQuotaLimits(string(b))
+		if err != nil {
+			return corrupt("the quota of %s is invalid: %v", p, err)
+		}
+		s.Quotas.set(Quota{p, limits, s.Tree.usage(p)})
+		last = p.String()
+	}
+	return d.bad
+}

@@ -1,0 +1,68 @@
+package znode
+
+import "fmt"
+
+// MaxSettingBytes bounds each size in Settings, so that sums of sizes cannot overflow.
+const MaxSettingBytes = 1 << 50
+
+// Settings are the limits that the leader derives from the configuration of all members. Apply reads only these, so
+// members that are configured differently still compute the same results. Like the rules, they change at the same log
+// position on every member without using a zxid. They require SeventhRules.
+type Settings struct {
+	// QuotaBytes limits the size of the state (see State.Size). 0 means that there is no limit yet.
+	QuotaBytes int64
+	// HistoryBytes limits the size of the previous versions of znodes. 0 means that none are kept.
+	HistoryBytes int64
+}
+
+// Validate returns an error if a size is out of range.
+func (s Settings) Validate() error {
+	if min(s.QuotaBytes, s.HistoryBytes) < 0 || max(s.QuotaBytes, s.HistoryBytes) > MaxSettingBytes {
+		return fmt.Errorf("the settings %+v are out of range", s)
+	}
+	return nil
+}
+
+// SetSettings switches to s for the following transactions. It does nothing before SeventhRules, whose state format is
+// the first that can store settings.
+func (m *Machine) SetSettings(s Settings) {
+	if m.rules < SeventhRules || s == m.settings {
+		return
+	}
+	quotaChanged := s.QuotaBytes != m.settings.QuotaBytes
+	m.settings = s
+	if quotaChanged {
+		m.overage = m.bytesOverQuota()
+	}
+}
+
+// Settings returns the settings for the next transaction.
+func (m *Machine) Settings() Settings { return m.settings }
+
+// settingsSection stores the settings and the overage.
+var settingsSection = optionalSection{
+	tag:     sectionSettings,
+	present: func(s *State) bool { return s.Settings != Settings{} },
+	encode: func(e *encoder, s *State) {
+		e.write(appendNums(e.buf[:0], uint64(s.Settings.QuotaBytes), uint64(s.Settings.HistoryBytes), uint64(s.overage)))
+	},
+	decode: func(d *decoder, s *State) error {
+		s.Settings.QuotaBytes = int64(d.count(MaxSettingBytes))
+		s.Settings.HistoryBytes = int64(d.count(MaxSettingBytes))
+		s.overage = int64(d.count(MaxSettingBytes))
+		return d.bad
+	},
+}
+
+// sectionSettings is the tag of settingsSection, and the prefix of the hash of the settings.
+const sectionSettings = 8
+
+// hash returns the contribution of the settings to the digest, which is 0 if there are none.
+func (s Settings) hash(overage int64) uint64 {
+	if s == (Settings{}) {
+		return 0
+	}
+	var h hasher
+	h.add(sectionSettings, uint64(s.QuotaBytes), uint64(s.HistoryBytes), uint64(overage))
+	return h.sum()
+}
