@@ -82,6 +82,8 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_SESSION_TIMEOUT_MAX":  values(append(notTimes, "1ms")...),
 		"HOLT_WRITE_WAIT":           values(append(notTimes, "0")...),
 		"HOLT_HEARTBEAT":            values(append(notTimes, "0", "1ns")...),
+		"HOLT_QUOTA_BYTES":          values(append(notNumbers, "0", "-1", "1MB", "2000TiB")...),
+		"HOLT_HISTORY_BYTES":        values(append(notNumbers, "-1", "MiB", "2000TiB")...),
 		"HOLT_SNAPSHOT_BYTES":       values(append(notNumbers, "0", "-1")...),
 		"HOLT_DISK_RESERVE":         values(append(notNumbers, "-1", "9223372036854775808")...),
 		"HOLT_DIGEST_EVERY":         values(append(notTimes, "1ms")...),

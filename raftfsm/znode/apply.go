@@ -51,6 +51,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.applyHeard(op)
 	case SetACL:
 		return m.setACL(op)
+	case SetQuota:
+		return m.setQuota(op)
 	}
 	// The command was validated when it was decoded, so this is a bug. Continuing could let the members diverge.
 	panic("znode: apply of an unknown kind of op: " + op.Kind.String())

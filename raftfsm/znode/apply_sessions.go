@@ -47,6 +47,9 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	if m.sessions.Len() >= MaxSessions {
 		return refused(QuotaExceeded, Root, nil)
 	}
+	if !m.fits((&Session{Label: op.Session.Label}).size(), newSessionShare) {
+		return exceeded(ReserveLimit, Root)
+	}
 	t := m.mutableSessions()
 	t.evictTombstones(m.now - TombstoneTime)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z}
@@ -113,6 +116,9 @@ func (m *Machine) addWatch(op *Op) OpResult {
 	if _, exists := m.sessions.byOwner.Get(w); !exists {
 		if c.watches >= MaxSessionWatches || m.sessions.numCounted() >= MaxWatches {
 			return refused(QuotaExceeded, op.Path, n)
+		}
+		if !m.fits(w.size(), m.sessionShare(w.Owner)) {
+			return exceeded(ReserveLimit, op.Path)
 		}
 		m.mutableSessions().watch(w)
 		c.watches++

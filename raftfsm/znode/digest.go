@@ -25,14 +25,21 @@ type Digest uint64
 func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
 // Digest returns the digest of s in O(1) time.
-func (s *State) Digest() Digest { return digest(s.Zxid, s.Time, s.Tree, s.Sessions) }
+func (s *State) Digest() Digest {
+	optional := s.Settings.hash(s.overage) + s.Quotas.sum
+	return digest(s.Zxid, s.Time, s.Tree, s.Sessions, optional)
+}
 
 // Digest returns the digest of the current state without creating a State.
-func (m *Machine) Digest() Digest { return digest(m.zxid, m.time, m.tree, m.sessions) }
+func (m *Machine) Digest() Digest {
+	optional := m.settings.hash(m.overage) + m.quotas.sum
+	return digest(m.zxid, m.time, m.tree, m.sessions, optional)
+}
 
-func digest(z Zxid, time int64, t *Tree, s *Sessions) Digest {
+// digest combines the parts of a state. optional is the sum of the hashes of the optional sections, or 0 without them.
+func digest(z Zxid, time int64, t *Tree, s *Sessions, optional uint64) Digest {
 	var h hasher
-	h.add(uint64(z), uint64(time), uint64(t.Len()), t.sum, s.sum)
+	h.add(uint64(z), uint64(time), uint64(t.Len()), t.sum, s.sum+optional)
 	return Digest(h.sum())
 }
 

@@ -12,7 +12,10 @@ type optionalSection struct {
 }
 
 // optionalSections lists the optional sections in ascending order of their tags.
-var optionalSections = []optionalSection{}
+var optionalSections = []optionalSection{
+	settingsSection,
+	quotasSection,
+}
 
 func (e *encoder) optionalSections(s *State) {
 	for _, section := range optionalSections {

@@ -17,6 +17,10 @@ type Machine struct {
 	now      int64 // time of the next transaction; never less than time
 	term     uint64
 	rules    Rules
+	settings Settings
+	overage  int64 // by how much the state exceeded QuotaBytes when that was set; it shrinks with the state
+	quotas   Quotas
+	charges  quotaCharges // reusable buffer
 
 	outcomes     Outcomes
 	index        outcomeIndex
@@ -58,6 +62,12 @@ type State struct {
 	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
 	// a zxid.
 	Rules Rules
+	// Settings change in the same way as the rules.
+	Settings Settings
+	// Quotas holds the quotas of subtrees and their usage.
+	Quotas Quotas
+
+	overage int64 // see Machine
 }
 
 // change is an undo record: new replaced old. old is nil for a create, and new is nil for a delete.
@@ -75,6 +85,7 @@ func FromState(s *State) *Machine {
 	m := &Machine{
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
 		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
+		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
 	}
 	m.index = m.outcomes.index()
 	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
@@ -96,6 +107,7 @@ func (m *Machine) State() *State {
 	}
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
+		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(),
 	}
 }
 
@@ -137,6 +149,7 @@ func (m *Machine) Apply(txn *Txn) *Result {
 	}
 	if m.dirty {
 		m.recordHistory(z)
+		m.overage = min(m.overage, m.bytesOverQuota())
 		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)
 	}
@@ -155,15 +168,17 @@ func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 		}
 		r.Session = m.session
 	}
+	sizeBefore := m.tree.size
 	for i := range txn.Ops {
 		r.Ops = append(r.Ops, m.applyOp(&txn.Ops[i], z))
 		if r.Ops[i].Code != OK {
 			m.redactResult(&r.Ops[i])
 			m.rollBack()
 			r.refuse(len(txn.Ops))
-			break
+			return r
 		}
 	}
+	m.enforceLimits(txn, r, sizeBefore)
 	return r
 }
 

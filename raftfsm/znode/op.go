@@ -56,13 +56,16 @@ const (
 	Heard
 	// SetACL replaces the ACL of an existing znode. This op, like any op with an ACL, requires FourthRules.
 	SetACL
+	// SetQuota sets or removes the quota of a subtree. It must be the only op in its transaction.
+	SetQuota
 	kinds
 )
 
 var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: "delete", Check: "check",
 	OpenSession: "open_session", CloseSession: "close_session", AddWatch: "add_watch", RemoveWatch: "remove_watch",
 	CheckSession: "check_session", Get: "get", Children: "children", Exists: "exists", Load: "load", Raise: "raise", Reap: "reap", Heard: "heard",
-	SetACL: "set_acl",
+	SetACL:   "set_acl",
+	SetQuota: "set_quota",
 }
 
 func (k Kind) String() string {
@@ -224,14 +227,14 @@ func (op *Op) Validate() error {
 		return fmt.Errorf("unknown kind of op %d", op.Kind)
 	case len(op.Data) > MaxDataBytes:
 		return fmt.Errorf("the data is %d bytes; the limit is %d", len(op.Data), MaxDataBytes)
-	case op.Data != "" && !op.mayCreate() && op.Kind != Set:
+	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota:
 		return fmt.Errorf("%s takes no data", op.Kind)
 	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL:
 		return fmt.Errorf("%s takes no ACL", op.Kind)
 	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
 	}
-	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags} {
+	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -354,7 +357,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case op.isSessionOp() && len(t.Ops) > 1:
+	case (op.isSessionOp() || op.Kind == SetQuota) && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard):
 		return fmt.Errorf("this %s op requires a session", op.Kind)

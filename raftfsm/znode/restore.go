@@ -56,6 +56,8 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	m.index = m.outcomes.index()
 	m.history.resetTo(z)
 	m.history.restored = z
+	m.restoreQuotas(s, false)
+	m.overage = m.bytesOverQuota()
 	return ended
 }
 

@@ -20,6 +20,7 @@ type Sessions struct {
 	byOwner    *btree.BTreeG[*Watch]     // by owner, path, mode
 	byPath     *btree.BTreeG[*Watch]     // by path, mode, owner
 	spent      *btree.BTreeG[SpentWatch] // by owner, path, mode
+	size       int64                     // contribution to the size of the state
 	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
 }
 
@@ -60,7 +61,7 @@ func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
 		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), tombstones: s.tombstones,
 		ephemerals: s.ephemerals.Copy(), byOwner: s.byOwner.Copy(), byPath: s.byPath.Copy(),
-		spent: s.spent.Copy(), sum: s.sum,
+		spent: s.spent.Copy(), size: s.size, sum: s.sum,
 	}
 }
 
@@ -143,6 +144,7 @@ func (s *Sessions) WatchesAt(p Path) iter.Seq[*Watch] {
 func (s *Sessions) open(n *Session) {
 	s.live.Set(n)
 	s.keys.Set(keyEntry{n.Key, n.Owner})
+	s.size += n.size()
 	s.sum += n.hash()
 }
 
@@ -157,6 +159,7 @@ func (s *Sessions) update(n *Session) {
 // end replaces a live session with its tombstone. The session's ephemeral znodes and watches must already be gone.
 func (s *Sessions) end(t *Tombstone) {
 	if gone, ok := s.live.Delete(&Session{Owner: t.Owner}); ok {
+		s.size -= gone.size()
 		s.sum -= gone.hash()
 	}
 	s.addTombstone(t)
@@ -194,6 +197,7 @@ func (s *Sessions) watch(w *Watch) bool {
 	}
 	s.byOwner.Set(w)
 	s.byPath.Set(w)
+	s.size += w.size()
 	s.sum += w.hash()
 	return true
 }
@@ -203,6 +207,7 @@ func (s *Sessions) unwatch(w *Watch) bool {
 	gone, ok := s.byOwner.Delete(w)
 	s.byPath.Delete(w)
 	if ok {
+		s.size -= gone.size()
 		s.sum -= gone.hash()
 	}
 	return ok

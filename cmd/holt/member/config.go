@@ -61,6 +61,9 @@ type Config struct {
 	SessionTimeoutMax   time.Duration `help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
 	WriteWait           time.Duration `help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
+	QuotaBytes   setting.Size `help:"Maximum size of the state, such as 512MiB. Writes that would exceed it are rejected. The smallest value of any member applies. [up to a quarter of the memory]" placeholder:"SIZE"`
+	HistoryBytes setting.Size `help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [32MiB, or an eighth of the quota if that is less]" placeholder:"SIZE"`
+
 	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
 	SnapshotBytes int64         `help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
