@@ -1,0 +1,209 @@
+package limits
+
+import (
+	"container/list"
+	"math"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// maxProbation bounds the connections on probation.
+	maxProbation = 512
+	// minIdleTime is how long a connection must have been idle before it is closed to make room. It leaves time for the
+	// end of the last response to be sent, and for the first request to arrive.
+	minIdleTime = 2 * time.Second
+	// maxIdleCandidates bounds the connections that are examined to find an idle one.
+	maxIdleCandidates = 64
+	// closedForRoom is the value of Conn.busy once the Table has decided to close the connection. Later calls of Busy
+	// cannot raise it to zero.
+	closedForRoom = math.MinInt32 / 2
+)
+
+// probation holds the connections that did not fit into the pool Connections. The address of a new connection says
+// little: it may be that of a proxy, or be shared by several users. So the connection stays open until its first request
+// shows who the client is and whether the request belongs in a reserved lane. When probation is full, its oldest idle
+// connection is closed.
+type probation struct {
+	limit int
+	conns list.List // of *Conn, oldest first
+}
+
+// Conn is a client's connection that counts against the pool Connections until it is closed. Busy, Idle, Assign and
+// OnProbation accept a nil Conn, which stands for a connection that is not counted.
+type Conn struct {
+	net.Conn
+	table     *Table
+	accepted  time.Time
+	busy      atomic.Int32           // the number of requests in progress, or about closedForRoom
+	idleSince atomic.Int64           // the end of the last request, in nanoseconds after accepted
+	client    atomic.Pointer[client] // nil on probation and after Close; changed only under table.mu
+
+	place *list.Element // in client.conns or in probation.conns, or nil after Close; guarded by table.mu
+}
+
+// Listen wraps a listener, so that its connections are of the type *Conn and never exceed Config.MaxConnections. When
+// the pool is full, each new connection closes an idle one of the heaviest client. A connection that still does not fit
+// is put on probation; see Conn.Assign.
+func (t *Table) Listen(l net.Listener) net.Listener { return &listener{l, t} }
+
+type listener struct {
+	net.Listener
+	table *Table
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		raw, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		c := &Conn{Conn: raw, table: l.table, accepted: time.Now()}
+		victim := l.table.admitConn(c)
+		if victim != nil {
+			victim.Conn.Close()
+		}
+		if victim != c {
+			return c, nil
+		}
+	}
+}
+
+// admitConn counts a new connection. It returns the connection that must be closed to make room, which may be c itself,
+// or nil.
+func (t *Table) admitConn(c *Conn) (victim *Conn) {
+	peer, _ := netip.ParseAddrPort(c.RemoteAddr().String())
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cl, pl := t.lookup(ClientID{Address: peer.Addr().Unmap().WithZone("")}, c.accepted), &t.pools[Connections]
+	if pl.used >= pl.limit {
+		victim = t.evictIdle(&t.heaviest(Connections).conns, c.accepted, minIdleTime)
+	}
+	// A connection may always replace another one, since the total then stays the same.
+	if victim != nil || t.fits(Connections, cl, 1) {
+		c.attach(cl)
+		return victim
+	}
+	if t.probation.conns.Len() >= t.probation.limit {
+		pl.rejections++
+		if victim = t.evictIdle(&t.probation.conns, c.accepted, 0); victim == nil {
+			cl.rejections.total.Add(1)
+			return c
+		}
+	}
+	c.place = t.probation.conns.PushBack(c)
+	return victim
+}
+
+// evictIdle removes a connection that has been idle for the given time from conns and returns it, or returns nil. The
+// connections that it passes over move to the back, so that the next call examines others. t.mu must be held.
+func (t *Table) evictIdle(conns *list.List, now time.Time, idle time.Duration) *Conn {
+	for range min(conns.Len(), maxIdleCandidates) {
+		c := conns.Front().Value.(*Conn)
+		if (idle == 0 || now.Sub(c.accepted)-time.Duration(c.idleSince.Load()) >= idle) && c.busy.CompareAndSwap(0, closedForRoom) {
+			c.detach()
+			return c
+		}
+		conns.MoveToBack(c.place)
+	}
+	return nil
+}
+
+// attach charges the connection to a client. table.mu must be held.
+func (c *Conn) attach(cl *client) {
+	cl.refs++
+	c.table.charge(Connections, cl, 1)
+	c.place = cl.conns.PushBack(c)
+	c.client.Store(cl)
+}
+
+// detach stops counting the connection. table.mu must be held.
+func (c *Conn) detach() {
+	if cl := c.client.Swap(nil); cl != nil {
+		cl.conns.Remove(c.place)
+		cl.refs--
+		c.table.refund(Connections, cl, 1)
+	} else if c.place != nil {
+		c.table.probation.conns.Remove(c.place)
+	}
+	c.place = nil
+}
+
+// ConnOf returns the Conn below any wrappers that have a NetConn method, as tls.Conn does, or nil if there is none.
+func ConnOf(c net.Conn) *Conn {
+	for {
+		switch inner := c.(type) {
+		case *Conn:
+			return inner
+		case interface{ NetConn() net.Conn }:
+			c = inner.NetConn()
+		default:
+			return nil
+		}
+	}
+}
+
+// Busy protects the connection from being closed to make room, until a matching call of Idle. It returns false if it is
+// too late, and then the request must not be processed.
+func (c *Conn) Busy() bool { return c == nil || c.busy.Add(1) > 0 }
+
+// Idle undoes a successful call of Busy.
+func (c *Conn) Idle(now time.Time) {
+	if c != nil {
+		c.idleSince.Store(int64(now.Sub(c.accepted)))
+		c.busy.Add(-1)
+	}
+}
+
+// OnProbation reports whether the connection is not charged to any client. Such a connection should be closed after its
+// current request.
+func (c *Conn) OnProbation() bool { return c != nil && c.client.Load() == nil }
+
+// Assign charges the connection to the client of an open Claim. It returns a *FullError if the connection is on
+// probation and that client has no room for it either.
+func (c *Conn) Assign(claim *Claim) error {
+	if c.TryAssign(claim) {
+		return nil
+	}
+	return claim.Reject(Connections)
+}
+
+// TryAssign is like Assign, but a failure does not count as a rejection. It is for requests in a reserved lane, which
+// are served either way.
+func (c *Conn) TryAssign(claim *Claim) bool {
+	cl := claim.client.Load()
+	if c == nil || c.client.Load() == cl {
+		return true
+	}
+	t := c.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if cl == nil || c.place == nil { // The claim or the connection has been closed.
+		return true
+	}
+	if c.OnProbation() && !t.fits(Connections, cl, 1) {
+		return false
+	}
+	c.detach()
+	c.attach(cl)
+	return true
+}
+
+// Close closes the connection and releases its place.
+func (c *Conn) Close() error {
+	err := c.Conn.Close()
+	c.table.mu.Lock()
+	defer c.table.mu.Unlock()
+	c.detach()
+	return err
+}
+
+// CloseWrite shuts down the sending side, if the underlying connection supports that.
+func (c *Conn) CloseWrite() error {
+	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return half.CloseWrite()
+	}
+	return nil
+}

@@ -1,0 +1,183 @@
+package limits
+
+import (
+	"container/list"
+	"context"
+	"time"
+)
+
+const (
+	// MaxQueueWait bounds the time that Wait spends in the queue.
+	MaxQueueWait = 2 * time.Second
+	// staleQueue is the age of a client's oldest ticket at which Wait rejects that client at once. A new ticket would
+	// probably not be served in time, and an early rejection is cheaper for both sides than a late one.
+	staleQueue = MaxQueueWait / 2
+	// maxQueuedBytes bounds what one client may wait for in Bytes, as a multiple of the pool's limit. Part of a body that
+	// is not being read still sits in the buffers of its connection.
+	maxQueuedBytes = 4
+	// maxCandidates bounds the clients that are compared to choose the next ticket.
+	maxCandidates = 64
+)
+
+// fairQueue holds the tickets that wait for one pool. Each client's tickets are served in order. Among the clients, the
+// one that holds the least is served first, and clients that hold the same take turns. The callers bound the number of
+// tickets, because each of them holds a request, a stream or a connection.
+type fairQueue struct {
+	tickets  int
+	turns    list.List // of *clientQueue, least recently served first
+	byClient map[*client]*clientQueue
+}
+
+// clientQueue holds the tickets of one client for one pool. It is never empty.
+type clientQueue struct {
+	client  *client
+	tickets list.List // of *Ticket, oldest first
+	units   int64     // the sum over tickets
+	turn    *list.Element
+}
+
+// Ticket is a place in the queue of a pool.
+type Ticket struct {
+	claim   *Claim
+	pool    Pool
+	units   int64
+	since   time.Time
+	granted chan struct{}
+
+	// Guarded by Table.mu. Both are nil once the Ticket has left the queue.
+	queue *clientQueue
+	place *list.Element
+}
+
+// Wait takes n units of a pool, and waits for them for at most MaxQueueWait. It returns a *FullError if that time
+// passes, if ctx ends, or at once if the client's earlier work has been waiting for long.
+func (c *Claim) Wait(ctx context.Context, p Pool, n int64) error {
+	ticket, shed := c.enqueue(p, n, true)
+	switch {
+	case shed:
+		return c.Reject(p)
+	case ticket == nil:
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, MaxQueueWait)
+	defer cancel()
+	return ticket.await(ctx)
+}
+
+// Block is like Wait, but waits until ctx ends. It is for work that is slowed down instead of being rejected.
+func (c *Claim) Block(ctx context.Context, p Pool, n int64) error {
+	if ticket := c.Enqueue(p, n); ticket != nil {
+		return ticket.await(ctx)
+	}
+	return nil
+}
+
+// Enqueue is like Block, for a caller that has other things to do while it waits. It returns nil if it has taken the
+// units at once. Otherwise the caller must receive from Granted or call Cancel.
+func (c *Claim) Enqueue(p Pool, n int64) *Ticket {
+	ticket, _ := c.enqueue(p, n, false)
+	return ticket
+}
+
+func (c *Claim) enqueue(p Pool, n int64, mayShed bool) (ticket *Ticket, shed bool) {
+	t := c.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	cl, pl := c.client.Load(), &t.pools[p]
+	if cl == nil || c.tryAcquire(p, n) {
+		return nil, cl == nil
+	}
+	now := time.Now()
+	if own := pl.queue.byClient[cl]; mayShed && own != nil {
+		if now.Sub(own.oldest().since) >= staleQueue || p == Bytes && own.units+n > maxQueuedBytes*pl.limit {
+			return nil, true
+		}
+	}
+	ticket = &Ticket{claim: c, pool: p, units: n, since: now, granted: make(chan struct{})}
+	pl.queue.add(cl, ticket)
+	t.dispatch(p)
+	return ticket, false
+}
+
+// Granted is closed when the units have been added to the Claim.
+func (k *Ticket) Granted() <-chan struct{} { return k.granted }
+
+// Cancel leaves the queue. It returns false if it is too late, because the units have been added to the Claim.
+func (k *Ticket) Cancel() bool {
+	t := k.claim.table
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if k.queue == nil {
+		return false
+	}
+	t.pools[k.pool].queue.remove(k)
+	t.dispatch(k.pool) // This ticket may have held up smaller ones.
+	return true
+}
+
+func (k *Ticket) await(ctx context.Context) error {
+	select {
+	case <-k.granted:
+	case <-ctx.Done():
+		if k.Cancel() {
+			return k.claim.Reject(k.pool)
+		}
+	}
+	return nil
+}
+
+// dispatch grants tickets until the next one does not fit. It does not skip that ticket, or a stream of small requests
+// could starve a large one. t.mu must be held.
+func (t *Table) dispatch(p Pool) {
+	for q := &t.pools[p].queue; q.tickets > 0; {
+		next := q.lightest(p)
+		ticket := next.oldest()
+		if !t.fits(p, next.client, ticket.units) {
+			return
+		}
+		q.turns.MoveToBack(next.turn)
+		q.remove(ticket)
+		ticket.claim.take(p, ticket.units)
+		close(ticket.granted)
+	}
+}
+
+// lightest returns the queue of the client that is to be served next. There must be a ticket.
+func (q *fairQueue) lightest(p Pool) *clientQueue {
+	best := q.turns.Front().Value.(*clientQueue)
+	for e, seen := q.turns.Front(), 0; e != nil && seen < maxCandidates && best.client.held[p] > 0; e, seen = e.Next(), seen+1 {
+		if other := e.Value.(*clientQueue); other.client.held[p] < best.client.held[p] {
+			best = other
+		}
+	}
+	return best
+}
+
+func (q *clientQueue) oldest() *Ticket { return q.tickets.Front().Value.(*Ticket) }
+
+func (q *fairQueue) add(c *client, k *Ticket) {
+	own := q.byClient[c]
+	if own == nil {
+		if q.byClient == nil {
+			q.byClient = map[*client]*clientQueue{}
+		}
+		own = &clientQueue{client: c}
+		own.turn = q.turns.PushBack(own)
+		q.byClient[c] = own
+	}
+	k.queue, k.place = own, own.tickets.PushBack(k)
+	own.units += k.units
+	q.tickets++
+}
+
+func (q *fairQueue) remove(k *Ticket) {
+	own := k.queue
+	own.tickets.Remove(k.place)
+	k.queue, k.place = nil, nil
+	own.units -= k.units
+	q.tickets--
+	if own.tickets.Len() == 0 {
+		q.turns.Remove(own.turn)
+		delete(q.byClient, own.client)
+	}
+}
