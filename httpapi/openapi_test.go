@@ -93,7 +93,7 @@ func TestEveryCodeHasItsRowAndItsPlaceInTheContract(t *testing.T) {
 
 func TestEveryRefusalOfTheDomainHasACode(t *testing.T) {
 	for c := znode.BadArguments; c.String() != "unknown"; c++ {
-		if c == znode.StaleTerm || c == znode.SessionUsed {
+		if c == znode.StaleTerm || c == znode.SessionUsed || c == znode.SessionMoved {
 			continue // only a leader's own proposals can have them
 		}
 		if _, ok := problemKinds[wire.Code(c.String())]; !ok {

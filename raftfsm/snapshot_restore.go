@@ -52,6 +52,9 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 		return 0, fmt.Errorf("%w: the backup has ACLs, and not every member is known to support them", command.ErrOldMember)
 	}
 	s = s.Plain() // some members may read only the plain format
+	if s.Rules > n.progress.latest.Load().state.Rules {
+		return 0, fmt.Errorf("%w: the backup uses features that not every member is known to support", command.ErrOldMember)
+	}
 	for try := 1; ; try++ {
 		r := &restore{node: n, ctx: ctx}
 		rand.Read(r.id[:]) // never fails

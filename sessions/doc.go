@@ -31,6 +31,9 @@
 // long as the log accepts the proposed expiries. At most MaxProposals are in flight, so that thousands of simultaneous
 // expiries do not block the log.
 //
+// A takeover may shorten a session's timeout, but not a lease that was already granted. The leader keeps the earlier
+// deadline, and a new leader, which cannot know that deadline, grants the longest timeout that the session has had.
+//
 // Once a session's expiry is proposed, no renewal is acknowledged until the outcome is known. If the expiry was
 // certainly not applied, the session can be renewed again, and has at least retryPause to do so. If the outcome is
 // unknown, the expiry is proposed again, and the session cannot be renewed under this leader.

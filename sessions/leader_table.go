@@ -40,6 +40,9 @@ type leaseTable struct {
 	// grants lists the times at which all sessions were granted a full timeout, in order. Only the first grant after a
 	// lease's last renewal applies to it. Otherwise, occasional stalls could keep a silent session alive indefinitely.
 	grants []time.Duration
+	// promised holds, for the few sessions whose timeout was shortened, the time until which they may have been promised
+	// to live under the earlier timeout. Their deadlines are never before it, so a deadline never moves back.
+	promised map[*lease]time.Duration
 }
 
 // maxGrants bounds the remembered grants. When the oldest is dropped, its leases count from the next one.
@@ -51,7 +54,7 @@ const maxStale = 1024
 // newLeaseTable returns a table in which every session has a full timeout, starting now.
 func newLeaseTable(s *znode.Sessions, now time.Duration) *leaseTable {
 	n := s.Len()
-	t := &leaseTable{leases: make(map[znode.SessionKey]*lease, n), checks: make([]deadlineCheck, 0, n)}
+	t := &leaseTable{leases: make(map[znode.SessionKey]*lease, n), checks: make([]deadlineCheck, 0, n), promised: map[*lease]time.Duration{}}
 	for session := range s.All(0) {
 		t.open(session, now)
 	}
@@ -65,7 +68,7 @@ func (t *leaseTable) deadline(l *lease) time.Duration {
 	if i := sort.Search(len(t.grants), func(i int) bool { return t.grants[i] > at }); i < len(t.grants) {
 		at = t.grants[i]
 	}
-	return at + l.timeout()
+	return max(at+l.timeout(), t.promised[l])
 }
 
 // renewAll sets the renewal time of every lease to now. It compensates for the time taken to build the table.
@@ -88,6 +91,9 @@ func (t *leaseTable) open(s *znode.Session, now time.Duration) *lease {
 	l := t.leases[s.Key]
 	if l == nil {
 		l = &lease{session: s, renewed: now}
+		if longest := s.LongestTimeout(); longest > s.Timeout { // An earlier leader may have granted such a lease.
+			t.promised[l] = now + time.Duration(longest)*time.Millisecond
+		}
 		t.leases[s.Key] = l
 		t.push(l)
 	}
@@ -125,6 +131,7 @@ func (t *leaseTable) remove(l *lease) {
 	}
 	l.state = leaseEnded
 	delete(t.leases, l.session.Key)
+	delete(t.promised, l)
 	if t.stale > maxStale+len(t.checks)/2 {
 		t.sweep()
 	}
@@ -139,6 +146,9 @@ func (t *leaseTable) apply(changes []command.SessionChange, now time.Duration) {
 			t.open(c.Session, now)
 		case l == nil:
 		case c.Kind == command.SessionUsed:
+			if c.Session.Timeout < l.session.Timeout {
+				t.promised[l] = t.deadline(l)
+			}
 			l.session = c.Session
 			t.renew(l, now)
 		case c.Kind == command.SessionClosed:

@@ -26,6 +26,15 @@ const opACL = 0x80
 // opLabel indicates that the label of a new session follows. It is also stored in the mode byte.
 const opLabel = 0x40
 
+// Further flags in the mode byte.
+const (
+	opNull      = 0x20 // the data is null
+	opPreserved = 0x10 // the versions and times of an imported znode follow
+)
+
+// preservedBytes is an upper bound on the size of an encoded znode.Preserved.
+const preservedBytes = 4 * binary.MaxVarintLen64
+
 // sessionOpBytes is an upper bound on the size of an encoded SessionOp, excluding the text of its label.
 const sessionOpBytes = len(znode.SessionKey{}) + 4*binary.MaxVarintLen64 + 2*binary.MaxVarintLen16 + 2 + len(znode.Seal{})
 
@@ -53,7 +62,7 @@ func appendOp(b []byte, op *znode.Op) []byte {
 		flags |= opReplace
 	}
 	number := uint64(op.TTL)
-	if op.Kind == znode.Raise {
+	if op.Created != 0 {
 		number = op.Created
 	}
 	if number != 0 {
@@ -65,6 +74,12 @@ func appendOp(b []byte, op *znode.Op) []byte {
 	}
 	if op.Session != nil && op.Session.Label != (znode.Label{}) {
 		mode |= opLabel
+	}
+	if op.Null {
+		mode |= opNull
+	}
+	if op.Preserved != nil {
+		mode |= opPreserved
 	}
 	b = append(b, byte(op.Kind), mode, flags)
 	b = appendString(b, op.Path.String())
@@ -84,6 +99,11 @@ func appendOp(b []byte, op *znode.Op) []byte {
 	}
 	if mode&opACL != 0 {
 		b = appendString(b, op.ACL.Encoded())
+	}
+	if p := op.Preserved; p != nil {
+		for _, n := range [...]int64{p.Version, p.Aversion, p.Ctime, p.Mtime} {
+			b = binary.AppendUvarint(b, uint64(n))
+		}
 	}
 	return b
 }
@@ -131,7 +151,7 @@ func (r *reader) ops(t *znode.Txn) error {
 func (r *reader) op(op *znode.Op) error {
 	op.Kind = znode.Kind(r.byte())
 	mode, flags := r.byte(), r.byte()
-	op.Mode = znode.Mode(mode &^ (opACL | opLabel))
+	op.Mode, op.Null = znode.Mode(mode&^(opACL|opLabel|opNull|opPreserved)), mode&opNull != 0
 	path := r.str()
 	op.Data = r.str()
 	if flags&opIf != 0 {
@@ -150,7 +170,7 @@ func (r *reader) op(op *znode.Op) error {
 		op.Session = r.sessionOp(mode, flags)
 	}
 	if flags&opNumber != 0 {
-		if number := r.num(); op.Kind == znode.Raise {
+		if number := r.num(); op.Kind == znode.Raise || op.Kind == znode.LiftZxid {
 			op.Created = number
 		} else {
 			op.TTL = int64(number)
@@ -162,6 +182,9 @@ func (r *reader) op(op *znode.Op) error {
 		if err != nil || l.IsOpen() && !op.WithACL {
 			return malformed("an op has an invalid ACL")
 		}
+	}
+	if mode&opPreserved != 0 {
+		op.Preserved = &znode.Preserved{Version: int64(r.num()), Aversion: int64(r.num()), Ctime: int64(r.num()), Mtime: int64(r.num())}
 	}
 	if r.bad || (flags&opSeal != 0 || mode&opLabel != 0) && flags&opSession == 0 {
 		return malformed("an op is truncated or has inconsistent flags")

@@ -180,7 +180,8 @@ func (d *decoder) node(newest Zxid) error {
 	if err != nil {
 		return err
 	}
-	if flag >= flags || flag >= flagExpires && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs {
+	if flag >= flags || flag >= flagExpires && d.version < formatOutcomes || flag >= flagACL && d.version < formatACLs ||
+		flag >= flagNull && d.version < formatOptional {
 		return corrupt("invalid znode flags %#x", flag)
 	}
 	dir := d.dir
@@ -191,7 +192,7 @@ func (d *decoder) node(newest Zxid) error {
 		}
 		dir = string(b)
 	}
-	n := &Znode{nameAt: uint16(len(dir) + 1)}
+	n := &Znode{nameAt: uint16(len(dir) + 1), null: flag&flagNull != 0}
 	if err := d.text(n, dir); err != nil {
 		return err
 	}
@@ -282,6 +283,8 @@ func checkStat(n *Znode, flag byte, newest Zxid) string {
 	switch {
 	case n.czxid > n.mzxid || n.mzxid > newest || m != nil && (m.pzxid < n.czxid || m.pzxid > newest):
 		return "has a zxid out of order"
+	case n.null && n.Data() != "":
+		return "has data although it is marked as null"
 	case flag&flagModified != 0 && n.version <= 0:
 		return fmt.Sprintf("was modified but has version %d", n.version)
 	case m != nil && (m.children > m.created || m.created > math.MaxInt64/2):

@@ -129,6 +129,8 @@ func everyField(t *testing.T, of any, hash func() uint64, skip string) {
 		switch f.Kind() {
 		case reflect.String:
 			f.SetString(f.String() + "x")
+		case reflect.Bool:
+			f.SetBool(!f.Bool())
 		case reflect.Int64:
 			f.SetInt(f.Int() + 1)
 		case reflect.Array:

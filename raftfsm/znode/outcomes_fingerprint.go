@@ -62,7 +62,7 @@ func (p *fingerprinter) str(s string) {
 
 func (p *fingerprinter) op(op *Op) {
 	var flags uint64
-	for i, is := range []bool{op.Absent, op.Parents, op.Recursive, op.Replace, op.Session != nil, !op.ACL.IsOpen(), op.WithACL} {
+	for i, is := range []bool{op.Absent, op.Parents, op.Recursive, op.Replace, op.Session != nil, !op.ACL.IsOpen(), op.WithACL, op.Null, op.Preserved != nil} {
 		if is {
 			flags |= 1 << i
 		}
@@ -72,6 +72,9 @@ func (p *fingerprinter) op(op *Op) {
 	p.str(op.Data)
 	if !op.ACL.IsOpen() {
 		p.str(op.ACL.Encoded())
+	}
+	if s := op.Preserved; s != nil {
+		p.nums(uint64(s.Version), uint64(s.Aversion), uint64(s.Ctime), uint64(s.Mtime))
 	}
 	for _, t := range op.If {
 		p.nums(uint64(t.Version), uint64(t.Czxid))

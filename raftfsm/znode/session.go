@@ -36,6 +36,9 @@ type Session struct {
 	// Used is the zxid of the session's last transaction that changed the state, or the zxid that opened it.
 	Used  Zxid
 	Label Label
+
+	takeovers      uint64 // see Generation
+	earlierTimeout int64  // the longest timeout before the last takeover; see LongestTimeout
 }
 
 // Reason is why a session ended.
@@ -74,7 +77,7 @@ type SessionOp struct {
 	Key SessionKey
 	// Owner identifies the session to close or check.
 	Owner Owner
-	// Timeout is the session timeout for OpenSession, in milliseconds.
+	// Timeout is the session timeout for OpenSession and TakeOver, in milliseconds.
 	Timeout int64
 	// Reason is the reason for CloseSession.
 	Reason Reason

@@ -21,6 +21,7 @@ type Znode struct {
 	version int64
 	pathLen uint16
 	nameAt  uint16 // offset in text of the last name
+	null    bool   // the data is null rather than empty
 }
 
 // znodeExtra holds the fields that plain leaves do not need. Like Znode, it is immutable.
@@ -70,6 +71,9 @@ func (n *Znode) Name() string { return n.text[n.nameAt:n.pathLen] }
 
 // Data returns the znode's data.
 func (n *Znode) Data() string { return n.text[n.pathLen:] }
+
+// Null reports whether the data is null, which ZooKeeper distinguishes from empty. Data then returns "".
+func (n *Znode) Null() bool { return n.null }
 
 // Version returns the version of the znode's data.
 func (n *Znode) Version() int64 { return n.version }

@@ -93,7 +93,7 @@ func (b *Batch[T]) add(request T, size int, txn *znode.Txn) bool {
 		index = len(b.txns)
 		start := len(b.ops)
 		b.ops = append(b.ops, txn.Ops...)
-		b.txns = append(b.txns, znode.Txn{Ops: b.ops[start:len(b.ops):len(b.ops)], Session: txn.Session, Once: txn.Once})
+		b.txns = append(b.txns, znode.Txn{Ops: b.ops[start:len(b.ops):len(b.ops)], Session: txn.Session, Generation: txn.Generation, Once: txn.Once})
 	}
 	b.requests = append(b.requests, queuedRequest[T]{request, index})
 	b.size, b.data, b.work = b.size+size, b.data+data, b.work+work

@@ -37,9 +37,10 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 		state, err = s.awaitZxid(ctx, c.Seen)
 	}
 	if err == nil && c.Session != nil {
-		if consistency == Linearizable {
-			err = requireNotEnded(state, *c.Session)
-		} else {
+		if consistency == Linearizable || c.Generation != 0 {
+			err = c.requireCurrent(state)
+		}
+		if err == nil && consistency == Local {
 			_, err = s.touch(ctx, state, *c.Session)
 		}
 	}

@@ -52,13 +52,13 @@ func (s *Service) SessionEnded(ref SessionRef, z znode.Zxid) *Error {
 	return EndedError(reason).at(z)
 }
 
-// RequireNotEnded returns an error if, according to this view, the caller's session has ended. It does not renew the
-// session.
+// RequireNotEnded returns an error if, according to this view, the caller's session has ended or has been taken over by
+// a newer connection. It does not renew the session.
 func (v View) RequireNotEnded() error {
 	if v.caller.Session == nil {
 		return nil
 	}
-	return requireNotEnded(v.State, *v.caller.Session)
+	return v.caller.requireCurrent(v.State)
 }
 
 func requireNotEnded(state *znode.State, key znode.SessionKey) error {
@@ -74,6 +74,9 @@ func (s *Service) RequireAlive(ctx context.Context, c *Caller) error {
 		return nil
 	}
 	state, err := s.reader.State()
+	if err == nil && c.Generation != 0 {
+		err = c.requireCurrent(state)
+	}
 	if err == nil {
 		_, err = s.touch(ctx, state, *c.Session)
 	}
@@ -136,7 +139,7 @@ func (s *Service) FindSession(ctx context.Context, v View, ref SessionRef) (*zno
 // Renew renews the caller's session and waits for the leader's confirmation.
 func (s *Service) Renew(ctx context.Context, c *Caller) (command.Lease, error) {
 	if state, err := s.reader.State(); err == nil { // An ended session can be reported without a leader.
-		if err := requireNotEnded(state, *c.Session); err != nil {
+		if err := c.requireCurrent(state); err != nil {
 			return command.Lease{}, err
 		}
 	}

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -24,8 +23,7 @@ func (id SessionID) Key() znode.SessionKey { return sha256.Sum256(id[:]) }
 func (s *Service) OpenSession(ctx context.Context, c *Caller, key, name string, timeout time.Duration) (SessionID, *znode.Result, error) {
 	var id SessionID
 	_, _ = rand.Read(id[:]) // never fails
-	timeout = min(max(cmp.Or(timeout, s.settings.SessionTimeout), s.settings.MinSessionTimeout), s.settings.MaxSessionTimeout)
-	op := znode.OpenSessionOp(id.Key(), timeout.Milliseconds())
+	op := znode.OpenSessionOp(id.Key(), s.clampSessionTimeout(timeout).Milliseconds())
 	var err error
 	if op.Session.Label, err = s.label(c, name); err != nil {
 		return id, nil, err

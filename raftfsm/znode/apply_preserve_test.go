@@ -1,0 +1,125 @@
+package znode
+
+import "testing"
+
+func withNull(op Op) Op {
+	op.Null = true
+	return op
+}
+
+func preserving(p string, mode Mode, replace bool, preserved Preserved) Op {
+	op := LoadOp(path(p), "data", mode, 0, replace)
+	op.Preserved = &preserved
+	return op
+}
+
+func TestNullDataDiffersFromEmptyData(t *testing.T) {
+	null, empty := newRigByNewRules(t), newRigByNewRules(t)
+	null.do(withNull(create("/a")))
+	empty.do(create("/a"))
+	if null.Digest() == empty.Digest() || transaction([]Op{withNull(create("/a"))}).Fingerprint() == transaction([]Op{create("/a")}).Fingerprint() {
+		t.Error("the digest or the fingerprint does not cover null data")
+	}
+	null.do(create("/a/child"))
+	null.refuses(NoNode, "/missing", set("/a", "x"), check("/missing"))
+	for _, s := range []*State{null.State(), null.State().Plain()} {
+		empty.Restore(decode(t, encode(t, s)))
+		if !empty.tree.Get(path("/a")).Null() || empty.tree.Get(path("/a/child")).Null() {
+			t.Errorf("a restore from format %d lost the difference", s.Format())
+		}
+	}
+	damage(t, null.encoded())
+
+	if null.do(set("/a", "")).Ops[0].Znode.Null() || null.State().Plain().Format() != formatOutcomes {
+		t.Error("setting empty data left the data null")
+	}
+	if !null.do(withNull(set("/a", ""))).Ops[0].Znode.Null() {
+		t.Error("setting null data left the data empty")
+	}
+}
+
+func TestLoadPreservesVersionsAndTimes(t *testing.T) {
+	r := newRigByNewRules(t).at(5000)
+	source := Preserved{Version: 7, Aversion: 2, Ctime: 100, Mtime: 200}
+	load := func(op Op, want Loaded) {
+		t.Helper()
+		if got := r.do(op).Ops[0].Loaded; got != want {
+			t.Errorf("the effect is %d, want %d", got, want)
+		}
+		if decode(t, r.encoded()).Digest() != r.Digest() {
+			t.Error("a snapshot changes the state")
+		}
+	}
+	load(preserving("/a", Persistent, false, source), LoadedNew)
+	r.wantStat("/a", Stat{Version: 7, Aversion: 2, Ctime: 100, Mtime: 200, Czxid: 1, Mzxid: 1, Pzxid: 1, DataLength: 4})
+	load(preserving("/a", Persistent, true, source), LoadedSame)
+
+	source.Version, source.Mtime = 9, 300
+	load(preserving("/a", Persistent, false, source), LoadedKept)
+	load(preserving("/a", Persistent, true, source), LoadedOver)
+	r.wantStat("/a", Stat{Version: 9, Aversion: 2, Ctime: 100, Mtime: 300, Czxid: 1, Mzxid: 2, Pzxid: 1, DataLength: 4})
+
+	// A version that goes back gets a new czxid, so that an old ETag cannot match.
+	load(preserving("/a", Persistent, true, Preserved{Ctime: 100, Mtime: 150}), LoadedOver)
+	r.wantStat("/a", Stat{Ctime: 100, Mtime: 100, Czxid: 3, Mzxid: 3, Pzxid: 3, DataLength: 4})
+
+	// A container must not expire before its children have been imported.
+	load(preserving("/container", Container, false, source), LoadedNew)
+	load(preserving("/container", Container, true, source), LoadedSame)
+	if due, _ := r.tree.Get(path("/container")).Due(); due != 5000+ContainerGrace || r.stat("/container").Version != 9 {
+		t.Errorf("the container expires at %d and has %+v", due, r.stat("/container"))
+	}
+}
+
+func TestLiftZxidNeverGoesBack(t *testing.T) {
+	r := newRigByNewRules(t)
+	r.do(create("/before"))
+	const source = 5<<32 + 17
+	for _, z := range []Zxid{source, source, 3} {
+		if got := r.do(LiftZxidOp(z)).Zxid; got != source+1 {
+			t.Errorf("after lifting above %d, the zxid is %d", z, got)
+		}
+	}
+	r.do(create("/after"))
+	history := decode(t, r.encoded()).History
+	records, whole := history.After(0)
+	if !whole {
+		t.Fatal("the history was lost")
+	}
+	var last Zxid
+	for record := range records {
+		last = record.Zxid
+	}
+	if last != source+2 || history.Len() != 2 {
+		t.Errorf("the history has %d records up to %d", history.Len(), last)
+	}
+}
+
+func TestZooKeeperFeaturesNeedTheSeventhRules(t *testing.T) {
+	r := newRig(t)
+	r.SetRules(SixthRules)
+	r.open("ann")
+	if !inGeneration("ann", 1, create("/a")).NeedsSeventhRules() {
+		t.Error("a generation may reach an older member")
+	}
+	for _, op := range []Op{withNull(create("/a")), preserving("/a", Persistent, false, Preserved{}), LiftZxidOp(99), TakeOverOp(700)} {
+		if !of("ann", op).NeedsSeventhRules() {
+			t.Errorf("%s may reach an older member", op.Kind)
+		}
+		r.refusesTo(BadArguments, 0, of("ann", op))
+	}
+}
+
+func TestInvalidNullAndPreservedOps(t *testing.T) {
+	notLoad := create("/a")
+	notLoad.Preserved = &Preserved{}
+	for i, ops := range [][]Op{
+		{withNull(createWith("/a", "x"))}, {withNull(remove("/a"))}, {notLoad},
+		{preserving("/a", Persistent, false, Preserved{Version: -1})}, {preserving("/a", Persistent, false, Preserved{Mtime: MaxPreserved + 1})},
+		{LiftZxidOp(MaxLiftedZxid + 1)}, {create("/a"), LiftZxidOp(9)},
+	} {
+		if transaction(ops).Validate() == nil {
+			t.Errorf("transaction %d is valid", i)
+		}
+	}
+}

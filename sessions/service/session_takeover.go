@@ -1,0 +1,64 @@
+package service
+
+import (
+	"cmp"
+	"context"
+	"crypto/subtle"
+	"fmt"
+	"time"
+
+	"holt/raftfsm/znode"
+)
+
+// TakeOverSession binds a session to a new connection, sets its timeout and renews it. The timeout is clamped as in
+// OpenSession. The caller must then use the key and the generation of the returned session.
+//
+// When TakeOverSession returns, each write of an older generation is either in this member's state or will be rejected.
+// The error has the code SessionExpired if a quorum confirms that no live session has this public name and ID, and the
+// code SessionMoved if another connection took the session over at the same time.
+func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Owner, id SessionID, timeout time.Duration) (*znode.Session, error) {
+	state, err := s.linearizableAndRenew(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	key := id.Key()
+	session := state.Sessions.Get(owner)
+	if session == nil || subtle.ConstantTimeCompare(session.Key[:], key[:]) == 0 {
+		return nil, s.SessionEnded(SessionRef{Key: &key}, state.Zxid)
+	}
+	// The write carries the generation that it replaces. If it is delayed until the client has connected to yet another
+	// member, it is rejected and cannot take the session away from that newer connection.
+	previous := *c
+	previous.Session, previous.Generation = &key, session.Generation()
+	res, err := s.Write(ctx, &previous, "", znode.TakeOverOp(s.clampSessionTimeout(timeout).Milliseconds()))
+	if err != nil {
+		return nil, err
+	}
+	if res.Code != znode.OK {
+		return nil, fmt.Errorf("taking over session %s was rejected with %s", owner, res.Code)
+	}
+	return res.Session, nil
+}
+
+// clampSessionTimeout returns the timeout that a session gets if it requests the given one, or 0 for the default.
+func (s *Service) clampSessionTimeout(timeout time.Duration) time.Duration {
+	return min(max(cmp.Or(timeout, s.settings.SessionTimeout), s.settings.MinSessionTimeout), s.settings.MaxSessionTimeout)
+}
+
+// requireCurrent returns an error if, according to state, the caller's session has ended or has been taken over by a
+// newer connection. The caller must have a session.
+func (c *Caller) requireCurrent(state *znode.State) error {
+	if c.Generation != 0 {
+		if live := state.Sessions.ByKey(*c.Session); live != nil {
+			if live.Generation() > c.Generation {
+				return movedError(state.Zxid)
+			}
+			return nil
+		}
+	}
+	return requireNotEnded(state, *c.Session)
+}
+
+func movedError(z znode.Zxid) *Error {
+	return (&Error{Code: SessionMoved, Detail: "another connection has taken the session over"}).at(z)
+}

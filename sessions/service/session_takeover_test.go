@@ -1,0 +1,75 @@
+package service_test
+
+import (
+	"log/slog"
+	"testing"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
+	node, ctx := apitest.NewNode(), t.Context()
+	defer node.Close()
+	cfg := node.Config().ServiceConfig
+	cfg.Logger = slog.New(slog.DiscardHandler)
+	s, err := service.New(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantCode := func(what string, err error, want service.Code) {
+		t.Helper()
+		if err == nil || service.ErrorOf(err).Code != want {
+			t.Errorf("%s: got %v, want %s", what, err, want)
+		}
+	}
+	id, opened, err := s.OpenSession(ctx, &service.Caller{}, "", "", time.Minute)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first := opened.Ops[0].Session
+	old := &service.Caller{Session: &first.Key, Generation: first.Generation()}
+
+	proposed := node.Proposed()
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, service.SessionID{1}, time.Minute)
+	wantCode("wrong password", err, service.SessionExpired)
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner+1, id, time.Minute)
+	wantCode("unknown session", err, service.SessionExpired)
+	if node.Proposed() != proposed {
+		t.Error("a failed takeover was written to the log")
+	}
+
+	// The old connection has queued this write, but it reaches the log after the takeover.
+	pipeline := service.NewPipeline[int](s, old, func() {})
+	pipeline.Add(0, 0, "", []znode.Op{znode.CreateOp(znode.MustPath("/late"), "", znode.Ephemeral)})
+	second, err := s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Millisecond)
+	if err != nil || second.Timeout != service.DefaultMinSessionTimeout.Milliseconds() {
+		t.Fatalf("the takeover returned %+v, %v", second, err)
+	}
+	pipeline.Close(nil)
+	pipeline.Run()
+	_, outcome := (<-pipeline.Done()).At(0)
+	wantCode("queued write", outcome.Err, service.SessionMoved)
+
+	_, err = s.Read(ctx, old, service.Local)
+	wantCode("local read", err, service.SessionMoved)
+	_, err = s.Read(ctx, old, service.Linearizable)
+	wantCode("linearizable read", err, service.SessionMoved)
+	_, err = s.Renew(ctx, old)
+	wantCode("renewal", err, service.SessionMoved)
+	wantCode("liveness check", s.RequireAlive(ctx, old), service.SessionMoved)
+	_, err = s.EndSession(ctx, old, "", service.SessionRef{Key: old.Session})
+	wantCode("close", err, service.SessionMoved)
+
+	current := &service.Caller{Session: &second.Key, Generation: second.Generation()}
+	if view, err := s.Read(ctx, current, service.Local); err != nil || view.Tree.Len() != 1 {
+		t.Errorf("the new connection sees the late write, or fails: %v", err)
+	}
+	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
+		t.Errorf("the new connection cannot close the session: %+v, %v", res, err)
+	}
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Minute)
+	wantCode("closed session", err, service.SessionExpired)
+}
