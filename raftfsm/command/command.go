@@ -60,19 +60,22 @@ const (
 	txnFlags               // the first unused bit
 )
 
+// txnGeneration is the header flag which indicates that the generation of the session follows.
+const txnGeneration = 16
+
 // whoBytes is an upper bound on the size of the encoded identities.
 const whoBytes = acl.MaxWhoBytes + binary.MaxVarintLen64
 
-// txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once
-// and number of ops.
-const txnHeadBytes = 1 + len(znode.SessionKey{}) + 32 + binary.MaxVarintLen64
+// txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once,
+// generation and number of ops.
+const txnHeadBytes = 1 + len(znode.SessionKey{}) + 32 + 2*binary.MaxVarintLen64
 
 // Append appends the encoding of c to b.
 func (c *Command) Append(b []byte) []byte {
 	kind := byte(kindBatch)
 	if c.Restore != nil {
 		kind = kindRestore
-	} else if first := &c.Txns[0]; len(c.Txns) == 1 && first.Once == nil && first.Who == "" {
+	} else if first := &c.Txns[0]; len(c.Txns) == 1 && first.Once == nil && first.Generation == 0 && first.Who == "" {
 		if kind = kindTxn; first.Session != nil {
 			kind = kindSessionTxn
 		}
@@ -109,7 +112,13 @@ func appendHead(b []byte, t *znode.Txn, before acl.Who) []byte {
 	if t.Who != "" {
 		flags |= txnWho
 	}
+	if t.Generation != 0 {
+		flags |= txnGeneration
+	}
 	b = append(b, flags)
+	if t.Generation != 0 {
+		b = binary.AppendUvarint(b, uint64(t.Generation))
+	}
 	if t.Session != nil {
 		b = append(b, t.Session[:]...)
 	}
@@ -149,6 +158,9 @@ func (c *Command) Size() int {
 			n += 32 + len(op.Path.String()) + op.Bytes() + 20*len(op.If)
 			if op.Session != nil {
 				n += sessionOpBytes + len(op.Session.Label.Name) + len(op.Session.Label.From)
+			}
+			if op.Preserved != nil {
+				n += preservedBytes
 			}
 		}
 	}
@@ -284,9 +296,13 @@ func (r *reader) head(kind byte, t *znode.Txn, before acl.Who) {
 	case kindBatch:
 		flags = r.byte()
 	}
-	if flags >= txnFlags {
+	if flags&^txnGeneration >= txnFlags {
 		r.bad = true
 		return
+	}
+	if t.Generation = 0; flags&txnGeneration != 0 {
+		t.Generation = znode.Generation(r.num())
+		r.bad = r.bad || t.Generation == 0
 	}
 	if flags&txnSession != 0 {
 		t.Session = &znode.SessionKey{}

@@ -5,6 +5,9 @@ import "holt/raftfsm/acl"
 // applyOp applies one op at zxid z. It checks for failures in the same order as ZooKeeper's PrepRequestProcessor:
 // arguments, parent, permission, path, existence, version, children.
 func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
+	if (op.Null || op.Preserved != nil) && m.rules < SeventhRules {
+		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
+	}
 	switch op.Kind {
 	case Create:
 		return m.create(op, z)
@@ -53,6 +56,10 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.setACL(op)
 	case SetQuota:
 		return m.setQuota(op)
+	case TakeOver:
+		return m.takeOver(op)
+	case LiftZxid:
+		return m.liftZxid(op)
 	}
 	// The command was validated when it was decoded, so this is a bug. Continuing could let the members diverge.
 	panic("znode: apply of an unknown kind of op: " + op.Kind.String())
@@ -87,7 +94,7 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 		return refused(NoChildrenForEphemerals, parent.Path(), parent)
 	}
 	n := m.makeZnode(p, op.Data, z)
-	n.acl = op.ACL
+	n.acl, n.null = op.ACL, op.Null
 	switch {
 	case op.Mode.Ephemeral():
 		if m.usageOf(m.session.Owner).ephemerals >= MaxSessionEphemerals {
@@ -98,6 +105,9 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 		n.extra = &znodeExtra{pzxid: z, ttl: isContainer}
 	case op.Mode.HasTTL():
 		n.extra = &znodeExtra{pzxid: z, ttl: op.TTL}
+	}
+	if op.Preserved != nil {
+		n.preserve(op.Preserved)
 	}
 	m.link(n, parent, z)
 	return OpResult{Znode: n, Created: true}
@@ -158,6 +168,7 @@ func (m *Machine) setData(op *Op, n *Znode, z Zxid) OpResult {
 		return refused(BadVersion, op.Path, n)
 	}
 	n = n.withData(op.Data, z, m.now)
+	n.null = op.Null
 	m.put(n)
 	m.emit(NodeDataChanged, n)
 	return OpResult{Znode: n}
@@ -300,8 +311,10 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 	switch {
 	case !m.allowed(n, acl.Read):
 		return refused(NoAuth, n.Path(), nil)
-	case sameKind && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL):
+	case sameKind && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL) && n.hasPreserved(op):
 		return OpResult{Znode: n, Loaded: LoadedSame}
+	case sameKind && op.Replace && op.Preserved != nil:
+		return loaded(LoadedOver, m.overwritePreserving(op, n, z))
 	case sameKind && op.Replace:
 		return loaded(LoadedOver, m.overwrite(op, n, z))
 	}

@@ -24,6 +24,8 @@ const (
 	IdempotencyMismatch
 	// NoAuth means that the ACL denies the op to the caller.
 	NoAuth
+	// SessionMoved means that the transaction belongs to an older generation of its session.
+	SessionMoved
 	codes
 )
 
@@ -32,7 +34,7 @@ var codeNames = [codes]string{
 	BadVersion: "bad_version", NotEmpty: "not_empty", NoChildrenForEphemerals: "no_children_for_ephemerals",
 	SessionExpired: "session_expired", NoWatch: "no_watch", QuotaExceeded: "quota_exceeded", StaleTerm: "stale_term",
 	SessionUsed: "session_used", TooLarge: "too_large", IdempotencyMismatch: "idempotency_mismatch",
-	NoAuth: "no_auth",
+	NoAuth: "no_auth", SessionMoved: "session_moved",
 }
 
 func (c Code) String() string {

@@ -65,6 +65,9 @@ func (n *Znode) hash() uint64 {
 	le := binary.LittleEndian
 	le.PutUint64(b[0:], xxhash.Sum64String(n.text))
 	le.PutUint64(b[8:], uint64(n.pathLen))
+	if n.null {
+		b[15] = 1 // pathLen does not reach this byte.
+	}
 	le.PutUint64(b[16:], uint64(n.czxid))
 	le.PutUint64(b[24:], uint64(n.mzxid))
 	le.PutUint64(b[32:], uint64(n.ctime))
@@ -109,6 +112,9 @@ func (s *Session) hash() uint64 {
 	h.add(hashSession, xxhash.Sum64(s.Key[:]), uint64(s.Owner), uint64(s.Timeout), uint64(s.Opened), uint64(s.Used))
 	if s.Label != (Label{}) { // Without a label, the hash matches that of members that predate labels.
 		h.add(xxhash.Sum64String(s.Label.Name), xxhash.Sum64String(s.Label.From))
+	}
+	if s.takeovers != 0 || s.earlierTimeout != 0 {
+		h.add(s.takeovers, uint64(s.earlierTimeout))
 	}
 	return h.sum()
 }

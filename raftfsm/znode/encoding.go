@@ -56,6 +56,7 @@ const (
 	flagOwner                // the znode is ephemeral
 	flagExpires              // the znode has a TTL or is a container
 	flagACL                  // the ACL is not open
+	flagNull                 // the data is null
 	flags                    // the first unused bit
 )
 
@@ -157,6 +158,9 @@ func (e *encoder) node(n *Znode) {
 	}
 	if !n.acl.IsOpen() {
 		flag |= flagACL
+	}
+	if n.null {
+		flag |= flagNull
 	}
 	b := append(e.buf[:0], flag)
 	if flag&flagSameDir == 0 {

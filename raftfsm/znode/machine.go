@@ -134,7 +134,7 @@ func (m *Machine) Apply(txn *Txn) *Result {
 		}
 		m.readLimit = MaxKeptReadBytes
 	}
-	z := m.zxid + 1
+	z := m.nextZxid(txn)
 	r := m.applyOps(txn, z)
 	once := txn.Once != nil && r.Code != NoAuth // NoAuth is not stored, so a retry is checked against the ACLs again.
 	if m.dirty || once {
@@ -159,6 +159,11 @@ func (m *Machine) Apply(txn *Txn) *Result {
 // applyOps applies the ops in order and rolls all of them back if one is rejected.
 func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 	r := newResult(len(txn.Ops))
+	if m.sessionMoved(txn) {
+		r.Ops = append(r.Ops, refused(SessionMoved, txn.Ops[0].Path, nil))
+		r.refuse(len(txn.Ops))
+		return r
+	}
 	if txn.Session != nil {
 		if m.session = m.sessions.ByKey(*txn.Session); m.session == nil {
 			r.SessionOver = true

@@ -58,6 +58,10 @@ const (
 	SetACL
 	// SetQuota sets or removes the quota of a subtree. It must be the only op in its transaction.
 	SetQuota
+	// TakeOver starts a new generation of the transaction's session and sets its timeout. See TakeOverOp.
+	TakeOver
+	// LiftZxid moves the zxid forward. See LiftZxidOp.
+	LiftZxid
 	kinds
 )
 
@@ -66,6 +70,8 @@ var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: 
 	CheckSession: "check_session", Get: "get", Children: "children", Exists: "exists", Load: "load", Raise: "raise", Reap: "reap", Heard: "heard",
 	SetACL:   "set_acl",
 	SetQuota: "set_quota",
+	TakeOver: "take_over",
+	LiftZxid: "lift_zxid",
 }
 
 func (k Kind) String() string {
@@ -112,8 +118,12 @@ type Op struct {
 	// WithACL makes Load import the ACL too. If it is false, ACL must be open and an existing znode keeps its ACL. It
 	// requires FifthRules.
 	WithACL bool
-	// Created is the minimum count of children ever created that Raise ensures.
+	// Null makes the data null, which ZooKeeper distinguishes from empty. Data must be empty. It requires SeventhRules.
+	Null bool
+	// Created is the minimum count of children ever created that Raise ensures, or the zxid that LiftZxid exceeds.
 	Created uint64
+	// Preserved, if not nil, makes Load import the znode's versions and times too.
+	Preserved *Preserved
 
 	// Session holds the arguments of the session ops and CheckSession. It is nil for other ops.
 	Session *SessionOp
@@ -211,7 +221,7 @@ func (op *Op) Reads() bool { return op.Kind == Get || op.Kind == Children || op.
 
 // isSessionOp reports whether the op manages a session or its watches, and so must be alone in its transaction.
 func (op *Op) isSessionOp() bool {
-	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard
+	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard || op.Kind == TakeOver
 }
 
 // mayCreate reports whether the op can create a znode.
@@ -234,7 +244,7 @@ func (op *Op) Validate() error {
 	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
 	}
-	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota} {
+	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota, op.validatePreserved} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -287,7 +297,7 @@ func (op *Op) validateFlags() error {
 		return fmt.Errorf("%s does not support replace", op.Kind)
 	case op.WithACL && op.Kind != Load, !op.ACL.IsOpen() && op.Kind == Load && !op.WithACL:
 		return fmt.Errorf("%s has an ACL flag that does not match the op", op.Kind)
-	case op.Created != 0 && op.Kind != Raise:
+	case op.Created != 0 && op.Kind != Raise && op.Kind != LiftZxid:
 		return fmt.Errorf("%s takes no number of children", op.Kind)
 	case op.Created > MaxCreated:
 		return fmt.Errorf("the count of children ever created is %d; the limit is %d", op.Created, uint64(MaxCreated))
@@ -300,7 +310,7 @@ func (op *Op) validateSession() error {
 	switch {
 	case len(op.Data) > 0 || len(op.If) > 0:
 		return fmt.Errorf("%s takes neither data nor a precondition", op.Kind)
-	case op.Kind == OpenSession && (s.Timeout < MinSessionTimeout || s.Timeout > MaxSessionTimeout):
+	case (op.Kind == OpenSession || op.Kind == TakeOver) && (s.Timeout < MinSessionTimeout || s.Timeout > MaxSessionTimeout):
 		return fmt.Errorf("invalid session timeout of %d ms: it must be from %d to %d", s.Timeout, MinSessionTimeout, MaxSessionTimeout)
 	case op.Kind == CloseSession && (s.Reason == 0 || s.Reason >= reasons):
 		return fmt.Errorf("unknown reason %d for closing a session", s.Reason)
@@ -325,6 +335,8 @@ type Txn struct {
 	// Session is the key of the transaction's session, or nil. The transaction is rejected unless that session is
 	// alive.
 	Session *SessionKey
+	// Generation, if not 0, must be the current generation of Session, or of the session that the transaction closes.
+	Generation Generation
 	// Who holds the caller's identities, which are checked against the ACLs. The empty value is an anonymous caller.
 	Who acl.Who
 	// Once, if not nil, makes the transaction idempotent: it is applied at most once even if it is submitted
@@ -357,10 +369,12 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case (op.isSessionOp() || op.Kind == SetQuota) && len(t.Ops) > 1:
+	case (op.isSessionOp() || op.Kind == SetQuota || op.Kind == LiftZxid) && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
-	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard):
+	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
 		return fmt.Errorf("this %s op requires a session", op.Kind)
+	case t.Generation != 0 && (t.Once != nil || t.Session == nil && op.Kind != CloseSession):
+		return fmt.Errorf("%s takes a generation only within a session and without an idempotency key", op.Kind)
 	case t.Session != nil && (op.Kind == OpenSession || op.Kind == CloseSession):
 		return fmt.Errorf("%s cannot be sent within a session", op.Kind)
 	case t.Session == nil && op.Kind == CheckSession && op.Session.Owner == 0:

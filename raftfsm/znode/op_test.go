@@ -42,7 +42,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 	for i, want := range []string{
 		"ok", "rolled_back", "bad_arguments", "no_node", "node_exists", "bad_version", "not_empty",
 		"no_children_for_ephemerals", "session_expired", "no_watch", "quota_exceeded", "stale_term", "session_used", "too_large",
-		"idempotency_mismatch", "no_auth", "unknown",
+		"idempotency_mismatch", "no_auth", "session_moved", "unknown",
 	} {
 		if got := Code(i).String(); got != want {
 			t.Errorf("code %d is called %s, want %s", i, got, want)
@@ -52,6 +52,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 		"unknown", "create", "put", "set", "delete", "check", "open_session", "close_session", "add_watch", "remove_watch", "check_session",
 		"get", "children", "exists", "load", "raise", "reap", "heard", "set_acl",
 		"set_quota",
+		"take_over", "lift_zxid",
 		"unknown",
 	} {
 		if got := Kind(i).String(); got != want {

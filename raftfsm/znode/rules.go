@@ -40,9 +40,9 @@ func (t *Txn) NeedsSeventhRules() bool {
 			return true
 		}
 	}
-	return false
+	return t.Generation != 0
 }
 
 func (op *Op) needsSeventhRules() bool {
-	return op.Kind > SetACL || op.ACL.NamesUsers()
+	return op.Kind > SetACL || op.ACL.NamesUsers() || op.Null || op.Preserved != nil
 }

@@ -18,6 +18,7 @@ type Tree struct {
 	bytes   int64                // total size of the data
 	size    int64                // contribution to the size of the state
 	guarded int                  // number of znodes whose ACL is not open
+	nulls   int                  // number of znodes whose data is null
 	sum     uint64               // sum of the hashes of all znodes
 	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 }
@@ -101,9 +102,12 @@ func (t *Tree) Bytes() int64 { return t.bytes }
 // Guarded reports whether any znode has an ACL that is not open.
 func (t *Tree) Guarded() bool { return t.guarded > 0 }
 
+// HasNullData reports whether the data of any znode is null.
+func (t *Tree) HasNullData() bool { return t.nulls > 0 }
+
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, sum: t.sum}
+	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, sum: t.sum}
 	if t.due != nil {
 		c.due = t.due.Copy()
 	}
@@ -178,6 +182,9 @@ func (t *Tree) updateTotals(n *Znode, sign int) {
 	t.sum += uint64(sign) * n.hash()
 	if !n.acl.IsOpen() {
 		t.guarded += sign
+	}
+	if n.null {
+		t.nulls += sign
 	}
 }
 

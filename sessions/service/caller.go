@@ -18,6 +18,9 @@ type Caller struct {
 	Address netip.Addr
 	// Session is the key of the session that the request belongs to, or nil.
 	Session *znode.SessionKey
+	// Generation is the generation of Session that the caller's connection holds, or 0 if the protocol does not tie
+	// sessions to connections. See TakeOverSession.
+	Generation znode.Generation
 	// Seen is the last zxid that the client has seen. Reads and writes wait until this member has reached it.
 	Seen znode.Zxid
 	// SHA1Digests makes the scheme auth expand to ZooKeeper's SHA-1 digests, which its clients compare with their own.

@@ -26,6 +26,8 @@ const (
 	Behind         Code = "behind"
 	ShuttingDown   Code = "shutting_down"
 	DiskFull       Code = "disk_full"
+	// SessionMoved occurs only for a Caller with a Generation, and therefore never over HTTP.
+	SessionMoved Code = "session_moved"
 	// OutcomeUnknown is the only code after which a write may still be applied.
 	OutcomeUnknown Code = "outcome_unknown"
 )

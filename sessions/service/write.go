@@ -82,6 +82,9 @@ func (c *Caller) bind(txn *znode.Txn, key string, request []znode.Op) {
 	if kind := txn.Ops[0].Kind; kind != znode.OpenSession && kind != znode.CloseSession {
 		txn.Session = c.Session
 	}
+	if op := &txn.Ops[0]; txn.Session != nil || op.Kind == znode.CloseSession && c.Session != nil && op.Session.Key == *c.Session {
+		txn.Generation = c.Generation
+	}
 	if key != "" {
 		keyed := *txn
 		if request != nil {
@@ -104,13 +107,16 @@ func (s *Service) checkSessionBeforeWrite(ctx context.Context, c *Caller, first 
 	if hasKey || err != nil { // A member that has not caught up can still forward the write.
 		return nil
 	}
-	return requireNotEnded(state, *c.Session)
+	return c.requireCurrent(state)
 }
 
 // sessionError returns an error if a transaction was rejected because its session had ended. It also does so for the
 // replay of a write whose effects have since ended with the session: reporting success would make the client believe
 // that it still holds them.
 func (s *Service) sessionError(txn *znode.Txn, res *znode.Result) error {
+	if res.Code == znode.SessionMoved {
+		return movedError(res.Zxid)
+	}
 	if !res.SessionOver && !res.Gone {
 		return nil
 	}
