@@ -1,0 +1,32 @@
+package command
+
+import (
+	"net/netip"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+func TestAuthorsSurviveEncoding(t *testing.T) {
+	ann, bob := znode.NewAuthor("ann", true, netip.IPv6Loopback()), znode.NewAuthor("bob", false, netip.Addr{})
+	var decoded Command // It is reused, as in the state machine.
+	for _, authors := range [][]znode.Author{{ann}, {""}, {ann, ann, bob, "", bob}} {
+		var c Command
+		for _, a := range authors {
+			c.Txns = append(c.Txns, znode.Txn{Author: a, Ops: []znode.Op{znode.PutOp(znode.Root, "x")}})
+		}
+		b := c.Append(nil)
+		if err := decoded.Decode(b); err != nil || len(b) > c.Size() {
+			t.Fatalf("%q: %d bytes, estimated as %d: %v", authors, len(b), c.Size(), err)
+		}
+		for i, want := range authors {
+			if txn := &decoded.Txns[i]; txn.Author != want || txn.NeedsSeventhRules() != (want != "") {
+				t.Errorf("transaction %d of %q has the author %q", i, authors, txn.Author)
+			}
+		}
+	}
+	malformed := Command{Txns: []znode.Txn{{Author: "\x10short", Ops: []znode.Op{znode.PutOp(znode.Root, "x")}}}}
+	if decoded.Decode(malformed.Append(nil)) == nil {
+		t.Error("a malformed author was decoded")
+	}
+}

@@ -1,0 +1,356 @@
+package znode
+
+import (
+	"encoding/binary"
+	"math/bits"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+// Retention of previous versions. Apply's results depend on these numbers, so changing one requires new Rules.
+const (
+	// KeptVersions is the number of previous versions of a znode that are evicted last.
+	KeptVersions = 10
+	// QuietPause is the pause between two changes that makes a znode quiet for its next KeptVersions changes, in
+	// milliseconds.
+	QuietPause = int64(time.Hour / time.Millisecond)
+
+	// The overheads estimate the memory that is used in addition to paths, data, ACLs and authors.
+	revisionOverhead = 192
+	trailOverhead    = 320
+	deletedOverhead  = 96
+)
+
+// Versions holds the part of the previous versions that is not attached to the znodes in the tree. It is unrelated to
+// History, which buffers events. The zero value keeps no versions.
+//
+// Each persistent znode points to its trail, which describes its last change and holds its previous versions. A write
+// therefore needs no second lookup. When a znode is deleted, its trail moves to a copy without data in a second tree,
+// and it moves back if the path is created again.
+type Versions struct {
+	since   Moment
+	deleted *Tree           // nil if no versions are kept
+	bytes   [numPools]int64 // the cost of the trails in each pool
+	sum     uint64          // the sum of the hashes of all trails
+}
+
+// Moment is the position of a transaction, both as a zxid and as a time in milliseconds since the Unix epoch. Neither
+// decreases from one transaction to the next.
+type Moment struct {
+	Zxid Zxid
+	Time int64
+}
+
+func laterOf(a, b Moment) Moment { return Moment{max(a.Zxid, b.Zxid), max(a.Time, b.Time)} }
+
+// Enabled reports whether previous versions are being kept.
+func (v *Versions) Enabled() bool { return v.deleted != nil }
+
+// Since returns the last transaction before versions began to be kept. No earlier state can be read.
+func (v *Versions) Since() Moment { return v.since }
+
+// Bytes returns the estimated memory that the previous versions use.
+func (v *Versions) Bytes() (total int64) {
+	for _, b := range v.bytes {
+		total += b
+	}
+	return total
+}
+
+func (v *Versions) copy() Versions {
+	c := *v
+	if v.deleted != nil {
+		c.deleted = v.deleted.Copy()
+	}
+	return c
+}
+
+// hash returns the contribution of the versions to the digest, which is 0 if none are kept.
+func (v *Versions) hash() uint64 {
+	if !v.Enabled() {
+		return 0
+	}
+	var h hasher
+	h.add(sectionVersions, uint64(v.since.Zxid), uint64(v.since.Time), v.sum)
+	return h.sum()
+}
+
+// stamp describes one change of a znode.
+type stamp struct {
+	at      Moment
+	author  Author
+	kind    Kind // Create, Set, Delete, SetACL or EraseHistory
+	deleted bool // the znode did not exist after the change
+	erased  bool // the data after the change has been erased
+}
+
+// revision is a previous version of a znode, together with the change that produced it.
+type revision struct {
+	znode Znode // as returned by Znode.retained
+	stamp
+	sum uint64
+}
+
+func newRevision(n Znode, s stamp) revision {
+	r := revision{znode: n, stamp: s}
+	r.sum = s.hash(r.znode.hash(), noTrail)
+	return r
+}
+
+func (r *revision) cost() int64 {
+	return int64(revisionOverhead + len(r.znode.text) + len(r.znode.acl.Encoded()) + len(r.author))
+}
+
+// trail is the history of one path. It is immutable, except that the machine may append to earlier beyond its length,
+// where no reader looks.
+//
+// The revisions have no gaps: only the oldest are ever evicted. When a deletion is evicted, the trail no longer shows
+// that the path was in use before, so the parent's trail records this in forgot.
+type trail struct {
+	// last is the change that produced the znode. If its kind is 0, only its author is set, and the rest of it and born
+	// follow from the znode's stat.
+	last    stamp
+	born    Moment     // the creation of the oldest znode that the trail describes
+	earlier []revision // oldest first
+	forgot  Moment     // the set of children is unknown before this moment
+	quiet   uint8      // the number of further changes after which the znode is no longer quiet
+
+	path  string // a copy of the path that does not share memory with any data; set if cost is not 0
+	bytes int64  // the sum of the costs of the revisions
+	sum   uint64 // the sum of the hashes of the revisions
+}
+
+// noTrail is the trail of a znode whose author is unknown and that has no previous versions.
+var noTrail = &trail{}
+
+// trail returns the trail of n, which is never nil.
+func (n *Znode) trail() *trail {
+	if n.extra == nil || n.extra.trail == nil {
+		return noTrail
+	}
+	return n.extra.trail
+}
+
+// isPlain reports whether n has no znodeExtra, or one that only carries a trail. Such a znodeExtra is invisible to the
+// stat, the hash and the encoding of the znode. It lets the znodes of one author share a trail at no cost in memory.
+func (n *Znode) isPlain() bool {
+	m := n.extra
+	return m == nil || m.trail != nil && m.pzxid == 0 && m.aversion == 0
+}
+
+// setTrail attaches t to a znode that no reader has seen yet.
+func (n *Znode) setTrail(t *trail) {
+	both := &struct {
+		extra znodeExtra
+		trail trail
+	}{trail: *t}
+	if n.extra != nil {
+		both.extra = *n.extra
+	}
+	both.extra.trail, n.extra = &both.trail, &both.extra
+}
+
+// shareTrail is like setTrail, but reuses the trail of from, which may be nil. from must be plain if n is.
+func (n *Znode) shareTrail(from *znodeExtra) {
+	if n.isPlain() {
+		n.extra = from
+		return
+	}
+	m := *n.extra
+	if m.trail = nil; from != nil {
+		m.trail = from.trail
+	}
+	n.extra = &m
+}
+
+// withoutTrail returns n, or a copy of n if it has a trail.
+func (n *Znode) withoutTrail() *Znode {
+	if n.trail() == noTrail {
+		return n
+	}
+	c := *n
+	c.shareTrail(nil)
+	return &c
+}
+
+// withoutTrails returns a copy of t in which no znode has a trail.
+func (t *Tree) withoutTrails() *Tree {
+	out := t.Copy()
+	for n := range t.All() {
+		if bare := n.withoutTrail(); bare != n {
+			out.replace(bare)
+		}
+	}
+	return out
+}
+
+// replace stores n in place of a znode that differs from it only in its trail.
+func (t *Tree) replace(n *Znode) {
+	t.znodes.Set(n)
+	t.indexExpiry(n)
+}
+
+// retained returns the part of n that a revision keeps. Of the children, that is only how many were ever created.
+func (n *Znode) retained() Znode {
+	c := *n
+	c.extra = nil
+	if m := n.extra; m != nil && (m.aversion != 0 || m.ttl != 0 || m.created != 0) {
+		c.extra = &znodeExtra{pzxid: n.czxid, created: m.created, aversion: m.aversion, ttl: m.ttl}
+	}
+	return c
+}
+
+// lastStamp returns the change that produced n, and the creation of the oldest znode in its trail. since is the start of
+// the history.
+func (n *Znode) lastStamp(since Moment) (last stamp, born Moment) {
+	t := n.trail()
+	if t.last.kind != 0 {
+		return t.last, t.born
+	}
+	return n.impliedStamp(t.last.author, since)
+}
+
+// impliedStamp is like lastStamp, but derives the results from the stat. An import can set any times, so those of changes
+// before the history are limited to its start.
+func (n *Znode) impliedStamp(author Author, since Moment) (last stamp, born Moment) {
+	last, born = stamp{at: Moment{n.mzxid, n.mtime}, author: author, kind: Set}, Moment{n.czxid, n.ctime}
+	if n.version == 0 {
+		last.kind = Create
+	}
+	for _, m := range []*Moment{&last.at, &born} {
+		if m.Zxid <= since.Zxid {
+			m.Time = min(m.Time, since.Time)
+		}
+	}
+	return last, born
+}
+
+// isAuthorOnly reports whether the trail holds nothing but an author, so that znodes can share it.
+func (t *trail) isAuthorOnly() bool { return t.last.kind == 0 && t.forgot == Moment{} }
+
+// sameAs reports whether t and o have no revisions and are equal, so that znodes can share them.
+func (t *trail) sameAs(o *trail) bool {
+	return t.cost() == 0 && o.cost() == 0 && t.last == o.last && t.born == o.born && t.forgot == o.forgot && t.quiet == o.quiet
+}
+
+// cost returns the bytes that evicting the whole trail frees.
+func (t *trail) cost() int64 {
+	switch {
+	case t.last.deleted:
+		return t.bytes + int64(trailOverhead+deletedOverhead+len(t.path))
+	case len(t.earlier) > 0:
+		return t.bytes + int64(trailOverhead+len(t.path))
+	}
+	return 0
+}
+
+// push appends a revision.
+func (t *trail) push(r revision) {
+	if n := len(t.earlier); n == cap(t.earlier) { // The built-in append would leave up to half of the memory unused.
+		t.earlier = append(make([]revision, 0, n+n/2+1), t.earlier...)
+	}
+	t.earlier = append(t.earlier, r)
+	t.bytes += r.cost()
+	t.sum += r.sum
+}
+
+// dropOldest removes the oldest n revisions, and returns the last deletion among them.
+func (t *trail) dropOldest(n int) (deletion Moment) {
+	for i := range t.earlier[:n] {
+		r := &t.earlier[i]
+		t.bytes -= r.cost()
+		t.sum -= r.sum
+		if !r.deleted {
+			continue
+		}
+		next := &t.last
+		if i+1 < len(t.earlier) {
+			next = &t.earlier[i+1].stamp
+		}
+		if deletion = r.at; !next.deleted {
+			t.born = next.at
+		}
+	}
+	rest := t.earlier[n:]
+	if t.earlier = nil; len(rest) > 0 {
+		t.earlier = append(make([]revision, 0, len(rest)+len(rest)/4+1), rest...)
+	}
+	return deletion
+}
+
+// trailHash returns the contribution of the trail of n to the digest.
+func (n *Znode) trailHash() uint64 {
+	t := n.trail()
+	if t == noTrail {
+		return 0
+	}
+	subject := xxhash.Sum64String(n.text[:n.pathLen])
+	if t.last.deleted {
+		subject = n.hash() // The tree's sum does not cover a deleted znode.
+	}
+	return t.sum + t.last.hash(subject, t)
+}
+
+// hash combines the stamp with the hash of its subject and with the scalar fields of t. It runs three times for each
+// change, so the fields are laid out by hand, as in Znode.hash.
+func (s *stamp) hash(subject uint64, t *trail) uint64 {
+	var b [9 * 8]byte
+	le := binary.LittleEndian
+	le.PutUint64(b[0:], subject)
+	le.PutUint64(b[8:], uint64(s.at.Zxid))
+	le.PutUint64(b[16:], uint64(s.at.Time))
+	le.PutUint64(b[24:], xxhash.Sum64String(string(s.author)))
+	le.PutUint64(b[32:], uint64(t.forgot.Zxid))
+	le.PutUint64(b[40:], uint64(t.forgot.Time))
+	le.PutUint64(b[48:], uint64(t.born.Zxid))
+	le.PutUint64(b[56:], uint64(t.born.Time))
+	b[64], b[65], b[66], b[67] = sectionVersions, byte(s.kind), s.flags(), t.quiet
+	return xxhash.Sum64(b[:])
+}
+
+// pool is a class of trails that compete for memory among themselves. Eviction always takes from the pool that holds
+// the most bytes, so activity in the other pools cannot reduce a pool below 1/numPools of the budget.
+type pool uint8
+
+const (
+	queuePool        pool = iota // deleted znodes that had a sequence number or a TTL, or were containers
+	busyDeletedPool              // other deleted znodes that were not quiet
+	busyPool                     // existing znodes that are not quiet
+	quietDeletedPool             // other deleted znodes that were quiet
+	quietPool                    // existing znodes that are quiet
+	numPools
+)
+
+// pool returns the pool of the trail of n.
+func (n *Znode) pool() pool {
+	switch t, name := n.trail(), n.Name(); {
+	case !t.last.deleted && t.quiet > 0:
+		return quietPool
+	case !t.last.deleted:
+		return busyPool
+	case n.Mode() != Persistent || IsNumber(name[max(0, len(name)-numberDigits):]):
+		return queuePool
+	case t.quiet > 0:
+		return quietDeletedPool
+	}
+	return busyDeletedPool
+}
+
+// evictionKey orders the trails of a pool. Those with more than KeptVersions revisions come first, roughly from the
+// largest to the smallest. The others follow from the least to the most recently changed.
+type evictionKey struct {
+	rank uint64
+	path string
+}
+
+func lessEvictionKey(a, b evictionKey) bool {
+	return a.rank < b.rank || a.rank == b.rank && a.path < b.path
+}
+
+func (t *trail) evictionKey() evictionKey {
+	if len(t.earlier) > KeptVersions {
+		return evictionKey{uint64(bits.LeadingZeros64(uint64(t.bytes))), t.path}
+	}
+	return evictionKey{64 + uint64(t.last.at.Zxid), t.path}
+}

@@ -1,0 +1,396 @@
+package znode
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"holt/raftfsm/acl"
+)
+
+// versionIndex holds what the machine derives from the trails. It is not part of the state.
+type versionIndex struct {
+	pools   [numPools]*btree.BTreeG[evictionKey] // the trails whose cost is not 0
+	authors authorCache
+	evicted []evictedDeletion // not yet recorded in the parents' trails
+	// imported holds the trail of the last znode that was created with imported times. The znodes of a batch share it.
+	imported *znodeExtra
+}
+
+// evictedDeletion is the evicted deletion of a child of parent.
+type evictedDeletion struct {
+	parent Path
+	at     Moment
+}
+
+// authorCache maps recent authors to a znodeExtra whose trail holds only that author.
+type authorCache map[Author]*znodeExtra
+
+// maxCachedAuthors is the size at which the machine empties its authorCache.
+const maxCachedAuthors = 4096
+
+// get returns the shared znodeExtra of an author, or nil for the unknown author.
+func (c authorCache) get(a Author) *znodeExtra {
+	extra := c[a]
+	if extra == nil && a != "" {
+		a = Author(strings.Clone(string(a))) // The argument shares memory with a log entry.
+		extra = &znodeExtra{trail: &trail{last: stamp{author: a}}}
+		c[a] = extra
+	}
+	return extra
+}
+
+// resetVersions starts an empty history at the current zxid if the settings ask for one. No znode may have a trail.
+func (m *Machine) resetVersions() {
+	m.versions = Versions{}
+	if m.settings.HistoryBytes > 0 {
+		m.versions = Versions{since: Moment{m.zxid, m.time}, deleted: emptyTree()}
+	}
+	m.versionIndex = newVersionIndex()
+}
+
+func newVersionIndex() versionIndex {
+	index := versionIndex{authors: authorCache{}}
+	for i := range index.pools {
+		index.pools[i] = newBTree(lessEvictionKey)
+	}
+	return index
+}
+
+// adjustVersions makes the history follow new settings.
+func (m *Machine) adjustVersions() {
+	if m.versions.Enabled() == (m.settings.HistoryBytes > 0) {
+		m.evictVersions()
+		return
+	}
+	m.tree = m.tree.withoutTrails()
+	m.resetVersions()
+}
+
+// adoptVersions continues the history of s.
+func (m *Machine) adoptVersions(s *State) {
+	m.versions, m.versionIndex = s.Versions.copy(), newVersionIndex()
+	if !s.Versions.Enabled() {
+		return
+	}
+	for _, tree := range []*Tree{s.Tree, s.Versions.deleted} {
+		for n := range tree.All() {
+			t := n.trail()
+			if t.cost() > 0 {
+				m.versionIndex.pools[n.pool()].Set(t.evictionKey())
+			}
+			if cap(t.earlier) > len(t.earlier) { // The machine that produced s may still append to it.
+				clipped := *t
+				clipped.earlier = slices.Clip(t.earlier)
+				m.replaceTrail(n, &clipped)
+			}
+		}
+	}
+}
+
+// recordVersions adds the changes of a transaction that has succeeded to the trails, and evicts what no longer fits.
+// It modifies the transaction's new znodes in place, since no reader has seen them yet.
+func (m *Machine) recordVersions(author Author) {
+	if !m.versions.Enabled() {
+		return
+	}
+	if len(m.versionIndex.authors) >= maxCachedAuthors {
+		clear(m.versionIndex.authors)
+	}
+	if shared := m.versionIndex.authors.get(author); shared != nil {
+		author = shared.trail.last.author
+	}
+	s := stamp{at: Moment{m.zxid, m.time}, author: author}
+	for _, c := range m.undo {
+		m.recordChange(c.old, c.new, s)
+	}
+	for _, n := range m.erasing {
+		m.erase(n, s)
+	}
+	m.erasing = nil
+	m.evictVersions()
+}
+
+// recordChange records that n replaced old. One of them may be nil.
+func (m *Machine) recordChange(old, n *Znode, s stamp) {
+	switch {
+	case old != nil && old.Owner() != 0 || n != nil && n.Owner() != 0:
+		return
+	case old == nil:
+		if old, _ = m.versions.deleted.znodes.Get(n); old == nil {
+			m.startTrail(n, s)
+			return
+		}
+		m.versions.deleted.znodes.Delete(old)
+		s.kind = Create
+	case n == nil:
+		remains := old.retained()
+		remains.text, remains.null = strings.Clone(old.Path().String()), false
+		n, s.kind, s.deleted = &remains, Delete, true
+		m.versions.deleted.znodes.Set(n)
+	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
+		s.kind = Set
+	case n.Stat().Aversion != old.Stat().Aversion:
+		s.kind = SetACL
+	default: // Only the children changed. n was copied from old before this transaction gave old a new trail.
+		if n.trail() != old.trail() {
+			n.shareTrail(old.extra)
+		}
+		return
+	}
+	t := m.extendTrail(old, s)
+	m.attachTrail(n, &t)
+	m.reindex(old, n)
+}
+
+// startTrail records the creation of a znode at a path without a trail.
+func (m *Machine) startTrail(n *Znode, s stamp) {
+	s.kind = Create
+	t, index := trail{last: s, born: s.at}, &m.versionIndex
+	if m.isImplied(n, &t) {
+		n.shareTrail(index.authors.get(s.author))
+	} else {
+		if index.imported == nil || !index.imported.trail.sameAs(&t) {
+			index.imported = &znodeExtra{trail: new(t)}
+		}
+		n.shareTrail(index.imported)
+	}
+	m.versions.sum += n.trailHash()
+}
+
+// isImplied reports whether t has no revisions, and its last change follows from the stat of n.
+func (m *Machine) isImplied(n *Znode, t *trail) bool {
+	if len(t.earlier) > 0 {
+		return false
+	}
+	last, born := n.impliedStamp(t.last.author, m.versions.since)
+	return t.last == last && t.born == born
+}
+
+// extendTrail returns the trail of n after the change s. No trail may exceed the share of one pool.
+func (m *Machine) extendTrail(n *Znode, s stamp) trail {
+	t := *n.trail()
+	before, born := n.lastStamp(m.versions.since)
+	t.push(newRevision(n.retained(), before))
+	t.last, t.born = s, born
+	if t.path == "" {
+		t.path = strings.Clone(n.Path().String())
+	}
+	if s.at.Time-before.at.Time >= QuietPause {
+		t.quiet = KeptVersions
+	} else if t.quiet > 0 {
+		t.quiet--
+	}
+	for t.bytes > m.settings.HistoryBytes/int64(numPools) {
+		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
+	}
+	return t
+}
+
+// surplus returns the number of revisions to evict from a trail that has more than KeptVersions, and otherwise 0.
+// Evicting up to half at once spreads the cost of copying the rest over many writes.
+func (t *trail) surplus() int {
+	return max(min(len(t.earlier)/2, len(t.earlier)-KeptVersions), 0)
+}
+
+// attachTrail gives t to a znode that no reader has seen yet.
+func (m *Machine) attachTrail(n *Znode, t *trail) {
+	if m.isImplied(n, t) {
+		*t = trail{last: stamp{author: t.last.author}, forgot: t.forgot}
+	}
+	if t.isAuthorOnly() {
+		n.shareTrail(m.versionIndex.authors.get(t.last.author))
+	} else {
+		n.setTrail(t)
+	}
+}
+
+// replaceTrail replaces an existing or deleted znode with a copy that has the trail t.
+func (m *Machine) replaceTrail(n *Znode, t *trail) {
+	c := *n
+	if m.attachTrail(&c, t); t.last.deleted {
+		m.versions.deleted.znodes.Set(&c)
+	} else {
+		m.tree.replace(&c)
+	}
+	m.reindex(n, &c)
+}
+
+// reindex updates the totals and the eviction order after n has replaced old. n is nil if the trail was evicted.
+func (m *Machine) reindex(old, n *Znode) {
+	was, is := old.trail(), noTrail
+	from, to := old.pool(), pool(0)
+	m.versions.add(old, -1)
+	if n != nil {
+		is, to = n.trail(), n.pool()
+		m.versions.add(n, +1)
+	}
+	if was.cost() > 0 && is.cost() > 0 && from == to && was.evictionKey().rank == is.evictionKey().rank {
+		return
+	}
+	if was.cost() > 0 {
+		m.versionIndex.pools[from].Delete(was.evictionKey())
+	}
+	if is.cost() > 0 {
+		m.versionIndex.pools[to].Load(is.evictionKey()) // Load is Set with a shortcut for the greatest key.
+	}
+}
+
+// add adds the trail of n to the totals if sign is +1, and subtracts it if sign is -1.
+func (v *Versions) add(n *Znode, sign int) {
+	v.bytes[n.pool()] += int64(sign) * n.trail().cost()
+	v.sum += uint64(sign) * n.trailHash()
+}
+
+// evictVersions evicts previous versions until they fit their budget.
+func (m *Machine) evictVersions() {
+	for budget := m.historyBudget(); m.versions.Bytes() > budget; {
+		largest := slices.Index(m.versions.bytes[:], slices.Max(m.versions.bytes[:]))
+		key, _ := m.versionIndex.pools[largest].Min()
+		path := Path{key.path}
+		n := m.versions.latest(m.tree, path)
+		t := *n.trail()
+		switch surplus := t.surplus(); {
+		case surplus > 0:
+			m.noteEvicted(path, t.dropOldest(surplus))
+			m.replaceTrail(n, &t)
+		case t.last.deleted:
+			m.noteEvicted(path, t.last.at)
+			m.versions.deleted.znodes.Delete(n)
+			m.reindex(n, nil)
+		default:
+			m.noteEvicted(path, t.dropOldest(len(t.earlier)))
+			m.replaceTrail(n, &t)
+		}
+	}
+	for _, e := range m.versionIndex.evicted {
+		// If the parent has no trail either, its own deletion was later and has been recorded further up.
+		if n := m.versions.latest(m.tree, e.parent); n != nil {
+			t := *n.trail()
+			t.forgot = laterOf(t.forgot, e.at)
+			m.replaceTrail(n, &t)
+		}
+	}
+	clear(m.versionIndex.evicted)
+	m.versionIndex.evicted = m.versionIndex.evicted[:0]
+}
+
+// noteEvicted notes that a deletion of p has been evicted, unless at is zero.
+func (m *Machine) noteEvicted(p Path, at Moment) {
+	switch all := m.versionIndex.evicted; {
+	case at == Moment{}:
+	case len(all) > 0 && all[len(all)-1].parent == p.Parent():
+		all[len(all)-1].at = laterOf(all[len(all)-1].at, at)
+	default:
+		m.versionIndex.evicted = append(all, evictedDeletion{p.Parent(), at})
+	}
+}
+
+// latest returns the persistent znode at p, or what remains of it if it was deleted, or nil.
+func (v *Versions) latest(tree *Tree, p Path) *Znode {
+	n := tree.Get(p)
+	switch {
+	case n != nil && n.Owner() == 0:
+		return n
+	case v.deleted == nil:
+		return nil
+	}
+	return v.deleted.Get(p)
+}
+
+// EraseHistoryOp returns an op that erases the data of the previous versions of p and, if recursive is set, of its
+// descendants, whether they exist or were deleted. OpResult.Deleted is the number of values erased. The op must be alone
+// in its transaction, and requires SeventhRules.
+func EraseHistoryOp(p Path, recursive bool) Op {
+	return Op{Kind: EraseHistory, Path: p, Recursive: recursive}
+}
+
+// eraseHistory checks an EraseHistoryOp and selects its znodes, which recordVersions then changes. The caller needs the
+// admin permission on the op's path and on each of those znodes. For a deleted znode, its last ACL decides.
+func (m *Machine) eraseHistory(op *Op) (result OpResult) {
+	if m.rules < SeventhRules {
+		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
+	}
+	top := m.versions.latest(m.tree, op.Path)
+	if r, denied := m.denyErase(op.Path, top); denied {
+		return r
+	}
+	var selected []*Znode
+	for _, p := range m.pathsWithVersions(op) {
+		n := m.versions.latest(m.tree, p)
+		values := n.erasableValues()
+		if values == 0 {
+			continue
+		}
+		if r, denied := m.denyErase(p, n); denied {
+			r.Path = op.Path // The caller may not be allowed to learn the name.
+			return r
+		}
+		selected = append(selected, n)
+		result.Deleted += values
+	}
+	if top == nil && selected == nil && m.tree.Get(op.Path) == nil {
+		return refused(NoNode, op.Path, nil)
+	}
+	m.erasing, m.dirty = selected, selected != nil
+	return result
+}
+
+func (m *Machine) denyErase(p Path, n *Znode) (r OpResult, denied bool) {
+	return refused(NoAuth, p, nil), n != nil && !m.allowed(n, acl.Admin)
+}
+
+// pathsWithVersions returns the paths that op covers and that may have previous versions. It scans the pools rather
+// than the subtree, so that the budget bounds its time.
+func (m *Machine) pathsWithVersions(op *Op) (paths []Path) {
+	switch {
+	case !m.versions.Enabled():
+	case op.Recursive:
+		for _, pool := range m.versionIndex.pools {
+			pool.Scan(func(key evictionKey) bool {
+				if covers(op.Path, Path{key.path}) {
+					paths = append(paths, Path{key.path})
+				}
+				return true
+			})
+		}
+	case m.versions.latest(m.tree, op.Path) != nil:
+		paths = append(paths, op.Path)
+	}
+	return paths
+}
+
+// holdsOldValue reports whether r has data other than the current data of n, which an ACL change leaves in place.
+func (r *revision) holdsOldValue(n *Znode) bool {
+	old := &r.znode
+	return old.Data() != "" && (old.czxid != n.czxid || old.version != n.version || old.Data() != n.Data())
+}
+
+func (n *Znode) erasableValues() (count int) {
+	t := n.trail()
+	for i := range t.earlier {
+		if t.earlier[i].holdsOldValue(n) {
+			count++
+		}
+	}
+	return count
+}
+
+// erase removes the old values from the trail of n, and records the erasure as a change.
+func (m *Machine) erase(n *Znode, s stamp) {
+	t := *n.trail()
+	t.earlier, t.bytes, t.sum = nil, 0, 0
+	for _, r := range n.trail().earlier {
+		if r.holdsOldValue(n) {
+			r.znode.text, r.erased = t.path, true
+			r = newRevision(r.znode, r.stamp)
+		}
+		t.push(r)
+	}
+	erased := *n
+	erased.setTrail(&t)
+	s.kind, s.deleted = EraseHistory, t.last.deleted
+	t = m.extendTrail(&erased, s)
+	m.replaceTrail(n, &t)
+}

@@ -1,0 +1,261 @@
+package znode
+
+import (
+	"math"
+	"strings"
+)
+
+// sectionVersions is the tag of versionsSection, and the prefix of the hashes of versions.
+const sectionVersions = 12
+
+// versionsSection stores the previous versions:
+//
+//	since      zxid and time
+//	existing   for each persistent znode, in tree order: one of the trail forms below
+//	deleted    their number, and for each one in tree order: path, znode and trail
+//
+// A trail consists of its last stamp, born, forgot, quiet, the number of revisions, and the stamp and znode of each. Authors
+// and ACLs are written as indexes, followed by the value at its first occurrence.
+var versionsSection = optionalSection{
+	tag:     sectionVersions,
+	present: func(s *State) bool { return s.Versions.Enabled() },
+	encode:  func(e *encoder, s *State) { (&versionsEncoder{e, map[Author]uint64{}}).versions(s) },
+	decode: func(d *decoder, s *State) error {
+		(&versionsDecoder{decoder: d, state: s, shared: authorCache{}}).versions()
+		return d.bad
+	},
+}
+
+// The forms of the trail of an existing znode.
+const (
+	trailFollows  = iota
+	trailRepeated // the trail equals the last one that was written in full
+	trailAuthor   // the trail holds only an author, whose index is added to this number
+)
+
+// Flags of an encoded stamp.
+const (
+	stampDeleted = 1 << iota
+	stampErased
+	stampFlags // the first unused bit
+)
+
+// Flags of an encoded previous version.
+const (
+	retainedACL = 1 << iota
+	retainedNull
+	retainedFlags // the first unused bit
+)
+
+func (s *stamp) flags() (flags byte) {
+	if s.deleted {
+		flags |= stampDeleted
+	}
+	if s.erased {
+		flags |= stampErased
+	}
+	return flags
+}
+
+type versionsEncoder struct {
+	*encoder
+	authors map[Author]uint64 // index of each author written so far
+}
+
+func (e *versionsEncoder) versions(s *State) {
+	v := &s.Versions
+	e.flush(appendNums(e.buf[:0], uint64(v.since.Zxid), uint64(v.since.Time)))
+	previous := noTrail
+	for n := range s.Tree.All() {
+		switch t := n.trail(); {
+		case n.Owner() != 0:
+		case t.isAuthorOnly():
+			e.flush(e.appendAuthor(e.buf[:0], t.last.author, trailAuthor))
+		case t.sameAs(previous):
+			e.flush(append(e.buf[:0], trailRepeated))
+		default:
+			e.trail(append(e.buf[:0], trailFollows), t)
+			previous = t
+		}
+	}
+	e.num(uint64(v.deleted.Len()))
+	for n := range v.deleted.All() {
+		e.trail(e.appendRetained(appendString(e.buf[:0], n.Path().String()), n), n.trail())
+	}
+}
+
+// flush writes b, which was built in e.buf.
+func (e *versionsEncoder) flush(b []byte) {
+	e.buf = b
+	e.write(b)
+}
+
+// trail writes b and then t.
+func (e *versionsEncoder) trail(b []byte, t *trail) {
+	b = appendNums(e.appendStamp(b, &t.last), uint64(t.born.Zxid), uint64(t.born.Time))
+	e.flush(appendNums(b, uint64(t.forgot.Zxid), uint64(t.forgot.Time), uint64(t.quiet), uint64(len(t.earlier))))
+	for i := range t.earlier {
+		r := &t.earlier[i]
+		e.flush(e.appendRetained(e.appendStamp(e.buf[:0], &r.stamp), &r.znode))
+	}
+}
+
+func (e *versionsEncoder) appendStamp(b []byte, s *stamp) []byte {
+	b = appendNums(b, uint64(s.kind), uint64(s.flags()), uint64(s.at.Zxid), uint64(s.at.Time))
+	return e.appendAuthor(b, s.author, 0)
+}
+
+func (e *versionsEncoder) appendAuthor(b []byte, a Author, offset uint64) []byte {
+	if index, known := e.authors[a]; known {
+		return appendNums(b, offset+index)
+	}
+	index := uint64(len(e.authors))
+	e.authors[a] = index
+	return appendString(appendNums(b, offset+index), string(a))
+}
+
+func (e *versionsEncoder) appendRetained(b []byte, n *Znode) []byte {
+	var m znodeExtra
+	if n.extra != nil {
+		m = *n.extra
+	}
+	var flags uint64
+	if !n.acl.IsOpen() {
+		flags |= retainedACL
+	}
+	if n.null {
+		flags |= retainedNull
+	}
+	b = appendNums(appendString(b, n.Data()), flags, uint64(n.czxid), uint64(n.ctime), uint64(n.mzxid), uint64(n.mtime),
+		uint64(n.version), uint64(m.aversion), m.created, uint64(m.ttl-isContainer))
+	if flags&retainedACL != 0 {
+		b = e.appendACL(b, n.acl)
+	}
+	return b
+}
+
+// versionsDecoder reads versionsSection. Its methods report errors in decoder.bad.
+type versionsDecoder struct {
+	*decoder
+	state   *State
+	authors []Author
+	shared  authorCache
+}
+
+// check records an error about the path p unless ok is true.
+func (d *versionsDecoder) check(ok bool, p Path, reason string) {
+	if !ok && d.bad == nil {
+		d.bad = corrupt("the history of %q %s", p, reason)
+	}
+}
+
+func (d *versionsDecoder) versions() {
+	v := &d.state.Versions
+	*v = Versions{since: d.moment(), deleted: emptyTree()}
+	d.check(d.state.Settings.HistoryBytes > 0, Root, "is present although the settings turn it off")
+	previous := &znodeExtra{trail: noTrail}
+	for n := range d.state.Tree.All() { // No reader has seen these znodes yet.
+		if d.bad != nil {
+			return
+		}
+		if n.Owner() != 0 {
+			continue
+		}
+		switch form := d.num(); form {
+		case trailFollows:
+			d.trail(n, false)
+			previous = &znodeExtra{trail: n.trail()}
+		case trailRepeated:
+			d.check(previous.trail != noTrail && previous.trail.cost() == 0, n.Path(), "repeats a trail that cannot be shared")
+			n.shareTrail(previous)
+		default:
+			if shared := d.shared.get(d.author(form - trailAuthor)); shared != nil {
+				n.shareTrail(shared)
+			}
+		}
+		v.add(n, +1)
+	}
+	var last *Znode
+	for count := d.num(); count > 0 && d.bad == nil; count-- {
+		p, err := ParsePath(d.string(MaxPathBytes))
+		d.check(err == nil && !p.IsRoot(), p, "has an invalid path")
+		n := d.retained(p)
+		d.check(last == nil || lessZnode(last, &n), p, "is out of order")
+		d.check(n.Data() == "" && v.latest(d.state.Tree, p) == nil, p, "describes a deleted znode that exists")
+		d.trail(&n, true)
+		v.deleted.znodes.Load(&n)
+		v.add(&n, +1)
+		last = &n
+	}
+}
+
+// trail reads a trail and attaches it to n.
+func (d *versionsDecoder) trail(n *Znode, deleted bool) {
+	p := n.Path()
+	t := trail{last: d.stamp(p), born: d.moment(), forgot: d.moment(), quiet: uint8(d.count(KeptVersions)), path: strings.Clone(p.String())}
+	var previous Moment
+	for count := d.num(); count > 0 && d.bad == nil; count-- {
+		s := d.stamp(p)
+		d.check(s.kind != 0 && laterOf(previous, s.at) == s.at && laterOf(s.at, t.last.at) == t.last.at, p, "is out of order")
+		t.push(newRevision(d.retained(p), s))
+		previous = s.at
+	}
+	t.earlier = append([]revision(nil), t.earlier...)[:len(t.earlier):len(t.earlier)]
+	d.check(t.last.deleted == deleted && !t.last.erased && !t.isAuthorOnly(), p, "has an invalid last change")
+	d.check(t.last.kind != 0 || t.last.at == Moment{} && t.quiet == 0 && len(t.earlier) == 0, p, "lacks its last change")
+	n.setTrail(&t)
+}
+
+func (d *versionsDecoder) stamp(p Path) stamp {
+	kind, flags := Kind(d.count(uint64(kinds))), d.count(stampFlags-1)
+	s := stamp{kind: kind, deleted: flags&stampDeleted != 0, erased: flags&stampErased != 0, at: d.moment()}
+	s.author = d.author(d.num())
+	switch kind {
+	case 0, Create, Set, SetACL, Delete:
+		d.check(s.deleted == (kind == Delete), p, "has a change with invalid flags")
+	default:
+		d.check(kind == EraseHistory, p, "has a change of an unknown kind")
+	}
+	return s
+}
+
+func (d *versionsDecoder) moment() Moment {
+	return Moment{Zxid(d.count(uint64(d.state.Zxid))), int64(d.count(uint64(d.state.Time)))}
+}
+
+// author returns the author with the given index, and reads it if this is its first occurrence.
+func (d *versionsDecoder) author(index uint64) Author {
+	if index == uint64(len(d.authors)) {
+		a := Author(d.string(MaxAuthorBytes))
+		d.check(a.Validate() == nil, Root, "has a malformed author")
+		d.authors = append(d.authors, a)
+	}
+	if d.check(index < uint64(len(d.authors)), Root, "refers to an unknown author"); d.bad != nil {
+		return ""
+	}
+	return d.authors[index]
+}
+
+func (d *versionsDecoder) retained(p Path) Znode {
+	n := newZnode(p, d.string(MaxDataBytes))
+	flags := d.count(retainedFlags - 1)
+	n.czxid, n.ctime = Zxid(d.count(uint64(d.state.Zxid))), int64(d.count(math.MaxInt64))
+	n.mzxid, n.mtime = Zxid(d.count(uint64(d.state.Zxid))), int64(d.count(math.MaxInt64))
+	n.version, n.null = int64(d.count(math.MaxInt64)), flags&retainedNull != 0
+	n.extra = &znodeExtra{
+		aversion: int64(d.count(math.MaxInt64)), created: d.count(math.MaxInt64 / 2), ttl: int64(d.count(MaxTTL-isContainer)) + isContainer,
+	}
+	d.check(n.czxid <= n.mzxid && (n.czxid > 0 || p.IsRoot()) && (!n.null || n.Data() == ""), p, "has an invalid version")
+	if flags&retainedACL != 0 && d.bad == nil {
+		d.bad = d.acl(n)
+	}
+	return n.retained()
+}
+
+func (d *versionsDecoder) string(limit int) string {
+	b, err := d.str(limit)
+	if d.bad == nil {
+		d.bad = err
+	}
+	return string(b)
+}

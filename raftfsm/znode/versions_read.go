@@ -1,0 +1,250 @@
+package znode
+
+import (
+	"fmt"
+	"iter"
+	"sort"
+)
+
+// At selects a past state: the one after the last transaction whose zxid is at most Zxid or, if ByTime is set, whose
+// time is at most Time.
+type At struct {
+	Moment
+	ByTime bool
+}
+
+// AtZxid selects the state at a zxid.
+func AtZxid(z Zxid) At { return At{Moment: Moment{Zxid: z}} }
+
+// AtTime selects the state at a time in milliseconds since the Unix epoch.
+func AtTime(ms int64) At { return At{Moment: Moment{Time: ms}, ByTime: true} }
+
+// Includes reports whether the selected state includes the transaction at m.
+func (at At) Includes(m Moment) bool {
+	if at.ByTime {
+		return m.Time <= at.Time
+	}
+	return m.Zxid <= at.Zxid
+}
+
+// Change is one change of a persistent znode.
+type Change struct {
+	Moment
+	// Kind is Create, Set, Delete, SetACL or EraseHistory.
+	Kind   Kind
+	Author Author
+	// Znode is the znode after the change. Only its path, data, ACL, mode and versions are meaningful.
+	Znode *Znode
+	// Deleted means that the znode did not exist after the change. Znode then has its last ACL and version, but no data.
+	Deleted bool
+	// Erased means that the data of Znode has been erased.
+	Erased bool
+}
+
+// Timeline holds the retained changes of one path, including the one that produced its current state.
+type Timeline struct {
+	latest *Znode
+	since  Moment // the start of the history
+}
+
+// Timeline returns the timeline of p. ok is false if p has no persistent znode and no deleted one is remembered.
+func (s *State) Timeline(p Path) (t Timeline, ok bool) {
+	n := s.Versions.latest(s.Tree, p)
+	return Timeline{n, s.Versions.since}, n != nil
+}
+
+// ChildTimelines yields the timelines of the persistent children of p, and then those of its deleted children.
+func (s *State) ChildTimelines(p Path) iter.Seq[Timeline] {
+	return func(yield func(Timeline) bool) {
+		for n := range s.Tree.Children(p, "") {
+			if n.Owner() == 0 && !yield(Timeline{n, s.Versions.since}) {
+				return
+			}
+		}
+		s.DeletedChildren(p)(yield)
+	}
+}
+
+// DeletedChildren yields the timelines of the deleted children of p.
+func (s *State) DeletedChildren(p Path) iter.Seq[Timeline] {
+	return func(yield func(Timeline) bool) {
+		if s.Versions.Enabled() {
+			s.Versions.deleted.Children(p, "")(func(n *Znode) bool { return yield(Timeline{n, s.Versions.since}) })
+		}
+	}
+}
+
+// Path returns the path of the timeline.
+func (t Timeline) Path() Path { return t.latest.Path() }
+
+// Len returns the number of changes, which is at least 1.
+func (t Timeline) Len() int { return len(t.latest.trail().earlier) + 1 }
+
+// Change returns change i. The oldest has the index 0.
+func (t Timeline) Change(i int) Change {
+	n, s := t.latest, stamp{}
+	if earlier := n.trail().earlier; i < len(earlier) {
+		n, s = &earlier[i].znode, earlier[i].stamp
+	} else {
+		s, _ = n.lastStamp(t.since)
+	}
+	return Change{Moment: s.at, Kind: s.kind, Author: s.author, Znode: n, Deleted: s.deleted, Erased: s.erased}
+}
+
+// Last returns the newest change.
+func (t Timeline) Last() Change { return t.Change(t.Len() - 1) }
+
+// Search returns the index of the newest change that the selected state includes, or -1.
+func (t Timeline) Search(at At) int {
+	return sort.Search(t.Len(), func(i int) bool { return !at.Includes(t.Change(i).Moment) }) - 1
+}
+
+// HadChildren reports whether a znode at this path may ever have had a child. It lets a walk skip most leaves.
+func (t Timeline) HadChildren() bool { return t.Len() > 1 || t.latest.nextNumber() > 0 }
+
+// WrittenAt returns the znode at p as transaction z left it, if that transaction wrote its data and the data is still
+// known. Otherwise it returns nil.
+func (s *State) WrittenAt(p Path, z Zxid) *Znode {
+	t, ok := s.Timeline(p)
+	if !ok {
+		return nil
+	}
+	if i := t.Search(AtZxid(z)); i >= 0 {
+		if c := t.Change(i); !c.Deleted && !c.Erased && c.Znode.mzxid == z {
+			return c.Znode
+		}
+	}
+	return nil
+}
+
+// ExpiredError reports that a past state cannot be read, because a version that it needs is gone.
+type ExpiredError struct {
+	// Oldest is a later state in which the same read succeeds.
+	Oldest Moment
+}
+
+func (e *ExpiredError) Error() string {
+	return fmt.Sprintf("the history reaches back only to zxid %d", e.Oldest.Zxid)
+}
+
+// Scope selects the descendants that a read in the past needs.
+type Scope struct {
+	// Depth is the number of levels below the znode. A negative depth has no limit.
+	Depth int
+	// NamesOnly means that only the names of the descendants are needed. Their other fields are then undefined.
+	NamesOnly bool
+}
+
+// maxOldestAttempts limits the reads with which Past searches for the oldest readable state.
+const maxOldestAttempts = 8
+
+// Past returns a tree with the persistent znode at p and its persistent descendants as they were in the selected state,
+// which must not be later than s. The tree lacks p if p did not exist. It also contains a root, but no other ancestor.
+// The result is exact; otherwise the error is an *ExpiredError.
+//
+// Changes of the children are not recorded with their parent. In the stat of a past znode, Cversion and Pzxid are
+// therefore 0, and NumChildren counts the children within the scope. Created is at least what it was.
+func (s *State) Past(p Path, at At, scope Scope) (*Tree, error) {
+	r := pastReader{state: s, at: at, scope: scope, tree: newTree()}
+	if r.read(p); !r.failed {
+		r.tree.guarded += s.Tree.guarded // The current ACLs also apply to past znodes.
+		return r.tree, nil
+	}
+	// A later state may contain other znodes, which can have gaps of their own.
+	for range maxOldestAttempts {
+		oldest := r.needed
+		r = pastReader{state: s, at: AtZxid(oldest.Zxid), scope: scope, needed: oldest}
+		if r.read(p); !r.failed {
+			return nil, &ExpiredError{oldest}
+		}
+	}
+	return nil, &ExpiredError{Moment{s.Zxid, s.Time}}
+}
+
+// pastReader performs one read in the past.
+type pastReader struct {
+	state *State
+	at    At
+	scope Scope
+	tree  *Tree // receives the result; may be nil
+
+	failed bool
+	needed Moment // if the read has failed, no state before this one can be read
+}
+
+// require fails the read unless its state includes m.
+func (r *pastReader) require(m Moment) {
+	if !r.at.Includes(m) {
+		r.failed, r.needed = true, laterOf(r.needed, m)
+	}
+}
+
+func (r *pastReader) read(p Path) {
+	s := r.state
+	if !s.Versions.Enabled() {
+		r.failed, r.needed = true, Moment{s.Zxid, s.Time}
+		return
+	}
+	if r.require(s.Versions.since); r.failed {
+		return
+	}
+	if t, ok := s.Timeline(p); ok && r.covers(t) {
+		r.visit(t, r.scope.Depth, false)
+		return
+	}
+	// Nothing is known about p at that time. It did not exist, unless an ancestor has forgotten one of its children.
+	for {
+		p = p.Parent()
+		if t, ok := s.Timeline(p); ok && r.covers(t) { // This is always true for the root.
+			if i := t.Search(r.at); i < 0 || !t.Change(i).Deleted {
+				r.require(t.latest.trail().forgot)
+			}
+			return
+		}
+	}
+}
+
+// covers reports whether the oldest znode in t had been created in the selected state.
+func (r *pastReader) covers(t Timeline) bool {
+	_, born := t.latest.lastStamp(t.since)
+	return t.Path().IsRoot() || r.at.Includes(born)
+}
+
+// visit adds the znode of t and its descendants to the result, and reports whether the znode existed.
+func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
+	i := t.Search(r.at)
+	c := t.Change(max(i, 0))
+	switch {
+	case i >= 0 && c.Deleted:
+		return false
+	case i < 0 && (!nameOnly || c.Kind == EraseHistory): // An erasure does not show when the znode was deleted.
+		r.require(c.Moment)
+	case c.Erased && !nameOnly:
+		for i++; t.Change(i).Erased; i++ { // The last change is never erased.
+		}
+		r.require(t.Change(i).Moment)
+	}
+	children := uint64(0)
+	if depth != 0 {
+		r.require(t.latest.trail().forgot)
+	}
+	if depth != 0 && t.HadChildren() {
+		for child := range r.state.ChildTimelines(t.Path()) {
+			if r.covers(child) && r.visit(child, depth-1, r.scope.NamesOnly) {
+				children++
+			}
+		}
+	}
+	if r.tree != nil && !r.failed {
+		n := c.Znode.retained()
+		n.past = true
+		if created := max(n.nextNumber(), t.latest.nextNumber(), children); created > 0 {
+			if n.extra == nil {
+				n.extra = &znodeExtra{pzxid: n.czxid}
+			}
+			n.extra.created, n.extra.children = created, children
+		}
+		r.tree.set(&n)
+	}
+	return true
+}

@@ -1,0 +1,224 @@
+package znode
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net/netip"
+	"os"
+	"runtime"
+	"strings"
+	"testing"
+)
+
+var testAuthor = NewAuthor("ann", true, netip.MustParseAddr("192.0.2.7"))
+
+func newVersionsRig(t testing.TB, s Settings) *rig {
+	r := newRig(t)
+	r.SetRules(SeventhRules)
+	r.SetSettings(s)
+	return r
+}
+
+// valueAt returns the data of p at zxid z, or the error of the read.
+func (r *rig) valueAt(p string, z Zxid) string {
+	tree, err := r.State().Past(path(p), AtZxid(z), Scope{})
+	switch {
+	case err != nil:
+		return err.Error()
+	case tree.Get(path(p)) == nil:
+		return "(absent)"
+	}
+	return tree.Get(path(p)).Data()
+}
+
+func TestChurnDoesNotEvictTheLastTenVersions(t *testing.T) {
+	const week = 7 * 24 * QuietPause
+	value := strings.Repeat("x", 500)
+	for _, tt := range []struct {
+		name  string
+		pause int64 // between the changes of the znode that matters
+		churn func(i int) []Op
+	}{
+		{"a busy neighbour", 1, func(int) []Op { return []Op{put("/app/busy", value)} }},
+		{"a busy neighbour with large values", 1, func(int) []Op { return []Op{put("/app/busy", strings.Repeat(value, 40))} }},
+		{"many busy neighbours", week, func(i int) []Op { return []Op{put(fmt.Sprint("/app/busy-", i%1000), value)} }},
+		{"a queue", 1, func(i int) []Op {
+			p := fmt.Sprintf("/app/item-%010d", i)
+			return []Op{createWith(p, value), set(p, "claimed"), remove(p)}
+		}},
+		{"jobs with directories of their own", 1, func(i int) []Op {
+			p := fmt.Sprint("/app/job-", i)
+			return []Op{create(p), createWith(p+"/input", value), DeleteTreeOp(path(p))}
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newVersionsRig(t, Settings{HistoryBytes: 64 << 10})
+			r.do(create("/app"))
+			var zxids []Zxid
+			for i := range 31 {
+				zxids = append(zxids, r.at(int64(i+1)*tt.pause).do(put("/app/config", fmt.Sprint("version ", i))).Zxid)
+			}
+			for i := range 4000 {
+				r.at(r.Now() + 1).do(tt.churn(i)...)
+			}
+			for i := 20; i < 31; i++ {
+				if got, want := r.valueAt("/app/config", zxids[i]), fmt.Sprint("version ", i); got != want {
+					t.Errorf("got %q, want %q", got, want)
+				}
+			}
+			if _, err := r.State().Past(path("/app"), AtZxid(zxids[30]+10), Scope{Depth: -1}); err == nil {
+				t.Error("the churn did not exhaust the budget")
+			}
+		})
+	}
+}
+
+func TestAQueueDoesNotEvictADeletedSubtree(t *testing.T) {
+	r := newVersionsRig(t, Settings{HistoryBytes: 256 << 10})
+	r.do(create("/app"), create("/queue"))
+	for i := range 50 {
+		r.do(createWith(fmt.Sprint("/app/", i), "value"))
+	}
+	before := r.do(DeleteTreeOp(path("/app"))).Zxid - 1
+	for range 3000 {
+		r.do(DeleteOp(r.do(numbered("/queue/item-")).Ops[0].Where()))
+	}
+	if tree, err := r.State().Past(path("/app"), AtZxid(before), Scope{Depth: -1}); err != nil || tree.Get(path("/app")).NumChildren() != 50 {
+		t.Errorf("the subtree is not intact: %v", err)
+	}
+}
+
+func TestVersionsAreEvictedBeforeAWriteIsRejected(t *testing.T) {
+	r := newVersionsRig(t, Settings{QuotaBytes: 100_000, HistoryBytes: 50_000})
+	value := strings.Repeat("x", 1000)
+	for i := range 100 {
+		r.do(put(fmt.Sprint("/old-", i%10), value))
+	}
+	if s := r.State(); s.Versions.Bytes() < 40_000 || s.Size() != s.LiveBytes()+s.Versions.Bytes() {
+		t.Fatalf("the versions use %d bytes, and the state %d", s.Versions.Bytes(), s.Size())
+	}
+	for i := 0; r.try(createWith(fmt.Sprint("/new-", i), value)).Code == OK; i++ {
+		if size := r.State().Size(); size > 100_000 {
+			t.Fatalf("the state uses %d bytes", size)
+		}
+	}
+	if live := r.State().LiveBytes(); live < 98_500 {
+		t.Errorf("a write was rejected with only %d bytes of live state", live)
+	}
+}
+
+func TestErasingRemovesOnlyOldValues(t *testing.T) {
+	r := newVersionsRig(t, Settings{HistoryBytes: 1 << 20})
+	leak := r.Apply(&Txn{Author: testAuthor, Ops: []Op{createWith("/a", "leaked-1"), createWith("/a/gone", "leaked-2"), createWith("/a!", "kept")}}).Zxid
+	fixed := r.do(set("/a", "rotated"), remove("/a/gone"), set("/a!", "")).Zxid
+	r.do(SetACLOp(path("/a"), r.tree.Get(Root).acl))
+	if erased := r.do(EraseHistoryOp(path("/a"), true)).Ops[0].Deleted; erased != 2 || bytes.Contains(r.encoded(), []byte("leaked")) {
+		t.Errorf("%d values were erased; the snapshot is %q", erased, r.encoded())
+	}
+	for _, tt := range []struct {
+		path string
+		at   Zxid
+		want string
+	}{
+		{"/a", leak, (&ExpiredError{Moment{Zxid: fixed}}).Error()}, {"/a", fixed, "rotated"}, {"/a/gone", fixed, "(absent)"}, {"/a!", leak, "kept"},
+	} {
+		if got := r.valueAt(tt.path, tt.at); got != tt.want {
+			t.Errorf("%s at %d: got %q, want %q", tt.path, tt.at, got, tt.want)
+		}
+	}
+	timeline, _ := r.State().Timeline(path("/a/gone"))
+	if first := timeline.Change(0); !first.Erased || first.Author != testAuthor || timeline.Last().Kind != EraseHistory {
+		t.Errorf("the first change is %+v, and the last %+v", first, timeline.Last())
+	}
+	if before := r.Zxid(); r.do(EraseHistoryOp(path("/a"), true)).Zxid != before {
+		t.Error("erasing again changed the state")
+	}
+	r.refuses(NoNode, "/mistyped", EraseHistoryOp(path("/mistyped"), true))
+}
+
+func TestVersionsUseBoundedMemory(t *testing.T) {
+	znodes, value := 20_000, strings.Repeat("x", 32)
+	if os.Getenv("HOLT_TEST_LONG") != "" {
+		znodes = 1_000_000
+	}
+	write := func(m *Machine, count, paths int) {
+		for i := range count {
+			m.Advance(int64(i), 1)
+			author := NewAuthor(fmt.Sprint("user-", i%50), true, netip.IPv6Loopback())
+			m.Apply(&Txn{Author: author, Ops: []Op{{Kind: Put, Path: path(fmt.Sprintf("/%d/%d", i%paths/1000, i%paths)), Data: value, Parents: true}}})
+		}
+		m.history.resetTo(m.zxid) // The event buffer has its own limit.
+	}
+	heapOf := func(historyBytes int64, count, paths int) int64 {
+		before := liveHeap()
+		r := newVersionsRig(t, Settings{HistoryBytes: historyBytes})
+		write(r.Machine, count, paths)
+		defer runtime.KeepAlive(r)
+		return liveHeap() - before
+	}
+	off, on := heapOf(0, znodes, znodes), heapOf(32<<20, znodes, znodes)
+	if t.Logf("%d znodes written once: %d bytes without versions, %d with", znodes, off, on); on > off+off/20 {
+		t.Error("the versions cost more than 5 %")
+	}
+	const budget = 2 << 20
+	for _, paths := range []int{10, 500, 5000} {
+		base, early, late := heapOf(0, paths, paths), heapOf(budget, znodes/2, paths), heapOf(budget, znodes, paths)
+		if t.Logf("%d znodes overwritten: the versions use %d and later %d bytes", paths, early-base, late-base); max(early, late)-base > budget+budget/5 {
+			t.Error("the versions exceed their budget")
+		}
+	}
+}
+
+// The checksum is corrected after each change, so that the decoder's own checks are what rejects the input.
+func TestDamagedVersionsAreRejectedOrUsable(t *testing.T) {
+	r := newVersionsRig(t, Settings{HistoryBytes: 1 << 20})
+	r.Apply(&Txn{Author: testAuthor, Ops: []Op{createWith("/a", "1"), createWith("/a/b", "2"), create("/c")}})
+	r.do(set("/a", "3"), remove("/a/b"))
+	r.do(EraseHistoryOp(path("/a/b"), false))
+	good, without := r.encoded(), r.State()
+	without.Versions = Versions{}
+	rejected := 0
+	for i := len(encode(t, without)) - crc32.Size - 1; i < len(good)-crc32.Size; i++ {
+		b := bytes.Clone(good[:len(good)-crc32.Size])
+		b[i] ^= byte(1 + i%3)
+		sum := crc32.Checksum(b, castagnoli)
+		s, err := DecodeState(bytes.NewReader(append(b, byte(sum), byte(sum>>8), byte(sum>>16), byte(sum>>24))))
+		if err != nil {
+			if rejected++; !errors.Is(err, ErrCorruptState) {
+				t.Errorf("byte %d: %v", i, err)
+			}
+			continue
+		}
+		_, _ = s.Past(Root, AtZxid(1), Scope{Depth: -1})
+		m := FromState(s)
+		if m.SetSettings(Settings{HistoryBytes: 1}); m.versions.Bytes() != 0 {
+			t.Errorf("byte %d: %d bytes cannot be evicted", i, m.versions.Bytes())
+		}
+	}
+	if rejected == 0 {
+		t.Error("no damage was detected")
+	}
+}
+
+func TestAuthors(t *testing.T) {
+	for _, tt := range []struct{ user, address, wantUser, wantAddress string }{
+		{"", "", "", "invalid IP"},
+		{"ann", "", "ann", "invalid IP"},
+		{"", "::ffff:192.0.2.7", "", "192.0.2.7"},
+		{"a\xffb", "fe80::1%eth0", "a?b", "fe80::1"},
+		{"x" + strings.Repeat("é", 200), "::1", "x" + strings.Repeat("é", 127), "::1"},
+	} {
+		address, _ := netip.ParseAddr(tt.address)
+		a := NewAuthor(tt.user, false, address)
+		if a.Validate() != nil || a.User() != tt.wantUser || a.Address().String() != tt.wantAddress || a.Unverified() != (tt.user != "") {
+			t.Errorf("%+v gives %q", tt, a)
+		}
+	}
+	for _, a := range []Author{"\x00", "\x04abc", "\x03abc", "\x00\xff", Author("\x00" + strings.Repeat("x", 257))} {
+		if a.Validate() == nil {
+			t.Errorf("%q is accepted", a)
+		}
+	}
+}
