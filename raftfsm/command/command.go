@@ -20,7 +20,7 @@ const (
 	// MaxBatchOps limits the total number of ops in one command.
 	MaxBatchOps = znode.MaxTxnOps
 	// MaxCommandBytes limits the size of an encoded command, including data, paths and headers.
-	MaxCommandBytes = znode.MaxTxnBytes + MaxBatchOps*(znode.MaxPathBytes+znode.MaxTags*20+64) + MaxBatchTxns*(txnHeadBytes+whoBytes)
+	MaxCommandBytes = znode.MaxTxnBytes + MaxBatchOps*(znode.MaxPathBytes+znode.MaxTags*20+64) + MaxBatchTxns*(txnHeadBytes+whoBytes+authorBytes)
 )
 
 // Origin is a random number that identifies one run of a member's process. Together with Command.Seq it identifies a
@@ -57,6 +57,7 @@ const (
 	txnSession = 1 << iota // the session key follows
 	txnOnce                // the idempotency key's hash and the fingerprint follow
 	txnWho                 // the caller's identities follow; an empty string repeats the previous transaction's
+	txnAuthor              // the author follows; an empty string repeats the previous transaction's
 	txnFlags               // the first unused bit
 )
 
@@ -65,6 +66,9 @@ const txnGeneration = 16
 
 // whoBytes is an upper bound on the size of the encoded identities.
 const whoBytes = acl.MaxWhoBytes + binary.MaxVarintLen64
+
+// authorBytes is an upper bound on the size of an encoded author.
+const authorBytes = znode.MaxAuthorBytes + binary.MaxVarintLen16
 
 // txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once,
 // generation and number of ops.
@@ -75,7 +79,7 @@ func (c *Command) Append(b []byte) []byte {
 	kind := byte(kindBatch)
 	if c.Restore != nil {
 		kind = kindRestore
-	} else if first := &c.Txns[0]; len(c.Txns) == 1 && first.Once == nil && first.Generation == 0 && first.Who == "" {
+	} else if first := &c.Txns[0]; len(c.Txns) == 1 && first.Once == nil && first.Generation == 0 && first.Who == "" && first.Author == "" {
 		if kind = kindTxn; first.Session != nil {
 			kind = kindSessionTxn
 		}
@@ -88,10 +92,10 @@ func (c *Command) Append(b []byte) []byte {
 		return c.Restore.append(b)
 	case kindBatch:
 		b = binary.AppendUvarint(b, uint64(len(c.Txns)))
-		before := acl.Who("")
+		before := &znode.Txn{}
 		for i := range c.Txns {
 			b = appendOps(appendHead(b, &c.Txns[i], before), c.Txns[i].Ops)
-			before = c.Txns[i].Who
+			before = &c.Txns[i]
 		}
 		return b
 	case kindSessionTxn:
@@ -100,8 +104,8 @@ func (c *Command) Append(b []byte) []byte {
 	return appendOps(b, c.Txns[0].Ops)
 }
 
-// appendHead appends the header of a transaction in a batch. before is the caller of the previous transaction.
-func appendHead(b []byte, t *znode.Txn, before acl.Who) []byte {
+// appendHead appends the header of a transaction in a batch. before is the previous transaction.
+func appendHead(b []byte, t, before *znode.Txn) []byte {
 	var flags byte
 	if t.Session != nil {
 		flags |= txnSession
@@ -111,6 +115,9 @@ func appendHead(b []byte, t *znode.Txn, before acl.Who) []byte {
 	}
 	if t.Who != "" {
 		flags |= txnWho
+	}
+	if t.Author != "" {
+		flags |= txnAuthor
 	}
 	if t.Generation != 0 {
 		flags |= txnGeneration
@@ -127,10 +134,17 @@ func appendHead(b []byte, t *znode.Txn, before acl.Who) []byte {
 	}
 	switch t.Who {
 	case "":
-	case before:
+	case before.Who:
 		b = append(b, 0)
 	default:
 		b = appendString(b, string(t.Who))
+	}
+	switch t.Author {
+	case "":
+	case before.Author:
+		b = append(b, 0)
+	default:
+		b = appendString(b, string(t.Author))
 	}
 	return b
 }
@@ -152,6 +166,9 @@ func (c *Command) Size() int {
 	for i := range c.Txns {
 		if who := c.Txns[i].Who; i == 0 || who != c.Txns[i-1].Who {
 			n += len(who)
+		}
+		if author := c.Txns[i].Author; author != "" {
+			n += binary.MaxVarintLen16 + len(author)
 		}
 		for j := range c.Txns[i].Ops {
 			op := &c.Txns[i].Ops[j]
@@ -235,11 +252,11 @@ func (c *Command) Decode(b []byte) error {
 	}
 	c.resizeTxns(int(n))
 	ops, data := 0, 0
-	who := acl.Who("")
+	before := &znode.Txn{}
 	for i := range c.Txns {
 		t := &c.Txns[i]
-		r.head(kind, t, who)
-		who = t.Who
+		r.head(kind, t, before)
+		before = t
 		if err := r.ops(t); err != nil {
 			return err
 		}
@@ -286,9 +303,9 @@ func (c *Command) resizeTxns(n int) {
 	c.Txns = c.Txns[:n]
 }
 
-// head reads the header of a transaction. before is the caller of the previous transaction.
-func (r *reader) head(kind byte, t *znode.Txn, before acl.Who) {
-	t.Session, t.Once, t.Who = nil, nil, ""
+// head reads the header of a transaction. before is the previous transaction.
+func (r *reader) head(kind byte, t, before *znode.Txn) {
+	t.Session, t.Once, t.Who, t.Author = nil, nil, "", ""
 	var flags byte
 	switch kind {
 	case kindSessionTxn:
@@ -315,10 +332,16 @@ func (r *reader) head(kind byte, t *znode.Txn, before acl.Who) {
 	}
 	if flags&txnWho != 0 {
 		if t.Who = acl.Who(r.str()); t.Who == "" {
-			t.Who = before
-			r.bad = r.bad || before == ""
+			t.Who = before.Who
+			r.bad = r.bad || before.Who == ""
 		} else if t.Who.Validate() != nil {
 			r.bad = true
+		}
+	}
+	if flags&txnAuthor != 0 {
+		if t.Author = znode.Author(r.str()); t.Author == "" {
+			t.Author = before.Author
+			r.bad = r.bad || before.Author == ""
 		}
 	}
 }

@@ -58,6 +58,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.setQuota(op)
 	case TakeOver:
 		return m.takeOver(op)
+	case EraseHistory:
+		return m.eraseHistory(op)
 	case LiftZxid:
 		return m.liftZxid(op)
 	}

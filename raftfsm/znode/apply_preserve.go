@@ -75,13 +75,15 @@ func (n *Znode) preserve(p *Preserved) {
 	if n.version == 0 {
 		n.mtime = n.ctime // Snapshots store only one time for a znode that was never modified.
 	}
-	if n.extra != nil || p.Aversion != 0 {
+	if !n.isPlain() || p.Aversion != 0 {
 		extra := znodeExtra{pzxid: n.czxid}
 		if n.extra != nil {
 			extra = *n.extra
 		}
 		extra.aversion, extra.pzxid = p.Aversion, max(extra.pzxid, n.czxid)
-		n.extra = &extra
+		if n.extra = &extra; extra == (znodeExtra{}) { // The root is plain again; see isPlain.
+			n.extra = nil
+		}
 	}
 }
 

@@ -26,13 +26,13 @@ func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
 // Digest returns the digest of s in O(1) time.
 func (s *State) Digest() Digest {
-	optional := s.Settings.hash(s.overage) + s.Quotas.sum
+	optional := s.Settings.hash(s.overage) + s.Quotas.sum + s.Versions.hash()
 	return digest(s.Zxid, s.Time, s.Tree, s.Sessions, optional)
 }
 
 // Digest returns the digest of the current state without creating a State.
 func (m *Machine) Digest() Digest {
-	optional := m.settings.hash(m.overage) + m.quotas.sum
+	optional := m.settings.hash(m.overage) + m.quotas.sum + m.versions.hash()
 	return digest(m.zxid, m.time, m.tree, m.sessions, optional)
 }
 
@@ -74,7 +74,7 @@ func (n *Znode) hash() uint64 {
 	le.PutUint64(b[40:], uint64(n.mtime))
 	le.PutUint64(b[48:], uint64(n.version))
 	m := n.extra
-	if m == nil {
+	if n.isPlain() {
 		return n.hashACL(xxhash.Sum64(b[:7*8]))
 	}
 	le.PutUint64(b[56:], uint64(m.pzxid))

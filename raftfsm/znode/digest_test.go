@@ -92,8 +92,8 @@ func TestEveryFieldIsInTheDigest(t *testing.T) {
 		hash func() uint64
 		skip string // what follows from the others
 	}{
-		{n, n.hash, "nameAt extra"},
-		{n.extra, n.hash, ""},
+		{n, n.hash, "nameAt extra past"},
+		{n.extra, n.hash, "trail"},
 	} {
 		everyField(t, tt.of, tt.hash, tt.skip)
 	}

@@ -144,7 +144,7 @@ func (e *encoder) node(n *Znode) {
 	if dir == e.dir {
 		flag |= flagSameDir
 	}
-	if n.extra != nil {
+	if !n.isPlain() {
 		flag |= flagExtra
 	}
 	if n.Owner() != 0 {
@@ -172,7 +172,7 @@ func (e *encoder) node(n *Znode) {
 	if flag&flagModified != 0 {
 		b = appendNums(b, uint64(n.mzxid), uint64(n.mtime), uint64(n.version))
 	}
-	if m := n.extra; m != nil {
+	if m := n.extra; flag&flagExtra != 0 {
 		b = appendNums(b, uint64(m.pzxid), m.created, m.children, uint64(m.aversion))
 		if m.owner != 0 {
 			b = appendNums(b, uint64(m.owner))

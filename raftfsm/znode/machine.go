@@ -22,6 +22,8 @@ type Machine struct {
 	quotas   Quotas
 	charges  quotaCharges // reusable buffer
 
+	versions     Versions
+	versionIndex versionIndex
 	outcomes     Outcomes
 	index        outcomeIndex
 	sessionsView *Sessions // the copy shared with the last State; nil once it is stale
@@ -33,6 +35,7 @@ type Machine struct {
 	session      *Session // the transaction's session, or nil
 	dirty        bool     // whether the transaction changed the state
 	undo         []change
+	erasing      []*Znode // znodes whose old values the transaction erases
 	events       []Event
 	childEvents  map[Path]int // index in events of each parent's NodeChildrenChanged
 	endedSession Owner        // the session that the transaction ends
@@ -66,6 +69,8 @@ type State struct {
 	Settings Settings
 	// Quotas holds the quotas of subtrees and their usage.
 	Quotas Quotas
+	// Versions describes the previous versions of znodes. Timeline and Past read them.
+	Versions Versions
 
 	overage int64 // see Machine
 }
@@ -88,6 +93,7 @@ func FromState(s *State) *Machine {
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
 	}
 	m.index = m.outcomes.index()
+	m.adoptVersions(s)
 	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
 	m.sessions.ephemerals.Scan(func(e ephemeral) bool { m.usageOf(e.owner).ephemerals++; return true })
 	m.sessions.byOwner.Scan(func(w *Watch) bool { m.usageOf(w.Owner).watches++; return true })
@@ -107,7 +113,7 @@ func (m *Machine) State() *State {
 	}
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
-		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(),
+		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
 	}
 }
 
@@ -149,6 +155,9 @@ func (m *Machine) Apply(txn *Txn) *Result {
 	}
 	if m.dirty {
 		m.recordHistory(z)
+		if r.Code == OK {
+			m.recordVersions(txn.Author)
+		}
 		m.overage = min(m.overage, m.bytesOverQuota())
 		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)

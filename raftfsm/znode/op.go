@@ -62,16 +62,19 @@ const (
 	TakeOver
 	// LiftZxid moves the zxid forward. See LiftZxidOp.
 	LiftZxid
+	// EraseHistory erases the data of previous versions. See EraseHistoryOp.
+	EraseHistory
 	kinds
 )
 
 var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: "delete", Check: "check",
 	OpenSession: "open_session", CloseSession: "close_session", AddWatch: "add_watch", RemoveWatch: "remove_watch",
 	CheckSession: "check_session", Get: "get", Children: "children", Exists: "exists", Load: "load", Raise: "raise", Reap: "reap", Heard: "heard",
-	SetACL:   "set_acl",
-	SetQuota: "set_quota",
-	TakeOver: "take_over",
-	LiftZxid: "lift_zxid",
+	SetACL:       "set_acl",
+	SetQuota:     "set_quota",
+	TakeOver:     "take_over",
+	LiftZxid:     "lift_zxid",
+	EraseHistory: "erase_history",
 }
 
 func (k Kind) String() string {
@@ -291,7 +294,7 @@ func (op *Op) validateFlags() error {
 	switch {
 	case op.Parents && op.Kind != Create && op.Kind != Put:
 		return fmt.Errorf("%s cannot create parents", op.Kind)
-	case op.Recursive && op.Kind != Delete:
+	case op.Recursive && op.Kind != Delete && op.Kind != EraseHistory:
 		return fmt.Errorf("%s cannot be recursive", op.Kind)
 	case op.Replace && op.Kind != Load:
 		return fmt.Errorf("%s does not support replace", op.Kind)
@@ -339,6 +342,8 @@ type Txn struct {
 	Generation Generation
 	// Who holds the caller's identities, which are checked against the ACLs. The empty value is an anonymous caller.
 	Who acl.Who
+	// Author is recorded with the changes of the transaction.
+	Author Author
 	// Once, if not nil, makes the transaction idempotent: it is applied at most once even if it is submitted
 	// repeatedly.
 	Once *Once
@@ -349,6 +354,9 @@ type Txn struct {
 func (t *Txn) Validate() error {
 	if n := len(t.Ops); n == 0 || n > MaxTxnOps {
 		return fmt.Errorf("the transaction has %d ops; it must have 1 to %d", n, MaxTxnOps)
+	}
+	if err := t.Author.Validate(); err != nil {
+		return err
 	}
 	bytes := 0
 	for i := range t.Ops {
@@ -369,7 +377,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case (op.isSessionOp() || op.Kind == SetQuota || op.Kind == LiftZxid) && len(t.Ops) > 1:
+	case (op.isSessionOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory) && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
 		return fmt.Errorf("this %s op requires a session", op.Kind)

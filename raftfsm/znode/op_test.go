@@ -53,6 +53,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 		"get", "children", "exists", "load", "raise", "reap", "heard", "set_acl",
 		"set_quota",
 		"take_over", "lift_zxid",
+		"erase_history",
 		"unknown",
 	} {
 		if got := Kind(i).String(); got != want {

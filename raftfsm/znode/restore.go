@@ -28,13 +28,14 @@ func (s *State) Restorable() error {
 //
 // The new zxid is one more than the greater of the machine's and the backup's, and the new time is the later of the
 // two. All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
-// the machine's sessions are recorded as killed. The history and the stored outcomes are discarded.
+// the machine's sessions are recorded as killed. The history, the previous versions and the stored outcomes are
+// discarded.
 //
 // If the machine is ahead of the backup, every znode that the restore changes is treated as created at the new zxid.
 // This ensures that an ETag issued after the backup was taken cannot match the restored znode.
 func (m *Machine) Restore(s *State) (ended []*Session) {
 	z, now := max(m.zxid, s.Zxid)+1, max(m.now, s.Time)
-	tree := s.Tree.Copy()
+	tree := s.Tree.withoutTrails()
 	tree.dropEphemerals(s.Sessions, z, now)
 	if m.zxid > s.Zxid {
 		tree = tree.recreateChanged(m.tree, z)
@@ -56,6 +57,7 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	m.index = m.outcomes.index()
 	m.history.resetTo(z)
 	m.history.restored = z
+	m.resetVersions()
 	m.restoreQuotas(s, false)
 	m.overage = m.bytesOverQuota()
 	return ended
@@ -104,7 +106,7 @@ func (t *Tree) recreateChanged(before *Tree, z Zxid) *Tree {
 		}
 		var old *Znode
 		if more && !lessZnode(n, was.Item()) {
-			old = was.Item()
+			old = was.Item().withoutTrail()
 		}
 		out.load(n.recreateChanged(old, z))
 	}

@@ -23,6 +23,7 @@ func (s *State) Plain() *State {
 	if s.Tree.HasNullData() {
 		plain.Rules = SeventhRules // No older format can store null data.
 	}
+	plain.Versions = Versions{}
 	plain.History.resetTo(s.Zxid)
 	return &plain
 }

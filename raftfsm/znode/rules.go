@@ -40,7 +40,7 @@ func (t *Txn) NeedsSeventhRules() bool {
 			return true
 		}
 	}
-	return t.Generation != 0
+	return t.Generation != 0 || t.Author != ""
 }
 
 func (op *Op) needsSeventhRules() bool {

@@ -34,6 +34,7 @@ func (m *Machine) SetSettings(s Settings) {
 	if quotaChanged {
 		m.overage = m.bytesOverQuota()
 	}
+	m.adjustVersions()
 }
 
 // Settings returns the settings for the next transaction.

@@ -75,7 +75,7 @@ func (w *Watch) size() int64 { return int64(watchOverhead + len(w.Path.String())
 //
 // It excludes the recent events, the stored outcomes and the tombstones. They have fixed limits of their own, and
 // deletes add to them, so counting them could leave a full state that no clean-up would shrink.
-func (s *State) Size() int64 { return s.LiveBytes() }
+func (s *State) Size() int64 { return s.LiveBytes() + s.Versions.Bytes() }
 
 // LiveBytes is like Size, but excludes the previous versions of znodes, which are evicted to make space for writes.
 func (s *State) LiveBytes() int64 {

@@ -22,6 +22,7 @@ type Znode struct {
 	pathLen uint16
 	nameAt  uint16 // offset in text of the last name
 	null    bool   // the data is null rather than empty
+	past    bool   // the znode was read from the history; see State.Past
 }
 
 // znodeExtra holds the fields that plain leaves do not need. Like Znode, it is immutable.
@@ -30,9 +31,10 @@ type znodeExtra struct {
 	created  uint64 // children ever created
 	children uint64 // current number of children
 	aversion int64
-	owner    Owner // session of an ephemeral znode
-	ttl      int64 // milliseconds, or isContainer
-	emptied  int64 // when a container lost its last child, in milliseconds since the Unix epoch; 0 if never
+	owner    Owner  // session of an ephemeral znode
+	ttl      int64  // milliseconds, or isContainer
+	emptied  int64  // when a container lost its last child, in milliseconds since the Unix epoch; 0 if never
+	trail    *trail // the author and the previous versions, or nil; see Znode.isPlain
 }
 
 // isContainer is the ttl value that marks a container.
@@ -103,9 +105,12 @@ func (n *Znode) Stat() Stat {
 		Version: n.version, Czxid: n.czxid, Mzxid: n.mzxid, Pzxid: n.czxid, Ctime: n.ctime, Mtime: n.mtime,
 		DataLength: int64(len(n.text)) - int64(n.pathLen),
 	}
-	if m := n.extra; m != nil {
+	if m := n.extra; !n.isPlain() {
 		s.Pzxid, s.Cversion, s.Aversion, s.NumChildren = m.pzxid, n.Cversion(), m.aversion, int64(m.children)
 		s.EphemeralOwner = m.owner.String()
+	}
+	if n.past {
+		s.Cversion, s.Pzxid = 0, 0
 	}
 	return s
 }
@@ -229,9 +234,12 @@ func (n *Znode) withCreated(created uint64, z Zxid, now int64) *Znode {
 
 // withACL returns a copy of n with a new ACL.
 func (n *Znode) withACL(l acl.List) *Znode {
-	c, m := *n, znodeExtra{pzxid: n.czxid}
+	c, m := *n, znodeExtra{}
 	if n.extra != nil {
 		m = *n.extra
+	}
+	if n.isPlain() {
+		m.pzxid = n.czxid
 	}
 	m.aversion++
 	c.acl, c.extra = l, &m

@@ -163,6 +163,7 @@ func (p *Pipeline[T]) apply(txns []znode.Txn) ([]*znode.Result, error) {
 	if err := s.logins.Check(&p.caller.Identity); err != nil {
 		return nil, err
 	}
+	s.setAuthor(p.caller, txns)
 	// Unlike a single write, a rejected transaction cannot be proposed again without breaking the order. So the caller's
 	// identities always enter the log, in case the first ACL arrives while the batch is in flight.
 	if state, err := s.reader.State(); err == nil && state.Rules >= znode.FourthRules {

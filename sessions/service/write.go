@@ -43,6 +43,7 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 		return nil, err
 	}
 	c.bind(txn, key, request)
+	s.setAuthor(c, txns)
 	// The caller's identities enter the log only if the tree has an ACL. If the first ACL arrives while the write is in
 	// flight, the write is rejected and proposed again with them.
 	if state, err := s.reader.State(); err == nil && state.Tree.Guarded() {
