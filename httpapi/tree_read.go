@@ -111,7 +111,7 @@ func (req *request) subtree() (want subtree, err error) {
 // countTree responds with the number of descendants and the total size of the data.
 func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 	c := wire.TreeCount{Path: n.Path().String()}
-	if n.Path().IsRoot() && depth < 0 && !v.Tree.Guarded() {
+	if n.Path().IsRoot() && depth < 0 && !v.Guarded() {
 		c.Descendants, c.Bytes = int64(v.Tree.Len()-1), v.Tree.Bytes()
 		return req.writeValue(http.StatusOK, &c)
 	}
@@ -142,7 +142,7 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 		return nil
 	}
 	h["Trailer"] = []string{treeEnd}
-	if v.Tree.Guarded() {
+	if v.Guarded() {
 		h["Trailer"] = []string{treeEnd, treeLeftOut, treeMasked}
 	}
 	req.WriteHeader(http.StatusOK)
@@ -168,7 +168,7 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 		return err // This aborts the response.
 	}
 	h[treeEnd] = []string{strconv.Itoa(znodes)}
-	if v.Tree.Guarded() {
+	if v.Guarded() {
 		h[treeLeftOut] = []string{strconv.Itoa(leftOut)}
 		h[treeMasked] = []string{strconv.Itoa(masked)}
 	}

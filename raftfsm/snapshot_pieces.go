@@ -165,7 +165,11 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 	case !step.Replace && !f.machine.Empty():
 		return f.stepResult(stepNotEmpty)
 	}
-	for _, s := range f.machine.Restore(state) {
+	restore := f.machine.Restore
+	if step.WithAccess {
+		restore = f.machine.RestoreWithAccess
+	}
+	for _, s := range restore(state) {
 		f.changes = append(f.changes, command.SessionChange{Session: s, Kind: command.SessionClosed})
 	}
 	f.size.makeDue()

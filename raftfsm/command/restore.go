@@ -25,6 +25,8 @@ type RestoreStep struct {
 	Number uint64
 	// Replace allows RestoreEnd to replace a tree that is not empty.
 	Replace bool
+	// WithAccess makes RestoreEnd use znode.Machine.RestoreWithAccess. It requires znode.SeventhRules.
+	WithAccess bool
 	// Data holds the next bytes of the encoded and compressed state, for RestorePiece.
 	Data string
 }
@@ -54,7 +56,11 @@ var (
 	ErrOldMember = errors.New("a member runs a version of holt that is too old to take part in a restore")
 )
 
-const restoreReplace = 1 // flag bit for RestoreStep.Replace
+// Flags of an encoded RestoreStep.
+const (
+	restoreReplace = 1 << iota
+	restoreWithAccess
+)
 
 func (s *RestoreStep) validate() error {
 	piece := s.Kind == RestorePiece
@@ -63,7 +69,7 @@ func (s *RestoreStep) validate() error {
 		return fmt.Errorf("unknown restore step %d", s.Kind)
 	case piece != (len(s.Data) > 0) || len(s.Data) > MaxPieceBytes:
 		return fmt.Errorf("invalid data length %d for restore step %d", len(s.Data), s.Kind)
-	case s.Number > 0 && !piece && s.Kind != RestoreEnd, s.Replace && s.Kind != RestoreEnd:
+	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess) && s.Kind != RestoreEnd:
 		return fmt.Errorf("restore step %d has fields that it does not support", s.Kind)
 	}
 	return nil
@@ -73,6 +79,9 @@ func (s *RestoreStep) append(b []byte) []byte {
 	var flags byte
 	if s.Replace {
 		flags |= restoreReplace
+	}
+	if s.WithAccess {
+		flags |= restoreWithAccess
 	}
 	b = append(b, byte(s.Kind), flags)
 	b = append(b, s.ID[:]...)
@@ -88,10 +97,10 @@ func (s *RestoreStep) size() int {
 func (r *reader) restore() *RestoreStep {
 	s := &RestoreStep{Kind: RestoreKind(r.byte())}
 	flags := r.byte()
-	if flags > restoreReplace {
+	if flags > restoreReplace|restoreWithAccess {
 		r.bad = true
 	}
-	s.Replace = flags&restoreReplace != 0
+	s.Replace, s.WithAccess = flags&restoreReplace != 0, flags&restoreWithAccess != 0
 	copy(s.ID[:], r.take(len(s.ID)))
 	s.Number = r.num()
 	s.Data = r.str()

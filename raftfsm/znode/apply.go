@@ -8,6 +8,11 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 	if (op.Null || op.Preserved != nil) && m.rules < SeventhRules {
 		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
 	}
+	if m.policies != nil {
+		if r, denied := m.checkPolicy(op); denied {
+			return r
+		}
+	}
 	switch op.Kind {
 	case Create:
 		return m.create(op, z)
@@ -62,6 +67,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.eraseHistory(op)
 	case LiftZxid:
 		return m.liftZxid(op)
+	case SetPolicy, RemovePolicy:
+		return m.changePolicy(op)
 	}
 	// The command was validated when it was decoded, so this is a bug. Continuing could let the members diverge.
 	panic("znode: apply of an unknown kind of op: " + op.Kind.String())
@@ -77,7 +84,7 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	parent := m.tree.Get(p.Parent())
 	switch {
 	case parent != nil && !m.allowed(parent, acl.Create):
-		return refused(NoAuth, parent.Path(), nil)
+		return m.deniedByACL(parent, acl.Create)
 	case parent == nil && op.Parents:
 		var r OpResult
 		if parent, r = m.createParents(op, z); parent == nil {
@@ -143,7 +150,7 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 	}
 	switch {
 	case !m.allowed(above, acl.Create):
-		return nil, refused(NoAuth, above.Path(), nil)
+		return nil, m.deniedByACL(above, acl.Create)
 	case above.Owner() != 0:
 		return nil, refused(NoChildrenForEphemerals, above.Path(), above)
 	}
@@ -151,6 +158,9 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 		return nil, refused(TooLarge, missing[0], nil)
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
+		if r, denied := m.denyByPolicy(missing[i], acl.Create); denied {
+			return nil, r
+		}
 		n := m.makeZnode(missing[i], "", z)
 		n.acl = op.ACL
 		if i == 0 && op.isQueueOp() {
@@ -165,7 +175,7 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 func (m *Machine) setData(op *Op, n *Znode, z Zxid) OpResult {
 	switch {
 	case !m.allowed(n, acl.Write):
-		return refused(NoAuth, n.Path(), nil)
+		return m.deniedByACL(n, acl.Write)
 	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
@@ -181,7 +191,7 @@ func (m *Machine) delete(op *Op, z Zxid) OpResult {
 		return refused(BadArguments, op.Path, nil)
 	}
 	if p := op.Path.Parent(); !m.allowedAt(p, acl.Delete) {
-		return refused(NoAuth, p, nil)
+		return m.deniedByACL(m.tree.Get(p), acl.Delete)
 	}
 	n := m.tree.Get(op.Path)
 	switch {
@@ -207,8 +217,8 @@ func (m *Machine) deleteTree(n *Znode, z Zxid) OpResult {
 		if len(all) == room {
 			return refused(TooLarge, n.Path(), n)
 		}
-		if d.NumChildren() > 0 && !m.allowed(d, acl.Read|acl.Delete) {
-			return refused(NoAuth, d.Path(), nil)
+		if r, denied := m.denyTreeDelete(d); denied {
+			return r
 		}
 		all = append(all, d)
 	}
@@ -271,7 +281,7 @@ func (m *Machine) read(op *Op) OpResult {
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
 	case !m.allowed(n, acl.Read):
-		return refused(NoAuth, op.Path, nil)
+		return m.deniedByACL(n, acl.Read)
 	case op.Kind == Get:
 		m.readBytes += len(n.Data())
 	case op.Kind == Children:
@@ -312,7 +322,7 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 	sameKind := op.Path.IsRoot() || n.Mode() == op.Mode && n.TTL() == op.TTL
 	switch {
 	case !m.allowed(n, acl.Read):
-		return refused(NoAuth, n.Path(), nil)
+		return m.deniedByACL(n, acl.Read)
 	case sameKind && n.Data() == op.Data && (!op.WithACL || n.acl == op.ACL) && n.hasPreserved(op):
 		return OpResult{Znode: n, Loaded: LoadedSame}
 	case sameKind && op.Replace && op.Preserved != nil:
@@ -328,13 +338,16 @@ func (m *Machine) load(op *Op, z Zxid) OpResult {
 func (m *Machine) overwrite(op *Op, n *Znode, z Zxid) OpResult {
 	r := OpResult{Znode: n}
 	if n.Data() != op.Data {
+		if r, denied := m.denyByPolicy(op.Path, acl.Write); denied {
+			return r
+		}
 		r = m.setData(op, n, z)
 	}
 	if r.Code != OK || !op.WithACL || n.acl == op.ACL {
 		return r
 	}
-	if !m.allowed(n, acl.Admin) {
-		return refused(NoAuth, n.Path(), nil)
+	if r, denied := m.deny(n, acl.Admin); denied {
+		return r
 	}
 	return OpResult{Znode: m.changeACL(r.Znode, op.ACL)}
 }
@@ -351,7 +364,7 @@ func loaded(effect Loaded, r OpResult) OpResult {
 func (m *Machine) raise(op *Op, z Zxid) OpResult {
 	n := m.tree.Get(op.Path)
 	if n != nil && !m.allowed(n, acl.Create) {
-		return refused(NoAuth, n.Path(), nil)
+		return m.deniedByACL(n, acl.Create)
 	}
 	if n == nil || n.Owner() != 0 || n.nextNumber() >= op.Created {
 		return OpResult{Znode: n}
@@ -369,7 +382,7 @@ func (m *Machine) check(op *Op) OpResult {
 	case hidden && !op.Absent && len(op.If) == 0:
 		return OpResult{} // Existence is not secret: a NoAuth result would reveal it too.
 	case hidden:
-		return refused(NoAuth, op.Path, nil)
+		return m.deniedByACL(n, acl.Read)
 	case op.Absent && n != nil:
 		return refused(NodeExists, op.Path, n)
 	case op.Absent:

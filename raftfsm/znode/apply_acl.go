@@ -1,12 +1,8 @@
 package znode
 
-import (
-	"slices"
+import "holt/raftfsm/acl"
 
-	"holt/raftfsm/acl"
-)
-
-// allowed reports whether the caller has the permissions p on n. For an open znode it costs one comparison.
+// allowed reports whether the ACL of n grants the permissions p to the caller. For an open znode it costs one comparison.
 func (m *Machine) allowed(n *Znode, p acl.Perms) bool {
 	return n.acl.IsOpen() || n.acl.Allows(m.caller, p)
 }
@@ -28,15 +24,28 @@ func (m *Machine) aclAt(p Path) (l acl.List) {
 // redactResult removes the znode from a rejection if the caller may not read it, so that the rejection does not reveal
 // its version or owner.
 func (m *Machine) redactResult(r *OpResult) {
-	if r.Znode != nil && !m.allowed(r.Znode, acl.Read) {
+	if r.Znode != nil && (!m.allowed(r.Znode, acl.Read) || m.policies.Deny(m.caller, r.Znode.Path(), acl.Read) != nil) {
 		r.Znode = nil
 	}
 }
 
-// firstUnreadableOp returns the index of the first read op that the current ACLs deny to the caller, or -1. It prevents
-// a replayed outcome from revealing data to another caller that knows the idempotency key.
-func (m *Machine) firstUnreadableOp(txn *Txn) int {
-	return slices.IndexFunc(txn.Ops, func(op Op) bool { return op.Reads() && !m.allowedAt(op.Path, acl.Read) })
+// firstUnreadableOp returns the index of the first read op that the current policies or ACLs deny to the caller, and its
+// rejection. The index is -1 if there is none. This prevents a replayed outcome from revealing data to another caller
+// that knows the idempotency key.
+func (m *Machine) firstUnreadableOp(txn *Txn) (int, OpResult) {
+	for i := range txn.Ops {
+		op := &txn.Ops[i]
+		if !op.Reads() {
+			continue
+		}
+		if r, denied := m.denyByPolicy(op.Path, acl.Read); denied {
+			return i, r
+		}
+		if !m.allowedAt(op.Path, acl.Read) {
+			return i, m.deniedByACL(m.tree.Get(op.Path), acl.Read)
+		}
+	}
+	return -1, OpResult{}
 }
 
 // setACL replaces a znode's ACL. As in ZooKeeper, only the aversion changes and no watch fires.
@@ -48,7 +57,7 @@ func (m *Machine) setACL(op *Op) OpResult {
 	case n == nil:
 		return refused(NoNode, op.Path, nil)
 	case !m.allowed(n, acl.Admin):
-		return refused(NoAuth, op.Path, nil)
+		return m.deniedByACL(n, acl.Admin)
 	case !n.matchesACLVersion(op.If):
 		return refused(BadVersion, op.Path, n)
 	}

@@ -79,8 +79,8 @@ func (m *Machine) replay(txn *Txn, o outcome) *Result {
 			op.Path = txn.Ops[i].Path
 		}
 	}
-	if i := m.firstUnreadableOp(txn); i >= 0 {
-		r.Ops = append(make([]OpResult, i), refused(NoAuth, txn.Ops[i].Path, nil))
+	if i, denied := m.firstUnreadableOp(txn); i >= 0 {
+		r.Ops = append(make([]OpResult, i), denied)
 		r.refuse(len(txn.Ops))
 		r.Zxid, r.Replayed = m.zxid, false
 		return r

@@ -29,7 +29,7 @@ func (s *State) Restorable() error {
 // The new zxid is one more than the greater of the machine's and the backup's, and the new time is the later of the
 // two. All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
 // the machine's sessions are recorded as killed. The history, the previous versions and the stored outcomes are
-// discarded.
+// discarded. The machine keeps each of the accessParts that it has, and takes the others from the backup.
 //
 // If the machine is ahead of the backup, every znode that the restore changes is treated as created at the new zxid.
 // This ensures that an ETag issued after the backup was taken cannot match the restored znode.
@@ -59,6 +59,7 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	m.history.restored = z
 	m.resetVersions()
 	m.restoreQuotas(s, false)
+	m.restoreMissingAccess(s)
 	m.overage = m.bytesOverQuota()
 	return ended
 }

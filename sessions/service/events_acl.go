@@ -11,7 +11,7 @@ import (
 // visiblePart returns the part of m that the caller may see through the filter f, or nil if there is none. If nothing
 // is hidden, it returns m itself, so that subscribers keep sharing its encoding.
 func (v View) visiblePart(m *Message, f *Filter) *Message {
-	if !v.Tree.Guarded() && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
+	if !v.Guarded() && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
 		return m
 	}
 	hidden := func(e znode.Event) bool { return !v.canSeeEvent(&e, f) }
@@ -25,8 +25,8 @@ func (v View) visiblePart(m *Message, f *Filter) *Message {
 	return &Message{Zxid: m.Zxid, Events: events}
 }
 
-// canSeeEvent reports whether the caller may read the event's znode and every ancestor up to the watched path, both by
-// the ACLs at the time of the event and by the current ones.
+// canSeeEvent reports whether the caller may read the event's znode and every ancestor up to the watched path, by the
+// ACLs at the time of the event, by the current ones, and by the current policies.
 func (v View) canSeeEvent(e *znode.Event, f *Filter) bool {
 	if e.Type == znode.SessionEnded {
 		return true
@@ -36,7 +36,7 @@ func (v View) canSeeEvent(e *znode.Event, f *Filter) bool {
 		return false
 	}
 	for p := e.Path; ; p = p.Parent() {
-		if n := v.Tree.Get(p); n != nil && !v.Can(n, acl.Read) {
+		if !v.canReadPath(p) {
 			return false
 		}
 		if p.Depth() <= watched {
@@ -45,11 +45,29 @@ func (v View) canSeeEvent(e *znode.Event, f *Filter) bool {
 	}
 }
 
+// canReadPath reports whether the policy of p allows reading, and so does the ACL of its znode if one exists.
+func (v View) canReadPath(p znode.Path) bool {
+	if !v.PolicyAllows(p, acl.Read) {
+		return false
+	}
+	if !v.Tree.Guarded() {
+		return true
+	}
+	n := v.Tree.Get(p)
+	return n == nil || v.aclAllows(n, acl.Read)
+}
+
+// covers reports whether p is top or a path below it.
+func covers(top, p znode.Path) bool {
+	rest, ok := strings.CutPrefix(p.String(), top.String())
+	return top.IsRoot() || ok && (rest == "" || rest[0] == '/')
+}
+
 // watchedDepth returns the depth of the deepest watched path that covers p.
 func (v View) watchedDepth(p znode.Path, f *Filter) int {
 	deepest := -1
 	consider := func(at znode.Path, recursive bool) {
-		if at.String() == p.String() || recursive && (at.IsRoot() || strings.HasPrefix(p.String(), at.String()+"/")) {
+		if at.String() == p.String() || recursive && covers(at, p) {
 			deepest = max(deepest, at.Depth())
 		}
 	}

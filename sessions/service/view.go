@@ -14,20 +14,23 @@ type View struct {
 	caller *Caller
 }
 
-// Can reports whether the caller has a permission on n. For a znode without an ACL, it takes one comparison.
+// Can reports whether the caller has a permission on n, both in its ACL and in the policy of its path. Without an ACL
+// and without policies, it takes two comparisons.
 func (v View) Can(n *znode.Znode, p acl.Perms) bool {
-	l := n.ACL()
-	return l.IsOpen() || l.Allows(v.caller.Identity.Who(), p)
+	return v.aclAllows(n, p) && v.PolicyAllows(n.Path(), p)
 }
 
-// Get returns the znode at path if the caller may read it. Otherwise the error has the code NoNode or NoAuth.
+// Get returns the znode at path if the caller may read it. Otherwise the error has the code NoNode or NoAuth. Under
+// a policy that denies reading, it is NoAuth whether or not the znode exists.
 func (v View) Get(path znode.Path) (*znode.Znode, error) {
+	if err := v.RequirePolicy(path, acl.Read); err != nil {
+		return nil, err
+	}
 	switch n := v.Tree.Get(path); {
 	case n == nil:
 		return nil, (&Error{Code: NoNode, Detail: "znode " + path.String() + " does not exist", Path: path.String()}).at(v.Zxid)
-	case !v.Can(n, acl.Read):
-		detail := "permission denied: " + v.caller.Identity.String() + " has no read permission on " + path.String()
-		return nil, (&Error{Code: NoAuth, Detail: detail, Path: path.String()}).at(v.Zxid)
+	case !v.aclAllows(n, acl.Read):
+		return nil, v.requireACL(n, acl.Read)
 	default:
 		return n, nil
 	}
@@ -41,17 +44,10 @@ func (v View) GetACL(path znode.Path) (*znode.Znode, error) {
 	return v.Get(path)
 }
 
-// CanSee reports whether the caller may learn of a path that it did not name. If no znode exists at the path, the
-// nearest ancestor that exists decides.
+// CanSee reports whether the caller may learn of a path that it did not name. The policy of the path must allow
+// reading, and so must the ACL of its znode or, if there is none, of the nearest ancestor that exists.
 func (v View) CanSee(p znode.Path) bool {
-	if !v.Tree.Guarded() {
-		return true
-	}
-	n := v.Tree.Get(p)
-	for ; n == nil; n = v.Tree.Get(p) {
-		p = p.Parent()
-	}
-	return v.Can(n, acl.Read)
+	return v.PolicyAllows(p, acl.Read) && (!v.Tree.Guarded() || v.aclAllows(v.nearestZnode(p), acl.Read))
 }
 
 // AnyDepth is the depth for a Walk without a limit.
@@ -95,7 +91,7 @@ func (v View) Scan(top znode.Path, after string) iter.Seq2[*znode.Znode, bool] {
 	return func(yield func(*znode.Znode, bool) bool) {
 		dirs := listableDirs{view: v, top: top}
 		for n := range v.Tree.Within(top, after) {
-			visible := !v.Tree.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
+			visible := !v.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
 			if !yield(n, visible) {
 				return
 			}
