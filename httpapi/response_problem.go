@@ -106,7 +106,7 @@ func (req *request) rejection(res *znode.Result) *problem {
 	p := newProblem(wire.Code(op.Code.String()), "").atPath(op.Path, res.Zxid)
 	switch op.Code {
 	case znode.NoAuth:
-		p.Detail = "permission denied: the ACL of " + path + " does not allow this operation for " + req.caller.Identity.String()
+		p = problemOf(req.caller.Denied(&op)).at(res.Zxid)
 	case znode.BadVersion:
 		if !op.Found() {
 			p.Detail = path + " is at a different version, which is shown only to callers with read permission"
@@ -173,13 +173,13 @@ func (req *request) detailedRejection(ops []znode.Op, hasKey bool, res *znode.Re
 
 // tooManyZnodes returns the problem for a recursive delete that is too large. The subtree is counted here, so that not
 // every member has to. The count is omitted for a replayed outcome, when it may be out of date, and in a tree with
-// ACLs.
+// ACLs or policies.
 func (req *request) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
 	p := req.rejection(res)
 	limit := int64(znode.MaxTreeDelete)
 	p.Limit = &limit
 	p.Detail = "one transaction can delete at most " + strconv.FormatInt(limit, 10) + " znodes recursively"
-	if s, err := req.current(); err == nil && !res.Replayed && !s.Tree.Guarded() {
+	if s, err := req.current(); err == nil && !res.Replayed && !s.Guarded() {
 		size := int64(0)
 		for range s.Tree.Subtree(path) {
 			size++

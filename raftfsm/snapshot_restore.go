@@ -38,6 +38,19 @@ var errRestoreInterrupted = errors.New("a leader change interrupted the restore"
 // Raft's own Restore is not used, because it replaces the leader's state before a quorum has the new one. If that
 // leader failed, the others would continue from the old state, while it would keep the new one after a restart.
 func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace})
+}
+
+// RestoreWithAccess is like Restore, but also replaces the policies, accounts and quotas with those in s.
+func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	if n.progress.latest.Load().state.Rules < znode.SeventhRules { // An older member could not decode the last step.
+		return 0, fmt.Errorf("%w: not every member is known to support policies, accounts and quotas", command.ErrOldMember)
+	}
+	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, WithAccess: true})
+}
+
+// restoreState restores s. end is the last step, without its ID and number.
+func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.RestoreStep) (znode.Zxid, error) {
 	if err := s.Restorable(); err != nil {
 		return 0, fmt.Errorf("%w: %w", command.ErrUnreadable, err)
 	}
@@ -59,7 +72,7 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 		r := &restore{node: n, ctx: ctx}
 		rand.Read(r.id[:]) // never fails
 		n.fsm.staging.offered.Store(&offer{r.id, s})
-		z, err := r.run(s, replace)
+		z, err := r.run(s, end)
 		n.fsm.staging.offered.Store(nil)
 		if !errors.Is(err, errRestoreInterrupted) {
 			return z, err
@@ -95,7 +108,7 @@ type restore struct {
 	buf  []byte // bytes that do not yet fill a piece
 }
 
-func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
+func (r *restore) run(s *znode.State, end command.RestoreStep) (znode.Zxid, error) {
 	if _, err := r.step(command.RestoreStep{Kind: command.RestoreBegin}); err != nil {
 		return 0, r.notAppliedError(err)
 	}
@@ -104,7 +117,8 @@ func (r *restore) run(s *znode.State, replace bool) (znode.Zxid, error) {
 		r.abort(err)
 		return 0, r.notAppliedError(err)
 	}
-	z, err := r.step(command.RestoreStep{Kind: command.RestoreEnd, Number: r.next, Replace: replace})
+	end.Number = r.next
+	z, err := r.step(end)
 	if err != nil && !errors.Is(err, command.ErrUnknown) {
 		r.abort(err)
 	}

@@ -102,8 +102,12 @@ func (n *Znode) hasPreserved(op *Op) bool {
 // created by this transaction, so that an ETag of its earlier contents cannot match again.
 func (m *Machine) overwritePreserving(op *Op, n *Znode, z Zxid) OpResult {
 	newACL := op.WithACL && n.acl != op.ACL
-	if !m.allowed(n, acl.Write) || newACL && !m.allowed(n, acl.Admin) {
-		return refused(NoAuth, n.Path(), nil)
+	needed := acl.Write
+	if newACL {
+		needed |= acl.Admin
+	}
+	if r, denied := m.deny(n, needed); denied {
+		return r
 	}
 	if newACL {
 		n = m.changeACL(n, op.ACL)

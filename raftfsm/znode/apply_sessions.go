@@ -109,7 +109,7 @@ func (m *Machine) addWatch(op *Op) OpResult {
 		return refused(NoNode, op.Path, nil)
 	}
 	if n != nil && !m.allowed(n, acl.Read) {
-		return refused(NoAuth, op.Path, nil)
+		return m.deniedByACL(n, acl.Read)
 	}
 	w := &Watch{Path: Path{strings.Clone(op.Path.String())}, Mode: mode, Owner: m.session.Owner}
 	c := m.usageOf(w.Owner)

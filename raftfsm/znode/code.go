@@ -22,7 +22,7 @@ const (
 	TooLarge    // the transaction exceeds its limit on recursive deletes, created parents or bytes read
 	// IdempotencyMismatch means that the idempotency key was already used for a different transaction.
 	IdempotencyMismatch
-	// NoAuth means that the ACL denies the op to the caller.
+	// NoAuth means that an ACL or a policy denies the op to the caller.
 	NoAuth
 	// SessionMoved means that the transaction belongs to an older generation of its session.
 	SessionMoved

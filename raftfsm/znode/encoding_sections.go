@@ -15,6 +15,7 @@ type optionalSection struct {
 var optionalSections = []optionalSection{
 	settingsSection,
 	quotasSection,
+	{sectionPolicies, hasPolicies, (*encoder).policies, (*decoder).policies},
 	versionsSection,
 	generationsSection,
 }

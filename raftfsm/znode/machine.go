@@ -21,6 +21,7 @@ type Machine struct {
 	overage  int64 // by how much the state exceeded QuotaBytes when that was set; it shrinks with the state
 	quotas   Quotas
 	charges  quotaCharges // reusable buffer
+	policies *Policies
 
 	versions     Versions
 	versionIndex versionIndex
@@ -62,6 +63,8 @@ type State struct {
 	History History
 	// Outcomes holds the results of recent transactions that had an idempotency key.
 	Outcomes Outcomes
+	// Policies holds the permissions of subtrees. It is nil if there are none.
+	Policies *Policies
 	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
 	// a zxid.
 	Rules Rules
@@ -91,6 +94,7 @@ func FromState(s *State) *Machine {
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
 		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
+		policies: s.Policies,
 	}
 	m.index = m.outcomes.index()
 	m.adoptVersions(s)
@@ -114,6 +118,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
+		Policies: m.policies,
 	}
 }
 

@@ -64,6 +64,10 @@ const (
 	LiftZxid
 	// EraseHistory erases the data of previous versions. See EraseHistoryOp.
 	EraseHistory
+	// SetPolicy attaches a policy to a path. Like RemovePolicy, it must be the only op in its transaction.
+	SetPolicy
+	// RemovePolicy removes the policy that is attached to a path.
+	RemovePolicy
 	kinds
 )
 
@@ -75,6 +79,8 @@ var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: 
 	TakeOver:     "take_over",
 	LiftZxid:     "lift_zxid",
 	EraseHistory: "erase_history",
+	SetPolicy:    "set_policy",
+	RemovePolicy: "remove_policy",
 }
 
 func (k Kind) String() string {
@@ -210,7 +216,7 @@ func (op *Op) Prefix() Prefix { return Prefix(op.Path) }
 // full.
 func (op *Op) Grows() bool {
 	switch op.Kind {
-	case Create, Put, Set, OpenSession, AddWatch, Load, SetACL:
+	case Create, Put, Set, OpenSession, AddWatch, Load, SetACL, SetPolicy:
 		return true
 	}
 	return false
@@ -242,7 +248,7 @@ func (op *Op) Validate() error {
 		return fmt.Errorf("the data is %d bytes; the limit is %d", len(op.Data), MaxDataBytes)
 	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota:
 		return fmt.Errorf("%s takes no data", op.Kind)
-	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL:
+	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL && op.Kind != SetPolicy:
 		return fmt.Errorf("%s takes no ACL", op.Kind)
 	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
@@ -377,7 +383,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case (op.isSessionOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory) && len(t.Ops) > 1:
+	case (op.isSessionOp() || op.isPolicyOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory) && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
 		return fmt.Errorf("this %s op requires a session", op.Kind)

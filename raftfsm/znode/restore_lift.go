@@ -15,13 +15,13 @@ func (s *State) Lift(z Zxid) *State {
 }
 
 // Plain returns a copy of s reduced to the parts that Restore needs: it has no history and uses FirstRules. Members
-// that only know FirstRules can decode it, unless the tree has ACLs or null data.
+// that only know FirstRules can decode it, unless the tree has ACLs or null data, or s has any accessParts.
 func (s *State) Plain() *State {
 	plain := *s
 	plain.Rules = FirstRules
 	plain.Settings, plain.overage, plain.Outcomes = Settings{}, 0, Outcomes{}
-	if s.Tree.HasNullData() {
-		plain.Rules = SeventhRules // No older format can store null data.
+	if s.Tree.HasNullData() || len(s.AccessParts()) > 0 {
+		plain.Rules = SeventhRules // No older format can store these.
 	}
 	plain.Versions = Versions{}
 	plain.History.resetTo(s.Zxid)

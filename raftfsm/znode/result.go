@@ -35,6 +35,8 @@ type OpResult struct {
 	Znode *Znode
 	// Path is the path that caused a rejection. If the parent is missing, it is the parent's path.
 	Path Path
+	// Denial explains the code NoAuth, and is nil for any other code.
+	Denial *Denial
 	// Created reports whether the op created the znode.
 	Created bool
 	// Deleted is the number of znodes that the op deleted.

@@ -81,6 +81,7 @@ func (s *State) Size() int64 { return s.LiveBytes() + s.Versions.Bytes() }
 func (s *State) LiveBytes() int64 {
 	size := s.Tree.size + s.Sessions.size
 	size += s.Quotas.size
+	size += s.Policies.size()
 	return size
 }
 
@@ -88,6 +89,7 @@ func (s *State) LiveBytes() int64 {
 func (m *Machine) liveBytes() int64 {
 	size := m.tree.size + m.sessions.size
 	size += m.quotas.size
+	size += m.policies.size()
 	return size
 }
 

@@ -28,27 +28,22 @@ type Caller struct {
 }
 
 // Permissions returns all permissions that an ACL grants to the caller.
-func (c *Caller) Permissions(l acl.List) (granted acl.Perms) {
+func (c *Caller) Permissions(l acl.List) acl.Perms {
 	if l.IsOpen() {
 		return acl.All
 	}
-	for _, p := range []acl.Perms{acl.Create, acl.Delete, acl.Read, acl.Write, acl.Admin} {
-		if l.Allows(c.Identity.Who(), p) {
-			granted |= p
-		}
-	}
-	return granted
+	return l.Granted(c.Identity.Who())
 }
 
 // RequireSuperuser guards operations on the whole cluster. They are open to everyone as long as no superuser is
-// configured and no znode has an ACL.
+// configured and there is no ACL or policy.
 func (s *Service) RequireSuperuser(c *Caller) error {
 	if c.Identity.IsSuperuser() {
 		return nil
 	}
 	if !s.logins.HasSuperuser() {
 		state, err := s.reader.State()
-		if err != nil || !state.Tree.Guarded() {
+		if err != nil || !state.Guarded() {
 			return err
 		}
 	}

@@ -39,6 +39,8 @@ type Error struct {
 	Detail string
 	// Path is the znode that the error is about, or "".
 	Path string
+	// Denial names the missing permission and the ACL or policy that decided, if that is the reason for the code NoAuth.
+	Denial *znode.Denial
 	// Zxid is the state in which the operation failed, if HasZxid is set.
 	Zxid    znode.Zxid
 	HasZxid bool

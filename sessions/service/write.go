@@ -44,9 +44,9 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 	}
 	c.bind(txn, key, request)
 	s.setAuthor(c, txns)
-	// The caller's identities enter the log only if the tree has an ACL. If the first ACL arrives while the write is in
-	// flight, the write is rejected and proposed again with them.
-	if state, err := s.reader.State(); err == nil && state.Tree.Guarded() {
+	// The caller's identities enter the log only if there is an ACL or a policy. If the first one arrives while the write
+	// is in flight, the write is rejected and proposed again with them.
+	if state, err := s.reader.State(); err == nil && state.Guarded() {
 		txn.Who = c.Identity.Who()
 	}
 	results, err := s.proposeWithRetries(ctx, txns, retry)
