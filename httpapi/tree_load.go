@@ -18,10 +18,11 @@ import (
 // load holds at most two batches and one line.
 type treeLoad struct {
 	treeShape
-	req     *request
-	replace bool
-	parents bool // whether to create missing parents of target
-	key     string
+	req      *request
+	replace  bool
+	parents  bool // whether to create missing parents of target
+	preserve bool // whether to keep versions, times and null data
+	key      string
 
 	body  slowBody
 	lines *treeLines
@@ -46,6 +47,12 @@ func (a *API) putTree(req *request) error {
 		return err
 	}
 	if l.parents, err = req.query.flag("parents"); err != nil {
+		return err
+	}
+	if l.preserve, err = req.query.flag("preserve"); err == nil && l.preserve {
+		err = l.requirePreserving()
+	}
+	if err != nil {
 		return err
 	}
 	if err := req.checkLines(); err != nil {
@@ -139,7 +146,7 @@ func (l *treeLoad) run() error {
 
 // line adds one line to the batch.
 func (l *treeLoad) line(text []byte) error {
-	in, err := parseTreeLine(string(text), l.req.api.settings.MaxDataBytes)
+	in, err := parseTreeLine(string(text), l.req.api.settings.MaxDataBytes, l.preserve)
 	if err != nil {
 		return err
 	}
@@ -189,6 +196,7 @@ func (l *treeLoad) load(in treeLine, to znode.Path, parent *treeDir) error {
 			return err
 		}
 		l.batch.count(l.lines.n)
+		l.batch.sourceZxid = max(l.batch.sourceZxid, in.sourceZxid)
 	}
 	l.ancestors = append(l.ancestors, dir) // This must follow the last use of parent, which points into l.above.
 	return nil

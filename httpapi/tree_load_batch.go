@@ -26,7 +26,8 @@ type treeBatch struct {
 	first, last int64
 	lines       int64
 	skipped     int64
-	paths       []string // the first skipped paths
+	paths       []string   // the first skipped paths
+	sourceZxid  znode.Zxid // the highest zxid of the lines that preserve metadata
 }
 
 // count records that the batch includes the given line.
@@ -86,15 +87,11 @@ func (l *treeLoad) propose() error {
 	l.batch = new(treeBatch)
 	end := make(chan batchOutcome, 1)
 	l.inFlight = end
-	key := l.key
-	if key != "" {
-		key += "\x00tree " + strconv.Itoa(l.next) // No client's key contains a NUL.
-	}
-	l.next++
-	go func(req *request) {
-		res, err := req.api.service.WriteRetrying(req.r.Context(), &req.caller, key, b.ops, MaxLoadWait, req.api.ending)
+	go func(n int) {
+		res, err := l.applyBatch(b, n)
 		end <- batchOutcome{b, res, err}
-	}(l.req)
+	}(l.next)
+	l.next++
 	return nil
 }
 

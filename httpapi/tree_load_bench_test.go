@@ -12,7 +12,7 @@ func BenchmarkTreeLine(b *testing.B) {
 	b.SetBytes(int64(len(line)))
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := parseTreeLine(line, 1<<20); err != nil {
+		if _, err := parseTreeLine(line, 1<<20, false); err != nil {
 			b.Fatal(err)
 		}
 	}

@@ -120,9 +120,9 @@ func (p *slowBody) ending() bool {
 
 // parseTreeLine converts a line to a Load op for the path in the line. An ephemeral znode gets no op, because sessions
 // are not imported.
-func parseTreeLine(text string, maxData int) (l treeLine, err error) {
+func parseTreeLine(text string, maxData int, preserve bool) (l treeLine, err error) {
 	var in wire.TreeLine
-	if !codec.ScanTreeLine(text, &in) {
+	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards the stat.
 		in = wire.TreeLine{}
 		switch err := wire.Decode(text, &in); {
 		case errors.Is(err, wire.ErrCut):
@@ -160,6 +160,11 @@ func parseTreeLine(text string, maxData int) (l treeLine, err error) {
 		}
 		l.op.WithACL = true
 	}
+	if preserve {
+		if err := l.preserve(&in); err != nil {
+			return l, err
+		}
+	}
 	raise := znode.RaiseOp(path, in.Created)
 	if err := errors.Join(l.op.Validate(), raise.Validate()); err != nil {
 		return l, badArguments(err.Error())
@@ -182,8 +187,9 @@ func parseLineACL(entries []wire.ACLEntry) (acl.List, error) {
 
 // treeLine is one parsed line of a tree load.
 type treeLine struct {
-	path      znode.Path // the path in the line, before it is moved to the target
-	op        znode.Op   // zero for an ephemeral znode
-	ephemeral bool
-	created   uint64
+	path       znode.Path // the path in the line, before it is moved to the target
+	op         znode.Op   // zero for an ephemeral znode
+	ephemeral  bool
+	created    uint64
+	sourceZxid znode.Zxid // 0 unless the op preserves metadata
 }

@@ -56,6 +56,9 @@ func (s *treeShape) locate(in *treeLine) (to znode.Path, parent int, err error) 
 // TreeReader validates the lines of a tree exactly as PUT /v1/tree{path} does, without a cluster. It is meant for dry
 // runs, and is not safe for concurrent use.
 type TreeReader struct {
+	// Preserve corresponds to preserve=true. Set it before the first call of Next.
+	Preserve bool
+
 	lines   *treeLines
 	shape   treeShape
 	maxData int
@@ -69,6 +72,8 @@ type TreeZnode struct {
 	Data    string
 	ACL     []wire.ACLEntry // nil if the line has none
 	Skipped bool            // the znode is ephemeral or below one; only Path is set then
+	// Preserved is nil unless TreeReader.Preserve is set.
+	Preserved *znode.Preserved
 }
 
 // NewTreeReader returns a reader for a load at target, on a server that accepts maxData bytes per znode.
@@ -87,7 +92,7 @@ func (t *TreeReader) Next() (*TreeZnode, error) {
 	}
 	var in treeLine
 	if err == nil {
-		in, err = parseTreeLine(string(text), t.maxData)
+		in, err = parseTreeLine(string(text), t.maxData, t.Preserve)
 	}
 	var out *TreeZnode
 	if err == nil {
@@ -105,7 +110,7 @@ func (t *TreeReader) take(in *treeLine) (*TreeZnode, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &TreeZnode{Path: to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data}
+	out := &TreeZnode{Path: to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data, Preserved: in.op.Preserved}
 	if in.op.WithACL {
 		for e := range in.op.ACL.Entries() {
 			out.ACL = append(out.ACL, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})

@@ -24,15 +24,20 @@ type importCmd struct {
 	DropACLs      bool    `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs. Anyone can read and write the imported znodes."`
 	Replace       bool    `help:"Overwrite the data and ACLs of existing znodes. By default they are kept."`
 	Parents       bool    `help:"Create the missing parents of PATH."`
+	Preserve      bool    `help:"Keep versions, times and null data, and lift the zxid above the source's, as programs written for ZooKeeper require. Only the superuser may do this."`
 	AllowMissing  bool    `help:"Exit with status 0 even if part of a ZooKeeper tree could not be imported or changed while it was read. Required if ACLs contain identities that holt does not support; those entries are dropped."`
 	DryRun        bool    `help:"Change nothing, and print the znodes that would be created (+), changed (~) or kept despite a difference (=)."`
+
+	ZookeeperUser         string `placeholder:"NAME" help:"Log in to a live ensemble with the digest scheme."`
+	ZookeeperPasswordFile string `placeholder:"FILE" help:"The file that contains the password of --zookeeper-user (default: prompt on the terminal)." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
 func (cmd *importCmd) Help() string {
 	return `An import restores data, modes, TTLs, ACLs and the counters for sequential names. The znodes get new versions, times and
-zxids. Ephemeral znodes belong to a session, so they are skipped and listed. If the export has ACLs, import it as the
-superuser (HOLT_SUPER), because an imported ACL may forbid other users to create the znode's children.
+zxids; --preserve keeps the versions and times. Ephemeral znodes belong to a session, so they are skipped and listed. If
+the export has ACLs, import it as the superuser (HOLT_SUPER), because an imported ACL may forbid other users to create
+the znode's children.
 
 An import is not atomic: it applies the lines in order, in many transactions. If it is interrupted, run it again, and it
 continues with the znodes that are still missing. When the input is a file, holt retries automatically on the next
@@ -52,6 +57,10 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	if cmd.FromZookeeper == nil && (cmd.DropACLs || cmd.AllowMissing || cmd.LogDir != "") {
 		return usagef("--drop-acls, --allow-missing and --log-dir require --from-zookeeper")
 	}
+	password, err := cmd.zookeeperPassword(ctx, con)
+	if err != nil {
+		return err
+	}
 	c, err := cmd.connect()
 	if err != nil {
 		return err
@@ -68,12 +77,12 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 		}
 		shown := con.progress("import", false)
 		defer shown.end()
-		done, err = writer.LoadTree(ctx, cmd.Path, awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents})
+		done, err = writer.LoadTree(ctx, cmd.Path, awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents, Preserve: cmd.Preserve})
 		return err
 	}
 	var from *zookeeper.Report
 	if cmd.FromZookeeper != nil {
-		from, err = cmd.fromZookeeper(ctx, con, load)
+		from, err = cmd.fromZookeeper(ctx, con, password, load)
 	} else {
 		err = load(cmd.open(con))
 	}
@@ -128,8 +137,25 @@ func awaitFirstByte(open func() (io.ReadCloser, error), shown *progress) func() 
 	}
 }
 
+// zookeeperPassword returns the password of --zookeeper-user, or "" if there is no such user.
+func (cmd *importCmd) zookeeperPassword(ctx context.Context, con *console) (string, error) {
+	switch {
+	case cmd.ZookeeperUser == "" && cmd.ZookeeperPasswordFile == "":
+		return "", nil
+	case cmd.ZookeeperUser == "" || cmd.FromZookeeper == nil:
+		return "", usagef("logging in to ZooKeeper requires --zookeeper-user and --from-zookeeper")
+	case cmd.ZookeeperPasswordFile != "":
+		return passwordIn(cmd.ZookeeperPasswordFile)
+	}
+	password, err := con.askPassword(ctx, "ZooKeeper password for "+cmd.ZookeeperUser+": ")
+	if errors.Is(err, errNoTerminal) {
+		err = usagef("--zookeeper-user needs --zookeeper-password-file when there is no terminal to prompt on")
+	}
+	return password, err
+}
+
 // fromZookeeper passes a ZooKeeper tree to load, and reports the parts that could not be imported.
-func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
+func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password string, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type read struct {
@@ -145,7 +171,8 @@ func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, load func
 		ended := make(chan read, 1)
 		go func() {
 			report, err := zookeeper.Read(ctx, *cmd.FromZookeeper, w, zookeeper.Options{
-				DropACLs: cmd.DropACLs, NarrowACLs: cmd.AllowMissing, Into: cmd.Path, LogDir: cmd.LogDir, Timeout: cmd.Timeout})
+				DropACLs: cmd.DropACLs, NarrowACLs: cmd.AllowMissing, Into: cmd.Path, LogDir: cmd.LogDir, Timeout: cmd.Timeout,
+				Preserve: cmd.Preserve, User: cmd.ZookeeperUser, Password: password})
 			w.CloseWithError(err)
 			ended <- read{report, err}
 		}()

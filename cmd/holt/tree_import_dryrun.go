@@ -21,6 +21,7 @@ type existingZnode struct {
 	ttl  int64 // ms
 	data [sha256.Size]byte
 	acl  []wire.ACLEntry
+	stat znode.Preserved
 }
 
 // compare implements --dry-run. It parses the export with the server's own reader and prints the changes that an import
@@ -44,7 +45,9 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 		return err
 	}
 	var made, changed, same, kept, skipped int64
-	for export := httpapi.NewTreeReader(in, into, int(limits.DataBytes)); ; {
+	export := httpapi.NewTreeReader(in, into, int(limits.DataBytes))
+	export.Preserve = cmd.Preserve
+	for {
 		n, err := export.Next()
 		if err == io.EOF {
 			break
@@ -69,7 +72,7 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 				same++
 				continue
 			}
-			if cmd.Replace && !slices.ContainsFunc(change.What, func(what string) bool { return what != "data" && what != "acl" }) {
+			if cmd.Replace && !slices.ContainsFunc(change.What, func(what string) bool { return what == "mode" || what == "ttl" }) {
 				changed++
 				change.Change = "changed"
 			} else {
@@ -127,7 +130,11 @@ func (cmd *importCmd) existingZnodes(ctx context.Context, c *client.Client, into
 		if slices.Equal(n.ACL, openACL) {
 			n.ACL = openACL // share one slice among the many znodes that have this ACL
 		}
-		all[strings.Clone(n.Path)] = existingZnode{n.Mode, n.TTL.Milliseconds(), sha256.Sum256(n.Data), n.ACL}
+		existing := existingZnode{mode: n.Mode, ttl: n.TTL.Milliseconds(), data: sha256.Sum256(n.Data), acl: n.ACL}
+		if s := n.Stat; s != nil {
+			existing.stat = znode.Preserved{Version: s.Version, Aversion: s.Aversion, Ctime: s.Ctime, Mtime: s.Mtime}
+		}
+		all[strings.Clone(n.Path)] = existing
 	}
 }
 
@@ -145,6 +152,15 @@ func (t existingZnode) differences(n *httpapi.TreeZnode) []string {
 	}
 	if !sameACL(t.acl, n.ACL) {
 		what = append(what, "acl")
+	}
+	if n.Preserved != nil {
+		want := *n.Preserved
+		if n.Mode != znode.Persistent { // A znode that expires keeps its own times.
+			want.Ctime, want.Mtime = t.stat.Ctime, t.stat.Mtime
+		}
+		if want != t.stat {
+			what = append(what, "stat")
+		}
 	}
 	return what
 }

@@ -20,6 +20,9 @@ type LoadOptions struct {
 	Replace bool
 	// Parents creates the missing parents of the target path.
 	Parents bool
+	// Preserve keeps the versions and times in each line's stat, and null data. It also lifts the cluster's zxid above
+	// those in the lines. It requires the superuser.
+	Preserve bool
 }
 
 // Loaded is the result of LoadTree.
@@ -47,6 +50,9 @@ func (c *Client) LoadTree(ctx context.Context, path string, open func() (io.Read
 	}
 	if how.Parents {
 		q.query.Set("parents", "true")
+	}
+	if how.Preserve {
+		q.query.Set("preserve", "true")
 	}
 	if path == "" || path[0] != '/' {
 		return nil, argumentError(q, "the path must begin with /")

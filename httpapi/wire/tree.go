@@ -17,6 +17,11 @@ type TreeLine struct {
 	Encoding string  `json:"encoding,omitempty"`
 
 	ACL *[]ACLEntry `json:"acl,omitempty"`
+
+	// Null marks the data as null in ZooKeeper's sense. SourceZxid is a zxid that the cluster must exceed. An export
+	// contains neither, and an import ignores both unless it has preserve=true.
+	Null       bool   `json:"null,omitempty"`
+	SourceZxid uint64 `json:"source_zxid,omitempty"`
 }
 
 // TreeCount is the response to GET /v1/tree{path}?count=true. Bytes is the total size of the data of the znode and its

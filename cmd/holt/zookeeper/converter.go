@@ -28,6 +28,7 @@ type sourceZnode struct {
 	data    []byte // nil if the data is null or too large
 	size    int64  // size of the data, even if it is too large
 	acl     *acl   // nil means world:anyone:cdrwa
+	metadata
 }
 
 // converter decides which znodes are migrated, writes them and builds the report. It is not safe for concurrent use.
@@ -39,6 +40,8 @@ type converter struct {
 	report Report
 	lossy  int64        // number of znodes whose ACLs would lose entries
 	first  *sourceZnode // the first such znode
+	// sourceZxid is the zxid that the source has reached. It must be set before the first write if opt.Preserve is set.
+	sourceZxid uint64
 }
 
 func newConverter(w io.Writer, root string, opt Options) *converter {
@@ -108,6 +111,12 @@ func (m *converter) write(f *sourceZnode) (bool, error) {
 	}
 	l := wire.TreeLine{Path: m.target(f.path), Mode: f.kind.String(), TTLMs: f.ttl, Created: uint64(max(f.created, 0)),
 		Data: &data, Encoding: encoding, ACL: m.convertACL(f)}
+	if m.opt.Preserve {
+		l.Stat, l.Null = f.metadata.stat(), f.data == nil
+		if f.path == m.root {
+			l.SourceZxid = zxidToExceed(m.sourceZxid)
+		}
+	}
 	if err := m.enc.Encode(l); err != nil {
 		return false, err
 	}
@@ -157,7 +166,7 @@ func (m *converter) target(path string) string {
 
 // quota adds a note about a quota that is not migrated.
 func (m *converter) quota(path string) {
-	(*notes)(&m.report.Notes).add("the quota on %s is not imported, because holt has no quotas on paths", path)
+	(*notes)(&m.report.Notes).add("the quota on %s is not imported; set it again with holt quota set", path)
 }
 
 // finish flushes the output and completes the report.
@@ -168,11 +177,15 @@ func (m *converter) finish(zxid uint64, more notes) (*Report, error) {
 	r := &m.report
 	r.Zxid = zxid
 	all := append(notes{}, more...)
-	all.add("versions, times, zxids and sessions are not preserved: every znode is newly created, but sequence numbers continue")
+	if m.opt.Preserve {
+		all.add("versions and times are preserved, and every znode gets a zxid above those of the source")
+	} else {
+		all.add("versions, times, zxids and sessions are not preserved: every znode is newly created, but sequence numbers continue")
+	}
 	if r.Ephemerals > 0 {
 		all.add("%d ephemeral znodes are skipped by the import, because their sessions are not migrated", r.Ephemerals)
 	}
-	if r.NullData > 0 {
+	if r.NullData > 0 && !m.opt.Preserve {
 		all.add("%d znodes have null data, which becomes empty data in holt", r.NullData)
 	}
 	if r.ACLsDropped > 0 {

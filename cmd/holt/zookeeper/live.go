@@ -87,6 +87,11 @@ func readLive(ctx context.Context, servers []string, root string, w io.Writer, o
 
 // migrate implements readLive on an open connection.
 func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Options) (*Report, error) {
+	if opt.User != "" { // The library repeats the login whenever it reconnects.
+		if err := c.conn.AddAuth("digest", []byte(opt.User+":"+opt.Password)); err != nil {
+			return nil, fmt.Errorf("logging in to ZooKeeper as %q: %w", opt.User, err)
+		}
+	}
 	// Sync ensures that earlier writes are visible, even on a server that lags.
 	if err := withRetry(ctx, root, func() error { _, err := c.conn.Sync(root); return err }); err != nil && !errors.Is(err, zk.ErrNoNode) {
 		return nil, err
@@ -99,6 +104,12 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 		return nil, err
 	}
 	m, after := newConverter(w, root, opt), newFingerprint()
+	if opt.Preserve {
+		var err error
+		if m.sourceZxid, err = currentZxid(ctx, c.conn.Server()); err != nil {
+			return nil, fmt.Errorf("reading the zxid of %s: %w", c.conn.Server(), err)
+		}
+	}
 	if err := c.walk(ctx, root, c.read, func(s *liveZnode) (bool, error) { after.add(s); return m.write(&s.sourceZnode) }); err != nil {
 		return nil, err
 	}
@@ -171,7 +182,7 @@ func withRetry(ctx context.Context, path string, f func() error) error {
 	}
 	switch {
 	case errors.Is(err, zk.ErrNoAuth):
-		return fmt.Errorf("%s is not readable by anonymous clients: read a server's data directory instead", path)
+		return fmt.Errorf("ZooKeeper denies permission to read %s: log in as a user who may read it (--zookeeper-user), or read a server's data directory", path)
 	case err != nil && !errors.Is(err, zk.ErrNoNode):
 		return fmt.Errorf("reading %s: %w", path, err)
 	}
@@ -188,6 +199,7 @@ type liveZnode struct {
 
 func (s *liveZnode) setStat(stat *zk.Stat) {
 	s.stat = *stat
+	s.metadata = metadata{ctime: stat.Ctime, mtime: stat.Mtime, version: stat.Version}
 	s.size = int64(stat.DataLength)
 	s.created = (int64(stat.Cversion) + int64(stat.NumChildren)) / 2
 	if stat.EphemeralOwner != 0 {
@@ -216,7 +228,7 @@ func (c *client) readACL(s *liveZnode) error {
 	if err != nil {
 		return err
 	}
-	s.stat.Aversion = stat.Aversion
+	s.stat.Aversion, s.aversion = stat.Aversion, stat.Aversion
 	ids := make([]identity, len(list))
 	for i, a := range list {
 		ids[i] = identity{a.Perms, a.Scheme, a.ID}

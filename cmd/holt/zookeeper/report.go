@@ -13,7 +13,7 @@ type Report struct {
 	Ephemerals int64 // written with their mode; an import skips them
 	Containers int64
 	TTLs       int64
-	NullData   int64 // znodes with null data, which becomes empty data in holt
+	NullData   int64 // znodes with null data, which becomes empty unless Options.Preserve is set
 
 	ACLsDropped int64
 	DroppedACLs []string // the first MaxListed, as "path: acl"

@@ -20,6 +20,7 @@ type node struct {
 	owner    int64
 	czxid    int64
 	created  int32 // children ever created: the cversion that ZooKeeper stores
+	metadata
 }
 
 // tree is the state recovered from a server's files. Transactions are replayed as ZooKeeper replays them after a
@@ -150,7 +151,7 @@ func (t *tree) walk(ctx context.Context, visit func(*sourceZnode) (bool, error))
 			return ctx.Err()
 		}
 		k, ms := kindOf(n.owner, t.isSession)
-		f := &sourceZnode{path: path, kind: k, ttl: ms, created: int64(n.created), data: n.data, size: n.size, acl: n.acl}
+		f := &sourceZnode{path: path, kind: k, ttl: ms, created: int64(n.created), data: n.data, size: n.size, acl: n.acl, metadata: n.metadata}
 		if in, err := visit(f); err != nil || !in {
 			return err
 		}
