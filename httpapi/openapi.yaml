@@ -756,7 +756,7 @@ paths:
         The body contains any number of lines in the format that GET returns with `include=data`. The znode on the first
         line is imported at the request's path, and the others keep their positions relative to it. Lines exported with
         `include=acl` restore their ACLs; to create children under such a znode, its ACL must give the caller
-        permission. `stat` is optional and is not restored, so versions, times and zxids are new. `created` is restored,
+        permission. Without `preserve`, `stat` is ignored, so versions, times and zxids are new. `created` is restored,
         so sequence numbers continue where they left off. Ephemeral znodes and znodes without a parent are skipped.
 
         The lines are imported in batches, each of which is one transaction. Znodes that already match are left
@@ -769,6 +769,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/replace"}
         - {$ref: "#/components/parameters/parents"}
+        - {$ref: "#/components/parameters/preserve"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -862,7 +863,7 @@ paths:
         The body contains any number of lines in the format that GET returns with `include=data`. The znode on the first
         line is imported at the request's path, and the others keep their positions relative to it. Lines exported with
         `include=acl` restore their ACLs; to create children under such a znode, its ACL must give the caller
-        permission. `stat` is optional and is not restored, so versions, times and zxids are new. `created` is restored,
+        permission. Without `preserve`, `stat` is ignored, so versions, times and zxids are new. `created` is restored,
         so sequence numbers continue where they left off. Ephemeral znodes and znodes without a parent are skipped.
 
         The lines are imported in batches, each of which is one transaction. Znodes that already match are left
@@ -875,6 +876,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/replace"}
         - {$ref: "#/components/parameters/parents"}
+        - {$ref: "#/components/parameters/preserve"}
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
@@ -2705,6 +2707,14 @@ components:
       in: query
       description: Continues a search. Pass the value of `next` from the last line of the previous response.
       schema: {type: string, maxLength: 4096, pattern: "^(/|$)"}
+    preserve:
+      name: preserve
+      in: query
+      description: |
+        Keeps the `version`, `aversion`, `ctime` and `mtime` of each line's `stat`, which is then required, and null
+        data. Containers and znodes with a TTL get new times. The cluster's zxid is lifted above every zxid in the
+        lines. Only the superuser may use this parameter.
+      schema: {type: boolean}
     replace:
       name: replace
       in: query
@@ -3388,6 +3398,8 @@ components:
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
+        "null": {type: boolean, description: "Marks empty data as null for ZooKeeper clients. Only an import with `preserve` uses it."}
+        source_zxid: {type: integer, minimum: 0, description: "A zxid that the cluster must exceed. Only an import with `preserve` uses it."}
     Found:
       description: A znode that matches the search. `offset` and `excerpt` are present if the match is in the data.
       type: object

@@ -21,7 +21,7 @@ func (a *API) route() {
 	a.on("GET", "/v1/children/*", endpoint{handle: a.getChildren, preconditions: []string{"If-None-Match"},
 		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait"}})
 	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count"}})
-	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents"}})
+	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents", "preserve"}})
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
 	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})

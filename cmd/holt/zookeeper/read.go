@@ -28,6 +28,10 @@ type Options struct {
 	LogDir string
 	// Timeout limits the time to open a session with a live ensemble. The default is 30 seconds.
 	Timeout time.Duration
+	// Preserve adds versions, times, null data and the source's zxid to the lines, for an import with preserve=true.
+	Preserve bool
+	// User and Password are digest credentials for a live ensemble. If User is empty, the ensemble is read anonymously.
+	User, Password string
 }
 
 // ACLError indicates that some ACLs have entries that holt cannot represent. No output was written.
@@ -57,6 +61,8 @@ func Read(ctx context.Context, source string, w io.Writer, opt Options) (*Report
 	}
 	info, err := os.Stat(source)
 	switch {
+	case err == nil && opt.User != "":
+		return nil, fmt.Errorf("%s is not a live ensemble, so it needs no login", source)
 	case err == nil && info.IsDir():
 		return readFiles(ctx, w, opt, func(notes *notes) (*tree, error) { return readDataDir(ctx, source, opt.LogDir, notes) })
 	case opt.LogDir != "":
@@ -92,6 +98,7 @@ func readFiles(ctx context.Context, w io.Writer, opt Options, load func(*notes) 
 		return nil, err
 	}
 	m := newConverter(w, "/", opt)
+	m.sourceZxid = max(t.zxid, t.newest)
 	if err := t.walk(ctx, m.write); err != nil {
 		return nil, err
 	}

@@ -165,11 +165,8 @@ func readNode(d *decoder, t *tree, acls map[int64]*acl) *node {
 	number := d.Long()
 	n.czxid = d.Long()
 	mzxid := d.Long()
-	d.Long() // ctime
-	d.Long() // mtime
-	d.Int()  // version
-	n.created = d.Int()
-	d.Int() // aversion
+	n.ctime, n.mtime = d.Long(), d.Long()
+	n.version, n.created, n.aversion = d.Int(), d.Int(), d.Int()
 	n.owner = d.Long()
 	pzxid := d.Long()
 	t.newest = max(t.newest, uint64(n.czxid), uint64(mzxid), uint64(pzxid))

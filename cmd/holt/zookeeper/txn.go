@@ -30,6 +30,7 @@ const epochShift = 32
 type header struct {
 	session int64
 	zxid    uint64
+	time    int64 // milliseconds since the Unix epoch
 	kind    int32
 }
 
@@ -41,7 +42,7 @@ func (t *tree) applyRecord(record []byte) error {
 	h.session = d.Long()
 	d.Int() // cxid
 	h.zxid = uint64(d.Long())
-	d.Long() // time
+	h.time = d.Long()
 	h.kind = d.Int()
 	if d.Err() != nil {
 		return d.Err()
@@ -109,13 +110,14 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 	case txnSetData, txnReconfig:
 		path := d.Text()
 		data, size := d.data()
+		version := d.Int()
 		if n := t.find(path); n != nil && d.Err() == nil {
-			n.data, n.size = data, size
+			n.data, n.size, n.version, n.mtime = data, size, version, h.time
 		}
 	case txnSetACL:
-		path, a := d.Text(), d.acl()
+		path, a, aversion := d.Text(), d.acl(), d.Int()
 		if n := t.find(path); n != nil && d.Err() == nil {
-			n.acl = a
+			n.acl, n.aversion = a, aversion
 		}
 	case txnCreateSession:
 		t.sessions[h.session] = struct{}{}
@@ -136,7 +138,7 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 // applyCreate replays any of the four create transactions.
 func (t *tree) applyCreate(h header, d *decoder) {
 	path := d.Text()
-	n := &node{czxid: int64(h.zxid)}
+	n := &node{czxid: int64(h.zxid), metadata: metadata{ctime: h.time, mtime: h.time}}
 	n.data, n.size = d.data()
 	n.acl = d.acl()
 	switch h.kind {
@@ -182,7 +184,7 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 		return d.Err()
 	}
 	for _, o := range ops {
-		if err := t.apply(header{h.session, h.zxid, o.kind}, o.body, false); err != nil {
+		if err := t.apply(header{h.session, h.zxid, h.time, o.kind}, o.body, false); err != nil {
 			return err
 		}
 	}
