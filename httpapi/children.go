@@ -55,7 +55,12 @@ func (a *API) getChildren(req *request) error {
 	}
 	path := n.Path()
 	offset := l.findStart(s, path, int(stat.NumChildren))
-	next := l.next(s, path)
+	size := l.estimateBytes(int(stat.NumChildren) - offset)
+	if err := req.reserveResponse(size); err != nil {
+		return err
+	}
+	var next string
+	req.computeIfLarge(size, func() { next = l.next(s, path) })
 	if next != "" {
 		target := "/v1/children"
 		if !path.IsRoot() {
@@ -104,6 +109,20 @@ func (req *request) listing() (l listing, err error) {
 
 // wantsContents reports whether the request asks for more than names.
 func (l *listing) wantsContents() bool { return l.Stat || l.Data || l.ACL }
+
+// estimateBytes returns the amount to reserve for a listing that starts with the given number of children remaining. A
+// listing is never in memory at once. It is charged by its size anyway, because that bounds the work that a member has
+// promised to do.
+func (l *listing) estimateBytes(remaining int) int {
+	const most = 4 << 20
+	switch {
+	case l.limit > 0:
+		remaining = min(remaining, l.limit)
+	case l.prefix != "":
+		return 0 // Only a few children may match.
+	}
+	return min(remaining*childNameBytes, most)
+}
 
 // findStart returns the number of children that sort before the first one requested. It converts an offset to the
 // equivalent value of after.
@@ -173,7 +192,7 @@ func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.S
 	written := 0
 	l.leftOut = 0
 	for n := range l.in(v, path) {
-		if l.limit > 0 && written == l.limit || !w.comma(written) {
+		if l.limit > 0 && written == l.limit || !w.comma(written) || l.Data && !w.reserveFor(n) {
 			break
 		}
 		written++

@@ -64,10 +64,10 @@ func (a *API) getFind(req *request) error {
 		if err := req.countAsStream(); err != nil {
 			return err
 		}
-		if err := a.limits.Acquire(limits.Searches); err != nil {
+		if err := req.claim.Acquire(limits.Searches, 1); err != nil {
 			return err
 		}
-		defer a.limits.Release(limits.Searches)
+		defer req.claim.Release(limits.Searches, 1)
 	}
 	state, err := req.read()
 	if err != nil {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"context"
 	"io"
 	"mime"
 	"net/http"
@@ -32,6 +33,8 @@ type pipeline struct {
 	whole    io.Reader // the body, if all of it was read before the response began
 	checked  bool      // whether the lines are of the type wire.CheckedLines
 	deadline readDeadline
+	halted   context.Context // ends when nothing more will be proposed
+	cancel   context.CancelFunc
 
 	// Only the writer uses these fields.
 	out           []byte // responses that have not been written yet
@@ -41,11 +44,12 @@ type pipeline struct {
 
 // inputLine describes one line of a pipeline until its response is written.
 type inputLine struct {
-	number  uint64   // counted from 1
-	id      string   // the JSON of the line's id, or ""
-	many    bool     // whether the line has the field txn, so that its response has a list of results
-	cut     bool     // whether the line ends in the middle of a JSON value
-	refused *problem // set if the line is invalid and is not proposed
+	number   uint64   // counted from 1
+	id       string   // the JSON of the line's id, or ""
+	many     bool     // whether the line has the field txn, so that its response has a list of results
+	cut      bool     // whether the line ends in the middle of a JSON value
+	reserved int      // the units of limits.Bytes that the line holds
+	refused  *problem // set if the line is invalid and is not proposed
 }
 
 // postPipeline handles POST /v1/pipeline. It reads lines and writes results concurrently.
@@ -60,11 +64,13 @@ func (a *API) postPipeline(req *request) error {
 	if err := req.countAsStream(); err != nil {
 		return err
 	}
-	if err := a.limits.Acquire(limits.Pipelines); err != nil {
+	if err := req.claim.Acquire(limits.Pipelines, 1); err != nil {
 		return err
 	}
-	defer a.limits.Release(limits.Pipelines)
+	defer req.claim.Release(limits.Pipelines, 1)
 	p := &pipeline{req: req, checked: checked, deadline: readDeadline{req: req}}
+	p.halted, p.cancel = context.WithCancel(context.Background())
+	defer p.cancel()
 	p.writes = service.NewPipeline[inputLine](a.service, &req.caller, p.deadline.lift)
 	if req.isWhole() {
 		text, err := req.body(MaxPipelineWholeBytes)
@@ -146,6 +152,7 @@ func (p *pipeline) run() error {
 // input could keep the client from receiving the response.
 func (p *pipeline) halt(end error, gone bool) {
 	p.writes.Stop(end)
+	p.cancel()
 	if gone {
 		p.deadline.final(time.Now())
 	} else {

@@ -22,6 +22,10 @@ type lineWrite struct {
 
 // parseLine fills in l and returns the line's transaction. For an invalid line, it sets l.refused instead.
 func (req *request) parseLine(l *inputLine, text string) (w lineWrite) {
+	if err := checkJSONCounts(text); err != nil {
+		l.id, l.refused = findID(text), problemOf(err)
+		return w
+	}
 	var line wire.PipelineLine
 	if !codec.ScanPipelineLine(text, &line) {
 		line = wire.PipelineLine{}
@@ -102,7 +106,8 @@ func findID(text string) string {
 	if t, err := d.Token(); err != nil || t != json.Delim('{') {
 		return ""
 	}
-	for d.More() {
+	const maxFields = 64 // far more than a valid line has
+	for fields := 0; d.More() && fields < maxFields; fields++ {
 		name, err := d.Token()
 		if err != nil {
 			return ""

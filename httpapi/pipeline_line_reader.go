@@ -9,12 +9,16 @@ import (
 // lineBufferBytes is the normal size of a lineReader's buffer. It shrinks back to this size after a longer line.
 const lineBufferBytes = 64 << 10
 
+// longLineBytes is the size of the buffer above which a line needs a reservation before it is read.
+const longLineBytes = 4 * lineBufferBytes
+
 // lineReader splits a body into lines. It skips a line that is too long without buffering it.
 type lineReader struct {
-	r      io.Reader
-	before func() // called before each Read, which may block
-	limit  int    // the maximum length of a line in bytes
-	skip   int    // the maximum length of a line that is skipped
+	r          io.Reader
+	before     func()       // called before each Read, which may block
+	beforeLong func() error // if not nil, called before the buffer grows beyond longLineBytes; an error ends the input
+	limit      int          // the maximum length of a line in bytes
+	skip       int          // the maximum length of a line that is skipped
 
 	buf    []byte
 	start  int    // the offset in buf of the current line
@@ -69,12 +73,26 @@ func (l *lineReader) fill() {
 	case cap(l.buf) > lineBufferBytes && len(l.buf) < lineBufferBytes/2:
 		l.buf = append(make([]byte, 0, lineBufferBytes), l.buf...)
 	case len(l.buf) == cap(l.buf):
+		if len(l.buf) == longLineBytes && l.beforeLong != nil {
+			if l.err = l.beforeLong(); l.err != nil {
+				return
+			}
+		}
 		l.buf = append(make([]byte, 0, min(max(2*len(l.buf), lineBufferBytes), l.limit+lineBufferBytes)), l.buf...)
 	}
 	l.begun = len(l.buf) > 0
 	l.before()
-	n, err := l.r.Read(l.buf[len(l.buf):cap(l.buf)])
+	n, err := l.r.Read(l.buf[len(l.buf):min(cap(l.buf), len(l.buf)+lineBufferBytes)])
 	l.buf, l.err = l.buf[:len(l.buf)+n], err
+}
+
+// dropLongBuffer returns to a buffer of the normal size after a long line. Because fill reads little at a time, the
+// input that follows the line fits.
+func (l *lineReader) dropLongBuffer() {
+	if cap(l.buf) > longLineBytes {
+		l.buf = append(make([]byte, 0, lineBufferBytes), l.buf[l.start:]...)
+		l.start, l.seen = 0, 0
+	}
 }
 
 // skipLongLine skips the rest of a line that is too long.
@@ -90,7 +108,7 @@ func (l *lineReader) skipLongLine() error {
 		l.begun = true
 		l.before()
 		var n int
-		n, l.err = l.r.Read(l.buf[:cap(l.buf)])
+		n, l.err = l.r.Read(l.buf[:min(cap(l.buf), lineBufferBytes)])
 		l.buf = l.buf[:n]
 		if i := bytes.IndexByte(l.buf, '\n'); i >= 0 {
 			l.start, l.seen = i+1, i+1

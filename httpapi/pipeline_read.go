@@ -13,42 +13,60 @@ import (
 // read parses lines and adds them to the pipeline until the input ends.
 func (p *pipeline) read() {
 	in := &lineReader{r: p.req.r.Body, limit: MaxPipelineLineBytes, skip: MaxPipelineSkipBytes}
+	memory := &lineMemory{pipeline: p}
 	if p.whole != nil {
-		in.r = p.whole
+		in.r = p.whole // The reservation for the body covers its lines.
+	} else {
+		in.beforeLong = memory.reserveLongLine
 	}
 	in.before = func() {
 		p.writes.Flush()
 		p.deadline.set(in.number, in.begun)
 	}
-	for {
-		line, err := in.next()
-		if err == nil && blank(line) {
-			continue
-		}
-		if err != nil && !errors.Is(err, errLineTooLong) {
-			p.finishInput(err, in)
-			return
-		}
-		l := inputLine{number: in.number}
-		var w lineWrite
-		switch text, ok := p.lineJSON(line, in.number); {
-		case err != nil:
-			l.refused = tooLargeProblem("the line has more than "+strconv.Itoa(MaxPipelineLineBytes)+" bytes", MaxPipelineLineBytes, -1)
-		case !ok:
-			p.finishAt(gapProblem(in.number), in)
-			return
-		default:
-			w = p.req.parseLine(&l, string(text))
-		}
-		if !p.writes.Add(l, len(line), w.key, w.ops) {
-			in.discard(MaxDrainBytes)
-			return
-		}
-		if l.cut {
-			p.finishAt(cutLineProblem(in.number), in)
-			return
-		}
+	for p.readLine(in, memory) {
 	}
+}
+
+// readLine adds the next line to the pipeline, and reports whether more may follow.
+func (p *pipeline) readLine(in *lineReader, memory *lineMemory) bool {
+	line, err := in.next()
+	if err != nil && !errors.Is(err, errLineTooLong) {
+		p.finishInput(err, in)
+		return false
+	}
+	in.dropLongBuffer()
+	if err == nil && blank(line) {
+		memory.trim()
+		return true
+	}
+	l, size := inputLine{number: in.number}, len(line)
+	if p.whole == nil {
+		if err := memory.reserveLine(size); err != nil {
+			p.finishAt(err, in)
+			return false
+		}
+		l.reserved = size
+	}
+	p.req.claim.Count(1, l.reserved)
+	var w lineWrite
+	switch text, ok := p.lineJSON(line, in.number); {
+	case err != nil:
+		l.refused = tooLargeProblem("the line has more than "+strconv.Itoa(MaxPipelineLineBytes)+" bytes", MaxPipelineLineBytes, -1)
+	case !ok:
+		p.finishAt(gapProblem(in.number), in)
+		return false
+	default:
+		p.req.computeIfLarge(size, func() { w = p.req.parseLine(&l, string(text)) })
+	}
+	memory.trim()
+	if !p.writes.Add(l, size, w.key, w.ops) {
+		in.discard(MaxDrainBytes)
+		return false
+	}
+	if l.cut {
+		p.finishAt(cutLineProblem(in.number), in)
+	}
+	return !l.cut
 }
 
 // lineJSON returns the JSON of a line. For checked lines, it reports whether the line is intact.
@@ -61,6 +79,11 @@ func (p *pipeline) lineJSON(line []byte, number uint64) ([]byte, bool) {
 
 // finishInput closes the pipeline after the read error err, which may be io.EOF.
 func (p *pipeline) finishInput(err error, in *lineReader) {
+	if isFull(err) {
+		in.err = nil // The input itself is intact, and is discarded.
+		p.finishAt(err, in)
+		return
+	}
 	end := p.inputEnd(err, in)
 	if errors.Is(err, errEndless) {
 		p.finishAt(end, in)

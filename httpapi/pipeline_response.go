@@ -3,12 +3,14 @@ package httpapi
 import (
 	"cmp"
 	"net/http"
+	"slices"
 	"strconv"
 	"time"
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
@@ -31,7 +33,7 @@ func (p *pipeline) write() bool {
 				return p.writeEnd()
 			}
 			p.writeBatch(b)
-			p.writes.Release(b)
+			p.release(b)
 		case <-ending:
 			ending = nil
 			p.halt(newProblem(wire.ShuttingDown, "this server is shutting down"), false)
@@ -40,6 +42,27 @@ func (p *pipeline) write() bool {
 			p.clientGone()
 		}
 	}
+}
+
+// release frees a batch whose responses have been written, and the memory that was reserved for it.
+func (p *pipeline) release(b *service.Batch[inputLine]) {
+	reserved := 0
+	for i := range b.Len() {
+		reserved += b.Request(i).reserved
+	}
+	p.writes.Release(b)
+	p.req.claim.Release(limits.Bytes, int64(reserved))
+	p.req.releaseResponse()
+}
+
+// resultBytes estimates the size of the data and the names that a line has read.
+func (p *pipeline) resultBytes(o service.Outcome) (size int) {
+	if o.Result != nil && o.Result.Code == znode.OK {
+		for i := range o.Result.Ops {
+			size += p.req.readResultBytes(&o.Txn.Ops[i], o.Result.Ops[i].Znode)
+		}
+	}
+	return size
 }
 
 func (p *pipeline) clientGone() {
@@ -64,7 +87,17 @@ func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
 	p.req.awaitEvents()
 	for i := range b.Len() {
 		l, outcome := b.At(i)
-		p.out = p.appendResponse(p.out, l, outcome)
+		size := p.resultBytes(outcome)
+		if p.req.reserveResponse(size) != nil {
+			panic(http.ErrAbortHandler) // The line has been applied, so it must not be reported as throttled.
+		}
+		if size > computeBytes { // Such a line has succeeded, so encoding it takes no further turn.
+			p.req.beginCompute()
+			p.out = p.appendResponse(slices.Grow(p.out, size), l, outcome)
+			p.req.endCompute()
+		} else {
+			p.out = p.appendResponse(p.out, l, outcome)
+		}
 		if len(p.out) >= pipelineWriteBytes && !p.writeBuffered() {
 			return
 		}
@@ -86,6 +119,7 @@ func (p *pipeline) writeEnd() bool {
 func (p *pipeline) writeBuffered() bool {
 	if len(p.out) > 0 && !p.gone {
 		p.req.setWriteDeadline(time.Now().Add(p.req.api.cfg.AnswerTimeout))
+		p.req.claim.Count(0, len(p.out))
 		if _, err := p.req.ResponseWriter.Write(p.out); err != nil {
 			p.clientGone()
 		}
@@ -158,6 +192,9 @@ func (p *pipeline) appendOutcome(b []byte, l *inputLine, txn *znode.Txn, r *znod
 
 // appendFailure appends the fields that follow the id, for a line that failed.
 func (p *pipeline) appendFailure(b []byte, r *problem, replayed bool) []byte {
+	if r.Code == wire.QuotaExceeded {
+		p.req.claim.CountRejection()
+	}
 	if !r.hasZxid {
 		r.Zxid = uint64(p.req.api.ownZxid())
 	}

@@ -31,12 +31,18 @@ type request struct {
 	access   pageAccess
 	waited   time.Duration // time spent in a long poll or waiting for a lock
 	caller   service.Caller
-	key      string // the Idempotency-Key, or ""
-	admitted bool   // whether the request holds one unit of pool
-	pool     limits.Pool
+	key      string         // the Idempotency-Key, or ""
 	id       string         // the X-Request-Id, or "" if there is none and the request is not logged
 	logged   bool           // whether the request goes to the access log
 	sent     countingWriter // counts the bytes of the response if logged is set
+
+	conn          *limits.Conn // nil if the listener does not count connections
+	claim         limits.Claim // everything that the request holds
+	pool          limits.Pool  // the pool that counts the request itself
+	leaveLane     func()       // not nil while the request is in the lane for renewals
+	bodyBytes     int          // the units of limits.Bytes that are reserved for the body
+	responseBytes int          // the units of limits.Bytes that are reserved for the response
+	bytesExempt   bool         // whether the request's lane covers its body and its response
 
 	routeContext *chi.Context // scratch space for the route lookup
 }
@@ -50,7 +56,15 @@ type deadliner interface {
 // serve handles every request. It is one function instead of a chain of middleware, because each layer would add a
 // wrapper and an allocation to a path that must stay nearly as fast as a bare handler.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+	var conn *limits.Conn
+	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
+		conn = c.counted
+	}
+	if !conn.Busy() {
+		panic(http.ErrAbortHandler) // The connection has just been closed to make room, so no response could be sent.
+	}
 	req := a.requests.Get().(*request)
+	req.conn = conn
 	req.ResponseWriter, req.r, req.status, req.head = w, r, 0, r.Method == http.MethodHead
 	begun := time.Now()
 	req.assignRequestID()
@@ -63,13 +77,13 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	req.endpoint = a.find(req)
 	req.endpoint.metrics.Begin()
 	defer a.finish(req, begun)
-	if err := req.dispatch(); err != nil {
+	if err := req.dispatch(begun); err != nil {
 		req.fail(err)
 	}
 }
 
 // dispatch runs the checks that all endpoints share, and then the endpoint's handler.
-func (req *request) dispatch() error {
+func (req *request) dispatch(begun time.Time) error {
 	a := req.api
 	if !req.endpoint.anyHost && !a.hosts.allows(req.r) {
 		return newProblem(wire.WrongHost, "this server does not accept the host name "+quoted(req.r.Host)+"; add it to HOLT_ALLOWED_HOSTS")
@@ -77,14 +91,16 @@ func (req *request) dispatch() error {
 	if preflight, err := req.checkOrigin(); preflight || err != nil {
 		return err
 	}
-	if err := req.admit(); err != nil {
+	// Admission needs to know the client. Package login bounds the work of authentication by itself.
+	loginErr := req.authenticate()
+	if err := req.admit(begun); err != nil {
 		return err
 	}
 	if err := req.checkQuery(); err != nil {
 		return err
 	}
-	if err := req.authenticate(); err != nil {
-		return err
+	if loginErr != nil {
+		return loginErr
 	}
 	if err := req.checkHeaders(); err != nil {
 		return err
@@ -95,40 +111,6 @@ func (req *request) dispatch() error {
 		}
 	}
 	return req.endpoint.handle(req)
-}
-
-// admit counts the request against the budget of its endpoint.
-func (req *request) admit() error {
-	switch {
-	case req.endpoint.uncounted:
-		return nil
-	case req.endpoint.streams:
-		return req.moveTo(limits.Streams)
-	default:
-		return req.moveTo(limits.Requests)
-	}
-}
-
-// countAsStream moves a request that will last long and do little, such as a long poll, to the budget of streams.
-func (req *request) countAsStream() error { return req.moveTo(limits.Streams) }
-
-func (req *request) moveTo(pool limits.Pool) error {
-	if req.admitted && req.pool == pool {
-		return nil
-	}
-	if err := req.api.limits.Acquire(pool); err != nil {
-		return err
-	}
-	req.release()
-	req.admitted, req.pool = true, pool
-	return nil
-}
-
-func (req *request) release() {
-	if req.admitted {
-		req.api.limits.Release(req.pool)
-		req.admitted = false
-	}
 }
 
 // finish records the request, releases its resources and recovers from a panic in its handler.
@@ -145,7 +127,12 @@ func (a *API) finish(req *request, begun time.Time) {
 	took := time.Since(begun)
 	req.endpoint.metrics.End(req.status, took-req.waited)
 	req.logAccess(took)
+	if req.status == http.StatusInsufficientStorage {
+		req.claim.CountRejection()
+	}
 	req.release()
+	req.conn.Idle(begun.Add(took))
+	req.conn = nil
 	req.ResponseWriter, req.r, req.endpoint, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
 	req.id, req.sent, req.caller, req.waited = "", countingWriter{}, service.Caller{}, 0
 	req.query.reset()
@@ -236,6 +223,7 @@ func (req *request) writeWhole(status int, contentType []string, body []byte) er
 	h["Cache-Control"] = noStore
 	h["X-Content-Type-Options"] = noSniff
 	req.setLength(len(body))
+	req.chargeResponse(len(body))
 	req.WriteHeader(status)
 	if req.head {
 		return nil
@@ -247,7 +235,11 @@ func (req *request) writeWhole(status int, contentType []string, body []byte) er
 // ownLengthBytes is the size below which net/http sets Content-Length itself, which is cheaper than setting the header.
 const ownLengthBytes = 2048
 
+// setLength announces the size of a complete response, and counts it for the client.
 func (req *request) setLength(n int) {
+	if !req.head {
+		req.claim.Count(0, n)
+	}
 	if n >= ownLengthBytes || req.head {
 		req.Header()["Content-Length"] = []string{strconv.Itoa(n)}
 	}

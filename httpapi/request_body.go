@@ -11,6 +11,7 @@ import (
 	"unsafe"
 
 	"holt/httpapi/wire"
+	"holt/sessions/limits"
 )
 
 const (
@@ -44,13 +45,20 @@ func (req *request) body(limit int) (string, error) {
 	if size > int64(limit) {
 		return "", req.tooLarge(limit, 0)
 	}
-	b, err := readBody(r.Body, size, limit)
+	if err := req.reserveBody(int(size)); err != nil {
+		return "", req.throttled(err, 0)
+	}
+	b, err := readBody(r.Body, size, limit, req.reserveBody)
+	req.claim.Count(0, len(b))
 	switch {
+	case err == nil:
+	case isFull(err):
+		return "", req.throttled(err, len(b))
 	case errors.Is(err, errTooLarge):
 		return "", req.tooLarge(limit, len(b))
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return "", hangUp(badArguments("the body did not arrive within " + req.api.cfg.BodyTimeout.String()))
-	case err != nil:
+	default:
 		return "", hangUp(badArguments("the body was interrupted: " + err.Error()))
 	}
 	return unsafe.String(unsafe.SliceData(b), len(b)), nil // There is no other reference to b.
@@ -59,8 +67,8 @@ func (req *request) body(limit int) (string, error) {
 var errTooLarge = errors.New("body too large")
 
 // readBody reads a body of size bytes, or of unknown length if size is -1. It returns errTooLarge if the body exceeds
-// limit.
-func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
+// limit. Before the buffer grows, it calls reserve with the new size, and stops at an error.
+func readBody(r io.Reader, size int64, limit int, reserve func(int) error) ([]byte, error) {
 	room := size
 	if size < 0 {
 		room = 512
@@ -68,7 +76,14 @@ func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 	b := make([]byte, 0, min(room, firstReadBytes))
 	for {
 		if len(b) == cap(b) {
-			b = append(b, 0)[:len(b)]
+			grown := min(4*len(b), limit+1) // One more byte shows that a body of unknown length is too large.
+			if size >= 0 {
+				grown = min(grown, int(size))
+			}
+			if err := reserve(grown); err != nil {
+				return b, err
+			}
+			b = append(make([]byte, 0, grown), b...)
 		}
 		n, err := r.Read(b[len(b):cap(b)])
 		b = b[:len(b)+n]
@@ -81,6 +96,27 @@ func readBody(r io.Reader, size int64, limit int) ([]byte, error) {
 			return b, err
 		}
 	}
+}
+
+// throttled returns the problem for a body that there is no memory for, of which read bytes have been consumed. It
+// discards the rest, so that a client that is still sending receives the rejection.
+func (req *request) throttled(err error, read int) *problem {
+	p := problemOf(err)
+	if strings.EqualFold(req.r.Header.Get("Expect"), "100-continue") && read == 0 {
+		return hangUp(p)
+	}
+	req.releaseBody()
+	req.setReadDeadline(time.Now().Add(drainTime))
+	if _, err := io.CopyN(io.Discard, req.r.Body, MaxTxnBodyBytes+1); err != io.EOF {
+		return hangUp(p)
+	}
+	return p
+}
+
+// isFull reports whether err is the rejection by a pool.
+func isFull(err error) bool {
+	_, full := errors.AsType[*limits.FullError](err)
+	return full
 }
 
 // tooLarge returns the problem for an oversized body, of which read bytes have been consumed.

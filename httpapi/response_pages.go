@@ -1,9 +1,14 @@
 package httpapi
 
 import (
+	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // flushBytes is the amount of a streamed response that is buffered before it is written.
@@ -44,6 +49,43 @@ type streamedResponse struct {
 	status int
 	lent   *[]byte
 	b      []byte
+
+	computing bool  // whether the response has a turn on a CPU
+	err       error // why the response cannot be completed
+}
+
+// minStreamedBytes is the least that a response of several parts reserves. It stands for the old state that the response
+// keeps in memory, and bounds the number of such responses.
+const minStreamedBytes = 256 << 10
+
+// beginCompute takes a turn on a CPU, which lasts until the next part is written.
+func (w *streamedResponse) beginCompute() {
+	if !w.computing {
+		w.req.beginCompute()
+		w.computing = true
+	}
+}
+
+func (w *streamedResponse) endCompute() {
+	if w.computing {
+		w.req.endCompute()
+		w.computing = false
+	}
+}
+
+// reserveFor must be called before a read appends the data of n. It returns false if there is no memory for it.
+func (w *streamedResponse) reserveFor(n *znode.Znode) bool {
+	if len(n.Data()) <= limits.FreeBytes {
+		return true
+	}
+	w.endCompute()
+	size := w.req.jsonBytes(n)
+	if w.err = w.req.reserveResponse(flushBytes + size); w.err != nil {
+		return false
+	}
+	w.beginCompute()
+	w.b = slices.Grow(w.b, size)
+	return true
 }
 
 // begin starts a streamed response. The caller must call free.
@@ -54,6 +96,7 @@ func (req *request) begin(status int) *streamedResponse {
 
 // free returns the buffer to the pool.
 func (w *streamedResponse) free() {
+	w.endCompute()
 	*w.lent = w.b
 	releaseBuffer(w.lent)
 }
@@ -68,13 +111,23 @@ func (w *streamedResponse) comma(before int) bool {
 		return true
 	}
 	ok := w.write()
-	w.b = w.b[:0]
+	if w.b = w.b[:0]; ok {
+		w.beginCompute()
+	}
 	return ok
 }
 
 // write sends the buffer and reports whether more should follow.
 func (w *streamedResponse) write() bool {
 	req := w.req
+	w.endCompute()
+	if w.err == nil && req.status == 0 && req.r.Method == http.MethodGet { // Only a read can still be rejected.
+		w.err = req.reserveResponse(max(len(w.b), minStreamedBytes))
+	}
+	if w.err != nil {
+		return false
+	}
+	req.chargeResponse(max(len(w.b), minStreamedBytes))
 	if req.status == 0 {
 		h := req.Header()
 		h["Content-Type"] = typeJSON
@@ -86,12 +139,17 @@ func (w *streamedResponse) write() bool {
 		return false
 	}
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
-	_, err := req.ResponseWriter.Write(w.b)
+	n, err := req.ResponseWriter.Write(w.b)
+	req.claim.Count(0, n)
 	return err == nil
 }
 
 // end sends the rest of the response.
 func (w *streamedResponse) end() error {
+	w.endCompute()
+	if w.err != nil {
+		return w.err
+	}
 	if w.req.status == 0 {
 		return w.req.writeJSON(w.status, w.b)
 	}

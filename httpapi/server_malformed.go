@@ -27,6 +27,9 @@ func (l *problemListener) Accept() (net.Conn, error) {
 // problemConn replaces the error responses of net/http with problems.
 type problemConn struct{ net.Conn }
 
+// NetConn lets limits.ConnOf find the underlying connection.
+func (c *problemConn) NetConn() net.Conn { return c.Conn }
+
 // netHTTPErrorHeader follows the status line in an error response of net/http. It never does in a handler's response, which has
 // a Date header.
 var netHTTPErrorHeader = []byte("\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")

@@ -192,6 +192,9 @@ type peekedConn struct {
 	ahead []byte // the bytes that Read has yet to return
 }
 
+// NetConn lets limits.ConnOf find the underlying connection.
+func (b *peekedConn) NetConn() net.Conn { return b.Conn }
+
 func (b *peekedConn) Read(p []byte) (int, error) {
 	if len(b.ahead) == 0 {
 		return b.Conn.Read(p)

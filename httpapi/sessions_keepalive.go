@@ -19,6 +19,8 @@ const (
 	MaxKeepalives = 10_000
 	// MaxKeepaliveBodyBytes bounds the body that lists them.
 	MaxKeepaliveBodyBytes = 1 << 20
+	// keepaliveResultBytes is the approximate memory for the result of one session, with its JSON.
+	keepaliveResultBytes = 256
 )
 
 // renewal returns the response to a keepalive. The next one is due after a third of the timeout, which leaves time for
@@ -60,7 +62,10 @@ func (a *API) postKeepalive(req *request) error {
 			return p
 		}
 	}
-	leases, err := a.service.RenewAll(req.r.Context(), keys)
+	if err := req.reserveResponse(len(ids) * keepaliveResultBytes); err != nil {
+		return err
+	}
+	leases, err := a.service.RenewAllFor(req.r.Context(), &req.caller, keys)
 	if err != nil {
 		return err
 	}
@@ -108,25 +113,41 @@ func (req *request) keepaliveIDs() (ids []string, list bool, err error) {
 	if t == "" {
 		lines = !strings.HasPrefix(strings.TrimLeft(body, " \t\r\n"), "[")
 	}
-	if !lines {
-		if err := wire.Decode(body, &ids); err != nil {
-			return nil, true, badArguments("the body is not a JSON array of session IDs: " + err.Error())
-		}
-		return ids, true, tooManyIDs(len(ids))
+	parse := parseIDArray
+	if lines {
+		parse = parseIDLines
 	}
-	number := 0
+	req.computeIfLarge(len(body), func() { ids, err = parse(body) })
+	return ids, !lines, err
+}
+
+func parseIDArray(body string) (ids []string, err error) {
+	if _, values := countJSON(body); values > MaxKeepalives {
+		return nil, tooManyIDs(values)
+	}
+	if err := wire.Decode(body, &ids); err != nil {
+		return nil, badArguments("the body is not a JSON array of session IDs: " + err.Error())
+	}
+	return ids, nil
+}
+
+func parseIDLines(body string) (ids []string, err error) {
+	number, count := 0, 0
 	for line := range strings.Lines(body) {
 		number++
 		if line = strings.Trim(line, " \t\r\n"); line == "" {
 			continue
 		}
+		if count++; count > MaxKeepalives {
+			continue // The remaining lines are only counted, for the error.
+		}
 		var id string
 		if err := wire.Decode(line, &id); err != nil {
-			return nil, false, badArguments("line " + strconv.Itoa(number) + " is not a session ID as a JSON string: " + err.Error())
+			return nil, badArguments("line " + strconv.Itoa(number) + " is not a session ID as a JSON string: " + err.Error())
 		}
 		ids = append(ids, id)
 	}
-	return ids, false, tooManyIDs(len(ids))
+	return ids, tooManyIDs(count)
 }
 
 func tooManyIDs(n int) error {

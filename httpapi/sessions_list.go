@@ -108,10 +108,10 @@ func (l *sessionList) read() (err error) {
 func (l *sessionList) first(n int) ([]sessionRank, error) {
 	asStored := l.sort == "opened" && !l.descending
 	if !asStored || l.text != nil {
-		if err := l.req.api.limits.Acquire(limits.Searches); err != nil {
+		if err := l.req.claim.Acquire(limits.Searches, 1); err != nil {
 			return nil, err
 		}
-		defer l.req.api.limits.Release(limits.Searches)
+		defer l.req.claim.Release(limits.Searches, 1)
 	}
 	var from znode.Owner
 	if asStored {

@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"holt/sessions/limits"
 )
 
 // pieceBytes is the amount of a long response that is written under one deadline.
@@ -15,6 +17,11 @@ const pieceBytes = 64 << 10
 func (a *API) getSnapshot(req *request) error {
 	if err := req.needsHTTP11("a snapshot"); err != nil && !req.head {
 		return err
+	}
+	if !req.head {
+		if err := req.claim.Acquire(limits.Backups, 1); err != nil {
+			return err
+		}
 	}
 	s, err := req.read()
 	if err != nil {
@@ -44,6 +51,7 @@ func (p pieceWriter) Write(b []byte) (written int, err error) {
 		p.req.setWriteDeadline(time.Now().Add(p.req.api.cfg.AnswerTimeout))
 		n, err := p.req.ResponseWriter.Write(b[:min(len(b), pieceBytes)])
 		written += n
+		p.req.claim.Count(0, n)
 		if err != nil {
 			return written, err
 		}

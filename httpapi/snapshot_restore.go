@@ -49,10 +49,10 @@ func (a *API) putSnapshot(req *request) error {
 	if err := req.countAsStream(); err != nil {
 		return err
 	}
-	if err := a.limits.Acquire(limits.Restores); err != nil {
+	if err := req.claim.Acquire(limits.Restores, 1); err != nil {
 		return err
 	}
-	defer a.limits.Release(limits.Restores)
+	defer req.claim.Release(limits.Restores, 1)
 	if !replace { // Check this first, because the body may take long to arrive.
 		switch s, err := a.service.Read(req.r.Context(), &req.caller, service.Linearizable); {
 		case err != nil:

@@ -9,6 +9,7 @@ import (
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
@@ -17,7 +18,7 @@ const (
 	// MaxWatchPaths bounds the paths of one stream.
 	MaxWatchPaths = service.MaxFilterPaths
 	// MaxDumps bounds the streams that are sending the initial state at the same time. Further streams wait.
-	MaxDumps = 64
+	MaxDumps = limits.MaxInitialStates
 	// MaxStreamBytes bounds the memory of the large blocks that all streams together are sending. Blocks with data and
 	// blocks without data each have a budget of this size. A stream waits until its block fits.
 	MaxStreamBytes = 64 << 20
@@ -25,7 +26,6 @@ const (
 
 // streamBudgets holds the budgets that all streams share. The zero value is ready to use.
 type streamBudgets struct {
-	dumps  fifoBudget // limited to MaxDumps
 	data   fifoBudget // limited to MaxStreamBytes, for blocks with data
 	events fifoBudget // limited to MaxStreamBytes, for messages without data
 }

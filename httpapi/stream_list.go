@@ -18,10 +18,10 @@ func (a *API) getStreams(req *request) error {
 	if err != nil {
 		return err
 	}
-	if err := a.limits.Acquire(limits.Searches); err != nil {
+	if err := req.claim.Acquire(limits.Searches, 1); err != nil {
 		return err
 	}
-	defer a.limits.Release(limits.Searches)
+	defer req.claim.Release(limits.Searches, 1)
 	listed, total := a.service.Subscriptions(v, limit)
 	out := wire.Streams{Member: a.cfg.Cluster.Status().Name, Count: total, Streams: make([]wire.Stream, len(listed))}
 	for i, sub := range listed {

@@ -339,6 +339,7 @@ func (s *stream) write(b []byte) error {
 		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/slowestRate))
 	}
 	s.unflushed += len(b)
+	s.req.claim.Count(0, len(b))
 	_, err := s.req.ResponseWriter.Write(b)
 	return err
 }

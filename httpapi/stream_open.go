@@ -11,6 +11,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
@@ -184,13 +185,12 @@ func (s *stream) untilEnding() (ctx context.Context, stop func()) {
 func (s *stream) startFrom(now service.View, reason string) error {
 	s.opened = false
 	if s.options.initial {
-		dumps := &s.req.api.streamBudgets.dumps
-		turn := dumps.acquire(MaxDumps, 1, nil)
-		defer dumps.release(MaxDumps, turn)
-		if err := s.await(turn.granted, "waiting for a turn to send the current state"); err != nil {
-			return err
-		}
-		if turn.granted != nil {
+		defer s.req.claim.Release(limits.InitialStates, 1)
+		if turn := s.req.claim.Enqueue(limits.InitialStates, 1); turn != nil {
+			defer turn.Cancel()
+			if err := s.await(turn.Granted(), "waiting for a turn to send the current state"); err != nil {
+				return err
+			}
 			var err error
 			if now, err = s.req.current(); err != nil {
 				return errEnding

@@ -18,7 +18,12 @@ func (a *API) postTxn(req *request) error {
 	if err := req.decode(&body, MaxTxnBodyBytes, `{"ops":[{"op":"set","path":"/a","data":"x"}]}`); err != nil {
 		return err
 	}
-	ops, err := req.parseTxn(body.Ops)
+	var ops []znode.Op
+	var err error
+	req.computeIfLarge(req.bodyBytes, func() { ops, err = req.parseTxn(body.Ops) })
+	if err == nil {
+		err = req.reserveForReads(ops)
+	}
 	if err != nil {
 		return err
 	}
@@ -37,6 +42,9 @@ func (a *API) postTxn(req *request) error {
 	for i := range res.Ops {
 		if !w.comma(i) {
 			break
+		}
+		if ops[i].Reads() && req.responseBytes > computeBytes {
+			w.beginCompute()
 		}
 		w.b = codec.AppendOpResult(w.b, &ops[i], &res.Ops[i])
 	}
@@ -71,10 +79,15 @@ func (req *request) decode(v any, limit int, form string) error {
 	if err != nil {
 		return err
 	}
-	if err := wire.Decode(body, v); err != nil {
-		return badArguments("the body is not valid JSON for this route: " + err.Error() + "; expected JSON such as " + form)
-	}
-	return nil
+	req.computeIfLarge(len(body), func() {
+		if err = checkJSONCounts(body); err != nil {
+			return
+		}
+		if err = wire.Decode(body, v); err != nil {
+			err = badArguments("the body is not valid JSON for this route: " + err.Error() + "; expected JSON such as " + form)
+		}
+	})
+	return err
 }
 
 // writeValue responds with v as JSON.
@@ -92,7 +105,7 @@ func (req *request) parseTxn(ops []wire.Op) ([]znode.Op, error) {
 	case n == 0:
 		return nil, badArguments("a transaction must have at least one op")
 	case n > znode.MaxTxnOps:
-		return nil, tooLargeProblem("a transaction can have at most "+strconv.Itoa(znode.MaxTxnOps)+" ops", znode.MaxTxnOps, int64(n))
+		return nil, tooManyOps(n)
 	}
 	parsed := make([]znode.Op, len(ops))
 	bytes := 0

@@ -33,6 +33,16 @@ func (a *API) postWatch(req *request) error {
 	if err != nil {
 		return err
 	}
+	// The response is as large as that of the corresponding read.
+	switch mode {
+	case znode.DataWatch:
+		err = req.reserveForReads([]znode.Op{znode.GetOp(path)})
+	case znode.ChildrenWatch:
+		err = req.reserveForReads([]znode.Op{znode.ChildrenOp(path)})
+	}
+	if err != nil {
+		return err
+	}
 	res, err := req.write(znode.AddWatchOp(path, mode))
 	if err != nil {
 		return err

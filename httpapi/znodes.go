@@ -3,6 +3,7 @@ package httpapi
 import (
 	"io"
 	"net/http"
+	"slices"
 	"time"
 
 	"holt/httpapi/codec"
@@ -33,10 +34,19 @@ func (a *API) getZnode(req *request) error {
 			return req.notModified()
 		}
 	}
+	size := len(n.Data()) // A slow client keeps the data in memory, even if the znode changes.
+	if format == asJSON {
+		size = req.jsonBytes(n)
+	}
+	if format == asJSON || !req.head {
+		if err := req.reserveResponse(size); err != nil {
+			return err
+		}
+	}
 	if format == asJSON {
 		b := buffers.Get().(*[]byte)
 		defer releaseBuffer(b)
-		*b = codec.AppendZnode(*b, n, &stat)
+		req.computeIfLarge(size, func() { *b = codec.AppendZnode(slices.Grow(*b, size), n, &stat) })
 		return req.writeJSON(http.StatusOK, *b)
 	}
 	h["Content-Type"] = typeBytes

@@ -257,6 +257,9 @@ type Limits struct {
 	PreconditionTags   int64 `json:"precondition_tags"`
 	HeaderBytes        int64 `json:"header_bytes"`
 	Requests           int64 `json:"requests"`
+	BytesInFlight      int64 `json:"bytes_in_flight"`
+	Connections        int64 `json:"connections"`
+	QueueWaitMs        int64 `json:"queue_wait_ms"`
 	ConcurrentStreams  int64 `json:"concurrent_streams"`
 	DrainBytes         int64 `json:"drain_bytes"`
 	WaitingWrites      int64 `json:"waiting_writes"`

@@ -119,9 +119,13 @@ func (k *Ticket) await(ctx context.Context) error {
 	select {
 	case <-k.granted:
 	case <-ctx.Done():
-		if k.Cancel() {
-			return k.claim.Reject(k.pool)
+		if !k.Cancel() {
+			return nil
 		}
+		if ctx.Err() == context.Canceled { // The caller has left, so the pool has not rejected it.
+			return &FullError{Pool: k.pool, limit: k.claim.table.Limit(k.pool)}
+		}
+		return k.claim.Reject(k.pool)
 	}
 	return nil
 }

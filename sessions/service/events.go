@@ -8,6 +8,7 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 type (
@@ -50,6 +51,7 @@ type Subscription struct {
 	caller  *Caller
 	filter  Filter
 	feed    *Feed
+	charged int64 // the units of limits.StreamPaths that the subscription holds
 }
 
 // Subscribe subscribes the caller to the events after a zxid. The Subscription must be closed.
@@ -59,6 +61,10 @@ func (s *Service) Subscribe(c *Caller, f Filter, after znode.Zxid) (*Subscriptio
 		return nil, err
 	}
 	sub := &Subscription{service: s, caller: c, filter: f, feed: feed}
+	if sub.charged, err = chargeStreamPaths(c, &f); err != nil {
+		feed.Close()
+		return nil, err
+	}
 	s.subscriptions.add(sub)
 	return sub, nil
 }
@@ -98,6 +104,10 @@ func (sub *Subscription) Sent(z znode.Zxid) {
 func (sub *Subscription) Close() {
 	sub.service.subscriptions.remove(sub)
 	sub.feed.Close()
+	if sub.charged > 0 {
+		sub.caller.Claim.Release(limits.StreamPaths, sub.charged)
+		sub.charged = 0
+	}
 }
 
 // AwaitEvents waits, for at most limit, until the subscriptions of the caller's session on this member have sent all

@@ -1,0 +1,245 @@
+package httpapi
+
+import (
+	"context"
+	"net/netip"
+	"strings"
+	"time"
+
+	"holt/httpapi/codec"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+)
+
+// lane names the reserved capacity that a request may use if its ordinary pool has no room.
+type lane uint8
+
+const (
+	noLane lane = iota
+	// operatorLane is for the routes with which an operator finds the cause of an overload and removes it.
+	operatorLane
+	// statusLane is operatorLane for a request with parameters or from the superuser. Ordinary clients poll the same route
+	// without parameters.
+	statusLane
+	// renewalLane is for the renewal of the live session that the URL names.
+	renewalLane
+	// bulkRenewalLane is for the renewal of the sessions that the body lists.
+	bulkRenewalLane
+)
+
+var connectionClose = []string{"close"}
+
+// admit charges the request to its client, and takes one unit of the endpoint's pool or of its lane. It must run after
+// authenticate, even if that has failed.
+func (req *request) admit(now time.Time) error {
+	if req.endpoint.uncounted {
+		if req.conn.OnProbation() {
+			req.Header()["Connection"] = connectionClose
+		}
+		return nil
+	}
+	if !req.caller.Address.IsValid() { // A request that matches no route is not authenticated.
+		peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
+		if req.caller.Address = req.api.forwardedFor(req.r).WithZone(""); !req.caller.Address.IsValid() {
+			req.caller.Address = peer.Addr().Unmap().WithZone("")
+		}
+	}
+	req.api.limits.Open(&req.claim, req.caller.Client(), now)
+	req.caller.Claim = &req.claim
+	req.pool = limits.Requests
+	if req.endpoint.streams {
+		req.pool = limits.Streams
+	}
+	if !req.conn.TryAssign(&req.claim) {
+		req.pool, req.Header()["Connection"] = limits.Connections, connectionClose
+	} else if req.claim.TryAcquire(req.pool, 1) {
+		return nil
+	}
+	if req.enterLane() {
+		return nil
+	}
+	return req.claim.Reject(req.pool)
+}
+
+// enterLane reports whether the request qualifies for the lane of its endpoint and has got a place there.
+func (req *request) enterLane() (ok bool) {
+	switch req.endpoint.lane {
+	case statusLane:
+		if req.r.URL.RawQuery == "" && !req.caller.Identity.IsSuperuser() {
+			return false
+		}
+		fallthrough
+	case operatorLane:
+		ok = req.claim.TryAcquire(limits.OperatorLane, 1)
+	case renewalLane:
+		id, _, _ := strings.Cut(req.path, "/")
+		if key, err := sessionKey(id); err == nil {
+			req.leaveLane, ok = req.api.service.EnterRenewalLane(&req.caller, key)
+		}
+	case bulkRenewalLane:
+		ok = req.claim.TryAcquire(limits.BulkRenewalLane, 1)
+	}
+	req.bytesExempt = ok // The size of the lane bounds the memory of its requests.
+	return ok
+}
+
+// countAsStream moves a request that will last long and do little, such as a long poll, to the pool of streams.
+func (req *request) countAsStream() error {
+	if req.pool == limits.Streams {
+		return nil
+	}
+	if err := req.claim.Acquire(limits.Streams, 1); err != nil {
+		return err
+	}
+	req.claim.Release(req.pool, 1)
+	req.pool = limits.Streams
+	req.releaseBody() // A lock waiter no longer needs the data of its entry.
+	return nil
+}
+
+// release returns everything that the request holds.
+func (req *request) release() {
+	if req.leaveLane != nil {
+		req.leaveLane()
+	}
+	req.claim.Close()
+	req.leaveLane, req.bodyBytes, req.responseBytes, req.bytesExempt = nil, 0, 0, false
+}
+
+// reserveBytes waits briefly for n units of limits.Bytes. If they are not available at once, a request that qualifies
+// for a lane takes a place there instead.
+func (req *request) reserveBytes(n int) error {
+	if lane := req.endpoint.lane; lane == operatorLane || lane == bulkRenewalLane {
+		if req.bytesExempt || req.claim.TryAcquire(limits.Bytes, int64(n)) || req.enterLane() {
+			return nil
+		}
+	}
+	return req.claim.Wait(req.r.Context(), limits.Bytes, int64(n))
+}
+
+// reserveBody reserves memory for a body of size bytes and for the copy of it that is decoded or proposed. It can be
+// called again as the body grows.
+func (req *request) reserveBody(size int) error {
+	if size <= limits.FreeBytes || 2*size <= req.bodyBytes {
+		return nil
+	}
+	if err := req.reserveBytes(2*size - req.bodyBytes); err != nil {
+		return err
+	}
+	req.bodyBytes = 2 * size
+	return nil
+}
+
+func (req *request) releaseBody() {
+	if req.bodyBytes > 0 {
+		req.claim.Release(limits.Bytes, int64(req.bodyBytes))
+		req.bodyBytes = 0
+	}
+}
+
+// reserveResponse makes sure that n bytes are reserved for the response. Once the response has begun, it can no longer
+// be replaced with a rejection, so the wait is longer and an error aborts it. After a write has been applied, use
+// chargeResponse instead, because a rejection would claim that nothing was applied.
+func (req *request) reserveResponse(n int) (err error) {
+	if n <= max(limits.FreeBytes, req.responseBytes) {
+		return nil
+	}
+	if req.status == 0 {
+		err = req.reserveBytes(n - req.responseBytes)
+	} else {
+		ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.StreamWriteTimeout)
+		defer cancel()
+		err = req.claim.Block(ctx, limits.Bytes, int64(n-req.responseBytes))
+	}
+	if err == nil {
+		req.responseBytes = n
+	}
+	return err
+}
+
+// chargeResponse accounts for a response that already occupies n bytes, if that is more than was reserved.
+func (req *request) chargeResponse(n int) {
+	if n > max(limits.FreeBytes, req.responseBytes) && req.caller.Claim != nil {
+		req.claim.Force(limits.Bytes, int64(n-req.responseBytes))
+		req.responseBytes = n
+	}
+}
+
+func (req *request) releaseResponse() {
+	if req.responseBytes > 0 {
+		req.claim.Release(limits.Bytes, int64(req.responseBytes))
+		req.responseBytes = 0
+	}
+}
+
+// computeBytes is the size of an input or output above which parsing or encoding it needs a unit of limits.Compute.
+const computeBytes = 64 << 10
+
+// beginCompute waits for the client's turn to use a CPU for a millisecond or more. Without these turns, a thousand large
+// requests would all be runnable at once, and Raft's heartbeats and renewals would queue behind them in Go's scheduler.
+// The caller must not block before it calls endCompute, which is also why the wait needs no deadline.
+func (req *request) beginCompute() {
+	if ticket := req.claim.Enqueue(limits.Compute, 1); ticket != nil {
+		<-ticket.Granted()
+	}
+}
+
+func (req *request) endCompute() { req.claim.Release(limits.Compute, 1) }
+
+// yieldCompute lets other clients have their turn during a long computation.
+func (req *request) yieldCompute() {
+	req.endCompute()
+	req.beginCompute()
+}
+
+// computeIfLarge calls f, which parses or encodes size bytes, and waits for a turn first if that is a lot.
+func (req *request) computeIfLarge(size int, f func()) {
+	if size > computeBytes {
+		req.beginCompute()
+		defer req.endCompute()
+	}
+	f()
+}
+
+// jsonBytes returns an upper bound on the size of a znode as JSON, which can be six times that of its data.
+func (req *request) jsonBytes(n *znode.Znode) (size int) {
+	if len(n.Data()) <= limits.FreeBytes/6 {
+		return 6 * len(n.Data())
+	}
+	req.computeIfLarge(len(n.Data()), func() { size = codec.StateBytes(n) })
+	return size
+}
+
+// childNameBytes is the assumed size of a name in a list of children.
+const childNameBytes = 24
+
+// readResultBytes estimates the size of the result of an op on n, which may be nil.
+func (req *request) readResultBytes(op *znode.Op, n *znode.Znode) int {
+	switch {
+	case n != nil && op.Kind == znode.Get:
+		return req.jsonBytes(n)
+	case n != nil && op.Kind == znode.Children:
+		return min(int(n.NumChildren())*childNameBytes, znode.MaxReadBytes)
+	}
+	return 0
+}
+
+// reserveForReads reserves memory for the response to a transaction before it is proposed. It estimates the results from
+// the current state.
+func (req *request) reserveForReads(ops []znode.Op) error {
+	size, data := 0, 0
+	for i := 0; i < len(ops) && data <= znode.MaxReadBytes; i++ {
+		if !ops[i].Reads() {
+			continue
+		}
+		now, err := req.current()
+		if err != nil {
+			break
+		}
+		if n := now.Tree.Get(ops[i].Path); n != nil {
+			result := req.readResultBytes(&ops[i], n)
+			size, data = size+result, data+min(result, max(len(n.Data()), int(n.NumChildren())))
+		}
+	}
+	return req.reserveResponse(min(size, 6*znode.MaxReadBytes))
+}

@@ -1,0 +1,16 @@
+package znode
+
+import "iter"
+
+// NumCountedWatches returns the number of watches that count against MaxWatches, which includes the spent ones.
+func (s *Sessions) NumCountedWatches() int { return s.numCounted() }
+
+// WatchOwners yields the session of each watch that counts against MaxWatches. The watches of one session come in at
+// most two runs.
+func (s *Sessions) WatchOwners() iter.Seq[Owner] {
+	return func(yield func(Owner) bool) {
+		more := true
+		s.byOwner.Scan(func(w *Watch) bool { more = yield(w.Owner); return more })
+		s.spent.Scan(func(w SpentWatch) bool { return more && yield(w.Owner) })
+	}
+}
