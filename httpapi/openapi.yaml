@@ -2332,6 +2332,47 @@ paths:
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/ChangeUnknown"}
+  /v1/clients:
+    get:
+      operationId: getClients
+      tags: [operating]
+      summary: List the heaviest clients
+      description: |
+        Lists the clients of the member that responds, the heaviest first, and the usage of its admission pools. A client is a
+        verified user, or else an address. The request needs the same permission as a membership change, and is served from a
+        reserved lane while the member is overloaded.
+      parameters:
+        - name: sort
+          in: query
+          description: |
+            The measure to sort by. `load` puts the most likely cause of an overload first: it combines the share of a pool that a
+            client holds with its shares of the recent rejections and traffic. `requests`, `bytes` and `rejections` use recent rates.
+          schema: {type: string, enum: [load, requests, bytes, connections, streams, sessions, watches, rejections], default: load}
+        - name: limit
+          in: query
+          description: The maximum number of clients to list.
+          schema: {type: integer, minimum: 1, maximum: 10000, default: 100}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The clients and pools of this member.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Clients"}
+              example: {member: m1, count: 1, clients: [{client: billing, user: billing, address: 10.0.0.5, load: 1, pool: streams, requests: 20417, bytes: 1804211, rejections: 415, request_rate: 12.5, byte_rate: 3100, rejection_rate: 12.4, requests_in_flight: 0, bytes_in_flight: 0, connections: 81, streams: 20000, pipelines: 0, sessions: 1, watches: 0}], pools: [{name: streams, in_use: 20012, limit: 20000, waiting: 0, rejections: 415}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/limits:
     get:
       operationId: getLimits
@@ -2349,7 +2390,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Limits"}
-              example: {path_bytes: 4096, path_depth: 128, data_bytes: 1048576, txn_ops: 1024, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 10000, session_name_bytes: 128, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
+              example: {path_bytes: 4096, path_depth: 128, data_bytes: 1048576, txn_ops: 1024, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, bytes_in_flight: 268435456, connections: 33405, queue_wait_ms: 2000, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 10000, session_name_bytes: 128, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "410": {$ref: "#/components/responses/Gone"}
@@ -3854,6 +3895,50 @@ components:
               owner: {$ref: "#/components/schemas/Owner"}
               address: {type: string, description: The IP address of the client.}
               opened: {type: string, format: date-time}
+    Clients:
+      type: object
+      additionalProperties: false
+      required: [member, count, clients, pools]
+      properties:
+        member: {type: string, description: The name of the member that responded.}
+        count: {type: integer, description: "The number of clients that the member knows, including those that are not listed."}
+        clients:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [client, load, requests, bytes, rejections, request_rate, byte_rate, rejection_rate, requests_in_flight, bytes_in_flight, connections, streams, pipelines, sessions, watches]
+            properties:
+              client: {type: string, description: "The user name, or else the address."}
+              user: {type: string, description: "The verified user name, or the subject of the client certificate."}
+              address: {type: string, description: "The IP address. For a user, it is the address of the latest request."}
+              load: {type: number, description: The largest fraction of a pool's limit that the client holds.}
+              pool: {type: string, description: The name of the pool that determines the load.}
+              requests: {type: integer, description: The number of requests and pipeline lines since the member first saw the client.}
+              bytes: {type: integer, description: The total size of the bodies of those requests and of their responses.}
+              rejections: {type: integer, description: The number of those requests that a pool or a quota has rejected.}
+              request_rate: {type: number, description: "Requests per second, averaged over about ten seconds."}
+              byte_rate: {type: number, description: "Bytes per second, averaged over about ten seconds."}
+              rejection_rate: {type: number, description: "Rejections per second, averaged over about ten seconds."}
+              requests_in_flight: {type: integer, description: The number of requests that are being served.}
+              bytes_in_flight: {type: integer, description: "The memory that is reserved for the client's large bodies and responses, in bytes."}
+              connections: {type: integer, description: The number of open connections to this member.}
+              streams: {type: integer, description: "The number of event streams, long polls and lock waiters on this member."}
+              pipelines: {type: integer, description: The number of open pipelines on this member.}
+              sessions: {type: integer, description: The number of sessions in the whole cluster.}
+              watches: {type: integer, description: "The number of watches of those sessions, plus the watches of connections to this member."}
+        pools:
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [name, in_use, limit, waiting, rejections]
+            properties:
+              name: {type: string, description: "The name of the pool, such as `requests` or `bytes`."}
+              in_use: {type: integer, description: The units that clients hold. It exceeds the limit while light clients use the headroom.}
+              limit: {type: integer, description: The units above which the heaviest clients are rejected.}
+              waiting: {type: integer, description: The number of requests that wait for the pool.}
+              rejections: {type: integer, description: The number of rejections since the member started.}
     DataWatchSet:
       type: object
       additionalProperties: false

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"holt/httpapi/wire"
+	"holt/sessions/limits"
 	"holt/sessions/login"
 )
 
@@ -88,7 +89,10 @@ func (req *request) readAuthorization(values []string) error {
 }
 
 // connection holds the state that the requests of one connection share.
-type connection struct{ lastLogin atomic.Pointer[acceptedLogin] }
+type connection struct {
+	lastLogin atomic.Pointer[acceptedLogin]
+	counted   *limits.Conn // nil if the listener does not count connections
+}
 
 // acceptedLogin is an Authorization header and the identity that it proved.
 type acceptedLogin struct {
@@ -99,6 +103,6 @@ type acceptedLogin struct {
 type connectionKey struct{}
 
 // withConnection is the ConnContext of the http.Server.
-func withConnection(ctx context.Context, _ net.Conn) context.Context {
-	return context.WithValue(ctx, connectionKey{}, new(connection))
+func withConnection(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, &connection{counted: limits.ConnOf(c)})
 }

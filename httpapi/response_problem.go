@@ -181,9 +181,13 @@ func (req *request) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
 	p.Detail = "one transaction can delete at most " + strconv.FormatInt(limit, 10) + " znodes recursively"
 	if s, err := req.current(); err == nil && !res.Replayed && !s.Guarded() {
 		size := int64(0)
+		req.beginCompute()
 		for range s.Tree.Subtree(path) {
-			size++
+			if size++; size%countBatch == 0 {
+				req.yieldCompute()
+			}
 		}
+		req.endCompute()
 		p.Size = &size
 		p.Detail += "; the subtree " + path.String() + " has " + strconv.FormatInt(size, 10)
 	}

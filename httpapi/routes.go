@@ -35,28 +35,29 @@ func (a *API) route() {
 	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, keyed: true, params: []string{"holder", "fencing_token"}})
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
-	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
-	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, params: []string{"consistency"}})
-	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, keyed: true})
-	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, revealsNoState: true})
+	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
+	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, lane: operatorLane, params: []string{"consistency"}})
+	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true})
+	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})
 	a.on("POST", "/v1/sessions/{id}/watches", endpoint{handle: a.postWatch, takesBody: true})
 	a.on("GET", "/v1/sessions/{id}/watches", endpoint{handle: a.getSessionWatches, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}/watches", endpoint{handle: a.deleteWatch, params: []string{"path", "mode"}})
 	a.on("GET", "/v1/sessions/{id}/events", endpoint{handle: a.getSessionEvents, params: []string{"since", "once", "include"}, streams: true})
-	a.on("POST", "/v1/keepalive", endpoint{handle: a.postKeepalive, takesBody: true, revealsNoState: true})
+	a.on("POST", "/v1/keepalive", endpoint{handle: a.postKeepalive, lane: bulkRenewalLane, takesBody: true, revealsNoState: true})
 	a.on("GET", "/v1/watches", endpoint{handle: a.getWatches, params: []string{"consistency", "path", "limit", "after"}})
-	a.on("GET", "/v1/streams", endpoint{handle: a.getStreams, params: []string{"limit"}})
+	a.on("GET", "/v1/streams", endpoint{handle: a.getStreams, lane: operatorLane, params: []string{"limit"}})
 	a.on("GET", "/v1/watch/*", endpoint{handle: a.getWatch, repeats: "path", streams: true,
 		params: []string{"path", "recursive", "events", "include", "initial", "since", "once"}})
 
 	a.on("POST", "/v1/sync", endpoint{handle: a.postSync})
 	a.on("GET", "/v1/snapshot", endpoint{superOnly: true, handle: a.getSnapshot, params: []string{"consistency"}})
 	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace"}})
-	a.on("GET", "/v1/cluster", endpoint{handle: a.getCluster, params: []string{"verbose"}})
-	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, takesBody: true})
-	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember})
-	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, takesBody: true})
-	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits})
+	a.on("GET", "/v1/cluster", endpoint{handle: a.getCluster, lane: statusLane, params: []string{"verbose"}})
+	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, lane: operatorLane, takesBody: true})
+	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember, lane: operatorLane})
+	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, lane: operatorLane, takesBody: true})
+	a.on("GET", "/v1/clients", endpoint{superOnly: true, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
+	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits, lane: operatorLane})
 
 	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
 	a.on("GET", "/readyz", endpoint{handle: a.getReadyz, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
@@ -76,6 +77,7 @@ type endpoint struct {
 	duplex         bool   // the client may keep sending while it receives the response
 	anyQuery       bool   // the query is not parsed
 	uncounted      bool   // not subject to admission limits
+	lane           lane   // the reserved capacity for requests that their pool rejects
 	anyHost        bool   // accepts any Host header, since load balancers probe by address
 	forMembers     bool   // members may use it despite superOnly
 	allowAnonymous bool   // open to anonymous callers even if a login is required

@@ -61,6 +61,9 @@ func (a *API) putTree(req *request) error {
 	if err := req.countAsStream(); err != nil {
 		return err
 	}
+	if err := req.reserveBody(loadBytes(req.r.ContentLength)); err != nil {
+		return err
+	}
 	l.key = req.key
 	if err := req.awaitSeen(); err != nil {
 		return err
@@ -80,6 +83,15 @@ func (a *API) putTree(req *request) error {
 		req.Header()["Idempotent-Replayed"] = replayed
 	}
 	return req.writeValue(http.StatusOK, &l.done)
+}
+
+// loadBytes returns the most that a load holds at once of a body of the given length, which is -1 if it is unknown.
+func loadBytes(length int64) int {
+	const most = 6 << 20 // reserveBody doubles it, which covers the longest line and two batches
+	if length < 0 {
+		return most
+	}
+	return int(min(length+lineBuffer, most))
 }
 
 // checkLines rejects a body that is not declared as uncompressed NDJSON.
@@ -145,8 +157,9 @@ func (l *treeLoad) run() error {
 }
 
 // line adds one line to the batch.
-func (l *treeLoad) line(text []byte) error {
-	in, err := parseTreeLine(string(text), l.req.api.settings.MaxDataBytes, l.preserve)
+func (l *treeLoad) line(text []byte) (err error) {
+	var in treeLine
+	l.req.computeIfLarge(len(text), func() { in, err = parseTreeLine(string(text), l.req.api.settings.MaxDataBytes, l.preserve) })
 	if err != nil {
 		return err
 	}

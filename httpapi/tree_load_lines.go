@@ -103,6 +103,7 @@ func (p *slowBody) Read(b []byte) (int, error) {
 	}
 	n, err := p.req.r.Body.Read(b)
 	p.bytes += n
+	p.req.claim.Count(0, n)
 	if err != nil && err != io.EOF && p.ending() {
 		err = errEnding
 	}
@@ -121,6 +122,9 @@ func (p *slowBody) ending() bool {
 // parseTreeLine converts a line to a Load op for the path in the line. An ephemeral znode gets no op, because sessions
 // are not imported.
 func parseTreeLine(text string, maxData int, preserve bool) (l treeLine, err error) {
+	if err := checkJSONCounts(text); err != nil {
+		return l, err
+	}
 	var in wire.TreeLine
 	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards the stat.
 		in = wire.TreeLine{}

@@ -61,10 +61,10 @@ func (a *API) getTree(req *request) error {
 		if err := req.countAsStream(); err != nil {
 			return err
 		}
-		if err := a.limits.Acquire(limits.TreeReads); err != nil {
+		if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
 			return err
 		}
-		defer a.limits.Release(limits.TreeReads)
+		defer req.claim.Release(limits.TreeReads, 1)
 	}
 	s, err := req.read()
 	if err != nil {
@@ -119,12 +119,22 @@ func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 	_, err := v.Walk(n, depth, func(n *znode.Znode) error {
 		c.Descendants++
 		c.Bytes += int64(len(n.Data()))
-		if c.Descendants%countBatch == 0 {
-			runtime.Gosched()
+		switch {
+		case c.Descendants == countBatch: // The subtree is large, so the count is charged like a long listing.
+			if err := req.reserveResponse(4 * minStreamedBytes); err != nil {
+				return err
+			}
+			req.beginCompute()
+		case c.Descendants%countBatch == 0 && c.Descendants > 0:
+			req.yieldCompute()
 			return req.r.Context().Err()
 		}
 		return nil
 	})
+	req.endCompute()
+	if isFull(err) {
+		return err
+	}
 	if err != nil {
 		panic(http.ErrAbortHandler) // The client has disconnected.
 	}
@@ -198,6 +208,7 @@ func (w *treeWriter) flush() error {
 		}
 		piece := b[:min(len(b), pieceBytes)]
 		w.sent += int64(len(piece))
+		req.claim.Count(0, len(piece))
 		whole := w.began.Add(req.api.cfg.AnswerTimeout + time.Duration(float64(w.sent)/MinTreeRate*float64(time.Second)))
 		if each := time.Now().Add(req.api.cfg.AnswerTimeout); each.Before(whole) {
 			whole = each

@@ -5,6 +5,7 @@ import (
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/login"
 )
 
@@ -23,6 +24,8 @@ type Caller struct {
 	Generation znode.Generation
 	// Seen is the last zxid that the client has seen. Reads and writes wait until this member has reached it.
 	Seen znode.Zxid
+	// Claim is charged for the caller's writes, sessions and subscriptions. It is nil for the member's own work.
+	Claim *limits.Claim
 	// SHA1Digests makes the scheme auth expand to ZooKeeper's SHA-1 digests, which its clients compare with their own.
 	SHA1Digests bool
 }

@@ -173,7 +173,7 @@ func (p *Pipeline[T]) apply(txns []znode.Txn) ([]*znode.Result, error) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.settings.WriteWait)
 	defer cancel()
-	return s.proposeWithRetries(ctx, txns, &retryPolicy{
+	return s.proposeWithRetries(ctx, p.caller, txns, &retryPolicy{
 		firstPause: 5 * time.Millisecond, maxPause: 200 * time.Millisecond, limit: s.settings.WriteWait, stop: p.stopped,
 	})
 }

@@ -52,6 +52,9 @@ type Outcome struct {
 // Len returns the number of requests.
 func (b *Batch[T]) Len() int { return len(b.requests) }
 
+// Request returns request i. The pointer is valid until the batch is released.
+func (b *Batch[T]) Request(i int) *T { return &b.requests[i].request }
+
 // At returns request i and its outcome. The pointers are valid until the batch is released.
 func (b *Batch[T]) At(i int) (*T, Outcome) {
 	r := &b.requests[i]

@@ -66,6 +66,9 @@ type Service struct {
 
 	leases        leaseTracker
 	subscriptions subscriptionSet
+	renewalLane   renewalLane
+	census        sessionCensus
+	started       time.Time // the origin for measuring durations
 	openLogins    loginWatcher
 }
 
@@ -76,13 +79,15 @@ func New(cfg Config) (*Service, error) {
 	}
 	settings := cfg.Settings.withDefaults()
 	logins, loginErr := login.New(cfg.Login)
+	cfg.Limits.Logger = cfg.Logger
+	cfg.Limits.MaxSessions, cfg.Limits.MaxWatches = cmp.Or(cfg.Limits.MaxSessions, znode.MaxSessions), cmp.Or(cfg.Limits.MaxWatches, znode.MaxWatches)
 	table, limitsErr := limits.New(cfg.Limits)
 	if err := errors.Join(settings.validate(), loginErr, limitsErr); err != nil {
 		return nil, err
 	}
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger,
-		settings: settings, logins: logins, limits: table,
+		settings: settings, logins: logins, limits: table, started: time.Now(),
 	}, nil
 }
 

@@ -49,10 +49,10 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 	if state, err := s.reader.State(); err == nil && state.Guarded() {
 		txn.Who = c.Identity.Who()
 	}
-	results, err := s.proposeWithRetries(ctx, txns, retry)
+	results, err := s.proposeWithRetries(ctx, c, txns, retry)
 	if err == nil && results[0].Code == znode.NoAuth && txn.Who != s.loggableWho(c.Identity.Who()) {
 		txn.Who = c.Identity.Who()
-		results, err = s.proposeWithRetries(ctx, txns, retry)
+		results, err = s.proposeWithRetries(ctx, c, txns, retry)
 	}
 	if err == nil {
 		err = s.sessionError(txn, results[0])
@@ -143,14 +143,14 @@ type retryPolicy struct {
 
 // proposeWithRetries proposes transactions, once if retry is nil. If any attempt has an unknown outcome and no later
 // attempt returns results, the outcome is unknown.
-func (s *Service) proposeWithRetries(ctx context.Context, txns []znode.Txn, retry *retryPolicy) ([]*znode.Result, error) {
+func (s *Service) proposeWithRetries(ctx context.Context, c *Caller, txns []znode.Txn, retry *retryPolicy) ([]*znode.Result, error) {
 	if retry == nil {
-		return s.propose(ctx, txns)
+		return s.propose(ctx, c, txns, false)
 	}
 	deadline := time.Now().Add(retry.limit)
 	var failure error
 	for pause := retry.firstPause; ; pause = min(2*pause, retry.maxPause) {
-		results, err := s.propose(ctx, txns)
+		results, err := s.propose(ctx, c, txns, true)
 		if err == nil {
 			return results, nil
 		}
@@ -172,7 +172,7 @@ func (s *Service) proposeWithRetries(ctx context.Context, txns []znode.Txn, retr
 }
 
 // propose is the only place where a client's transactions are handed to the log.
-func (s *Service) propose(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, patient bool) ([]*znode.Result, error) {
 	for i := range txns {
 		if txns[i].NeedsSeventhRules() { // An older member would stop at such an entry.
 			if err := s.RequireRules("this operation", znode.SeventhRules); err != nil {
@@ -183,7 +183,7 @@ func (s *Service) propose(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 	s.reduceIdentities(txns)
 	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
 	defer cancel()
-	results, err := s.proposer.ProposeAll(ctx, txns)
+	results, err := s.proposeAdmitted(ctx, c, txns, patient)
 	if err == nil && (len(results) != len(txns) || slices.Contains(results, nil)) {
 		return nil, command.ErrUnknown // A faulty Proposer must not cause a panic after a write that may be applied.
 	}

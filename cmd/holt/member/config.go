@@ -54,6 +54,7 @@ type Config struct {
 
 	MaxDataBytes        int           `help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
+	MaxBytesInFlight    int64         `help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
 	AllowedHosts        []string      `help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
 	RequirePrecondition precondition  `help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
 	MaxStreams          int           `help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
@@ -83,7 +84,7 @@ type Config struct {
 	AccessLog bool   `help:"Log one line for each request, at level info."`
 
 	CORSOrigins    []string `name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
-	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access log, the session list and the rate limit on failed logins." placeholder:"CIDR"`
+	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access log, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
 }
 
 func defaults() Config {

@@ -81,6 +81,8 @@ func (c Config) checkLimits() error {
 		return fmt.Errorf("HOLT_MAX_DATA_BYTES must be between 1 and %d", znode.MaxDataBytes)
 	case c.MaxRequests < 1:
 		return errors.New("HOLT_MAX_REQUESTS must be at least 1")
+	case c.MaxBytesInFlight != 0 && c.MaxBytesInFlight < minBytesInFlight:
+		return fmt.Errorf("HOLT_MAX_BYTES_IN_FLIGHT must be at least %d", minBytesInFlight)
 	case c.MaxStreams < 1:
 		return errors.New("HOLT_MAX_STREAMS must be at least 1")
 	case c.SnapshotBytes < 1:

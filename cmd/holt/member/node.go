@@ -10,6 +10,7 @@ import (
 	"holt/raftfsm/reaper"
 	"holt/raftfsm/watch"
 	"holt/sessions"
+	"holt/sessions/limits"
 )
 
 func (m *member) openNode() error {
@@ -36,7 +37,7 @@ func (m *member) openNode() error {
 	if m.cfg.DiskReserve == 0 {
 		free = nil
 	}
-	m.hub = watch.NewHub(watch.Config{MaxSubscriptions: m.cfg.MaxStreams})
+	m.hub = watch.NewHub(watch.Config{MaxSubscriptions: limits.MostStreams(m.cfg.MaxStreams)})
 	m.leases = sessions.New(sessions.Config{Logger: m.log})
 	m.node, err = raftfsm.Open(raftfsm.Config{
 		Watchers: m.hub, Sessions: m.leases, Meter: m.metrics,

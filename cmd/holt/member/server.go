@@ -8,7 +8,6 @@ import (
 
 	"holt/httpapi"
 	"holt/raftfsm"
-	"holt/sessions/limits"
 	"holt/sessions/login"
 	"holt/sessions/service"
 	"holt/web"
@@ -27,7 +26,7 @@ func (m *member) newService() (*service.Service, error) {
 	return service.New(service.Config{
 		Proposer: m.node, Reader: m.node, Sessions: m.leases, Hub: m.hub, Logger: m.log,
 		Login:  logins,
-		Limits: limits.Config{MaxRequests: m.cfg.MaxRequests, MaxStreams: m.cfg.MaxStreams},
+		Limits: m.cfg.admissionLimits(m.limits()),
 		Settings: service.Settings{
 			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
 			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
@@ -68,11 +67,13 @@ func (m *member) openServer() error {
 	}
 	m.api = api
 	m.metrics.registerPipelines(api)
+	m.metrics.registerPools(clients)
 	m.server = httpapi.NewServer(m.cfg.HTTPAddr, api.Handler(), m.log)
 	l, err := net.Listen("tcp", m.cfg.HTTPAddr)
 	if err != nil {
 		return err
 	}
+	l = clients.Limits().Listen(l)
 	m.listener = httpapi.Listener(l)
 	if m.certificates.clients != nil {
 		m.listener = httpapi.SecureListener(l, m.clientTLS())
