@@ -34,3 +34,6 @@ func (s *Size) Set(text string) error {
 	*s = Size{n << shift, true}
 	return nil
 }
+
+// UnmarshalText implements encoding.TextUnmarshaler, which lets a Size be the type of a flag.
+func (s *Size) UnmarshalText(text []byte) error { return s.Set(string(text)) }
