@@ -66,7 +66,7 @@ func samples(t *testing.T, m *harness.Member) map[string]float64 {
 }
 
 // lateMetrics need something to be set up before they are there.
-var lateMetrics = regexp.MustCompile(`^holt_(backup|certificate)_`)
+var lateMetrics = regexp.MustCompile(`^holt_(backup|certificate|zookeeper)_`)
 
 // named are the metrics that an expression or a text names. A number of a histogram is the histogram.
 func named(text string, there map[string]string) []string {

@@ -27,6 +27,7 @@ func (m *member) stop() error {
 	m.api.EndStreams() // clients resume their streams on another member
 	ctx, cancel = context.WithTimeout(m.ctx, drainTime)
 	defer cancel()
+	m.drainZooKeeper(ctx)
 	if err := m.server.Shutdown(ctx); err != nil {
 		m.log.Warn("aborted in-flight requests at shutdown", "error", err)
 	}
@@ -61,6 +62,9 @@ func (m *member) close() error {
 	m.cancel()
 	m.wg.Wait()
 	errs := []error{m.profiles.close()}
+	if m.zookeeper != nil {
+		m.zookeeper.Close()
+	}
 	if m.server != nil {
 		errs = append(errs, m.server.Close())
 	}

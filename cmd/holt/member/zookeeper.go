@@ -1,0 +1,154 @@
+package member
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"math"
+	"net"
+	"os"
+	"strings"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"holt/cmd/holt/setting"
+	zookeeper "holt/cmd/holt/zookeeper/server"
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+// checkZooKeeper validates the settings of the port for ZooKeeper's clients.
+func (c Config) checkZooKeeper() error {
+	if err := zookeeper.CheckWords(c.ZooKeeperWords); err != nil {
+		return fmt.Errorf("HOLT_ZOOKEEPER_WORDS: %w", err)
+	}
+	addr := c.ZooKeeperAddr
+	if addr == "" {
+		return nil
+	}
+	if err := setting.CheckAddr(addr); err != nil {
+		return fmt.Errorf("HOLT_ZOOKEEPER_ADDR: %w", err)
+	}
+	if (addr == c.HTTPAddr || addr == c.RaftAddr) && !strings.HasSuffix(addr, ":0") {
+		return errors.New("HOLT_ZOOKEEPER_ADDR needs a port of its own, apart from HOLT_HTTP_ADDR and HOLT_RAFT_ADDR")
+	}
+	return nil
+}
+
+// openZooKeeper starts serving ZooKeeper's client protocol, if it is enabled.
+func (m *member) openZooKeeper(clients *service.Service) error {
+	if m.cfg.ZooKeeperAddr == "" {
+		return nil
+	}
+	l, err := net.Listen("tcp", m.cfg.ZooKeeperAddr)
+	if err != nil {
+		return fmt.Errorf("HOLT_ZOOKEEPER_ADDR: %w", err)
+	}
+	cfg := zookeeper.Config{
+		Service: clients, Logger: m.log, Status: m.zooKeeperStatus, Version: m.process.Version, Words: m.cfg.ZooKeeperWords,
+		Plaintext: m.cfg.ZooKeeperPlaintext || m.cfg.TLSOptional, Files: fileDescriptors,
+	}
+	if m.certificates.clients != nil {
+		forHTTP := m.clientTLS().Config
+		cfg.TLS = func() *tls.Config {
+			c := forHTTP().Clone()
+			c.NextProtos = nil
+			return c
+		}
+	}
+	m.zookeeper = zookeeper.Start(cfg, l)
+	m.metrics.registry.MustRegister(zooKeeperCollector{m.zookeeper})
+	m.log.Info("serving ZooKeeper clients", "zookeeper", l.Addr().String())
+	return nil
+}
+
+// drainZooKeeper answers the requests in flight and disconnects the clients, which then move to other members.
+func (m *member) drainZooKeeper(ctx context.Context) {
+	if m.zookeeper == nil {
+		return
+	}
+	if err := m.zookeeper.Shutdown(ctx); err != nil {
+		m.log.Warn("aborted in-flight ZooKeeper requests at shutdown", "error", err)
+	}
+}
+
+// zooKeeperConnection implements httpapi.Config.Connection.
+func (m *member) zooKeeperConnection(owner znode.Owner, maxWatches int) (service.Connection, bool) {
+	if m.zookeeper == nil {
+		return service.Connection{}, false
+	}
+	return m.zookeeper.Connection(owner, maxWatches)
+}
+
+// zooKeeperStatus describes this member in ZooKeeper's terms.
+func (m *member) zooKeeperStatus() zookeeper.Status {
+	cluster := m.node.Status()
+	status := zookeeper.Status{Mode: "observer"}
+	voters := 0
+	for i, member := range cluster.Members {
+		if member.Voter {
+			voters++
+		}
+		if member.Name == cluster.Name {
+			if status.ServerID = i + 1; member.Voter {
+				status.Mode = "follower"
+			}
+		}
+	}
+	switch {
+	case cluster.Leader == "":
+		status.Mode = ""
+	case len(cluster.Members) == 1:
+		status.Mode = "standalone"
+	case cluster.Leader == cluster.Name:
+		status.Mode = "leader"
+		connected := m.node.Stats().PeersUp
+		status.Followers = min(connected, voters-1)
+		status.Observers = connected - status.Followers
+	}
+	return status
+}
+
+// fileDescriptors returns the number of files that the process has open, and its limit. Either is 0 if it is not known.
+func fileDescriptors() (open, limit int) {
+	if entries, err := os.ReadDir("/dev/fd"); err == nil {
+		open = len(entries)
+	}
+	var files syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) == nil {
+		limit = int(min(files.Cur, math.MaxInt32))
+	}
+	return open, limit
+}
+
+var (
+	zooKeeperConnections = prometheus.NewDesc("holt_zookeeper_connections", "Number of open connections to this member's ZooKeeper port.", nil, nil)
+	zooKeeperSessions    = prometheus.NewDesc("holt_zookeeper_sessions", "Number of sessions that are connected to this member's ZooKeeper port.", nil, nil)
+	zooKeeperWatches     = prometheus.NewDesc("holt_zookeeper_watches", "Number of watches of the connections to this member's ZooKeeper port.", nil, nil)
+	zooKeeperOutstanding = prometheus.NewDesc("holt_zookeeper_outstanding_requests", "Number of ZooKeeper requests that have been read and not yet answered.", nil, nil)
+	zooKeeperEvents      = prometheus.NewDesc("holt_zookeeper_events_total", "Number of watch events sent to ZooKeeper clients.", nil, nil)
+	zooKeeperRequests    = prometheus.NewDesc("holt_zookeeper_requests_total", "Number of requests received from ZooKeeper clients, by operation.", []string{"op"}, nil)
+)
+
+// zooKeeperCollector reads the statistics of the ZooKeeper port on each scrape.
+type zooKeeperCollector struct{ server *zookeeper.Server }
+
+// Describe implements prometheus.Collector.
+func (c zooKeeperCollector) Describe(descs chan<- *prometheus.Desc) {
+	prometheus.DescribeByCollect(c, descs)
+}
+
+// Collect implements prometheus.Collector.
+func (c zooKeeperCollector) Collect(metrics chan<- prometheus.Metric) {
+	stats := c.server.Stats()
+	metrics <- prometheus.MustNewConstMetric(zooKeeperConnections, prometheus.GaugeValue, float64(stats.Connections))
+	metrics <- prometheus.MustNewConstMetric(zooKeeperSessions, prometheus.GaugeValue, float64(stats.Sessions))
+	metrics <- prometheus.MustNewConstMetric(zooKeeperWatches, prometheus.GaugeValue, float64(stats.Watches))
+	metrics <- prometheus.MustNewConstMetric(zooKeeperOutstanding, prometheus.GaugeValue, float64(stats.Outstanding))
+	metrics <- prometheus.MustNewConstMetric(zooKeeperEvents, prometheus.CounterValue, float64(stats.Events))
+	for op, n := range c.server.Requests() {
+		metrics <- prometheus.MustNewConstMetric(zooKeeperRequests, prometheus.CounterValue, float64(n), op)
+	}
+}

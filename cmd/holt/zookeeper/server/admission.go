@@ -1,0 +1,102 @@
+package server
+
+import (
+	"context"
+	"time"
+
+	"holt/sessions/limits"
+)
+
+// A connection draws on the same pools as HTTP requests, through one limits.Claim. The protocol has no way to tell a
+// client to retry later, so work that does not fit waits, and the connection is no longer read once its queue is full.
+//
+//   - Requests: one unit while the connection has requests in flight. Pings and closeSession need none.
+//   - Bytes: the read buffer of a busy connection, the queued requests, and large responses.
+//   - ConnectionWatches: see watchUnits.
+//   - Compute and Searches: long lists of children, and getAllChildrenNumber.
+//
+// The service charges writes and sessions to the Claim by itself.
+
+const (
+	// childNameBytes is the assumed size of a name when memory is reserved for a list of children.
+	childNameBytes = 32
+	// manyChildren is the length of a list of children from which encoding it needs a unit of limits.Compute.
+	manyChildren = 1000
+	// watchUnitBytes is the length of path that one unit of limits.ConnectionWatches covers.
+	watchUnitBytes = 256
+)
+
+// watchUnits returns the units of limits.ConnectionWatches that a watch takes.
+func watchUnits(key watchKey) int64 { return 1 + int64(len(key.path))/watchUnitBytes }
+
+// chargeClient charges the connection's claim to its current identity.
+func (c *conn) chargeClient() {
+	c.server.service.Limits().Open(&c.claim, c.caller.Client(), time.Now())
+}
+
+// acquire takes n units of a pool. It waits for at most the session timeout, after which the client has given up.
+func (c *conn) acquire(pool limits.Pool, n int64) error {
+	if c.claim.TryAcquire(pool, n) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, c.timeout)
+	defer cancel()
+	return c.claim.Block(ctx, pool, n)
+}
+
+// needsAdmission reports whether frames contain a request that counts against limits.Requests.
+func needsAdmission(frames []byte) bool {
+	for len(frames) > 0 {
+		var frame []byte
+		if frame, frames = cutFrame(frames); opcodeOf(frame) != opPing && opcodeOf(frame) != opCloseSession {
+			return true
+		}
+	}
+	return false
+}
+
+// reserveOutput reserves memory for a response of about the given size until it has been sent.
+func (x *executor) reserveOutput(size int) error {
+	if size <= limits.FreeBytes {
+		return nil
+	}
+	if !x.c.claim.TryAcquire(limits.Bytes, int64(size)) {
+		if err := x.flush(); err != nil { // This releases the earlier reservations.
+			return err
+		}
+		if err := x.c.acquire(limits.Bytes, int64(size)); err != nil {
+			return err
+		}
+	}
+	x.reserved += size
+	return nil
+}
+
+// chargeOutput accounts for the output that no reservation covers, because it may stay in memory for long if the client
+// does not read. releaseOutput undoes it and all reservations.
+func (x *executor) chargeOutput() {
+	if extra := len(x.out) - x.reserved; extra > limits.FreeBytes {
+		x.c.claim.Force(limits.Bytes, int64(extra))
+		x.reserved += extra
+	}
+}
+
+func (x *executor) releaseOutput() {
+	if x.reserved > 0 {
+		x.c.claim.Release(limits.Bytes, int64(x.reserved))
+		x.reserved = 0
+	}
+}
+
+// responseBytes estimates the size of the response to a read.
+func responseBytes(op opcode, t *target) int {
+	switch {
+	case t.znode == nil:
+		return 0
+	case op == opGetData:
+		return len(t.znode.Data())
+	case op == opGetChildren || op == opGetChildren2:
+		return childNameBytes * int(t.znode.NumChildren())
+	}
+	return 0
+}

@@ -1,0 +1,142 @@
+package server
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"sync"
+
+	"holt/sessions/limits"
+)
+
+const (
+	// MaxFrameBytes limits a request, as ZooKeeper's jute.maxbuffer does by default. A longer one closes the connection.
+	MaxFrameBytes = 1<<20 - 1
+
+	// prefixBytes is the size of the length that precedes every frame.
+	prefixBytes = 4
+	// headerBytes is the size of the xid and opcode with which every request begins.
+	headerBytes = 8
+
+	// idleBufferBytes is the size of the read buffer that a connection always has.
+	idleBufferBytes = 768
+	// busyBufferBytes is the size of the pooled buffers that a connection borrows while it has much input.
+	busyBufferBytes = 64 << 10
+)
+
+var busyBuffers = sync.Pool{New: func() any { return new([busyBufferBytes]byte) }}
+
+// badFrameError reports a length prefix that is out of range.
+type badFrameError int32
+
+func (e badFrameError) Error() string {
+	return fmt.Sprintf("a request has the length %d; it must be from %d to %d bytes", int32(e), headerBytes, MaxFrameBytes)
+}
+
+// frameReader splits the input of a connection into frames.
+type frameReader struct {
+	src     io.Reader
+	claim   *limits.Claim                  // is charged for any buffer other than idle
+	acquire func(limits.Pool, int64) error // waits for units of claim
+
+	buf        []byte // idle, a pooled buffer, or a larger one for a single frame
+	start, end int    // buf[start:end] has been read but not returned
+	lastRead   int    // the size of the latest read
+	idle       [idleBufferBytes]byte
+}
+
+// next returns one or more complete frames with their prefixes. They are valid until the next call.
+func (r *frameReader) next() ([]byte, error) {
+	for {
+		unread := r.buf[r.start:r.end]
+		complete, partial, err := scanFrames(unread)
+		if complete > 0 {
+			r.start += complete
+			return unread[:complete], nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		if err := r.makeRoom(partial); err != nil {
+			return nil, err
+		}
+		r.lastRead, err = r.src.Read(r.buf[r.end:])
+		r.end += r.lastRead
+		if r.lastRead == 0 && err != nil {
+			return nil, err
+		}
+	}
+}
+
+// scanFrames returns the total size of the complete frames at the start of b, and the size of the frame that follows
+// them if its prefix is there.
+func scanFrames(b []byte) (complete, partial int, err error) {
+	for len(b)-complete >= prefixBytes {
+		n := int32(binary.BigEndian.Uint32(b[complete:]))
+		if n < headerBytes || n > MaxFrameBytes {
+			return complete, 0, badFrameError(n)
+		}
+		if size := prefixBytes + int(n); size > len(b)-complete {
+			return complete, size, nil
+		}
+		complete += prefixBytes + int(n)
+	}
+	return complete, 0, nil
+}
+
+// makeRoom moves the unread bytes, which belong to a frame of the given size, to the start of a buffer that suits that
+// frame and the recent input. It waits for memory only if the frame does not fit into the idle buffer.
+func (r *frameReader) makeRoom(frame int) error {
+	size := idleBufferBytes
+	if frame > idleBufferBytes || r.lastRead >= idleBufferBytes {
+		size = max(frame, busyBufferBytes)
+	}
+	old, unread := r.buf, r.buf[r.start:r.end]
+	if size != len(old) {
+		if len(old) > idleBufferBytes {
+			r.claim.Release(limits.Bytes, int64(len(old)))
+		}
+		var err error
+		if r.buf, err = r.newBuffer(size, frame > idleBufferBytes); err != nil {
+			return err
+		}
+	}
+	if r.start > 0 || len(r.buf) != len(old) {
+		r.start, r.end = 0, copy(r.buf, unread)
+	}
+	if len(r.buf) != len(old) {
+		recycle(old)
+	}
+	return nil
+}
+
+func (r *frameReader) newBuffer(size int, required bool) ([]byte, error) {
+	if required {
+		if err := r.acquire(limits.Bytes, int64(size)); err != nil {
+			return nil, err
+		}
+	} else if size == idleBufferBytes || !r.claim.TryAcquire(limits.Bytes, int64(size)) {
+		return r.idle[:], nil
+	}
+	if size == busyBufferBytes {
+		return busyBuffers.Get().(*[busyBufferBytes]byte)[:], nil
+	}
+	return make([]byte, size), nil
+}
+
+// recycle returns a buffer to busyBuffers if it has their size.
+func recycle(b []byte) {
+	if cap(b) == busyBufferBytes {
+		busyBuffers.Put((*[busyBufferBytes]byte)(b[:busyBufferBytes]))
+	}
+}
+
+// cutFrame splits off the first of one or more complete frames, with its prefix.
+func cutFrame(frames []byte) (frame, rest []byte) {
+	size := prefixBytes + int(binary.BigEndian.Uint32(frames))
+	return frames[:size], frames[size:]
+}
+
+func xidOf(frame []byte) int32 { return int32(binary.BigEndian.Uint32(frame[prefixBytes:])) }
+
+func opcodeOf(frame []byte) opcode { return opcode(binary.BigEndian.Uint32(frame[prefixBytes+4:])) }

@@ -1,0 +1,213 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+const (
+	// HandshakeTimeout limits the time from accepting a connection until it has a session.
+	HandshakeTimeout = 10 * time.Second
+	// maxConnectBytes limits the first frame, which normally has 45 bytes.
+	maxConnectBytes = 256
+	// catchUpWait is how long a handshake waits for this member to reach the last zxid that the client has seen.
+	catchUpWait = time.Second
+	// minLeaderWait is the least time that a handshake waits for the leader. It waits for up to a third of the session's
+	// timeout, after which the client is better served by another member.
+	minLeaderWait = time.Second
+	// tlsRecord is the first byte of a TLS handshake. No valid frame and no four-letter word begins with it.
+	tlsRecord = 0x16
+)
+
+var (
+	errPlaintext    = errors.New("the client connected without TLS, and HOLT_ZOOKEEPER_PLAINTEXT is not set")
+	errUnwantedTLS  = errors.New("the client connected with TLS, and HOLT_TLS_CERT is not set")
+	errNotZooKeeper = errors.New("the client does not speak ZooKeeper's protocol")
+)
+
+// handshake serves a new connection until it has a session. After an error, the connection must be released.
+func (c *conn) handshake() error {
+	c.socket.SetDeadline(c.opened.Add(HandshakeTimeout))
+	prefix, err := c.readFirstPrefix()
+	if err != nil {
+		return err
+	}
+	if isWord(prefix) {
+		return c.answerWord(string(prefix))
+	}
+	size := binary.BigEndian.Uint32(prefix)
+	if size > maxConnectBytes {
+		return errNotZooKeeper
+	}
+	body := make([]byte, size)
+	if _, err := io.ReadFull(c.stream, body); err != nil {
+		return errClosed
+	}
+	r, ok := decodeConnectRequest(body)
+	if !ok {
+		return errNotZooKeeper
+	}
+	return c.connect(&r)
+}
+
+// readFirstPrefix returns the first four bytes that the client sends, after a TLS handshake if it begins one.
+func (c *conn) readFirstPrefix() ([]byte, error) {
+	prefix := make([]byte, prefixBytes)
+	if _, err := io.ReadFull(c.socket, prefix); err != nil {
+		return nil, errClosed // This was probably a port check.
+	}
+	cfg := &c.server.cfg
+	switch {
+	case prefix[0] == tlsRecord && cfg.TLS == nil:
+		return nil, errUnwantedTLS
+	case prefix[0] == tlsRecord:
+	case cfg.TLS == nil || cfg.Plaintext || string(prefix) == "ruok": // Liveness probes rarely speak TLS.
+		return prefix, nil
+	default:
+		return nil, errPlaintext
+	}
+	secure := tls.Server(&prefixedConn{Conn: c.socket, unread: prefix}, cfg.TLS())
+	if err := secure.HandshakeContext(c.ctx); err != nil {
+		return nil, fmt.Errorf("TLS handshake: %w", err)
+	}
+	c.stream = secure
+	if chains := secure.ConnectionState().VerifiedChains; len(chains) > 0 {
+		if err := c.server.service.Logins().Certificate(&c.caller.Identity, chains[0][0]); err != nil {
+			return nil, err
+		}
+		c.closeOnRevocation()
+	}
+	if _, err := io.ReadFull(secure, prefix); err != nil {
+		return nil, errClosed
+	}
+	return prefix, nil
+}
+
+// connect opens or takes over a session, and sends the response. Only a session that a quorum confirms to have ended is
+// reported as expired. Any other failure closes the connection, and the client tries another member.
+func (c *conn) connect(r *connectRequest) error {
+	// A client that already has a session is served even if its address has used up its share of the connections.
+	counted := limits.ConnOf(c.socket)
+	if !counted.Busy() {
+		return errClosed
+	}
+	if r.session == 0 {
+		if err := counted.Assign(&c.claim); err != nil {
+			return err
+		}
+	}
+	if err := c.awaitLastZxid(r.lastZxid); err != nil {
+		return err
+	}
+	began := c.server.now()
+	session, id, err := c.openOrTakeOver(r)
+	if err != nil && r.session != 0 && service.ErrorOf(err).Code == service.SessionExpired {
+		return c.writeAndLinger(appendConnectResponse(nil, r, &znode.Session{}, service.SessionID{}))
+	}
+	if err != nil {
+		return err
+	}
+	c.session, c.timeout = session, time.Duration(session.Timeout)*time.Millisecond
+	c.caller.Session, c.caller.Generation = &session.Key, session.Generation()
+	c.leaseConfirmed(began, session.Timeout)
+	c.lastZxid.Store(int64(session.Used))
+	c.lastHeard.Store(int64(c.server.now()))
+	c.in.src, c.in.claim, c.in.acquire = c.stream, &c.claim, c.acquire
+	if err := c.awaitLease(true); err != nil {
+		return err
+	}
+	c.socket.SetDeadline(time.Time{})
+	// The connection is registered first, so that it can be listed and displaced as soon as the client has its response.
+	if !c.server.register(c) {
+		return errClosed
+	}
+	return c.write(appendConnectResponse(nil, r, session, id), 0, 0)
+}
+
+// awaitLastZxid keeps a client from reading an older state than it has seen on another member.
+func (c *conn) awaitLastZxid(z znode.Zxid) error {
+	svc := c.server.service
+	if err := svc.RequireRules("the ZooKeeper protocol", znode.SeventhRules); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(c.ctx, catchUpWait)
+	defer cancel()
+	if svc.AwaitSeen(ctx, &service.Caller{Seen: z}) != nil {
+		return fmt.Errorf("the client has seen zxid %#x, which this member has not reached; "+
+			"if the client was connected to ZooKeeper or to another cluster, restart it", uint64(z))
+	}
+	return nil
+}
+
+func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id service.SessionID, err error) {
+	svc := c.server.service
+	timeout := time.Duration(max(1, r.timeoutMs)) * time.Millisecond
+	ctx, cancel := context.WithTimeout(c.ctx, min(max(timeout/3, minLeaderWait), HandshakeTimeout/2))
+	defer cancel()
+	if err := c.claim.Wait(ctx, limits.Requests, 1); err != nil {
+		return nil, id, err
+	}
+	defer c.claim.Release(limits.Requests, 1)
+	if r.session != 0 {
+		if len(r.password) == len(id) { // Otherwise the ID stays zero, which is wrong too.
+			id = service.SessionID(r.password)
+		}
+		session, err = svc.TakeOverSession(ctx, &c.caller, r.session, id, timeout)
+		return session, id, err
+	}
+	id, res, err := svc.OpenSession(ctx, &c.caller, "", Protocol, timeout)
+	if err != nil {
+		return nil, id, err
+	}
+	if res.Code != znode.OK {
+		return nil, id, fmt.Errorf("opening a session was rejected with %s", res.Code)
+	}
+	return res.Ops[0].Session, id, nil
+}
+
+func appendConnectResponse(b []byte, r *connectRequest, session *znode.Session, id service.SessionID) []byte {
+	start := len(b)
+	b = jute.AppendInt(jute.AppendInt(b, 0), 0) // the prefix and the protocol version
+	b = jute.AppendText(jute.AppendLong(jute.AppendInt(b, int32(session.Timeout)), int64(session.Owner)), string(id[:]))
+	if r.hasReadOnly {
+		b = jute.AppendBool(b, false)
+	}
+	endFrame(b[start:])
+	return b
+}
+
+// writeAndLinger sends the only response of a connection that gets no session, and waits for the client to disconnect.
+func (c *conn) writeAndLinger(response []byte) error {
+	if err := c.write(response, 0, 0); err != nil {
+		return err
+	}
+	c.closeAfterResponse()
+	_, _ = io.Copy(io.Discard, c.socket)
+	return errClosed
+}
+
+// prefixedConn is a connection whose first bytes have already been read.
+type prefixedConn struct {
+	net.Conn
+	unread []byte
+}
+
+func (c *prefixedConn) Read(b []byte) (int, error) {
+	if len(c.unread) == 0 {
+		return c.Conn.Read(b)
+	}
+	n := copy(b, c.unread)
+	c.unread = c.unread[n:]
+	return n, nil
+}

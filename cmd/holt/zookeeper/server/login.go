@@ -1,0 +1,89 @@
+package server
+
+import (
+	"strings"
+
+	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/acl"
+	"holt/sessions/limits"
+	"holt/sessions/login"
+	"holt/sessions/service"
+)
+
+// login handles an auth request. As in ZooKeeper, a failure closes the connection and leaves the session alive.
+func (x *executor) login(r *request) error {
+	err := x.c.addLogin(r.path, r.data)
+	if err == nil {
+		return x.respond(r.xid, codeOK)
+	}
+	x.recordFailure(r, err)
+	if service.ErrorOf(err).Code != service.AuthFailed {
+		return err // A client gives up for good after codeAuthFailed, so a transient error must only disconnect it.
+	}
+	return x.respondAndClose(r.xid, codeAuthFailed)
+}
+
+func (c *conn) addLogin(scheme, credentials string) error {
+	switch {
+	case scheme == "ip", scheme == "x509" && c.hasCertificate():
+		return nil // The connection has had these identities from the start.
+	case scheme != "digest":
+		return &login.Error{Detail: "only the scheme digest is supported for a login, and x509 with a client certificate"}
+	}
+	user, password, _ := strings.Cut(credentials, ":")
+	if err := c.server.service.Logins().Password(c.ctx, &c.caller.Identity, user, password, c.caller.Address); err != nil {
+		return err
+	}
+	c.chargeClient()
+	limits.ConnOf(c.socket).TryAssign(&c.claim)
+	c.closeOnRevocation()
+	return nil
+}
+
+func (c *conn) hasCertificate() bool {
+	for id := range c.caller.Identity.Who().IDs() {
+		if id.Scheme == acl.X509 {
+			return true
+		}
+	}
+	return false
+}
+
+// closeOnRevocation arranges for the connection to be closed when one of its current credentials becomes invalid.
+func (c *conn) closeOnRevocation() {
+	if c.stopRevocation != nil {
+		c.stopRevocation()
+	}
+	c.stopRevocation = c.server.service.OnRevoked(&c.caller, c.fail)
+}
+
+// rejectAnonymous answers a request that needed a login first.
+func (x *executor) rejectAnonymous(r *request) error {
+	err := &login.Error{Detail: "this member requires a digest login or a client certificate"}
+	x.recordFailure(r, err)
+	x.c.warn("rejected a ZooKeeper client that did not log in, because HOLT_REQUIRE_LOGIN is set")
+	return x.respondAndClose(r.xid, codeLoginRequired)
+}
+
+// recordFailure records a denial or a failed login.
+func (x *executor) recordFailure(r *request, err error) {
+	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", err)
+}
+
+// whoAmI lists the identities of the connection, without password hashes.
+func (x *executor) whoAmI(r *request) error {
+	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
+		return err
+	}
+	start, count := len(x.out), int32(0)
+	x.out = jute.AppendInt(x.out, 0)
+	for id := range x.c.caller.Identity.Who().IDs() {
+		if id.Scheme == acl.Digest {
+			id.Name, _, _ = strings.Cut(id.Name, ":")
+		}
+		x.out = jute.AppendText(jute.AppendText(x.out, id.Scheme.String()), id.Name)
+		count++
+	}
+	jute.PutInt(x.out[start:], count)
+	return x.end()
+}

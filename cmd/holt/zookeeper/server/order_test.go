@@ -1,0 +1,143 @@
+package server
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/znode"
+)
+
+func TestAReadSeesEarlierWritesAndNoLaterOnes(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		follower := cluster.Followers()[0]
+		c := cluster.connect(follower)
+		c.ok(create("/a", 0))
+		random := rand.New(rand.NewPCG(1, 2))
+		var requests []encoded
+		var checks []func(*message)
+		version := int32(0)
+		for range 3000 {
+			seen := version
+			switch n := random.IntN(100); {
+			case n < 55:
+				version++
+				requests = append(requests, encode(opSetData, "/a", strconv.Itoa(int(version)), int(seen)))
+				checks = append(checks, func(m *message) { want(t, "version after a write", m.stat().Version, seen+1) })
+			case n < 85:
+				requests = append(requests, get("/a"))
+				checks = append(checks, func(m *message) { m.Text(); want(t, "version of getData", m.stat().Version, seen) })
+			case n < 88:
+				requests = append(requests, encode(opGetChildren2, "/a", false))
+				checks = append(checks, func(m *message) { m.names(); want(t, "version of getChildren2", m.stat().Version, seen) })
+			case n < 94:
+				requests = append(requests, encode(opExists, "/missing", false))
+				checks = append(checks, func(m *message) { want(t, "code of exists", m.code, codeNoNode) })
+			default:
+				requests = append(requests, create("bad", 0))
+				checks = append(checks, func(m *message) { want(t, "code of a bad create", m.code, codeBadArguments) })
+			}
+		}
+		proposals := cluster.members[follower].proposals.Load()
+		c.send(requests...)
+		for _, check := range checks {
+			check(c.response())
+		}
+		if n := cluster.members[follower].proposals.Load() - proposals; n > int64(version)/10 {
+			t.Errorf("%d writes took %d proposals, so they were not batched", version, n)
+		}
+	})
+}
+
+// Other clients change a znode while this one pipelines writes and reads with a watch.
+func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(create("/own", 0))
+		c.ok(create("/shared", 0))
+		c.ok(opAddWatch, "/own", 0)
+		const rounds = 300
+		for member := range 3 {
+			writer := cluster.connect(member)
+			go func() {
+				for range rounds {
+					writer.send(set("/shared", ""))
+					time.Sleep(time.Millisecond)
+				}
+			}()
+		}
+		go func() {
+			for range rounds {
+				c.send(set("/own", ""), watching(opGetData, "/shared"))
+				time.Sleep(time.Millisecond)
+			}
+		}()
+		var position, ownEvent int64
+		watchedVersion, fired := int32(-1), 0
+		for responses := 0; responses < 2*rounds; {
+			m := c.next()
+			if m.zxid < position || m.xid == eventXid && m.zxid == c.lastZxid {
+				t.Fatalf("a message with xid %d and zxid %d follows zxid %d", m.xid, m.zxid, position)
+			}
+			position = m.zxid
+			switch {
+			case m.xid == eventXid && m.event() == "NodeDataChanged /own":
+				ownEvent = m.zxid
+			case m.xid == eventXid && watchedVersion < 0:
+				t.Fatal("an event overtook the response that set its watch, or a one-shot watch fired twice")
+			case m.xid == eventXid:
+				watchedVersion = -1
+				fired++
+			case responses%2 == 0:
+				want(t, "zxid of the event before a write's response", ownEvent, m.zxid)
+				responses++
+			default:
+				m.Text()
+				version := m.stat().Version
+				if watchedVersion >= 0 && version != watchedVersion {
+					t.Fatalf("a read revealed version %d before the event for the change of version %d", version, watchedVersion)
+				}
+				watchedVersion = version
+				responses++
+			}
+		}
+		if fired < rounds/10 {
+			t.Errorf("only %d events were checked", fired)
+		}
+	})
+}
+
+func TestALaterEventWaitsForTheResponseToAnEarlierWrite(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(opAddWatch, "/", 1)
+		cluster.members[0].interceptNext(func(propose func() ([]*znode.Result, error)) ([]*znode.Result, error) {
+			results, err := propose()
+			cluster.write(znode.DeleteOp(znode.MustPath("/a")))
+			time.Sleep(10 * time.Millisecond)
+			return results, err
+		})
+		c.ok(create("/a", 0))
+		want(t, "events before the response", fmt.Sprint(c.events), "[NodeCreated /a]")
+		want(t, "event after the response", c.next().event(), "NodeDeleted /a")
+	})
+}
+
+func TestPingsAreAnsweredWhileAWriteWaits(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		release := cluster.members[0].holdNext()
+		c.send(create("/a", 0), get("/a"))
+		time.Sleep(testTimeout + time.Second)
+		synctest.Wait()
+		if silence := time.Since(time.Unix(0, c.lastHeard.Load())); silence > testTimeout/3 {
+			t.Errorf("the client has heard nothing for %v", silence)
+		}
+		release()
+		want(t, "code of the write", c.response().code, codeOK)
+		want(t, "code of the read", c.response().code, codeOK)
+	})
+}

@@ -1,0 +1,247 @@
+package server
+
+import (
+	"strings"
+
+	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+// MaxMultiReadBytes limits the response to a multiRead. A larger one is replaced by an error, never cut short.
+const MaxMultiReadBytes = 16 << 20
+
+// target is the result of looking up the path of a read.
+type target struct {
+	code  code
+	valid bool // whether path is set; a read treats an invalid path as a missing znode
+	path  znode.Path
+	znode *znode.Znode // nil for a system znode, and unless code is codeOK
+}
+
+// lookUp finds a znode in the view on behalf of the caller. The error is set if permission is denied.
+func (x *executor) lookUp(text string, forACL bool) (target, error) {
+	path, err := znode.ParsePath(text)
+	if err != nil {
+		return target{code: codeNoNode}, nil
+	}
+	t := target{valid: true, path: path}
+	switch {
+	case inSystemTree(path):
+		if !isSystemZnode(path) {
+			t.code = codeNoNode
+		}
+	case forACL:
+		t.znode, err = x.view.GetACL(path)
+	default:
+		t.znode, err = x.view.Get(path)
+	}
+	switch {
+	case err == nil:
+	case service.ErrorOf(err).Code == service.NoNode:
+		t.code, err = codeNoNode, nil
+	default:
+		t.code = codeNoAuth
+	}
+	return t, err
+}
+
+// find is like lookUp for the path of a request, and records a denial in the audit log.
+func (x *executor) find(r *request) target {
+	t, denied := x.lookUp(r.path, r.opcode == opGetACL)
+	x.auditDenial(r, denied)
+	return t
+}
+
+func (x *executor) auditDenial(r *request, denied error) {
+	if denied != nil {
+		x.recordFailure(r, denied)
+	}
+}
+
+func (t *target) stat(tree *znode.Tree) znode.Stat {
+	if t.znode == nil {
+		return systemStat(t.path)
+	}
+	return statOf(tree, t.znode)
+}
+
+// read handles exists, getData, getChildren, getChildren2 and getACL.
+func (x *executor) read(r *request) (err error) {
+	var t target
+	if !r.watch {
+		t = x.find(r)
+	} else if t, err = x.findAndWatch(r); err != nil {
+		return err
+	}
+	if err := x.reserveOutput(responseBytes(r.opcode, &t)); err != nil {
+		return err
+	}
+	if err := x.begin(r.xid, x.view.Zxid, t.code); err != nil {
+		return err
+	}
+	if t.code == codeOK {
+		if err := x.appendRead(r.opcode, &t); err != nil {
+			return err
+		}
+	}
+	return x.end()
+}
+
+// appendRead appends the body of the response to a successful read.
+func (x *executor) appendRead(op opcode, t *target) error {
+	switch {
+	case op == opGetChildren || op == opGetChildren2:
+		if err := x.appendChildren(t); err != nil || op == opGetChildren {
+			return err
+		}
+	case op == opGetData && t.znode == nil:
+		x.out = jute.AppendText(x.out, "")
+	case op == opGetData:
+		x.out = appendData(x.out, t.znode)
+	case op == opGetACL && t.znode == nil:
+		x.out = appendACL(x.out, systemACL, false)
+	case op == opGetACL:
+		x.out = appendACL(x.out, t.znode.ACL(), !x.view.Can(t.znode, acl.Admin))
+	}
+	var owner znode.Owner
+	if t.znode != nil {
+		owner = t.znode.Owner()
+	}
+	stat := t.stat(x.view.Tree)
+	x.out = appendStat(x.out, &stat, owner)
+	return nil
+}
+
+func (x *executor) appendChildren(t *target) error {
+	count := t.stat(x.view.Tree).NumChildren
+	if count > manyChildren {
+		if err := x.c.acquire(limits.Compute, 1); err != nil {
+			return err
+		}
+		defer x.c.claim.Release(limits.Compute, 1)
+	}
+	x.out = jute.AppendInt(x.out, int32(count))
+	switch {
+	case count == 0:
+	case t.znode == nil:
+		for _, name := range systemChildren {
+			x.out = jute.AppendText(x.out, name)
+		}
+	default:
+		for child := range x.view.Tree.Children(t.path, "") {
+			x.out = jute.AppendText(x.out, child.Name())
+		}
+		if count > t.znode.NumChildren() {
+			x.out = jute.AppendText(x.out, systemName)
+		}
+	}
+	return nil
+}
+
+// multiRead serves all items from one state. As in ZooKeeper, each item succeeds or fails alone and sets no watch.
+func (x *executor) multiRead(r *request) error {
+	if len(r.items) > znode.MaxTxnOps {
+		return x.respond(r.xid, x.exceeded(r, "ops in one request", znode.MaxTxnOps))
+	}
+	targets, size := make([]target, len(r.items)), 0
+	for i := range r.items {
+		targets[i] = x.find(&r.items[i])
+		size += responseBytes(r.items[i].opcode, &targets[i])
+	}
+	if err := x.reserveOutput(min(size, MaxMultiReadBytes)); err != nil {
+		return err
+	}
+	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
+		return err
+	}
+	for i := range targets {
+		if t, op := &targets[i], r.items[i].opcode; t.code != codeOK {
+			x.out = appendFailedItem(x.out, t.code)
+		} else {
+			x.out = appendItemHeader(x.out, op, codeOK)
+			if err := x.appendRead(op, t); err != nil {
+				return err
+			}
+		}
+		if len(x.out)-x.start > MaxMultiReadBytes {
+			x.out = x.out[:x.start]
+			return x.respond(r.xid, x.exceeded(r, "bytes in one response", MaxMultiReadBytes))
+		}
+	}
+	x.out = appendEndOfItems(x.out)
+	return x.end()
+}
+
+// sync makes the following reads linearizable. Unlike ZooKeeper's, it is confirmed by a quorum.
+func (x *executor) sync(r *request) error {
+	if !x.synced {
+		if err := x.flush(); err != nil {
+			return err
+		}
+		if _, err := x.service.Latest(x.c.ctx, &x.c.caller); err != nil {
+			return err
+		}
+		if err := x.refresh(); err != nil {
+			return err
+		}
+		x.synced = true
+	}
+	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
+		return err
+	}
+	x.out = jute.AppendText(x.out, r.path)
+	return x.end()
+}
+
+// getEphemerals lists the session's own ephemeral znodes whose paths begin with a text.
+func (x *executor) getEphemerals(r *request) error {
+	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
+		return err
+	}
+	prefix := r.path
+	if strings.TrimSpace(prefix) == "" {
+		prefix = ""
+	}
+	start, count := len(x.out), int32(0)
+	x.out = jute.AppendInt(x.out, 0)
+	for p := range x.view.Sessions.Ephemerals(x.c.session.Owner) {
+		if strings.HasPrefix(p.String(), prefix) && !inSystemTree(p) {
+			x.out = jute.AppendText(x.out, p.String())
+			count++
+		}
+	}
+	jute.PutInt(x.out[start:], count)
+	return x.end()
+}
+
+// getAllChildrenNumber counts the descendants of a znode. As in ZooKeeper, only the znode itself must be readable.
+func (x *executor) getAllChildrenNumber(r *request) error {
+	t := x.find(r)
+	if t.code != codeOK {
+		return x.respond(r.xid, t.code)
+	}
+	count := int(t.stat(x.view.Tree).NumChildren)
+	if t.znode != nil && count > 0 {
+		if err := x.c.acquire(limits.Searches, 1); err != nil {
+			return err
+		}
+		count = -1 // The scan includes the znode itself.
+		for n := range x.view.Tree.Within(t.path, "") {
+			if !inSystemTree(n.Path()) {
+				count++
+			}
+		}
+		x.c.claim.Release(limits.Searches, 1)
+		if t.path.IsRoot() {
+			count += 1 + len(systemChildren)
+		}
+	}
+	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
+		return err
+	}
+	x.out = jute.AppendInt(x.out, int32(count))
+	return x.end()
+}

@@ -1,0 +1,343 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+const (
+	// Protocol names this protocol in the audit log and in listings. It is also the name of the sessions that it opens.
+	Protocol = "zookeeper"
+
+	// sweepInterval is the time between searches for connections that are silent or whose session has moved.
+	sweepInterval = 500 * time.Millisecond
+	// retryPause follows a failure to accept a connection or to get this member's state.
+	retryPause = 100 * time.Millisecond
+	// warnInterval is the minimum time between two warnings with the same message.
+	warnInterval = 10 * time.Second
+)
+
+// Config configures a Server. Service, Logger and Status are required.
+type Config struct {
+	Service *service.Service
+	Logger  *slog.Logger
+	// Status describes the member for the four-letter words. It must not block.
+	Status func() Status
+	// Files, if not nil, returns the number of open file descriptors and their limit.
+	Files func() (open, limit int)
+	// Version is the version of holt.
+	Version string
+	// Words are the four-letter words that clients may use, as CheckWords accepts them. Nil selects the default.
+	Words []string
+	// TLS, if not nil, is called for each connection, so that certificates can be rotated.
+	TLS func() *tls.Config
+	// Plaintext also accepts clients without TLS, although TLS is set.
+	Plaintext bool
+}
+
+// Server serves ZooKeeper's clients on one listener. Its methods are safe for concurrent use.
+type Server struct {
+	cfg      Config
+	service  *service.Service
+	log      *slog.Logger
+	listener net.Listener
+	started  time.Time
+
+	ctx        context.Context // done once Close is called
+	cancel     context.CancelFunc
+	background sync.WaitGroup
+	open       sync.WaitGroup // counts the connections, and the loop that accepts them
+
+	workers  workerPool
+	watches  watchIndex
+	renewals renewalQueue
+	stats    counters
+
+	mu        sync.Mutex // guards the fields below
+	conns     map[*conn]struct{}
+	bySession map[znode.Owner]*conn // the connections that have completed their handshake
+	draining  bool
+
+	warnMu   sync.Mutex // guards warnings
+	warnings map[string]*warning
+}
+
+// Start serves the clients that l accepts, until Shutdown or Close is called.
+func Start(cfg Config, l net.Listener) *Server {
+	s := &Server{
+		cfg: cfg, service: cfg.Service, log: cfg.Logger, listener: cfg.Service.Limits().Listen(l), started: time.Now(),
+		renewals: renewalQueue{filled: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
+		conns:    map[*conn]struct{}{}, bySession: map[znode.Owner]*conn{}, warnings: map[string]*warning{},
+	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.watches.init()
+	s.open.Go(s.accept)
+	s.background.Go(s.renewSessions)
+	s.background.Go(s.followState)
+	s.background.Go(func() {
+		for sleep(s.ctx, sweepInterval) {
+			s.sweep()
+		}
+	})
+	return s
+}
+
+// Addr returns the address on which the server listens.
+func (s *Server) Addr() net.Addr { return s.listener.Addr() }
+
+// Shutdown stops reading from all clients, and closes each connection once the requests that were read from it have been
+// answered. The sessions stay alive, and the clients move to other members. If ctx ends first, it returns its error.
+// Close must be called afterwards.
+func (s *Server) Shutdown(ctx context.Context) error {
+	for _, c := range s.stopAccepting() {
+		_ = c.socket.SetReadDeadline(time.Now()) // This fails only if the connection is already closed.
+	}
+	drained := make(chan struct{})
+	s.background.Go(func() {
+		s.open.Wait()
+		close(drained)
+	})
+	select {
+	case <-drained:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Close closes all connections and waits for the server's goroutines, including those whose writes are in flight.
+func (s *Server) Close() {
+	s.cancel()
+	for _, c := range s.stopAccepting() {
+		c.close()
+	}
+	s.open.Wait()
+	s.background.Wait()
+	s.workers.stop()
+}
+
+// stopAccepting closes the listener and returns the open connections.
+func (s *Server) stopAccepting() []*conn {
+	s.listener.Close()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.draining = true
+	return slices.Collect(maps.Keys(s.conns))
+}
+
+// now returns the time on the server's monotonic clock.
+func (s *Server) now() time.Duration { return time.Since(s.started) }
+
+func (s *Server) accept() {
+	for {
+		socket, err := s.listener.Accept()
+		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
+		case err != nil: // For example, the process has no file descriptor left.
+			s.warn("failed to accept a ZooKeeper connection", "error", err)
+			sleep(s.ctx, retryPause)
+			continue
+		}
+		if c := s.newConn(socket); c != nil {
+			go c.start()
+		} else {
+			socket.Close()
+		}
+	}
+}
+
+// newConn returns a connection that must be released, or nil if the server is shutting down.
+func (s *Server) newConn(socket net.Conn) *conn {
+	c := &conn{server: s, socket: socket, stream: socket, opened: time.Now()}
+	c.changed.L = &c.mu
+	c.remote, _ = netip.ParseAddrPort(socket.RemoteAddr().String())
+	c.caller = service.Caller{Address: c.remote.Addr().Unmap().WithZone(""), SHA1Digests: true}
+	c.caller.Identity.Peer = c.remote.Addr()
+	c.caller.Claim = &c.claim
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.draining {
+		return nil
+	}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	s.conns[c] = struct{}{}
+	s.open.Add(1)
+	return c
+}
+
+func (c *conn) start() {
+	c.chargeClient()
+	if err := c.handshake(); err != nil {
+		c.fail(err)
+		c.server.release(c)
+		return
+	}
+	go c.readRequests() // The handshake has grown this goroutine's stack, which an idle connection should not keep.
+}
+
+// register makes c the connection of its session and closes the previous one. It returns false if c must be closed.
+func (s *Server) register(c *conn) bool {
+	s.mu.Lock()
+	previous := s.bySession[c.session.Owner]
+	ok := !s.draining && (previous == nil || previous.session.Generation() < c.session.Generation())
+	if ok {
+		s.bySession[c.session.Owner] = c
+	}
+	s.mu.Unlock()
+	if ok && previous != nil {
+		previous.close()
+	}
+	return ok
+}
+
+// release closes a connection and frees everything that it holds. It first lets the executor finish the requests that
+// have arrived, because a client may disconnect right after sending closeSession.
+func (s *Server) release(c *conn) {
+	c.mu.Lock()
+	for c.executing {
+		c.changed.Wait()
+	}
+	c.closed = true
+	c.mu.Unlock()
+	c.close()
+	if c.hasWatched {
+		s.watches.removeConn(c)
+	}
+	if c.stopRevocation != nil {
+		c.stopRevocation()
+	}
+	c.claim.Close()
+	s.mu.Lock()
+	delete(s.conns, c)
+	if c.session != nil && s.bySession[c.session.Owner] == c {
+		delete(s.bySession, c.session.Owner)
+	}
+	s.mu.Unlock()
+	s.open.Done()
+}
+
+// sessionConns returns the connections that have a session.
+func (s *Server) sessionConns() []*conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.AppendSeq(make([]*conn, 0, len(s.bySession)), maps.Values(s.bySession))
+}
+
+func (s *Server) connOf(owner znode.Owner) *conn {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.bySession[owner]
+}
+
+// Connection describes the connection of a session with at most maxWatches of its watches, and reports whether the
+// session is connected to this server.
+func (s *Server) Connection(owner znode.Owner, maxWatches int) (info service.Connection, ok bool) {
+	c := s.connOf(owner)
+	if c == nil {
+		return info, false
+	}
+	info = service.Connection{Protocol: Protocol, Remote: c.remote, Opened: c.opened}
+	info.Watches, info.NumWatches = c.listWatches(maxWatches)
+	return info, true
+}
+
+// followState fires watches and disconnects ended sessions as this member's state changes.
+func (s *Server) followState() {
+	var seen znode.Zxid
+	for s.ctx.Err() == nil {
+		state, err := s.service.AwaitChange(s.ctx, seen)
+		if err != nil {
+			sleep(s.ctx, retryPause)
+			continue
+		}
+		s.watches.catchUp(state)
+		if records, whole := state.History.After(seen); whole { // Otherwise sweep finds the sessions that have ended.
+			for r := range records {
+				s.disconnectEndedSession(r)
+			}
+		}
+		seen = state.Zxid
+	}
+}
+
+func (s *Server) disconnectEndedSession(r *znode.Record) {
+	for _, told := range r.Told {
+		if r.Events[told.Event].Type != znode.SessionEnded {
+			continue
+		}
+		if c := s.connOf(told.Owner); c != nil {
+			c.sessionLost()
+		}
+	}
+}
+
+// sweep closes the connections that have been silent for their session timeout, and those whose session has moved to
+// another member.
+func (s *Server) sweep() {
+	conns := s.sessionConns()
+	view, err := s.service.Current(nil) // The state is read second, so that it contains the sessions of all conns.
+	now := s.now()
+	for _, c := range conns {
+		if now-time.Duration(c.lastHeard.Load()) > c.timeout {
+			s.log.Debug("closed a silent ZooKeeper connection", "remote", c.remote.String(), "session", c.session.Owner)
+			c.close()
+		} else if err == nil && !c.holdsSession(view.State) {
+			c.sessionLost()
+		}
+	}
+}
+
+// warning tracks the rate limit of one message.
+type warning struct {
+	logged time.Time
+	times  int // occurrences since then
+}
+
+// warn logs a warning at most once per warnInterval, and otherwise at the debug level.
+func (s *Server) warn(message string, args ...any) {
+	s.warnMu.Lock()
+	w := s.warnings[message]
+	if w == nil {
+		w = &warning{}
+		s.warnings[message] = w
+	}
+	w.times++
+	level, times := slog.LevelDebug, w.times
+	if now := time.Now(); now.Sub(w.logged) >= warnInterval {
+		level, *w = slog.LevelWarn, warning{logged: now}
+	}
+	s.warnMu.Unlock()
+	s.log.Log(s.ctx, level, message, append(args, "times", times)...)
+}
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// signal sends on a channel of capacity one, unless a signal is already pending.
+func signal(c chan<- struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -1,0 +1,198 @@
+package server
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+func TestHandshake(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		for size, request := range map[int]encoded{36: frame(0, int64(0), 5000, int64(0), nil), 37: frame(0, int64(0), 5000, int64(0), "", true)} {
+			conn := cluster.dial(0)
+			conn.Write(request)
+			want(t, "size of the response", len(readFrame(conn)), size)
+		}
+		c := handshake(t, cluster.dial(0), &client{timeout: time.Millisecond})
+		want(t, "shortest timeout", c.timeout, 2*time.Second)
+		want(t, "length of the password", len(c.password), 16)
+		want(t, "name", cluster.latest(0).Sessions.Get(znode.Owner(c.session)).Label, znode.Label{Name: "zookeeper", From: "192.0.2.1"})
+
+		for _, wrong := range []*client{
+			{session: c.session, password: strings.Repeat("x", 16)}, {session: c.session}, {session: c.session + 100, password: c.password}, {session: -1},
+		} {
+			expired := handshake(t, cluster.dial(0), wrong)
+			if expired.timeout != 0 || expired.session != 0 || expired.password != string(make([]byte, 16)) {
+				t.Errorf("session %d was not reported as expired", wrong.session)
+			}
+			expired.wantClosed(lingerTime)
+		}
+		c.ok(get("/")) // A wrong password does not disturb the session.
+
+		if handshake(t, cluster.dial(0), &client{timeout: testTimeout, lastZxid: 1 << 32}) != nil {
+			t.Error("a client that has seen a later zxid was served")
+		}
+		cluster.wantLogged("has seen zxid 0x100000000")
+
+		again := handshake(t, cluster.dial(0), &client{session: c.session, password: c.password, timeout: 2 * time.Hour})
+		want(t, "session after a reconnect", again.session, c.session)
+		want(t, "timeout after a reconnect", again.timeout, time.Hour)
+		c.wantClosed(0)
+	})
+}
+
+func TestAReconnectFencesTheWritesOfTheOldConnection(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		old := cluster.connect(0)
+		release := cluster.members[0].holdNext()
+		old.send(create("/lock-", znode.EphemeralSequential))
+		synctest.Wait()
+
+		c := handshake(t, cluster.dial(1), old)
+		want(t, "children before the old write", c.ok(opGetChildren, "/", false).names(), "zookeeper")
+		release()
+		old.wantClosed(time.Second)
+		c.ok(opSync, "/")
+		want(t, "children after the old write", c.ok(opGetChildren, "/", false).names(), "zookeeper")
+
+		// An idle connection is closed too.
+		handshake(t, cluster.dial(2), c).ok(create("/new", znode.Ephemeral))
+		c.wantClosed(sweepInterval)
+	})
+}
+
+func TestAnUnknownOutcomeClosesTheConnectionAndStopsLaterWrites(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		cluster.members[0].interceptNext(func(propose func() ([]*znode.Result, error)) ([]*znode.Result, error) {
+			propose()
+			return nil, command.ErrUnknown
+		})
+		c.send(get("/"), create("/unknown", 0), encode(opSync, "/"), create("/later", 0))
+		want(t, "code of the earlier read", c.response().code, codeOK)
+		c.wantClosed(time.Second)
+		c = handshake(t, cluster.dial(0), c)
+		want(t, "children", c.ok(opGetChildren, "/", false).names(), "unknown zookeeper")
+	})
+}
+
+func TestAnElectionDisconnectsNoOne(t *testing.T) {
+	for name, fault := range map[string]func(*testCluster, int){"crash": (*testCluster).Crash, "freeze": (*testCluster).Freeze} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+				followers := cluster.Followers()
+				idle, busy := cluster.connect(followers[0]), cluster.connect(followers[1])
+				idle.ok(create("/e", znode.Ephemeral))
+				idle.ok(watching(opGetData, "/e"))
+				time.Sleep(testTimeout/3 - time.Millisecond) // The pings arrive during the election.
+				fault(cluster, cluster.Leader())
+				busy.ok(set("/e", "x"))
+				time.Sleep(3 * testTimeout)
+				idle.wantEvents("NodeDataChanged /e")
+				busy.ok(get("/e"))
+			})
+		})
+	}
+}
+
+// A client believes in its session until it has heard nothing for two thirds of the timeout. Its member is cut off from
+// the leader, but can still serve local reads.
+func TestAClientStopsBelievingBeforeItsSessionExpires(t *testing.T) {
+	for name, pause := range map[string]time.Duration{"busy": 10 * time.Millisecond, "idle": 3 * testTimeout} {
+		t.Run(name, func(t *testing.T) {
+			withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+				leader, follower := cluster.Leader(), cluster.Followers()[0]
+				c, rival := cluster.connect(follower), cluster.connect(leader)
+				c.ok(create("/lock", znode.Ephemeral))
+				rival.ok(watching(opExists, "/lock"))
+				go func() {
+					for sleep(t.Context(), pause) {
+						c.send(get("/lock"))
+					}
+				}()
+				time.Sleep(testTimeout + time.Second)
+				cluster.Isolate(follower)
+				for c.next() != nil {
+				}
+				closed := time.Now()
+				want(t, "event", rival.next().event(), "NodeDeleted /lock")
+				if believed := time.Unix(0, c.lastHeard.Load()).Add(2 * testTimeout / 3); believed.After(time.Now()) {
+					t.Errorf("the client believed in its lock for %v after it was lost", time.Until(believed))
+				}
+				if left := time.Since(closed); left < testTimeout/4 {
+					t.Errorf("the client had only %v to reach another member", left)
+				}
+				previous := &client{session: c.session, password: c.password, timeout: c.timeout}
+				if handshake(t, cluster.dial(follower), previous) != nil {
+					t.Error("a member without a leader answered a handshake")
+				}
+				want(t, "session after the expiry", handshake(t, cluster.dial(leader), previous).session, 0)
+			})
+		})
+	}
+}
+
+func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c, other := cluster.connect(0), cluster.connect(0)
+		c.silent.Store(true)
+		c.ok(create("/e", znode.Ephemeral))
+		c.ok(opAddWatch, "/", 0)
+		other.ok(watching(opExists, "/e"))
+		for range 40 { // Reads alone renew the session.
+			time.Sleep(testTimeout / 11)
+			c.ok(get("/e"))
+		}
+		last := time.Now()
+		for len(other.events) == 0 { // Events for the silent client do not renew it.
+			other.ok(set("/", ""))
+			time.Sleep(50 * time.Millisecond)
+		}
+		if lasted := time.Since(last); lasted < testTimeout || lasted > testTimeout+time.Second {
+			t.Errorf("the session expired %v after the last request", lasted)
+		}
+	})
+}
+
+func TestConnectionsWithoutALiveClientOrSessionAreClosed(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		killed := cluster.connect(0)
+		cluster.write(znode.KillSessionOp(znode.Owner(killed.session)))
+		killed.wantClosed(0)
+
+		silent := cluster.connect(0)
+		silent.silent.Store(true)
+		silent.wantClosed(testTimeout + sweepInterval)
+
+		start := time.Now()
+		readFrame(cluster.dial(0))
+		want(t, "time without a handshake", time.Since(start), HandshakeTimeout)
+	})
+}
+
+func TestCloseSessionIsAppliedAlthoughTheClientHasDisconnected(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.send(encode(opCloseSession))
+		c.conn.Close()
+		time.Sleep(100 * time.Millisecond)
+		want(t, "sessions", cluster.latest(0).Sessions.Len(), 0)
+	})
+}
+
+func TestShutdownAnswersTheWriteInFlightAndKeepsTheSession(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		time.AfterFunc(time.Second, cluster.members[0].holdNext())
+		c.send(create("/e", znode.Ephemeral))
+		synctest.Wait()
+		want(t, "error", cluster.members[0].server.Shutdown(t.Context()), nil)
+		want(t, "code", c.response().code, codeOK)
+		c.wantClosed(0)
+		handshake(t, cluster.dial(1), c).ok(get("/e"))
+	})
+}

@@ -1,0 +1,137 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+)
+
+func TestWatchTriggers(t *testing.T) {
+	const (
+		created, changed, deleted = "NodeCreated /a", "NodeDataChanged /a", "NodeDeleted /a"
+		children                  = "NodeChildrenChanged /a"
+	)
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		writer := cluster.connect(0)
+		changes := []encoded{
+			create("/a", 0), set("/a", "x"), encode(opSetACL, "/a", openACL, -1), multi(opMulti, set("/a", ""), del("/missing")),
+			multi(opMulti, create("/a/b", 0), create("/a/c", 0)), set("/a/b", "x"), multi(opMulti, del("/a/b"), del("/a/c")), del("/a"),
+		}
+		for _, test := range []struct {
+			after   int // the number of changes before the watches are set
+			watches []encoded
+			events  []string
+		}{
+			{0, []encoded{watching(opExists, "/a")}, []string{created}},
+			{0, []encoded{watching(opGetData, "/a"), watching(opGetChildren, "/a")}, nil},
+			{1, []encoded{watching(opExists, "/a"), watching(opGetData, "/a")}, []string{changed}},
+			{1, []encoded{watching(opGetChildren2, "/a")}, []string{children}},
+			{2, []encoded{watching(opGetData, "/a")}, []string{deleted}},
+			{7, []encoded{watching(opGetChildren, "/a")}, []string{deleted}},
+			{7, []encoded{watching(opGetChildren, "/"), watching(opGetChildren, "/a"), watching(opGetData, "/a")}, []string{deleted, "NodeChildrenChanged /"}},
+			{0, []encoded{encode(opAddWatch, "/a", 0), watching(opExists, "/a")}, []string{created, changed, children, children, children, children, deleted}},
+			{0, []encoded{encode(opAddWatch, "/a", 1), encode(opAddWatch, "/", 1)}, []string{
+				created, changed, "NodeCreated /a/b", "NodeCreated /a/c", "NodeDataChanged /a/b", "NodeDeleted /a/b", "NodeDeleted /a/c", deleted,
+			}},
+			{6, []encoded{encode(opAddWatch, "/a", 0), encode(opAddWatch, "/a", 1)}, []string{"NodeDeleted /a/b", children, "NodeDeleted /a/c", children, deleted}},
+		} {
+			c := cluster.connect(0)
+			for i, change := range changes {
+				if i == test.after {
+					before := writer.lastZxid
+					for _, w := range test.watches {
+						c.send(w)
+						if m := c.response(); m.zxid > max(before, c.session) {
+							t.Error("setting a watch took a zxid")
+						}
+					}
+				}
+				writer.ok(change)
+			}
+			c.wantEvents(test.events...)
+			c.conn.Close()
+		}
+		synctest.Wait()
+		member := cluster.members[0]
+		want(t, "watches of closed connections", member.server.Stats().Watches, 0)
+		want(t, "units of the watch pool", member.service.Limits().InUse(limits.ConnectionWatches), 0)
+	})
+}
+
+func TestAnIdleClientReceivesEventsFromOtherMembers(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		owner, c := cluster.connect(0), cluster.connect(1)
+		owner.ok(create("/lock", znode.Ephemeral))
+		owner.ok(watching(opExists, "/lock"))
+		c.wantEvents()
+		c.ok(watching(opExists, "/lock"))
+		closed := owner.ok(opCloseSession)
+		want(t, "events before the response to closeSession", len(owner.events), 1)
+		m := c.next()
+		want(t, "zxid of the event", m.zxid, closed.zxid)
+		c.wantBody(m, 2, stateConnected, "/lock")
+	})
+}
+
+func TestCheckAndRemoveWatches(t *testing.T) {
+	const childType, dataType, anyType, persistentType, recursiveType = 1, 2, 3, 4, 5
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c, other := cluster.connect(0), cluster.connect(0)
+		other.ok(watching(opGetData, "/"))
+		for watcherType, request := range map[int]encoded{
+			childType: watching(opGetChildren, "/"), dataType: watching(opGetData, "/"),
+			persistentType: encode(opAddWatch, "/", 0), recursiveType: encode(opAddWatch, "/", 1),
+		} {
+			c.ok(request)
+			c.ok(opCheckWatches, "/", anyType)
+			c.ok(opCheckWatches, "/", watcherType)
+			c.expect(codeNoWatcher, opRemoveWatches, "/", map[bool]int{true: childType, false: dataType}[watcherType == dataType])
+			c.ok(opRemoveWatches, "/", watcherType)
+			c.expect(codeNoWatcher, opCheckWatches, "/", anyType)
+		}
+		c.wantBody(c.ok(opAddWatch, "/", 0), 0)
+		c.ok(watching(opGetData, "/"))
+		c.ok(opRemoveWatches, "/", anyType)
+		c.ok(set("/", "x"))
+		c.wantEvents()
+		other.wantEvents("NodeDataChanged /")
+	})
+}
+
+func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		old, writer := cluster.connect(0), cluster.connect(2)
+		old.ok(multi(opMulti, create("/same", 0), create("/set", 0), create("/gone", 0), create("/parent", 0)))
+		writer.ok(multi(opMulti, set("/set", "x"), del("/gone"), create("/parent/child", 0), create("/new", 0)))
+
+		c := handshake(t, cluster.dial(1), old)
+		c.ok(opSetWatches2, old.lastZxid, []string{"/same", "/set", "/gone", "/parent"}, []string{"/new", "/later"},
+			[]string{"/same", "/parent", "/gone"}, []string{"/new"}, []string{"/parent"})
+		want(t, "events before the response", len(c.events), 5)
+		c.wantEvents("NodeDataChanged /set", "NodeDeleted /gone", "NodeCreated /new", "NodeChildrenChanged /parent", "NodeDeleted /gone")
+
+		writer.ok(multi(opMulti, set("/set", ""), set("/same", ""), create("/later", 0), create("/same/child", 0), set("/new", ""), del("/parent/child")))
+		c.wantEvents("NodeDataChanged /same", "NodeCreated /later", "NodeChildrenChanged /same", "NodeDataChanged /new", "NodeDeleted /parent/child")
+
+		c.ok(opSetWatches, int64(0), []string{"/set"}, nil, nil)
+		c.wantEvents("NodeDataChanged /set")
+	})
+}
+
+func TestAConnectionIsClosedIfItsEventsAreLost(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		watcher, reader := cluster.connect(0), cluster.connect(0)
+		watcher.ok(watching(opGetData, "/"))
+		// This is the state of a member that has installed a snapshot whose history does not reach back far enough.
+		machine := znode.FromState(cluster.latest(0))
+		txn := znode.Txn{Ops: []znode.Op{znode.SetOp(znode.Root, "")}}
+		for range znode.MaxHistoryRecords + 1 {
+			machine.Apply(&txn)
+		}
+		cluster.members[0].server.watches.catchUp(machine.State())
+		watcher.wantClosed(0)
+		reader.ok(get("/"))
+	})
+}

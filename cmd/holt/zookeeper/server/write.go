@@ -1,0 +1,351 @@
+package server
+
+import (
+	"math"
+
+	"holt/cmd/holt/zookeeper/jute"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+// pendingWrite is a request in a batch, with what is needed to answer it.
+type pendingWrite struct {
+	frame []byte
+	items []request // of a multi
+	// rejected is the code with which the request, or item rejectedItem of a multi, was rejected before it was proposed.
+	// rejectedItem is -1 if the code is for the whole request.
+	rejected     code
+	rejectedItem int
+}
+
+// canJoinBatch reports whether a read between two writes can be applied as a transaction of its own within their batch.
+// Any other read ends the batch, because it must not see the writes that follow it.
+func (x *executor) canJoinBatch(r *request) bool {
+	if x.batch.Len() == 0 || r.watch || r.opcode != opGetData && r.opcode != opExists {
+		return false
+	}
+	path, err := znode.ParsePath(r.path)
+	return err == nil && !path.IsRoot() && !inSystemTree(path)
+}
+
+// addToBatch translates a request and adds it to the batch. If the batch is full, it is applied first.
+func (x *executor) addToBatch(r *request, frame []byte) error {
+	w := pendingWrite{frame: frame, items: r.items, rejectedItem: -1}
+	x.ops = x.ops[:0]
+	if r.opcode == opMulti {
+		x.translateMulti(r, &w)
+	} else {
+		w.rejected = x.translate(r)
+	}
+	if x.batch.Add(x.service, &x.c.caller, w, len(frame), x.ops) {
+		return nil
+	}
+	if err := x.applyBatch(); err != nil {
+		return err
+	}
+	return x.addToBatch(r, frame) // An empty batch accepts any request.
+}
+
+// translateMulti sets x.ops to the ops of a multi.
+func (x *executor) translateMulti(r *request, w *pendingWrite) {
+	if len(r.items) > znode.MaxTxnOps {
+		w.rejected = x.exceeded(r, "ops in one request", znode.MaxTxnOps)
+		return
+	}
+	bytes := 0
+	for i := range r.items {
+		if w.rejected = x.translate(&r.items[i]); w.rejected != codeOK {
+			// The first failure counts, and one of the earlier items may fail too. To find out, they are proposed with an
+			// op that always fails: no session has this name.
+			if w.rejectedItem = i; i > 0 {
+				x.ops = append(x.ops, znode.CheckSessionOp(math.MaxInt64))
+			}
+			return
+		}
+		if bytes += x.ops[i].Bytes(); bytes > znode.MaxTxnBytes { // The scheme auth can expand to large ACLs.
+			x.ops, w.rejected = x.ops[:0], x.exceeded(r, "bytes in one transaction", znode.MaxTxnBytes)
+			return
+		}
+	}
+}
+
+// translate appends the op for a request to x.ops, or returns the code with which the request is rejected.
+func (x *executor) translate(r *request) code {
+	op, result := x.newOp(r)
+	switch limit := x.service.Settings().MaxDataBytes; {
+	case result != codeOK:
+		return result
+	case len(op.Data) > limit:
+		return x.exceeded(r, "HOLT_MAX_DATA_BYTES", limit)
+	case op.Validate() != nil:
+		return codeBadArguments
+	case inSystemTree(op.Path) && (!op.Mode.Sequential() || inSystemTree(op.Path.Parent())):
+		if result := systemWriteCode(r, &op); result != codeOK {
+			return result
+		}
+		op = znode.CheckSessionOp(0) // This stands for a successful check, and always succeeds too.
+	}
+	x.ops = append(x.ops, op)
+	return codeOK
+}
+
+func (x *executor) newOp(r *request) (op znode.Op, result code) {
+	if r.opcode.creates() {
+		return x.newCreateOp(r)
+	}
+	path, err := znode.ParsePath(r.path)
+	if err != nil {
+		return op, x.badPath(err)
+	}
+	switch r.opcode {
+	case opSetData:
+		op = znode.SetOp(path, r.data, x.expect(r, path)...)
+		op.Null = r.null
+	case opSetACL:
+		op = znode.SetACLOp(path, acl.List{}, x.expect(r, path)...)
+		op.ACL, result = x.newACL(&r.acl)
+	case opDelete:
+		op = znode.DeleteOp(path, x.expect(r, path)...)
+	case opCheck:
+		op = znode.CheckOp(path, x.expect(r, path)...)
+	case opGetData:
+		op = znode.GetOp(path)
+	default:
+		op = znode.ExistsOp(path)
+	}
+	return op, result
+}
+
+func (x *executor) newCreateOp(r *request) (op znode.Op, result code) {
+	if r.argument < 0 || r.argument > int32(znode.PersistentSequentialWithTTL) {
+		return op, codeBadArguments
+	}
+	var err error
+	if mode := znode.Mode(r.argument); mode.Sequential() {
+		var prefix znode.Prefix
+		prefix, err = znode.ParsePrefix(r.path)
+		op = znode.CreateSequentialOp(prefix, r.data, mode)
+	} else {
+		var path znode.Path
+		path, err = znode.ParsePath(r.path)
+		op = znode.CreateOp(path, r.data, mode)
+	}
+	if err != nil {
+		return op, x.badPath(err)
+	}
+	op.Null, op.TTL = r.null, max(0, r.ttl) // Clients send -1 for a mode without a TTL.
+	op.ACL, result = x.newACL(&r.acl)
+	return op, result
+}
+
+// badPath logs why a path is invalid, because holt has limits on paths that ZooKeeper does not have.
+func (x *executor) badPath(err error) code {
+	x.c.warn("rejected a ZooKeeper request with an invalid path", "error", err)
+	return codeBadArguments
+}
+
+func (x *executor) newACL(l *requestACL) (acl.List, code) {
+	switch {
+	case l.open:
+		return acl.List{}, codeOK
+	case l.invalid:
+		x.c.warn("rejected an ACL from a ZooKeeper client", "error", "it has too many entries, or an unsupported scheme such as sasl")
+		return acl.List{}, codeInvalidACL
+	}
+	list, err := x.service.NewACL(&x.c.caller, l.entries)
+	if err != nil {
+		x.c.warn("rejected an ACL from a ZooKeeper client", "error", err)
+		return list, codeInvalidACL
+	}
+	return list, codeOK
+}
+
+// expect returns the precondition for the version that a request expects.
+func (x *executor) expect(r *request, path znode.Path) []znode.Tag {
+	switch {
+	case r.argument == anyVersion:
+		return nil
+	case r.argument < 0:
+		return []znode.Tag{{Version: math.MaxInt64}} // No znode shows a negative version.
+	}
+	var current int64
+	if n := x.view.Tree.Get(path); n != nil && r.opcode == opSetACL {
+		current = n.Stat().Aversion
+	} else if n != nil {
+		current = n.Version()
+	}
+	tags := []znode.Tag{{Version: int64(r.argument)}}
+	if wide := widenVersion(r.argument, current); wide > versionMask {
+		tags = append(tags, znode.Tag{Version: wide}) // The first tag still fits a znode that is recreated meanwhile.
+	}
+	return tags
+}
+
+// widenVersion returns the version nearest to current that a client sees as shown.
+func widenVersion(shown int32, current int64) int64 {
+	ahead := (int64(shown) - current) & versionMask
+	if ahead > versionMask/2 {
+		ahead -= versionMask + 1
+	}
+	return current + ahead
+}
+
+// applyBatch proposes the batch, if there is one, and appends its responses with the events between them.
+func (x *executor) applyBatch() error {
+	if x.batch.Len() == 0 {
+		return nil
+	}
+	if err := x.flush(); err != nil {
+		return err
+	}
+	if x.c.ctx.Err() != nil {
+		return errClosed
+	}
+	batch := x.batch.Apply(x.c.ctx.Done())
+	diskFull := batch.Err() != nil && service.ErrorOf(batch.Err()).Code == service.DiskFull
+	switch {
+	case diskFull && batch.Len() > 1:
+		return x.applySeparately(batch)
+	case batch.Err() != nil && !diskFull:
+		return batch.Err()
+	}
+	if err := x.refresh(); err != nil {
+		return err
+	}
+	for i := range batch.Len() {
+		w, outcome := batch.At(i)
+		if diskFull {
+			x.c.warn("rejected a ZooKeeper request", "error", outcome.Err)
+			w.rejected, w.rejectedItem = codeSystemError, -1
+		} else if outcome.Err != nil {
+			return outcome.Err
+		}
+		if err := x.answerWrite(w, outcome.Result); err != nil {
+			return err
+		}
+	}
+	x.batch.Reset()
+	return nil
+}
+
+// applySeparately repeats the requests of a batch that a full disk rejected as a whole, so that the deletes succeed.
+func (x *executor) applySeparately(batch *service.Batch[pendingWrite]) error {
+	frames := make([][]byte, batch.Len())
+	for i := range frames {
+		w, _ := batch.At(i)
+		frames[i] = w.frame
+	}
+	x.batch.Reset()
+	for _, frame := range frames {
+		if err := x.handle(frame, false); err != nil {
+			return err
+		}
+		if err := x.applyBatch(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// answerWrite appends the response to a request of a batch. res is nil if nothing was applied for the request.
+func (x *executor) answerWrite(w *pendingWrite, res *znode.Result) error {
+	op, z := opcodeOf(w.frame), znode.Zxid(x.zxid)
+	failed, result := w.rejectedItem, w.rejected
+	if res != nil {
+		z = res.Zxid
+		if w.rejected == codeOK || res.Failed < w.rejectedItem {
+			failed, result = res.Failed, x.resultCode(res)
+		}
+	}
+	if op == opExists && result == codeOK && !res.Ops[0].Found() {
+		result = codeNoNode
+	}
+	header := result
+	if op == opMulti && failed >= 0 {
+		header = codeOK // The items carry the codes.
+	}
+	if err := x.begin(xidOf(w.frame), z, header); err != nil {
+		return err
+	}
+	switch {
+	case header != codeOK:
+	case op != opMulti:
+		x.appendResult(op, res.Ops[0].Znode)
+	case failed >= 0:
+		x.appendFailedMulti(len(w.items), failed, result)
+	default:
+		x.appendMulti(w.items, res)
+	}
+	return x.end()
+}
+
+// appendResult appends the body of the response to a successful op on n.
+func (x *executor) appendResult(op opcode, n *znode.Znode) {
+	switch {
+	case op == opDelete || op == opCheck:
+		return
+	case op.creates():
+		x.out = jute.AppendText(x.out, n.Path().String())
+	case op == opGetData:
+		x.out = appendData(x.out, n)
+	}
+	if op != opCreate {
+		stat := statOf(x.view.Tree, n)
+		x.out = appendStat(x.out, &stat, n.Owner())
+	}
+}
+
+func (x *executor) appendMulti(items []request, res *znode.Result) {
+	for i := range items {
+		op := items[i].opcode
+		if op == opCreateContainer || op == opCreateTTL {
+			op = opCreate2
+		}
+		x.out = appendItemHeader(x.out, op, codeOK)
+		x.appendResult(op, res.Ops[i].Znode)
+	}
+	x.out = appendEndOfItems(x.out)
+}
+
+func (x *executor) appendFailedMulti(items, failed int, result code) {
+	for i := range items {
+		switch {
+		case i < failed:
+			x.out = appendFailedItem(x.out, codeOK)
+		case i == failed:
+			x.out = appendFailedItem(x.out, result)
+		default:
+			x.out = appendFailedItem(x.out, codeNotAttempted)
+		}
+	}
+	x.out = appendEndOfItems(x.out)
+}
+
+// resultCodes maps the results of transactions that ZooKeeper has too.
+var resultCodes = map[znode.Code]code{
+	znode.BadArguments: codeBadArguments, znode.NoNode: codeNoNode, znode.NodeExists: codeNodeExists, znode.BadVersion: codeBadVersion,
+	znode.NotEmpty: codeNotEmpty, znode.NoChildrenForEphemerals: codeNoChildrenForEphemerals, znode.NoAuth: codeNoAuth,
+}
+
+// resultCode returns the code for the result of a transaction. It logs the name of a limit that rejected it.
+func (x *executor) resultCode(res *znode.Result) code {
+	if res.Code == znode.OK {
+		return codeOK
+	}
+	if result, ok := resultCodes[res.Code]; ok {
+		return result
+	}
+	failed, detail := &res.Ops[res.Failed], res.Code.String()
+	if res.Code == znode.QuotaExceeded {
+		x.c.claim.CountRejection()
+	}
+	x.c.warn("rejected a ZooKeeper request that exceeds a limit", "limit", detail, "path", failed.Path.String())
+	switch failed.Limit {
+	case znode.SubtreeLimit:
+		return codeQuotaExceeded
+	case znode.SizeLimit, znode.ReserveLimit:
+		return codeSystemError // Older clients do not know codeQuotaExceeded, and expect it only where a quota was set.
+	}
+	return codeBadArguments
+}
