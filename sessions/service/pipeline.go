@@ -124,7 +124,7 @@ func (p *Pipeline[T]) Run() {
 	defer close(p.done)
 	for b := p.next(); b != nil; b = p.next() {
 		if len(b.txns) > 0 {
-			b.results, b.err = p.apply(b.txns)
+			b.results, b.err = p.service.applyInOrder(p.caller, b.txns, p.stopped)
 		}
 		if b.err != nil {
 			p.Stop(b.err)
@@ -158,23 +158,23 @@ func (p *Pipeline[T]) next() *Batch[T] {
 	return nil
 }
 
-func (p *Pipeline[T]) apply(txns []znode.Txn) ([]*znode.Result, error) {
-	s := p.service
-	if err := s.logins.Check(&p.caller.Identity); err != nil {
+// applyInOrder proposes the transactions of one batch, and retries transient errors until stop is closed.
+func (s *Service) applyInOrder(c *Caller, txns []znode.Txn, stop <-chan struct{}) ([]*znode.Result, error) {
+	if err := s.logins.Check(&c.Identity); err != nil {
 		return nil, err
 	}
-	s.setAuthor(p.caller, txns)
+	s.setAuthor(c, txns)
 	// Unlike a single write, a rejected transaction cannot be proposed again without breaking the order. So the caller's
 	// identities always enter the log, in case the first ACL arrives while the batch is in flight.
 	if state, err := s.reader.State(); err == nil && state.Rules >= znode.FourthRules {
 		for i := range txns {
-			txns[i].Who = p.caller.Identity.Who()
+			txns[i].Who = c.Identity.Who()
 		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.settings.WriteWait)
 	defer cancel()
-	return s.proposeWithRetries(ctx, p.caller, txns, &retryPolicy{
-		firstPause: 5 * time.Millisecond, maxPause: 200 * time.Millisecond, limit: s.settings.WriteWait, stop: p.stopped,
+	return s.proposeWithRetries(ctx, c, txns, &retryPolicy{
+		firstPause: 5 * time.Millisecond, maxPause: 200 * time.Millisecond, limit: s.settings.WriteWait, stop: stop,
 	})
 }
 

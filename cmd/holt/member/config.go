@@ -47,6 +47,10 @@ type Config struct {
 
 	CA string `reads:"path" name:"ca" help:"CA for verifying the HTTPS URLs of other members, in addition to the system CAs and HOLT_PEER_TLS_CA." placeholder:"FILE" completes:"file"`
 
+	ZooKeeperAddr      string   `name:"zookeeper-addr" help:"Address to listen on for clients of ZooKeeper's protocol, such as 127.0.0.1:2181. [disabled]" placeholder:"HOST:PORT"`
+	ZooKeeperWords     []string `name:"zookeeper-words" help:"Four-letter words that the ZooKeeper port answers without a login. * allows all. [ruok, isro, srvr, mntr, conf and envi; only ruok and isro with HOLT_REQUIRE_LOGIN]" placeholder:"WORD"`
+	ZooKeeperPlaintext bool     `name:"zookeeper-plaintext" help:"Also accept clients without TLS on the ZooKeeper port when HOLT_TLS_CERT is set."`
+
 	Super string `help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
 	UsersFile    string `reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`

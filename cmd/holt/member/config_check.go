@@ -27,6 +27,7 @@ const minDigestEvery = time.Second
 func (c Config) check() error {
 	for _, check := range []func() error{
 		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkCapacity, c.checkTimes, c.checkMembers, c.checkTLS, c.checkSecret, c.checkJoin, c.checkLogAndUI,
+		c.checkZooKeeper,
 	} {
 		if err := check(); err != nil {
 			return err

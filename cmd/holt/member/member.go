@@ -19,6 +19,7 @@ import (
 	"syscall"
 
 	"holt/cmd/holt/users"
+	zookeeper "holt/cmd/holt/zookeeper/server"
 	"holt/httpapi"
 	"holt/raftfsm"
 	"holt/raftfsm/reaper"
@@ -58,9 +59,10 @@ type member struct {
 	api          *httpapi.API
 	server       *http.Server
 	listener     net.Listener
-	profiles     *profiles      // nil if profiling is disabled
-	notifier     *notifier      // nil if there is no service manager
-	wg           sync.WaitGroup // goroutines that exit when ctx is done
+	zookeeper    *zookeeper.Server // nil if the port is disabled
+	profiles     *profiles         // nil if profiling is disabled
+	notifier     *notifier         // nil if there is no service manager
+	wg           sync.WaitGroup    // goroutines that exit when ctx is done
 }
 
 // Run serves until the process receives SIGTERM or SIGINT, or until the member fails. KindOf classifies the error.

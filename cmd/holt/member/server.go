@@ -78,6 +78,9 @@ func (m *member) openServer() error {
 	if m.certificates.clients != nil {
 		m.listener = httpapi.SecureListener(l, m.clientTLS())
 	}
+	if err := m.openZooKeeper(clients); err != nil {
+		return err
+	}
 	m.profiles, err = serveProfiles(m.cfg.PprofAddr, m.log)
 	return err
 }
