@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,21 +61,23 @@ func TestEventsAndResponsesAreMergedByZxid(t *testing.T) {
 		c.ok(create("/shared", 0))
 		c.ok(opAddWatch, "/own", 0)
 		const rounds = 300
+		var senders sync.WaitGroup
+		defer senders.Wait()
 		for member := range 3 {
 			writer := cluster.connect(member)
-			go func() {
+			senders.Go(func() {
 				for range rounds {
 					writer.send(set("/shared", ""))
 					time.Sleep(time.Millisecond)
 				}
-			}()
+			})
 		}
-		go func() {
+		senders.Go(func() {
 			for range rounds {
 				c.send(set("/own", ""), watching(opGetData, "/shared"))
 				time.Sleep(time.Millisecond)
 			}
-		}()
+		})
 		var position, ownEvent int64
 		watchedVersion, fired := int32(-1), 0
 		for responses := 0; responses < 2*rounds; {
