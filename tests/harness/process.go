@@ -44,6 +44,12 @@ func (b *Binary) run(t testing.TB, log *Log, dir string, env []string, attr *sys
 	cmd.Dir = dir
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir}, env...)
 	cmd.Stdout, cmd.Stderr = log, log
+	return b.launch(t, log, attr, cmd)
+}
+
+// launch starts cmd, which is killed when the test ends.
+func (b *Binary) launch(t testing.TB, log *Log, attr *syscall.SysProcAttr, cmd *exec.Cmd) *Process {
+	t.Helper()
 	cmd.WaitDelay = pipeTime
 	if attr == nil {
 		attr = &syscall.SysProcAttr{}
@@ -51,7 +57,7 @@ func (b *Binary) run(t testing.TB, log *Log, dir string, env []string, attr *sys
 	attr.Pdeathsig = syscall.SIGKILL
 	cmd.SysProcAttr = attr
 	if err := b.start(cmd); err != nil {
-		t.Fatalf("starting %s: %v", name, err)
+		t.Fatalf("starting %s: %v", cmd.Args[0], err)
 	}
 	p := &Process{Pid: cmd.Process.Pid, t: t, cmd: cmd, log: log, done: make(chan struct{})}
 	go func() {

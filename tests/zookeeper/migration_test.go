@@ -1,0 +1,112 @@
+package zookeeper
+
+import (
+	"bytes"
+	"os/exec"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"holt/httpapi/client"
+	"holt/tests/ensemble"
+	"holt/tests/zookeeper/zktest"
+)
+
+// runImport runs holt import / with the given flags, and returns its output and whether it succeeded.
+func runImport(t *testing.T, c *zktest.Cluster, flags ...string) (output string, ok bool) {
+	args := append([]string{"import", "/", "--endpoints", c.Members[0].URL, "--timeout", zktest.Patience.String()}, flags...)
+	out, err := exec.CommandContext(t.Context(), bin.Path, args...).CombinedOutput()
+	return string(out), err == nil
+}
+
+// A ZooKeeper client sees the same data, versions and times after an import with --preserve, from every kind of source.
+func TestImportPreservesWhatClientsSee(t *testing.T) {
+	t.Parallel()
+	server := ensemble.Start(t)
+	source := server.Client()
+	check(t, source.AddAuth("digest", []byte("ann:secret")))
+	for path, data := range map[string][]byte{"/null": nil, "/empty": {}, "/changed": nil, "/private": []byte("secret")} {
+		_, err := source.Create(path, data, 0, openACL)
+		check(t, err)
+	}
+	time.Sleep(2 * time.Millisecond) // The next write must get another time.
+	_, err := source.Multi(&zk.SetDataRequest{Path: "/changed", Data: []byte("1"), Version: 0}, &zk.SetDataRequest{Path: "/changed", Data: []byte("2"), Version: 1})
+	check(t, err)
+	_, err = source.SetACL("/private", zk.AuthACL(zk.PermAll), 0)
+	check(t, err)
+
+	compare := func(name string, want map[string]znodeView, flags ...string) {
+		t.Run(name, func(t *testing.T) {
+			c := zktest.Start(t, bin, 1, nil)
+			flags = append(flags, "--preserve")
+			if output, ok := runImport(t, c, append(flags, "--dry-run")...); !ok || !strings.Contains(output, "4 made, 0 changed") {
+				t.Errorf("the dry run printed:\n%s", output)
+			}
+			if output, ok := runImport(t, c, flags...); !ok {
+				t.Fatalf("the import failed:\n%s", output)
+			}
+			conn := zktest.Connect(t, roomyTimeout, c.Addrs()...)
+			check(t, conn.AddAuth("digest", []byte("ann:secret")))
+			for path, got := range viewZnodes(t, conn) {
+				if w := want[path]; got.preserved != w.preserved || !bytes.Equal(got.data, w.data) || got.czxid>>32 <= w.czxid>>32 {
+					t.Errorf("%s is %+v in holt and %+v in ZooKeeper", path, got, w)
+				}
+			}
+		})
+	}
+	want, password := viewZnodes(t, source), writeFile(t, t.TempDir(), "password", "secret\n")
+	if output, ok := runImport(t, zktest.Start(t, bin, 1, nil), "--from-zookeeper", server.Addr); ok || !strings.Contains(output, "--zookeeper-user") {
+		t.Errorf("an anonymous import of a protected znode printed:\n%s", output)
+	}
+	compare("live", want, "--from-zookeeper", server.Addr, "--zookeeper-user", "ann", "--zookeeper-password-file", password)
+	compare("transaction log", want, "--from-zookeeper", server.Copy())
+	server.Restart()
+	snapshots := server.Snapshots()
+	compare("snapshot", want, "--from-zookeeper", snapshots[len(snapshots)-1])
+}
+
+// znodeView is a znode as a ZooKeeper client sees it.
+type znodeView struct {
+	data      []byte
+	czxid     int64
+	preserved preserved
+}
+
+type preserved struct {
+	null              bool
+	version, aversion int32
+	ctime, mtime      int64
+}
+
+func viewZnodes(t *testing.T, conn *zk.Conn) map[string]znodeView {
+	views := map[string]znodeView{}
+	for _, path := range []string{"/null", "/empty", "/changed", "/private"} {
+		data, s, err := conn.Get(path)
+		check(t, err)
+		views[path] = znodeView{data, s.Czxid, preserved{data == nil, s.Version, s.Aversion, s.Ctime, s.Mtime}}
+	}
+	return views
+}
+
+// A znode that HTTP clients stored under /zookeeper stays theirs, although ZooKeeper clients see the system znodes there.
+func TestZooKeeperZnodeStaysUsableOverHTTP(t *testing.T) {
+	t.Parallel()
+	c := zktest.Start(t, bin, 1, nil)
+	setOverHTTP(t, c, "/zookeeper", "parent")
+	setOverHTTP(t, c, "/zookeeper/config", "ours")
+	conn := zktest.Connect(t, roomyTimeout, c.Addrs()...)
+	if data, _, err := conn.Get("/zookeeper/config"); err != nil || len(data) > 0 {
+		t.Errorf("a ZooKeeper client reads the ensemble's configuration as %q: %v", data, err)
+	}
+	if names, stat, err := conn.Children("/"); err != nil || len(names) != 1 || stat.NumChildren != 1 {
+		t.Errorf("the root has the children %q and %+v: %v", names, stat, err)
+	}
+	if conn.Delete("/zookeeper/config", -1) == nil {
+		t.Error("a ZooKeeper client deleted /zookeeper/config")
+	}
+	if got, err := c.Client(0).Get(t.Context(), "/zookeeper/config", client.Linearizable); err != nil || string(got.Data) != "ours" {
+		t.Errorf("an HTTP client reads %+v: %v", got, err)
+	}
+}
