@@ -4,7 +4,7 @@
 #   http://localhost:7071  holt-2        --profile metrics    adds Prometheus at http://localhost:9090
 #   http://localhost:7072  holt-3        --profile tls        adds a TLS-only cluster at https://localhost:7441 to 7443
 #
-# All ports are published on loopback only.
+# ZooKeeper clients connect to 127.0.0.1:2181,127.0.0.1:2182,127.0.0.1:2183. All ports are published on loopback only.
 #
 # Warning: do not use this file in production. All members share one machine, and the default peer secret is public.
 # To use your own secret, set HOLT_PEER_SECRET_FILE to a file of at least 16 characters that user 65532 can read:
@@ -34,8 +34,9 @@ x-environment: &environment
   HOLT_LOG_LEVEL: ${HOLT_LOG_LEVEL:-}
   HOLT_LOG_FORMAT: ${HOLT_LOG_FORMAT:-}
 
-# The first three members share this list. Its URLs are the ones that clients on the host use.
+# The first three members share these settings. The URLs are the ones that clients on the host use.
 x-cluster: &cluster
+  HOLT_ZOOKEEPER_ADDR: 0.0.0.0:2181
   HOLT_CLUSTER: holt-1=holt-1:7071=http://localhost:7070,holt-2=holt-2:7071=http://localhost:7071,holt-3=holt-3:7071=http://localhost:7072
 
 x-encrypted: &encrypted
@@ -51,7 +52,7 @@ services:
       <<: [*environment, *cluster]
       HOLT_NAME: holt-1
       HOLT_URL: http://localhost:7070
-    ports: ["127.0.0.1:7070:7070"]
+    ports: ["127.0.0.1:7070:7070", "127.0.0.1:2181:2181"]
     volumes: ["holt-1:/data"]
 
   holt-2:
@@ -60,7 +61,7 @@ services:
       <<: [*environment, *cluster]
       HOLT_NAME: holt-2
       HOLT_URL: http://localhost:7071
-    ports: ["127.0.0.1:7071:7070"]
+    ports: ["127.0.0.1:7071:7070", "127.0.0.1:2182:2181"]
     volumes: ["holt-2:/data"]
 
   holt-3:
@@ -69,7 +70,7 @@ services:
       <<: [*environment, *cluster]
       HOLT_NAME: holt-3
       HOLT_URL: http://localhost:7072
-    ports: ["127.0.0.1:7072:7070"]
+    ports: ["127.0.0.1:7072:7070", "127.0.0.1:2183:2181"]
     volumes: ["holt-3:/data"]
 
   # An observer: it replicates the tree and serves reads and streams, but does not vote.

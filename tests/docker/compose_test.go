@@ -23,6 +23,7 @@ func TestTheClusterOfTheComposeFile(t *testing.T) {
 		tell func(*testing.T, *harness.Cluster)
 	}{
 		{"its members are where it says", membersAreWhereItSays},
+		{"each member serves ZooKeeper clients", membersServeZooKeeperClients},
 		{"an observer joins by profile", anObserverJoins},
 		{"others speak TLS by profile", othersSpeakTLS},
 		{"members are taken away one by one", membersAreTakenAway},
@@ -178,7 +179,7 @@ func TestTheComposeFileIsCareful(t *testing.T) {
 			t.Errorf("a port that is not on loopback: %s", line)
 		}
 	}
-	for setting, want := range map[string]int{"read_only: true": 8, "no-new-privileges:true": 8, "- ALL": 8, "127.0.0.1:": 8} {
+	for setting, want := range map[string]int{"read_only: true": 8, "no-new-privileges:true": 8, "- ALL": 8, "127.0.0.1:": 11} {
 		if n := strings.Count(out, setting); n != want {
 			t.Errorf("%q is there %d times, want %d:\n%s", setting, n, want, out)
 		}
