@@ -26,7 +26,7 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-.PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients
+.PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
 .PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench fuzz dist generate module fresh
 
 build:
@@ -50,6 +50,7 @@ steady:
 # Runs the same tests at full size. Each part prints what it adds and can be run separately.
 test-long: install
 	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-race long-seeds long-day long-page long-dist long-clients
+	$(MAKE) long-zookeeper
 
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install"
@@ -78,6 +79,12 @@ long-dist:
 long-clients:
 	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"
 	$(ALIKE) $(ROOMY) ./tests/clients/run
+
+# Runs after the other long tests, because the sessions of these programs would expire on an overloaded machine.
+long-zookeeper:
+	@echo "$@: the C client, Curator, kazoo's test suite, ClickHouse, Patroni and Solr, while members are killed and frozen"
+	./tests/zookeeper/install
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=2h ./tests/zookeeper
 
 install:
 	./tests/install
