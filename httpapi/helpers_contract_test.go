@@ -163,6 +163,10 @@ func (c *contract) find(u *url.URL) (path string, params map[string]string) {
 		}
 		return "/v1/sessions/{id}" + rest, map[string]string{"id": id}
 	}
+	if rest, ok := strings.CutPrefix(escaped, "/v1/users/"); ok {
+		parts := append(strings.SplitN(rest, "/", 3), "", "")
+		return "/v1/users/{name}" + []string{"", "/tokens", "/tokens/{id}"}[len(parts)-3], map[string]string{"name": parts[0], "id": parts[2]}
+	}
 	if id, ok := strings.CutPrefix(escaped, "/v1/cluster/members/"); ok {
 		return "/v1/cluster/members/{id}", map[string]string{"id": id}
 	}

@@ -111,6 +111,8 @@ func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Du
 	a := req.api
 	finishTracking := a.service.TrackLease(&req.caller, lr.leaseUntil)
 	defer func() { lr.leaseUntil = finishTracking() }()
+	revoked, stopWatching := req.watchLogin()
+	defer stopWatching()
 	timeout := time.NewTimer(wait)
 	defer timeout.Stop()
 	select {
@@ -118,10 +120,12 @@ func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Du
 		a.meter.Woken()
 	case <-timeout.C:
 	case <-req.r.Context().Done(): // the entry stays in the queue
+	case err := <-revoked:
+		return err
 	case <-a.ending:
 		return command.ErrShuttingDown
 	}
-	return nil
+	return req.checkLogin()
 }
 
 // join registers a request with the watcher of its lock, and starts the watcher if necessary.

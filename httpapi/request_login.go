@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"strings"
 	"sync/atomic"
 
 	"holt/httpapi/wire"
@@ -40,7 +41,7 @@ func (req *request) authenticate() error {
 		return err
 	}
 	if required && !caller.Identity.Verified() {
-		return newProblem(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), or a client certificate")
+		return newProblem(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), a token, or a client certificate")
 	}
 	return nil
 }
@@ -64,7 +65,7 @@ func (req *request) readCredentials() error {
 // readAuthorization verifies the Authorization header, unless the previous request on the connection had the same.
 func (req *request) readAuthorization(values []string) error {
 	logins, id := req.api.service.Logins(), &req.caller.Identity
-	user, password, ok := "", "", len(values) == 1
+	ok := len(values) == 1
 	conn, _ := req.r.Context().Value(connectionKey{}).(*connection)
 	if ok && conn != nil {
 		if last := conn.lastLogin.Load(); last != nil && last.header == values[0] && logins.StillValid(&last.identity) {
@@ -72,20 +73,44 @@ func (req *request) readAuthorization(values []string) error {
 			return nil
 		}
 	}
-	if ok {
-		user, password, ok = req.r.BasicAuth()
-	}
 	if !ok {
-		return newProblem(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password)")
+		return errAuthorization()
 	}
-	if err := logins.Password(req.r.Context(), id, user, password, req.caller.Address); err != nil {
+	if err := req.logIn(values[0]); err != nil {
 		return err
 	}
-	if conn != nil {
+	if conn != nil && !req.isDiagnostic() {
 		id.Who() // Later requests then share the cached digests.
 		conn.lastLogin.Store(&acceptedLogin{values[0], *id})
 	}
 	return nil
+}
+
+// logIn verifies the password or the token in an Authorization header.
+func (req *request) logIn(header string) error {
+	ctx, logins, id := req.r.Context(), req.api.service.Logins(), &req.caller.Identity
+	if scheme, token, _ := strings.Cut(header, " "); strings.EqualFold(scheme, "Bearer") {
+		return logins.Token(ctx, id, strings.TrimSpace(token))
+	}
+	user, password, ok := req.r.BasicAuth()
+	switch {
+	case !ok:
+		return errAuthorization()
+	case req.isDiagnostic():
+		return logins.DiagnosticPassword(ctx, id, user, password, req.caller.Address)
+	default:
+		return logins.Password(ctx, id, user, password, req.caller.Address)
+	}
+}
+
+// isDiagnostic reports whether the request must work while the member is catching up. Its login is not reused for
+// other requests, because it may have been checked without the accounts.
+func (req *request) isDiagnostic() bool {
+	return req.endpoint.uncounted || req.endpoint.route == "/v1/cluster"
+}
+
+func errAuthorization() error {
+	return newProblem(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password) or Bearer")
 }
 
 // connection holds the state that the requests of one connection share.

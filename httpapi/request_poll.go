@@ -107,6 +107,8 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 		return s, err
 	}
 	defer sub.Close()
+	revoked, stopWatching := req.watchLogin()
+	defer stopWatching()
 	timeUp := time.NewTimer(wait)
 	defer timeUp.Stop()
 	for last := false; !last; {
@@ -119,12 +121,17 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 			last = true
 		case <-req.r.Context().Done():
 			return s, nil // The client has disconnected.
+		case err := <-revoked:
+			return s, err
 		case <-req.api.ending:
 			return s, command.ErrShuttingDown
 		case <-sub.Done():
 			return s, command.ErrShuttingDown
 		}
 		if s, err = req.current(); err == nil {
+			err = req.checkLogin()
+		}
+		if err == nil {
 			err = req.requireAlive()
 		}
 		if err != nil {

@@ -44,7 +44,7 @@ func (f *clientFlags) printACL(w io.Writer, list *wire.ACL) error {
 		return writeJSON(w, list)
 	}
 	for _, e := range list.ACL {
-		if _, err := fmt.Fprintf(w, "%s:%s:%s\n", e.Scheme, e.ID, e.Perms); err != nil {
+		if _, err := fmt.Fprintf(w, "%s:%s:%s\n", e.Scheme, printable(e.ID), e.Perms); err != nil {
 			return err
 		}
 	}

@@ -102,6 +102,12 @@ func remedyOf(code client.Code) remedy {
 		return remedy{exitNotFound, "check the path"}
 	case client.NoMember:
 		return remedy{exitNotFound, "run 'holt cluster' to list the members"}
+	case client.NoUser:
+		return remedy{exitNotFound, "run 'holt user ls' to list the users"}
+	case client.NoToken:
+		return remedy{exitNotFound, "run 'holt token ls NAME' to list the user's tokens"}
+	case client.UserExists:
+		return remedy{exitPrecondition, "choose another name"}
 	case client.NoWatch:
 		return remedy{exitNotFound, "the watch has already fired or been removed"}
 	case client.BadVersion:
@@ -123,7 +129,7 @@ func remedyOf(code client.Code) remedy {
 	case client.WrongHost:
 		return remedy{exitRefused, "use an allowed host name, or add this one to the member's HOLT_ALLOWED_HOSTS"}
 	case client.AuthFailed:
-		return remedy{exitRefused, "check --user and the password, or --cert"}
+		return remedy{exitRefused, "check --user and the password, --token-file, or --cert"}
 	case client.NoAuth:
 		return remedy{exitRefused, "use --user or --cert to authenticate as a user who has the permission"}
 	case client.CrossOrigin:

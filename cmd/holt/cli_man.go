@@ -44,7 +44,7 @@ func (p *manPage) write(program *kong.Application) {
 	}
 	p.macro(".SH", "ENVIRONMENT")
 	p.item("HOLT_ENDPOINTS", "The members to connect to. See --endpoints.")
-	p.item("HOLT_USER, HOLT_PASSWORD_FILE", "The credentials to authenticate with. See --user and --password-file.")
+	p.item("HOLT_USER, HOLT_PASSWORD_FILE, HOLT_TOKEN_FILE", "The credentials to authenticate with. See --user, --password-file and --token-file.")
 	p.item("HOLT_CA, HOLT_CERT, HOLT_KEY", "The TLS files. See --ca, --cert and --key.")
 	p.item("HOLT_DISCOVER", "Whether to learn the URLs of the current members. See --discover.")
 	p.item("HOLT_SESSION", "The session to act on behalf of. See --session.")

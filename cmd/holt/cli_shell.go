@@ -23,6 +23,7 @@ type shellCmd struct {
 	Endpoints    []string `placeholder:"URL" help:"The members that all subcommands connect to. Sets HOLT_ENDPOINTS."`
 	User         string   `placeholder:"NAME" help:"The user that all subcommands authenticate as. Sets HOLT_USER."`
 	PasswordFile string   `placeholder:"FILE" completes:"file" help:"A file that contains the password of --user. Sets HOLT_PASSWORD_FILE."`
+	TokenFile    string   `placeholder:"FILE" completes:"file" help:"A file that contains a token, instead of --user. Sets HOLT_TOKEN_FILE."`
 	History      string   `default:"~/.holt_history" placeholder:"FILE" completes:"file" help:"The history file (default ~/.holt_history). Lines that start with a space are not saved."`
 }
 
@@ -45,8 +46,15 @@ func (cmd *shellCmd) Run(ctx context.Context, con *console) error {
 	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt) // ignore Ctrl-C between subcommands
 	defer signal.Stop(interrupts)
+	if cmd.User != "" || cmd.TokenFile != "" { // One kind of login replaces an inherited login of the other kind.
+		os.Setenv("HOLT_USER", cmd.User)
+		os.Setenv("HOLT_TOKEN_FILE", cmd.TokenFile)
+	}
+	if cmd.TokenFile != "" {
+		os.Unsetenv("HOLT_PASSWORD_FILE")
+	}
 	for name, value := range map[string]string{
-		"HOLT_ENDPOINTS": strings.Join(cmd.Endpoints, ","), "HOLT_USER": cmd.User, "HOLT_PASSWORD_FILE": cmd.PasswordFile,
+		"HOLT_ENDPOINTS": strings.Join(cmd.Endpoints, ","), "HOLT_PASSWORD_FILE": cmd.PasswordFile,
 	} {
 		if value != "" {
 			os.Setenv(name, value)

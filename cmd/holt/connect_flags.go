@@ -32,6 +32,7 @@ type clientFlags struct {
 	Timeout      time.Duration `default:"15s" help:"Time limit for each request, including retries."`
 	User         string        `env:"HOLT_USER" placeholder:"NAME" help:"User to log in as. The password is read from --password-file or prompted for."`
 	PasswordFile string        `env:"HOLT_PASSWORD_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is the password of --user."`
+	TokenFile    string        `env:"HOLT_TOKEN_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is a token to log in with, instead of --user."`
 	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA bundle for verifying HTTPS members, instead of the system's CAs."`
 	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Client certificate that identifies the caller. Requires --key."`
 	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Private key of --cert."`
@@ -41,6 +42,7 @@ type clientFlags struct {
 	ask    func(prompt string) (string, error) // prompts for a password
 	log    *slog.Logger                        // prints the client's warnings; nil discards them
 	secret string                              // a password that cannot be read a second time
+	token  string                              // a token that cannot be read a second time
 }
 
 // readFlags are the flags of the subcommands that read znodes.
@@ -56,6 +58,10 @@ func (f *clientFlags) connect() (*client.Client, error) {
 	if err := f.files().validate(); err != nil {
 		return nil, err
 	}
+	token, tokenFile, err := f.tokenLogin()
+	if err != nil {
+		return nil, err
+	}
 	password, passwordFile, err := f.login()
 	if err != nil {
 		return nil, err
@@ -63,6 +69,7 @@ func (f *clientFlags) connect() (*client.Client, error) {
 	c, err := client.New(client.Config{
 		Endpoints: f.endpoints(), DiscoverMembers: f.Discover, Timeout: f.Timeout, Unreachable: unreachableFor, Logger: f.log,
 		User: f.User, Password: password, PasswordFile: passwordFile, CAFile: f.CA, CertFile: f.Cert, KeyFile: f.Key,
+		Token: token, TokenFile: tokenFile,
 	})
 	if err != nil {
 		return nil, usageError{err}
@@ -92,9 +99,14 @@ func (f *clientFlags) connectionEnv() []string {
 	if f.secret != "" {
 		passwordFile = "" // The password was typed or read from a pipe, so the child cannot read it again.
 	}
+	tokenFile := f.TokenFile
+	if f.token != "" {
+		tokenFile = ""
+	}
 	env := []string{"HOLT_ENDPOINTS=" + strings.Join(f.endpoints(), ",")}
 	for _, v := range [][2]string{
 		{"HOLT_USER", f.User}, {"HOLT_PASSWORD_FILE", absolutePath(passwordFile)}, {passwordVariable, f.secret},
+		{"HOLT_TOKEN_FILE", absolutePath(tokenFile)}, {tokenVariable, f.token},
 		{"HOLT_CA", absolutePath(f.CA)}, {"HOLT_CERT", absolutePath(f.Cert)}, {"HOLT_KEY", absolutePath(f.Key)},
 	} {
 		if v[1] != "" || os.Getenv(v[0]) != "" { // An empty value overrides an inherited one.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 
+	"github.com/alecthomas/kong"
 	"golang.org/x/term"
 
 	"holt/raftfsm/certs"
@@ -17,7 +18,8 @@ import (
 const passwordVariable = "HOLT_INHERITED_PASSWORD"
 
 // AfterApply is a kong hook. It connects the password prompt and the client's warnings to the console.
-func (f *clientFlags) AfterApply(ctx context.Context, con *console) error {
+func (f *clientFlags) AfterApply(ctx context.Context, parsed *kong.Context, con *console) error {
+	f.chooseLogin(parsed)
 	f.ask = func(prompt string) (string, error) { return con.askPassword(ctx, prompt) }
 	if !f.JSON { // With --json, standard error carries only problem documents.
 		f.log = slog.New(slog.NewTextHandler(con.err, &slog.HandlerOptions{Level: slog.LevelWarn}))

@@ -89,6 +89,10 @@ type Config struct {
 	// PasswordFile names a file whose first line is the password of User, as an alternative to Password. The client
 	// rereads the file when a member rejects a request, so the password can be rotated while the program runs.
 	PasswordFile string
+	// Token is a token from CreateToken, as an alternative to User. TokenFile names a file whose first line is the token.
+	// The client rereads that file when a member rejects a request, so the token can be replaced while the program runs.
+	// The new token must belong to the same user, because a write in flight is retried with it.
+	Token, TokenFile string
 	// CAFile names a PEM file with the CAs to trust. CertFile and KeyFile name the PEM files of a client certificate and
 	// its unencrypted key. They override the corresponding settings in TLS and cannot be combined with HTTP. The client
 	// rereads them for new connections, so they can be rotated while the program runs.
@@ -130,7 +134,7 @@ func (cfg Config) Validate() error {
 			return err
 		}
 	}
-	return nil
+	return cfg.validateToken()
 }
 
 // Client is a client of one cluster. It is safe for concurrent use.

@@ -20,7 +20,7 @@ import (
 // tlsFilesMaxAge is how long the contents of the TLS files are reused, so that a burst of connections reads them once.
 const tlsFilesMaxAge = 250 * time.Millisecond
 
-// identity is a password and a client certificate, with the connections that use them. It is immutable.
+// identity is a password or token and a client certificate, with the connections that use them. It is immutable.
 type identity struct {
 	password  string
 	cert      *tls.Certificate // from Config.CertFile; nil without one
@@ -58,9 +58,9 @@ func newCredentials(cfg Config, log *slog.Logger) (c *credentials, err error) {
 	if c.tlsFiles, err = cfg.tlsFiles().Read(); err != nil {
 		return nil, err
 	}
-	password := cfg.Password
-	if cfg.PasswordFile != "" {
-		if password, err = certs.ReadPasswordFile(cfg.PasswordFile); err != nil {
+	password := cmp.Or(cfg.Password, cfg.Token)
+	if cfg.secretFile() != "" {
+		if password, err = cfg.readSecretFile(); err != nil {
 			return nil, err
 		}
 	}
@@ -72,10 +72,10 @@ func (c *credentials) current() *identity { return c.identity.Load() }
 
 // next returns the identity for the next attempt of a request whose previous attempt used previous (nil if there was
 // none). Members scope idempotency keys by password and certificate subject, so a write that may already have been
-// applied is pinned to them: as another caller it would be applied a second time.
+// applied is pinned to them: as another caller it would be applied a second time. All tokens of a user share one scope.
 func (c *credentials) next(previous *identity, pinned bool) *identity {
 	now := c.current()
-	if pinned && previous != nil && (now.password != previous.password || !sameSubject(now.cert, previous.cert)) {
+	if pinned && previous != nil && (now.password != previous.password && !c.cfg.usesToken() || !sameSubject(now.cert, previous.cert)) {
 		return previous
 	}
 	return now
@@ -88,7 +88,7 @@ func (c *credentials) replaced(err *Error, used *identity, pinned bool) bool {
 
 // mayRotate reports whether err is a failed login that an update of the credential files could fix.
 func (c *credentials) mayRotate(err *Error) bool {
-	return err.Code() == AuthFailed && (c.cfg.PasswordFile != "" || c.cfg.CertFile != "")
+	return err.Code() == AuthFailed && (c.cfg.secretFile() != "" || c.cfg.CertFile != "")
 }
 
 // newIdentity builds the HTTP client of an identity. It follows no redirects, because a write that is sent to another
@@ -185,9 +185,9 @@ func (c *credentials) readTLSFiles(maxAge time.Duration) *certs.Set {
 func (c *credentials) reload(status int) {
 	now := c.current()
 	password, cert := now.password, now.cert
-	if c.cfg.PasswordFile != "" {
-		if read, err := rereadPassword(c.cfg.PasswordFile); err != nil {
-			c.log.Info("failed to reload the password file; keeping the previous password", "error", err)
+	if c.cfg.secretFile() != "" {
+		if read, err := c.cfg.rereadSecretFile(); err != nil {
+			c.log.Info("failed to reload the password or token file; keeping its previous contents", "error", err)
 		} else {
 			password = read
 		}
@@ -198,12 +198,22 @@ func (c *credentials) reload(status int) {
 	c.switchTo(password, cert)
 }
 
-// rereadPassword reads a password file again, unless it is a pipe or a device, where a second read could block forever.
-func rereadPassword(path string) (string, error) {
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is not a regular file", path)
+// secretFile returns the name of the file with the password or the token, or "".
+func (cfg Config) secretFile() string { return cmp.Or(cfg.PasswordFile, cfg.TokenFile) }
+
+func (cfg Config) readSecretFile() (string, error) {
+	if cfg.TokenFile != "" {
+		return ReadTokenFile(cfg.TokenFile)
 	}
-	return certs.ReadPasswordFile(path)
+	return certs.ReadPasswordFile(cfg.PasswordFile)
+}
+
+// rereadSecretFile reads the file again, unless it is a pipe or a device, where a second read could block forever.
+func (cfg Config) rereadSecretFile() (string, error) {
+	if info, err := os.Stat(cfg.secretFile()); err == nil && !info.Mode().IsRegular() {
+		return "", fmt.Errorf("%s is not a regular file", cfg.secretFile())
+	}
+	return cfg.readSecretFile()
 }
 
 // switchTo makes subsequent requests use the given password and certificate. Requests in flight continue.
@@ -238,6 +248,9 @@ func (t *loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if user := t.credentials.cfg.User; user != "" {
 		r = r.Clone(r.Context()) // A RoundTripper must not modify its argument.
 		r.SetBasicAuth(user, t.password)
+	} else if t.password != "" { // Without a user, it is a token.
+		r = r.Clone(r.Context())
+		r.Header.Set("Authorization", "Bearer "+t.password)
 	}
 	res, err := t.next.RoundTrip(r)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/certs"
+	"holt/raftfsm/znode"
 )
 
 // MaxLogins limits the logins of one Identity. A ZooKeeper client may log in several times on one connection.
@@ -29,9 +30,11 @@ const (
 type credential struct {
 	role     role
 	user     string
-	password string   // "" for a token
-	hash     string   // the stored hash that the password or token matched
-	groups   []string // the account's groups at the time of the login; never modified
+	password string         // "" for a token
+	hash     string         // the stored hash that the password matched
+	groups   []string       // the account's groups at the time of the login; never modified
+	account  *znode.Account // the account at the time of the login, or nil
+	token    *znode.Token   // set for roleToken
 }
 
 // namesUser reports whether ACL entries of the scheme user match the login.
@@ -84,7 +87,7 @@ func (id *Identity) add(c credential) error {
 	next := *id
 	next.who = ""
 	next.logins = slices.DeleteFunc(slices.Clone(id.logins), func(old credential) bool {
-		return old.user == c.user && old.password == c.password && (c.role != roleToken || old.hash == c.hash)
+		return old.user == c.user && old.password == c.password && (c.role != roleToken || old.role == roleToken && old.token.Hash == c.token.Hash)
 	})
 	switch at := slices.IndexFunc(id.logins, func(old credential) bool { return old.user == c.user }); {
 	case len(next.logins) == MaxLogins:

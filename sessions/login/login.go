@@ -1,4 +1,4 @@
-// Package login verifies the credentials of clients: passwords and certificates.
+// Package login verifies the credentials of clients: passwords, tokens and certificates.
 //
 // An Authenticator turns credentials into an Identity. Wrong credentials are always an error and never make a client
 // anonymous. All protocols of a member share one Authenticator, and with it the rate limits on failed logins. The
@@ -6,14 +6,14 @@
 package login
 
 import (
-	"context"
-	"crypto/subtle"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net/netip"
-	"strings"
+	"sync/atomic"
 	"time"
+
+	"golang.org/x/crypto/bcrypt"
 
 	"holt/raftfsm/acl"
 )
@@ -33,8 +33,12 @@ type Users interface {
 type Config struct {
 	// Super is the superuser as user:base64(sha256(user:password)), or "" if there is none.
 	Super string
-	// Users lists the other users. If it is nil, any user name and password form an unverified digest identity, as in
-	// ZooKeeper.
+	// Accounts, if not nil, holds the replicated users. An account overrides an entry of the same name in Users.
+	Accounts Accounts
+	// HashCost is the bcrypt cost of new passwords of accounts. The default takes about 50 ms.
+	HashCost int
+	// Users lists the other users. If it is nil and RequireLogin is false, any other user name and password form an
+	// unverified digest identity, as in ZooKeeper.
 	Users Users
 	// RequireLogin rejects clients that have no verified identity.
 	RequireLogin bool
@@ -52,15 +56,19 @@ type Error struct {
 	Throttled bool
 	// Transient means that the credentials may be correct, and that the client should log in again, on any member.
 	Transient bool
-	Detail    string
+	// User is the name that failed to log in, if that user exists or existed.
+	User   string
+	Detail string
 }
 
 func (e *Error) Error() string { return e.Detail }
 
 // Authenticator verifies credentials. It is safe for concurrent use.
 type Authenticator struct {
-	cfg       Config
-	passwords *passwordChecker
+	cfg        Config
+	passwords  *passwordChecker
+	noQuorumAt atomic.Pointer[time.Time] // when Accounts.Latest last failed
+	lookups    atomic.Int64              // calls of Accounts.Latest in flight
 }
 
 // New returns an Authenticator, or an error if cfg is invalid.
@@ -71,6 +79,10 @@ func New(cfg Config) (*Authenticator, error) {
 	if cfg.OnFailure == nil {
 		cfg.OnFailure = func(bool) {}
 	}
+	if cfg.Accounts == nil {
+		cfg.Accounts = noAccounts{}
+	}
+	cfg.HashCost = cmp.Or(cfg.HashCost, bcrypt.DefaultCost)
 	return &Authenticator{cfg: cfg, passwords: newPasswordChecker()}, nil
 }
 
@@ -87,41 +99,6 @@ func (a *Authenticator) HasSuperuser() bool { return a.cfg.Super != "" }
 
 // LoginRequired reports whether anonymous clients are rejected.
 func (a *Authenticator) LoginRequired() bool { return a.cfg.RequireLogin }
-
-// Password verifies a user's password and adds the login to id. Failures count against the address from. The error is
-// an *Error, and then id is unchanged.
-func (a *Authenticator) Password(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
-	if problem := acl.CheckUser(user); problem != "" {
-		return &Error{Detail: problem}
-	}
-	next := credential{user: user, password: password}
-	var matches func(hash, password string) bool
-	switch superuser, _, _ := strings.Cut(a.cfg.Super, ":"); {
-	case user == superuser:
-		next.role, next.hash = roleSuperuser, a.cfg.Super
-		matches = func(digest, password string) bool { return equal(digest, acl.DigestOf(user, password).Name) }
-	case user == MemberUser && a.cfg.MemberPassword != "":
-		next.role, next.hash, matches = roleMember, a.cfg.MemberPassword, equal
-	case a.cfg.Users != nil:
-		next.role, next.hash, matches = roleFileUser, a.cfg.Users.Hash(user), a.cfg.Users.Fits
-	default:
-		return id.add(next)
-	}
-	switch a.passwords.check(ctx, source{user, site(from)}, password, next.hash, matches) {
-	case rejected:
-		a.cfg.OnFailure(false)
-		return &Error{Detail: fmt.Sprintf("login failed for user %.100q: unknown user or wrong password", user)}
-	case rateLimited:
-		a.cfg.OnFailure(true)
-		return &Error{Throttled: true, Detail: "too many logins have failed from this address or for this user; retry later"}
-	case overloaded:
-		return &Error{Throttled: true, Detail: fmt.Sprintf("this member is already checking %d passwords; retry later", MaxPasswordChecks)}
-	}
-	return id.add(next)
-}
-
-// equal compares two secrets in constant time.
-func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
 // Certificate adds the subject of a client certificate to id. crypto/tls must have verified the certificate. Its
 // expiry is checked again, because a connection can outlive it. The error is an *Error.
@@ -145,22 +122,3 @@ func checkExpiry(leaf *x509.Certificate) error {
 	}
 	return nil
 }
-
-// Check returns an *Error if a credential of id has been revoked or has expired since it was verified. It is cheap, so
-// a connection can keep an Identity and check it on each request.
-func (a *Authenticator) Check(id *Identity) error {
-	if id.cert != nil {
-		if err := checkExpiry(id.cert); err != nil {
-			return err
-		}
-	}
-	for i := range id.logins {
-		if c := &id.logins[i]; c.role == roleFileUser && a.cfg.Users.Hash(c.user) != c.hash {
-			return &Error{Detail: fmt.Sprintf("the login of user %.100q is no longer valid: the user was removed or the password was changed", c.user)}
-		}
-	}
-	return nil
-}
-
-// StillValid reports whether Check accepts id.
-func (a *Authenticator) StillValid(id *Identity) bool { return a.Check(id) == nil }

@@ -90,16 +90,11 @@ func (p *passwordChecker) check(ctx context.Context, from source, password, hash
 		p.recordFailure(from, key, hash)
 		return rejected
 	}
-	defer p.waiting.Add(-1)
-	if p.waiting.Add(1) > MaxPasswordChecks {
+	release, ok := p.acquireSlot(ctx)
+	if !ok {
 		return overloaded
 	}
-	select {
-	case p.slots <- struct{}{}:
-		defer func() { <-p.slots }()
-	case <-ctx.Done():
-		return overloaded
-	}
+	defer release()
 	// The checks that ran during the wait may have verified this password or used up the allowed failures.
 	switch allowed, cached := p.allowAttempt(from, key, hash); {
 	case !allowed:
@@ -113,6 +108,60 @@ func (p *passwordChecker) check(ctx context.Context, from source, password, hash
 	p.known.put(from, struct{}{})
 	p.verified.put(key, hash)
 	return accepted
+}
+
+// acquireSlot waits for permission to compute a slow hash. ok is false if too many are waiting or ctx ends first.
+func (p *passwordChecker) acquireSlot(ctx context.Context) (release func(), ok bool) {
+	if p.waiting.Add(1) <= MaxPasswordChecks {
+		select {
+		case p.slots <- struct{}{}:
+			return func() { <-p.slots; p.waiting.Add(-1) }, true
+		case <-ctx.Done():
+		}
+	}
+	p.waiting.Add(-1)
+	return nil, false
+}
+
+// maxRecheckWait bounds the time that recheck waits for other passwords to be hashed.
+const maxRecheckWait = time.Second
+
+// recheck verifies a password that was accepted earlier against a hash that has changed since. The client is not
+// guessing, so the rate limits do not apply.
+func (p *passwordChecker) recheck(user, password, hash string, matches func(hash, password string) bool) verdict {
+	key := p.cacheKey(user, password)
+	if v, ok := p.cachedVerdict(key, hash); ok {
+		return v
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), maxRecheckWait)
+	defer cancel()
+	release, ok := p.acquireSlot(ctx)
+	if !ok {
+		return overloaded
+	}
+	defer release()
+	if v, ok := p.cachedVerdict(key, hash); ok {
+		return v
+	}
+	v, results := rejected, p.wrong
+	if matches(hash, password) {
+		v, results = accepted, p.verified
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	results.put(key, hash)
+	return v
+}
+
+// cachedVerdict returns the result of comparing a password with a hash, if it is known without hashing.
+func (p *passwordChecker) cachedVerdict(key [sha256.Size]byte, hash string) (v verdict, ok bool) {
+	if hash == "" || p.isKnownWrong(key, hash) {
+		return rejected, true
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	matched, _ := p.verified.get(key)
+	return accepted, matched == hash
 }
 
 // cacheKey is salted, so that the cache does not reveal passwords.

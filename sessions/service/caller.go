@@ -39,14 +39,14 @@ func (c *Caller) Permissions(l acl.List) acl.Perms {
 }
 
 // RequireSuperuser guards operations on the whole cluster. They are open to everyone as long as no superuser is
-// configured and there is no ACL or policy.
+// configured and there is no ACL, policy or account.
 func (s *Service) RequireSuperuser(c *Caller) error {
 	if c.Identity.IsSuperuser() {
 		return nil
 	}
 	if !s.logins.HasSuperuser() {
 		state, err := s.reader.State()
-		if err != nil || !state.Guarded() {
+		if err != nil || !state.Guarded() && !state.Accounts.Any() {
 			return err
 		}
 	}

@@ -33,13 +33,18 @@ func (s *Service) NewACL(c *Caller, entries []acl.Entry) (l acl.List, err error)
 }
 
 // loggableWho returns those identities of a caller that may enter the log. Older members cannot decode users and
-// groups.
+// groups. The digest of an account is a fast hash of its password, so it is omitted unless a digest entry could match it.
 func (s *Service) loggableWho(who acl.Who) acl.Who {
 	state, err := s.reader.State()
 	if err != nil || state.Rules < znode.SeventhRules {
 		return who.Legacy()
 	}
-	return who
+	if !state.Accounts.Any() {
+		return who
+	}
+	return who.WithoutDigests(func(user string) bool {
+		return state.Accounts.Lookup(user) != nil && !s.logins.IsReserved(user) && !state.HasDigestEntry(user)
+	})
 }
 
 // reduceIdentities applies loggableWho to each transaction.

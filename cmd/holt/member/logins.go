@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
@@ -17,8 +18,8 @@ func (c Config) checkLogins() error {
 	if err := login.CheckSuper(c.Super); err != nil {
 		return fmt.Errorf("HOLT_SUPER: %w", err)
 	}
-	if c.RequireLogin && c.UsersFile == "" && c.TLSClientCA == "" {
-		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
+	if c.RequireLogin && c.Super == "" && c.UsersFile == "" && c.TLSClientCA == "" {
+		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
 	}
 	return nil
 }
@@ -30,6 +31,8 @@ func (m *member) openUsers() (err error) {
 	if m.users, err = users.Open(m.cfg.UsersFile, m.log); err != nil {
 		return configError{fmt.Errorf("HOLT_USERS_FILE: %w%s", err, setting.PathHint(m.cfg.UsersFile))}
 	}
+	superuser, _, _ := strings.Cut(m.cfg.Super, ":")
+	m.users.WarnAboutSuperuser(superuser)
 	return nil
 }
 

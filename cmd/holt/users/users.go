@@ -1,5 +1,6 @@
 // Package users reads and writes the users file, which has one name:hash line for each user who may log in. The hashes
-// use bcrypt, so htpasswd -B can write the file too. Empty lines and lines that start with # are ignored.
+// use bcrypt, so htpasswd -B can write the file too. Empty lines and lines that start with # are ignored, and so are
+// byte-order marks. The file may be in UTF-8 or UTF-16.
 //
 // Lookups check the file for changes, at most once per second. If the changed file cannot be read, the previous users
 // stay in effect.
@@ -7,7 +8,6 @@ package users
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/crypto/bcrypt"
 
-	"holt/cmd/holt/atomicfile"
 	"holt/raftfsm/acl"
+	"holt/sessions/login"
 )
 
 // Limits of the users file.
@@ -27,7 +27,7 @@ const (
 	// MaxFileBytes is the maximum size of the file.
 	MaxFileBytes = 16 << 20
 	// MaxPasswordBytes is the maximum length of a password. bcrypt would ignore any further bytes.
-	MaxPasswordBytes = 72
+	MaxPasswordBytes = login.MaxPasswordBytes
 	// MaxCost is the highest bcrypt cost allowed. Each step doubles the time: cost 10, which new hashes use, takes
 	// about 50 ms, and cost 14 about a second.
 	MaxCost = 14
@@ -41,10 +41,11 @@ type List struct {
 	path string
 	log  *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	hashes  map[string]string
-	file    os.FileInfo // the file as it was when last read
-	checked time.Time
+	mu        sync.Mutex // guards the fields below
+	hashes    map[string]string
+	file      os.FileInfo // the file as it was when last read
+	checked   time.Time
+	superuser string // the name that WarnAboutSuperuser was given
 }
 
 // Open reads a users file. Later reloads are reported to log.
@@ -59,16 +60,26 @@ func Open(path string, log *slog.Logger) (*List, error) {
 
 // read loads the file. The caller holds mu, unless l is not shared yet.
 func (l *List) read(info os.FileInfo) error {
-	text, err := readFile(l.path)
+	_, hashes, err := load(l.path)
 	if err != nil {
 		return err
 	}
-	hashes, err := parse(text)
-	if err != nil {
-		return fmt.Errorf("%s, %w", l.path, err)
-	}
+	previous := l.hashes[l.superuser]
 	l.hashes, l.file = hashes, info
+	l.checkSuperuser(previous)
 	return nil
+}
+
+// load returns the text of a users file in UTF-8, and the hash of each user.
+func load(path string) (text []byte, hashes map[string]string, err error) {
+	if text, err = readFile(path); err != nil {
+		return nil, nil, err
+	}
+	text = decodeText(text)
+	if hashes, err = parse(text); err != nil {
+		return nil, nil, fmt.Errorf("%s, %w", path, err)
+	}
+	return text, hashes, nil
 }
 
 func readFile(path string) ([]byte, error) {
@@ -87,6 +98,7 @@ func readFile(path string) ([]byte, error) {
 // parse maps user names to hashes. Its errors give a line number but never the contents of the line.
 func parse(text []byte) (map[string]string, error) {
 	hashes := make(map[string]string)
+	marked := make(map[string]bool) // the users whose line begins with a byte-order mark
 	n := 0
 	for line := range bytes.Lines(text) {
 		n++
@@ -95,29 +107,35 @@ func parse(text []byte) (map[string]string, error) {
 			continue
 		}
 		cost, err := bcrypt.Cost([]byte(hash))
+		hasMark := bytes.HasPrefix(line, []byte(bom))
 		switch {
+		case bytes.ContainsRune(line, 0):
+			return nil, fmt.Errorf("line %d: the file appears to be UTF-16 without a byte-order mark; save it as UTF-8", n)
 		case acl.CheckUser(name) != "":
 			return nil, fmt.Errorf("line %d: %s", n, acl.CheckUser(name))
 		case err != nil:
 			return nil, fmt.Errorf("line %d: the name is not followed by a bcrypt hash; create one with 'holt user add' or 'htpasswd -B'", n)
 		case cost > MaxCost:
 			return nil, fmt.Errorf("line %d: the bcrypt cost %d exceeds the limit of %d", n, cost, MaxCost)
-		case hashes[name] != "":
+		case hashes[name] != "" && marked[name] == hasMark:
 			return nil, fmt.Errorf("line %d: the user is listed twice", n)
+		case hashes[name] != "" && hasMark:
+			// A tool that takes the mark for part of the name, such as htpasswd, adds a second line, which must prevail.
+			continue
 		}
-		hashes[name] = hash
+		hashes[name], marked[name] = hash, hasMark
 	}
 	return hashes, nil
 }
 
 // splitLine returns the name and hash on a line. ok is false for an empty line or a comment.
 func splitLine(line []byte) (name, hash string, ok bool) {
-	text := strings.TrimSpace(string(line))
+	text := strings.TrimSpace(strings.TrimLeft(string(line), bom))
 	if text == "" || text[0] == '#' {
 		return "", "", false
 	}
 	name, hash, _ = strings.Cut(text, ":")
-	return name, hash, true
+	return strings.TrimSpace(name), strings.TrimSpace(hash), true
 }
 
 // Hash returns the user's password hash, or "" if there is no such user.
@@ -148,66 +166,24 @@ func (l *List) reloadIfChanged() {
 	l.log.Info("reloaded the users file", "users", len(l.hashes), "before", before)
 }
 
-// dummyHash is compared in place of an unknown user's hash, only to take the same amount of time.
-var dummyHash = sync.OnceValue(func() []byte {
-	hash, err := bcrypt.GenerateFromPassword([]byte("nobody"), bcrypt.DefaultCost)
-	if err != nil {
-		panic("users: " + err.Error())
-	}
-	return hash
-})
+// Fits reports whether password matches hash. See login.MatchesHash.
+func (l *List) Fits(hash, password string) bool { return login.MatchesHash(hash, password) }
 
-// Fits reports whether password matches hash. The empty hash of an unknown user matches no password but takes as long
-// as a real one, so that timing does not reveal which users exist.
-func (l *List) Fits(hash, password string) bool {
-	if hash == "" {
-		_ = bcrypt.CompareHashAndPassword(dummyHash(), []byte(password))
-		return false
-	}
-	return len(password) <= MaxPasswordBytes && bcrypt.CompareHashAndPassword([]byte(hash), []byte(password)) == nil
+// SuperuserIgnored explains that the file does not apply to the superuser.
+const SuperuserIgnored = "the users file has no effect on the superuser, whose password is set by HOLT_SUPER; " +
+	"to change it, set HOLT_SUPER to the output of 'holt digest' and restart each member"
+
+// WarnAboutSuperuser logs a warning if the file lists the superuser, and again whenever that entry changes.
+func (l *List) WarnAboutSuperuser(name string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.superuser = name
+	l.checkSuperuser("")
 }
 
-// Set sets a user's password, creating the file if necessary. All other lines are preserved.
-func Set(path, user, password string) (added bool, err error) {
-	if why := acl.CheckUser(user); why != "" {
-		return false, errors.New(why)
+// checkSuperuser logs a warning if the superuser has an entry other than the previous one. The caller holds mu.
+func (l *List) checkSuperuser(previous string) {
+	if hash := l.hashes[l.superuser]; hash != "" && hash != previous {
+		l.log.Warn(SuperuserIgnored, "user", l.superuser, "file", l.path)
 	}
-	if strings.TrimSpace(user) != user || strings.HasPrefix(user, "#") {
-		return false, errors.New("a user name must not start with # or have leading or trailing spaces")
-	}
-	hash, err := bcrypt.GenerateFromPassword([]byte(password), bcrypt.DefaultCost)
-	if errors.Is(err, bcrypt.ErrPasswordTooLong) {
-		return false, fmt.Errorf("a password must not be longer than %d bytes", MaxPasswordBytes)
-	}
-	if err != nil {
-		return false, err
-	}
-	text, err := readFile(path)
-	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return false, err
-	}
-	if _, err := parse(text); err != nil {
-		return false, fmt.Errorf("%s, %w", path, err)
-	}
-	text, added = replace(text, user, user+":"+string(hash)+"\n")
-	return added, atomicfile.Write(path, func(w io.Writer) error { _, err := w.Write(text); return err })
-}
-
-// replace replaces the user's line, or appends the line if the user is new.
-func replace(text []byte, user, line string) (out []byte, added bool) {
-	added = true
-	for old := range bytes.Lines(text) {
-		if name, _, ok := splitLine(old); ok && name == user {
-			out, added = append(out, line...), false
-			continue
-		}
-		out = append(out, old...)
-	}
-	if !added {
-		return out, false
-	}
-	if len(out) > 0 && out[len(out)-1] != '\n' {
-		out = append(out, '\n')
-	}
-	return append(out, line...), true
 }

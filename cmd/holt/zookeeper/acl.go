@@ -67,7 +67,9 @@ func (a *acl) convert() (entries []wire.ACLEntry, whole bool) {
 		if err == nil {
 			_, err = guard.NewList([]guard.Entry{e})
 		}
-		if whole = whole && err == nil; err == nil {
+		// ZooKeeper has no schemes user and group. A plugin that uses these names does not mean holt's accounts.
+		supported := err == nil && scheme != guard.User && scheme != guard.Group
+		if whole = whole && supported; supported {
 			all = append(all, e)
 		}
 	}

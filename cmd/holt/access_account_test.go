@@ -1,0 +1,115 @@
+package main
+
+import (
+	"context"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// accountServer starts a server whose superuser is root, and points the subcommands at it. It returns the server's
+// node and a function that writes a temporary file.
+func accountServer(t *testing.T) (*apitest.Node, func(text string) string) {
+	node := apitest.NewNode()
+	t.Cleanup(node.Close)
+	cfg := node.Config()
+	cfg.Login.Super, cfg.Login.HashCost = acl.DigestOf("root", "root").Name, bcrypt.MinCost
+	api, err := cfg.NewAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	server := httptest.NewServer(api.Handler())
+	t.Cleanup(server.Close)
+	t.Setenv("HOLT_ENDPOINTS", server.URL)
+	return node, func(text string) string {
+		path := filepath.Join(t.TempDir(), "secret")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+}
+
+func TestWhichPasswordIsTheNewOne(t *testing.T) {
+	_, file := accountServer(t)
+	root := file("root")
+	hasPassword := func(password string) {
+		t.Helper()
+		ends(t, exitDone, "", "token", "ls", "--user", "ann", "--password-file", file(password))
+	}
+	ends(t, exitDone, "typed\n", "user", "add", "ann", "--user", "root", "--password-file", root)
+	hasPassword("typed")
+	ends(t, exitDone, "", "user", "add", "ann", "--user", "root", "--password-file", root, "--new-password-file", file("named"))
+	hasPassword("named")
+
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", root)
+	ends(t, exitDone, "", "user", "add", "ann", "--password-file", file("as in a users file"))
+	hasPassword("as in a users file")
+	ends(t, exitDone, "not root's\n", "user", "passwd", "ann", "--password-file", root)
+	hasPassword("not root's")
+	ends(t, exitDone, "own\n", "user", "passwd", "--user", "ann", "--password-file", file("not root's"))
+	hasPassword("own")
+
+	// The login in the environment must not become the password of a user in a users file.
+	list := filepath.Join(t.TempDir(), "users")
+	ends(t, exitUsage, "", "user", "add", "bob", "--users-file", list)
+	t.Setenv("HOLT_SUPER", "root:hash")
+	if _, warning := ends(t, exitDone, "x", "user", "add", "root", "--users-file", list); !strings.Contains(warning, "HOLT_SUPER") {
+		t.Errorf("there is no warning about the superuser: %q", warning)
+	}
+	ends(t, exitNotFound, "x", "user", "passwd", "bob", "--users-file", list)
+	ends(t, exitDone, "", "user", "rm", "root", "--users-file", list)
+	ends(t, exitNotFound, "", "user", "rm", "root", "--users-file", list)
+}
+
+func TestUserAndTokenSubcommands(t *testing.T) {
+	_, file := accountServer(t)
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+	ends(t, exitDone, "", "user", "add", "bot", "--no-password", "--group", "pay", "--group", "ops")
+	token, _ := ends(t, exitDone, "", "token", "create", "bot", "--name", "deploy", "--ttl", "1h")
+	if out, _ := ends(t, exitDone, "", "user", "ls"); out != "NAME  PASSWORD  TOKENS  GROUPS\nbot   no        1       ops,pay\n" {
+		t.Errorf("user ls printed %q", out)
+	}
+	saved := file("\ufeff " + strings.TrimSpace(token) + " \r\n")
+	list, _ := ends(t, exitDone, "", "token", "ls", "--token-file", saved)
+	ends(t, exitRefused, "", "user", "ls", "--token-file", saved) // The flag overrides the superuser in the environment.
+	ends(t, exitUsage, "", "user", "ls", "--token-file", saved, "--user", "root")
+	ends(t, exitUsage, "", "user", "ls", "--token-file", file("a password"))
+	if _, said := ends(t, exitUsage, "", "token", "revoke", "bot", strings.TrimSpace(token)); strings.Contains(said, token[5:20]) {
+		t.Errorf("the error repeats the token: %s", said)
+	}
+	id := strings.Fields(list)[4]
+	ends(t, exitDone, "", "token", "revoke", "bot", id)
+	ends(t, exitNotFound, "", "token", "revoke", "bot", id)
+	ends(t, exitRefused, "", "get", "/", "--token-file", saved)
+	ends(t, exitUsage, "", "user", "groups", "bot")
+	ends(t, exitDone, "", "user", "groups", "bot", "--none")
+	ends(t, exitUsage, "x", "user", "passwd", "root")
+	ends(t, exitDone, "", "user", "rm", "bot")
+	ends(t, exitNotFound, "x", "user", "passwd", "bot")
+}
+
+// A stored ACL may contain control characters, because earlier versions accepted them.
+func TestACLGetEscapesControlCharacters(t *testing.T) {
+	node, _ := accountServer(t)
+	op := znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent)
+	op.ACL, _ = acl.NewList([]acl.Entry{
+		{ID: acl.ID{Scheme: acl.X509, Name: "CN=é\x1b[2J\u009b\nworld"}, Perms: acl.All}, {ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read},
+	})
+	if _, err := node.Propose(context.Background(), &znode.Txn{Ops: []znode.Op{op}}); err != nil {
+		t.Fatal(err)
+	}
+	if out, _ := ends(t, exitDone, "", "acl", "get", "/a"); out != `x509:CN=é\x1b[2J\u009b\nworld:cdrwa`+"\nworld:anyone:r\n" {
+		t.Errorf("acl get printed %q", out)
+	}
+}

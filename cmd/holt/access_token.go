@@ -1,0 +1,114 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"text/tabwriter"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+)
+
+type tokenCmd struct {
+	Create tokenCreateCmd `cmd:"" exits:"3,6,7" help:"Create a token for a user and print it."`
+	Ls     tokenLsCmd     `cmd:"" exits:"3,6,7" help:"List a user's tokens, without their secrets."`
+	Revoke tokenRevokeCmd `cmd:"" exits:"3,6,7" help:"Revoke a token on all members."`
+}
+
+type tokenCreateCmd struct {
+	clientFlags
+	Account string        `arg:"" name:"name" help:"The user that the token logs in as. The user must have an account."`
+	Label   string        `name:"name" placeholder:"TEXT" help:"A label that identifies the token in 'holt token ls'."`
+	TTL     time.Duration `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 720h. Without it, the token never expires."`
+}
+
+// Help returns the detailed description for --help.
+func (*tokenCreateCmd) Help() string {
+	return `The token is printed only once, because the cluster stores only its hash. Save it in a file that only its user can read,
+and pass that file to --token-file:
+
+    (umask 077; holt token create pay --name deploy --ttl 720h > pay.token)
+
+Creating a token requires a login with a password: that of the user, or that of a superuser.`
+}
+
+// Run prints the token, and nothing else, so that the output can be saved as a token file.
+func (cmd *tokenCreateCmd) Run(ctx context.Context, con *console) error {
+	if cmd.TTL < 0 {
+		return usagef("--ttl must not be negative")
+	}
+	return cmd.withClient(func(c *client.Client) error {
+		issued, err := c.CreateToken(ctx, cmd.Account, cmd.Label, cmd.TTL)
+		if err != nil {
+			return err
+		}
+		return cmd.report(con, issued, "%s\n", issued.Secret)
+	})
+}
+
+type tokenLsCmd struct {
+	clientFlags
+	Account string `arg:"" name:"name" optional:"" help:"The user. The default is the caller."`
+}
+
+// Run prints a table of the tokens that have not expired.
+func (cmd *tokenLsCmd) Run(ctx context.Context, con *console) error {
+	return cmd.withClient(func(c *client.Client) error {
+		user, err := userOrCaller(ctx, c, cmd.Account)
+		if err != nil {
+			return err
+		}
+		tokens, err := c.Tokens(ctx, user)
+		if err != nil {
+			return err
+		}
+		if cmd.JSON {
+			return writeJSON(con.out, &wire.Tokens{Tokens: tokens})
+		}
+		table := tabwriter.NewWriter(con.out, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(table, "ID\tCREATED\tEXPIRES\tNAME")
+		for _, t := range tokens {
+			expires := "never"
+			if !t.Expires.IsZero() {
+				expires = t.Expires.UTC().Format(time.RFC3339)
+			}
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", printable(t.ID), t.Created.UTC().Format(time.RFC3339), expires, cmp.Or(printable(t.Name), "-"))
+		}
+		return table.Flush()
+	})
+}
+
+type tokenRevokeCmd struct {
+	clientFlags
+	Account string `arg:"" name:"name" help:"The user that the token belongs to."`
+	ID      string `arg:"" help:"The token's ID, as shown by 'holt token ls'."`
+}
+
+// Run revokes the token.
+func (cmd *tokenRevokeCmd) Run(ctx context.Context, con *console) error {
+	return cmd.withClient(func(c *client.Client) error {
+		if err := c.RevokeToken(ctx, cmd.Account, cmd.ID); err != nil {
+			return err
+		}
+		return cmd.report(con, map[string]string{"user": cmd.Account, "revoked": cmd.ID}, "revoked token %s of %s\n", cmd.ID, printable(cmd.Account))
+	})
+}
+
+// userOrCaller returns name, or the caller's verified user name if name is empty.
+func userOrCaller(ctx context.Context, c *client.Client, name string) (string, error) {
+	if name != "" {
+		return name, nil
+	}
+	identities, err := c.WhoAmI(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, id := range identities {
+		if id.Scheme == "user" {
+			return id.ID, nil
+		}
+	}
+	return "", usagef("the caller has no account; name the user as an argument")
+}

@@ -1,0 +1,86 @@
+package users
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+	"unicode/utf16"
+)
+
+const (
+	firstHash  = "$2a$04$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa"
+	secondHash = "$2a$05$0123456789012345678901uj7iLbc7QkfJEMTQ0v5bWIhR1wmLSAa"
+)
+
+func fileWith(t *testing.T, text string) string {
+	path := filepath.Join(t.TempDir(), "users")
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
+func inUTF16(order binary.AppendByteOrder, text string) string {
+	var b []byte
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return string(b)
+}
+
+func TestFilesAsEditorsSaveThem(t *testing.T) {
+	ann, bob := "änn:"+firstHash, "bob:"+firstHash
+	for name, text := range map[string]string{
+		"byte-order mark":       bom + ann + "\n" + bob,
+		"marked comment":        bom + "# users\n" + ann + "\n" + bob,
+		"concatenated":          bom + bob + "\r\n" + bom + ann + "\r\n",
+		"CR":                    ann + "\r" + bob + "\r",
+		"spaces":                " änn : " + firstHash + " \n" + bob,
+		"UTF-16LE":              inUTF16(binary.LittleEndian, bom+ann+"\r\n"+bob+"\r\n"),
+		"UTF-16BE":              inUTF16(binary.BigEndian, bom+ann+"\n"+bob),
+		"added again, unmarked": bom + "änn:" + secondHash + "\n" + bob + "\n" + ann,
+	} {
+		path := fileWith(t, text)
+		if l, err := Open(path, slog.New(slog.DiscardHandler)); err != nil || l.Hash("änn") != firstHash || l.Hash("bob") != firstHash {
+			t.Errorf("%s: %v", name, err)
+		}
+		err := Remove(path, "änn")
+		if names, readErr := Names(path); err != nil || readErr != nil || !slices.Equal(names, []string{"bob"}) || !errors.Is(Remove(path, "änn"), ErrNoUser) {
+			t.Errorf("%s: after a removal, the users are %q: %v, %v", name, names, err, readErr)
+		}
+	}
+	for text, want := range map[string]string{inUTF16(binary.LittleEndian, bob): "UTF-16", "a\x1b[2J:" + firstHash: "control characters"} {
+		if _, err := Names(fileWith(t, text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestAnEntryForTheSuperuserIsWarnedAbout(t *testing.T) {
+	var log bytes.Buffer
+	path := fileWith(t, "root:"+firstHash)
+	l, err := Open(path, slog.New(slog.NewTextHandler(&log, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	l.WarnAboutSuperuser("root")
+	for _, step := range []struct {
+		text     string
+		warnings int
+	}{{"root:" + firstHash + "\nbob:" + firstHash, 1}, {"root:" + secondHash, 2}, {"", 2}} {
+		if err := os.WriteFile(path, []byte(step.text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		l.checked = time.Time{}
+		if l.Hash("root"); strings.Count(log.String(), "HOLT_SUPER;") != step.warnings {
+			t.Errorf("after %q, the log is:\n%s", step.text, &log)
+		}
+	}
+}

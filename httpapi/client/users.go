@@ -1,0 +1,149 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"holt/httpapi/wire"
+	"holt/raftfsm/certs"
+)
+
+const (
+	usersPrefix  = "/v1/users"
+	tokensSuffix = "/tokens"
+)
+
+// Users lists the accounts, sorted by name. It requires a superuser.
+func (c *Client) Users(ctx context.Context) ([]wire.User, error) {
+	list, err := doJSON[wire.Users](ctx, c, &call{method: http.MethodGet, prefix: usersPrefix, limit: maxUsersResponse})
+	if err != nil {
+		return nil, err
+	}
+	return list.Users, nil
+}
+
+// maxUsersResponse bounds the JSON of the largest list of accounts.
+const maxUsersResponse = 256 << 20
+
+// User reads an account. It returns NoUser if there is none.
+func (c *Client) User(ctx context.Context, name string) (*wire.User, error) {
+	return doUserCall[wire.User](ctx, c, &call{method: http.MethodGet, id: name})
+}
+
+// SetUser creates an account, or changes its password or groups. The precondition is Any, Exists or CreateOnly. A user who
+// is not a superuser can change only their own password, and a token cannot set a password.
+func (c *Client) SetUser(ctx context.Context, name string, update wire.UserUpdate, when Precondition) (*wire.User, error) {
+	header := when.addHeader(map[string]string{"Content-Type": "application/json"})
+	body, err := json.Marshal(&update)
+	if err != nil {
+		return nil, err
+	}
+	repeatable := header["If-None-Match"] == "" // A repeated creation would be rejected although the first succeeded.
+	return doUserCall[wire.User](ctx, c.Keyless(), &call{method: http.MethodPut, id: name, body: body, header: header, write: true, idempotent: repeatable})
+}
+
+// RemoveUser removes an account and its tokens. It returns NoUser if there is no such account.
+func (c *Client) RemoveUser(ctx context.Context, name string) error {
+	return c.removeFromAccounts(ctx, &call{id: name}, NoUser)
+}
+
+// CreateToken creates a token for a user. name is an optional label, and a ttl of 0 means that the token never expires.
+// The secret is returned only once. After OutcomeUnknown, a token whose secret is lost may exist; Tokens lists it.
+func (c *Client) CreateToken(ctx context.Context, user, name string, ttl time.Duration) (*wire.IssuedToken, error) {
+	request := wire.NewToken{Name: name}
+	if ttl != 0 {
+		request.TTL = ttl.String()
+	}
+	body, err := json.Marshal(&request)
+	if err != nil {
+		return nil, err
+	}
+	return doUserCall[wire.IssuedToken](ctx, c.Keyless(), &call{method: http.MethodPost, id: user, suffix: tokensSuffix, body: body, write: true,
+		header: map[string]string{"Content-Type": "application/json"}})
+}
+
+// Tokens lists the tokens of a user that have not expired, oldest first.
+func (c *Client) Tokens(ctx context.Context, user string) ([]wire.Token, error) {
+	list, err := doUserCall[wire.Tokens](ctx, c, &call{method: http.MethodGet, id: user, suffix: tokensSuffix})
+	if err != nil {
+		return nil, err
+	}
+	return list.Tokens, nil
+}
+
+// RevokeToken revokes the token with the given ID. It returns NoToken if the user has no such token.
+func (c *Client) RevokeToken(ctx context.Context, user, id string) error {
+	q := &call{id: user, suffix: tokensSuffix, path: "/" + id}
+	if id == "" || strings.Contains(id, "/") || strings.HasPrefix(id, tokenPrefix) {
+		return argumentError(&call{method: http.MethodDelete, prefix: usersPrefix, id: user, suffix: tokensSuffix},
+			"a token is revoked by its ID, as shown in the list of tokens, and not by its secret")
+	}
+	return c.removeFromAccounts(ctx, q, NoToken)
+}
+
+// completeUserCall fills in the parts that all calls about one user share.
+func completeUserCall(q *call) error {
+	q.prefix, q.limit = usersPrefix, MaxJSONAnswer
+	if q.id == "" {
+		return argumentError(q, "the user name is empty")
+	}
+	return nil
+}
+
+func doUserCall[T any](ctx context.Context, c *Client, q *call) (*T, error) {
+	if err := completeUserCall(q); err != nil {
+		return nil, err
+	}
+	return doJSON[T](ctx, c, q)
+}
+
+// removeFromAccounts sends a DELETE. missing is the error that a repetition gets if the first attempt succeeded.
+func (c *Client) removeFromAccounts(ctx context.Context, q *call, missing Code) error {
+	q.method, q.write, q.idempotent = http.MethodDelete, true, true
+	if err := completeUserCall(q); err != nil {
+		return err
+	}
+	_, err := c.do(ctx, q)
+	if e, ok := errors.AsType[*Error](err); ok && e.afterUnknown && e.Code() == missing {
+		return nil
+	}
+	return err
+}
+
+// tokenPrefix is the beginning of every token.
+const tokenPrefix = "holt_"
+
+// ReadTokenFile returns the token in the first line of a file. It ignores a byte-order mark and surrounding spaces.
+func ReadTokenFile(path string) (string, error) {
+	line, err := certs.ReadPasswordFile(path)
+	if err != nil {
+		return "", fmt.Errorf("cannot read the token file: %w", err)
+	}
+	token := strings.TrimSpace(line)
+	if !looksLikeToken(token) {
+		return "", fmt.Errorf("the first line of %s is not a token; it must contain only the output of 'holt token create', which begins with %s", path, tokenPrefix)
+	}
+	return token, nil
+}
+
+func looksLikeToken(s string) bool { return strings.HasPrefix(s, tokenPrefix) && validKey(s) }
+
+// usesToken reports whether the client logs in with a token.
+func (cfg Config) usesToken() bool { return cfg.Token != "" || cfg.TokenFile != "" }
+
+func (cfg Config) validateToken() error {
+	switch {
+	case cfg.Token != "" && cfg.TokenFile != "":
+		return errors.New("Token and TokenFile cannot both be set")
+	case cfg.usesToken() && (cfg.User != "" || cfg.Password != "" || cfg.PasswordFile != ""):
+		return errors.New("a token cannot be combined with a user and a password")
+	case cfg.Token != "" && !looksLikeToken(cfg.Token):
+		return fmt.Errorf("Token is malformed; a token begins with %s and contains no spaces", tokenPrefix)
+	}
+	return nil
+}

@@ -1,0 +1,387 @@
+package httpapi_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"golang.org/x/crypto/bcrypt"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+// withAccounts configures the superuser root, and cheap password hashes.
+func withAccounts(c *apitest.Config) {
+	c.Login.Super, c.Login.HashCost = acl.DigestOf("root", "root").Name, bcrypt.MinCost
+}
+
+func bearer(token string) string { return "\nAuthorization: Bearer " + token }
+
+func (s *server) putUser(name, login, body string) answer {
+	s.t.Helper()
+	return s.do("PUT /v1/users/" + name + login + "\nContent-Type: application/json\n\n" + body)
+}
+
+// addUser creates an account whose password is its name.
+func (s *server) addUser(name string, groups ...string) {
+	s.t.Helper()
+	body, _ := json.Marshal(wire.UserUpdate{Password: &name, Groups: groups})
+	s.putUser(name, basic("root"), string(body)).is(201)
+}
+
+func (s *server) addToken(user string) wire.IssuedToken {
+	s.t.Helper()
+	return read[wire.IssuedToken](s.do("POST /v1/users/" + user + "/tokens" + basic("root")).is(201))
+}
+
+// schemesOf returns the caller's users and groups, and the schemes of its other identities.
+func (s *server) schemesOf(login string) string {
+	s.t.Helper()
+	var all []string
+	for _, id := range read[wire.WhoAmI](s.do("GET /v1/whoami" + login).is(200)).Identities {
+		if id.Scheme == "user" || id.Scheme == "group" {
+			id.Scheme += ":" + id.ID
+		}
+		all = append(all, id.Scheme)
+	}
+	return strings.Join(all, " ")
+}
+
+func TestAccessSurvivesAPasswordChange(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann", "pay", "ops", "pay")
+	s.do("GET /v1/users/ann" + basic("ann")).says(`{"name":"ann","groups":["ops","pay"],"has_password":true,"tokens":0}` + "\n")
+	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann") + "\n\nx").is(201)
+	s.do("PUT /v1/znodes/team?acl=group:pay:r" + basic("root") + "\n\nx").is(201)
+	if got := read[wire.ACL](s.do("GET /v1/acl/own" + basic("ann"))).ACL; !slices.Equal(got, []wire.ACLEntry{{Scheme: "user", ID: "ann", Perms: "cdrwa"}}) {
+		t.Errorf("auth expanded to %v", got)
+	}
+	s.putUser("ann", basic("ann"), `{"password":"new"}`).is(200)
+	s.do("GET /v1/znodes/own"+basic("ann")).fails(401, wire.AuthFailed)
+	s.do("PUT /v1/znodes/own" + says("ann", "new") + "\n\ny").is(200)
+	s.do("GET /v1/znodes/team" + says("ann", "new")).is(200)
+	s.putUser("ann", basic("root"), `{"groups":[]}`).is(200)
+	s.do("GET /v1/znodes/team"+says("ann", "new")).fails(403, wire.NoAuth)
+}
+
+func TestWhichNamesCanLogIn(t *testing.T) {
+	const account, fileUser, unverified, rejected = "user:ann digest ip world", "digest user:fay ip world", "digest ip world", ""
+	for name, c := range map[string]struct {
+		configure  func(*apitest.Config)
+		fay, other string
+	}{
+		"by default":           {func(*apitest.Config) {}, unverified, unverified},
+		"if login is required": {func(c *apitest.Config) { c.Login.RequireLogin = true }, rejected, rejected},
+		"with a users file": {func(c *apitest.Config) {
+			c.Login.Users = &guests{of: map[string]string{"ann": "from the file", "gone": "gone", "fay": "fay"}}
+		}, fileUser, rejected},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := start(t, withAccounts, c.configure)
+			s.addUser("ann")
+			s.addUser("gone")
+			s.putUser("bot", basic("root"), `{}`).is(201)
+			s.do("DELETE /v1/users/gone" + basic("root")).is(204)
+			for login, want := range map[string]string{
+				basic("ann"): account, says("ann", "from the file"): rejected, basic("gone"): rejected, says("bot", ""): rejected,
+				basic("fay"): c.fay, basic("other"): c.other, says("a\x1b[2J", "x"): rejected,
+			} {
+				if want == rejected {
+					s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
+				} else if got := s.schemesOf(login); got != want {
+					t.Errorf("%s: got %q, want %q", login, got, want)
+				}
+			}
+			s.addUser("gone")
+			s.do("GET /v1/whoami" + basic("gone")).is(200)
+		})
+	}
+}
+
+func TestUserEntriesMatchOnlyVerifiedLogins(t *testing.T) {
+	s := start(t, withAccounts)
+	s.do("PUT /v1/znodes/a?acl=user:ann:r" + basic("root") + "\n\nx").is(201)
+	s.do("GET /v1/znodes/a"+basic("ann")).fails(403, wire.NoAuth)
+
+	s = start(t, func(c *apitest.Config) { c.Login.Users = &guests{of: map[string]string{"fay": "fay"}} })
+	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay") + "\n\nx").is(201)
+	want := []wire.ACLEntry{{Scheme: "digest", ID: "fay:x", Perms: "r"}, {Scheme: "user", ID: "fay", Perms: "r"}}
+	if got := read[wire.ACL](s.do("GET /v1/acl/a" + basic("fay"))).ACL; !slices.Equal(got, want) {
+		t.Errorf("for a user from the file, auth expanded to %v", got)
+	}
+}
+
+func TestWhoMayManageAccounts(t *testing.T) {
+	const password, groups = "\nContent-Type: application/json\n\n" + `{"password":"ann"}`, "\nContent-Type: application/json\n\n" + `{"groups":["superusers"]}`
+	for _, c := range []struct{ target, body, allowed string }{
+		{"GET /v1/users", "", "root admin admin's-token"},
+		{"GET /v1/users/ann", "", "root admin admin's-token ann ann's-token"},
+		{"GET /v1/users/ann/tokens", "", "root admin admin's-token ann ann's-token"},
+		{"PUT /v1/users/ann", password, "root admin ann"},
+		{"PUT /v1/users/ann", groups, "root admin admin's-token"},
+		{"PUT /v1/users/new", password, "root admin"},
+		{"DELETE /v1/users/ann", "", "root admin admin's-token"},
+		{"POST /v1/users/ann/tokens", "", "root admin ann"},
+		{"DELETE /v1/users/ann/tokens/ID", "", "root admin admin's-token ann ann's-token"},
+	} {
+		for _, caller := range []string{"root", "admin", "admin's-token", "ann", "ann's-token", "bob", "new", "anonymous"} {
+			s := start(t, withAccounts)
+			s.addUser("admin", acl.Superusers)
+			s.addUser("ann")
+			s.addUser("bob")
+			token, login := s.addToken("ann"), basic(caller)
+			switch caller {
+			case "admin's-token":
+				login = bearer(s.addToken("admin").Secret)
+			case "ann's-token":
+				login = bearer(token.Secret)
+			case "anonymous":
+				login = ""
+			}
+			before := s.state().Zxid
+			a := s.do(strings.Replace(c.target, "ID", token.ID, 1) + login + c.body)
+			if allowed := slices.Contains(strings.Fields(c.allowed), caller); allowed && a.status >= 300 || !allowed && (a.status != 403 || s.state().Zxid != before) {
+				t.Errorf("%s %s as %s: status %d: %s", c.target, c.body, caller, a.status, a.body)
+			}
+		}
+	}
+}
+
+func TestAccountsRequireASuperuserAndCloseTheClusterRoutes(t *testing.T) {
+	s := start(t)
+	if p := s.putUser("ann", "", `{"password":"ann"}`).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "HOLT_SUPER") {
+		t.Errorf("the denial does not name HOLT_SUPER: %s", p.Detail)
+	}
+	s.do("GET /v1/snapshot").is(200)
+	// The account was created while HOLT_SUPER was set.
+	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	change := znode.AccountChange{Action: znode.SetUser, User: "ann"}
+	if res, err := s.Propose(t.Context(), &znode.Txn{Who: super, Ops: []znode.Op{change.Op()}}); err != nil || res.Code != znode.OK {
+		t.Fatal(res, err)
+	}
+	s.do("GET /v1/snapshot").fails(403, wire.NoAuth)
+}
+
+func TestInvalidAccountRequestsChangeNothing(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann")
+	token, before := s.addToken("ann").Secret, s.state().Digest()
+	for _, name := range []string{"root", "member%20of%20the%20cluster", "a:b", "a%1b%5b2J", "a%E2%80%AEb", "a,b", "a%2Fb", "a%20b", "%2e%2e", "%ff", strings.Repeat("n", 129)} {
+		s.putUser(name, basic("root"), `{"password":"x"}`).fails(400, wire.BadArguments)
+	}
+	tooManyGroups := make([]string, znode.MaxAccountGroups+1)
+	for i := range tooManyGroups {
+		tooManyGroups[i] = fmt.Sprintf(`"g%d"`, i)
+	}
+	for _, body := range []string{
+		`{"password":""}`, `{"password":"` + strings.Repeat("x", 73) + `"}`, `{"password":"` + token + `"}`, `{"pasword":"x"}`, `{"groups":[""]}`,
+		`{"groups":["a\n"]}`, `{"groups":"pay"}`, `{"groups":[` + strings.Join(tooManyGroups, ",") + `]}`,
+	} {
+		s.putUser("ann", basic("root"), body).fails(400, wire.BadArguments)
+	}
+	for _, body := range []string{`{"ttl":"0s"}`, `{"ttl":"-1h"}`, `{"ttl":"30d"}`, `{"ttl":"1ns"}`, `{"ttl":"2000000h"}`, `{"name":"\u001b"}`} {
+		s.do("POST /v1/users/ann/tokens"+basic("root")+"\nContent-Type: application/json\n\n"+body).fails(400, wire.BadArguments)
+	}
+	s.putUser("ann", basic("root")+"\nIf-None-Match: *", `{}`).fails(412, wire.UserExists)
+	s.putUser("bob", basic("root")+"\nIf-Match: *", `{}`).fails(404, wire.NoUser)
+	s.do("DELETE /v1/users/bob"+basic("root")).fails(404, wire.NoUser)
+	s.do("POST /v1/users/bob/tokens"+basic("root")).fails(404, wire.NoUser)
+	if p := s.do("DELETE /v1/users/ann/tokens/"+token+basic("root")).fails(404, wire.NoToken); strings.Contains(p.Detail, token) {
+		t.Error("the error repeats the token")
+	}
+	s.do("PUT /v1/znodes/a?acl=x509:CN%3D%1b:r"+basic("root")).fails(400, wire.InvalidACL)
+	if s.state().Digest() != before {
+		t.Error("the state has changed")
+	}
+}
+
+func TestTokenLogins(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann", "pay")
+	token := s.addToken("ann")
+	for _, login := range []string{bearer(token.Secret), says("ann", token.Secret), "\nAuthorization: bearer  " + token.Secret} {
+		if got := s.schemesOf(login); got != "user:ann group:pay ip world" {
+			t.Errorf("%s: %s", login, got)
+		}
+	}
+	for _, login := range []string{says("bob", token.Secret), says("root", token.Secret), bearer("ann"), bearer(""), bearer("holt_" + strings.Repeat("0", 48))} {
+		s.do("GET /v1/whoami"+login).fails(401, wire.AuthFailed)
+	}
+	if list := s.do("GET /v1/users/ann/tokens" + basic("ann")).body; !strings.Contains(list, token.ID) || strings.Contains(list+s.bytes()+s.log.String(), token.Secret[5:]) {
+		t.Errorf("the list lacks the token's ID, or the list, the state or the log contains its secret: %s", list)
+	}
+	s.do("GET /v1/whoami" + bearer(token.Secret)).is(200)
+	s.do("DELETE /v1/users/ann/tokens/" + token.ID + basic("ann")).is(204)
+	s.do("GET /v1/whoami"+bearer(token.Secret)).fails(401, wire.AuthFailed)
+
+	token = s.addToken("ann")
+	s.do("DELETE /v1/users/ann" + basic("root")).is(204)
+	s.addUser("ann")
+	s.do("GET /v1/whoami"+bearer(token.Secret)).fails(401, wire.AuthFailed)
+}
+
+func TestARetrySurvivesARotation(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann")
+	s.addUser("bob")
+	create := func(login string) answer {
+		return s.do("POST /v1/znodes/job-?mode=persistent_sequential\nIdempotency-Key: k" + login).is(201)
+	}
+	create(basic("ann")).has("Idempotent-Replayed", "")
+	s.putUser("ann", basic("ann"), `{"password":"new"}`).is(200)
+	create(says("ann", "new")).has("Idempotent-Replayed", "true")
+	create(bearer(s.addToken("ann").Secret)).has("Idempotent-Replayed", "true")
+	create(basic("bob")).has("Idempotent-Replayed", "")
+}
+
+// logRecorder keeps the identities and the data of every proposed transaction.
+type logRecorder struct {
+	service.Proposer
+	mu   sync.Mutex // guards text
+	text string
+}
+
+func (r *logRecorder) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+	r.mu.Lock()
+	r.text += string((&command.Command{Txns: txns}).Append(nil))
+	r.mu.Unlock()
+	return r.Proposer.ProposeAll(ctx, txns)
+}
+
+// take returns what was proposed since the last call.
+func (r *logRecorder) take() (text string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	text, r.text = r.text, ""
+	return text
+}
+
+func TestAnAccountsDigestEntersTheLogOnlyWhileAnEntryNamesIt(t *testing.T) {
+	log := &logRecorder{}
+	s := start(t, withAccounts, func(c *apitest.Config) { log.Proposer, c.Proposer = c.Proposer, log })
+	const password = "correct horse"
+	ann, digest, oldDigest := says("ann", password), acl.DigestOf("ann", password).Name, acl.OldDigestOf("ann", password).Name
+	s.putUser("ann", basic("root"), `{"password":"`+password+`"}`).is(201)
+	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + ann).is(201)
+	writesLeak := func() bool {
+		s.do("PUT /v1/znodes/own" + ann).is(200)
+		s.run(`{"op":"set","path":"/own","data":""}`, ann[1:])
+		text := log.take()
+		return strings.Contains(text, password) || strings.Contains(text, digest) || strings.Contains(text, oldDigest)
+	}
+	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	grant := func(kind znode.Kind, scheme acl.Scheme, id string) {
+		l, _ := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: scheme, Name: id}, Perms: acl.All}})
+		if res, err := s.Propose(t.Context(), &znode.Txn{Who: super, Ops: []znode.Op{{Kind: kind, Path: znode.MustPath("/own"), ACL: l}}}); err != nil || res.Code != znode.OK {
+			t.Fatal(res, err)
+		}
+	}
+	if writesLeak() {
+		t.Fatal("the log has the password or its digest, although no entry needs it")
+	}
+	for _, kind := range []znode.Kind{znode.SetACL, znode.SetPolicy} {
+		for _, id := range []string{digest, oldDigest} {
+			if grant(kind, acl.Digest, id); !writesLeak() {
+				t.Errorf("%s: the digest is not in the log, although an entry needs it", kind)
+			}
+		}
+		if grant(kind, acl.User, "ann"); writesLeak() {
+			t.Errorf("%s: the digest is still in the log after the last entry was replaced", kind)
+		}
+	}
+	old := s.state()
+	grant(znode.SetACL, acl.Digest, digest)
+	if !s.state().HasDigestEntry("ann") || old.HasDigestEntry("ann") {
+		t.Error("an earlier state shares its index with a later one")
+	}
+}
+
+func TestNothingNewEntersTheLogBeforeTheSeventhRules(t *testing.T) {
+	log := &logRecorder{}
+	s := start(t, withAccounts, func(c *apitest.Config) {
+		log.Proposer, c.Proposer, c.Login.Users = c.Proposer, log, &guests{of: map[string]string{"fay": "fay"}}
+	})
+	s.do("PUT /v1/znodes/guarded?acl=world:anyone:r").is(201)
+	old := *s.state()
+	old.Rules = znode.SixthRules
+	s.Fail(apitest.Faults{Old: &old})
+	log.take()
+	s.do("PUT /v1/znodes/a?acl=user:fay:r"+basic("fay")).fails(503, wire.Behind)
+	s.putUser("ann", basic("root"), `{}`).fails(503, wire.Behind)
+	s.do("PUT /v1/tree/a\nContent-Type: application/x-ndjson\n\n" + `{"path":"/a","mode":"persistent","data":"","acl":[{"scheme":"group","id":"g","perms":"r"}]}`)
+	if text := log.take(); text != "" {
+		t.Errorf("the log has %q", text)
+	}
+	s.do("PUT /v1/znodes/a?acl=auth::r" + basic("fay")).is(201)
+	var logged command.Command
+	if err := logged.Decode([]byte(log.take())); err != nil {
+		t.Fatal(err)
+	}
+	if txn := logged.Txns[0]; txn.Who == "" || txn.Who != txn.Who.Legacy() || txn.NeedsSeventhRules() {
+		t.Errorf("an older member cannot decode %+v", txn)
+	}
+}
+
+func TestNewCredentialsWorkOnALaggingMember(t *testing.T) {
+	s := start(t, withAccounts)
+	before := s.state()
+	s.addUser("ann")
+	token := s.addToken("ann")
+	s.Fail(apitest.Faults{Old: before})
+	for _, login := range []string{basic("ann"), bearer(token.Secret)} {
+		if got := s.schemesOf(login); !strings.HasPrefix(got, "user:ann") {
+			t.Errorf("%s: %s", login, got)
+		}
+	}
+	// Without a quorum, the member cannot tell a new token from a wrong one, so the client should try another member.
+	s.Fail(apitest.Faults{Old: before, Linearizable: command.ErrNoLeader})
+	s.do("GET /v1/whoami"+bearer(token.Secret)).fails(503, wire.Behind)
+	s.Fail(apitest.Faults{Linearizable: command.ErrNoLeader})
+	s.do("GET /v1/znodes" + bearer(token.Secret)).is(200)
+	s.do("GET /v1/znodes" + basic("ann")).is(200)
+}
+
+// A member that has just started does not know that an account overrides an entry of the users file.
+func TestAStartingMemberUsesTheUsersFileOnlyForDiagnostics(t *testing.T) {
+	s := start(t, withAccounts, func(c *apitest.Config) {
+		c.Login.Users, c.Login.RequireLogin = &guests{of: map[string]string{"fay": "fay"}}, true
+	})
+	s.Fail(apitest.Faults{State: command.ErrBehind, Linearizable: command.ErrNoLeader})
+	s.do("GET /v1/cluster" + basic("fay")).is(200)
+	s.do("PUT /v1/znodes/a"+basic("fay")).fails(503, wire.Behind)
+	s.do("PUT /v1/znodes/a" + basic("root")).is(201)
+}
+
+func TestARemovalIsAcknowledgedAfterReachableMembersHaveIt(t *testing.T) {
+	s := start(t, withAccounts)
+	s.addUser("ann")
+	lagging := func(z znode.Zxid) apitest.Faults {
+		return apitest.Faults{Others: []httpapi.Member{{ID: "n2", Voter: true}}, Reports: map[string]httpapi.Report{"n2": {Ready: true, Zxid: z}}}
+	}
+	s.Fail(lagging(s.state().Zxid))
+	began := time.Now()
+	s.do("DELETE /v1/users/ann" + basic("root")).is(204)
+	if took := time.Since(began); took < time.Second {
+		t.Errorf("the response came after %s, although a member has not applied the removal", took)
+	}
+}
+
+func TestTheSuperusersPasswordInTheUsersFileIsExplained(t *testing.T) {
+	s := start(t, withAccounts, func(c *apitest.Config) { c.Login.Users = &guests{of: map[string]string{"root": "changed"}} })
+	for password, explained := range map[string]bool{"changed": true, "guess": false} {
+		if p := s.do("GET /v1/whoami"+says("root", password)).fails(401, wire.AuthFailed); strings.Contains(p.Detail, "HOLT_SUPER") != explained {
+			t.Errorf("%s: %s", password, p.Detail)
+		}
+	}
+}

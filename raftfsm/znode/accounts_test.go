@@ -1,0 +1,249 @@
+package znode
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+
+	"holt/raftfsm/acl"
+)
+
+func accountRig(t testing.TB) *rig {
+	r := newRig(t)
+	r.SetRules(NewestRules)
+	return r
+}
+
+// changeAs applies a change as the given user, or as the superuser if the name is "root".
+func (r *rig) changeAs(user string, c AccountChange) Code {
+	r.Helper()
+	id := acl.ID{Scheme: acl.User, Name: user}
+	if user == "root" {
+		id = acl.ID{Scheme: acl.Super}
+	}
+	who, _ := acl.NewWho(id)
+	txn := &Txn{Who: who, Ops: []Op{c.Op()}}
+	if err := txn.Validate(); err != nil {
+		r.Fatal(err)
+	}
+	return r.Apply(txn).Code
+}
+
+// modelAccount is an account in the naive model.
+type modelAccount struct {
+	hash   string
+	groups []string
+	tokens map[TokenHash]bool
+}
+
+func applyToModel(model map[string]*modelAccount, caller string, c AccountChange) Code {
+	a := model[c.User]
+	if caller != "root" && (caller != c.User || a == nil || c.Action == RemoveUser || c.SetGroups && !slices.Equal(c.Groups, a.groups)) {
+		return NoAuth
+	}
+	if a == nil && (c.Action != SetUser || c.MustExist) {
+		return NoNode
+	}
+	switch c.Action {
+	case SetUser:
+		if a != nil && c.MustBeNew {
+			return NodeExists
+		} else if a == nil {
+			a = &modelAccount{tokens: map[TokenHash]bool{}}
+			model[c.User] = a
+		}
+		if c.PasswordHash != "" {
+			a.hash = c.PasswordHash
+		}
+		if c.SetGroups {
+			a.groups = c.Groups
+		}
+	case RemoveUser:
+		delete(model, c.User)
+	case CreateToken:
+		for _, other := range model {
+			if other.tokens[c.Token.Hash] {
+				return NodeExists
+			}
+		}
+		a.tokens[c.Token.Hash] = true
+	case RevokeToken:
+		if !a.tokens[c.Token.Hash] {
+			return NoNode
+		}
+		delete(a.tokens, c.Token.Hash)
+	}
+	return OK
+}
+
+func TestAccountsMatchANaiveModel(t *testing.T) {
+	const tokens = 6
+	rng, r, model := rand.New(rand.NewPCG(1, 2)), accountRig(t), map[string]*modelAccount{}
+	users := []string{"ann", "bob", "cid"}
+	for step := range 3000 {
+		c := AccountChange{Action: SetUser + AccountAction(rng.IntN(4)), User: users[rng.IntN(3)]}
+		if c.Action == SetUser {
+			c.PasswordHash, c.MustExist, c.MustBeNew = []string{"", "h1", "h2"}[rng.IntN(3)], rng.IntN(5) == 0, rng.IntN(5) == 0
+			c.Groups, c.SetGroups = [][]string{nil, {"a"}, {"a", "b"}}[rng.IntN(3)], rng.IntN(2) == 0
+		} else {
+			c.Token.Hash[0] = byte(rng.IntN(tokens))
+		}
+		caller := []string{"root", "root", c.User, "bob"}[rng.IntN(4)]
+		before := r.State()
+		accountBefore := fmt.Sprint(before.Accounts.Lookup(c.User))
+		got, want := r.changeAs(caller, c), applyToModel(model, caller, c)
+		if got != want || (got != OK) != (r.Digest() == before.Digest()) || fmt.Sprint(before.Accounts.Lookup(c.User)) != accountBefore {
+			t.Fatalf("step %d: %+v as %s: got %s, want %s; or the digest or the earlier state is wrong", step, c, caller, got, want)
+		}
+		if step%100 == 0 {
+			reloaded := decode(t, r.encoded())
+			if reloaded.Digest() != r.Digest() || reloaded.LiveBytes() != r.liveBytes() {
+				t.Fatalf("step %d: the digest or the size changes in a snapshot", step)
+			}
+			r.Machine = FromState(reloaded)
+		}
+		actual := map[string]*modelAccount{}
+		for a := range r.accounts.All() {
+			actual[a.Name] = &modelAccount{a.PasswordHash, a.Groups, map[TokenHash]bool{}}
+		}
+		for i := range tokens {
+			if a := r.accounts.ByToken(TokenHash{byte(i)}); a != nil {
+				actual[a.Name].tokens[TokenHash{byte(i)}] = a == r.accounts.Get(a.Name)
+			}
+		}
+		if !reflect.DeepEqual(actual, model) {
+			t.Fatalf("step %d: the accounts %v differ from the model", step, slices.Sorted(maps.Keys(actual)))
+		}
+	}
+}
+
+func TestTheDigestCoversEveryFieldOfAnAccount(t *testing.T) {
+	seen := map[Digest]bool{}
+	for _, c := range []AccountChange{
+		{Action: SetUser}, {Action: SetUser, PasswordHash: "h"}, {Action: SetUser, SetGroups: true, Groups: []string{"g"}}, {Action: RemoveUser},
+		{Action: CreateToken}, {Action: CreateToken, Token: Token{Hash: TokenHash{1}}}, {Action: CreateToken, Token: Token{Name: "n"}},
+		{Action: CreateToken, Token: Token{Created: 1}}, {Action: CreateToken, Token: Token{Expires: 1}},
+	} {
+		r := accountRig(t)
+		c.User = "ann"
+		if r.changeAs("root", AccountChange{Action: SetUser, User: "ann"}) != OK || r.changeAs("root", c) != OK || seen[r.State().Digest()] {
+			t.Errorf("%+v failed or does not affect the digest", c)
+		}
+		seen[r.State().Digest()] = true
+	}
+}
+
+func TestExpiredTokensMakeRoomForNewOnes(t *testing.T) {
+	r := accountRig(t).at(1000)
+	r.changeAs("root", AccountChange{Action: SetUser, User: "ann"})
+	add := func(i int) Code {
+		return r.changeAs("ann", AccountChange{Action: CreateToken, User: "ann", Token: Token{Hash: TokenHash{byte(i)}, Expires: int64(2000 + i)}})
+	}
+	for i := range MaxAccountTokens {
+		add(i)
+	}
+	if code := add(MaxAccountTokens); code != QuotaExceeded {
+		t.Errorf("a token above the limit got %s", code)
+	}
+	if r.at(2000); add(MaxAccountTokens) != OK || r.accounts.ByToken(TokenHash{0}) != nil || r.accounts.ByToken(TokenHash{1}) == nil {
+		t.Error("the new token did not replace exactly the expired one")
+	}
+}
+
+func TestTheLargestAccountSurvivesASnapshot(t *testing.T) {
+	r := accountRig(t)
+	c := AccountChange{Action: SetUser, User: fmt.Sprintf("%0*d", MaxAccountNameBytes, 0), PasswordHash: fmt.Sprintf("%0*d", MaxPasswordHashBytes, 0), SetGroups: true}
+	for i := range MaxAccountGroups {
+		c.Groups = append(c.Groups, fmt.Sprintf("%0*d", acl.MaxGroupBytes, i))
+	}
+	r.changeAs("root", c)
+	for i := range MaxAccountTokens {
+		token := Token{TokenHash{byte(i)}, fmt.Sprintf("%0*d", MaxTokenNameBytes, i), 1 << 62, 1 << 62}
+		r.changeAs("root", AccountChange{Action: CreateToken, User: c.User, Token: token})
+	}
+	if a := decode(t, r.encoded()).Accounts.Get(c.User); a == nil || len(a.Tokens) != MaxAccountTokens {
+		t.Errorf("got %+v", a)
+	}
+}
+
+func TestMalformedAccountOpsAndSnapshotsAreRejected(t *testing.T) {
+	valid := AccountChange{Action: SetUser, User: "ann", PasswordHash: "h", SetGroups: true, Groups: []string{"a", "b"}}
+	op := valid.Op()
+	var invalid []Txn
+	for n := range len(op.Data) {
+		invalid = append(invalid, Txn{Ops: []Op{{Kind: ChangeAccount, Path: Root, Data: op.Data[:n]}}})
+	}
+	for _, c := range []AccountChange{{User: "ann"}, {Action: SetUser}, {Action: SetUser, User: "ann", Groups: []string{"b", "a"}}} {
+		invalid = append(invalid, Txn{Ops: []Op{c.Op()}})
+	}
+	invalid = append(invalid, Txn{Ops: []Op{op, create("/a")}}, Txn{Ops: []Op{op}, Once: &Once{}},
+		Txn{Ops: []Op{{Kind: ChangeAccount, Path: Root, Data: op.Data + "x"}}}, Txn{Ops: []Op{{Kind: ChangeAccount, Path: path("/a"), Data: op.Data}}})
+	for _, txn := range invalid {
+		if txn.Validate() == nil {
+			t.Errorf("%+v is valid", txn)
+		}
+	}
+	r := accountRig(t)
+	r.changeAs("root", valid)
+	r.changeAs("root", AccountChange{Action: CreateToken, User: "ann", Token: Token{Name: "n"}})
+	damage(t, r.encoded())
+}
+
+func TestRestoreKeepsAccountsUnlessAccessIsRestored(t *testing.T) {
+	r := accountRig(t)
+	r.changeAs("root", AccountChange{Action: SetUser, User: "ann"})
+	backup := decode(t, encode(t, r.State().Plain()))
+	r.changeAs("root", AccountChange{Action: RemoveUser, User: "ann"})
+	if r.Restore(backup); r.State().Accounts.Get("ann") != nil {
+		t.Error("an old backup brought back a removed account")
+	}
+	if r.RestoreWithAccess(backup); r.State().Accounts.Get("ann") == nil {
+		t.Error("a restore with access did not bring back the account")
+	}
+	fresh := accountRig(t)
+	if fresh.Restore(backup); fresh.State().Accounts.Get("ann") == nil {
+		t.Error("a cluster without accounts did not get those of the backup")
+	}
+}
+
+// Older members cannot decode the schemes user and group, so such a backup must not claim the first rules.
+func TestABackupThatNamesUsersKeepsItsRules(t *testing.T) {
+	r := accountRig(t)
+	op := create("/a")
+	op.ACL = guard(acl.ID{Scheme: acl.User, Name: "ann"}, acl.All)
+	if r.do(op); r.State().Plain().Rules < SeventhRules {
+		t.Error("the backup would be sent to older members")
+	}
+}
+
+func TestTheIndexOfDigestEntriesFollowsTheTree(t *testing.T) {
+	rng, r := rand.New(rand.NewPCG(3, 4)), accountRig(t)
+	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	lists := []acl.List{{}, guard(acl.DigestOf("ann", "1"), acl.All), guard(acl.DigestOf("ann", "2"), acl.Read), guard(acl.DigestOf("bob", "1"), acl.All)}
+	for step := range 2000 {
+		var ops []Op
+		for range 1 + rng.IntN(3) { // Many of these transactions are rolled back.
+			p, l := []string{"/a", "/b", "/a/c"}[rng.IntN(3)], lists[rng.IntN(len(lists))]
+			ops = append(ops, []Op{{Kind: Put, Path: path(p), ACL: l, Parents: true}, SetACLOp(path(p), l), DeleteTreeOp(path(p))}[rng.IntN(3)])
+		}
+		r.Apply(&Txn{Who: super, Ops: ops})
+		states := []*State{r.State()}
+		if step%100 == 0 {
+			states = append(states, decode(t, r.encoded()))
+		}
+		for _, s := range states {
+			for _, user := range []string{"ann", "bob"} {
+				want := false
+				for n := range s.Tree.All() {
+					want = want || slices.Contains(slices.Collect(n.acl.DigestUsers()), user)
+				}
+				if s.HasDigestEntry(user) != want {
+					t.Fatalf("step %d: HasDigestEntry(%s) is not %t", step, user, want)
+				}
+			}
+		}
+	}
+}

@@ -1,0 +1,146 @@
+package login
+
+import (
+	"context"
+	"crypto/subtle"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// Password verifies a user's password or token and adds the login to id. Failures count against the address from. The
+// error is an *Error, and then id is unchanged.
+func (a *Authenticator) Password(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
+	return a.password(ctx, id, user, password, from, false)
+}
+
+// DiagnosticPassword is like Password, for a request that only reports the health of this member. If the member has not
+// caught up and so does not know the accounts, it relies on the users file alone instead of failing.
+func (a *Authenticator) DiagnosticPassword(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
+	return a.password(ctx, id, user, password, from, true)
+}
+
+func (a *Authenticator) password(ctx context.Context, id *Identity, user, password string, from netip.Addr, diagnostic bool) error {
+	if problem := acl.CheckUser(user); problem != "" {
+		return &Error{Detail: problem}
+	}
+	if IsToken(password) && !a.IsReserved(user) {
+		return a.tokenOf(ctx, id, user, password)
+	}
+	accounts, behind := a.cfg.Accounts.Current()
+	c, caller := a.claim(id, accounts, user, password), source{user, site(from)}
+	if c.role != roleUnverified && behind == nil && a.passwords.hasLoggedIn(caller, a.passwords.cacheKey(user, password), c.hash) {
+		return id.add(c)
+	}
+	// The account may have just been created or changed through another member. Only a superuser can create the first.
+	confirmed := true
+	if !a.IsReserved(user) && (a.HasSuperuser() || accounts.Any()) {
+		if accounts, confirmed = a.refreshAccounts(ctx, accounts); !confirmed && behind != nil && !diagnostic {
+			return &Error{Transient: true, Detail: "this member cannot verify logins until it has caught up with the cluster"}
+		}
+		c = a.claim(id, accounts, user, password)
+	}
+	if c.role == roleUnverified {
+		return id.add(c)
+	}
+	switch a.passwords.check(ctx, caller, password, c.hash, a.matcher(&c)) {
+	case rejected:
+		err := a.failed(c.knownUser(), fmt.Sprintf("login failed for user %.100q: %s", user, a.rejectionReason(&c)))
+		if err.Transient = !confirmed && accounts.Any(); err.Transient {
+			err.Detail += ", according to this member, which cannot reach a quorum to check for recent changes"
+		}
+		return err
+	case rateLimited:
+		a.cfg.OnFailure(true)
+		return &Error{Throttled: true, User: c.knownUser(), Detail: "too many logins have failed from this address or for this user; retry later"}
+	case overloaded:
+		return errOverloaded
+	}
+	return id.add(c)
+}
+
+// claim returns the credential that a user has if the password is correct. Its hash is "" if no password is correct.
+func (a *Authenticator) claim(id *Identity, accounts *znode.Accounts, user, password string) credential {
+	c := credential{user: user, password: password}
+	switch account := accounts.Lookup(user); {
+	case user == a.superuser():
+		c.role, c.hash = roleSuperuser, a.cfg.Super
+		a.ignoredHash(user) // The lookup makes the users file notice, and warn about, a change to this entry.
+	case user == MemberUser && a.cfg.MemberPassword != "":
+		c.role, c.hash = roleMember, a.cfg.MemberPassword
+	case account != nil:
+		c.role, c.hash, c.groups, c.account = roleAccount, account.PasswordHash, account.Groups, account
+	case a.cfg.Users != nil:
+		c.role, c.hash = roleFileUser, a.cfg.Users.Hash(user)
+	case a.cfg.RequireLogin && (accounts.Any() || id.cert == nil && a.HasSuperuser()):
+		// The name is unknown. Without accounts, a client that a certificate admits may still add a plain digest.
+		c.role = roleAccount
+	}
+	return c
+}
+
+// ignoredHash returns the hash in the users file of a user to whom the file does not apply, or "".
+func (a *Authenticator) ignoredHash(user string) string {
+	if a.cfg.Users == nil {
+		return ""
+	}
+	return a.cfg.Users.Hash(user)
+}
+
+// rejectionReason explains a wrong password. Only a client that knows the password in the users file learns that the
+// file is overridden.
+func (a *Authenticator) rejectionReason(c *credential) string {
+	if hash := a.ignoredHash(c.user); c.role == roleSuperuser && hash != "" {
+		// No user name contains a colon, so this result is cached apart from those of real logins.
+		if a.passwords.recheck(":"+c.user, c.password, hash, a.cfg.Users.Fits) == accepted {
+			return "this is the password in the users file, but the superuser's password is set by HOLT_SUPER"
+		}
+	}
+	return "unknown user or wrong password"
+}
+
+// knownUser returns the user's name if the user exists. An unknown name is not logged, since it may be a password that
+// was typed in the wrong field.
+func (c *credential) knownUser() string {
+	if c.hash == "" && c.account == nil {
+		return ""
+	}
+	return c.user
+}
+
+// matcher returns the function that compares a password with the hash of c.
+func (a *Authenticator) matcher(c *credential) func(hash, password string) bool {
+	switch user := c.user; c.role {
+	case roleSuperuser:
+		return func(digest, password string) bool { return equal(digest, acl.DigestOf(user, password).Name) }
+	case roleMember:
+		return equal
+	case roleFileUser:
+		return a.cfg.Users.Fits
+	default:
+		return MatchesHash
+	}
+}
+
+// equal compares two secrets in constant time.
+func equal(a, b string) bool { return subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+
+// superuser returns the name of the superuser, or "" if there is none.
+func (a *Authenticator) superuser() string {
+	name, _, _ := strings.Cut(a.cfg.Super, ":")
+	return name
+}
+
+// IsReserved reports whether user is the login name of the superuser or of the members, which no account can have.
+func (a *Authenticator) IsReserved(user string) bool {
+	return user == MemberUser || user == a.superuser()
+}
+
+// failed counts a failed login and returns its error.
+func (a *Authenticator) failed(user, detail string) *Error {
+	a.cfg.OnFailure(false)
+	return &Error{User: user, Detail: detail}
+}
