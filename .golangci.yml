@@ -92,7 +92,7 @@ linters:
         login:
           list-mode: strict
           files: ["**/sessions/login/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/certs]
+          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/certs, holt/raftfsm/znode, golang.org/x/crypto/bcrypt]
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
@@ -195,7 +195,7 @@ linters:
         users:
           list-mode: strict
           files: ["**/cmd/holt/users/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/atomicfile, holt/raftfsm/acl, golang.org/x/crypto/bcrypt]
+          allow: [$gostd, holt/cmd/holt/atomicfile, holt/raftfsm/acl, holt/sessions/login, golang.org/x/crypto/bcrypt]
         leash:
           list-mode: strict
           files: ["**/cmd/holt/leash/*.go", "!$test"]

@@ -75,6 +75,14 @@ var walks = map[string][]string{
 	"POST /v1/keepalive":            {"/v1/keepalive\n\n" + `{"sessions":[]}`},
 	"GET /v1/sessions/{id}/watches": {"*/v1/sessions/ID/watches"},
 
+	"GET /v1/users":                       {"/v1/users"},
+	"GET /v1/users/{name}":                {"/v1/users/ann"},
+	"PUT /v1/users/{name}":                {"/v1/users/ann\n\n{}"},
+	"DELETE /v1/users/{name}":             {"/v1/users/ann"},
+	"GET /v1/users/{name}/tokens":         {"/v1/users/ann/tokens"},
+	"POST /v1/users/{name}/tokens":        {"/v1/users/ann/tokens"},
+	"DELETE /v1/users/{name}/tokens/{id}": {"/v1/users/ann/tokens/0123456789abcdef"},
+
 	"DELETE /v1/cluster/members/{id}":  {"/v1/cluster/members/nobody"},
 	"POST /v1/sessions/{id}/keepalive": {"/v1/sessions/MINE/keepalive"},
 	"POST /v1/sessions/{id}/watches":   {"*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"data"}`, "*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"children"}`},

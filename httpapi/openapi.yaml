@@ -22,8 +22,9 @@ info:
     If a request has an `X-Request-Id` of 1 to 64 letters, digits, dots, underscores and hyphens, the member includes
     the ID in the response, whatever its status, and in the log. Any other value is ignored.
 
-    `Authorization: Basic` identifies the caller. Any user name and password form a `digest` identity that ACLs can
-    refer to. If the member has a users file, only the users in that file are accepted. The client's address is another
+    `Authorization: Basic` or `Bearer` identifies the caller. An account needs its password or one of its tokens, and
+    ACLs refer to it as `user` and `group`. Other names must be in the users file if the member has one. Without that
+    file and `HOLT_REQUIRE_LOGIN`, any other name and password form a `digest` identity. The client's address is another
     identity, `ip`. A request that is not permitted gets 403 `no_auth`. Invalid credentials get 401 `auth_failed` and
     are never treated as anonymous. Listings, trees and streams omit the znodes that the caller has no permission to
     read.
@@ -36,11 +37,12 @@ info:
     size limit gets 431.
 servers:
   - {url: /, description: "The member that served this document."}
-security: [{}, {login: []}]
+security: [{}, {login: []}, {token: []}]
 tags:
   - {name: znodes, description: "Read and write the tree of znodes."}
   - {name: locks, description: "Locks and leader election."}
   - {name: sessions, description: "Sessions, watches and event streams."}
+  - {name: users, description: "Accounts, groups and tokens."}
   - {name: operating, description: "Cluster membership, health and limits."}
 paths:
   /v1/znodes:
@@ -2066,6 +2068,242 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/users:
+    get:
+      operationId: getUsers
+      tags: [users]
+      summary: List the accounts
+      description: |
+        Only a superuser can list the accounts. The users in a users file are not included.
+      parameters:
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The accounts, sorted by name.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Users"}
+              example: {users: [{name: ann, groups: [pay], has_password: true, tokens: 1}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/users/{name}:
+    parameters:
+      - {$ref: "#/components/parameters/userName"}
+    get:
+      operationId: getUser
+      tags: [users]
+      summary: Get an account
+      description: |
+        A superuser can read any account, and other users can read their own.
+      parameters:
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The account.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/User"}
+              example: {name: ann, groups: [pay], has_password: true, tokens: 1}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putUser
+      tags: [users]
+      summary: Create an account, or change its password or groups
+      description: |
+        An omitted field keeps its value. A superuser can change any account, and other users can change their own
+        password. A token cannot set a password. The first account requires `HOLT_SUPER`. The response is sent once every
+        reachable member has applied the change, or after a second.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+        - {name: If-Match, in: header, description: "With `*`, the account must exist.", schema: {type: string}}
+        - {name: If-None-Match, in: header, description: "With `*`, the account must not exist.", schema: {type: string}}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/UserUpdate"}
+            example: {password: correct horse, groups: [pay]}
+      responses:
+        "200":
+          description: The account was changed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/User"}
+              example: {name: ann, groups: [pay], has_password: true, tokens: 1}
+        "201":
+          description: The account was created.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/User"}
+              example: {name: ann, groups: [pay], has_password: true, tokens: 1}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/AccountUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deleteUser
+      tags: [users]
+      summary: Remove an account and its tokens
+      description: |
+        Only a superuser can remove an account. The user's open streams, pipelines, long polls and lock waits end within a
+        second. The name then gets 401 until the account is created again.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The account was removed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/AccountUnknown"}
+  /v1/users/{name}/tokens:
+    parameters:
+      - {$ref: "#/components/parameters/userName"}
+    get:
+      operationId: getTokens
+      tags: [users]
+      summary: List an account's tokens
+      description: |
+        The list contains neither secrets nor expired tokens.
+      parameters:
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The tokens, oldest first.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Tokens"}
+              example: {tokens: [{id: 9f86d081884c7d65, name: deploy, created: "2026-03-01T09:30:00Z", expires: "2026-03-31T09:30:00Z"}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    post:
+      operationId: postToken
+      tags: [users]
+      summary: Create a token
+      description: |
+        The caller must be the user or a superuser, and must have logged in with a password. Only this response contains
+        the token, because the cluster stores only its hash.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewToken"}
+            example: {name: deploy, ttl: 720h}
+      responses:
+        "201":
+          description: The token was created.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/IssuedToken"}
+              example: {id: 9f86d081884c7d65, name: deploy, created: "2026-03-01T09:30:00Z", expires: "2026-03-31T09:30:00Z", token: holt_000102030405060708090a0b0c0d0e0f1011121314151617}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/AccountUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/users/{name}/tokens/{id}:
+    parameters:
+      - {$ref: "#/components/parameters/userName"}
+      - {name: id, in: path, required: true, description: "The ID of a token.", schema: {type: string}}
+    delete:
+      operationId: deleteToken
+      tags: [users]
+      summary: Revoke a token
+      description: |
+        The token's open streams, pipelines, long polls and lock waits end within a second.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The token was revoked.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoUser"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/AccountUnknown"}
   /v1/sync:
     post:
       operationId: postSync
@@ -2587,8 +2825,15 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
 components:
   securitySchemes:
-    login: {type: http, scheme: basic, description: "A user name and password, which ACLs refer to with the `digest` scheme."}
+    login: {type: http, scheme: basic, description: "A user name, and that user's password or token."}
+    token: {type: http, scheme: bearer, description: "A token of an account."}
   parameters:
+    userName:
+      name: name
+      in: path
+      required: true
+      description: The name of an account.
+      schema: {type: string, minLength: 1, maxLength: 128}
     memberID:
       name: id
       in: path
@@ -3186,6 +3431,26 @@ components:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:no_member", title: The member does not exist, status: 404, detail: "there is no member \"n4\"", code: no_member, path: "", zxid: 42, retryable: false}
+    NoUser:
+      description: The user has no account (`no_user`), or the account has no such token (`no_token`).
+      headers:
+        Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        Cache-Control: {$ref: "#/components/headers/CacheControl"}
+        X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
+          example: {type: "urn:holt:problem:no_user", title: The user does not exist, status: 404, detail: "user \"ann\" has no account", code: no_user, path: "", zxid: 42, retryable: false}
+    AccountUnknown:
+      description: The change may or may not have been applied. Read the account and its tokens to find out.
+      headers:
+        Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        Cache-Control: {$ref: "#/components/headers/CacheControl"}
+        X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
+          example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the change may or may not have been applied", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     ReconfigConflict:
       description: |
         The membership was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
@@ -4088,6 +4353,53 @@ components:
         raft_addr: {type: string, maxLength: 261, description: "The host:port at which the other members reach this member. A host name is resolved on every connection attempt."}
         url: {type: string, maxLength: 1024, description: "The URL at which clients reach the member."}
         voter: {type: boolean, default: true, description: "Whether the member should vote. False adds it as an observer."}
+    User:
+      type: object
+      required: [name, groups, has_password, tokens]
+      properties:
+        name: {type: string, description: "The user name, which ACLs refer to as `user:NAME`."}
+        groups: {type: array, items: {type: string}, description: "The account's groups, sorted by name. ACLs refer to them as `group:NAME`."}
+        has_password: {type: boolean, description: "False if the account can log in only with tokens."}
+        tokens: {type: integer, description: "The number of tokens that have not expired."}
+    Users:
+      type: object
+      required: [users]
+      properties:
+        users: {type: array, items: {$ref: "#/components/schemas/User"}}
+    UserUpdate:
+      type: object
+      additionalProperties: false
+      properties:
+        password: {type: string, minLength: 1, maxLength: 72, description: "The new password, of at most 72 bytes."}
+        groups: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 64}, description: "All groups of the account. Members of the group `superusers` have every permission."}
+    Token:
+      type: object
+      required: [id, name, created]
+      properties:
+        id: {type: string, description: "The public identifier, by which the token is revoked."}
+        name: {type: string, description: "The token's label. It may be empty."}
+        created: {type: string, format: date-time, description: "When the token was created."}
+        expires: {type: string, format: date-time, description: "When the token expires. It is absent if the token never expires."}
+    Tokens:
+      type: object
+      required: [tokens]
+      properties:
+        tokens: {type: array, items: {$ref: "#/components/schemas/Token"}}
+    NewToken:
+      type: object
+      additionalProperties: false
+      properties:
+        name: {type: string, maxLength: 128, description: "A label for people."}
+        ttl: {type: string, description: "The token's lifetime as a duration, such as `720h`. Without it, the token never expires."}
+    IssuedToken:
+      type: object
+      required: [id, name, created, token]
+      properties:
+        id: {type: string, description: "The public identifier, by which the token is revoked."}
+        name: {type: string, description: "The token's label. It may be empty."}
+        created: {type: string, format: date-time, description: "When the token was created."}
+        expires: {type: string, format: date-time, description: "When the token expires. It is absent if the token never expires."}
+        token: {type: string, description: "The secret, for `Authorization: Bearer`."}
     NewLeader:
       type: object
       additionalProperties: false
@@ -4211,6 +4523,8 @@ components:
         - no_node
         - no_watch
         - no_member
+        - no_user
+        - no_token
         - no_route
         - method_not_allowed
         - node_exists
@@ -4220,6 +4534,7 @@ components:
         - reconfig_unsafe
         - session_expired
         - bad_version
+        - user_exists
         - too_large
         - wrong_host
         - idempotency_mismatch

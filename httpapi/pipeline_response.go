@@ -21,6 +21,8 @@ const pipelineWriteBytes = 64 << 10
 // client accepted all of them.
 func (p *pipeline) write() bool {
 	gone, ending := p.req.r.Context().Done(), p.req.api.ending
+	revoked, stopWatching := p.req.watchLogin()
+	defer stopWatching()
 	if p.req.r.ProtoMajor == 1 {
 		// Over HTTP/1, a read error also cancels the context, although the client may still be reading. Only a failed
 		// write shows that it is gone.
@@ -37,6 +39,8 @@ func (p *pipeline) write() bool {
 		case <-ending:
 			ending = nil
 			p.halt(newProblem(wire.ShuttingDown, "this server is shutting down"), false)
+		case err := <-revoked:
+			p.halt(err, false)
 		case <-gone:
 			gone = nil
 			p.clientGone()

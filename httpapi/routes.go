@@ -25,6 +25,7 @@ func (a *API) route() {
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
 	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
+	a.routeUsers()
 	a.on("GET", "/v1/whoami", endpoint{handle: a.getWhoAmI})
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})

@@ -85,6 +85,8 @@ func (s *stream) ending() bool {
 // live delivers events until the stream ends.
 func (s *stream) live() error {
 	gone := s.req.r.Context().Done()
+	revoked, stopWatching := s.req.watchLogin()
+	defer stopWatching()
 	for !s.done {
 		var err error
 		select {
@@ -96,6 +98,8 @@ func (s *stream) live() error {
 			err = s.deliverLast()
 		case <-s.sub.Done():
 			err = s.deliverLast()
+		case <-revoked:
+			err = errEnding // The client learns the reason when it reconnects.
 		case <-gone:
 			err = errGone
 		}
@@ -175,7 +179,7 @@ func appendRetry(b []byte) []byte { return codec.AppendRetry(b, minRetry+rand.N(
 // deliver sends one batch of pending messages with a single flush. If more are pending, the subscription stays ready.
 func (s *stream) deliver() error {
 	n, upTo, lost, err := s.sub.Take(s.batch[:])
-	if err != nil {
+	if err != nil || s.req.checkLogin() != nil {
 		return errEnding
 	}
 	defer clear(s.batch[:n])

@@ -46,7 +46,8 @@ type clientCommands struct {
 	Snapshot snapshotCmd `cmd:"" group:"cluster" help:"Save, verify and restore backups."`
 
 	ACL    aclCmd    `cmd:"" name:"acl" group:"access" exits:"3,6,7" help:"Print or set a znode's access control list (ACL)."`
-	Users  userCmd   `cmd:"" name:"user" group:"access" help:"Manage the users file."`
+	Users  userCmd   `cmd:"" name:"user" group:"access" help:"Manage the users and their groups."`
+	Token  tokenCmd  `cmd:"" group:"access" help:"Create, list and revoke the tokens of a user."`
 	Digest digestCmd `cmd:"" group:"access" help:"Print a user's digest for ACLs and HOLT_SUPER."`
 	Certs  certsCmd  `cmd:"" group:"access" help:"Create and renew TLS certificates for development."`
 

@@ -57,6 +57,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.reap(op, z)
 	case Heard:
 		return m.applyHeard(op)
+	case ChangeAccount:
+		return m.changeAccount(op)
 	case SetACL:
 		return m.setACL(op)
 	case SetQuota:

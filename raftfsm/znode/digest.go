@@ -15,7 +15,7 @@ const DigestVersion = 1
 // collide with a probability of 2^-64. It detects accidental divergence and is not cryptographically secure.
 //
 // The digest covers the zxid, the time, every znode (path, data, stat and ACL), live and ended sessions, their
-// watches, and the policies. It excludes the history and the stored outcomes, which can differ between healthy members after an upgrade.
+// watches, the policies and the accounts. It excludes the history and the stored outcomes, which can differ between healthy members after an upgrade.
 //
 // Each znode and session is hashed separately and the hashes are added up, so a change costs two hashes regardless of
 // the size of the tree. Snapshots do not store the sums; the decoder recomputes them.
@@ -26,13 +26,13 @@ func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
 // Digest returns the digest of s in O(1) time.
 func (s *State) Digest() Digest {
-	optional := s.Settings.hash(s.overage) + s.Quotas.sum + s.Versions.hash() + s.Policies.digestSum()
+	optional := s.Settings.hash(s.overage) + s.Quotas.sum + s.Versions.hash() + s.Policies.digestSum() + s.Accounts.digestSum()
 	return digest(s.Zxid, s.Time, s.Tree, s.Sessions, optional)
 }
 
 // Digest returns the digest of the current state without creating a State.
 func (m *Machine) Digest() Digest {
-	optional := m.settings.hash(m.overage) + m.quotas.sum + m.versions.hash() + m.policies.digestSum()
+	optional := m.settings.hash(m.overage) + m.quotas.sum + m.versions.hash() + m.policies.digestSum() + m.accounts.digestSum()
 	return digest(m.zxid, m.time, m.tree, m.sessions, optional)
 }
 

@@ -16,6 +16,7 @@ var optionalSections = []optionalSection{
 	settingsSection,
 	quotasSection,
 	{sectionPolicies, hasPolicies, (*encoder).policies, (*decoder).policies},
+	{sectionAccounts, hasAccounts, (*encoder).accounts, (*decoder).accounts},
 	versionsSection,
 	generationsSection,
 }

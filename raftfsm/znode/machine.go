@@ -22,6 +22,7 @@ type Machine struct {
 	quotas   Quotas
 	charges  quotaCharges // reusable buffer
 	policies *Policies
+	accounts *Accounts
 
 	versions     Versions
 	versionIndex versionIndex
@@ -65,6 +66,8 @@ type State struct {
 	Outcomes Outcomes
 	// Policies holds the permissions of subtrees. It is nil if there are none.
 	Policies *Policies
+	// Accounts holds the replicated users and their tokens. It is nil if there has never been one.
+	Accounts *Accounts
 	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
 	// a zxid.
 	Rules Rules
@@ -94,7 +97,7 @@ func FromState(s *State) *Machine {
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
 		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
-		policies: s.Policies,
+		policies: s.Policies, accounts: s.Accounts,
 	}
 	m.index = m.outcomes.index()
 	m.adoptVersions(s)
@@ -118,7 +121,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
-		Policies: m.policies,
+		Policies: m.policies, Accounts: m.accounts,
 	}
 }
 

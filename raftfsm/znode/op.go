@@ -68,6 +68,8 @@ const (
 	SetPolicy
 	// RemovePolicy removes the policy that is attached to a path.
 	RemovePolicy
+	// ChangeAccount changes an account or its tokens. It must be the only op in its transaction. See AccountChange.
+	ChangeAccount
 	kinds
 )
 
@@ -81,6 +83,8 @@ var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: 
 	EraseHistory: "erase_history",
 	SetPolicy:    "set_policy",
 	RemovePolicy: "remove_policy",
+
+	ChangeAccount: "change_account",
 }
 
 func (k Kind) String() string {
@@ -218,6 +222,8 @@ func (op *Op) Grows() bool {
 	switch op.Kind {
 	case Create, Put, Set, OpenSession, AddWatch, Load, SetACL, SetPolicy:
 		return true
+	case ChangeAccount:
+		return op.growsAccounts()
 	}
 	return false
 }
@@ -246,14 +252,14 @@ func (op *Op) Validate() error {
 		return fmt.Errorf("unknown kind of op %d", op.Kind)
 	case len(op.Data) > MaxDataBytes:
 		return fmt.Errorf("the data is %d bytes; the limit is %d", len(op.Data), MaxDataBytes)
-	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota:
+	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota && op.Kind != ChangeAccount:
 		return fmt.Errorf("%s takes no data", op.Kind)
 	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL && op.Kind != SetPolicy:
 		return fmt.Errorf("%s takes no ACL", op.Kind)
 	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
 	}
-	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota, op.validatePreserved} {
+	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota, op.validatePreserved, op.validateAccountChange} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -383,7 +389,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case (op.isSessionOp() || op.isPolicyOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory) && len(t.Ops) > 1:
+	case (op.isSessionOp() || op.isPolicyOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory || op.Kind == ChangeAccount) && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
 		return fmt.Errorf("this %s op requires a session", op.Kind)
@@ -393,7 +399,7 @@ func (t *Txn) validateSession(op *Op) error {
 		return fmt.Errorf("%s cannot be sent within a session", op.Kind)
 	case t.Session == nil && op.Kind == CheckSession && op.Session.Owner == 0:
 		return fmt.Errorf("%s requires a session or a session's owner name", op.Kind)
-	case t.Once != nil && (op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Reap || op.Kind == Heard):
+	case t.Once != nil && (op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Reap || op.Kind == Heard || op.Kind == ChangeAccount):
 		return fmt.Errorf("%s takes no idempotency key because it is safe to repeat", op.Kind)
 	case t.Once == nil && op.Kind == OpenSession && op.Session.Seal != Seal{}:
 		return fmt.Errorf("%s has a seal but no idempotency key", op.Kind)

@@ -31,6 +31,8 @@ type Policies struct {
 	maxDepth int    // depth of the deepest policy
 	bytes    int    // sum of Policy.bytes
 	sum      uint64 // sum of Policy.hash
+
+	digestUsers map[string]bool // the user names in digest entries
 }
 
 // newPolicies returns the table with the given content, and takes ownership of the map.
@@ -38,12 +40,15 @@ func newPolicies(byPath map[string]acl.List) *Policies {
 	if len(byPath) == 0 {
 		return nil
 	}
-	t := &Policies{byPath: byPath}
+	t := &Policies{byPath: byPath, digestUsers: map[string]bool{}}
 	for path, l := range byPath { // The totals do not depend on the order.
 		p := Policy{Path{path}, l}
 		t.maxDepth = max(t.maxDepth, p.Path.Depth())
 		t.bytes += p.bytes()
 		t.sum += p.hash()
+		for user := range l.DigestUsers() {
+			t.digestUsers[user] = true
+		}
 	}
 	return t
 }

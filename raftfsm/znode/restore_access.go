@@ -11,6 +11,7 @@ type accessPart struct {
 
 var accessParts = []accessPart{
 	{"policies", hasPolicies, func(m *Machine, backup *State) { m.policies = backup.Policies }},
+	{"accounts", hasAccounts, func(m *Machine, backup *State) { m.accounts = backup.Accounts }},
 	{"quotas", func(s *State) bool { return s.Quotas.Len() > 0 }, func(m *Machine, backup *State) { m.restoreQuotas(backup, true) }},
 }
 

@@ -20,7 +20,7 @@ func (s *State) Plain() *State {
 	plain := *s
 	plain.Rules = FirstRules
 	plain.Settings, plain.overage, plain.Outcomes = Settings{}, 0, Outcomes{}
-	if s.Tree.HasNullData() || len(s.AccessParts()) > 0 {
+	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {
 		plain.Rules = SeventhRules // No older format can store these.
 	}
 	plain.Versions = Versions{}

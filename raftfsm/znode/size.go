@@ -82,6 +82,7 @@ func (s *State) LiveBytes() int64 {
 	size := s.Tree.size + s.Sessions.size
 	size += s.Quotas.size
 	size += s.Policies.size()
+	size += s.Accounts.size()
 	return size
 }
 
@@ -90,6 +91,7 @@ func (m *Machine) liveBytes() int64 {
 	size := m.tree.size + m.sessions.size
 	size += m.quotas.size
 	size += m.policies.size()
+	size += m.accounts.size()
 	return size
 }
 

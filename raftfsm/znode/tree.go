@@ -21,6 +21,8 @@ type Tree struct {
 	nulls   int                  // number of znodes whose data is null
 	sum     uint64               // sum of the hashes of all znodes
 	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
+
+	digestUsers *btree.Map[string, int] // number of digest entries for each user name; may be nil if there are none
 }
 
 // dueAt is an entry in the expiry index.
@@ -111,6 +113,9 @@ func (t *Tree) Copy() *Tree {
 	if t.due != nil {
 		c.due = t.due.Copy()
 	}
+	if t.digestUsers != nil && t.digestUsers.Len() > 0 {
+		c.digestUsers = t.digestUsers.Copy()
+	}
 	return c
 }
 
@@ -165,6 +170,7 @@ func (t *Tree) set(n *Znode) (old *Znode) {
 		t.unindexExpiry(old)
 	}
 	t.indexExpiry(n)
+	t.recountDigests(n, old)
 	return old
 }
 
@@ -172,6 +178,7 @@ func (t *Tree) remove(n *Znode) {
 	if gone, ok := t.znodes.Delete(n); ok {
 		t.updateTotals(gone, -1)
 		t.unindexExpiry(gone)
+		t.countDigests(gone.acl, -1)
 	}
 }
 
@@ -209,6 +216,7 @@ func (t *Tree) unindexExpiry(n *Znode) {
 // load appends n, which must sort after every znode in the tree.
 func (t *Tree) load(n *Znode) {
 	t.znodes.Load(n)
+	t.countDigests(n.acl, +1)
 	t.updateTotals(n, +1)
 	t.indexExpiry(n)
 }

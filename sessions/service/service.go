@@ -78,6 +78,7 @@ func New(cfg Config) (*Service, error) {
 		return nil, errors.New("service: Proposer, Reader, Sessions, Hub and Logger are required")
 	}
 	settings := cfg.Settings.withDefaults()
+	cfg.Login.Accounts = accountReader{cfg.Reader}
 	logins, loginErr := login.New(cfg.Login)
 	cfg.Limits.Logger = cfg.Logger
 	cfg.Limits.MaxSessions, cfg.Limits.MaxWatches = cmp.Or(cfg.Limits.MaxSessions, znode.MaxSessions), cmp.Or(cfg.Limits.MaxWatches, znode.MaxWatches)

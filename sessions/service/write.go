@@ -37,6 +37,9 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}
+	if err := s.logins.Check(&c.Identity); err != nil { // A request can take long to arrive, or consist of many writes.
+		return nil, err
+	}
 	txns := newTxn(ops)
 	txn := &txns[0]
 	if err := s.checkSessionBeforeWrite(ctx, c, &txn.Ops[0], key != ""); err != nil {
