@@ -40,6 +40,7 @@ func (a *API) postMember(req *request) error {
 	if err != nil {
 		return err
 	}
+	req.auditTarget = spec.Name
 	if !req.caller.Identity.IsMemberNamed(spec.Name) {
 		if err := a.service.RequireSuperuser(&req.caller); err != nil {
 			return err
@@ -68,6 +69,7 @@ func (a *API) deleteMember(req *request) error {
 	if err := checkMemberName(name); err != nil {
 		return err
 	}
+	req.auditTarget = name
 	err = req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.RemoveMember(ctx, name) })
 	if err != nil {
 		return err
@@ -93,6 +95,7 @@ func (a *API) postLeader(req *request) error {
 			return err
 		}
 	}
+	req.auditTarget = body.ID
 	err := req.changeMembership(func(ctx context.Context) error { return a.cfg.Cluster.Transfer(ctx, body.ID) })
 	if err != nil {
 		return err

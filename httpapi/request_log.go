@@ -77,6 +77,7 @@ func (req *request) logAccess(took time.Duration) {
 	if client := req.api.forwardedFor(req.r); client.IsValid() {
 		attrs = append(attrs, slog.String("client", client.String()))
 	}
+	attrs = req.appendCaller(attrs)
 	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, "request", attrs...)
 }
 

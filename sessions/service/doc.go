@@ -12,6 +12,7 @@
 //   - A request in a session fails once the session has ended, and renews it otherwise (session.go).
 //   - A Subscription delivers only the events that the caller may see, and AwaitEvents keeps a response from
 //     overtaking the events that precede it (events.go).
+//   - Writes, denials, failed logins and administrative actions are recorded in the audit log (audit.go).
 //
 // A write has three possible outcomes, which are never confused. It was applied or rejected, and there is a
 // znode.Result; it was certainly not applied, and there is an error; or its outcome is unknown, and the error has the

@@ -1,0 +1,48 @@
+package member
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"holt/cmd/holt/setting"
+	"holt/sessions/audit"
+)
+
+// openAuditLog starts the audit log, if one is configured. Its metrics are exported in either case.
+func (m *member) openAuditLog() error {
+	written, dropped := func() uint64 { return 0 }, func() uint64 { return 0 }
+	if m.cfg.AuditLog != "" {
+		destination, err := m.auditDestination()
+		if err != nil {
+			return configError{fmt.Errorf("HOLT_AUDIT_LOG: %w", err)}
+		}
+		m.audit = audit.New(audit.Config{Destination: destination, Member: m.folder.Name, Logger: m.log})
+		written, dropped = m.audit.Written, m.audit.Dropped
+	}
+	m.metrics.registry.MustRegister(
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "holt_audit_lines_written_total", Help: "Number of lines written to the audit log.",
+		}, func() float64 { return float64(written()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts{
+			Name: "holt_audit_lines_dropped_total", Help: "Number of lines missing from the audit log because its destination was too slow or failed.",
+		}, func() float64 { return float64(dropped()) }))
+	return nil
+}
+
+func (m *member) auditDestination() (io.WriteCloser, error) {
+	path := m.cfg.AuditLog
+	if path == "-" {
+		// Unless SIGPIPE is handled, a Go program exits when the reader of its standard output does.
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+		return os.Stdout, nil
+	}
+	if odd := setting.OddPath(path); odd != "" {
+		return nil, fmt.Errorf("%q %s; correct the path", path, odd)
+	}
+	return audit.OpenFile(path, m.log)
+}

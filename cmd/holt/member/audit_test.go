@@ -1,0 +1,79 @@
+package member
+
+import (
+	"encoding/json"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+)
+
+// putZnode writes a znode and fails the test unless it is created.
+func putZnode(t *testing.T, addr, path string) {
+	t.Helper()
+	req, _ := http.NewRequest(http.MethodPut, "http://"+addr+"/v1/znodes"+path, nil)
+	res, err := http.DefaultClient.Do(req)
+	if err != nil || res.StatusCode != http.StatusCreated {
+		t.Fatalf("PUT %s: %v, %v", path, res, err)
+	}
+	res.Body.Close()
+}
+
+func TestAuditLogIsRotatedAndFlushedAtShutdown(t *testing.T) {
+	t.Parallel()
+	path := filepath.Join(t.TempDir(), "audit.log")
+	s := processtest.Serve(t, "", "HOLT_AUDIT_LOG="+path)
+	addr := s.Ready()
+	putZnode(t, addr, "/before")
+	processtest.Eventually(t, "the first line is written", func() bool {
+		text, _ := os.ReadFile(path)
+		return strings.Contains(string(text), "/before")
+	})
+	if err := os.Rename(path, path+".1"); err != nil {
+		t.Fatal(err)
+	}
+	putZnode(t, addr, "/after")
+	s.Signal(syscall.SIGTERM)
+	s.Exit()
+	text, _ := os.ReadFile(path)
+	var line struct {
+		Member string
+		Paths  []string
+	}
+	if err := json.Unmarshal(text, &line); err != nil || line.Member != "m1" || line.Paths[0] != "/after" {
+		t.Errorf("the new file contains %q: %v", text, err)
+	}
+	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
+		t.Errorf("the new file is not private: %v, %v", info, err)
+	}
+}
+
+func TestMemberOutlivesItsAuditDestination(t *testing.T) {
+	for name, c := range map[string]struct{ shell, destination string }{
+		"full disk":   {"", "/dev/full"},
+		"broken pipe": {"mkfifo pipe && exec 3<>pipe >pipe 3<&-", "-"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := processtest.Serve(t, c.shell, "HOLT_AUDIT_LOG="+c.destination)
+			addr := s.Ready()
+			putZnode(t, addr, "/a")
+			s.Await("dropping lines of the audit log")
+			putZnode(t, addr, "/b")
+			res, err := http.Get("http://" + addr + "/metrics")
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer res.Body.Close()
+			if metrics, _ := io.ReadAll(res.Body); !regexp.MustCompile(`\nholt_audit_lines_dropped_total [12]\n`).Match(metrics) {
+				t.Error("the dropped lines are not counted")
+			}
+		})
+	}
+}

@@ -1,0 +1,162 @@
+package service
+
+import (
+	"errors"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/audit"
+	"holt/sessions/login"
+)
+
+// Auditing reports whether this member keeps an audit log.
+func (s *Service) Auditing() bool { return s.audit != nil }
+
+// Audit adds the caller to r and writes it to the audit log, if there is one. Protocols use it for administrative
+// actions that are not transactions. Write and Pipeline record transactions by themselves.
+func (s *Service) Audit(c *Caller, r audit.Record) {
+	if s.audit == nil {
+		return
+	}
+	names := c.Identity.Names()
+	r.User, r.Certificate, r.Address, r.Protocol = names.User, names.Certificate, c.Address, c.Protocol
+	if r.UnverifiedUser == "" {
+		r.UnverifiedUser = names.UnverifiedUser
+	}
+	if r.Session == "" && c.Session != nil {
+		r.Session = s.publicName(*c.Session)
+	}
+	s.audit.Record(r)
+}
+
+// AuditFailure records err if it is a denial or a failed login, and ignores any other error. A protocol calls it once
+// for each error that it sends to a client. op is "read" or "write", and request is the protocol's name for the request.
+//
+// The protocol makes this call, and not the code that checks permissions, because a check that fails is not always a
+// denial: a list or a search merely omits the znode.
+func (s *Service) AuditFailure(c *Caller, op, request string, err error) {
+	if s.audit == nil || err == nil {
+		return
+	}
+	e := ErrorOf(err)
+	r := audit.Record{Op: op, Request: request, Result: string(e.Code), Zxid: uint64(e.Zxid)}
+	switch failed, isLogin := errors.AsType[*login.Error](err); {
+	case isLogin && failed.Transient: // The client is not at fault.
+		return
+	case isLogin:
+		r.Op, r.UnverifiedUser = "login", failed.User
+	case e.Code == AuthFailed:
+		r.Op = "login"
+	case e.Code != NoAuth:
+		return
+	case e.Path != "":
+		r.Paths = []string{e.Path}
+	}
+	s.Audit(c, r)
+}
+
+// publicName returns the public name of a session, or "" if this member does not know the session.
+func (s *Service) publicName(key znode.SessionKey) string {
+	state, err := s.reader.State()
+	if err != nil {
+		return ""
+	}
+	switch live, ended := (SessionRef{Key: &key}).in(state); {
+	case live != nil:
+		return live.Owner.String()
+	case ended != nil:
+		return ended.Owner.String()
+	default:
+		return ""
+	}
+}
+
+// auditWrite records the outcome of a transaction. One that cannot change any znode or session is recorded only if it
+// was denied.
+func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err error) {
+	var r audit.Record
+	switch {
+	case err != nil:
+		e := ErrorOf(err)
+		if e.Code == NoAuth || e.Code == AuthFailed {
+			return // The protocol passes it to AuditFailure.
+		}
+		r.Result, r.Zxid, r.Replayed = string(e.Code), uint64(e.Zxid), e.Replayed
+	case res.Code == znode.OK:
+		r.Result, r.Zxid, r.Replayed = audit.ResultOK, uint64(res.Zxid), res.Replayed
+	default:
+		r.Result, r.Zxid, r.Replayed = res.Code.String(), uint64(res.Zxid), res.Replayed
+		if res.Failed >= 0 && hasPath(&ops[res.Failed]) {
+			r.FailedPath = res.Ops[res.Failed].Path.String()
+		}
+	}
+	if !anyWrite(ops) && r.Result != string(NoAuth) {
+		return
+	}
+	for i := range ops {
+		var applied *znode.OpResult
+		if r.Result == audit.ResultOK {
+			applied = &res.Ops[i]
+			r.Deleted += applied.Deleted
+		}
+		name, path := describeOp(&r, &ops[i], applied)
+		r.Ops, r.Paths = append(r.Ops, name), append(r.Paths, path)
+	}
+	if r.Op = "txn"; len(ops) == 1 {
+		r.Op, r.Ops = r.Ops[0], nil
+		if r.Paths[0] == "" {
+			r.Paths = nil
+		}
+	}
+	s.Audit(c, r)
+}
+
+// anyWrite reports whether any op is a write. It lists the kinds that are not, so that a new kind is audited by default.
+func anyWrite(ops []znode.Op) bool {
+	for i := range ops {
+		switch ops[i].Kind {
+		case znode.Check, znode.CheckSession, znode.Get, znode.Children, znode.Exists, znode.AddWatch, znode.RemoveWatch, znode.Heard:
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+// hasPath reports whether op.Path is an argument of the op.
+func hasPath(op *znode.Op) bool {
+	return op.Session == nil && op.Kind != znode.ChangeAccount || op.Kind == znode.AddWatch || op.Kind == znode.RemoveWatch
+}
+
+// describeOp returns the name of an op and its path, which is "" if it has none. For an op whose object is not a znode,
+// it sets r.Session or r.Target. applied is nil unless the transaction succeeded.
+func describeOp(r *audit.Record, op *znode.Op, applied *znode.OpResult) (name, path string) {
+	name = op.Kind.String()
+	switch {
+	case op.Kind == znode.CloseSession && op.Session.Reason == znode.Killed:
+		name, r.Target = "kill_session", op.Session.Owner.String()
+	case op.Kind == znode.OpenSession || op.Kind == znode.CloseSession:
+		if applied != nil && applied.Session != nil {
+			r.Session = applied.Session.Owner.String()
+		}
+	case op.Kind == znode.ChangeAccount:
+		change := op.AccountChange()
+		name, r.Target = change.Action.String(), change.User
+	case !hasPath(op):
+	case op.Recursive:
+		name, path = name+"_recursive", op.Path.String()
+	case op.Mode.Sequential() && applied != nil && applied.Found():
+		path = applied.Where().String()
+	default:
+		path = op.Path.String()
+	}
+	return name, path
+}
+
+// auditBatch records the outcomes of a finished batch.
+func (p *Pipeline[T]) auditBatch(b *Batch[T]) {
+	for i := range b.Len() {
+		if _, o := b.At(i); o.Txn != nil {
+			p.service.auditWrite(p.caller, o.Txn.Ops, o.Result, o.Err)
+		}
+	}
+}
