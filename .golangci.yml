@@ -89,6 +89,10 @@ linters:
           list-mode: strict
           files: ["**/sessions/limits/*.go", "!$test"]
           allow: [$gostd]
+        audit:
+          list-mode: strict
+          files: ["**/sessions/audit/*.go", "!$test"]
+          allow: [$gostd]
         login:
           list-mode: strict
           files: ["**/sessions/login/*.go", "!$test"]
@@ -96,7 +100,7 @@ linters:
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login]
+          allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/limits, holt/sessions/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
           files: ["**/sessions/**/*.go", "!$test"]
@@ -138,6 +142,7 @@ linters:
             - holt/raftfsm/certs
             - holt/raftfsm/command
             - holt/raftfsm/znode
+            - holt/sessions/audit
             - holt/sessions/limits
             - holt/sessions/login
             - holt/sessions/service

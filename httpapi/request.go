@@ -44,6 +44,9 @@ type request struct {
 	responseBytes int          // the units of limits.Bytes that are reserved for the response
 	bytesExempt   bool         // whether the request's lane covers its body and its response
 
+	failure     error  // the error that the handler returned
+	auditTarget string // the member that an administrative action concerns
+
 	routeContext *chi.Context // scratch space for the route lookup
 }
 
@@ -77,8 +80,9 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 	req.endpoint = a.find(req)
 	req.endpoint.metrics.Begin()
 	defer a.finish(req, begun)
-	if err := req.dispatch(begun); err != nil {
-		req.fail(err)
+	req.caller.Protocol = "http"
+	if req.failure = req.dispatch(begun); req.failure != nil {
+		req.fail(req.failure)
 	}
 }
 
@@ -116,6 +120,7 @@ func (req *request) dispatch(begun time.Time) error {
 // finish records the request, releases its resources and recovers from a panic in its handler.
 func (a *API) finish(req *request, begun time.Time) {
 	trouble := recover()
+	req.audit(trouble != nil)
 	if trouble != nil && trouble != http.ErrAbortHandler {
 		a.log.Error("request panicked", "route", req.endpoint.route, "method", req.r.Method, "panic", trouble,
 			"stack", string(debug.Stack()))
@@ -135,6 +140,7 @@ func (a *API) finish(req *request, begun time.Time) {
 	req.conn = nil
 	req.ResponseWriter, req.r, req.endpoint, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
 	req.id, req.sent, req.caller, req.waited = "", countingWriter{}, service.Caller{}, 0
+	req.failure, req.auditTarget = nil, ""
 	req.query.reset()
 	if trouble != nil {
 		panic(http.ErrAbortHandler) // Abort the response, so that the client cannot mistake it for a complete one.

@@ -69,6 +69,7 @@ type problem struct {
 	wire.Problem
 	hangUp  bool // the rest of the request cannot be read, so an HTTP/1.1 connection must be closed
 	hasZxid bool // whether Zxid has been set, since 0 is a valid zxid
+	audited bool // whether it describes a rejected transaction, which the service has recorded in the audit log
 }
 
 func (p *problem) Error() string { return string(p.Code) + ": " + p.Detail }
@@ -138,6 +139,7 @@ func (req *request) rejection(res *znode.Result) *problem {
 	default:
 		p.Detail = p.Title + ": " + path
 	}
+	p.audited = true
 	return p
 }
 

@@ -187,6 +187,13 @@ groups:
           summary: "{{ $labels.instance }} could not write a backup"
           description: "Check the free space in HOLT_BACKUP_DIR and the member's log output."
 
+      - alert: HoltAuditLinesDropped
+        expr: increase(holt_audit_lines_dropped_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "Lines are missing from the audit log of {{ $labels.instance }}"
+          description: "The destination in HOLT_AUDIT_LOG is full, too slow or closed. Check the member's log output for the cause."
+
       - alert: HoltCertificateExpiresSoon
         expr: holt_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: ticket}

@@ -298,6 +298,17 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltSnapshotsFail",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
 
+  - name: HoltAuditLinesDropped
+    interval: 15s
+    input_series:
+      - {series: 'holt_audit_lines_dropped_total{job="holt",instance="holt-1:7070"}', values: '0x40'}
+      - {series: 'holt_audit_lines_dropped_total{job="holt",instance="holt-2:7070"}', values: '0x10 1x30'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltAuditLinesDropped",alertstate="firing"}
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltAuditLinesDropped",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
   - name: HoltStatesDiffer
     interval: 15s
     input_series:

@@ -17,6 +17,8 @@ type Caller struct {
 	// Address is the client's address for display and rate limits. Behind a trusted proxy, it is the address that the
 	// proxy reports. ACLs never use it.
 	Address netip.Addr
+	// Protocol names the protocol in the audit log: "http" or "zookeeper".
+	Protocol string
 	// Session is the key of the session that the request belongs to, or nil.
 	Session *znode.SessionKey
 	// Generation is the generation of Session that the caller's connection holds, or 0 if the protocol does not tie

@@ -129,6 +129,9 @@ func (p *Pipeline[T]) Run() {
 		if b.err != nil {
 			p.Stop(b.err)
 		}
+		if p.service.audit != nil {
+			p.auditBatch(b)
+		}
 		p.done <- b
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"holt/raftfsm/watch"
 	"holt/raftfsm/znode"
+	"holt/sessions/audit"
 	"holt/sessions/limits"
 	"holt/sessions/login"
 )
@@ -30,6 +31,8 @@ type Config struct {
 	Sessions Sessions
 	Hub      *watch.Hub
 	Logger   *slog.Logger
+	// Audit is the audit log, or nil if there is none.
+	Audit *audit.Log
 
 	Login  login.Config
 	Limits limits.Config
@@ -60,6 +63,7 @@ type Service struct {
 	sessions Sessions
 	hub      *watch.Hub
 	log      *slog.Logger
+	audit    *audit.Log // nil if there is none
 	settings Settings
 	logins   *login.Authenticator
 	limits   *limits.Table
@@ -87,7 +91,7 @@ func New(cfg Config) (*Service, error) {
 		return nil, err
 	}
 	return &Service{
-		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger,
+		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
 		settings: settings, logins: logins, limits: table, started: time.Now(),
 	}, nil
 }

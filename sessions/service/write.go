@@ -33,7 +33,10 @@ func (s *Service) WriteRetrying(ctx context.Context, c *Caller, key string, ops 
 	})
 }
 
-func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (*znode.Result, error) {
+func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request []znode.Op, retry *retryPolicy) (res *znode.Result, err error) {
+	if s.audit != nil {
+		defer func() { s.auditWrite(c, ops, res, err) }()
+	}
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}

@@ -86,9 +86,10 @@ type Config struct {
 
 	PprofAddr string `help:"Address that serves Go profiles at /debug/pprof/. It must be a loopback address, because profiles can reveal data. [disabled]" placeholder:"HOST:PORT"`
 	AccessLog bool   `help:"Log one line for each request, at level info."`
+	AuditLog  string `reads:"path" help:"File to which a JSON line is appended for each write, denial, failed login and administrative action. - means standard output. [disabled]" placeholder:"FILE" completes:"file"`
 
 	CORSOrigins    []string `name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
-	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access log, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
+	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access and audit logs, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
 }
 
 func defaults() Config {

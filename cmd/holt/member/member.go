@@ -25,6 +25,7 @@ import (
 	"holt/raftfsm/reaper"
 	"holt/raftfsm/watch"
 	"holt/sessions"
+	"holt/sessions/audit"
 )
 
 // Process describes the program that hosts a member.
@@ -51,6 +52,7 @@ type member struct {
 	certificates certificates
 	backups      *backups
 	folder       *raftfsm.Folder
+	audit        *audit.Log // nil if there is no audit log
 	hub          *watch.Hub
 	leases       *sessions.Leases
 	node         *raftfsm.Node
@@ -96,7 +98,7 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	}
 	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openDataDir, m.openNode, m.openServer} {
+	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}

@@ -80,6 +80,9 @@ func (m *member) close() error {
 	if m.hub != nil {
 		m.hub.Close()
 	}
+	if m.audit != nil {
+		m.audit.Close()
+	}
 	if m.folder != nil {
 		errs = append(errs, m.folder.Close())
 	}

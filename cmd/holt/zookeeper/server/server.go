@@ -163,7 +163,7 @@ func (s *Server) newConn(socket net.Conn) *conn {
 	c := &conn{server: s, socket: socket, stream: socket, opened: time.Now()}
 	c.changed.L = &c.mu
 	c.remote, _ = netip.ParseAddrPort(socket.RemoteAddr().String())
-	c.caller = service.Caller{Address: c.remote.Addr().Unmap().WithZone(""), SHA1Digests: true}
+	c.caller = service.Caller{Protocol: Protocol, Address: c.remote.Addr().Unmap().WithZone(""), SHA1Digests: true}
 	c.caller.Identity.Peer = c.remote.Addr()
 	c.caller.Claim = &c.claim
 	s.mu.Lock()
