@@ -52,6 +52,9 @@ func (a *API) postSession(req *request) error {
 	switch res.Code {
 	case znode.OK:
 	case znode.QuotaExceeded:
+		if res.Ops[0].Limit != znode.CountLimit {
+			return withoutPath(req.rejection(res))
+		}
 		return newProblem(wire.QuotaExceeded, "the cluster has reached its limit of sessions (sessions in /v1/limits)").at(res.Zxid)
 	default:
 		return withoutPath(req.rejection(res))

@@ -120,3 +120,18 @@ func (f *fsm) applySettings(b []byte, stale bool) error {
 	}
 	return err
 }
+
+// noteQuotaRejection counts r if a limit on the state rejected it. The results of restore steps have no ops.
+func (c *counts) noteQuotaRejection(r *znode.Result) {
+	if r.Code == znode.QuotaExceeded && r.Failed >= 0 {
+		c.overQuota[r.Ops[r.Failed].Limit].Add(1)
+	}
+}
+
+// QuotaRejections returns how many of this member's proposals each limit has rejected since the member started.
+func (n *Node) QuotaRejections() (byLimit [znode.NumLimits]uint64) {
+	for limit := range byLimit {
+		byLimit[limit] = n.counts.overQuota[limit].Load()
+	}
+	return byLimit
+}

@@ -84,6 +84,7 @@ type counts struct {
 	live atomic.Bool // whether applied entries are counted
 
 	writes        [WriteEnds]atomic.Uint64
+	overQuota     [znode.NumLimits]atomic.Uint64
 	transactions  atomic.Uint64
 	fired         atomic.Uint64
 	opened        atomic.Uint64
@@ -115,6 +116,7 @@ func (c *counts) wrote(results []*znode.Result, err error, txns int) {
 			c.writes[WriteReplayed].Add(1)
 		case r.Code != znode.OK:
 			c.writes[WriteRefused].Add(1)
+			c.noteQuotaRejection(r)
 		default:
 			c.writes[WriteDone].Add(1)
 		}

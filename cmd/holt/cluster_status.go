@@ -85,7 +85,11 @@ func (con *console) writeStatus(r *wire.ClusterReport, now time.Time) error {
 			return err
 		}
 	}
-	return nil
+	if r.QuotaBytes == 0 {
+		return nil
+	}
+	_, err := fmt.Fprintln(con.out, stateSizeLine(r.StateSize))
+	return err
 }
 
 func stateOf(m *wire.MemberReport) string {
@@ -119,6 +123,7 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 			problems = append(problems, fmt.Sprintf("the disk of member %s is nearly full (%s free)", m.ID, size(m.DiskFreeBytes)))
 		}
 	}
+	problems = append(problems, stateSizeProblems(r.StateSize)...)
 	if r.Leader == "" {
 		problems = append(problems, quorumAdvice(r)...)
 	}

@@ -34,7 +34,7 @@ type sessionCmd struct {
 	Open      sessionOpenCmd      `cmd:"" exits:"5,6,7" help:"Open a session and print its secret ID."`
 	Keepalive sessionKeepaliveCmd `cmd:"" help:"Renew sessions and print their remaining time."`
 	Close     sessionCloseCmd     `cmd:"" exits:"5,6,7" help:"Close a session, given its secret ID."`
-	Kill      sessionKillCmd      `cmd:"" exits:"5,6,7" help:"End any session, given its public name."`
+	Kill      sessionKillCmd      `cmd:"" exits:"5,6,7" help:"End any session by its public name, or all with an address or label."`
 	Ls        sessionLsCmd        `cmd:"" help:"List all sessions."`
 	Show      sessionShowCmd      `cmd:"" help:"Show a session without renewing it."`
 }
@@ -185,24 +185,6 @@ func (cmd *sessionCloseCmd) Run(ctx context.Context) error {
 	}
 	defer c.Close()
 	return c.CloseSession(ctx, client.SessionID(cmd.ID))
-}
-
-type sessionKillCmd struct {
-	clientFlags
-	Owner string `arg:"" help:"The session's public name, such as s17. This is the ephemeral_owner of its znodes."`
-}
-
-// Run ends the session.
-func (cmd *sessionKillCmd) Run(ctx context.Context) error {
-	if !isOwner(cmd.Owner) {
-		return usagef("expected a session's public name, such as s17; use 'holt session close' to end a session by ID")
-	}
-	c, err := cmd.connect()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return c.KillSession(ctx, cmd.Owner)
 }
 
 // isOwner reports whether s has the form of a session's public name, such as s17.

@@ -128,7 +128,7 @@ func (c *checkedReader) opOutcome(z Zxid) (r OpResult) {
 	flags := c.byte()
 	effect := c.byte()
 	r.Loaded, r.Limit = Loaded(effect&(1<<keptLimitShift-1)), Limit(effect>>keptLimitShift)
-	if r.Loaded >= numLoaded || r.Limit >= numLimits || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
+	if r.Loaded >= numLoaded || r.Limit >= NumLimits || flags&(keptCreated|keptData|keptNames|keptNumber) != 0 && flags&keptFound == 0 {
 		c.bad = true
 		return r
 	}

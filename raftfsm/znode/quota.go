@@ -158,10 +158,10 @@ func (n *Znode) usage() Usage {
 	return Usage{1, int64(len(n.Data()))}
 }
 
-// covers reports whether p is root or one of its descendants.
-func covers(root, p Path) bool {
-	rest, ok := strings.CutPrefix(p.String(), root.String())
-	return root.IsRoot() || ok && (rest == "" || rest[0] == '/')
+// Covers reports whether other is p or one of its descendants.
+func (p Path) Covers(other Path) bool {
+	rest, ok := strings.CutPrefix(other.String(), p.String())
+	return p.IsRoot() || ok && (rest == "" || rest[0] == '/')
 }
 
 // append appends the encoding of l: the count and the bytes, each plus 1, and 1 for a hard or 0 for a soft quota.

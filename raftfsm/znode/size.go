@@ -1,5 +1,11 @@
 package znode
 
+import (
+	"errors"
+	"io"
+	"math"
+)
+
 // The size of a state is an estimate of the memory that it uses. Each object counts with the lengths of its strings
 // plus the overhead below, which covers its struct and its index entries. Apply's results depend on these numbers, so
 // changing one requires new Rules.
@@ -45,8 +51,12 @@ const (
 	SizeLimit                 // Settings.QuotaBytes
 	ReserveLimit              // the reserve above Settings.QuotaBytes
 	SubtreeLimit              // the hard quota at OpResult.Path
-	numLimits
+	// NumLimits is the number of limits.
+	NumLimits
 )
+
+// String returns the name of the limit in metrics.
+func (l Limit) String() string { return [NumLimits]string{"count", "size", "reserve", "subtree"}[l] }
 
 // ReserveBytes returns the size of the reserve.
 func (s Settings) ReserveBytes() int64 { return max(s.QuotaBytes/reserveDivisor, MinReserveBytes) }
@@ -199,7 +209,7 @@ func (m *Machine) enforceLimits(txn *Txn, r *Result, before int64) {
 // znode at or below p.
 func lastGrowingOp(txn *Txn, r *Result, p Path) int {
 	for i := len(txn.Ops) - 1; i > 0; i-- {
-		if n := r.Ops[i].Znode; n != nil && txn.Ops[i].Grows() && covers(p, n.Path()) {
+		if n := r.Ops[i].Znode; n != nil && txn.Ops[i].Grows() && p.Covers(n.Path()) {
 			return i
 		}
 	}
@@ -208,13 +218,31 @@ func lastGrowingOp(txn *Txn, r *Result, p Path) int {
 
 func exceeded(l Limit, p Path) OpResult { return OpResult{Code: QuotaExceeded, Path: p, Limit: l} }
 
-// FitsRestore reports whether the backup is small enough to be restored under these settings. Its sessions and their
-// ephemeral znodes do not count. The reserve is allowed, so that a backup of a full tree can be restored.
-func (s Settings) FitsRestore(backup *State) bool {
-	size := backup.Tree.size
-	backup.Sessions.ephemerals.Scan(func(e ephemeral) bool {
-		size -= backup.Tree.Get(e.path).size()
-		return true
-	})
-	return s.QuotaBytes == 0 || size <= s.QuotaBytes+s.ReserveBytes()
+// ErrStateTooLarge indicates that a backup does not fit within the size limit.
+var ErrStateTooLarge = errors.New("the backup exceeds the size limit of the state")
+
+// maxBufferBytes is an upper bound on the encoded size of the parts of a state that do not count towards its size.
+const maxBufferBytes = MaxHistoryBytes + MaxOutcomeBytes + 16<<20
+
+// maxBackupSize returns the size of the largest tree that may be restored. It includes the reserve, so that a backup of
+// a full tree can be restored.
+func (s Settings) maxBackupSize() int64 {
+	if s.QuotaBytes == 0 {
+		return math.MaxInt64 - maxBufferBytes
+	}
+	return s.QuotaBytes + s.ReserveBytes()
+}
+
+// FitsRestore reports whether the backup is small enough to be restored under these settings.
+func (s Settings) FitsRestore(backup *State) bool { return backup.Tree.size <= s.maxBackupSize() }
+
+// DecodeBackup is like DecodeState, but returns ErrStateTooLarge as soon as it is clear that the state could not be
+// restored under these settings, so that an oversized backup does not exhaust the memory.
+func (s Settings) DecodeBackup(r io.Reader) (*State, error) {
+	limited := &io.LimitedReader{R: r, N: s.maxBackupSize() + maxBufferBytes}
+	state, err := decodeState(limited, s.maxBackupSize())
+	if limited.N == 0 {
+		return nil, ErrStateTooLarge
+	}
+	return state, err
 }

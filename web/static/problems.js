@@ -26,6 +26,7 @@ const explanations = /** @type {Record<string, [string, string]>} */ ({
   wrong_host: ["The server does not accept requests for this host name.", "Use its own name, or add this one to HOLT_ALLOWED_HOSTS."],
   no_node: ["There is no such znode.", "It may have been deleted since you saw it."],
   no_watch: ["There is no such watch.", "It may have fired already."],
+  no_quota: ["There is no quota at this path.", "It may have been removed since you saw it."],
   no_route: ["The server does not have this route.", "It may run an older version than this page. Reload the page."],
   method_not_allowed: ["The server does not support this method on this route.", "It may run an older version than this page. Reload the page."],
   node_exists: ["A znode with that name already exists.", "Choose another name, or open that one."],

@@ -1,0 +1,69 @@
+package main
+
+import (
+	"context"
+	"fmt"
+
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+)
+
+type sessionKillCmd struct {
+	clientFlags
+	Owner string  `arg:"" optional:"" help:"The session's public name, such as s17. This is the ephemeral_owner of its znodes."`
+	From  *string `placeholder:"ADDRESS" help:"End all sessions that were opened from this IP address or CIDR range."`
+	Name  *string `placeholder:"NAME" help:"End all sessions with exactly this label, as given with --session-name."`
+}
+
+// Help returns the detailed description for --help.
+func (*sessionKillCmd) Help() string {
+	return "With both --from and --name, a session must match both. 'holt session ls -l' shows the addresses and labels."
+}
+
+// Run ends the session or the matching sessions.
+func (cmd *sessionKillCmd) Run(ctx context.Context, con *console) error {
+	filter, err := cmd.filter()
+	if err != nil {
+		return err
+	}
+	c, err := cmd.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	if cmd.Owner != "" {
+		return c.KillSession(ctx, cmd.Owner)
+	}
+	killed, err := c.KillSessions(ctx, filter)
+	switch {
+	case err != nil && killed > 0:
+		return fmt.Errorf("after killing %d sessions: %w", killed, err)
+	case err != nil:
+		return err
+	case cmd.JSON:
+		return writeJSON(con.out, wire.SessionsKilled{Killed: killed})
+	}
+	_, err = fmt.Fprintf(con.out, "sessions killed: %d\n", killed)
+	return err
+}
+
+// filter validates the arguments and returns the filter, which is zero if a public name was given.
+func (cmd *sessionKillCmd) filter() (f client.SessionFilter, err error) {
+	if cmd.From != nil {
+		f.From = *cmd.From
+	}
+	if cmd.Name != nil {
+		f.Name = *cmd.Name
+	}
+	switch bulk := cmd.From != nil || cmd.Name != nil; {
+	case cmd.From != nil && f.From == "", cmd.Name != nil && f.Name == "": // An unset shell variable must not widen the selection.
+		return f, usagef("--from and --name must not be empty")
+	case bulk && cmd.Owner != "":
+		return f, usagef("pass either a session's public name or --from and --name, not both")
+	case !bulk && cmd.Owner == "":
+		return f, usagef("no session given; pass its public name, --from or --name")
+	case !bulk && !isOwner(cmd.Owner):
+		return f, usagef("expected a session's public name, such as s17; use 'holt session close' to end a session by ID")
+	}
+	return f, nil
+}
