@@ -95,7 +95,7 @@ func (m *Machine) keepOneSpent(w SpentWatch) {
 	}
 	t, c := m.mutableSessions(), m.usageOf(w.Owner)
 	if _, again := t.spent.Get(w); !again {
-		if c.watches >= MaxSessionWatches || t.numCounted() >= MaxWatches {
+		if c.watches >= MaxSessionWatches || t.numCounted() >= MaxWatches || !m.fits(w.size(), m.sessionShare(w.Owner)) {
 			w = SpentWatch{Watch{Owner: w.Owner}, 0, w.Zxid}
 		} else {
 			c.watches++

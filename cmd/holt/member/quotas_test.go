@@ -1,0 +1,47 @@
+package member
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/znode"
+)
+
+func TestTheDefaultQuotaFollowsTheMemory(t *testing.T) {
+	const mib = 1 << 20
+	for memory, want := range map[uint64]int64{
+		0: 2048 * mib, 256 * mib: 32 * mib, 512 * mib: 64 * mib, 1024 * mib: 256 * mib, 2048 * mib: 512 * mib,
+		8192*mib + 12345: 2048 * mib, 1 << 40: 8192 * mib,
+	} {
+		if got := defaultQuota(memory); got != want {
+			t.Errorf("the default quota for %d MiB is %d MiB, want %d", memory/mib, got/mib, want/mib)
+		}
+	}
+}
+
+func TestWarningsAboutQuotasAreRateLimited(t *testing.T) {
+	m := znode.NewMachine()
+	m.SetRules(znode.NewestRules)
+	for i := range maxQuotaWarnings + 3 {
+		p := znode.MustPath(fmt.Sprint("/", i))
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(p, "data")}})
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.SetQuotaOp(p, znode.QuotaLimits{Count: 1, Bytes: int64(4 - min(i, 1))})}})
+	}
+	m.SetSettings(znode.Settings{QuotaBytes: m.State().Size()})
+	var log strings.Builder
+	w := quotaWarner{log: slog.New(slog.NewTextHandler(&log, nil)), subtreeAt: make(map[znode.Path]time.Time)}
+	start := time.Now()
+	for _, step := range []struct {
+		after          time.Duration
+		subtrees, size int
+	}{{0, maxQuotaWarnings, 1}, {time.Second, 2, 0}, {2 * time.Second, 0, 0}, {quotaWarningPause, maxQuotaWarnings, 1}} {
+		log.Reset()
+		w.check(m.State(), start.Add(step.after))
+		if strings.Count(log.String(), "exceeds its quota") != step.subtrees || strings.Count(log.String(), "nearly full") != step.size {
+			t.Errorf("after %v, want %d warnings about subtrees and %d about the size:\n%s", step.after, step.subtrees, step.size, &log)
+		}
+	}
+}

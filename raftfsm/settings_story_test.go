@@ -1,0 +1,105 @@
+package raftfsm_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+func awaitSettings(c *raftfsmtest.Cluster, want znode.Settings) {
+	c.Eventually(fmt.Sprintf("all running members have the settings %+v", want), func() bool {
+		return !slices.ContainsFunc(c.States(), func(s *znode.State) bool { return s != nil && s.Settings != want })
+	})
+}
+
+func TestTheSmallestMemberDeterminesTheSettings(t *testing.T) {
+	const mib = 1 << 20
+	capacities := []raftfsm.Capacity{{QuotaBytes: 800 * mib}, {QuotaBytes: 400 * mib}, {QuotaBytes: 900 * mib}, {QuotaBytes: 8 * mib}}
+	const observer = 3
+	cfg := raftfsmtest.Config{NonVoters: 1, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{Capacity: capacities[i]}
+	}}
+	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitRules(c)
+		for i, s := range c.States() {
+			if want := (znode.Settings{QuotaBytes: 8 * mib, HistoryBytes: mib}); s.Settings != want || s.Zxid != 0 {
+				t.Fatalf("%s has the settings %+v at zxid %d, want %+v together with the rules", c.Name(i), s.Settings, s.Zxid, want)
+			}
+		}
+
+		// A new leader does not raise the limit while the smallest member is down, but it still lowers a limit.
+		c.Stop(observer)
+		capacities[0].HasHistoryBytes = true
+		for i := range observer {
+			c.Restart(i)
+			c.WaitLeader()
+			time.Sleep(10 * time.Second)
+		}
+		awaitSettings(c, znode.Settings{QuotaBytes: 8 * mib})
+
+		capacities[0].HasHistoryBytes = false
+		capacities[observer].QuotaBytes = 1000 * mib
+		c.Restart(0)
+		c.Start(observer)
+		awaitSettings(c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: raftfsm.DefaultHistoryBytes})
+		c.WaitReady()
+		if s := c.Converge(); s.Zxid != 0 {
+			t.Errorf("the changes of settings used %d zxids", s.Zxid)
+		}
+	})
+}
+
+func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
+	cfg := raftfsmtest.Config{SnapshotBytes: 4 << 10, DigestEvery: time.Second, Attach: func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{Capacity: raftfsm.Capacity{QuotaBytes: int64(i+1) << 20}}
+	}}
+	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitRules(c)
+		wantUsed := func(want znode.Usage) {
+			t.Helper()
+			c.Converge()
+			for i, s := range c.States() {
+				if q, _ := s.Quotas.Get(path("/q")); q.Used != want || s.Settings.QuotaBytes != 1<<20 || c.Fatal(i) != nil {
+					t.Fatalf("%s has the quota %+v and the settings %+v, want the usage %+v; %v", c.Name(i), q, s.Settings, want, c.Fatal(i))
+				}
+			}
+		}
+		must(t, c, 0, znode.SetQuotaOp(path("/q"), znode.QuotaLimits{Count: 201, Bytes: znode.Unlimited, Hard: true}))
+		must(t, c, 0, znode.CreateOp(path("/q"), "", znode.Persistent))
+		backup := c.Converge()
+		c.Crash(2)
+		for i := range 200 {
+			must(t, c, i%2, znode.CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", 100), znode.Persistent))
+		}
+		c.Crash(0)
+		c.Start(0)
+		c.Start(2)
+		c.WaitReady()
+		wantUsed(znode.Usage{Count: 201, Bytes: 20_000})
+		if r, err := propose(t, c, 2, time.Minute, znode.CreateOp(path("/q/more"), "", znode.Persistent)); err != nil || r.Code != znode.QuotaExceeded {
+			t.Errorf("a write beyond the quota returned %+v, %v", r, err)
+		}
+
+		huge := znode.NewMachine()
+		for i := range 3 {
+			huge.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path(fmt.Sprint("/", i)), strings.Repeat("x", znode.MaxDataBytes))}})
+		}
+		if _, err := c.Node(1).Restore(context.Background(), huge.State(), true); !errors.Is(err, znode.ErrStateTooLarge) {
+			t.Errorf("restoring an oversized backup returned %v", err)
+		}
+		wantUsed(znode.Usage{Count: 201, Bytes: 20_000})
+		if _, err := c.Node(1).Restore(context.Background(), backup, true); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(5 * time.Second) // The members compare their digests.
+		wantUsed(znode.Usage{Count: 1})
+	})
+}
