@@ -28,7 +28,7 @@ func TestQuotasAreSetReadListedAndRemoved(t *testing.T) {
 		t.Errorf("the rejection is %+v", p)
 	}
 	txn := `{"ops":[{"op":"create","path":"/app/b"},{"op":"create","path":"/other"}]}`
-	if p := s.do("POST /v1/txn" + withJSONBody + txn).fails(507, wire.QuotaExceeded); p.Failed == nil || *p.Failed != 0 {
+	if p := s.do("POST /v1/txn"+withJSONBody+txn).fails(507, wire.QuotaExceeded); p.Failed == nil || *p.Failed != 0 {
 		t.Errorf("the rejection does not name the first op: %+v", p)
 	}
 	s.do("PUT /v1/znodes/other\n\nbeyond the soft quota").is(201)
@@ -43,7 +43,7 @@ func TestAnInvalidQuotaChangesNothing(t *testing.T) {
 	s := start(t)
 	before := s.bytes()
 	for _, body := range []string{`{}`, `{"hard":true}`, `{"count":-1,"bytes":1}`, `{"count":1.5}`, `{"count":"1"}`, `{"bytes":9007199254740992}`, `{"count":1,"soft":true}`, `[`} {
-		s.do("PUT /v1/quotas/app" + withJSONBody + body).fails(400, wire.BadArguments)
+		s.do("PUT /v1/quotas/app"+withJSONBody+body).fails(400, wire.BadArguments)
 	}
 	if s.bytes() != before {
 		t.Error("the state has changed")
@@ -54,10 +54,10 @@ func TestQuotasRespectPermissions(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/quotas/vault/" + hush + withJSONBody + `{"count":5}`).is(200)
 	s.do("PUT /v1/znodes/vault?acl=auth::cdrwa" + basic("ann")).is(201)
-	s.do("PUT /v1/quotas/vault" + basic("ann") + withJSONBody + `{"count":5}`).fails(403, wire.NoAuth)
-	s.do("DELETE /v1/quotas/vault/" + hush + basic("ann")).fails(403, wire.NoAuth)
-	s.do("DELETE /v1/sessions?name=x" + basic("ann")).fails(403, wire.NoAuth)
-	s.do("GET /v1/quotas/vault" + basic("bob")).fails(403, wire.NoAuth)
+	s.do("PUT /v1/quotas/vault"+basic("ann")+withJSONBody+`{"count":5}`).fails(403, wire.NoAuth)
+	s.do("DELETE /v1/quotas/vault/"+hush+basic("ann")).fails(403, wire.NoAuth)
+	s.do("DELETE /v1/sessions?name=x"+basic("ann")).fails(403, wire.NoAuth)
+	s.do("GET /v1/quotas/vault"+basic("bob")).fails(403, wire.NoAuth)
 	for user, want := range map[string]int{"ann": 1, "bob": 0} {
 		if got := read[wire.Quotas](s.do("GET /v1/quotas?all=true" + basic(user)).is(200)); len(got.Quotas) != want {
 			t.Errorf("%s sees %+v", user, got)
@@ -73,12 +73,12 @@ func TestImportsAndRestoresRespectTheSizeLimit(t *testing.T) {
 	s := start(t)
 	s.SetSettings(znode.Settings{QuotaBytes: 1_500_000})
 	before := s.bytes()
-	s.do("PUT /v1/snapshot\nContent-Type: application/octet-stream\n\n" + large.bytes()).fails(507, wire.QuotaExceeded)
+	s.do("PUT /v1/snapshot\nContent-Type: application/octet-stream\n\n"+large.bytes()).fails(507, wire.QuotaExceeded)
 	if s.bytes() != before {
 		t.Error("the rejected restore changed the state")
 	}
 	export := large.do("GET /v1/tree?include=data").is(200).body
-	p := s.do("PUT /v1/tree\nContent-Type: application/x-ndjson\n\n" + export).fails(507, wire.QuotaExceeded)
+	p := s.do("PUT /v1/tree\nContent-Type: application/x-ndjson\n\n"+export).fails(507, wire.QuotaExceeded)
 	if !strings.Contains(p.Detail, "HOLT_QUOTA_BYTES") || p.Loaded == nil || p.Loaded.Made != 1 {
 		t.Errorf("the rejection of the import is %+v", p)
 	}
@@ -95,7 +95,7 @@ func TestSessionsAreKilledByAddressAndName(t *testing.T) {
 		}
 	}
 	for _, query := range []string{"", "?name=", "?from=", "?from=host.example", "?from=127.0.0.1/33"} {
-		s.do("DELETE /v1/sessions" + query).fails(400, wire.BadArguments)
+		s.do("DELETE /v1/sessions"+query).fails(400, wire.BadArguments)
 	}
 	for _, c := range []struct {
 		query  string

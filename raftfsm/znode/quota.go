@@ -159,9 +159,11 @@ func (n *Znode) usage() Usage {
 }
 
 // Covers reports whether other is p or one of its descendants.
-func (p Path) Covers(other Path) bool {
-	rest, ok := strings.CutPrefix(other.String(), p.String())
-	return p.IsRoot() || ok && (rest == "" || rest[0] == '/')
+func (p Path) Covers(other Path) bool { return covers(p, other) }
+
+func covers(root, p Path) bool {
+	rest, ok := strings.CutPrefix(p.String(), root.String())
+	return root.IsRoot() || ok && (rest == "" || rest[0] == '/')
 }
 
 // append appends the encoding of l: the count and the bytes, each plus 1, and 1 for a hard or 0 for a soft quota.

@@ -147,7 +147,7 @@ func (q *quotaModel) changeQuota() {
 		delete(q.quotas, p.String())
 		return
 	}
-	l := QuotaLimits{Count: q.rand.Int64N(int64(40>>p.Depth())) - 1, Bytes: q.rand.Int64N(int64(600>>p.Depth())), Hard: q.rand.IntN(2) == 0}
+	l := QuotaLimits{Count: q.rand.Int64N(int64(40>>p.Depth())) - 1, Bytes: q.rand.Int64N(int64(600 >> p.Depth())), Hard: q.rand.IntN(2) == 0}
 	if l.Count != Unlimited && q.rand.IntN(3) == 0 {
 		l.Bytes = Unlimited
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"iter"
 
-	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 )
 
@@ -43,7 +42,7 @@ func noQuota(path znode.Path, z znode.Zxid) *Error {
 
 // Quota returns the quota that is attached to path. The usage describes the subtree, so it needs read permission there.
 func (v View) Quota(path znode.Path) (znode.Quota, error) {
-	if err := v.Require(path, acl.Read); err != nil {
+	if _, err := v.Get(path); err != nil && ErrorOf(err).Code != NoNode {
 		return znode.Quota{}, err
 	}
 	q, ok := v.Quotas.Get(path)
