@@ -8,8 +8,12 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// MaxQuotaBodyBytes bounds the JSON of a quota.
-const MaxQuotaBodyBytes = 1 << 10
+const (
+	// MaxQuotaBodyBytes bounds the JSON of a quota.
+	MaxQuotaBodyBytes = 1 << 10
+	// quotaJSONBytes is the memory that one quota takes in a response, excluding its path.
+	quotaJSONBytes = 256
+)
 
 // getQuota handles GET /v1/quotas{path}.
 func (a *API) getQuota(req *request) error {
@@ -33,11 +37,15 @@ func (a *API) getQuota(req *request) error {
 		req.setZxid(v.Zxid)
 		return req.writeValue(http.StatusOK, quotaJSON(q))
 	}
-	list := wire.Quotas{Quotas: []wire.Quota{}}
+	list, size := wire.Quotas{Quotas: []wire.Quota{}}, 0
 	for q := range v.VisibleQuotas() {
 		if path.Covers(q.Path) {
 			list.Quotas = append(list.Quotas, quotaJSON(q))
+			size += quotaJSONBytes + len(q.Path.String())
 		}
+	}
+	if err := req.reserveResponse(size); err != nil {
+		return err
 	}
 	req.setZxid(v.Zxid)
 	return req.writeValue(http.StatusOK, &list)

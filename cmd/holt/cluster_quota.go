@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"text/tabwriter"
 
-	"github.com/alecthomas/kong"
-
 	"holt/cmd/holt/setting"
 	"holt/httpapi/wire"
 )
@@ -20,24 +18,12 @@ type quotaCmd struct {
 	Ls  quotaLsCmd  `cmd:"" exits:"6,7" help:"List quotas and their usage."`
 }
 
-// sizeFlag is a flag whose value is a size, such as 64MiB.
-type sizeFlag struct{ setting.Size }
-
-// Decode implements kong.MapperValue.
-func (f *sizeFlag) Decode(ctx *kong.DecodeContext) error {
-	token, err := ctx.Scan.PopValue("size")
-	if err != nil {
-		return err
-	}
-	return f.Set(fmt.Sprint(token.Value))
-}
-
 type quotaSetCmd struct {
 	clientFlags
-	Path  string   `arg:"" help:"The root of the subtree. It need not exist." completes:"znode"`
-	Count *int64   `placeholder:"N" help:"Maximum number of znodes, including the root of the subtree."`
-	Bytes sizeFlag `placeholder:"SIZE" help:"Maximum total size of their data, such as 1048576 or 64MiB."`
-	Hard  bool     `help:"Reject writes that would exceed a limit. Without it, members only log a warning."`
+	Path  string       `arg:"" help:"The root of the subtree. It need not exist." completes:"znode"`
+	Count *int64       `placeholder:"N" help:"Maximum number of znodes, including the root of the subtree."`
+	Bytes setting.Size `placeholder:"SIZE" help:"Maximum total size of their data, such as 1048576 or 64MiB."`
+	Hard  bool         `help:"Reject writes that would exceed a limit. Without it, members only log a warning."`
 }
 
 // Help returns the detailed description for --help.

@@ -136,6 +136,14 @@ func (m *Machine) fits(growth int64, share reserveShare) bool {
 	return m.liveBytes()+growth <= limit
 }
 
+// ReserveIsScarce reports whether the reserve is filled beyond the middle between the shares of large sessions and of new
+// sessions. The state does not know which client a session belongs to, so it is the service that keeps the rest for
+// clients with few sessions.
+func (s *State) ReserveIsScarce() bool {
+	share := s.Settings.ReserveBytes() * int64(largeSessionShare+newSessionShare) / int64(2*modestSessionShare)
+	return s.Settings.QuotaBytes != 0 && s.LiveBytes() > s.Settings.QuotaBytes+s.overage+share
+}
+
 // sessionShare returns the share of the reserve for the ephemeral znodes and watches of session o.
 func (m *Machine) sessionShare(o Owner) reserveShare {
 	if u := m.usageOf(o); u.ephemerals+u.watches > modestHoldings {

@@ -196,3 +196,35 @@ func TestTheSizeIsCloseToTheHeapThatAStateUses(t *testing.T) {
 		}
 	}
 }
+
+func TestARestoreKeepsTheSettingsAndChoosesTheQuotas(t *testing.T) {
+	old := limitedRig(t, 1<<30)
+	old.do(create("/a"), createWith("/a/b", "data"))
+	old.do(SetQuotaOp(path("/a"), QuotaLimits{Count: 9, Bytes: Unlimited}))
+	backup := decode(t, encode(t, old.State().Plain()))
+	for name, c := range map[string]struct {
+		hasQuota, withAccess bool
+		want                 string
+	}{
+		"no quota":    {false, false, "/a 9 {2 4}"},
+		"own quota":   {true, false, "/a/b 1 {1 4}"},
+		"with access": {true, true, "/a 9 {2 4}"},
+	} {
+		r := limitedRig(t, 10_000)
+		if c.hasQuota {
+			r.do(SetQuotaOp(path("/a/b"), QuotaLimits{Count: 1, Bytes: Unlimited}))
+		}
+		if c.withAccess {
+			r.RestoreWithAccess(backup)
+		} else {
+			r.Restore(backup)
+		}
+		got := ""
+		for q := range r.State().Quotas.All() {
+			got += fmt.Sprint(q.Path, q.Count, q.Used)
+		}
+		if got != c.want || r.Settings().QuotaBytes != 10_000 {
+			t.Errorf("%s: the quotas are %q and the settings %+v, want %q", name, got, r.Settings(), c.want)
+		}
+	}
+}
