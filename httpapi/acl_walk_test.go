@@ -83,6 +83,14 @@ var walks = map[string][]string{
 	"POST /v1/users/{name}/tokens":        {"/v1/users/ann/tokens"},
 	"DELETE /v1/users/{name}/tokens/{id}": {"/v1/users/ann/tokens/0123456789abcdef"},
 
+	"GET /v1/quotas":           {"/v1/quotas", "/v1/quotas?all=true"},
+	"PUT /v1/quotas":           {"/v1/quotas\n\n" + `{"count":1000}`},
+	"DELETE /v1/quotas":        {"/v1/quotas"},
+	"GET /v1/quotas/{path}":    {"/v1/quotas/vault", "/v1/quotas/vault?all=true"},
+	"PUT /v1/quotas/{path}":    {"/v1/quotas/vault\n\n" + `{"count":1000}`},
+	"DELETE /v1/quotas/{path}": {"/v1/quotas/vault"},
+	"DELETE /v1/sessions":      {"/v1/sessions?name=none"},
+
 	"DELETE /v1/cluster/members/{id}":  {"/v1/cluster/members/nobody"},
 	"POST /v1/sessions/{id}/keepalive": {"/v1/sessions/MINE/keepalive"},
 	"POST /v1/sessions/{id}/watches":   {"*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"data"}`, "*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"children"}`},

@@ -1203,6 +1203,224 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/quotas:
+    description: The quota of the whole tree. A trailing slash is allowed.
+    get:
+      operationId: getQuotaRoot
+      tags: [operating]
+      summary: Get the quota of the whole tree, or list quotas
+      description: |
+        Returns the quota that is attached to exactly this path, or 404 `no_quota`. It requires read permission on the
+        path. With `all=true`, the response lists the quotas at and below the path whose paths the caller may read.
+      parameters:
+        - {name: all, in: query, schema: {type: boolean, default: false}, description: "Whether to list all quotas at and below the path."}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The quota with its usage, or the list of quotas.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {oneOf: [{$ref: "#/components/schemas/Quota"}, {$ref: "#/components/schemas/Quotas"}]}
+              example: {path: /app, count: 1000, bytes: 1048576, hard: true, used_count: 12, used_bytes: 2048, exceeded: false}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putQuotaRoot
+      tags: [operating]
+      summary: Set the quota of the whole tree
+      description: |
+        Attaches a quota to the path, whether or not a znode exists there, and replaces any earlier one. A hard quota
+        rejects writes that would exceed it with 507 `quota_exceeded`. A soft quota only causes a warning in the log
+        and a metric. It requires the same permission as a membership change.
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QuotaLimits"}
+            example: {count: 1000, bytes: 1048576, hard: true}
+      responses:
+        "200":
+          description: The quota was set. The body contains its limits and its current usage.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {path: /app, count: 1000, bytes: 1048576, hard: true, used_count: 12, used_bytes: 2048, exceeded: false}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deleteQuotaRoot
+      tags: [operating]
+      summary: Remove the quota of the whole tree
+      description: |
+        Removes the quota that is attached to exactly this path, or responds with 404 `no_quota`. It requires the same
+        permission as a membership change.
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The quota was removed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/quotas/{path}:
+    get:
+      operationId: getQuota
+      tags: [operating]
+      summary: Get the quota of a subtree, or list quotas
+      description: |
+        Returns the quota that is attached to exactly this path, or 404 `no_quota`. It requires read permission on the
+        path. With `all=true`, the response lists the quotas at and below the path whose paths the caller may read.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {name: all, in: query, schema: {type: boolean, default: false}, description: "Whether to list all quotas at and below the path."}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The quota with its usage, or the list of quotas.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {oneOf: [{$ref: "#/components/schemas/Quota"}, {$ref: "#/components/schemas/Quotas"}]}
+              example: {path: /app, count: 1000, bytes: 1048576, hard: true, used_count: 12, used_bytes: 2048, exceeded: false}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putQuota
+      tags: [operating]
+      summary: Set the quota of a subtree
+      description: |
+        Attaches a quota to the path, whether or not a znode exists there, and replaces any earlier one. A hard quota
+        rejects writes that would exceed it with 507 `quota_exceeded`. A soft quota only causes a warning in the log
+        and a metric. It requires the same permission as a membership change.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/QuotaLimits"}
+            example: {count: 1000, bytes: 1048576, hard: true}
+      responses:
+        "200":
+          description: The quota was set. The body contains its limits and its current usage.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Quota"}
+              example: {path: /app, count: 1000, bytes: 1048576, hard: true, used_count: 12, used_bytes: 2048, exceeded: false}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deleteQuota
+      tags: [operating]
+      summary: Remove the quota of a subtree
+      description: |
+        Removes the quota that is attached to exactly this path, or responds with 404 `no_quota`. It requires the same
+        permission as a membership change.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The quota was removed.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
   /v1/txn:
     post:
       operationId: postTxn
@@ -1590,6 +1808,41 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      operationId: deleteSessions
+      tags: [sessions]
+      summary: Kill the sessions with an address or a name
+      description: |
+        Kills the sessions that match all given parameters, oldest first. At least one parameter is required. It
+        requires the same permission as a membership change. The request stops after about two seconds; repeat it if
+        `remaining` is not 0. After 504, some of the sessions may have been killed, and it is safe to repeat the request.
+      parameters:
+        - {name: from, in: query, schema: {type: string}, description: "The IP address from which the sessions were opened, or a CIDR range."}
+        - {name: name, in: query, schema: {type: string, minLength: 1}, description: "The exact name of the sessions."}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The number of sessions that were killed, and the number of matching sessions that remain.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/SessionsKilled"}
+              example: {killed: 120, remaining: 0}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
   /v1/sessions/{id}:
     parameters:
       - {$ref: "#/components/parameters/sessionName"}
@@ -3620,8 +3873,8 @@ components:
     Full:
       description: |
         A capacity limit was reached. With `disk_full`, the disk is nearly full, and only writes that do not grow the
-        state are accepted. With `quota_exceeded`, the limit on sessions, on watches or on the session's ephemeral
-        znodes has been reached.
+        state are accepted. With `quota_exceeded`, the write would exceed the size limit of the state, the hard quota
+        of the subtree in `path`, or the limit on sessions, on watches or on the session's ephemeral znodes.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -4331,6 +4584,8 @@ components:
         leader: {type: string, description: "The name of the leader, or empty if there is none."}
         term: {type: integer, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
+        state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
+        quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         members:
           type: array
           items:
@@ -4344,6 +4599,42 @@ components:
               voter: {type: boolean}
               observer: {type: boolean, description: "Whether the member is an observer, which never votes. A member that is neither a voter nor an observer becomes a voter once it has caught up."}
               leader: {type: boolean}
+    QuotaLimits:
+      description: The limits of a subtree. At least one of `count` and `bytes` is required.
+      type: object
+      additionalProperties: false
+      properties:
+        count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
+        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree. If absent, the size is unlimited."}
+        hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
+    Quota:
+      description: The quota of a subtree, with its usage.
+      type: object
+      additionalProperties: false
+      required: [path, hard, used_count, used_bytes, exceeded]
+      properties:
+        path: {type: string, description: "The path to which the quota is attached."}
+        count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
+        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree. If absent, the size is unlimited."}
+        hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
+        used_count: {type: integer, minimum: 0, description: "The number of znodes in the subtree."}
+        used_bytes: {type: integer, minimum: 0, description: "The total size of the data in the subtree."}
+        exceeded: {type: boolean, description: "Whether the usage is above a limit."}
+    Quotas:
+      description: A list of quotas, sorted by path.
+      type: object
+      additionalProperties: false
+      required: [quotas]
+      properties:
+        quotas: {type: array, items: {$ref: "#/components/schemas/Quota"}}
+    SessionsKilled:
+      description: The result of killing sessions in bulk.
+      type: object
+      additionalProperties: false
+      required: [killed, remaining]
+      properties:
+        killed: {type: integer, minimum: 0, description: "The number of sessions that this request killed."}
+        remaining: {type: integer, minimum: 0, description: "The number of matching sessions that the request did not reach within its time limit."}
     NewMember:
       type: object
       additionalProperties: false
@@ -4415,6 +4706,8 @@ components:
         leader: {type: string, description: "The name of the leader, or empty if there is none."}
         term: {type: integer, minimum: 0}
         zxid: {$ref: "#/components/schemas/Zxid"}
+        state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
+        quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
     MemberReport:
       description: |
@@ -4522,6 +4815,7 @@ components:
         - cross_origin
         - no_node
         - no_watch
+        - no_quota
         - no_member
         - no_user
         - no_token

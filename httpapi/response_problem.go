@@ -33,6 +33,7 @@ var problemKinds = map[wire.Code]problemKind{
 	wire.CrossOrigin:          {403, "The cross-origin request is not allowed", false},
 	wire.NoNode:               {404, "The znode does not exist", false},
 	wire.NoWatch:              {404, "The watch does not exist", false},
+	wire.NoQuota:              {404, "The quota does not exist", false},
 	wire.NoMember:             {404, "The member does not exist", false},
 	wire.NoUser:               {404, "The user does not exist", false},
 	wire.NoToken:              {404, "The token does not exist", false},
@@ -132,6 +133,9 @@ func (req *request) rejection(res *znode.Result) *problem {
 		p.Detail = path + " is ephemeral and cannot have children"
 	case znode.QuotaExceeded: // This is the message for a create; other callers replace it.
 		p.Detail = "the session has reached its limit of ephemeral znodes (session_ephemerals in /v1/limits)"
+		if op.Limit != znode.CountLimit {
+			p.Detail = req.api.service.QuotaDetail(&op)
+		}
 	case znode.IdempotencyMismatch:
 		p.Detail = "the idempotency key was already used for a different request; use a new key for this one"
 	case znode.BadArguments:

@@ -27,6 +27,9 @@ func (a *API) route() {
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
 	a.routeUsers()
 	a.on("GET", "/v1/whoami", endpoint{handle: a.getWhoAmI})
+	a.on("GET", "/v1/quotas/*", endpoint{handle: a.getQuota, lane: operatorLane, params: []string{"consistency", "all"}})
+	a.on("PUT", "/v1/quotas/*", endpoint{superOnly: true, handle: a.putQuota, lane: operatorLane, takesBody: true, keyed: true})
+	a.on("DELETE", "/v1/quotas/*", endpoint{superOnly: true, handle: a.deleteQuota, lane: operatorLane, keyed: true})
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})
 
@@ -37,6 +40,7 @@ func (a *API) route() {
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
 	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
+	a.on("DELETE", "/v1/sessions", endpoint{superOnly: true, handle: a.deleteSessions, lane: operatorLane, params: []string{"from", "name"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, lane: operatorLane, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true})
 	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})

@@ -78,7 +78,11 @@ func notEmpty(s service.View) error {
 func (req *request) readBackup() (*znode.State, error) {
 	defer req.readUntilEnding()()
 	body := &limitedReader{r: &slowBody{req: req}, left: MaxRestoreBytes}
-	s, err := znode.DecodeState(body)
+	current, err := req.current()
+	if err != nil {
+		return nil, err
+	}
+	s, err := current.Settings.DecodeBackup(body)
 	switch {
 	case err == nil:
 		err = s.Restorable()
@@ -90,6 +94,9 @@ func (req *request) readBackup() (*znode.State, error) {
 		return s, nil
 	case errors.Is(err, errTooLarge):
 		return nil, hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, -1))
+	case errors.Is(err, znode.ErrStateTooLarge):
+		_, _ = io.Copy(io.Discard, body) // The client may not read the response until it has sent everything.
+		return nil, hangUp(backupTooLarge())
 	case errors.Is(err, errEnding):
 		return nil, hangUp(newProblem(wire.ShuttingDown, "this member is shutting down; send the whole request to another member"))
 	case errors.Is(err, znode.ErrCorruptState), errors.Is(err, znode.ErrNotRestorable):
@@ -127,6 +134,8 @@ func (req *request) restore(s *znode.State, replace bool) error {
 			return err
 		}
 		return notEmpty(now)
+	case errors.Is(err, znode.ErrStateTooLarge):
+		return backupTooLarge()
 	case errors.Is(err, command.ErrRestoring):
 		return newProblem(wire.Throttled, command.ErrRestoring.Error())
 	case errors.Is(err, command.ErrOldMember):

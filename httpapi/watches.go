@@ -49,7 +49,7 @@ func (a *API) postWatch(req *request) error {
 	}
 	if res.Code != znode.OK {
 		p := req.rejection(res)
-		if res.Code == znode.QuotaExceeded {
+		if res.Code == znode.QuotaExceeded && res.Ops[0].Limit == znode.CountLimit {
 			p.Detail = "the session or the cluster has reached its limit of watches (session_watches and watches in /v1/limits)"
 		}
 		return p

@@ -144,6 +144,7 @@ const (
 	stepOver       = znode.StaleTerm     // the restore is no longer in progress
 	stepUnreadable = znode.BadArguments
 	stepNotEmpty   = znode.NotEmpty
+	stepTooLarge   = znode.TooLarge
 )
 
 // stepResult returns the result of a restore step with the given code.
@@ -164,6 +165,8 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 		return f.stepResult(stepUnreadable)
 	case !step.Replace && !f.machine.Empty():
 		return f.stepResult(stepNotEmpty)
+	case !f.machine.Settings().FitsRestore(state):
+		return f.stepResult(stepTooLarge)
 	}
 	restore := f.machine.Restore
 	if step.WithAccess {

@@ -195,6 +195,8 @@ func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zx
 		return 0, command.ErrRestoring
 	case stepNotEmpty:
 		return 0, command.ErrNotEmpty
+	case stepTooLarge:
+		return 0, znode.ErrStateTooLarge
 	case stepOver:
 		return 0, errRestoreInterrupted
 	default:

@@ -41,8 +41,10 @@ type clientCommands struct {
 	Diff     diffCmd     `cmd:"" group:"trees" help:"Compare two subtrees, live or exported."`
 
 	Status   statusCmd   `cmd:"" group:"cluster" exits:"6,7" help:"Show the state of every member."`
+	Top      topCmd      `cmd:"" group:"cluster" exits:"6,7" help:"Show the clients that put the most load on the cluster."`
 	Health   healthCmd   `cmd:"" group:"cluster" help:"Run a health check against a member."`
 	Cluster  clusterCmd  `cmd:"" group:"cluster" exits:"3,5,6,7" help:"List and change the members, or transfer leadership."`
+	Quota    quotaCmd    `cmd:"" group:"cluster" help:"Limit the number of znodes and the data in a subtree."`
 	Snapshot snapshotCmd `cmd:"" group:"cluster" help:"Save, verify and restore backups."`
 
 	ACL    aclCmd    `cmd:"" name:"acl" group:"access" exits:"3,6,7" help:"Print or set a znode's access control list (ACL)."`

@@ -108,6 +108,8 @@ func remedyOf(code client.Code) remedy {
 		return remedy{exitNotFound, "run 'holt token ls NAME' to list the user's tokens"}
 	case client.UserExists:
 		return remedy{exitPrecondition, "choose another name"}
+	case client.NoQuota:
+		return remedy{exitNotFound, "run 'holt quota ls' to list the quotas"}
 	case client.NoWatch:
 		return remedy{exitNotFound, "the watch has already fired or been removed"}
 	case client.BadVersion:

@@ -23,6 +23,7 @@ const (
 	CrossOrigin          = Code(wire.CrossOrigin)
 	NoNode               = Code(wire.NoNode)
 	NoWatch              = Code(wire.NoWatch)
+	NoQuota              = Code(wire.NoQuota)
 	NoMember             = Code(wire.NoMember)
 	NoUser               = Code(wire.NoUser)
 	NoToken              = Code(wire.NoToken)

@@ -74,6 +74,29 @@ groups:
           summary: "{{ $labels.job }} is changing leaders frequently"
           description: "Each leader change delays writes by a few hundred milliseconds. The usual causes are CPU starvation, slow disks and packet loss. Raising HOLT_HEARTBEAT makes the cluster more tolerant of them."
 
+      - alert: HoltStateFull
+        expr: sum by (job) (increase(holt_quota_rejections_total{limit=~"size|reserve"}[5m])) > 0
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.job }} rejects writes because its state has reached the size limit"
+          description: "Find the writer with holt top and stop it, then delete znodes or raise HOLT_QUOTA_BYTES. Writes resume automatically."
+
+      - alert: HoltStateFilling
+        expr: max by (job) (holt_state_bytes / (holt_quota_bytes > 0)) > 0.8
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The state of {{ $labels.job }} uses {{ $value | humanizePercentage }} of its size limit"
+          description: "Delete znodes that are no longer needed, or give every member more memory. At the limit, writes that grow the state are rejected."
+
+      - alert: HoltQuotaExceeded
+        expr: max by (job) (holt_quotas_exceeded) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A subtree of {{ $labels.job }} exceeds its quota"
+          description: "holt quota ls shows the subtree and its usage. Delete znodes there or raise the quota."
+
       - alert: HoltDiskFull
         expr: holt_disk_full == 1
         labels: {severity: page}

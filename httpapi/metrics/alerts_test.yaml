@@ -244,6 +244,41 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltLeaderChanges",alertstate="firing",severity="ticket",job="holt"}', value: 1}
 
+  - name: HoltStateFull
+    interval: 15s
+    input_series:
+      - {series: 'holt_quota_rejections_total{job="holt",instance="holt-1:7070",limit="size"}', values: '0+1x20'}
+      - {series: 'holt_quota_rejections_total{job="other",instance="holt-1:7070",limit="subtree"}', values: '0+1x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltStateFull",alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltStateFull",alertstate="firing",severity="page",job="holt"}', value: 1}
+
+  - name: HoltStateFilling
+    interval: 15s
+    input_series:
+      - {series: 'holt_state_bytes{job="holt",instance="holt-1:7070"}', values: '90x40'}
+      - {series: 'holt_quota_bytes{job="holt",instance="holt-1:7070"}', values: '100x40'}
+      - {series: 'holt_state_bytes{job="other",instance="holt-1:7070"}', values: '90x40'}
+      - {series: 'holt_quota_bytes{job="other",instance="holt-1:7070"}', values: '0x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltStateFilling",alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltStateFilling",alertstate="firing",severity="ticket",job="holt"}', value: 1}
+
+  - name: HoltQuotaExceeded
+    interval: 15s
+    input_series:
+      - {series: 'holt_quotas_exceeded{job="holt",instance="holt-1:7070",kind="soft"}', values: '1x40'}
+      - {series: 'holt_quotas_exceeded{job="other",instance="holt-1:7070",kind="soft"}', values: '0x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltQuotaExceeded",alertstate="firing"}
+        eval_time: 6m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltQuotaExceeded",alertstate="firing",severity="ticket",job="holt"}', value: 1}
+
   - name: HoltDiskFull
     interval: 15s
     input_series:

@@ -12,6 +12,7 @@ const (
 	CrossOrigin          Code = "cross_origin"
 	NoNode               Code = "no_node"
 	NoWatch              Code = "no_watch"
+	NoQuota              Code = "no_quota"
 	NoMember             Code = "no_member"
 	NoUser               Code = "no_user"
 	NoToken              Code = "no_token"

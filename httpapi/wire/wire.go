@@ -114,6 +114,7 @@ type Cluster struct {
 	Term      uint64   `json:"term"`
 	Zxid      uint64   `json:"zxid"`
 	Members   []Member `json:"members"`
+	StateSize
 }
 
 // NewMember is the body of POST /v1/cluster/members. A nil Voter means true.
@@ -137,6 +138,7 @@ type ClusterReport struct {
 	Term      uint64         `json:"term"`
 	Zxid      uint64         `json:"zxid"`
 	Members   []MemberReport `json:"members"`
+	StateSize
 }
 
 // MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.

@@ -26,9 +26,12 @@ var residue = crc32.Checksum(make([]byte, 4), castagnoli)
 // DecodeState reads a state written by Encode and consumes r to the end. It validates everything, including the
 // checksum, the paths, their order, that every znode has a parent, and that every child count is correct. An error
 // either wraps ErrCorruptState or comes from r.
-func DecodeState(r io.Reader) (*State, error) {
+func DecodeState(r io.Reader) (*State, error) { return decodeState(r, math.MaxInt64) }
+
+// decodeState is DecodeState with a limit on the size of the tree.
+func decodeState(r io.Reader, maxSize int64) (*State, error) {
 	crc := crc32.New(castagnoli)
-	d := &decoder{r: bufio.NewReaderSize(io.TeeReader(r, crc), bufferBytes), crc: crc, tree: emptyTree(), sessions: newSessions()}
+	d := &decoder{r: bufio.NewReaderSize(io.TeeReader(r, crc), bufferBytes), crc: crc, tree: emptyTree(), sessions: newSessions(), maxSize: maxSize}
 	s, err := d.state()
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = corrupt("the data ends too early")
@@ -56,7 +59,8 @@ type decoder struct {
 	seen   uint64 // children of parent read so far
 	listed uint64 // sum of the child counts of all znodes read so far
 
-	version    byte // format version
+	maxSize    int64 // limit on the size of the tree
+	version    byte  // format version
 	sessions   *Sessions
 	ephemerals []*Znode // checked against their owners once the sessions have been read
 	acls       []acl.List
@@ -85,6 +89,9 @@ func (d *decoder) state() (*State, error) {
 	for range count {
 		if err := d.node(Zxid(zxid)); err != nil {
 			return nil, err
+		}
+		if d.tree.size > d.maxSize {
+			return nil, ErrStateTooLarge
 		}
 		if d.listed >= count {
 			return nil, corrupt("%d znodes claim a total of %d children", count, d.listed)

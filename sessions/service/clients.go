@@ -114,6 +114,9 @@ func (s *Service) admitReplicated(c *Caller, op *znode.Op) error {
 	if op.Kind == znode.AddWatch {
 		pool, used = limits.Watches, int64(state.Sessions.NumCountedWatches())
 	}
+	if state.ReserveIsScarce() { // The size limit can be reached long before the limit on the number.
+		used = max(used, s.limits.Limit(pool))
+	}
 	if !s.limits.Scarce(pool, used) {
 		return nil
 	}

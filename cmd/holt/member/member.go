@@ -132,6 +132,7 @@ func (m *member) serve() error {
 	m.wg.Go(func() { paceGC(m.ctx) })
 	m.watchCertificates()
 	m.wg.Go(func() { m.warnOfLimits(m.ctx) })
+	m.wg.Go(func() { m.warnOfQuotas(m.ctx) })
 	m.wg.Go(func() { m.notifier.run(m.ctx, m.status, m.alive) })
 	m.wg.Go(func() { m.registration.run(m.ctx) })
 	m.wg.Go(func() { m.backups.run(m.ctx) })
