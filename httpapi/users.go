@@ -15,16 +15,16 @@ import (
 // MaxUserBodyBytes bounds the JSON that describes an account or a token.
 const MaxUserBodyBytes = 16 << 10
 
-// routeUsers registers the endpoints for accounts and tokens.
+// routeUsers registers the endpoints for accounts and tokens. Revoking a client must work while it overloads the member.
 func (a *API) routeUsers() {
 	consistency := []string{"consistency"}
-	a.on("GET", "/v1/users", endpoint{handle: a.getUsers, params: consistency})
+	a.on("GET", "/v1/users", endpoint{lane: operatorLane, handle: a.getUsers, params: consistency})
 	a.on("GET", "/v1/users/{name}", endpoint{handle: a.getUser, params: consistency})
 	a.on("PUT", "/v1/users/{name}", endpoint{handle: a.putUser, takesBody: true, preconditions: []string{"If-Match", "If-None-Match"}})
-	a.on("DELETE", "/v1/users/{name}", endpoint{handle: a.deleteUser})
-	a.on("GET", "/v1/users/{name}/tokens", endpoint{handle: a.getTokens, params: consistency})
+	a.on("DELETE", "/v1/users/{name}", endpoint{lane: operatorLane, handle: a.deleteUser})
+	a.on("GET", "/v1/users/{name}/tokens", endpoint{lane: operatorLane, handle: a.getTokens, params: consistency})
 	a.on("POST", "/v1/users/{name}/tokens", endpoint{handle: a.postToken, takesBody: true})
-	a.on("DELETE", "/v1/users/{name}/tokens/{id}", endpoint{handle: a.deleteToken})
+	a.on("DELETE", "/v1/users/{name}/tokens/{id}", endpoint{lane: operatorLane, handle: a.deleteToken})
 }
 
 // userName returns the user that the URL names.

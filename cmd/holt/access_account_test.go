@@ -72,11 +72,16 @@ func TestWhichPasswordIsTheNewOne(t *testing.T) {
 }
 
 func TestUserAndTokenSubcommands(t *testing.T) {
-	_, file := accountServer(t)
+	node, file := accountServer(t)
 	t.Setenv("HOLT_USER", "root")
 	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
 	ends(t, exitDone, "", "user", "add", "bot", "--no-password", "--group", "pay", "--group", "ops")
-	token, _ := ends(t, exitDone, "", "token", "create", "bot", "--name", "deploy", "--ttl", "1h")
+	token, _ := ends(t, exitDone, "", "token", "create", "bot", "--name", "deploy", "--ttl", "90d")
+	state, _ := node.State()
+	if created := state.Accounts.Get("bot").Tokens[0]; created.Expires-created.Created != 90*24*3600*1000 {
+		t.Errorf("the token lasts %d ms", created.Expires-created.Created)
+	}
+	ends(t, exitUsage, "", "token", "create", "bot", "--ttl", "0")
 	if out, _ := ends(t, exitDone, "", "user", "ls"); out != "NAME  PASSWORD  TOKENS  GROUPS\nbot   no        1       ops,pay\n" {
 		t.Errorf("user ls printed %q", out)
 	}

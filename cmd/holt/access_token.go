@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strconv"
+	"strings"
 	"text/tabwriter"
 	"time"
 
@@ -19,9 +21,9 @@ type tokenCmd struct {
 
 type tokenCreateCmd struct {
 	clientFlags
-	Account string        `arg:"" name:"name" help:"The user that the token logs in as. The user must have an account."`
-	Label   string        `name:"name" placeholder:"TEXT" help:"A label that identifies the token in 'holt token ls'."`
-	TTL     time.Duration `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 720h. Without it, the token never expires."`
+	Account string   `arg:"" name:"name" help:"The user that the token logs in as. The user must have an account."`
+	Label   string   `name:"name" placeholder:"TEXT" help:"A label that identifies the token in 'holt token ls'."`
+	TTL     lifetime `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 12h or 90d. Without it, the token never expires."`
 }
 
 // Help returns the detailed description for --help.
@@ -29,23 +31,39 @@ func (*tokenCreateCmd) Help() string {
 	return `The token is printed only once, because the cluster stores only its hash. Save it in a file that only its user can read,
 and pass that file to --token-file:
 
-    (umask 077; holt token create pay --name deploy --ttl 720h > pay.token)
+    (umask 077; holt token create pay --name deploy --ttl 90d > pay.token)
 
 Creating a token requires a login with a password: that of the user, or that of a superuser.`
 }
 
 // Run prints the token, and nothing else, so that the output can be saved as a token file.
 func (cmd *tokenCreateCmd) Run(ctx context.Context, con *console) error {
-	if cmd.TTL < 0 {
-		return usagef("--ttl must not be negative")
-	}
 	return cmd.withClient(func(c *client.Client) error {
-		issued, err := c.CreateToken(ctx, cmd.Account, cmd.Label, cmd.TTL)
+		issued, err := c.CreateToken(ctx, cmd.Account, cmd.Label, time.Duration(cmd.TTL))
 		if err != nil {
 			return err
 		}
 		return cmd.report(con, issued, "%s\n", issued.Secret)
 	})
+}
+
+// lifetime is a positive duration that may also be given in whole days.
+type lifetime time.Duration
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (l *lifetime) UnmarshalText(text []byte) error {
+	value := string(text)
+	if days, ok := strings.CutSuffix(value, "d"); ok {
+		if n, err := strconv.ParseUint(days, 10, 32); err == nil {
+			value = strconv.FormatUint(24*n, 10) + "h"
+		}
+	}
+	d, err := time.ParseDuration(value)
+	if err != nil || d <= 0 {
+		return fmt.Errorf("expected a positive duration, such as 12h or 90d, not %q", text)
+	}
+	*l = lifetime(d)
+	return nil
 }
 
 type tokenLsCmd struct {

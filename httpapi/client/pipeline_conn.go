@@ -330,6 +330,8 @@ func (p *Pipeline) undecided(code Code) bool {
 		return !p.c.keyless
 	case NoLeader, Behind, Throttled, ShuttingDown:
 		return true
+	case AuthFailed: // The credential was revoked. A new connection either finds its replacement or fails for good.
+		return true
 	case DiskFull: // This applies to the current attempt only; an earlier one may have been applied.
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -392,7 +394,7 @@ func (p *Pipeline) handleStop(endpoint string, text []byte) error {
 	}
 	e := &Error{Op: p.q.op(), Endpoint: endpoint, Problem: wire.Problem{Code: why.Code, Status: why.Status, Detail: why.Detail}}
 	e.retryElsewhere = p.undecided(Code(why.Code)) || why.Code == wire.BadArguments // BadArguments: the member timed out waiting for a line.
-	p.noneApplied = why.Ended
+	p.noneApplied = why.Ended || why.Code == wire.AuthFailed
 	if why.Reason == wire.Cut { // Any member would stop here. Its message counts lines per connection, so replace it.
 		e.retryElsewhere, e.Problem.Reason = false, why.Reason
 		e.Problem.Detail = fmt.Sprintf("line %d ends in the middle of a JSON value, so no later line was applied: write each op or transaction on one line, as jq -c . does",

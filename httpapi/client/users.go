@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net/http"
 	"strings"
 	"time"
@@ -121,12 +122,12 @@ const tokenPrefix = "holt_"
 // ReadTokenFile returns the token in the first line of a file. It ignores a byte-order mark and surrounding spaces.
 func ReadTokenFile(path string) (string, error) {
 	line, err := certs.ReadPasswordFile(path)
-	if err != nil {
-		return "", fmt.Errorf("cannot read the token file: %w", err)
+	if unreadable, ok := errors.AsType[*fs.PathError](err); ok { // Any other error means that the line is not a token.
+		return "", fmt.Errorf("cannot read the token file: %w", unreadable)
 	}
 	token := strings.TrimSpace(line)
 	if !looksLikeToken(token) {
-		return "", fmt.Errorf("the first line of %s is not a token; it must contain only the output of 'holt token create', which begins with %s", path, tokenPrefix)
+		return "", fmt.Errorf("the first line of %s is not a token; it must contain only the output of 'holt token create', which begins with %s, in UTF-8", path, tokenPrefix)
 	}
 	return token, nil
 }
