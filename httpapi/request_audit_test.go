@@ -179,3 +179,18 @@ func TestAccessLogNamesTheUser(t *testing.T) {
 	verified.do("GET /v1/whoami" + basic("root")).is(200)
 	eventually(t, "the access log names the user", func() bool { return strings.Contains(verified.log.String(), " user=root") })
 }
+
+func TestAuditLogRecordsAccountsAndPolicies(t *testing.T) {
+	s := startAudited(t)
+	root := basic("root") + jsonBody
+	s.do("PUT /v1/users/dan" + root + `{"groups":["pay"]}`).is(201)
+	s.expect(audit.Record{User: "root", Op: "set_user", Target: "dan", Result: "ok"})
+	token := read[struct{ Token string }](s.do("POST /v1/users/dan/tokens" + root + `{}`).is(201)).Token
+	s.expect(audit.Record{User: "root", Op: "create_token", Target: "dan", Result: "ok"})
+	s.do("PUT /v1/policies/pay" + root + `{"acl":[{"scheme":"group","id":"pay","perms":"r"}]}`)
+	s.expect(audit.Record{User: "root", Op: "set_policy", Paths: []string{"/pay"}, Result: "ok"})
+	s.do("PUT /v1/znodes/pay\nAuthorization: Bearer " + token).is(403)
+	if r := s.next(); r.User != "dan" || r.Result != "no_auth" || strings.Contains(s.output.String(), token) {
+		t.Errorf("the denial is recorded as %+v, or the token is in the log", r)
+	}
+}
