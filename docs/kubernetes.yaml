@@ -55,7 +55,9 @@ spec:
             - name: HOLT_CLUSTER
               value: holt-0=holt-0.holt:7071=http://holt-0.holt:7070,holt-1=holt-1.holt:7071=http://holt-1.holt:7070,holt-2=holt-2.holt:7071=http://holt-2.holt:7070
             - {name: HOLT_RAFT_ADDR, value: "0.0.0.0:7071"}
-            - {name: HOLT_ALLOWED_HOSTS, value: holt-client}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - name: HOLT_ALLOWED_HOSTS
+              value: holt-client,holt-client.$(NAMESPACE),holt-client.$(NAMESPACE).svc,holt-client.$(NAMESPACE).svc.cluster.local
             - {name: HOLT_PEER_SECRET, valueFrom: {secretKeyRef: {name: holt, key: peer}}}
           ports:
             - {name: http, containerPort: 7070}

@@ -54,11 +54,12 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 	}
 	pod := set.Spec.Template.Spec.Containers[0]
 	for _, m := range members {
-		addresses := strings.NewReplacer(append(names, "0.0.0.0:7071", m.RaftAddr)...)
+		addresses := strings.NewReplacer(append(names, "0.0.0.0:7071", m.RaftAddr, "$(NAMESPACE)", "infra")...)
 		for _, v := range pod.Env {
 			switch {
 			case v.ValueFrom.FieldRef.FieldPath == "metadata.name":
 				m.Env[v.Name] = m.Name
+			case v.ValueFrom.FieldRef.FieldPath == "metadata.namespace":
 			case v.Value == "":
 				m.Env[v.Name] = "a secret of the tests"
 			default:
@@ -85,4 +86,31 @@ func TestTheMembersOfTheKubernetesPageAreACluster(t *testing.T) {
 			}
 		}
 	}
+	for _, host := range []string{"holt-client.infra", "holt-client.infra.svc", "holt-client.infra.svc.cluster.local"} {
+		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, members[0].URL+"/v1/znodes/", http.NoBody)
+		r.Host = host + ":7070"
+		resp, err := http.DefaultClient.Do(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if resp.Body.Close(); resp.StatusCode != http.StatusOK {
+			t.Errorf("a client in another namespace, using %s: %s", host, resp.Status)
+		}
+	}
+
+	// A pod listens on all interfaces, so it can join only if the page gives it addresses to advertise.
+	_, block, _ := strings.Cut(readFile(t, "docs/kubernetes.md"), "```yaml\n")
+	block, _, _ = strings.Cut(block, "```")
+	var variables []struct{ Name, Value string }
+	if _, err := yaml.Unmarshal([]byte(block), &variables, yaml.DecodeOpts{}); err != nil || len(variables) != 3 {
+		t.Fatalf("the page must set HOLT_JOIN, HOLT_RAFT_ADVERTISE and HOLT_URL: %v, %v", variables, err)
+	}
+	added := bin.NewMember(t, "more-0")
+	added.Env["HOLT_PEER_SECRET"] = members[0].Env["HOLT_PEER_SECRET"]
+	addresses := strings.NewReplacer("holt-client:7070", members[0].HTTPAddr, "$(HOLT_NAME).holt:7071", added.RaftAddr, "$(HOLT_NAME).holt:7070", added.HTTPAddr)
+	for _, v := range variables {
+		added.Env[v.Name] = addresses.Replace(v.Value)
+	}
+	added.Start()
+	added.Ready()
 }

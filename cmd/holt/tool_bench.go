@@ -14,18 +14,22 @@ import (
 )
 
 type benchCmd struct {
-	Endpoints []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Comma-separated members to measure. The clients are spread across them (default ${endpoint})."`
-	CA        string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA certificate for https endpoints, if the system does not already trust it."`
-	JSON      bool          `name:"json" help:"Print the results as JSON when the benchmark has finished."`
-	Work      []bench.Work  `default:"read,linearizable,write,mixed" help:"The workloads to measure. The pipeline workload runs only if you list it."`
-	Clients   []int         `default:"1,16,64,256" help:"The numbers of concurrent clients to test. Each client has one connection."`
-	Duration  time.Duration `default:"2s" help:"The length of each measurement, and of its baseline."`
-	Warmup    time.Duration `default:"500ms" help:"The warm-up time before each measurement."`
-	Size      int           `default:"256" help:"The size of each znode's data, in bytes."`
-	Keys      int           `default:"1024" help:"The number of znodes to read and write."`
-	Mix       int           `default:"90" help:"The percentage of reads in the mixed workload."`
-	Keyed     bool          `help:"Send an idempotency key with each pipeline line."`
-	Dir       string        `placeholder:"DIR" help:"The directory for the fdatasync baseline. Choose one on the same disk as the cluster's data (default: the temporary directory)." completes:"file"`
+	Endpoints    []string      `env:"HOLT_ENDPOINTS" placeholder:"URL" help:"Comma-separated members to measure. The clients are spread across them (default ${endpoint})."`
+	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA certificate for https endpoints, if the system does not already trust it."`
+	User         string        `env:"HOLT_USER" placeholder:"NAME" help:"User to log in as. The password is read from --password-file or prompted for."`
+	PasswordFile string        `env:"HOLT_PASSWORD_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is the password of --user."`
+	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Client certificate that identifies the caller. Requires --key."`
+	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Private key of --cert."`
+	JSON         bool          `name:"json" help:"Print the results as JSON when the benchmark has finished."`
+	Work         []bench.Work  `default:"read,linearizable,write,mixed" help:"The workloads to measure. The pipeline workload runs only if you list it."`
+	Clients      []int         `default:"1,16,64,256" help:"The numbers of concurrent clients to test. Each client has one connection."`
+	Duration     time.Duration `default:"2s" help:"The length of each measurement, and of its baseline."`
+	Warmup       time.Duration `default:"500ms" help:"The warm-up time before each measurement."`
+	Size         int           `default:"256" help:"The size of each znode's data, in bytes."`
+	Keys         int           `default:"1024" help:"The number of znodes to read and write."`
+	Mix          int           `default:"90" help:"The percentage of reads in the mixed workload."`
+	Keyed        bool          `help:"Send an idempotency key with each pipeline line."`
+	Dir          string        `placeholder:"DIR" help:"The directory for the fdatasync baseline. Choose one on the same disk as the cluster's data (default: the temporary directory or, if there is none, HOLT_DATA_DIR)." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
@@ -40,10 +44,13 @@ The benchmark works under the znode /holt-bench-<random> and deletes it at the e
 // Run runs the benchmark and prints each row when it is ready.
 func (cmd *benchCmd) Run(ctx context.Context, con *console) error {
 	cfg := bench.Config{Endpoints: cmd.endpoints(), Works: cmd.Work, Clients: cmd.Clients, Duration: cmd.Duration,
-		Warmup: cmd.Warmup, Size: cmd.Size, Keys: cmd.Keys, Mix: cmd.Mix, Keyed: cmd.Keyed, Dir: cmd.Dir, Bare: startBare,
+		Warmup: cmd.Warmup, Size: cmd.Size, Keys: cmd.Keys, Mix: cmd.Mix, Keyed: cmd.Keyed, Dir: cmd.baselineDir(), User: cmd.User, Bare: startBare,
 		Log: slog.New(slog.DiscardHandler)}
 	var err error
-	if cfg.TLS, err = (secureFiles{ca: cmd.CA}).config(); err != nil {
+	if cfg.Password, err = cmd.password(ctx, con); err != nil {
+		return err
+	}
+	if cfg.TLS, err = (secureFiles{ca: cmd.CA, cert: cmd.Cert, key: cmd.Key}).config(); err != nil {
 		return err
 	}
 	if err := cfg.Validate(); err != nil {
@@ -59,6 +66,26 @@ func (cmd *benchCmd) Run(ctx context.Context, con *console) error {
 		printing = writeJSON(con.out, report)
 	}
 	return errors.Join(err, printing)
+}
+
+// password returns the password of --user, or "" without a user.
+func (cmd *benchCmd) password(ctx context.Context, con *console) (string, error) {
+	f := clientFlags{User: cmd.User, PasswordFile: cmd.PasswordFile}
+	f.ask = func(prompt string) (string, error) { return con.askPassword(ctx, prompt) }
+	password, file, err := f.login()
+	if file != "" {
+		return passwordIn(file)
+	}
+	return password, err
+}
+
+// baselineDir returns the directory for the fdatasync baseline. The container image has no temporary directory, and only
+// its data directory is writable.
+func (cmd *benchCmd) baselineDir() string {
+	if _, err := os.Stat(os.TempDir()); err != nil && cmd.Dir == "" {
+		return os.Getenv("HOLT_DATA_DIR")
+	}
+	return cmd.Dir
 }
 
 func (cmd *benchCmd) endpoints() []string {

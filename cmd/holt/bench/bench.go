@@ -69,6 +69,8 @@ type Config struct {
 	Log *slog.Logger
 	// TLS configures https endpoints. If it is nil, the system's CAs are trusted.
 	TLS *tls.Config
+	// User and Password log in to the cluster, unless User is empty.
+	User, Password string
 }
 
 // Validate returns an error if the configuration is invalid.

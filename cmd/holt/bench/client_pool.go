@@ -67,7 +67,7 @@ func (w *worker) run(ctx context.Context, end time.Time) {
 	deadline := end.Add(drainTime)
 	w.setDeadline(deadline)
 	for now := time.Now(); now.Before(end) && ctx.Err() == nil; {
-		w.out = w.make(w.out[:0], w.host.addr, w.rnd)
+		w.out = w.make(w.out[:0], w.host.headers(), w.rnd)
 		err := w.roundTrip(deadline)
 		after := time.Now()
 		if err == nil {

@@ -52,9 +52,12 @@ func newDataset(cfg Config) (*dataset, error) {
 		if u.Port() == "" {
 			h.addr += port
 		}
+		if cfg.User != "" {
+			h.login = h.addr + "\r\nAuthorization: Basic " + base64.StdEncoding.EncodeToString([]byte(cfg.User+":"+cfg.Password))
+		}
 		a.hosts = append(a.hosts, h)
 	}
-	cl, err := client.New(client.Config{Endpoints: cfg.Endpoints, Timeout: callTimeout, Logger: cfg.Log, TLS: cfg.TLS})
+	cl, err := client.New(client.Config{Endpoints: cfg.Endpoints, Timeout: callTimeout, Logger: cfg.Log, TLS: cfg.TLS, User: cfg.User, Password: cfg.Password})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +82,7 @@ func (a *dataset) fill(ctx context.Context) error {
 		}
 	}
 	for _, e := range a.cfg.Endpoints {
-		one, err := client.New(client.Config{Endpoints: []string{e}, Timeout: callTimeout, Logger: a.cfg.Log, TLS: a.cfg.TLS})
+		one, err := client.New(client.Config{Endpoints: []string{e}, Timeout: callTimeout, Logger: a.cfg.Log, TLS: a.cfg.TLS, User: a.cfg.User, Password: a.cfg.Password})
 		if err != nil {
 			return err
 		}

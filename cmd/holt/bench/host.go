@@ -1,6 +1,7 @@
 package bench
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
@@ -11,7 +12,11 @@ import (
 type host struct {
 	addr   string      // host:port
 	secure *tls.Config // nil for plaintext
+	login  string      // addr followed by an Authorization header, or "" without a login
 }
+
+// headers returns the text that follows "Host: " in a request.
+func (h host) headers() string { return cmp.Or(h.login, h.addr) }
 
 // dial connects to the host. A zero deadline means that only dialTimeout applies.
 func (h host) dial(ctx context.Context, deadline time.Time) (net.Conn, error) {

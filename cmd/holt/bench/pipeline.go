@@ -108,7 +108,7 @@ func (w *pipe) run(ctx context.Context, to host, end time.Time, line func([]byte
 	defer close(stop)
 	sender.Go(func() {
 		defer close(w.sent)
-		if err := w.send(ctx, c, to.addr, end, stop, line); err != nil {
+		if err := w.send(ctx, c, to.headers(), end, stop, line); err != nil {
 			c.Close() // The reader then reports the failure.
 		}
 	})

@@ -1,0 +1,35 @@
+//go:build !windows
+
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+	"holt/raftfsm/acl"
+)
+
+// The image has no temporary directory, and a hardened cluster rejects anonymous requests.
+func TestBenchLogsInAndNeedsNoTemporaryDirectory(t *testing.T) {
+	dir := t.TempDir()
+	password, users := filepath.Join(dir, "password"), filepath.Join(dir, "users")
+	os.WriteFile(password, []byte("secret\n"), 0o600)
+	os.WriteFile(users, nil, 0o600)
+	addr := processtest.Serve(t, "", "HOLT_REQUIRE_LOGIN=true", "HOLT_USERS_FILE="+users, "HOLT_SUPER="+acl.DigestOf("root", "secret").Name).Ready()
+	t.Setenv("TMPDIR", filepath.Join(dir, "missing"))
+	t.Setenv("HOLT_DATA_DIR", dir)
+	exit, out, errText := holt(t.Context(), "", "bench", "--endpoints", addr, "--user=root", "--password-file", password,
+		"--work=read,pipeline", "--clients=1", "--duration=200ms", "--warmup=0s", "--keys=2", "--json")
+	var report struct{ Rows []struct{ Ops, Errors int64 } }
+	if err := json.Unmarshal([]byte(out), &report); exit != 0 || err != nil || len(report.Rows) != 2 {
+		t.Fatalf("status %d: %s%s", exit, out, errText)
+	}
+	for _, row := range report.Rows {
+		if row.Ops == 0 || row.Errors > 0 {
+			t.Errorf("requests failed: %s", out)
+		}
+	}
+}
