@@ -37,11 +37,17 @@ func (f *barrierFlags) withBarrier(do func(*recipes.Barrier) error) error {
 	return do(recipes.NewBarrier(c, f.Path))
 }
 
-type barrierRaiseCmd struct{ barrierFlags }
+type barrierRaiseCmd struct {
+	aclFlags
+	barrierFlags
+}
 
 // Run raises the barrier. It succeeds if the barrier is already raised.
 func (cmd *barrierRaiseCmd) Run(ctx context.Context) error {
-	return cmd.withBarrier(func(b *recipes.Barrier) error { return b.Raise(ctx) })
+	return cmd.withBarrier(func(b *recipes.Barrier) error {
+		b.ACL = string(cmd.ACL)
+		return b.Raise(ctx)
+	})
 }
 
 type barrierLiftCmd struct{ barrierFlags }
@@ -78,6 +84,7 @@ func (cmd *barrierWaitCmd) Run(ctx context.Context) error {
 
 type barrierTogetherCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Wait    *time.Duration `placeholder:"TIME" help:"How long to wait for the other participants to arrive before exiting with status 125. By default there is no limit."`
 	Path    string         `arg:"" help:"The znode of the barrier. It does not have to exist." completes:"znode"`
@@ -110,6 +117,7 @@ func (cmd *barrierTogetherCmd) Run(ctx context.Context) error {
 
 func (cmd *barrierTogetherCmd) enter(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
 	b := recipes.NewDoubleBarrier(s, cmd.Path, cmd.Size)
+	b.ACL = string(cmd.ACL)
 	switch err := b.Enter(ctx); {
 	case err != nil && waitElapsed(ctx):
 		return nil, fmt.Errorf("%d participants did not arrive at %s within %s", cmd.Size, cmd.Path, *cmd.Wait)

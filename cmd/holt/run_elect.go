@@ -12,6 +12,7 @@ import (
 
 type electCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Observe bool     `help:"Print each leader's data on a line, or an empty line while there is no leader. Do not run a command."`
 	Data    string   `placeholder:"TEXT" help:"Text that describes this candidate to others, such as its address."`
@@ -35,15 +36,15 @@ func (cmd *electCmd) Run(ctx context.Context, con *console) error {
 		return cmd.observe(ctx, con)
 	}
 	campaign := func(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
-		return lockLease(ctx, s, cmd.Path, client.LockOptions{Data: []byte(cmd.Data)})
+		return lockLease(ctx, s, cmd.Path, client.LockOptions{Data: []byte(cmd.Data), ACL: string(cmd.ACL)})
 	}
 	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: campaign, retry: true})
 }
 
 // observe prints each leader until it is interrupted.
 func (cmd *electCmd) observe(ctx context.Context, con *console) error {
-	if len(cmd.Command) > 0 || cmd.Data != "" {
-		return usagef("--observe cannot be used with a command or --data")
+	if len(cmd.Command) > 0 || cmd.Data != "" || cmd.ACL != "" {
+		return usagef("--observe cannot be used with a command or --data or --acl")
 	}
 	c, err := cmd.connect()
 	if err != nil {

@@ -22,6 +22,7 @@ const (
 
 type lockCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Wait             *time.Duration `placeholder:"TIME" help:"How long to wait for the lock; 0s does not wait. By default there is no limit."`
 	ConflictExitCode *int           `placeholder:"N" help:"Exit silently with this status, instead of 125, if the lock is still busy after --wait."`
@@ -63,7 +64,7 @@ func checkConflictExitCode(status int) error {
 }
 
 func (cmd *lockCmd) acquire(ctx context.Context, _ *client.Client, s *client.Session) (*lease, error) {
-	options := client.LockOptions{Data: []byte(cmd.Data), Shared: cmd.Shared, Limit: cmd.Limit, Try: cmd.Wait != nil && *cmd.Wait == 0}
+	options := client.LockOptions{Data: []byte(cmd.Data), Shared: cmd.Shared, Limit: cmd.Limit, ACL: string(cmd.ACL), Try: cmd.Wait != nil && *cmd.Wait == 0}
 	l, err := lockLease(ctx, s, cmd.Path, options)
 	if err != nil && waitElapsed(ctx) {
 		if cmd.ConflictExitCode == nil {

@@ -26,6 +26,7 @@ const (
 
 type onceCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Every            time.Duration `required:"" placeholder:"TIME" help:"The period of the job, such as 1h or 24h."`
 	ConflictExitCode int           `placeholder:"N" help:"The exit status when the run is skipped (default 0)."`
@@ -100,11 +101,11 @@ func (cmd *onceCmd) claimPeriod(ctx context.Context, c *client.Client, s *client
 		}
 		write := client.SetOp(cmd.Path, record.encode(), client.Tag(tag))
 		if tag == "" {
-			write = client.CreateOp(cmd.Path, record.encode(), client.Making{Parents: true})
+			write = client.CreateOp(cmd.Path, record.encode(), client.Making{Parents: true, ACL: string(cmd.ACL)})
 		}
 		// The transaction is not cancelled halfway, because its outcome decides whether this host must run the job.
 		done, err := s.Client().Txn(context.WithoutCancel(ctx), []wire.Op{
-			write, client.CreateOp(cmd.Path+runningChild, []byte(host), client.Making{Mode: client.Ephemeral}),
+			write, client.CreateOp(cmd.Path+runningChild, []byte(host), client.Making{Mode: client.Ephemeral, ACL: string(cmd.ACL)}),
 		})
 		var failed *client.Error
 		switch {

@@ -23,6 +23,7 @@ type queueCmd struct {
 
 type queuePutCmd struct {
 	clientFlags
+	aclFlags
 	keyFlags
 	Path string `arg:"" help:"The znode of the queue. It does not have to exist." completes:"znode"`
 	Data string `arg:"" optional:"" help:"The item's data. Use - for standard input, @file for a file, and @@x for the text @x."`
@@ -46,7 +47,7 @@ func (cmd *queuePutCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	path, err := recipes.Put(ctx, writer, cmd.Path, data)
+	path, err := recipes.PutWithACL(ctx, writer, cmd.Path, data, string(cmd.ACL))
 	switch {
 	case err != nil:
 		return cmd.advise(err)
@@ -59,6 +60,7 @@ func (cmd *queuePutCmd) Run(ctx context.Context, con *console) error {
 
 type queueTakeCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Wait        *time.Duration `placeholder:"TIME" help:"How long to wait for an item; 0s does not wait. By default there is no limit."`
 	Backoff     time.Duration  `default:"1s" placeholder:"TIME" help:"How long an item is held back after CMD fails (default 1s). The time doubles with each attempt, up to 5 minutes."`
@@ -139,6 +141,7 @@ func (cmd *queueTakeCmd) takeAndPrint(ctx context.Context, con *console) error {
 
 func (cmd *queueTakeCmd) queue(s *client.Session) *recipes.Queue {
 	q := recipes.NewQueue(s, cmd.Path)
+	q.ACL = string(cmd.ACL)
 	q.Try = cmd.Wait != nil && *cmd.Wait == 0
 	return q
 }

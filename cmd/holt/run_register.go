@@ -17,6 +17,7 @@ import (
 
 type registerCmd struct {
 	clientFlags
+	aclFlags
 	runFlags
 	Data          string        `placeholder:"TEXT" help:"The data of the znode, such as an address."`
 	Check         string        `placeholder:"CHECK" help:"A shell command that checks the server's health. The znode exists only while it succeeds."`
@@ -98,7 +99,7 @@ func (cmd *registerCmd) runIndependently(ctx context.Context, con *console) erro
 
 func (cmd *registerCmd) newRegistration(c *client.Client, con *console) *registration {
 	var mu sync.Mutex // serializes the messages of the health check and the registration
-	r := &registration{client: c, path: cmd.Path, data: []byte(cmd.Data), changed: make(chan struct{}, 1), log: func(err error) {
+	r := &registration{client: c, path: cmd.Path, data: []byte(cmd.Data), acl: string(cmd.ACL), changed: make(chan struct{}, 1), log: func(err error) {
 		mu.Lock()
 		defer mu.Unlock()
 		fmt.Fprintln(con.err, sentence("register", err))

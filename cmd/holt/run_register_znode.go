@@ -29,6 +29,7 @@ type registration struct {
 	client *client.Client
 	path   string
 	data   []byte
+	acl    string
 	log    func(error)
 	// openSession replaces a lost session. If it is nil, the registration ends with its session.
 	openSession func(context.Context) (*client.Session, error)
@@ -155,7 +156,7 @@ func (r *registration) updateZnode(ctx context.Context) error {
 		return nil // the znode belongs to another instance
 	}
 	if healthy {
-		ops = append(ops, client.CreateOp(r.path, r.data, client.Making{Mode: client.Ephemeral, Parents: true}))
+		ops = append(ops, client.CreateOp(r.path, r.data, client.Making{Mode: client.Ephemeral, Parents: true, ACL: r.acl}))
 	}
 	if len(ops) == 0 {
 		return nil
@@ -181,7 +182,7 @@ func (r *registration) updateUnreadableZnode(ctx context.Context, healthy bool) 
 		}
 		return err
 	}
-	w, err := c.CreateAs(ctx, r.path, r.data, client.Making{Mode: client.Ephemeral, Parents: true})
+	w, err := c.CreateAs(ctx, r.path, r.data, client.Making{Mode: client.Ephemeral, Parents: true, ACL: r.acl})
 	if err == nil {
 		r.lastOwner, r.czxid = r.session.Owner, w.Zxid
 	} else if errors.Is(err, client.NodeExists) && r.lastOwner == r.session.Owner {

@@ -11,6 +11,7 @@ import (
 
 type createCmd struct {
 	clientFlags
+	aclFlags
 	sessionFlags
 	openFlags
 	keyFlags
@@ -86,7 +87,7 @@ func (cmd *createCmd) check() error {
 
 // create creates the znode through c and prints its path.
 func (cmd *createCmd) create(ctx context.Context, c *client.Client, con *console, data []byte) error {
-	how := client.Making{Mode: cmd.mode(), Parents: cmd.Parents}
+	how := client.Making{Mode: cmd.mode(), Parents: cmd.Parents, ACL: string(cmd.ACL)}
 	if cmd.TTL != nil {
 		how.TTL = *cmd.TTL
 	}

@@ -12,13 +12,14 @@ type setCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Path     string `arg:"" help:"The znode to write." completes:"znode"`
-	Data     string `arg:"" help:"The data. Use - for standard input, @FILE for a file, and @@x for the text @x."`
-	Version  *int64 `xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
-	Tag      string `xor:"when" placeholder:"T" help:"Write only if the znode has this ETag, as printed by holt stat. Unlike a version, an ETag also changes when the znode is deleted and recreated."`
-	Create   bool   `xor:"when" help:"Write only if the znode does not exist."`
-	Existing bool   `xor:"when" help:"Write only if the znode exists."`
-	Parents  bool   `help:"Create missing parents."`
+	Path     string  `arg:"" help:"The znode to write." completes:"znode"`
+	Data     string  `arg:"" help:"The data. Use - for standard input, @FILE for a file, and @@x for the text @x."`
+	Version  *int64  `xor:"when" placeholder:"N" help:"Write only if the znode exists and has this version (compare-and-swap)."`
+	Tag      string  `xor:"when" placeholder:"T" help:"Write only if the znode has this ETag, as printed by holt stat. Unlike a version, an ETag also changes when the znode is deleted and recreated."`
+	Create   bool    `xor:"when" help:"Write only if the znode does not exist."`
+	Existing bool    `xor:"when" help:"Write only if the znode exists."`
+	Parents  bool    `help:"Create missing parents."`
+	ACL      aclText `name:"acl" placeholder:"ENTRY" help:"Also set the ACL, as scheme:id:perms, in the same transaction. It replaces the ACL of an existing znode. Repeat the flag or separate entries with commas."`
 }
 
 // Run writes the data. It prints nothing, except for the new stat with --json.
@@ -43,7 +44,12 @@ func (cmd *setCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	w, err := writer.PutAs(ctx, cmd.Path, data, only, client.Making{Parents: cmd.Parents})
+	var w *client.Written
+	if cmd.ACL != "" {
+		w, err = cmd.setWithACL(ctx, writer, data, only)
+	} else {
+		w, err = writer.PutAs(ctx, cmd.Path, data, only, client.Making{Parents: cmd.Parents})
+	}
 	if !cmd.Existing && cmd.Version == nil && cmd.Tag == "" {
 		err = suggestParents(err)
 	}

@@ -11,18 +11,21 @@ import (
 
 // Election is a leader election. It is a lock whose holder is the leader.
 type Election struct {
+	// ACL protects the znodes that the election creates. The format is that of Making.ACL.
+	ACL string
+
 	session *Session
 	path    string
 }
 
 // Election returns the election at path for this session. To observe an election without taking part, use
 // Client.Leaders, which needs no session.
-func (s *Session) Election(path string) *Election { return &Election{s, path} }
+func (s *Session) Election(path string) *Election { return &Election{session: s, path: path} }
 
 // Campaign waits until the session is the leader. Observers see data, which typically holds the leader's address. The
 // session leads until the context of the returned Held is done. Call Unlock to step down.
 func (e *Election) Campaign(ctx context.Context, data []byte) (*Held, error) {
-	return e.session.Lock(ctx, e.path, LockOptions{Data: data})
+	return e.session.Lock(ctx, e.path, LockOptions{Data: data, ACL: e.ACL})
 }
 
 // Leader identifies the leader of an election. Path is empty if there is no leader.

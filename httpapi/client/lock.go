@@ -34,6 +34,8 @@ type LockOptions struct {
 	Limit int
 	// Try fails with Locked instead of waiting if the lock is not available.
 	Try bool
+	// ACL protects the queue entry and, if it is created, the znode of the lock. The format is that of Making.ACL.
+	ACL string
 }
 
 // Held is a lock that a session holds.
@@ -97,6 +99,9 @@ func (h *Held) acquire(ctx context.Context, how LockOptions) (*wire.LockTurn, er
 	}
 	if how.Limit > 0 {
 		q.query.Set("limit", strconv.Itoa(how.Limit))
+	}
+	if how.ACL != "" {
+		q.query.Set("acl", how.ACL)
 	}
 	if !how.Try {
 		q.poll = &poll{until: time.Now().Add(longPoll)}

@@ -12,7 +12,7 @@ import (
 // CreateOp returns an op that creates a znode, for use in a transaction or a pipeline. The op fails if the znode
 // exists.
 func CreateOp(path string, data []byte, how Making) wire.Op {
-	op := wire.Op{Op: "create", Path: path, Mode: string(how.Mode), Parents: how.Parents}
+	op := wire.Op{Op: "create", Path: path, Mode: string(how.Mode), Parents: how.Parents, ACL: encodeACL(how.ACL)}
 	if how.TTL != 0 {
 		ms := how.TTL.Milliseconds()
 		op.TTLMs = &ms

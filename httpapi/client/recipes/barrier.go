@@ -13,16 +13,19 @@ const awaitTimeout = 5 * time.Minute
 
 // Barrier blocks every client that waits at it for as long as its znode exists.
 type Barrier struct {
+	// ACL protects the znodes that the barrier creates. The format is that of client.Making.ACL.
+	ACL string
+
 	client *client.Client
 	path   string
 }
 
 // NewBarrier returns the barrier at a path.
-func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{c, path} }
+func NewBarrier(c *client.Client, path string) *Barrier { return &Barrier{client: c, path: path} }
 
 // Raise creates the barrier and any missing parents. It succeeds if the barrier is already raised.
 func (b *Barrier) Raise(ctx context.Context) error {
-	_, err := b.client.CreateAs(ctx, b.path, nil, client.Making{Parents: true})
+	_, err := b.client.CreateAs(ctx, b.path, nil, client.Making{Parents: true, ACL: b.ACL})
 	return ignoreCode(err, client.NodeExists)
 }
 

@@ -13,12 +13,15 @@ import (
 
 // Counter is a number that many programs can add to. It is stored in a znode as decimal text.
 type Counter struct {
+	// ACL protects the znodes that the counter creates. The format is that of client.Making.ACL.
+	ACL string
+
 	client *client.Client
 	path   string
 }
 
 // NewCounter returns the counter at a path. A missing znode counts as 0, and Add creates it with its parents.
-func NewCounter(c *client.Client, path string) *Counter { return &Counter{c, path} }
+func NewCounter(c *client.Client, path string) *Counter { return &Counter{client: c, path: path} }
 
 // Value returns the current value, which includes every addition that completed before the call.
 func (n *Counter) Value(ctx context.Context) (int64, error) {
@@ -38,7 +41,7 @@ func (n *Counter) Add(ctx context.Context, delta int64) (int64, error) {
 			return 0, fmt.Errorf("%s: adding %d to %d would overflow the counter", n.path, delta, was)
 		}
 		if text := strconv.AppendInt(nil, was+delta, 10); tag == "" {
-			_, err = n.client.CreateAs(ctx, n.path, text, client.Making{Parents: true})
+			_, err = n.client.CreateAs(ctx, n.path, text, client.Making{Parents: true, ACL: n.ACL})
 		} else {
 			_, err = n.client.Put(ctx, n.path, text, client.Tag(tag))
 		}

@@ -17,9 +17,14 @@ type Member struct {
 // Join adds a member to the group at a path for as long as the session is alive. It creates the path if necessary. It
 // replaces a member of the same name from another session, such as this program's session before a restart.
 func Join(ctx context.Context, s *client.Session, path string, m Member) error {
+	return JoinWithACL(ctx, s, path, m, "")
+}
+
+// JoinWithACL is like Join, and protects the member and any missing parents with an ACL in the format of client.Making.ACL.
+func JoinWithACL(ctx context.Context, s *client.Session, path string, m Member, acl string) error {
 	c, at := s.Client(), strings.TrimSuffix(path, "/")+"/"+m.Name
 	for {
-		_, err := c.CreateAs(ctx, at, m.Data, client.Making{Mode: client.Ephemeral, Parents: true})
+		_, err := c.CreateAs(ctx, at, m.Data, client.Making{Mode: client.Ephemeral, Parents: true, ACL: acl})
 		if !errors.Is(err, client.NodeExists) {
 			return err
 		}

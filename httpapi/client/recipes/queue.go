@@ -29,6 +29,8 @@ const (
 type Queue struct {
 	// Try makes Take and TakeOnce return ErrEmpty instead of waiting.
 	Try bool
+	// ACL protects the znodes that the queue creates. The format is that of client.Making.ACL.
+	ACL string
 
 	session *client.Session
 	path    string
@@ -44,12 +46,17 @@ var ErrEmpty = errors.New("the queue is empty")
 
 // Put adds an item to the end of the queue and returns its path. Retries never add it twice.
 func (q *Queue) Put(ctx context.Context, data []byte) (string, error) {
-	return Put(ctx, q.session.Client(), q.path, data)
+	return PutWithACL(ctx, q.session.Client(), q.path, data, q.ACL)
 }
 
 // Put is like Queue.Put but does not need a session.
 func Put(ctx context.Context, c *client.Client, path string, data []byte) (string, error) {
-	how := client.Making{Mode: client.PersistentSequential, Parents: true}
+	return PutWithACL(ctx, c, path, data, "")
+}
+
+// PutWithACL is like Put, and protects the item and any missing parents with an ACL in the format of client.Making.ACL.
+func PutWithACL(ctx context.Context, c *client.Client, path string, data []byte, acl string) (string, error) {
+	how := client.Making{Mode: client.PersistentSequential, Parents: true, ACL: acl}
 	w, err := c.CreateAs(ctx, strings.TrimSuffix(path, "/")+"/"+itemPrefix, data, how)
 	if err != nil {
 		return "", err
@@ -63,7 +70,7 @@ func (q *Queue) Take(ctx context.Context, within time.Duration) (*Item, error) {
 	return q.take(ctx, func(i *Item) error {
 		// If this were cancelled halfway, the item would be blocked until the claim expires.
 		ctx, c := context.WithoutCancel(ctx), q.session.Client()
-		w, err := c.CreateAs(ctx, i.Path+claimSuffix, nil, client.Making{Mode: client.PersistentWithTTL, TTL: within})
+		w, err := c.CreateAs(ctx, i.Path+claimSuffix, nil, client.Making{Mode: client.PersistentWithTTL, TTL: within, ACL: q.ACL})
 		if err != nil {
 			return err
 		}
@@ -123,7 +130,7 @@ func (q *Queue) take(ctx context.Context, claim func(*Item) error) (*Item, error
 	if q.Try {
 		return nil, fmt.Errorf("%s: %w", q.path, ErrEmpty)
 	}
-	turn, err := q.session.Lock(ctx, q.path+waitersSuffix, client.LockOptions{})
+	turn, err := q.session.Lock(ctx, q.path+waitersSuffix, client.LockOptions{ACL: q.ACL})
 	if err != nil {
 		return nil, cmp.Or(q.session.Err(), err) // once the session is lost, the outcome of the request no longer matters
 	}

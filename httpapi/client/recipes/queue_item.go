@@ -54,7 +54,7 @@ func (i *Item) ReturnAfter(ctx context.Context, delay time.Duration) error {
 	if delay < time.Millisecond {
 		return i.Return(ctx)
 	}
-	hold := client.Making{Mode: client.PersistentWithTTL, TTL: delay.Truncate(time.Millisecond)}
+	hold := client.Making{Mode: client.PersistentWithTTL, TTL: delay.Truncate(time.Millisecond), ACL: i.queue.ACL}
 	_, err := i.releaseWith(ctx, client.CreateOp(i.Path+claimSuffix, nil, hold))
 	return err
 }
@@ -70,7 +70,7 @@ func (i *Item) MoveTo(ctx context.Context, queue string) (string, error) {
 	}
 	// The queue is created separately, so that it does not get the item's ACL.
 	if _, err = c.Stat(ctx, queue, client.Local); errors.Is(err, client.NoNode) {
-		_, err = c.CreateAs(ctx, queue, nil, client.Making{Parents: true})
+		_, err = c.CreateAs(ctx, queue, nil, client.Making{Parents: true, ACL: i.queue.ACL})
 		if err = ignoreCode(err, client.NodeExists); err != nil {
 			return "", err
 		}

@@ -28,6 +28,9 @@ var ErrSizeMismatch = errors.New("all participants of a barrier must use the sam
 // since the znode "ready" last changed, one of them writes the size to it. That admits every participant that arrived
 // before the write, so the others are not left waiting if one of them dies at that moment.
 type DoubleBarrier struct {
+	// ACL protects the znodes that the barrier creates. The format is that of client.Making.ACL.
+	ACL string
+
 	session *client.Session
 	path    string
 	size    int
@@ -47,7 +50,7 @@ func NewDoubleBarrier(s *client.Session, path string, size int) *DoubleBarrier {
 func (b *DoubleBarrier) Enter(ctx context.Context) error {
 	b.ownPath = b.path + "/" + participantPrefix + rand.Text() + sizeSeparator + strconv.Itoa(b.size)
 	// The request is not cancelled halfway, because its outcome must be known.
-	own, err := b.session.Client().CreateAs(context.WithoutCancel(ctx), b.ownPath, nil, client.Making{Mode: client.Ephemeral, Parents: true})
+	own, err := b.session.Client().CreateAs(context.WithoutCancel(ctx), b.ownPath, nil, client.Making{Mode: client.Ephemeral, Parents: true, ACL: b.ACL})
 	if err == nil {
 		err = b.watchUntil(ctx, func(s *barrierState) (bool, error) { return b.tryAdmit(ctx, s, own.Stat.Czxid) })
 	}
@@ -109,7 +112,11 @@ func (b *DoubleBarrier) open(ctx context.Context, lastOpened uint64) error {
 	default:
 		precondition = client.Tag(z.Tag)
 	}
-	_, err = c.Put(ctx, b.path+"/"+readyName, []byte(strconv.Itoa(b.size)), precondition)
+	var how client.Making
+	if precondition == client.CreateOnly() {
+		how.ACL = b.ACL
+	}
+	_, err = c.PutAs(ctx, b.path+"/"+readyName, []byte(strconv.Itoa(b.size)), precondition, how)
 	return ignoreCode(ignoreCode(err, client.BadVersion), client.NodeExists)
 }
 
