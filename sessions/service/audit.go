@@ -152,11 +152,13 @@ func describeOp(r *audit.Record, op *znode.Op, applied *znode.OpResult) (name, p
 	return name, path
 }
 
-// auditBatch records the outcomes of a finished batch.
-func (p *Pipeline[T]) auditBatch(b *Batch[T]) {
-	for i := range b.Len() {
-		if _, o := b.At(i); o.Txn != nil {
-			p.service.auditWrite(p.caller, o.Txn.Ops, o.Result, o.Err)
+// auditBatch records the outcomes of transactions that were proposed together.
+func (s *Service) auditBatch(c *Caller, txns []znode.Txn, results []*znode.Result, err error) {
+	for i := range txns {
+		if err != nil {
+			s.auditWrite(c, txns[i].Ops, nil, err)
+		} else {
+			s.auditWrite(c, txns[i].Ops, results[i], s.sessionError(&txns[i], results[i]))
 		}
 	}
 }
