@@ -3996,6 +3996,9 @@ components:
       additionalProperties: false
       required: [path, stat]
       properties:
+        acl_applied:
+          type: boolean
+          description: Present if the request had the parameter `acl`. It is false if the znode already existed and kept its own ACL.
         path: {type: string}
         stat: {$ref: "#/components/schemas/Stat"}
     Children:

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"fmt"
 	"io"
 	"net/http"
 	"slices"
@@ -267,6 +268,9 @@ func (req *request) writeWriteResult(res *znode.Result) error {
 	b := buffers.Get().(*[]byte)
 	defer releaseBuffer(b)
 	*b = codec.AppendWritten(*b, path, &stat)
+	if _, given := req.query.get("acl"); given {
+		*b = fmt.Appendf((*b)[:len(*b)-len("}\n")], `,"acl_applied":%t}`+"\n", op.Created)
+	}
 	return req.writeJSON(status, *b)
 }
 

@@ -53,14 +53,19 @@ func (f *clientFlags) printACL(w io.Writer, list *wire.ACL) error {
 
 type aclSetCmd struct {
 	clientFlags
-	Path    string   `arg:"" help:"The znode. Its descendants keep their own ACLs." completes:"znode"`
-	Entries []string `arg:"" name:"entry" help:"An entry of the form scheme:id:perms, such as world:anyone:r. The entry auth::cdrwa grants all permissions to the authenticated caller."`
+	Recursive      bool     `short:"R" help:"Change the descendants too, and print the number of changed znodes."`
+	MigrateDigests bool     `help:"Instead of setting entries, replace each digest entry with a user entry of the same name and permissions."`
+	Path           string   `arg:"" help:"The znode. Without --recursive, its descendants keep their own ACLs." completes:"znode"`
+	Entries        []string `arg:"" optional:"" name:"entry" help:"An entry of the form scheme:id:perms, such as world:anyone:r. The entry auth::cdrwa grants all permissions to the authenticated caller."`
 }
 
 // Run sets the ACL and prints it.
 func (cmd *aclSetCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
+	}
+	if cmd.MigrateDigests == (len(cmd.Entries) > 0) {
+		return usagef("give either ACL entries or --migrate-digests")
 	}
 	entries, err := client.ParseACL(cmd.Entries...)
 	if err != nil {
@@ -71,6 +76,9 @@ func (cmd *aclSetCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
+	if cmd.Recursive || cmd.MigrateDigests {
+		return cmd.setAll(ctx, con, c, entries)
+	}
 	list, err := c.SetACL(ctx, cmd.Path, entries, client.Any())
 	if err != nil {
 		return err

@@ -136,6 +136,8 @@ groups:
 
       - alert: HoltStatesNotCompared
         expr: changes(holt_digest_index[30m]) == 0 and changes(holt_zxid[30m]) > 0 and holt_digest_index > 0
+        # An idle cluster compares nothing, so the first write after a pause must be given time to be compared.
+        for: 10m
         labels: {severity: ticket}
         annotations:
           summary: "The state of {{ $labels.instance }} has not been compared with the other members for 30 minutes"

@@ -371,6 +371,16 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltStatesNotCompared",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
 
+  - name: HoltStatesNotCompared ignores the first write after an idle period
+    interval: 15s
+    input_series:
+      - {series: 'holt_digest_index{job="holt",instance="holt-1:7070"}', values: '7x164 8x40'}
+      - {series: 'holt_zxid{job="holt",instance="holt-1:7070"}', values: '7x160 8x44'}
+    promql_expr_test:
+      - expr: max_over_time(ALERTS{alertname="HoltStatesNotCompared",alertstate="firing"}[1h])
+        eval_time: 50m
+        exp_samples: []
+
   - name: HoltSessionsExpire
     interval: 15s
     input_series:

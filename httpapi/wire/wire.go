@@ -55,6 +55,8 @@ type About struct {
 type Written struct {
 	Path string `json:"path"`
 	Stat Stat   `json:"stat"`
+	// ACLApplied is set if the request had an ACL. It is false if the znode existed and kept its own ACL.
+	ACLApplied *bool `json:"acl_applied,omitempty"`
 }
 
 // Children is the response to GET /v1/children{path}. Next is the after parameter for the next page, or "" on the last

@@ -129,9 +129,6 @@ func (p *Pipeline[T]) Run() {
 		if b.err != nil {
 			p.Stop(b.err)
 		}
-		if p.service.audit != nil {
-			p.auditBatch(b)
-		}
 		p.done <- b
 	}
 }
@@ -162,7 +159,10 @@ func (p *Pipeline[T]) next() *Batch[T] {
 }
 
 // applyInOrder proposes the transactions of one batch, and retries transient errors until stop is closed.
-func (s *Service) applyInOrder(c *Caller, txns []znode.Txn, stop <-chan struct{}) ([]*znode.Result, error) {
+func (s *Service) applyInOrder(c *Caller, txns []znode.Txn, stop <-chan struct{}) (results []*znode.Result, err error) {
+	if s.audit != nil {
+		defer func() { s.auditBatch(c, txns, results, err) }()
+	}
 	if err := s.logins.Check(&c.Identity); err != nil {
 		return nil, err
 	}

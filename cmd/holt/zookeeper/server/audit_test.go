@@ -1,0 +1,43 @@
+package server
+
+import (
+	"log/slog"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/audit"
+	"holt/sessions/service"
+)
+
+type auditOutput struct{ lockedBuffer }
+
+func (*auditOutput) Close() error { return nil }
+
+func TestAuditLogRecordsZooKeeperClients(t *testing.T) {
+	var output auditOutput
+	var log *audit.Log
+	audited := setup{service: func(cfg *service.Config) {
+		log = audit.New(audit.Config{Destination: &output, Logger: slog.New(slog.DiscardHandler)})
+		cfg.Audit = log
+	}}
+	withCluster(t, audited, func(t *testing.T, cluster *testCluster) {
+		defer log.Close()
+		const all = 31
+		root, stranger := cluster.connect(0), cluster.connect(0)
+		root.ok(auth("root:secret"))
+		root.ok(opCreate, "/a", "secret", 1, all, "ip", "198.51.100.1", znode.Persistent)
+		stranger.expect(codeNoAuth, get("/a"))
+		stranger.expect(codeAuthFailed, auth("root:not the secret"))
+	})
+	for _, want := range []string{
+		`"user":"root".*"protocol":"zookeeper".*"op":"create","paths":\["/a"\],"result":"ok"`,
+		`"op":"read","paths":\["/a"\].*"result":"no_auth"`,
+		`"unverified_user":"root".*"op":"login".*"result":"auth_failed"`,
+	} {
+		if n := len(regexp.MustCompile(want).FindAllString(output.String(), -1)); n != 1 || strings.Contains(output.String(), "secret") {
+			t.Errorf("%d lines match %s, want one line and no secret in:\n%s", n, want, output.String())
+		}
+	}
+}
