@@ -74,7 +74,15 @@ func Open(cfg Config) (*Node, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	cfg = cfg.withDefaults()
+	n := newNode(cfg.withDefaults())
+	if err := n.open(); err != nil {
+		n.cancel()
+		return nil, err
+	}
+	return n, nil
+}
+
+func newNode(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), mux: cfg.Mux, progress: &progress{}, proposals: newProposals(newOrigin()),
 		outbox: newOutbox(), started: time.Now(), committed: make(chan struct{}, 1), opened: make(chan struct{}), notifying: make(map[string]bool),
@@ -90,11 +98,9 @@ func Open(cfg Config) (*Node, error) {
 		trailing := n.size.trailing()
 		n.wg.Go(func() { n.compact(trailing) })
 	}}
-	if err := n.open(); err != nil {
-		n.cancel()
-		return nil, err
-	}
-	return n, nil
+	// The transport reads the applied index as soon as a leader's request arrives, which can be before Raft starts.
+	n.progress.publish(&view{state: znode.NewMachine().State()})
+	return n
 }
 
 func (n *Node) open() error {
