@@ -161,8 +161,8 @@ func (c *Conn) Idle(now time.Time) {
 // current request.
 func (c *Conn) OnProbation() bool { return c != nil && c.client.Load() == nil }
 
-// Assign charges the connection to the client of an open Claim. It returns a *FullError if the connection is on
-// probation and that client has no room for it either.
+// Assign charges the connection to the client of an open Claim. It returns a *FullError if the connection is not that
+// client's yet and the client has no room for it. The connection should then be closed.
 func (c *Conn) Assign(claim *Claim) error {
 	if c.TryAssign(claim) {
 		return nil
@@ -183,12 +183,20 @@ func (c *Conn) TryAssign(claim *Claim) bool {
 	if cl == nil || c.place == nil { // The claim or the connection has been closed.
 		return true
 	}
-	if c.OnProbation() && !t.fits(Connections, cl, 1) {
-		return false
+	// A connection that was admitted for a light address must still fit for the client that turns out to use it.
+	previous := c.client.Load()
+	if previous != nil {
+		c.detach()
 	}
-	c.detach()
-	c.attach(cl)
-	return true
+	fits := t.fits(Connections, cl, 1)
+	switch {
+	case fits:
+		c.detach()
+		c.attach(cl)
+	case previous != nil:
+		c.attach(previous)
+	}
+	return fits
 }
 
 // Close closes the connection and releases its place.

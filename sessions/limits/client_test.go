@@ -1,0 +1,90 @@
+package limits
+
+import (
+	"fmt"
+	"log/slog"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestRatesFollowRecentActivity(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{})
+		for range 60 * 50 {
+			c := open(table, "a")
+			c.Count(0, 100)
+			c.Close()
+			time.Sleep(time.Second / 50)
+		}
+		u := usageOf(table, ClientID{User: "a"})
+		if u.Requests.Total != 3000 || u.Bytes.Total != 300_000 || math.Abs(u.Requests.Rate-50) > 1 || math.Abs(u.Bytes.Rate-5000) > 100 {
+			t.Errorf("after a minute at 50 requests per second: %+v, %+v", u.Requests, u.Bytes)
+		}
+		time.Sleep(time.Minute)
+		if u := usageOf(table, ClientID{User: "a"}); u.Requests.Total != 3000 || u.Requests.Rate > 0.2 {
+			t.Errorf("after an idle minute: %+v", u.Requests)
+		}
+		time.Sleep(idleClientTime)
+		if all := table.Clients(); len(all) != 0 {
+			t.Errorf("an idle client is still reported: %+v", all)
+		}
+	})
+}
+
+func TestOnlyIdleClientsAreForgotten(t *testing.T) {
+	table := newTable(t, Config{})
+	open(table, "holder").Force(Streams, 1)
+	for i := range 10 * maxIdleClients {
+		var c Claim
+		table.Open(&c, address(i), time.Now())
+		c.Close()
+	}
+	if n := len(table.Clients()); n > 2*maxIdleClients+1 || usageOf(table, ClientID{User: "holder"}).Held[Streams] != 1 {
+		t.Errorf("%d clients are remembered, or the one with a stream is not", n)
+	}
+}
+
+func TestWarningsAreRateLimited(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log strings.Builder
+		table := newTable(t, Config{MaxStreams: 5, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+		hog := open(table, "hog\nforged")
+		fill(hog, Streams)
+		for range 25 * 10 {
+			_ = hog.Acquire(Streams, 1)
+			time.Sleep(time.Second / 10)
+		}
+		const line = `msg="client throttled" client="hog\nforged" pool=streams held=5 limit=5 rejections=`
+		if strings.Count(log.String(), line) != 3 || strings.Count(log.String(), "\n") != 3 {
+			t.Errorf("the log of 25 seconds is:\n%s", &log)
+		}
+		time.Sleep(warningPeriod)
+		log.Reset()
+		for i := range 100 {
+			_ = open(table, fmt.Sprint(i)).Reject(Streams)
+		}
+		if n := strings.Count(log.String(), "\n"); n != maxWarnings {
+			t.Errorf("100 clients caused %d warnings", n)
+		}
+	})
+}
+
+func TestAdmissionAllocatesNothing(t *testing.T) {
+	table := newTable(t, Config{})
+	var c Claim
+	allocations := testing.AllocsPerRun(100, func() {
+		table.Open(&c, address(1), time.Now())
+		if c.Acquire(Requests, 1) != nil || c.Wait(t.Context(), SmallWrites, 1) != nil {
+			t.Fatal("the request was rejected")
+		}
+		c.FinishWrite(SmallWrites, 1, time.Millisecond)
+		c.Count(0, 256)
+		c.Close()
+	})
+	if allocations != 0 {
+		t.Errorf("a write takes %v allocations", allocations)
+	}
+}

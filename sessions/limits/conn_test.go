@@ -1,0 +1,134 @@
+package limits
+
+import (
+	"net"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// fakeConn is a connection that only has an address and can be closed.
+type fakeConn struct {
+	net.Conn
+	from   netip.Addr
+	closed bool
+}
+
+func (c *fakeConn) RemoteAddr() net.Addr {
+	return net.TCPAddrFromAddrPort(netip.AddrPortFrom(c.from, 1))
+}
+func (c *fakeConn) Close() error { c.closed = true; return nil }
+
+// oneShotListener returns one connection and then fails.
+type oneShotListener struct {
+	net.Listener
+	next net.Conn
+}
+
+func (l *oneShotListener) Accept() (c net.Conn, err error) {
+	if c, l.next = l.next, nil; c == nil {
+		return nil, net.ErrClosed
+	}
+	return c, nil
+}
+
+// connect returns a new connection of a client, or nil if the Table has closed it at once.
+func connect(table *Table, from ClientID) *Conn {
+	c, _ := table.Listen(&oneShotListener{next: &fakeConn{from: from.Address}}).Accept()
+	return ConnOf(c)
+}
+
+func isClosed(c *Conn) bool { return c.Conn.(*fakeConn).closed }
+
+func fillConnections(table *Table, from ClientID) (all []*Conn) {
+	for range table.Limit(Connections) {
+		all = append(all, connect(table, from))
+	}
+	return all
+}
+
+func TestANewConnectionReplacesAnIdleOneOfTheHeaviestClient(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{MaxConnections: 64})
+		modest := connect(table, address(2))
+		var leaked []*Conn
+		for table.InUse(Connections) < table.Limit(Connections) {
+			leaked = append(leaked, connect(table, address(1)))
+		}
+		leaked[0].Busy()
+		leaked[1].Busy()
+		time.Sleep(time.Minute)
+		leaked[1].Idle(time.Now())
+		if c := connect(table, address(1)); c.OnProbation() {
+			t.Error("the new connection is on probation")
+		}
+		if isClosed(modest) || isClosed(leaked[0]) || isClosed(leaked[1]) || !isClosed(leaked[2]) {
+			t.Error("the closed connection is not the first one that has been idle for long")
+		}
+		if leaked[2].Busy() {
+			t.Error("a request may begin on a connection that was closed to make room")
+		}
+		leaked[2].Close()
+		if used := table.InUse(Connections); used != table.Limit(Connections) {
+			t.Errorf("%d connections are counted", used)
+		}
+	})
+}
+
+func TestTheFirstRequestDecidesAboutAConnectionOnProbation(t *testing.T) {
+	table := newTable(t, Config{MaxConnections: 64})
+	proxy := address(1)
+	for _, c := range fillConnections(table, proxy) {
+		c.Busy()
+	}
+	c := connect(table, proxy)
+	var same Claim
+	table.Open(&same, proxy, time.Now())
+	if err := c.Assign(&same); !isFull(err, Connections) || !c.OnProbation() {
+		t.Errorf("the heaviest client: %v", err)
+	}
+	if err := c.Assign(open(table, "newcomer")); err != nil || c.OnProbation() {
+		t.Errorf("a newcomer behind the same proxy: %v", err)
+	}
+}
+
+func TestAHeavyClientBehindAProxyCannotTakeTheHeadroom(t *testing.T) {
+	table := newTable(t, Config{MaxConnections: 640})
+	hog := open(table, "hog")
+	for range 1000 {
+		c := connect(table, address(1))
+		if c.Busy(); c.Assign(hog) != nil {
+			c.Close()
+		}
+	}
+	if used, limit := table.InUse(Connections), table.Limit(Connections); used != limit {
+		t.Errorf("the client has %d connections, and the limit is %d", used, limit)
+	}
+}
+
+func TestConnectionsNeverExceedTheConfiguredTotal(t *testing.T) {
+	const total = 64
+	for _, busy := range []bool{false, true} {
+		table := newTable(t, Config{MaxConnections: total})
+		var all []*Conn
+		for i := range 10 * total {
+			if c := connect(table, address(max(0, i-2*total)%50)); c != nil {
+				all = append(all, c)
+				if busy {
+					c.Busy()
+				}
+			}
+		}
+		open := 0
+		for _, c := range all {
+			if !isClosed(c) {
+				open++
+			}
+			c.Close()
+		}
+		if open != total || table.InUse(Connections) != 0 || table.probation.conns.Len() != 0 {
+			t.Errorf("busy=%t: %d connections were open, and %d are counted after Close", busy, open, table.InUse(Connections))
+		}
+	}
+}

@@ -1,0 +1,182 @@
+package limits
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestOneClientMayUseAWholePoolAndANewcomerIsStillAdmitted(t *testing.T) {
+	for _, p := range []Pool{Requests, Streams, Pipelines, TreeReads, Searches, Backups, InitialStates, SmallWrites, RenewalLane, OperatorLane} {
+		table := newTable(t, Config{})
+		hog, newcomer := open(table, "hog"), open(table, "newcomer")
+		if got := fill(hog, p); got != table.Limit(p) {
+			t.Errorf("%s: one client got %d of %d units", p, got, table.Limit(p))
+		}
+		if err := newcomer.Acquire(p, 1); err != nil {
+			t.Errorf("%s: the newcomer was rejected: %v", p, err)
+		}
+		hog.Release(p, 1)
+		if err := hog.Acquire(p, 1); !isFull(err, p) || !strings.Contains(err.Error(), `client "hog" holds`) {
+			t.Errorf("%s: the heaviest client did not have to yield the unit that the newcomer uses: %v", p, err)
+		}
+		hog.Close()
+		newcomer.Close()
+		if used := table.InUse(p); used != 0 {
+			t.Errorf("%s: %d units are in use after Close", p, used)
+		}
+	}
+}
+
+func TestSeveralHeavyClientsCannotExhaustTheHeadroom(t *testing.T) {
+	table := newTable(t, Config{MaxStreams: 20_000})
+	previous := int64(20_001)
+	for i := range 6 {
+		got := fill(open(table, fmt.Sprint("hog", i)), Streams)
+		if got == 0 || got >= previous {
+			t.Errorf("client %d got %d streams, after %d for the one before", i, got, previous)
+		}
+		previous = got
+	}
+	if err := open(table, "newcomer").Acquire(Streams, 1); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestEqualClientsDoNotUseTheHeadroom(t *testing.T) {
+	table := newTable(t, Config{MaxStreams: 100})
+	for i := range 101 {
+		if err := open(table, fmt.Sprint(i)).Acquire(Streams, 1); (err == nil) != (i < 100) {
+			t.Fatalf("client %d: %v", i, err)
+		}
+	}
+}
+
+func TestSharesAreWeightedByCost(t *testing.T) {
+	table := newTable(t, Config{MaxBytes: 1000})
+	large, small := open(table, "large"), open(table, "small")
+	if !large.TryAcquire(Bytes, 950) {
+		t.Fatal("the first request was rejected")
+	}
+	for i := range 100 {
+		if !small.TryAcquire(Bytes, 1) {
+			t.Fatalf("small request %d was rejected, although one large request holds far more", i)
+		}
+	}
+	if large.TryAcquire(Bytes, 1) || open(table, "other").TryAcquire(Bytes, 400) {
+		t.Error("a heavy request was admitted to the headroom")
+	}
+}
+
+func TestARequestAboveTheLimitFitsOnlyIntoAnEmptyPool(t *testing.T) {
+	table := newTable(t, Config{MaxBytes: 1000})
+	c := open(table, "a")
+	if !c.TryAcquire(Bytes, 5000) || c.TryAcquire(Bytes, 1) {
+		t.Error("the oversized request did not get the pool to itself")
+	}
+}
+
+func TestARestoreIsExclusive(t *testing.T) {
+	table := newTable(t, Config{})
+	if err := table.Acquire(Restores); err != nil || open(table, "b").TryAcquire(Restores, 1) {
+		t.Errorf("two restores were admitted, or none: %v", err)
+	}
+	table.Release(Restores)
+	if !open(table, "b").TryAcquire(Restores, 1) {
+		t.Error("the unit was not released")
+	}
+}
+
+func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
+	table := newTable(t, Config{})
+	var c Claim
+	table.Open(&c, address(1), time.Now())
+	c.Force(Bytes, 7)
+	table.Open(&c, ClientID{User: "ann", Address: address(1).Address}, time.Now())
+	if before, after := usageOf(table, address(1)), usageOf(table, ClientID{User: "ann"}); before.Held[Bytes] != 0 || after.Held[Bytes] != 7 {
+		t.Errorf("the address holds %d bytes and the user %d", before.Held[Bytes], after.Held[Bytes])
+	}
+	c.Close()
+	c.Release(Bytes, 7)
+	if c.TryAcquire(Bytes, 1) || table.InUse(Bytes) != 0 {
+		t.Errorf("a closed claim changed the pool, which has %d bytes in use", table.InUse(Bytes))
+	}
+}
+
+func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
+	table := newTable(t, Config{})
+	c := open(table, "a")
+	round := func(n int64, took time.Duration) int64 {
+		c.Force(SmallWrites, n)
+		c.FinishWrite(SmallWrites, n, took)
+		return table.Limit(SmallWrites)
+	}
+	if got := round(1, time.Millisecond); got != minSmallWrites {
+		t.Errorf("a single fast write changed the limit to %d", got)
+	}
+	for range 5 {
+		round(table.Limit(SmallWrites), time.Millisecond)
+	}
+	if got := table.Limit(SmallWrites); got != MaxWriteWork {
+		t.Errorf("the limit is %d after five full rounds of fast writes", got)
+	}
+	if got := round(1, time.Second); got != minSmallWrites {
+		t.Errorf("the limit is %d after a slow write", got)
+	}
+}
+
+func TestTheEndOfAReplicatedPoolIsKeptForLightClients(t *testing.T) {
+	table := newTable(t, Config{MaxSessions: 1600})
+	if table.Scarce(Sessions, 1499) || !table.Scarce(Sessions, 1500) || table.Scarce(Sessions, 1600) || table.Scarce(Watches, 1<<30) {
+		t.Error("the pool is not scarce exactly in its last sixteenth")
+	}
+	c := open(table, "a")
+	if err := c.AdmitReplicated(Sessions, 1500, 1400, 1400); !isFull(err, Sessions) {
+		t.Errorf("the heaviest client: %v", err)
+	}
+	if err := c.AdmitReplicated(Sessions, 1500, 1400, 100); err != nil {
+		t.Errorf("a light client: %v", err)
+	}
+}
+
+// The Table is compared with a list of holdings after each of many random operations.
+func TestRandomOperationsKeepTheCountsExact(t *testing.T) {
+	const limit, clients = 400, 6
+	table, random := newTable(t, Config{MaxBytes: limit}), rand.New(rand.NewPCG(1, 2))
+	var claims [3 * clients]Claim
+	var held [len(claims)]int64
+	reopen := func(i int) { table.Open(&claims[i], address(i%clients), time.Now()) }
+	for i := range claims {
+		reopen(i)
+	}
+	for step := range 20_000 {
+		var used, heaviest int64
+		var byClient [clients]int64
+		for i, n := range held {
+			used += n
+			byClient[i%clients] += n
+			heaviest = max(heaviest, byClient[i%clients])
+		}
+		if got := table.InUse(Bytes); got != used || used > limit*5/4 {
+			t.Fatalf("step %d: %d units are in use, and the claims hold %d", step, got, used)
+		}
+		i, n := random.IntN(1+random.IntN(len(claims))), 1+random.Int64N(30)
+		switch op := random.IntN(20); {
+		case op == 0:
+			claims[i].Close()
+			reopen(i)
+			held[i] = 0
+		case op < 5:
+			claims[i].Release(Bytes, n)
+			held[i] -= min(n, held[i])
+		case claims[i].TryAcquire(Bytes, n):
+			if held[i] += n; used+n > limit && 2*(byClient[i%clients]+n) > heaviest {
+				t.Fatalf("step %d: a client with %d units got %d more from the headroom; the heaviest has %d", step, byClient[i%clients], n, heaviest)
+			}
+		case used+n <= limit:
+			t.Fatalf("step %d: %d units were rejected with %d in use", step, n, used)
+		}
+	}
+}

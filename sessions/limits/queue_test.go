@@ -1,0 +1,116 @@
+package limits
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func isGranted(k *Ticket) bool {
+	select {
+	case <-k.Granted():
+		return true
+	default:
+		return false
+	}
+}
+
+func TestClientsTakeTurnsRegardlessOfTheirBacklog(t *testing.T) {
+	table := newTable(t, Config{})
+	hog, other := open(table, "hog"), open(table, "other")
+	fill(hog, Restores)
+	var backlog []*Ticket
+	for range 100 {
+		backlog = append(backlog, hog.Enqueue(Restores, 1))
+	}
+	late := other.Enqueue(Restores, 1)
+	hog.Release(Restores, 1)
+	hog.Release(Restores, 1)
+	if !isGranted(backlog[0]) || !isGranted(late) || isGranted(backlog[1]) {
+		t.Fatal("the second turn did not go to the other client")
+	}
+	other.Close()
+	if !isGranted(backlog[1]) || table.Usage(Restores).Waiting != 98 {
+		t.Errorf("the backlog did not continue in order: %+v", table.Usage(Restores))
+	}
+}
+
+func TestTheQueueServesTheLightestClientFirst(t *testing.T) {
+	table := newTable(t, Config{MaxBytes: 100})
+	heavy, lighter := open(table, "heavy"), open(table, "lighter")
+	heavy.Force(Bytes, 60)
+	lighter.Force(Bytes, 40)
+	first, second := heavy.Enqueue(Bytes, 10), lighter.Enqueue(Bytes, 10)
+	heavy.Release(Bytes, 10)
+	if isGranted(first) || !isGranted(second) {
+		t.Error("the heavier client was served first")
+	}
+}
+
+func TestSmallRequestsDoNotStarveALargeOne(t *testing.T) {
+	table := newTable(t, Config{MaxBytes: 100})
+	c := open(table, "a")
+	c.Force(Bytes, 50)
+	large := c.Enqueue(Bytes, 90)
+	small := c.Enqueue(Bytes, 1)
+	if small == nil || isGranted(small) {
+		t.Fatal("the small request overtook the large one")
+	}
+	if !large.Cancel() || !isGranted(small) || small.Cancel() {
+		t.Error("the small request was not admitted when the large one left the queue")
+	}
+}
+
+func TestWaitRejectsAfterItsLimitAndThenAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{})
+		c := open(table, "a")
+		fill(c, SmallWrites)
+		begun, waited := time.Now(), make(chan error)
+		go func() { waited <- c.Wait(t.Context(), SmallWrites, 1) }()
+		time.Sleep(staleQueue)
+		if err := c.Wait(t.Context(), SmallWrites, 1); !isFull(err, SmallWrites) || time.Since(begun) != staleQueue {
+			t.Errorf("behind a stale queue: %v after %s", err, time.Since(begun))
+		}
+		if err := open(table, "b").Wait(t.Context(), SmallWrites, 1); err != nil || time.Since(begun) != staleQueue {
+			t.Errorf("another client: %v after %s", err, time.Since(begun))
+		}
+		if err := <-waited; !isFull(err, SmallWrites) || time.Since(begun) != MaxQueueWait {
+			t.Errorf("in the queue: %v after %s", err, time.Since(begun))
+		}
+		if u := table.Usage(SmallWrites); u.Waiting != 0 || u.Rejections != 2 {
+			t.Errorf("the pool reports %+v", u)
+		}
+	})
+}
+
+func TestBlockWaitsUntilThereIsRoomOrTheCallerLeaves(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{MaxBytes: 100})
+		c := open(table, "a")
+		c.Force(Bytes, 100)
+		time.AfterFunc(time.Hour, func() { c.Release(Bytes, 10) })
+		if err := c.Block(t.Context(), Bytes, 10); err != nil {
+			t.Error(err)
+		}
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Hour, cancel)
+		if err := c.Block(ctx, Bytes, 10); !isFull(err, Bytes) || table.Usage(Bytes) != (PoolUsage{InUse: 100, Limit: 100}) {
+			t.Errorf("after the caller has left: %v, %+v", err, table.Usage(Bytes))
+		}
+	})
+}
+
+func TestTheBytesThatOneClientWaitsForAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := open(newTable(t, Config{MaxBytes: 100}), "a")
+		for range 1 + maxQueuedBytes {
+			c.Enqueue(Bytes, 100)
+		}
+		begun := time.Now()
+		if err := c.Wait(t.Context(), Bytes, 1); err == nil || time.Since(begun) != 0 {
+			t.Errorf("%v after %s", err, time.Since(begun))
+		}
+	})
+}
