@@ -51,7 +51,7 @@ func Decode(body string, v any) error {
 	if err := CheckSurrogates(body); err != nil {
 		return err
 	}
-	return checkNames(json.NewDecoder(strings.NewReader(body)))
+	return checkNames(body)
 }
 
 // ErrCut is the error that Decode returns for truncated JSON.
@@ -112,44 +112,57 @@ func escapedUnit(s string) (unit uint64, ok bool) {
 }
 
 // checkNames rejects null, duplicate field names and names that are not in lower case, all of which encoding/json
-// accepts. The JSON must be valid.
-func checkNames(d *json.Decoder) error {
+// accepts. The JSON must be valid. It skips over the values, because decoding them again would double the cost of a
+// large body.
+func checkNames(text string) error {
 	var objects []map[string]bool // for each enclosing object, the names seen so far; nil for an array
 	isName := false
-	for {
-		token, err := d.Token()
-		if err == io.EOF {
-			return nil
+	for i := 0; i < len(text); i++ {
+		switch text[i] {
+		case 'n': // Outside of a string, only null contains this letter.
+			return errors.New("null means nothing here; omit the field instead")
+		case '{':
+			objects, isName = append(objects, map[string]bool{}), true
+		case '[':
+			objects, isName = append(objects, nil), false
+		case '}', ']':
+			objects = objects[:len(objects)-1]
+		case ',':
+			isName = objects[len(objects)-1] != nil
+		case '"':
+			start := i
+			for i++; text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+			if isName {
+				if err := checkName(text[start:i+1], objects[len(objects)-1]); err != nil {
+					return err
+				}
+			}
+			isName = false
 		}
-		if err != nil {
+	}
+	return nil
+}
+
+// checkName checks the name in a JSON string literal, and adds it to the names of its object.
+func checkName(literal string, seen map[string]bool) error {
+	name := literal[1 : len(literal)-1]
+	if strings.Contains(name, `\`) {
+		var unescaped string
+		if err := json.Unmarshal([]byte(literal), &unescaped); err != nil {
 			return err
 		}
-		switch t := token.(type) {
-		case nil:
-			return errors.New("null means nothing here; omit the field instead")
-		case json.Delim:
-			switch t {
-			case '{':
-				objects = append(objects, map[string]bool{})
-			case '[':
-				objects = append(objects, nil)
-			default:
-				objects = objects[:len(objects)-1]
-			}
-		case string:
-			if isName {
-				seen := objects[len(objects)-1]
-				if t != strings.ToLower(t) {
-					return errors.New(truncate("unknown field " + strconv.Quote(t)))
-				}
-				if seen[t] {
-					return errors.New(truncate("field "+strconv.Quote(t)) + " appears twice")
-				}
-				seen[t] = true
-				isName = false
-				continue
-			}
-		}
-		isName = len(objects) > 0 && objects[len(objects)-1] != nil
+		name = unescaped
 	}
+	if name != strings.ToLower(name) {
+		return errors.New(truncate("unknown field " + strconv.Quote(name)))
+	}
+	if seen[name] {
+		return errors.New(truncate("field "+strconv.Quote(name)) + " appears twice")
+	}
+	seen[name] = true
+	return nil
 }

@@ -77,10 +77,11 @@ func TestAdmissionAllocatesNothing(t *testing.T) {
 	var c Claim
 	allocations := testing.AllocsPerRun(100, func() {
 		table.Open(&c, address(1), time.Now())
-		if c.Acquire(Requests, 1) != nil || c.Wait(t.Context(), SmallWrites, 1) != nil {
+		write, err := c.BeginWrite(t.Context(), 1, false)
+		if err != nil || c.Acquire(Requests, 1) != nil {
 			t.Fatal("the request was rejected")
 		}
-		c.FinishWrite(SmallWrites, 1, time.Millisecond)
+		write.Finish()
 		c.Count(0, 256)
 		c.Close()
 	})

@@ -53,7 +53,7 @@ const (
 	// ConnectionWatches counts the watches that belong to a connection and are not replicated.
 	ConnectionWatches
 	// SmallWrites and LargeWrites count the work of the writes that have been proposed but not applied. They are
-	// separate, so that a client's ordinary writes do not queue behind its expensive ones. See FinishWrite.
+	// separate, so that a client's ordinary writes do not queue behind its expensive ones. See BeginWrite.
 	SmallWrites
 	LargeWrites
 	// LiveLeases and UnknownLeases count the sessions in bulk renewals that wait for the leader. A renewal that names

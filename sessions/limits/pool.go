@@ -3,7 +3,6 @@ package limits
 import (
 	"fmt"
 	"iter"
-	"time"
 )
 
 // poolNames holds the name of each pool for metrics and reports, and the plural noun for error messages.
@@ -128,33 +127,6 @@ func (t *Table) refund(p Pool, c *client, n int64) {
 	if pl.queue.tickets > 0 {
 		t.dispatch(p)
 	}
-}
-
-// The limits of SmallWrites and LargeWrites adapt to the speed of the cluster, like the congestion window of TCP. A limit
-// starts at its minimum, grows to MaxWriteWork while writes are fast, and falls back when one is slow. Under overload,
-// the excess therefore waits in the fair queue, where it can still be rejected, and not in the log, where it would time
-// out with an unknown outcome.
-const (
-	minSmallWrites = 1024
-	minLargeWrites = 4096
-	slowWrite      = 500 * time.Millisecond
-)
-
-// FinishWrite releases n units of SmallWrites or LargeWrites, and adapts the pool's limit to the time for which they
-// were held.
-func (c *Claim) FinishWrite(p Pool, n int64, took time.Duration) {
-	t := c.table
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	switch pl := &t.pools[p]; {
-	case took > slowWrite && p == SmallWrites:
-		pl.capacity = withHeadroom(minSmallWrites, 0)
-	case took > slowWrite:
-		pl.capacity = withHeadroom(minLargeWrites, 0)
-	case 2*pl.used >= pl.limit: // A fast write says nothing about a limit that is mostly unused.
-		pl.capacity = withHeadroom(min(pl.limit+n, MaxWriteWork), 0)
-	}
-	c.release(p, n)
 }
 
 // Scarce reports whether a replicated pool with the given usage has reached its headroom, so that AdmitReplicated must

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -106,25 +107,36 @@ func TestUnitsMoveToTheUserAfterALogin(t *testing.T) {
 }
 
 func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
-	table := newTable(t, Config{})
-	c := open(table, "a")
-	round := func(n int64, took time.Duration) int64 {
-		c.Force(SmallWrites, n)
-		c.FinishWrite(SmallWrites, n, took)
-		return table.Limit(SmallWrites)
-	}
-	if got := round(1, time.Millisecond); got != minSmallWrites {
-		t.Errorf("a single fast write changed the limit to %d", got)
-	}
-	for range 5 {
-		round(table.Limit(SmallWrites), time.Millisecond)
-	}
-	if got := table.Limit(SmallWrites); got != MaxWriteWork {
-		t.Errorf("the limit is %d after five full rounds of fast writes", got)
-	}
-	if got := round(1, time.Second); got != minSmallWrites {
-		t.Errorf("the limit is %d after a slow write", got)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{})
+		c := open(table, "a")
+		round := func(n int64, latency time.Duration) int64 {
+			writes := make([]Write, n)
+			for i := range writes {
+				var err error
+				if writes[i], err = c.BeginWrite(t.Context(), 1, false); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(latency)
+			for i := range writes {
+				writes[len(writes)-1-i].Finish()
+			}
+			return table.Limit(SmallWrites)
+		}
+		if got := round(10, time.Millisecond); got != minSmallWrites {
+			t.Errorf("a few fast writes changed the limit to %d", got)
+		}
+		for range 15 {
+			round(table.Limit(SmallWrites), time.Millisecond)
+		}
+		if got := round(10, time.Second); got != MaxWriteWork {
+			t.Errorf("the limit is %d after many fast writes and a few slow ones", got)
+		}
+		if got := round(2000, time.Second); got != minSmallWrites {
+			t.Errorf("the limit is %d after a backlog of slow writes", got)
+		}
+	})
 }
 
 func TestTheEndOfAReplicatedPoolIsKeptForLightClients(t *testing.T) {

@@ -3,7 +3,6 @@ package service
 import (
 	"context"
 	"sync"
-	"time"
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -12,8 +11,6 @@ import (
 
 // The cost of a write is measured in the unit of limits.MaxWriteWork: one op or one deleted znode.
 const (
-	// smallWriteWork is the largest cost of a write that counts against limits.SmallWrites.
-	smallWriteWork = 64
 	// bytesPerWork and childrenPerWork are the data to replicate and the names to list that cost one unit.
 	bytesPerWork    = 1 << 10
 	childrenPerWork = 100
@@ -42,21 +39,11 @@ func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.T
 	if err := s.admitReplicated(c, first); err != nil {
 		return nil, err
 	}
-	pool, work := limits.SmallWrites, s.estimateWork(txns)
-	if work > smallWriteWork {
-		pool = limits.LargeWrites
-	}
-	var err error
-	if patient {
-		err = c.Claim.Block(ctx, pool, work)
-	} else {
-		err = c.Claim.Wait(ctx, pool, work)
-	}
+	write, err := c.Claim.BeginWrite(ctx, s.estimateWork(txns), patient)
 	if err != nil {
 		return nil, err
 	}
-	begun := time.Since(s.started) // This reads only the monotonic clock, which is cheaper than time.Now.
-	defer func() { c.Claim.FinishWrite(pool, work, time.Since(s.started)-begun) }()
+	defer write.Finish()
 	results, err := s.proposer.ProposeAll(ctx, txns)
 	if err == nil && first.Kind == znode.OpenSession && len(results) > 0 {
 		s.noteSessionUser(c, results[0])

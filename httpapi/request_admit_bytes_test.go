@@ -1,0 +1,295 @@
+package httpapi_test
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+const testBudget = 4 << 20
+
+func smallBudget(c *apitest.Config) { c.Limits.MaxBytes = testBudget }
+
+func TestBodiesAndUnreadResponsesStayWithinTheBudget(t *testing.T) {
+	data := strings.Repeat("x", 200<<10)
+	for name, request := range map[string]string{
+		"raw data":         "GET /v1/znodes/big/text\nUnread: true",
+		"JSON":             "GET /v1/znodes/big/text?format=json\nUnread: true",
+		"escaped JSON":     "GET /v1/znodes/big/zeros?format=json\nUnread: true",
+		"listing":          "GET /v1/children/app\nUnread: true",
+		"listing of data":  "GET /v1/children/big?include=data\nUnread: true",
+		"read transaction": "POST /v1/txn\nUnread: true\n\n" + `{"ops":[{"op":"get","path":"/big/text"}]}`,
+		"data watch":       "POST /v1/sessions/SESSION/watches\nUnread: true\n\n" + `{"path":"/big/text","mode":"data"}`,
+		"write":            "PUT /v1/znodes/w\nUnread: true\n\n" + data,
+		"transaction":      "POST /v1/txn\nUnread: true\n\n" + `{"ops":[{"op":"set","path":"/big","data":"` + data + `"}]}`,
+		"tree load":        "PUT /v1/tree/w\nUnread: true\n\n" + `{"path":"/w","mode":"persistent","data":"` + data + `"}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			withClients(t, smallBudget, func(c *testClients) {
+				orchard(c.server, 4000, 0)
+				for _, z := range [][2]string{{"/big", ""}, {"/big/text", data}, {"/big/zeros", strings.Repeat("\x00", 100<<10)}} {
+					c.apply(znode.CreateOp(znode.MustPath(z[0]), z[1], znode.Persistent))
+				}
+				request := strings.Replace(request, "SESSION", c.session(hog).ID, 1)
+				calls := c.flood(hog, 60, request)
+				time.Sleep(limits.MaxQueueWait)
+				synctest.Wait()
+				served := 0
+				for _, call := range calls {
+					if !call.finished() {
+						served++
+					} else {
+						call.wait().fails(429, wire.Throttled)
+					}
+				}
+				if used := c.usage(limits.Bytes).InUse; served == 0 || served > testBudget/len(data) || used > testBudget {
+					t.Errorf("%d requests are being served with %d bytes", served, used)
+				}
+				c.do(modest, "PUT /v1/znodes/modest\n\n"+data).is(201)
+				c.do(hog, "PUT /v1/znodes/small\n\nx").is(201)
+				c.blamesHog(limits.Bytes)
+			})
+		})
+	}
+}
+
+func TestABodyIsNotReadOrAppliedWithoutAReservation(t *testing.T) {
+	withClients(t, smallBudget, func(c *testClients) {
+		for range 8 { // Each of these bodies of unknown length stalls in a buffer of 512 KiB.
+			c.begin(hog, "PUT /v1/znodes/a", c.silentBody(strings.Repeat("x", 200<<10)))
+		}
+		time.Sleep(2 * limits.MaxQueueWait)
+		c.do(hog, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20)).fails(429, wire.Throttled)
+		if c.Asked() != 0 {
+			t.Error("a rejected write was proposed")
+		}
+	})
+}
+
+func TestARequestWaitsBrieflyForMemory(t *testing.T) {
+	withClients(t, smallBudget, func(c *testClients) {
+		c.Fail(apitest.Faults{Hold: true})
+		calls := c.flood(hog, 6, "PUT /v1/znodes/a\n\n"+strings.Repeat("x", 1<<20))
+		if c.Asked() != 2 {
+			t.Errorf("%d writes were read and proposed", c.Asked())
+		}
+		c.Fail(apitest.Faults{})
+		if got := statuses(calls); got[201] != 1 || got[200] != 5 {
+			t.Errorf("the statuses are %v", got)
+		}
+	})
+}
+
+func TestPipelinesStopReadingWhenTheBudgetIsSpent(t *testing.T) {
+	const budget = 20 << 20
+	line := `{"op":"set","path":"/","data":"` + strings.Repeat("x", 300<<10) + `"}` + "\n"
+	withClients(t, func(c *apitest.Config) { c.Limits.MaxBytes = budget }, func(c *testClients) {
+		c.begin(hog, "POST /v1/pipeline", c.silentBody(line[:len(line)-1]))
+		synctest.Wait()
+		short := `{"op":"set","path":"/","data":"x"}` + "\n"
+		second := c.begin(hog, "POST /v1/pipeline", strings.NewReader(short+strings.Repeat(line, 4))).wait()
+		if !strings.Contains(second.body, `"code":"ok"`) || !strings.Contains(second.body, `"answered":1,"code":"throttled"`) || c.Proposed() != 1 {
+			t.Errorf("after %d proposals, the response is %s", c.Proposed(), second.body)
+		}
+	})
+	withClients(t, func(c *apitest.Config) { c.Limits.MaxBytes = budget }, func(c *testClients) {
+		var calls []*pendingCall
+		for range 8 {
+			calls = append(calls, c.begin(hog, "POST /v1/pipeline", strings.NewReader(strings.Repeat(line, 4))))
+		}
+		for _, call := range calls {
+			if body := call.wait().body; strings.Count(body, `"code":"ok"`) != 4 {
+				t.Errorf("a pipeline that only had to wait for its turn got %s", body)
+			}
+		}
+	})
+}
+
+func TestTheBacklogOfWritesIsBoundedByWork(t *testing.T) {
+	const failingDelete = `{"ops":[{"op":"delete","path":"%s","recursive":true},{"op":"check","path":"/absent"}]}`
+	withClients(t, nil, func(c *testClients) {
+		orchard(c.server, 2000, 0)
+		before := c.Asked()
+		c.Fail(apitest.Faults{Hold: true})
+		large := c.flood(hog, 500, "POST /v1/txn\n\n"+fmt.Sprintf(failingDelete, "/app"))
+		if proposed := c.Asked() - before; proposed != 1 {
+			t.Errorf("%d large deletes were proposed at once", proposed)
+		}
+		small := c.flood(hog, 100, "POST /v1/txn\n\n"+fmt.Sprintf(failingDelete, "/app/0000001"))
+		if proposed := c.Asked() - before; proposed != 101 {
+			t.Errorf("only %d writes were proposed, although 100 of them delete a single znode", proposed)
+		}
+		time.Sleep(limits.MaxQueueWait + time.Millisecond)
+		c.blamesHog(limits.LargeWrites)
+		c.Fail(apitest.Faults{})
+		if large, small := statuses(large), statuses(small); large[429] != 499 || small[429] != 0 {
+			t.Errorf("the statuses are %v for the large deletes and %v for the small ones", large, small)
+		}
+	})
+}
+
+func TestLongListingsTakeTurnsOnTheCPUs(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		orchard(c.server, 8000, 0)
+		table := httpapi.LimitsOf(c.api)
+		for range table.Limit(limits.Compute) {
+			if err := table.Acquire(limits.Compute); err != nil {
+				t.Fatal(err)
+			}
+		}
+		long := append(c.flood(hog, 10, "GET /v1/children/app"), c.flood(hog, 10, "GET /v1/tree/app?count=true")...)
+		c.do(modest, "GET /v1/children/app?limit=100").is(200)
+		if waiting := c.usage(limits.Compute).Waiting; waiting != 20 {
+			t.Errorf("%d requests wait for a turn", waiting)
+		}
+		for range table.Limit(limits.Compute) {
+			table.Release(limits.Compute)
+		}
+		if got := statuses(long); got[200] != 20 {
+			t.Errorf("the statuses are %v", got)
+		}
+		c.flood(hog, 10, "GET /v1/children/app\nUnread: true")
+		if used := c.usage(limits.Compute).InUse; used != 0 {
+			t.Errorf("%d turns are held by responses that wait for their client", used)
+		}
+	})
+}
+
+// slowProposer applies one proposal at a time at a fixed rate, even if its caller has given up, as a Raft log does.
+type slowProposer struct {
+	service.Proposer
+	each time.Duration
+
+	mu   sync.Mutex // guards free
+	free time.Time  // when the backlog will have been applied
+}
+
+func (p *slowProposer) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+	p.mu.Lock()
+	if p.free.Before(time.Now()) {
+		p.free = time.Now()
+	}
+	p.free = p.free.Add(p.each)
+	applied := time.After(time.Until(p.free))
+	p.mu.Unlock()
+	select {
+	case <-applied:
+		return p.Proposer.ProposeAll(ctx, txns)
+	case <-ctx.Done():
+		return nil, command.ErrUnknown
+	}
+}
+
+// The capacity is so low that a backlog of HOLT_MAX_REQUESTS writes would take longer than HOLT_WRITE_WAIT.
+func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
+	const capacity, seconds = 300, 10
+	slow := func(c *apitest.Config) {
+		c.Proposer = &slowProposer{Proposer: c.Proposer, each: time.Second / capacity}
+	}
+	withClients(t, slow, func(c *testClients) {
+		var mu sync.Mutex
+		var clients sync.WaitGroup
+		counts, slowest, rejectedAtOnce := map[int]int{}, map[int]time.Duration{}, 0
+		write := func(from string) {
+			begun := time.Now()
+			status := c.do(from, "PUT /v1/znodes/\n\nx").status
+			mu.Lock()
+			defer mu.Unlock()
+			counts[status]++
+			slowest[status] = max(slowest[status], time.Since(begun))
+			if status == 429 && time.Since(begun) == 0 {
+				rejectedAtOnce++
+			}
+			if from == modest && status != 200 {
+				t.Errorf("the modest client got %d", status)
+			}
+		}
+		for i := range 4 * capacity * seconds {
+			if clients.Go(func() { write(hog) }); i%400 == 0 {
+				clients.Go(func() { write(modest) })
+			}
+			time.Sleep(time.Second / (4 * capacity))
+		}
+		clients.Wait()
+		t.Logf("statuses %v, %d rejected at once, slowest %v", counts, rejectedAtOnce, slowest)
+		if len(counts) != 2 || counts[200] < capacity*seconds || rejectedAtOnce <= counts[429]/2 || slowest[429] > limits.MaxQueueWait {
+			t.Errorf("the statuses are %v, and the slowest responses took %v", counts, slowest)
+		}
+	})
+}
+
+func processCPU(t testing.TB) time.Duration {
+	var u syscall.Rusage
+	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
+		t.Fatal(err)
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
+}
+
+// All allocations are counted, so the peak is lower. The CPU time is only logged, because it depends on the machine;
+// BenchmarkOversizedInput reports it.
+func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
+	for _, in := range oversizedInputs {
+		t.Run(in.name, func(t *testing.T) {
+			withClients(t, nil, func(c *testClients) {
+				body := strings.NewReader(in.body())
+				var before, after runtime.MemStats
+				runtime.ReadMemStats(&before)
+				cpu := processCPU(t)
+				got := c.begin(hog, in.request, body).wait()
+				cpu = processCPU(t) - cpu
+				runtime.ReadMemStats(&after)
+				bytes, objects := after.TotalAlloc-before.TotalAlloc, after.Mallocs-before.Mallocs
+				t.Logf("%s of CPU time, %d MiB in %d allocations", cpu.Round(time.Millisecond), bytes>>20, objects)
+				if !strings.Contains(got.body, `"code":"`+string(in.code)+`"`) || c.Asked() != 0 {
+					t.Errorf("status %d after %d proposals: %.300s", got.status, c.Asked(), got.body)
+				}
+				if bytes > 256<<20 || objects > 1_000_000 {
+					t.Errorf("the rejection took %d MiB in %d allocations", bytes>>20, objects)
+				}
+			})
+		})
+	}
+}
+
+// repeated returns a function that builds a text of about size bytes from a repeated middle part.
+func repeated(size int, first, middle, last string) func() string {
+	return func() string { return first + strings.Repeat(middle, size/len(middle)) + last }
+}
+
+var oversizedInputs = []struct {
+	name, request string
+	body          func() string
+	code          wire.Code
+}{
+	{"empty ops", "POST /v1/txn", repeated(15e6, `{"ops":[`, `{},`, `{}]}`), wire.TooLarge},
+	{"ops under an escaped name", "POST /v1/txn", repeated(15e6, `{"\u006fps":[`, `{},`, `{}]}`), wire.TooLarge},
+	{"fewer ops under an escaped name", "POST /v1/txn", repeated(4e5, `{"\u006fps":[`, `{},`, `{}]}`), wire.TooLarge},
+	{"ACL entries in an op", "POST /v1/txn", repeated(15e6, `{"ops":[{"op":"create","path":"/a","acl":[`, `{},`, `{}]}]}`), wire.TooLarge},
+	{"repeated fields", "POST /v1/txn", repeated(15e6, `{`, `"ops":[],`, `"ops":[]}`), wire.TooLarge},
+	{"nesting", "POST /v1/txn", repeated(15e6, `{"ops":`, `[`, ``), wire.TooLarge},
+	{"data", "POST /v1/txn", repeated(15e6, `{"ops":[{"op":"set","path":"/a","data":"`, `x`, `"}]}`), wire.TooLarge},
+	{"escaped data", "POST /v1/txn", repeated(15e6, `{"ops":[{"op":"set","path":"/a","data":"`, `\"`, `"}]}`), wire.TooLarge},
+	{"path", "POST /v1/txn", repeated(15e6, `{"ops":[{"op":"get","path":"`, `/a`, `"}]}`), wire.BadArguments},
+	{"ops in a line", "POST /v1/pipeline", repeated(15e6, `{"txn":[`, `{},`, `{}],"id":1}`), wire.TooLarge},
+	{"fields in a line", "POST /v1/pipeline", repeated(15e6, `{`, `"a":1,`, `"id":1}`), wire.TooLarge},
+	{"repeated field in a line", "POST /v1/pipeline", repeated(15e6, `{"op":"set","data":"`, `\u0078`, `","op":"set"}`), wire.BadArguments},
+	{"invalid line", "POST /v1/pipeline", repeated(15e6, `{"other":"`, `x`, `"}`), wire.BadArguments},
+	{"ACL entries in a tree", "PUT /v1/tree/a", repeated(8e6, `{"path":"/a","mode":"persistent","data":"","acl":[`, `{},`, `{}]}`), wire.TooLarge},
+	{"session IDs", "POST /v1/keepalive", repeated(1e6, `[`, `"",`, `""]`), wire.TooLarge},
+	{"lines of session IDs", "POST /v1/keepalive", repeated(1e6, ``, "\"\"\n", ``), wire.TooLarge},
+}

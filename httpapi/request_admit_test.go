@@ -1,0 +1,212 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+)
+
+func smallPools(c *apitest.Config) { c.Limits.MaxRequests, c.Limits.MaxStreams = 32, 200 }
+
+func TestANewcomerIsServedWhileOneClientHoldsAWholePool(t *testing.T) {
+	for _, row := range []struct {
+		name    string
+		pool    limits.Pool
+		request string // SESSION stands for a new session of the client
+	}{
+		{"unread responses", limits.Requests, "GET /v1/znodes/app/0000001\nUnread: true"},
+		{"streams", limits.Streams, "GET /v1/watch/app"},
+		{"long polls", limits.Streams, "GET /v1/znodes/absent?wait=1m"},
+		{"lock waiters", limits.Streams, "POST /v1/locks/lock?wait=1m\nHolt-Session: SESSION"},
+		{"tree readers", limits.TreeReads, "GET /v1/tree/app\nUnread: true"},
+		{"searches", limits.Searches, "GET /v1/find?text=0\nUnread: true"},
+		{"backups", limits.Backups, "GET /v1/snapshot\nUnread: true"},
+		{"pipelines", limits.Pipelines, "POST /v1/pipeline"},
+	} {
+		t.Run(row.name, func(t *testing.T) {
+			withClients(t, smallPools, func(c *testClients) {
+				orchard(c.server, 10, 10)
+				c.do(operator, "POST /v1/locks/lock"+as(c.session(operator))).is(200)
+				begin := func(from string) *pendingCall {
+					defer synctest.Wait()
+					if row.pool == limits.Pipelines {
+						return c.begin(from, row.request, c.silentBody(""))
+					}
+					if before, after, ok := strings.Cut(row.request, "SESSION"); ok {
+						return c.begin(from, before+c.session(from).ID+after, nil)
+					}
+					return c.begin(from, row.request, nil)
+				}
+				for i := range c.usage(row.pool).Limit {
+					if call := begin(hog); call.finished() {
+						t.Fatalf("request %d did not last: %+v", i, call.wait())
+					}
+				}
+				begin(hog).wait().fails(429, wire.Throttled)
+				if call := begin(modest); call.finished() {
+					t.Errorf("the newcomer was not admitted: %+v", call.wait())
+				}
+				c.blamesHog(row.pool)
+			})
+		})
+	}
+}
+
+func TestAClientIsAVerifiedUserOrTheAddressThatATrustedProxyReports(t *testing.T) {
+	const proxy = "10.9.9.9"
+	withClients(t, func(c *apitest.Config) {
+		smallPools(c)
+		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix(proxy + "/32")}
+		c.Login.Super = acl.DigestOf("root", "secret").Name
+	}, func(c *testClients) {
+		const get, root = "GET /v1/znodes/?format=json", "\nAuthorization: Basic cm9vdDpzZWNyZXQ="
+		c.flood(proxy, 32, get+"\nUnread: true\nX-Forwarded-For: "+hog)
+		c.do(hog, get).fails(429, wire.Throttled)
+		c.do(hog, get+"\nX-Forwarded-For: "+modest).fails(429, wire.Throttled)
+		c.do(hog, get+basic("unverified")).fails(429, wire.Throttled)
+		c.do(hog, "GET /no/such/route").fails(429, wire.Throttled)
+		c.do(proxy, get+"\nX-Forwarded-For: "+modest).is(200)
+		c.do(hog, get+root).is(200)
+		c.do(modest, "GET /v1/clients").fails(403, wire.NoAuth)
+		var got []string
+		for _, row := range read[wire.Clients](c.do(hog, "GET /v1/clients"+root).is(200)).Clients {
+			got = append(got, fmt.Sprint(row.Client, " ", row.Address, " ", row.Requests, " ", row.Rejections))
+		}
+		if want := "[10.0.0.1 10.0.0.1 36 4 root 10.0.0.1 2 0 10.0.0.2 10.0.0.2 2 0]"; fmt.Sprint(got) != want {
+			t.Errorf("the clients are %v, want %s", got, want)
+		}
+	})
+}
+
+func TestReservedLanesServeEvenTheAddressThatHasFilledThePool(t *testing.T) {
+	withClients(t, smallPools, func(c *testClients) {
+		live, looping, leaked := c.session(hog), c.session(hog), c.session(hog)
+		c.flood(hog, 32, "GET /v1/znodes/?format=json\nUnread: true")
+		c.do(hog, "GET /v1/znodes/").fails(429, wire.Throttled)
+		c.do(hog, "POST /v1/sessions/"+someID('1')+"/keepalive").fails(429, wire.Throttled)
+		c.flood(hog, 100, "POST /v1/sessions/"+looping.ID+"/keepalive\nUnread: true")
+		if used := c.usage(limits.RenewalLane).InUse; used != 4 {
+			t.Errorf("one session has %d renewals in the lane", used)
+		}
+		for range 10 {
+			c.do(hog, "POST /v1/sessions/"+live.ID+"/keepalive").is(200)
+		}
+		c.do(hog, "POST /v1/keepalive\n\n[\""+live.ID+"\"]").is(200)
+		for _, target := range []string{"/livez", "/readyz", "/v1/clients", "/v1/cluster?verbose=true", "/v1/sessions", "/v1/streams", "/v1/limits"} {
+			c.do(hog, "GET "+target).is(200)
+		}
+		c.do(hog, "DELETE /v1/sessions/"+leaked.Owner).is(204)
+	})
+}
+
+func TestBulkRenewalsOfUnknownSessionsDoNotDisplaceThoseOfLiveOnes(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		live := c.session(hog)
+		list := func(id string) string {
+			return "POST /v1/keepalive\n\n[" + strings.Repeat(`"`+id+`",`, 1999) + `"` + id + `"]`
+		}
+		c.Fail(apitest.Faults{Hold: true})
+		unknown := c.flood(hog, 8, list(someID('1')))
+		known := c.flood(hog, 1, list(live.ID))[0]
+		time.Sleep(limits.MaxQueueWait + time.Millisecond)
+		c.Fail(apitest.Faults{})
+		known.wait().is(200)
+		if got := statuses(unknown); got[200] != 5 || got[429] != 3 {
+			t.Errorf("the statuses for unknown sessions are %v", got)
+		}
+	})
+}
+
+// statuses waits for the calls and counts their statuses.
+func statuses(calls []*pendingCall) map[int]int {
+	counts := map[int]int{}
+	for _, call := range calls {
+		counts[call.wait().status]++
+	}
+	return counts
+}
+
+func TestLeakedSessionsAndWatchesLeaveRoomForOthers(t *testing.T) {
+	withClients(t, func(c *apitest.Config) { c.Limits.MaxSessions = 64 }, func(c *testClients) {
+		for range 60 {
+			c.session(hog)
+		}
+		c.do(hog, "POST /v1/sessions").fails(429, wire.Throttled)
+		c.session(modest)
+		c.blamesHog(limits.Sessions)
+	})
+	withClients(t, func(c *apitest.Config) { c.Limits.MaxWatches = 64 }, func(c *testClients) {
+		watch := func(from string, o wire.SessionOpened, i int) answer {
+			return c.do(from, fmt.Sprintf("POST /v1/sessions/%s/watches\n\n"+`{"path":"/%d","mode":"exists"}`, o.ID, i))
+		}
+		sessions := []wire.SessionOpened{c.session(hog), c.session(hog)}
+		for i := range 60 {
+			watch(hog, sessions[i%2], i).is(201)
+		}
+		watch(hog, c.session(hog), 60).fails(429, wire.Throttled)
+		watch(modest, c.session(modest), 0).is(201)
+		c.blamesHog(limits.Watches)
+	})
+}
+
+func TestASessionCountsForTheUserThatOpenedIt(t *testing.T) {
+	withClients(t, func(c *apitest.Config) { c.Limits.MaxSessions, c.Login.Super = 64, acl.DigestOf("root", "secret").Name }, func(c *testClients) {
+		const open = "POST /v1/sessions\nAuthorization: Basic cm9vdDpzZWNyZXQ="
+		for range 60 {
+			c.do(hog, open).is(201)
+		}
+		c.do(modest, open).fails(429, wire.Throttled)
+		c.session(hog)
+	})
+}
+
+func TestStreamsWithManyPathsLeaveRoomForOthers(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		var claim limits.Claim
+		defer claim.Close()
+		table := httpapi.LimitsOf(c.api)
+		table.Open(&claim, limits.ClientID{Address: netip.MustParseAddr(hog)}, time.Now())
+		claim.Force(limits.StreamPaths, table.Limit(limits.StreamPaths)-3)
+		const watch = "GET /v1/watch?path=/a&path=/b"
+		if c.flood(hog, 1, watch)[0].finished() || c.flood(modest, 1, watch)[0].finished() {
+			t.Error("a stream within the limit or the newcomer's stream was rejected")
+		}
+		c.do(hog, watch).fails(429, wire.Throttled)
+	})
+}
+
+func TestAStreamGetsItsInitialStateAheadOfAnotherClientsBacklog(t *testing.T) {
+	withClients(t, nil, func(c *testClients) {
+		c.flood(hog, 200, "GET /v1/watch?initial=true\nUnread: true")
+		call := c.flood(modest, 1, "GET /v1/watch?initial=true&once=true")[0]
+		c.apply(znode.CreateOp(znode.MustPath("/a"), "", znode.Persistent))
+		if synctest.Wait(); !call.finished() || !strings.Contains(call.wait().body, "event: open") {
+			t.Errorf("the stream still waits: %+v", c.usage(limits.InitialStates))
+		}
+	})
+}
+
+func TestClientsAreListedAndSorted(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
+	s.do("PUT /v1/znodes/a\nX-Forwarded-For: " + hog + "\n\n" + strings.Repeat("x", 500_000)).is(201)
+	s.do("POST /v1/sessions\nX-Forwarded-For: " + modest).is(201)
+	for order, want := range map[string]string{"bytes": hog, "sessions": modest} {
+		report := read[wire.Clients](s.do("GET /v1/clients?limit=1&sort=" + order).is(200))
+		if len(report.Clients) != 1 || report.Count != 3 || report.Clients[0].Client != want || len(report.Pools) == 0 {
+			t.Errorf("sorted by %s: %+v", order, report)
+		}
+	}
+	for _, query := range []string{"sort=size", "sort=", "limit=0", "limit=10001"} {
+		s.do("GET /v1/clients?"+query).fails(400, wire.BadArguments)
+	}
+}
