@@ -72,7 +72,6 @@ type Service struct {
 	subscriptions subscriptionSet
 	renewalLane   renewalLane
 	census        sessionCensus
-	started       time.Time // the origin for measuring durations
 	openLogins    loginWatcher
 }
 
@@ -92,7 +91,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
-		settings: settings, logins: logins, limits: table, started: time.Now(),
+		settings: settings, logins: logins, limits: table,
 	}, nil
 }
 
