@@ -40,6 +40,9 @@ func (a *Authenticator) Check(id *Identity) error {
 func (a *Authenticator) StillValid(id *Identity) bool { return a.Check(id) == nil }
 
 func (c *credential) checkToken(accounts *znode.Accounts) error {
+	if accounts == c.table { // No account has changed, which is by far the most common case.
+		return c.checkTokenExpiry()
+	}
 	switch now := accounts.Get(c.user); {
 	case now == c.account:
 	case now == nil || now.Token(c.token.Hash) == nil:

@@ -30,11 +30,12 @@ const (
 type credential struct {
 	role     role
 	user     string
-	password string         // "" for a token
-	hash     string         // the stored hash that the password matched
-	groups   []string       // the account's groups at the time of the login; never modified
-	account  *znode.Account // the account at the time of the login, or nil
-	token    *znode.Token   // set for roleToken
+	password string          // "" for a token
+	hash     string          // the stored hash that the password matched
+	groups   []string        // the account's groups at the time of the login; never modified
+	account  *znode.Account  // the account at the time of the login, or nil
+	token    *znode.Token    // set for roleToken
+	table    *znode.Accounts // for roleToken, the table in which the token was found
 }
 
 // namesUser reports whether ACL entries of the scheme user match the login.

@@ -58,7 +58,7 @@ func (a *Authenticator) tokenOf(ctx context.Context, id *Identity, user, token s
 	case user != "" && user != account.Name:
 		return a.failed(account.Name, fmt.Sprintf("the token does not belong to user %.100q", user))
 	}
-	c := credential{role: roleToken, user: account.Name, groups: account.Groups, account: account, token: account.Token(hash)}
+	c := credential{role: roleToken, user: account.Name, groups: account.Groups, account: account, token: account.Token(hash), table: accounts}
 	if err := c.checkTokenExpiry(); err != nil {
 		a.cfg.OnFailure(false)
 		return err
