@@ -26,7 +26,7 @@ func request(url, body string) (response string, ok bool) {
 		return err.Error(), false
 	}
 	req.Header.Set("Content-Type", "application/json")
-	res, err := (&http.Client{Timeout: time.Minute, Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
+	res, err := (&http.Client{Timeout: zktest.Patience, Transport: &http.Transport{DisableKeepAlives: true}}).Do(req)
 	if err != nil {
 		return err.Error(), false
 	}
@@ -104,6 +104,10 @@ func testClickHouse(t *testing.T, c *zktest.Cluster) {
 		replica.awaitResponse("/", "CREATE TABLE numbers (n UInt64) ENGINE = ReplicatedMergeTree('/clickhouse/numbers', '"+name+"') ORDER BY n", "")
 		replicas = append(replicas, replica)
 	}
+	// The schema changes before the faults. Once ClickHouse 18 has lost a session, ALTER hangs, even with ZooKeeper.
+	replicas[0].awaitResponse("/", "ALTER TABLE numbers ADD COLUMN added UInt8", "")
+	replicas[1].awaitResponse("/", "DESCRIBE TABLE numbers", "added")
+
 	rows := 0
 	awaitRows := func() {
 		for _, replica := range replicas {
@@ -119,9 +123,6 @@ func testClickHouse(t *testing.T, c *zktest.Cluster) {
 		awaitRows()
 	})
 
-	replicas[0].awaitResponse("/", "ALTER TABLE numbers ADD COLUMN added UInt8 DEFAULT 7", "")
-	replicas[1].awaitResponse("/", "SELECT max(added) FROM numbers", "7")
-	awaitRows()
 	for _, replica := range replicas {
 		replica.awaitResponse("/", "DROP TABLE numbers", "")
 	}

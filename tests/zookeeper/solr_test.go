@@ -26,6 +26,7 @@ func startSolr(t *testing.T, c *zktest.Cluster, name string) httpServer {
 func testSolr(t *testing.T, c *zktest.Cluster) {
 	const collections = "/admin/collections?action="
 	first := startSolr(t, c, "first")
+	first.awaitResponse(collections+"LIST", "", "collections")
 	first.awaitResponse(collections+"CREATE&name=books&numShards=1&replicationFactor=1", "", "success")
 	second := startSolr(t, c, "second")
 	second.awaitResponse(collections+"LIST", "", "books")
