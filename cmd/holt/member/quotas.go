@@ -34,12 +34,16 @@ func (m *member) warnOfQuotas(ctx context.Context) {
 	w := quotaWarner{log: m.log, subtreeAt: make(map[znode.Path]time.Time)}
 	tick := time.NewTicker(quotaCheckEvery)
 	defer tick.Stop()
-	var checked *znode.Zxid
+	type version struct {
+		zxid     znode.Zxid
+		settings znode.Settings
+	}
+	var checked version
 	for {
 		select {
 		case now := <-tick.C:
-			if s, err := m.node.State(); err == nil && (checked == nil || *checked != s.Zxid) && w.check(s, now) {
-				checked = new(s.Zxid)
+			if s, err := m.node.State(); err == nil && checked != (version{s.Zxid, s.Settings}) && w.check(s, now) {
+				checked = version{s.Zxid, s.Settings}
 			}
 		case <-ctx.Done():
 			return
