@@ -60,9 +60,9 @@ var bugs = []bug{
 		data := []byte(megabyte[:256<<10])
 		return func() bool { return c.do(c.http1, "PUT", "/v1/znodes/junk/"+c.unique()+"?parents=true", data) }
 	}},
-	{name: "creates small znodes", workers: [2]int{4, 4}, smallQuota: "6MiB", sort: "rejections", fillsTree: true, start: func(c *buggyClient) func() bool {
+	{name: "creates small znodes", workers: [2]int{4, 4}, smallQuota: "2MiB", sort: "rejections", fillsTree: true, start: func(c *buggyClient) func() bool {
 		c.do(c.http1, "PUT", "/v1/znodes/junk", nil)
-		txn := txnOf(1000, func(int) string { return `{"op":"create","path":"/junk/n-","mode":"persistent_sequential"}` })
+		txn := txnOf(250, func(int) string { return `{"op":"create","path":"/junk/n-","mode":"persistent_sequential"}` })
 		return func() bool { return c.postJSON("/v1/txn", txn) }
 	}},
 	{name: "pipelines with 4 MiB lines", workers: [2]int{24, 128}, needsBig: true, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {

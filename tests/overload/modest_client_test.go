@@ -2,6 +2,7 @@ package overload
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,7 +13,6 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/tests/harness"
 )
 
 const (
@@ -32,7 +32,7 @@ type modestClient struct {
 	session       *client.Session
 	written       atomic.Int64 // the last value written to path
 	streamed      atomic.Int64 // the last value that the stream delivered
-	rounds        atomic.Int64
+	rounds        int64        // used only by the goroutine that runs the rounds
 	slowest       atomic.Int64 // the longest wait for a response, in nanoseconds
 	failures      atomic.Int64
 }
@@ -90,7 +90,12 @@ func startModestClient(t *testing.T, number int, url string, sessionTimeout time
 		_, err := c.Get(ctx, held.Path, client.Linearizable)
 		m.check("the held lock", err)
 		m.check("the session", m.session.Err())
-		harness.Eventually(t, time.Minute, "the stream has delivered the last write", func() bool { return m.streamed.Load() >= m.written.Load() })
+		for deadline := time.Now().Add(patience); m.streamed.Load() < m.written.Load(); time.Sleep(10 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				m.check("the stream", errors.New("the last write was not delivered"))
+				break
+			}
+		}
 		release()
 	}
 }
@@ -120,8 +125,8 @@ func (m *modestClient) follow(c *client.Client) {
 
 // round renews the session, reads, writes and takes a lock. It also acts as a newcomer for one of the member's pools.
 func (m *modestClient) round() error {
-	c, n := m.session.Client(), m.rounds.Load()+1
-	defer m.rounds.Add(1)
+	m.rounds++
+	c, n := m.session.Client(), m.rounds
 	if _, err := c.Keepalive(m.ctx, m.session.ID); err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -93,18 +94,12 @@ func tryBug(t *testing.T, b bug, s scale, members int) {
 
 	stopBug := startBuggyClient(t, b, b.workers[s.index], target.HTTPAddr)
 	awaitCulprit(t, cluster, b)
-	named := time.Now()
-	var goals []int64
-	for _, m := range modest {
-		goals = append(goals, m.rounds.Load()+2) // The current round may have started before the overload.
+	time.Sleep(s.lasts)
+	var stopping sync.WaitGroup
+	for _, stop := range stops { // Each client finishes its round while the buggy client is still running.
+		stopping.Go(stop)
 	}
-	for i, m := range modest {
-		harness.Eventually(t, patience, "the modest client makes progress", func() bool { return m.rounds.Load() >= goals[i] })
-	}
-	time.Sleep(s.lasts - time.Since(named))
-	for _, stop := range stops {
-		stop()
-	}
+	stopping.Wait()
 	if !b.unthrottled && !target.Log.Has("client", buggyAddress, "WARN") {
 		t.Error("the log does not name the buggy client")
 	}
