@@ -42,9 +42,10 @@ func (req *request) writeACL(path znode.Path, l acl.List, stat *znode.Stat) erro
 	b := buffers.Get().(*[]byte)
 	defer releaseBuffer(b)
 	*b = codec.AppendString(append(*b, `{"path":`...), path.String())
-	*b = codec.AppendACL(append(*b, ','), l, req.caller.Permissions(l)&acl.Admin == 0)
+	granted := req.effectivePermissions(path, l)
+	*b = codec.AppendACL(append(*b, ','), l, granted&acl.Admin == 0)
 	*b = codec.AppendStat(append(*b, `,"stat":`...), stat)
-	*b = append(codec.AppendString(append(*b, `,"may":`...), req.caller.Permissions(l).String()), '}', '\n')
+	*b = append(codec.AppendString(append(*b, `,"may":`...), granted.String()), '}', '\n')
 	return req.writeJSON(http.StatusOK, *b)
 }
 
@@ -176,11 +177,14 @@ func invalidACL(err error) *problem { return newProblem(wire.InvalidACL, err.Err
 
 // getWhoAmI handles GET /v1/whoami.
 func (a *API) getWhoAmI(req *request) error {
-	me := wire.WhoAmI{}
+	access, err := req.accessParameter()
+	if err != nil {
+		return err
+	}
+	me := wire.WhoAmI{Access: access}
 	for id := range req.caller.Identity.Who().IDs() {
 		me.Identities = append(me.Identities, wire.Identity{Scheme: id.Scheme.String(), ID: id.Name})
 	}
 	me.Identities = append(me.Identities, wire.Identity{Scheme: acl.World.String(), ID: acl.Anyone})
-	req.setOwnZxid()
 	return req.writeValue(http.StatusOK, &me)
 }

@@ -36,6 +36,8 @@ type Config struct {
 	Logger  *slog.Logger
 	// Restore serves PUT /v1/snapshot. If it is nil, the route responds with 501.
 	Restore Restorer
+	// RestoreWithAccess replaces Restore if the request has with_access=true.
+	RestoreWithAccess Restorer
 
 	// AllowedHosts lists the names accepted in the Host header, in addition to localhost, loopback addresses, the
 	// address on which the request arrived and the hosts of members. Ports are ignored, and "*" allows every name.

@@ -8,6 +8,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -197,7 +198,11 @@ func (req *request) rejectConflictingEntry(lr *lockRequest, created bool) error 
 			return err
 		}
 	}
-	return newProblem(wire.NodeExists, reason).atPath(lr.lock.Child(other.Name), s.Zxid)
+	path := lr.lock.Child(other.Name)
+	if !s.PolicyAllows(path, acl.Read) {
+		path = lr.lock
+	}
+	return newProblem(wire.NodeExists, reason).atPath(path, s.Zxid)
 }
 
 // findConflict looks for an earlier entry that rules out this one: each holder may have only one entry, and all shared

@@ -9,6 +9,7 @@ import (
 
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
@@ -83,6 +84,9 @@ func (req *request) awaitLock(lr *lockRequest, wait time.Duration) (lockStatus, 
 func (req *request) lockStatus(lr *lockRequest) (status lockStatus, err error) {
 	s, q, err := req.api.currentLockQueue(&req.caller, lr.lock)
 	if err != nil {
+		return status, err
+	}
+	if err := s.RequirePolicy(lr.entryPath(), acl.Create); err != nil { // The policy may have changed during the wait.
 		return status, err
 	}
 	if !existsWithCzxid(s, lr.entryPath(), lr.czxid) {

@@ -110,6 +110,8 @@ func remedyOf(code client.Code) remedy {
 		return remedy{exitPrecondition, "choose another name"}
 	case client.NoQuota:
 		return remedy{exitNotFound, "run 'holt quota ls' to list the quotas"}
+	case client.NoPolicy:
+		return remedy{exitNotFound, "run 'holt policy ls' to list the policies"}
 	case client.NoWatch:
 		return remedy{exitNotFound, "the watch has already fired or been removed"}
 	case client.BadVersion:

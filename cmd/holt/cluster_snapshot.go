@@ -189,7 +189,8 @@ func (cmd *snapshotInspectCmd) Run(con *console) error {
 type snapshotRestoreCmd struct {
 	clientFlags
 	backupFile
-	Replace bool `help:"Restore even if the cluster contains znodes. They are deleted, so all writes since the backup are lost."`
+	Replace    bool `help:"Restore even if the cluster contains znodes. They are deleted, so all writes since the backup are lost."`
+	WithAccess bool `help:"Also replace the cluster's policies, accounts and quotas with the backup's. This can reopen access that was closed since."`
 }
 
 // Help returns the detailed description for --help.
@@ -214,7 +215,11 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 	}
 	defer in.Close()
 	shown := con.progress("snapshot restore", false)
-	done, err := c.Restore(ctx, shown.track(in), cmd.Replace)
+	restore := c.Restore
+	if cmd.WithAccess {
+		restore = c.RestoreWithAccess
+	}
+	done, err := restore(ctx, shown.track(in), cmd.Replace)
 	shown.end()
 	switch {
 	case errors.Is(err, client.NotEmpty):
@@ -225,6 +230,9 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 		return err
 	case cmd.JSON:
 		return writeJSON(con.out, done)
+	}
+	if done.KeptAccess != "" {
+		fmt.Fprintf(con.err, "kept the cluster's %s; use --with-access to restore the backup's\n", oneLine(strings.ReplaceAll(done.KeptAccess, ",", ", ")))
 	}
 	_, err = fmt.Fprintf(con.out, "%d znodes, from zxid %d; the cluster is at zxid %d\n", done.Znodes, done.From, done.Zxid)
 	return err

@@ -20,6 +20,7 @@ type copyFlags struct {
 	Dst       string `arg:"" help:"The new path, which must not exist." completes:"znode"`
 	Parents   bool   `help:"Create the missing parents of DST, with the ACL of SRC."`
 	Atomic    bool   `help:"Fail without changing anything if the subtree does not fit in one transaction."`
+	Force     bool   `help:"Continue even if the znodes would come under a different policy."`
 	Recursive bool   `short:"r" hidden:"" help:"Accepted out of habit. Descendants are always included."`
 }
 
@@ -77,6 +78,11 @@ func (f *copyFlags) run(ctx context.Context, con *console, move bool) error {
 	plan := &copyPlan{src: f.Src, dst: f.Dst, move: move, parents: f.Parents, limits: limits, skipped: []string{}}
 	if err := plan.readSource(ctx, c); err != nil {
 		return err
+	}
+	if !f.Force {
+		if err := plan.requireSamePolicies(ctx, c); err != nil {
+			return err
+		}
 	}
 	report := copyReport{Path: f.Dst, Znodes: len(plan.znodes), Skipped: plan.skipped}
 	all := plan.batches(append(plan.creates(), plan.deletes()...))

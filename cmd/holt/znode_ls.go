@@ -17,6 +17,8 @@ type lsCmd struct {
 	Long      bool   `short:"l" help:"Also show the version, number of children, data size and modification time."`
 	Recursive bool   `short:"R" help:"List the full paths of all descendants, parents before children."`
 	Prefix    string `help:"List only the direct children whose names start with this prefix."`
+
+	omitted int64 // the znodes left out so far because the caller may not read them
 }
 
 // Run prints the children page by page, so memory use does not depend on their number.
@@ -29,19 +31,49 @@ func (cmd *lsCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
-	return cmd.list(ctx, c, con, cmd.Path, cmd.Prefix)
+	if err := cmd.list(ctx, c, con, cmd.Path, cmd.Prefix); err != nil || cmd.omitted == 0 {
+		return err
+	}
+	return leftOutError(cmd.omitted)
 }
 
 func (cmd *lsCmd) list(ctx context.Context, c *client.Client, con *console, dir, prefix string) error {
 	want := client.ChildrenQuery{Consistency: cmd.Consistency, Prefix: prefix,
 		WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
-	for child, err := range c.AllChildren(ctx, dir, want) {
+	for {
+		page, err := c.Children(ctx, dir, want)
 		if errors.Is(err, client.NoNode) && dir != cmd.Path {
 			return nil // the znode was deleted after its parent was listed
 		}
 		if err != nil {
 			return err
 		}
+		if err := cmd.listPage(ctx, c, con, dir, page.Children); err != nil {
+			return err
+		}
+		if page.LeftOut > 0 {
+			if err := cmd.reportOmitted(con, dir, page.LeftOut); err != nil {
+				return err
+			}
+		}
+		if want.After = page.Next; page.Next == "" {
+			return nil
+		}
+	}
+}
+
+// reportOmitted counts and reports the unreadable children of one page.
+func (cmd *lsCmd) reportOmitted(con *console, dir string, n int64) error {
+	if cmd.omitted += n; cmd.JSON {
+		return nil
+	}
+	err := con.flush()
+	fmt.Fprintf(con.err, "omitted %d of the children of %s, which you may not read\n", n, oneLine(dir))
+	return err
+}
+
+func (cmd *lsCmd) listPage(ctx context.Context, c *client.Client, con *console, dir string, children []client.Child) error {
+	for _, child := range children {
 		path := strings.TrimSuffix(dir, "/") + "/" + child.Name
 		if err := cmd.line(con, path, child); err != nil {
 			return err

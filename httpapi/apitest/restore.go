@@ -9,6 +9,15 @@ import (
 
 // Restore replaces the state with a backup. The injected failures of Propose apply to it too.
 func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	return n.restore(ctx, s, replace, (*znode.Machine).Restore)
+}
+
+// RestoreWithAccess is like Restore, but also replaces the policies, accounts and quotas.
+func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	return n.restore(ctx, s, replace, (*znode.Machine).RestoreWithAccess)
+}
+
+func (n *Node) restore(ctx context.Context, s *znode.State, replace bool, apply func(*znode.Machine, *znode.State) []*znode.Session) (znode.Zxid, error) {
 	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
 		return 0, command.ErrNoLeader
 	}
@@ -22,7 +31,7 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 	}
 	n.proposed++
 	n.machine.Advance(n.now(), 1)
-	n.machine.Restore(s)
+	apply(n.machine, s)
 	n.state = n.machine.State()
 	n.Hub.Publish(n.state)
 	n.wake()

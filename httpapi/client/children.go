@@ -45,6 +45,7 @@ type Page struct {
 	Children []Child
 	Next     string // the ChildrenQuery.After value for the next page; empty on the last page
 	Offset   int64  // number of children that sort before the requested range
+	LeftOut  int64  // number of children omitted because details were requested and the caller may not read them
 	Tag      string
 	Zxid     uint64
 }
@@ -149,6 +150,7 @@ func (p *Page) decodeFull(body []byte) error {
 		return err
 	}
 	p.Path, p.Stat, p.Next, p.Offset = in.Path, in.Stat, in.Next, in.Offset
+	p.LeftOut = in.LeftOut
 	for _, c := range in.Children {
 		child := Child{Name: c.Name, Stat: c.Stat}
 		if c.Data != nil {

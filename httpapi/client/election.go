@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"slices"
 	"strings"
@@ -37,7 +38,7 @@ type Leader struct {
 
 // Leaders yields the current leader of the election at path and then every subsequent leader, in order. It yields the
 // zero Leader when the election has no leader. If the underlying watch is reset, it continues with the current leader.
-// The iteration ends under the same conditions as Watch.
+// The iteration ends under the same conditions as Watch, and with NoAuth if the caller may not read a candidate.
 func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, error] {
 	return func(yield func(Leader, error) bool) {
 		o := electionObserver{lock: path}
@@ -49,6 +50,10 @@ func (c *Client) Leaders(ctx context.Context, path string) iter.Seq2[Leader, err
 				return
 			}
 			o.dropPersistent(ctx, c, &m)
+			if err := o.requireReadable(ctx, c, &m); err != nil {
+				yield(Leader{}, err)
+				return
+			}
 			if now, changed := o.update(&m); changed && !yield(now, nil) {
 				return
 			}
@@ -63,6 +68,7 @@ type electionObserver struct {
 	entries      map[string]Leader // by znode name
 	known        bool              // whether last has been yielded
 	loadingState bool
+	unseen       int64 // children of the lock that the initial state has not included
 	last         Leader
 }
 
@@ -128,6 +134,30 @@ func (o *electionObserver) add(path string, data []byte, zxid uint64) {
 func (o *electionObserver) entryName(path string) (string, bool) {
 	name, ok := strings.CutPrefix(path, o.lock+"/")
 	return name, ok && !strings.Contains(name, "/")
+}
+
+// requireReadable returns NoAuth if the election has a candidate that the watch hides from the caller. It looks for one
+// after an incomplete initial state, and at every bookmark while there seems to be no leader.
+func (o *electionObserver) requireReadable(ctx context.Context, c *Client, m *Message) error {
+	if m.Kind == State {
+		if m.Znode.Path == o.lock {
+			o.unseen = m.Znode.Stat.NumChildren
+		} else if _, isChild := o.entryName(m.Znode.Path); isChild {
+			o.unseen--
+		}
+	}
+	if (m.Kind != Open || o.unseen <= 0) && (m.Kind != Bookmark || o.last.Path != "") {
+		return nil
+	}
+	for child, err := range c.AllChildren(ctx, o.lock, ChildrenQuery{}) {
+		if _, numbered := queue.Parse(child.Name); err != nil || !numbered || o.entries[child.Name].Path != "" {
+			continue // The watch reports any lasting error.
+		}
+		if _, err := c.Stat(ctx, o.lock+"/"+child.Name, Local); errors.Is(err, NoAuth) {
+			return err
+		}
+	}
+	return nil
 }
 
 // dropPersistent removes from m the creation of children that are not ephemeral, because they are not candidates. An

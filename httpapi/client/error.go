@@ -24,6 +24,7 @@ const (
 	NoNode               = Code(wire.NoNode)
 	NoWatch              = Code(wire.NoWatch)
 	NoQuota              = Code(wire.NoQuota)
+	NoPolicy             = Code(wire.NoPolicy)
 	NoMember             = Code(wire.NoMember)
 	NoUser               = Code(wire.NoUser)
 	NoToken              = Code(wire.NoToken)

@@ -61,7 +61,17 @@ func (s *errorRecorder) Write(p []byte) (n int, err error) {
 // znodes. The backup is sent once, to the first member that accepts it, and only ctx limits the time. After
 // OutcomeUnknown the restore may have been applied or may still be; after any other error nothing was changed.
 func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*wire.Restored, error) {
-	q := &call{method: http.MethodPut, prefix: snapshotPath, write: true, limit: MaxJSONAnswer, query: url.Values{}}
+	return c.restore(ctx, backup, replace, url.Values{})
+}
+
+// RestoreWithAccess is like Restore, but also replaces the cluster's policies, accounts and quotas with the backup's.
+// Restore keeps those that the cluster has.
+func (c *Client) RestoreWithAccess(ctx context.Context, backup io.Reader, replace bool) (*wire.Restored, error) {
+	return c.restore(ctx, backup, replace, url.Values{"with_access": {"true"}})
+}
+
+func (c *Client) restore(ctx context.Context, backup io.Reader, replace bool, query url.Values) (*wire.Restored, error) {
+	q := &call{method: http.MethodPut, prefix: snapshotPath, write: true, limit: MaxJSONAnswer, query: query}
 	if replace {
 		q.query.Set("replace", "true")
 	}

@@ -88,6 +88,9 @@ type WatchOptions struct {
 	Since *uint64
 	// Once ends the watch after the first Changed or Reset message.
 	Once bool
+	// SkipUnreadable accepts paths that the caller may not read, and reports nothing for them. Without it, the watch
+	// fails with NoAuth, at the start or when the permission is lost.
+	SkipUnreadable bool
 }
 
 // Watch yields changes to znodes until the caller breaks out of the loop, WatchOptions.Once is satisfied, or ctx is
@@ -127,6 +130,9 @@ func (want WatchOptions) values() url.Values {
 	}
 	if want.Initial {
 		v.Set("initial", "true")
+	}
+	if want.SkipUnreadable {
+		v.Set("skip_unreadable", "true")
 	}
 	if want.Since != nil {
 		v.Set("since", strconv.FormatUint(*want.Since, 10))

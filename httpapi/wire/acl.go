@@ -37,4 +37,5 @@ type Identity struct {
 // WhoAmI is the response to GET /v1/whoami.
 type WhoAmI struct {
 	Identities []Identity `json:"identities"`
+	Access     *Access    `json:"access,omitempty"` // present if the request named a path
 }

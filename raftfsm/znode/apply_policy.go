@@ -8,9 +8,6 @@ func SetPolicyOp(p Path, l acl.List) Op { return Op{Kind: SetPolicy, Path: p, AC
 // RemovePolicyOp returns an op that removes the policy attached to p. It is rejected with NoNode if there is none.
 func RemovePolicyOp(p Path) Op { return Op{Kind: RemovePolicy, Path: p} }
 
-// isPolicyOp reports whether the op changes a policy. Such an op is alone in its transaction, so it is never rolled back.
-func (op *Op) isPolicyOp() bool { return op.Kind == SetPolicy || op.Kind == RemovePolicy }
-
 // Denial explains a NoAuth result. It reveals nothing about the entries of the ACL or policy.
 type Denial struct {
 	// Missing holds the permissions that the caller lacks. It is empty if only the superuser may do what was requested.

@@ -175,3 +175,26 @@ func (s *Service) ChangePolicy(ctx context.Context, c *Caller, key string, op zn
 	e.Replayed = res.Replayed
 	return res, e.at(res.Zxid)
 }
+
+// CheckRestoredAccess rejects a backup that would give policies or accounts to a cluster without a superuser, because
+// no caller could administer that cluster afterwards.
+func (s *Service) CheckRestoredAccess(backup *znode.State) error {
+	for _, part := range backup.AccessParts() {
+		if part != "quotas" && !s.logins.HasSuperuser() {
+			return &Error{Code: NoAuth, Detail: "the backup has " + part + ", which require a superuser, and this member has none; " +
+				"set HOLT_SUPER on every member and log in as that user"}
+		}
+	}
+	return nil
+}
+
+// RequireReadable returns an error with the code NoAuth unless the caller may read all of the paths, which need not exist.
+// A stream on an unreadable path would be indistinguishable from one on a path that never changes.
+func (v View) RequireReadable(paths []znode.Path) error {
+	for _, path := range paths {
+		if err := v.Require(path, acl.Read); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -26,6 +26,8 @@ type Template struct {
 	parsed *template.Template
 	used   dependencies // of the last execution, even if that failed
 	zxid   uint64       // of the snapshot for that execution
+
+	skipUnreadable bool // as in the snapshot of the last execution
 }
 
 // Result is a rendered template.
@@ -62,7 +64,7 @@ func (t *Template) Render(ctx context.Context, c *client.Client, consistency cli
 			}
 			continue
 		}
-		t.used, t.zxid = e.used, snap.zxid
+		t.used, t.zxid, t.skipUnreadable = e.used, snap.zxid, snap.skipUnreadable
 		if err != nil {
 			return nil, withPosition(err)
 		}
@@ -105,11 +107,14 @@ func (t *Template) Wait(ctx context.Context, c *client.Client, options WaitOptio
 		return ctx.Err()
 	}
 	watch := t.used.watchOptions()
-	watch.Since = &t.zxid
+	watch.Since, watch.SkipUnreadable = &t.zxid, t.skipUnreadable
 	var deadline time.Time
 	for m, err := range c.Watch(watching, watch) {
 		if watching.Err() != nil {
 			break
+		}
+		if errors.Is(err, client.NoAuth) && !watch.SkipUnreadable {
+			return nil // A permission has been lost, which the next Render reports.
 		}
 		if err != nil {
 			return err

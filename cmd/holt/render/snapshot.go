@@ -2,6 +2,7 @@ package render
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -73,6 +74,8 @@ type snapshot struct {
 	zxid     uint64
 	znodes   map[string]snapshotZnode
 	children map[string][]string // sorted paths, by the path of their parent
+
+	skipUnreadable bool // whether the caller may not read one of the watched paths
 }
 
 type snapshotZnode struct {
@@ -82,7 +85,15 @@ type snapshotZnode struct {
 
 // takeSnapshot reads the initial state of a watch, which is the one request that returns many subtrees at the same zxid.
 func takeSnapshot(ctx context.Context, c *client.Client, scope dependencies) (*snapshot, error) {
-	s := &snapshot{scope: scope, znodes: map[string]snapshotZnode{}, children: map[string][]string{}}
+	s, err := readInitialState(ctx, c, scope, false)
+	if errors.Is(err, client.NoAuth) { // The execution reports the denial, together with its position in the template.
+		return readInitialState(ctx, c, scope, true)
+	}
+	return s, err
+}
+
+func readInitialState(ctx context.Context, c *client.Client, scope dependencies, skipUnreadable bool) (*snapshot, error) {
+	s := &snapshot{scope: scope, skipUnreadable: skipUnreadable, znodes: map[string]snapshotZnode{}, children: map[string][]string{}}
 	if len(scope) == 0 {
 		return s, nil
 	}
@@ -90,7 +101,7 @@ func takeSnapshot(ctx context.Context, c *client.Client, scope dependencies) (*s
 	if len(options.Paths) > MaxPaths {
 		return nil, fmt.Errorf("the template reads more than %d separate paths; use ls or tree on their parent", MaxPaths)
 	}
-	options.Initial, options.Data = true, true
+	options.Initial, options.Data, options.SkipUnreadable = true, true, skipUnreadable
 	size := 0
 	for m, err := range c.Watch(ctx, options) {
 		switch {
