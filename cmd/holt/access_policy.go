@@ -19,17 +19,12 @@ type policyCmd struct {
 	Ls  policyLsCmd  `cmd:"" exits:"6,7,10" help:"List the policies at and below a path."`
 }
 
-// withClient checks path and calls run with a new client.
-func (f *clientFlags) withClient(path string, run func(*client.Client) error) error {
+// withClientFor checks path and calls run with a new client.
+func (f *clientFlags) withClientFor(path string, run func(*client.Client) error) error {
 	if err := checkPath(path); err != nil {
 		return err
 	}
-	c, err := f.connect()
-	if err != nil {
-		return err
-	}
-	defer c.Close()
-	return run(c)
+	return f.withClient(run)
 }
 
 type policySetCmd struct {
@@ -52,7 +47,7 @@ func (cmd *policySetCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return usageError{err}
 	}
-	return cmd.withClient(cmd.Path, func(c *client.Client) error {
+	return cmd.withClientFor(cmd.Path, func(c *client.Client) error {
 		policy, err := c.SetPolicy(ctx, cmd.Path, entries)
 		if err != nil {
 			return err
@@ -72,7 +67,7 @@ type policyGetCmd struct {
 
 // Run prints the policy.
 func (cmd *policyGetCmd) Run(ctx context.Context, con *console) error {
-	return cmd.withClient(cmd.Path, func(c *client.Client) error {
+	return cmd.withClientFor(cmd.Path, func(c *client.Client) error {
 		policy, err := c.Policy(ctx, cmd.Path, cmd.Consistency)
 		if err != nil {
 			return err
@@ -88,7 +83,7 @@ type policyRmCmd struct {
 
 // Run removes the policy.
 func (cmd *policyRmCmd) Run(ctx context.Context) error {
-	return cmd.withClient(cmd.Path, func(c *client.Client) error { return c.RemovePolicy(ctx, cmd.Path) })
+	return cmd.withClientFor(cmd.Path, func(c *client.Client) error { return c.RemovePolicy(ctx, cmd.Path) })
 }
 
 type policyLsCmd struct {
@@ -99,7 +94,7 @@ type policyLsCmd struct {
 
 // Run prints the policies that the caller may read, and fails if there are others.
 func (cmd *policyLsCmd) Run(ctx context.Context, con *console) error {
-	return cmd.withClient(cmd.Path, func(c *client.Client) error {
+	return cmd.withClientFor(cmd.Path, func(c *client.Client) error {
 		list, err := c.Policies(ctx, cmd.Path, cmd.Consistency)
 		if err != nil {
 			return err
@@ -135,7 +130,7 @@ type whoamiCmd struct {
 
 // Run prints the caller's identities, one per line, and then the permissions.
 func (cmd *whoamiCmd) Run(ctx context.Context, con *console) error {
-	return cmd.withClient(cmp.Or(cmd.Path, "/"), func(c *client.Client) (err error) {
+	return cmd.withClientFor(cmp.Or(cmd.Path, "/"), func(c *client.Client) (err error) {
 		me := &wire.WhoAmI{}
 		if cmd.Path == "" {
 			me.Identities, err = c.WhoAmI(ctx)
