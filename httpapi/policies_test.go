@@ -1,0 +1,149 @@
+package httpapi_test
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+func withSuperuser(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name }
+
+// loginOf returns the header for a user, or nothing for the anonymous user "".
+func loginOf(user string) string {
+	if user == "" {
+		return ""
+	}
+	return basic(user)
+}
+
+func jsonBody(text string) string { return "\nContent-Type: application/json\n\n" + text }
+
+func aclBody(g modelGrants) string {
+	var entries []string
+	for _, user := range slices.Sorted(maps.Keys(g)) {
+		id := `"scheme":"world","id":"anyone"`
+		if user != "" {
+			id = `"scheme":"digest","id":"` + acl.DigestOf(user, user).Name + `"`
+		}
+		entries = append(entries, `{`+id+`,"perms":"`+g[user]+`"}`)
+	}
+	return jsonBody(`{"acl":[` + strings.Join(entries, ",") + `]}`)
+}
+
+func (s *server) setPolicy(path string, g modelGrants) {
+	s.t.Helper()
+	s.do("PUT /v1/policies" + path + basic("root") + aclBody(g)).is(200)
+}
+
+// policyVault is like lair, but every znode has an open ACL and only a policy protects the subtree.
+func policyVault(t *testing.T) (s *server, annsSession string) {
+	s = start(t, withSuperuser)
+	s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
+	s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/vault/" + hush + basic("ann") + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/plain\n\nx").is(201)
+	session := s.open()
+	s.do("PUT /v1/znodes/vault/" + hush + "-lock-0000000009?mode=ephemeral" + basic("ann") + "\nHolt-Session: " + session.ID + "\n\n" + hush).is(201)
+	s.do("POST " + typed("/v1/sessions/"+session.ID+"/watches\n\n"+`{"path":"/vault/`+hush+`","mode":"persistent"}`, basic("ann"))).is(201)
+	return s, session.Owner
+}
+
+func TestNoRouteRevealsASubtreeUnderAPolicy(t *testing.T) { walkAllRoutes(t, policyVault) }
+
+func TestNoStreamRevealsASubtreeUnderAPolicy(t *testing.T) { walkAllStreams(t, policyVault) }
+
+func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
+	s, _ := policyVault(t)
+	for _, request := range []string{
+		"GET /v1/znodes/vault/NAME", "GET /v1/znodes/vault/NAME?wait=1m", "GET /v1/acl/vault/NAME", "GET /v1/watch/vault/NAME", "GET /v1/whoami?path=/vault/NAME",
+		"PUT /v1/znodes/vault/NAME", "POST /v1/znodes/vault/NAME", "DELETE /v1/znodes/vault/NAME", "POST /v1/znodes/vault/NAME/x-?mode=persistent_sequential",
+		"POST /v1/txn" + jsonBody(`{"ops":[{"op":"check","path":"/vault/NAME"}]}`), "POST /v1/txn" + jsonBody(`{"ops":[{"op":"exists","path":"/vault/NAME"}]}`),
+	} {
+		existing, missing := s.do(strings.ReplaceAll(request, "NAME", hush)), s.do(strings.ReplaceAll(request, "NAME", "none"))
+		if existing.status != missing.status || strings.ReplaceAll(existing.body, hush, "none") != missing.body {
+			t.Errorf("%s tells the two apart:\n%s\n%s", request, existing.body, missing.body)
+		}
+	}
+}
+
+func TestADenialNamesTheCallerThePermissionAndItsSource(t *testing.T) {
+	s, _ := policyVault(t)
+	s.do("PUT /v1/znodes/own?acl=auth::cdrwa" + basic("ann")).is(201)
+	for request, want := range map[string]string{
+		"GET /v1/znodes/vault/x":    "read permission on /vault/x, according to the policy of /vault",
+		"DELETE /v1/znodes/vault/x": "delete permission on /vault/x, according to the policy of /vault",
+		"GET /v1/watch/own":         "read permission on /own, according to the ACL of /own",
+		"PUT /v1/znodes/own":        "write permission on /own, according to the ACL of /own",
+		"POST /v1/znodes/own/x":     "create permission on /own, according to the ACL of /own",
+	} {
+		p := s.do(request+basic("bob")).fails(403, wire.NoAuth)
+		if p.Detail != `permission denied: user "bob" has no `+want || p.Denial == nil || p.Denial.Missing != want[:1] {
+			t.Errorf("%s: %s, %+v", request, p.Detail, p.Denial)
+		}
+	}
+	s.setPolicy("/own", modelGrants{"": "r"})
+	if got := read[wire.WhoAmI](s.do("GET /v1/whoami?path=/own" + basic("ann")).is(200)).Access; got.May != "r" || got.Policy.May != "r" || got.ACL.May != "cdrwa" {
+		t.Errorf("the access is %+v", got)
+	}
+}
+
+func TestAPolicyJudgesSequentialNamesAndImports(t *testing.T) {
+	s := start(t, withSuperuser)
+	s.do("PUT /v1/znodes/q").is(201)
+	s.setPolicy("/q/n-0000000001", modelGrants{"ann": "c"})
+	s.do("POST /v1/znodes/q/n-?mode=persistent_sequential").is(201)
+	s.do("POST /v1/znodes/q/n-?mode=persistent_sequential").fails(403, wire.NoAuth)
+	s.setPolicy("/q", modelGrants{"": "r"})
+	for _, target := range []string{"/q?replace=true", "/q?replace=true&preserve=true", "/q/new"} {
+		s.do("PUT "+typed("/v1/tree"+target+"\n\n"+`{"path":"/x","mode":"persistent","data":"x"}`, "")).fails(403, wire.NoAuth)
+	}
+}
+
+func TestTheFirstPolicyRequiresASuperuser(t *testing.T) {
+	if p := start(t).do("PUT /v1/policies/a"+aclBody(modelGrants{"": "r"})).fails(403, wire.NoAuth); !strings.Contains(p.Detail, "set HOLT_SUPER") {
+		t.Error(p.Detail)
+	}
+	s, _ := policyVault(t)
+	backup := s.do("GET /v1/snapshot" + basic("root")).is(200).body
+	open := start(t)
+	open.do("PUT /v1/snapshot\n\n"+backup).fails(403, wire.NoAuth)
+	open.Fail(apitest.Faults{Old: s.state()}) // This member lacks HOLT_SUPER in a cluster that has a policy.
+	open.do("GET /v1/snapshot").fails(403, wire.NoAuth)
+}
+
+func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
+	source, _ := policyVault(t)
+	backup := basic("root") + "\n\n" + source.do("GET /v1/snapshot"+basic("root")).is(200).body
+	if decoded, err := znode.DecodeState(strings.NewReader(source.bytes())); err != nil || decoded.Digest() != source.state().Digest() {
+		t.Fatalf("the state changes when it is decoded: %v", err)
+	}
+	s := start(t, withSuperuser)
+	s.do("PUT /v1/snapshot" + backup).is(200)
+	s.do("GET /v1/znodes/vault").fails(403, wire.NoAuth)
+	s.setPolicy("/vault", modelGrants{"bob": "r"})
+	if kept := read[wire.Restored](s.do("PUT /v1/snapshot?replace=true" + backup).is(200)).KeptAccess; kept != "policies" {
+		t.Errorf("the restore kept %q", kept)
+	}
+	s.do("GET /v1/znodes/vault"+basic("ann")).fails(403, wire.NoAuth)
+	s.do("PUT /v1/snapshot?replace=true&with_access=true" + backup).is(200)
+	s.do("GET /v1/znodes/vault" + basic("ann")).is(200)
+}
+
+func TestPagesOfChildrenCountEachOmittedChildOnce(t *testing.T) {
+	s := start(t, withSuperuser)
+	for _, name := range []string{"a", "b", "c"} {
+		s.do("PUT /v1/znodes/" + name).is(201)
+	}
+	s.setPolicy("/b", modelGrants{"ann": "r"})
+	first := read[wire.ChildrenWith](s.do("GET /v1/children?include=stat&limit=1").is(200))
+	second := read[wire.ChildrenWith](s.do("GET /v1/children?include=stat&limit=1&after=" + first.Next).is(200))
+	if first.LeftOut+second.LeftOut != 1 {
+		t.Errorf("the pages omit %d and %d children", first.LeftOut, second.LeftOut)
+	}
+}
