@@ -129,9 +129,9 @@ func (m *policyModel) write(kind int, user, p string, g modelGrants) (request st
 		}
 		return "PUT /v1/znodes" + p + login, m.create(user, p, false)
 	case 3:
-		return "POST /v1/txn" + login + jsonBody(`{"ops":[{"op":"set","path":"`+p+`","data":"x"}]}`), m.access(user, p, "w")
+		return "POST /v1/txn" + login + withJSON(`{"ops":[{"op":"set","path":"`+p+`","data":"x"}]}`), m.access(user, p, "w")
 	case 4:
-		return "POST /v1/txn" + login + jsonBody(`{"ops":[{"op":"children","path":"`+p+`"}]}`), m.access(user, p, "r")
+		return "POST /v1/txn" + login + withJSON(`{"ops":[{"op":"children","path":"`+p+`"}]}`), m.access(user, p, "r")
 	case 5, 6:
 		return fmt.Sprintf("DELETE /v1/znodes%s?recursive=%t%s", p, kind == 6, login), m.remove(user, p, kind == 6)
 	case 7:

@@ -22,7 +22,7 @@ func loginOf(user string) string {
 	return basic(user)
 }
 
-func jsonBody(text string) string { return "\nContent-Type: application/json\n\n" + text }
+func withJSON(text string) string { return "\nContent-Type: application/json\n\n" + text }
 
 func aclBody(g modelGrants) string {
 	var entries []string
@@ -33,7 +33,7 @@ func aclBody(g modelGrants) string {
 		}
 		entries = append(entries, `{`+id+`,"perms":"`+g[user]+`"}`)
 	}
-	return jsonBody(`{"acl":[` + strings.Join(entries, ",") + `]}`)
+	return withJSON(`{"acl":[` + strings.Join(entries, ",") + `]}`)
 }
 
 func (s *server) setPolicy(path string, g modelGrants) {
@@ -61,10 +61,14 @@ func TestNoStreamRevealsASubtreeUnderAPolicy(t *testing.T) { walkAllStreams(t, p
 func TestAPolicyHidesWhichZnodesExist(t *testing.T) {
 	s, _ := policyVault(t)
 	for _, request := range []string{
-		"GET /v1/znodes/vault/NAME", "GET /v1/znodes/vault/NAME?wait=1m", "GET /v1/acl/vault/NAME", "GET /v1/watch/vault/NAME", "GET /v1/whoami?path=/vault/NAME",
+		"GET /v1/znodes/vault/NAME", "GET /v1/acl/vault/NAME", "GET /v1/watch/vault/NAME", "GET /v1/whoami?path=/vault/NAME",
 		"PUT /v1/znodes/vault/NAME", "POST /v1/znodes/vault/NAME", "DELETE /v1/znodes/vault/NAME", "POST /v1/znodes/vault/NAME/x-?mode=persistent_sequential",
-		"POST /v1/txn" + jsonBody(`{"ops":[{"op":"check","path":"/vault/NAME"}]}`), "POST /v1/txn" + jsonBody(`{"ops":[{"op":"exists","path":"/vault/NAME"}]}`),
+		"POST /v1/txn" + withJSON(`{"ops":[{"op":"check","path":"/vault/NAME"}]}`), "POST /v1/txn" + withJSON(`{"ops":[{"op":"exists","path":"/vault/NAME"}]}`),
+		"GET /v1/znodes/vault/NAME?wait=1m",
 	} {
+		if strings.Contains(request, "wait") { // A long poll that waited for the missing znode would now end with 503.
+			s.api.EndStreams()
+		}
 		existing, missing := s.do(strings.ReplaceAll(request, "NAME", hush)), s.do(strings.ReplaceAll(request, "NAME", "none"))
 		if existing.status != missing.status || strings.ReplaceAll(existing.body, hush, "none") != missing.body {
 			t.Errorf("%s tells the two apart:\n%s\n%s", request, existing.body, missing.body)

@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"time"
 
+	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -35,7 +36,8 @@ func (req *request) readZnode(of aspect) (*znode.Znode, service.View, error) {
 	}
 	v, err := req.read()
 	// A caller that may not read the znode must not learn when it changes either.
-	if err == nil && req.mayPoll() && v.Tree.Get(path) != nil {
+	// Under a policy, it must not learn whether the znode exists from the time that the denial takes.
+	if err == nil && req.mayPoll() && (v.Tree.Get(path) != nil || !v.PolicyAllows(path, acl.Read)) {
 		_, err = of.get(v, path)
 	}
 	if err == nil && req.mayPoll() {

@@ -31,7 +31,7 @@ var newWrites = []struct{ method, target, body string }{
 	{"PUT", "/v1/policies/pay", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`},
 	{"PUT", "/v1/znodes/pay/secret?parents=true&acl=user:ann:cdrwa", "x"},
 	{"PUT", "/v1/quotas/pay", `{"count":100}`},
-	{"PUT", "/v1/tree/imported?preserve=true", `{"path":"/imported","mode":"persistent","data":"","null":true}`},
+	{"PUT", "/v1/tree/imported?preserve=true", `{"path":"/imported","mode":"persistent","data":"","null":true,"stat":{"version":3,"czxid":5,"mzxid":9000,"ctime":1,"mtime":2}}`},
 }
 
 // sendAsUser sends one request with a password and returns the status and the body.
@@ -118,11 +118,11 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		}
 		leader := c.Members[len(c.Members)-1-2*i] // First an old member leads, and then a new one.
 		harness.Eventually(t, harness.SettleTime, "member "+leader.Name+" leads", func() bool {
-			asRoot(m, "POST", "/v1/cluster/leader", `{"to":"`+leader.Name+`"}`)
+			asRoot(m, "POST", "/v1/cluster/leader", `{"id":"`+leader.Name+`"}`)
 			return c.Leader() == leader
 		})
 		for _, w := range newWrites {
-			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && status != http.StatusNotFound {
+			if status, body := asRoot(m, w.method, w.target, w.body); status != http.StatusServiceUnavailable && !strings.Contains(body, "no_user") {
 				t.Errorf("%s %s in a mixed cluster: %d %s", w.method, w.target, status, body)
 			}
 		}
