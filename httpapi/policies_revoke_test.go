@@ -1,0 +1,59 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
+)
+
+func TestAStreamEndsWhenAPolicyDeniesItsPath(t *testing.T) {
+	s := start(t, withSuperuser)
+	opened := func() {
+		s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
+		s.do("PUT /v1/znodes/vault/" + hush + "?parents=true" + basic("ann")).is(201)
+	}
+	if got := s.follow("/v1/watch/vault?recursive=true", "", opened, "event: bookmark"); strings.Contains(got, hush) || !strings.Contains(got, "bookmark") {
+		t.Errorf("the stream delivered:\n%s", got)
+	}
+	eventually(t, "the stream has ended", func() bool { n, _ := s.Hub.Streams(); return n == 0 })
+	s.do("GET /v1/watch/vault?recursive=true&since=0").fails(403, wire.NoAuth)
+}
+
+func TestAWaiterDoesNotGetALockThatAPolicyHasSinceDenied(t *testing.T) {
+	s := start(t, withSuperuser)
+	holder := "\nHolt-Session: " + s.open().ID + basic("ann")
+	s.do("POST /v1/locks/l" + holder).is(200)
+	waiting := s.poll("POST /v1/locks/l?wait=1m\nHolt-Session: " + s.open().ID)
+	s.setPolicy("/l", modelGrants{"ann": "cdrwa"})
+	s.do("DELETE /v1/locks/l" + holder).is(204)
+	s.got(waiting).fails(403, wire.NoAuth)
+}
+
+func TestASearchThatRunsOutOfTimeDoesNotNameAHiddenZnode(t *testing.T) {
+	s, _ := policyVault(t)
+	ops := []znode.Op{{Kind: znode.Create, Path: znode.MustPath("/z/z/z"), Parents: true}}
+	for i := range 600 {
+		ops = append(ops, znode.PutOp(znode.MustPath(fmt.Sprint("/hidden/", hush, i)), ""))
+		ops[i+1].Parents = true
+	}
+	if res, err := s.Propose(t.Context(), &znode.Txn{Ops: ops}); err != nil || res.Code != znode.OK {
+		t.Fatal(res, err)
+	}
+	s.setPolicy("/hidden", modelGrants{"ann": "r"})
+	cfg := s.Config()
+	cfg.AnswerTimeout = 2 * time.Nanosecond // A recorder has no write deadline.
+	api, err := cfg.NewAPI()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := httptest.NewRecorder()
+	api.Handler().ServeHTTP(w, httptest.NewRequest("GET", "http://127.0.0.1/v1/find?text=nothing", nil))
+	if body := w.Body.String(); !strings.Contains(body, `"next":"/z/z"`) {
+		t.Errorf("the search ends with %s", body)
+	}
+}
