@@ -12,7 +12,7 @@ func TestOpenStreamsAreListedWithTheirReadablePaths(t *testing.T) {
 	s, _ := lair(t)
 	session := s.open()
 	var bodies []io.Closer
-	for _, target := range []string{"/v1/watch?recursive=true&path=/plain&path=/vault/" + hush, "/v1/watch/vault/" + hush, "/v1/sessions/" + session.ID + "/events"} {
+	for _, target := range []string{"/v1/watch?skip_unreadable=true&recursive=true&path=/plain&path=/vault/" + hush, "/v1/watch/vault/" + hush + "?skip_unreadable=true", "/v1/sessions/" + session.ID + "/events"} {
 		res, err := s.bare().Get("http://" + s.addr + target)
 		if err != nil {
 			t.Fatal(err)
