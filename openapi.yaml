@@ -1179,12 +1179,238 @@ paths:
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/Full"}
+  /v1/policies:
+    description: The policy of the root. A trailing slash is allowed.
+    get:
+      operationId: getPolicyRoot
+      tags: [znodes]
+      summary: Get the policy in effect at the root, or list policies
+      description: |
+        Returns the nearest policy at or above the path, which must grant the caller the read or admin permission.
+        Without the admin permission, the password hashes of `digest` entries are replaced by `x`.
+      parameters:
+        - {$ref: "#/components/parameters/allPolicies"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The policy in effect or, with `all`, the list of policies.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {oneOf: [{$ref: "#/components/schemas/Policy"}, {$ref: "#/components/schemas/Policies"}]}
+              example: {path: /teams/pay, acl: [{scheme: group, id: pay, perms: cdrwa}], may: cdrwa}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoPolicy"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putPolicyRoot
+      tags: [znodes]
+      summary: Attach a policy to the root
+      description: |
+        A policy is an ACL that covers the path and everything below it, whether or not a znode exists there. An
+        operation must pass both the nearest policy and the znode's own ACL. The caller must be the superuser, or have
+        the admin permission in the policy that is currently in effect at the path.
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewACL"}
+            example: {acl: [{scheme: group, id: pay, perms: cdrwa}]}
+      responses:
+        "200":
+          description: The policy was set. The body contains the new policy.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Policy"}
+              example: {path: /teams/pay, acl: [{scheme: group, id: pay, perms: cdrwa}], may: cdrwa}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deletePolicyRoot
+      tags: [znodes]
+      summary: Remove the policy of the root
+      description: |
+        The next policy above the path takes effect, if there is one. The caller must be the superuser, or have the
+        admin permission in the policy that is removed.
+      parameters:
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The policy was removed.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoPolicy"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/policies/{path}:
+    get:
+      operationId: getPolicy
+      tags: [znodes]
+      summary: Get the policy in effect at a path, or list policies
+      description: |
+        Returns the nearest policy at or above the path, which must grant the caller the read or admin permission.
+        Without the admin permission, the password hashes of `digest` entries are replaced by `x`.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/allPolicies"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The policy in effect or, with `all`, the list of policies.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {oneOf: [{$ref: "#/components/schemas/Policy"}, {$ref: "#/components/schemas/Policies"}]}
+              example: {path: /teams/pay, acl: [{scheme: group, id: pay, perms: cdrwa}], may: cdrwa}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoPolicy"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    put:
+      operationId: putPolicy
+      tags: [znodes]
+      summary: Attach a policy to a path
+      description: |
+        A policy is an ACL that covers the path and everything below it, whether or not a znode exists there. An
+        operation must pass both the nearest policy and the znode's own ACL. The caller must be the superuser, or have
+        the admin permission in the policy that is currently in effect at the path.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: "#/components/schemas/NewACL"}
+            example: {acl: [{scheme: group, id: pay, perms: cdrwa}]}
+      responses:
+        "200":
+          description: The policy was set. The body contains the new policy.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Policy"}
+              example: {path: /teams/pay, acl: [{scheme: group, id: pay, perms: cdrwa}], may: cdrwa}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+    delete:
+      operationId: deletePolicy
+      tags: [znodes]
+      summary: Remove the policy of a path
+      description: |
+        The next policy above the path takes effect, if there is one. The caller must be the superuser, or have the
+        admin permission in the policy that is removed.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "204":
+          description: The policy was removed.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoPolicy"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
   /v1/whoami:
     get:
       operationId: getWhoAmI
       tags: [znodes]
       summary: List the caller's identities
       description: Returns each identity in the form that ACLs use. The superuser, `super`, has every permission.
+      parameters:
+        - name: path
+          in: query
+          description: Adds the caller's permissions on this path, whether or not a znode exists there.
+          schema: {type: string}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
       responses:
         "200":
           description: The caller's identities. The list always includes `world`, which matches every caller.
@@ -1198,6 +1424,7 @@ paths:
               example: {identities: [{scheme: digest, id: "bob:aTyW8BEIWtUGQ+Z3kJzvjJVHYUnlJFfEjdFBPsRSAYI="}, {scheme: ip, id: 127.0.0.1}, {scheme: world, id: anyone}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
+        "410": {$ref: "#/components/responses/Gone"}
         "421": {$ref: "#/components/responses/WrongHost"}
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
@@ -2229,6 +2456,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/LastEventID"}
         - {$ref: "#/components/parameters/once"}
+        - {$ref: "#/components/parameters/skipUnreadable"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -2258,6 +2486,7 @@ paths:
                 data: {"zxid":42,"events":[{"type":"NodeDataChanged","path":"/app"}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "410": {$ref: "#/components/responses/Gone"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "421": {$ref: "#/components/responses/WrongHost"}
@@ -2285,6 +2514,7 @@ paths:
         - {$ref: "#/components/parameters/since"}
         - {$ref: "#/components/parameters/LastEventID"}
         - {$ref: "#/components/parameters/once"}
+        - {$ref: "#/components/parameters/skipUnreadable"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -2314,6 +2544,7 @@ paths:
                 data: {"zxid":42,"events":[{"type":"NodeDataChanged","path":"/app"}]}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
         "410": {$ref: "#/components/responses/Gone"}
         "413": {$ref: "#/components/responses/TooLarge"}
         "421": {$ref: "#/components/responses/WrongHost"}
@@ -2636,6 +2867,12 @@ paths:
         - name: replace
           in: query
           description: Allows the backup to replace existing znodes.
+          schema: {type: boolean}
+        - name: with_access
+          in: query
+          description: |
+            Replaces the cluster's policies, accounts and quotas with the backup's. By default, the cluster keeps each
+            of the three if it has any, so that an old backup cannot reopen access.
           schema: {type: boolean}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -3394,6 +3631,20 @@ components:
       description: Sends the current state before any changes. A resumed stream sends it only after a `reset`.
       allowEmptyValue: true
       schema: {type: string, enum: ["", "true", "false"]}
+    skipUnreadable:
+      name: skip_unreadable
+      in: query
+      description: |
+        Accepts paths that the caller may not read, and reports nothing for them. Without it, such a path gets 403, and
+        an open stream ends when the caller loses the read permission on one of its paths.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
+    allPolicies:
+      name: all
+      in: query
+      description: Lists the policies at and below the path that the caller may read, and counts the others.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
     once:
       name: once
       in: query
@@ -3674,6 +3925,17 @@ components:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
           example: {type: "urn:holt:problem:not_empty", title: The znode has children, status: 409, detail: "/app has children", code: not_empty, path: "/app", zxid: 42, retryable: false}
+    NoPolicy:
+      description: No policy covers the path or, for a removal, none is attached to exactly that path (`no_policy`).
+      headers:
+        Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+        Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+        Cache-Control: {$ref: "#/components/headers/CacheControl"}
+        X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+      content:
+        application/problem+json:
+          schema: {$ref: "#/components/schemas/Problem"}
+          example: {type: "urn:holt:problem:no_policy", title: The policy does not exist, status: 404, detail: "no policy covers /app", code: no_policy, path: "/app", zxid: 42, retryable: false}
     NoMember:
       description: The cluster has no member with that name (`no_member`).
       headers:
@@ -4085,18 +4347,63 @@ components:
         path: {type: string}
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
         stat: {$ref: "#/components/schemas/Stat"}
-        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the ACL gives the caller."}
+        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that both the ACL and the path's policy grant to the caller."}
     NewACL:
       type: object
       additionalProperties: false
       required: [acl]
       properties:
         acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
+    Policy:
+      type: object
+      additionalProperties: false
+      required: [path, acl, may]
+      properties:
+        path: {type: string, description: "The path to which the policy is attached."}
+        acl: {type: array, minItems: 1, items: {$ref: "#/components/schemas/ACLEntry"}}
+        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the policy grants to the caller."}
+    Policies:
+      type: object
+      additionalProperties: false
+      required: [policies, left_out]
+      properties:
+        policies: {type: array, description: "The policies, sorted by path.", items: {$ref: "#/components/schemas/Policy"}}
+        left_out: {type: integer, minimum: 0, description: "The number of policies that the caller may not read."}
+    Access:
+      type: object
+      additionalProperties: false
+      description: |
+        The caller's permissions on one path. `policy` is absent if no policy covers the path. `acl` is absent if the
+        ACL is open or the policy grants nothing. If no znode exists at the path, `acl` describes the nearest ancestor,
+        which restricts only the create permission.
+      required: [path, may]
+      properties:
+        path: {type: string}
+        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that both the policy and the ACL grant."}
+        policy: {$ref: "#/components/schemas/Grant"}
+        acl: {$ref: "#/components/schemas/Grant"}
+    Grant:
+      type: object
+      additionalProperties: false
+      required: [path, may]
+      properties:
+        path: {type: string, description: "The path of the policy or ACL."}
+        may: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the policy or ACL grants to the caller."}
+    Denial:
+      type: object
+      additionalProperties: false
+      description: For `no_auth`, the missing permission and the policy or ACL that decided.
+      required: [missing, by, path]
+      properties:
+        missing: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the caller lacks."}
+        by: {type: string, enum: [policy, acl]}
+        path: {type: string, description: "The path of the policy or ACL."}
     WhoAmI:
       type: object
       additionalProperties: false
       required: [identities]
       properties:
+        access: {$ref: "#/components/schemas/Access"}
         identities:
           type: array
           minItems: 1
@@ -4755,6 +5062,7 @@ components:
         zxid: {type: integer, minimum: 0, description: "The zxid of the restored state, which is greater than all earlier zxids."}
         from: {type: integer, minimum: 0, description: "The zxid at which the backup was taken."}
         znodes: {type: integer, minimum: 1, description: "The number of znodes after the restore, including the root."}
+        kept_access: {type: string, description: "The parts of the cluster's state that the backup did not replace, separated by commas: `policies`, `accounts` or `quotas`."}
     Health:
       type: object
       additionalProperties: false
@@ -4786,6 +5094,7 @@ components:
         path: {type: string, description: "The path of the znode that the error concerns, or empty if it concerns none."}
         zxid: {$ref: "#/components/schemas/Zxid"}
         retryable: {type: boolean, description: "Whether nothing was applied and the same request is likely to succeed a little later."}
+        denial: {$ref: "#/components/schemas/Denial"}
         current_version: {type: integer, minimum: 0, description: "For `bad_version`, the znode's current version."}
         reason: {type: string, enum: [expired, closed, killed, unknown], description: "For `session_expired`, why the session ended. The value is `unknown` if the session ended long ago or never existed."}
         done: {type: boolean, enum: [true], description: "For `session_expired` in response to a write that was repeated with its idempotency key: the write was applied at `zxid`, and its effects were removed when the session ended."}
@@ -4822,6 +5131,7 @@ components:
         - no_member
         - no_user
         - no_token
+        - no_policy
         - no_route
         - method_not_allowed
         - node_exists

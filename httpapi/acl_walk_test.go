@@ -46,7 +46,13 @@ var walks = map[string][]string{
 	"PUT /v1/acl":                   {"/v1/acl\nIf-Match: \"a9.0\"\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`},
 	"GET /v1/acl/{path}":            {"/v1/acl/vault"},
 	"PUT /v1/acl/{path}":            {"/v1/acl/vault\nIf-Match: \"a9.1\"\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`},
-	"GET /v1/whoami":                {"/v1/whoami"},
+	"GET /v1/whoami":                {"/v1/whoami", "/v1/whoami?path=/vault"},
+	"GET /v1/policies":              {"/v1/policies", "/v1/policies?all=true"},
+	"PUT /v1/policies":              {"/v1/policies\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`},
+	"DELETE /v1/policies":           {"/v1/policies"},
+	"GET /v1/policies/{path}":       {"/v1/policies/vault", "/v1/policies/vault?all=true"},
+	"PUT /v1/policies/{path}":       {"/v1/policies/vault\n\n" + `{"acl":[{"scheme":"world","id":"anyone","perms":"r"}]}`},
+	"DELETE /v1/policies/{path}":    {"/v1/policies/vault"},
 	"POST /v1/txn":                  {`*/v1/txn` + "\n\n" + `{"ops":[{"op":"get","path":"/vault"}]}`, `*/v1/txn` + "\n\n" + `{"ops":[{"op":"children","path":"/vault"}]}`, `/v1/txn` + "\n\n" + `{"ops":[{"op":"check","path":"/vault"}]}`},
 	"POST /v1/pipeline":             {`*/v1/pipeline` + "\n\n" + `{"op":"get","path":"/vault"}` + "\n" + `{"op":"exists","path":"/vault"}`},
 	"GET /v1/locks/{path}":          {"*/v1/locks/vault"},
@@ -129,7 +135,9 @@ func lair(t *testing.T) (s *server, annsSession string) {
 }
 
 // Whoever may not read it finds nothing of the subtree in any answer: not by asking for it, nor in what is about all, nor in what they are refused.
-func TestNoRouteTellsOfWhatMayNotBeRead(t *testing.T) {
+func TestNoRouteTellsOfWhatMayNotBeRead(t *testing.T) { walkAllRoutes(t, lair) }
+
+func walkAllRoutes(t *testing.T, lair func(*testing.T) (*server, string)) {
 	doc, err := document()
 	if err != nil {
 		t.Fatal(err)
@@ -202,10 +210,12 @@ func (s *server) follow(target, login string, opened func(), word string) string
 }
 
 // A stream tells what one may read when it is told: the state, replays, what happens meanwhile, and after a reset.
-func TestStreamsTellWhoMayRead(t *testing.T) {
+func TestStreamsTellWhoMayRead(t *testing.T) { walkAllStreams(t, lair) }
+
+func walkAllStreams(t *testing.T, lair func(*testing.T) (*server, string)) {
 	for _, target := range []string{
-		"/v1/watch?recursive=true", "/v1/watch?recursive=true&include=data&initial=true", "/v1/watch?recursive=true&since=0", "/v1/watch?path=/vault&path=/end",
-		"/v1/watch/?since=1&recursive=true&include=data", "/v1/sessions/MINE/events", "/v1/watch?path=/vault&path=/end&since=99999",
+		"/v1/watch?recursive=true", "/v1/watch?recursive=true&include=data&initial=true", "/v1/watch?recursive=true&since=0", "/v1/watch?path=/vault&path=/end&skip_unreadable=true",
+		"/v1/watch/?since=1&recursive=true&include=data", "/v1/sessions/MINE/events", "/v1/watch?path=/vault&path=/end&since=99999&skip_unreadable=true",
 	} {
 		for who, sees := range map[string]bool{"": false, basic("bob"): false, basic("ann"): true} {
 			s, _ := lair(t)

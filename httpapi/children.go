@@ -192,12 +192,15 @@ func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.S
 	written := 0
 	l.leftOut = 0
 	for n := range l.in(v, path) {
-		if l.limit > 0 && written == l.limit || !w.comma(written) || l.Data && !w.reserveFor(n) {
+		if !w.comma(written) || l.Data && !w.reserveFor(n) {
 			break
 		}
 		written++
 		l.Masked = l.ACL && !v.Can(n, acl.Admin)
 		w.b = codec.AppendChild(w.b, n, l.Include)
+		if written == l.limit && next != "" {
+			break // The next page counts the omitted children that follow.
+		}
 	}
 	w.b = codec.AppendStat(append(w.b, `],"stat":`...), stat)
 	w.b = codec.AppendString(append(w.b, `,"next":`...), next)

@@ -138,7 +138,7 @@ func (s *search) run() error {
 	defer func() { *b = s.b; releaseBuffer(b) }()
 	s.busy = time.Now()
 	s.until = s.busy.Add(min(MaxFindTime, s.req.api.cfg.AnswerTimeout/2))
-	work := 0
+	work, late := 0, false
 	for n, visible := range s.view.Scan(s.top, s.after) {
 		if visible {
 			s.match(n)
@@ -150,13 +150,14 @@ func (s *search) run() error {
 			s.end.Next = n.Path().String()
 			break
 		}
-		if work < findStep {
-			continue
+		if work >= findStep {
+			var err error
+			if late, err = s.pause(); err != nil {
+				return err // This aborts the response.
+			}
+			work = 0
 		}
-		work = 0
-		if late, err := s.pause(); err != nil {
-			return err // This aborts the response.
-		} else if late {
+		if late && visible { // The cursor is a path, so it must not name a hidden znode.
 			s.end.Next = n.Path().String()
 			break
 		}

@@ -34,6 +34,7 @@ var problemKinds = map[wire.Code]problemKind{
 	wire.NoNode:               {404, "The znode does not exist", false},
 	wire.NoWatch:              {404, "The watch does not exist", false},
 	wire.NoQuota:              {404, "The quota does not exist", false},
+	wire.NoPolicy:             {404, "The policy does not exist", false},
 	wire.NoMember:             {404, "The member does not exist", false},
 	wire.NoUser:               {404, "The user does not exist", false},
 	wire.NoToken:              {404, "The token does not exist", false},
@@ -214,6 +215,7 @@ func problemOf(err error) *problem {
 	e := service.ErrorOf(err)
 	p := newProblem(wire.Code(e.Code), e.Detail)
 	p.Path, p.Zxid, p.hasZxid, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
+	p.Denial = wireDenial(e.Denial)
 	if e.Code == service.OutcomeUnknown {
 		p.Detail += ": repeat the request with the same idempotency key to learn the outcome; without a key, read the znode before you repeat it"
 	}

@@ -26,10 +26,13 @@ func (a *API) route() {
 	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
 	a.routeUsers()
-	a.on("GET", "/v1/whoami", endpoint{handle: a.getWhoAmI})
 	a.on("GET", "/v1/quotas/*", endpoint{handle: a.getQuota, lane: operatorLane, params: []string{"consistency", "all"}})
 	a.on("PUT", "/v1/quotas/*", endpoint{superOnly: true, handle: a.putQuota, lane: operatorLane, takesBody: true, keyed: true})
 	a.on("DELETE", "/v1/quotas/*", endpoint{superOnly: true, handle: a.deleteQuota, lane: operatorLane, keyed: true})
+	a.on("GET", "/v1/policies/*", endpoint{handle: a.getPolicy, params: []string{"consistency", "all"}})
+	a.on("PUT", "/v1/policies/*", endpoint{handle: a.putPolicy, takesBody: true, keyed: true})
+	a.on("DELETE", "/v1/policies/*", endpoint{handle: a.deletePolicy, keyed: true})
+	a.on("GET", "/v1/whoami", endpoint{handle: a.getWhoAmI, params: []string{"consistency", "path"}})
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})
 
@@ -52,11 +55,11 @@ func (a *API) route() {
 	a.on("GET", "/v1/watches", endpoint{handle: a.getWatches, params: []string{"consistency", "path", "limit", "after"}})
 	a.on("GET", "/v1/streams", endpoint{handle: a.getStreams, lane: operatorLane, params: []string{"limit"}})
 	a.on("GET", "/v1/watch/*", endpoint{handle: a.getWatch, repeats: "path", streams: true,
-		params: []string{"path", "recursive", "events", "include", "initial", "since", "once"}})
+		params: []string{"path", "recursive", "events", "include", "initial", "since", "once", "skip_unreadable"}})
 
 	a.on("POST", "/v1/sync", endpoint{handle: a.postSync})
 	a.on("GET", "/v1/snapshot", endpoint{superOnly: true, handle: a.getSnapshot, params: []string{"consistency"}})
-	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace"}})
+	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace", "with_access"}})
 	a.on("GET", "/v1/cluster", endpoint{handle: a.getCluster, lane: statusLane, params: []string{"verbose"}})
 	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, lane: operatorLane, takesBody: true})
 	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember, lane: operatorLane})

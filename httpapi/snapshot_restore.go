@@ -31,7 +31,11 @@ type Restorer func(ctx context.Context, s *znode.State, replace bool) (znode.Zxi
 
 // putSnapshot handles PUT /v1/snapshot. Nothing is proposed until the whole backup has arrived and has been validated.
 func (a *API) putSnapshot(req *request) error {
-	if a.cfg.Restore == nil {
+	withAccess, err := req.query.flag("with_access")
+	if err != nil {
+		return err
+	}
+	if a.cfg.Restore == nil || withAccess && a.cfg.RestoreWithAccess == nil {
 		return notAvailable("restoring a snapshot")
 	}
 	replace, err := req.query.flag("replace")
@@ -65,7 +69,10 @@ func (a *API) putSnapshot(req *request) error {
 	if err != nil {
 		return err
 	}
-	return req.restore(s, replace)
+	if err := a.service.CheckRestoredAccess(s); err != nil {
+		return err
+	}
+	return req.restore(s, replace, withAccess)
 }
 
 // notEmpty returns the problem for a restore over existing znodes.
@@ -117,12 +124,18 @@ func badBackup(err error) *problem {
 }
 
 // restore restores s and takes ownership of it.
-func (req *request) restore(s *znode.State, replace bool) error {
+func (req *request) restore(s *znode.State, replace, withAccess bool) error {
 	req.setWriteDeadline(time.Now().Add(MaxRestoreWait + req.api.cfg.AnswerTimeout))
 	ctx, cancel := context.WithTimeout(req.r.Context(), MaxRestoreWait)
 	defer cancel()
 	done := wire.Restored{From: uint64(s.Zxid), Znodes: int64(s.Tree.Len() - s.Sessions.NumEphemerals())}
-	z, err := req.api.cfg.Restore(ctx, s, replace)
+	restore := req.api.cfg.Restore
+	if withAccess {
+		restore = req.api.cfg.RestoreWithAccess
+	} else if before, err := req.current(); err == nil {
+		done.KeptAccess = strings.Join(before.AccessParts(), ",")
+	}
+	z, err := restore(ctx, s, replace)
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
 	switch {
 	case err == nil:

@@ -36,6 +36,8 @@ type streamOptions struct {
 	data    bool // include the data of created and changed znodes
 	initial bool // send the current state first
 	once    bool // end after the first change or reset
+	// skipUnreadable accepts paths that the caller may not read. They produce no events.
+	skipUnreadable bool
 
 	resumes bool       // start after since instead of at the current state
 	since   znode.Zxid // the client has received everything up to this zxid
@@ -52,7 +54,18 @@ func (a *API) getWatch(req *request) error {
 	if err != nil {
 		return err
 	}
+	if err := w.requireReadable(now); err != nil {
+		return err
+	}
 	return req.stream(w, now)
+}
+
+// requireReadable returns an error if the caller may not read a watched path. It returns nil for a zero View.
+func (w *streamOptions) requireReadable(now service.View) error {
+	if w.skipUnreadable || now.State == nil {
+		return nil
+	}
+	return now.RequireReadable(w.filter.Paths)
 }
 
 // firstState returns the view from which a stream begins, or a zero View if this member has no state yet. A browser's
@@ -76,6 +89,9 @@ func (req *request) watchOptions() (*streamOptions, error) {
 		return nil, err
 	}
 	if w.initial, err = req.query.flag("initial"); err != nil {
+		return nil, err
+	}
+	if w.skipUnreadable, err = req.query.flag("skip_unreadable"); err != nil {
 		return nil, err
 	}
 	if v, ok := req.query.get("events"); ok {

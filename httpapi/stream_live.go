@@ -183,6 +183,9 @@ func (s *stream) deliver() error {
 		return errEnding
 	}
 	defer clear(s.batch[:n])
+	if (n == 0 || s.sub.Filtered()) && s.lostPermission() {
+		return errEnding // The position has not passed any hidden event, and the client gets the denial when it reconnects.
+	}
 	if lost && upTo > s.position {
 		if err := s.restartLagged(); err != nil {
 			return err
@@ -208,6 +211,12 @@ func (s *stream) deliver() error {
 		s.sub.Sent(s.position)
 	}
 	return err
+}
+
+// lostPermission reports whether the caller may no longer read one of the watched paths.
+func (s *stream) lostPermission() bool {
+	now, err := s.req.current()
+	return err == nil && s.options.requireReadable(now) != nil
 }
 
 // restartLagged resets a stream that has fallen behind the history.

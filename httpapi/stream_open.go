@@ -86,6 +86,9 @@ func (s *stream) run(now service.View) error {
 		if now, err = s.awaitPosition(); err != nil {
 			return err
 		}
+		if w.requireReadable(now) != nil {
+			return errEnding // The response may have begun, so the client gets the denial when it reconnects.
+		}
 	}
 	s.position = now.Zxid
 	if w.resumes {
@@ -192,7 +195,7 @@ func (s *stream) startFrom(now service.View, reason string) error {
 				return err
 			}
 			var err error
-			if now, err = s.req.current(); err != nil {
+			if now, err = s.req.current(); err != nil || s.options.requireReadable(now) != nil {
 				return errEnding
 			}
 		}

@@ -22,7 +22,7 @@ type clientCommands struct {
 	Get    getCmd    `cmd:"" group:"znodes" exits:"3,6,7" help:"Print a znode's data exactly as it is stored."`
 	Set    setCmd    `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Set a znode's data, creating the znode if necessary."`
 	Create createCmd `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Create a znode and print its path."`
-	Ls     lsCmd     `cmd:"" group:"znodes" exits:"3,6,7" help:"List a znode's children in sorted order."`
+	Ls     lsCmd     `cmd:"" group:"znodes" exits:"3,6,7,10" help:"List a znode's children in sorted order."`
 	Rm     rmCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Delete a znode or a subtree."`
 	Cp     cpCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Copy a znode and its descendants."`
 	Mv     mvCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Move or rename a znode and its descendants."`
@@ -50,6 +50,8 @@ type clientCommands struct {
 	ACL    aclCmd    `cmd:"" name:"acl" group:"access" exits:"3,6,7" help:"Print or set a znode's access control list (ACL)."`
 	Users  userCmd   `cmd:"" name:"user" group:"access" help:"Manage the users and their groups."`
 	Token  tokenCmd  `cmd:"" group:"access" help:"Create, list and revoke the tokens of a user."`
+	Policy policyCmd `cmd:"" group:"access" exits:"3,6,7" help:"Set the permissions of whole subtrees."`
+	Whoami whoamiCmd `cmd:"" group:"access" exits:"6,7" help:"Print your identities, and your permissions on a path."`
 	Digest digestCmd `cmd:"" group:"access" help:"Print a user's digest for ACLs and HOLT_SUPER."`
 	Certs  certsCmd  `cmd:"" group:"access" help:"Create and renew TLS certificates for development."`
 

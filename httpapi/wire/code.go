@@ -13,6 +13,7 @@ const (
 	NoNode               Code = "no_node"
 	NoWatch              Code = "no_watch"
 	NoQuota              Code = "no_quota"
+	NoPolicy             Code = "no_policy"
 	NoMember             Code = "no_member"
 	NoUser               Code = "no_user"
 	NoToken              Code = "no_token"

@@ -181,6 +181,7 @@ type Problem struct {
 	Reason         string      `json:"reason,omitempty"`          // for session_expired: expired, closed, killed or unknown
 	Done           bool        `json:"done,omitempty"`            // for session_expired: the write was applied, and its effects ended with the session
 	EphemeralOwner *string     `json:"ephemeral_owner,omitempty"` // for node_exists after a PUT of an ephemeral znode: the existing znode's owner, or ""
+	Denial         *Denial     `json:"denial,omitempty"`          // for no_auth: the missing permission, and the policy or ACL that decided
 	Limit          *int64      `json:"limit,omitempty"`           // for too_large: the limit that was exceeded
 	Size           *int64      `json:"size,omitempty"`            // for too_large: the actual size, if known
 	Failed         *int        `json:"failed,omitempty"`          // for a transaction: the index of the op that failed

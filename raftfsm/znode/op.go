@@ -239,6 +239,15 @@ func (op *Op) isSessionOp() bool {
 	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard || op.Kind == TakeOver
 }
 
+// isExclusive reports whether the op must be alone in its transaction. Such an op is never rolled back.
+func (op *Op) isExclusive() bool {
+	switch op.Kind {
+	case SetQuota, LiftZxid, EraseHistory, SetPolicy, RemovePolicy, ChangeAccount:
+		return true
+	}
+	return op.isSessionOp()
+}
+
 // mayCreate reports whether the op can create a znode.
 func (op *Op) mayCreate() bool { return op.Kind == Create || op.Kind == Put || op.Kind == Load }
 
@@ -389,7 +398,7 @@ func (t *Txn) Validate() error {
 // validateSession checks that op is consistent with the transaction's session and idempotency key.
 func (t *Txn) validateSession(op *Op) error {
 	switch {
-	case (op.isSessionOp() || op.isPolicyOp() || op.Kind == SetQuota || op.Kind == LiftZxid || op.Kind == EraseHistory || op.Kind == ChangeAccount) && len(t.Ops) > 1:
+	case op.isExclusive() && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
 	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
 		return fmt.Errorf("this %s op requires a session", op.Kind)

@@ -54,6 +54,7 @@ func TestNumbersAndNamesAreFixed(t *testing.T) {
 		"set_quota",
 		"take_over", "lift_zxid",
 		"erase_history",
+		"set_policy", "remove_policy",
 		"unknown",
 	} {
 		if got := Kind(i).String(); got != want {

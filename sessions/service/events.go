@@ -52,6 +52,8 @@ type Subscription struct {
 	filter  Filter
 	feed    *Feed
 	charged int64 // the units of limits.StreamPaths that the subscription holds
+	// filtered records whether the last Take removed any event.
+	filtered bool
 }
 
 // Subscribe subscribes the caller to the events after a zxid. The Subscription must be closed.
@@ -79,12 +81,15 @@ func (sub *Subscription) Done() <-chan struct{} { return sub.feed.Done() }
 // covered everything up to upTo. If lost is true, the events since the previous upTo are no longer known, and n is 0.
 func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool, err error) {
 	taken, upTo, lost := sub.feed.Take(buf)
+	sub.filtered = false
 	if taken == 0 {
 		return 0, upTo, lost, nil
 	}
 	now, err := sub.service.Current(sub.caller)
 	for i := 0; i < taken && err == nil; i++ {
-		if m := now.visiblePart(buf[i], &sub.filter); m != nil {
+		m := now.visiblePart(buf[i], &sub.filter)
+		sub.filtered = sub.filtered || m != buf[i]
+		if m != nil {
 			buf[n] = m
 			n++
 		}
@@ -92,6 +97,9 @@ func (sub *Subscription) Take(buf []*Message) (n int, upTo znode.Zxid, lost bool
 	clear(buf[n:taken])
 	return n, upTo, lost, err
 }
+
+// Filtered reports whether the last Take removed any event that the caller may not see.
+func (sub *Subscription) Filtered() bool { return sub.filtered }
 
 // Sent records that everything up to z has been sent to the client, which releases the responses in AwaitEvents.
 func (sub *Subscription) Sent(z znode.Zxid) {

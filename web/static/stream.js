@@ -73,7 +73,8 @@ export class Stream {
   /** Changes the subscription. Events after since are replayed.
    * @param {string[]} paths @param {boolean} recursive @param {number} since */
   follow(paths, recursive, since) {
-    this.query = "?" + paths.map((p) => `path=${escape(p) || "/"}`).join("&") + (recursive ? "&recursive=true" : "")
+    // All views share this stream, so one unreadable path must not make it fail.
+    this.query = "?skip_unreadable=true&" + paths.map((p) => `path=${escape(p) || "/"}`).join("&") + (recursive ? "&recursive=true" : "")
     this.since = Math.min(since, this.since ?? Infinity, this.zxid < 0 ? Infinity : this.zxid)
     this.connect()
   }

@@ -35,7 +35,7 @@ test("behind a prefix requests, the stream, links and lines for curl begin with 
   const stream = new Stream(() => {}, () => {})
   stream.follow(["/a"], false, 3)
   stream.stop()
-  assert.deepEqual(asked, ["/ui/config.json", "/v1/znodes/a", "/v1/watch?path=/a&since=3"].map((path) => "https://h/v1/holt" + path))
+  assert.deepEqual(asked, ["/ui/config.json", "/v1/znodes/a", "/v1/watch?skip_unreadable=true&path=/a&since=3"].map((path) => "https://h/v1/holt" + path))
   assert.equal(api.url("/v1/tree", "/a b", { include: "data" }), "https://h/v1/holt/v1/tree/a%20b?include=data")
   assert.equal(curl("GET", api.url("/v1/znodes", "/a")), "curl https://h/v1/holt/v1/znodes/a")
 })

@@ -54,7 +54,7 @@ test("a stream asks for its paths, and goes on from where it was when the connec
   const { server, told, links, s } = story(t)
   s.follow(["/", "/a b/ü&+"], true, 5)
   await settle()
-  assert.equal(server.urls.at(-1), "/v1/watch?path=/&path=/a%20b/%C3%BC%26%2B&recursive=true&since=5")
+  assert.equal(server.urls.at(-1), "/v1/watch?skip_unreadable=true&path=/&path=/a%20b/%C3%BC%26%2B&recursive=true&since=5")
   server.last.open(5)
   server.last.message(7)
   await settle()

@@ -53,7 +53,8 @@ func (m *member) openServer() error {
 	}
 	api, err := httpapi.New(httpapi.Config{
 		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
-		AllowedHosts: m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
+		RestoreWithAccess: m.node.RestoreWithAccess,
+		AllowedHosts:      m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
 		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,
 		RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,
 		Core: httpapi.CoreLimits{
