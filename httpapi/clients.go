@@ -90,8 +90,8 @@ func clientRow(u *limits.ClientUsage, pools []wire.Pool) wire.Client {
 		row.Address = u.ID.Address.String()
 	}
 	for p := range limits.Pools() {
-		// Compute and Restores have so few units that ordinary use fills them.
-		if load := float64(u.Held[p]) / float64(pools[p].Limit); load > row.Load && p != limits.Compute && p != limits.Restores {
+		// Compute, Drains and Restores have so few units that ordinary use fills them.
+		if load := float64(u.Held[p]) / float64(pools[p].Limit); load > row.Load && p != limits.Compute && p != limits.Drains && p != limits.Restores {
 			row.Load, row.Pool = load, p.String()
 		}
 	}

@@ -68,6 +68,7 @@ func (a *API) postPipeline(req *request) error {
 		return err
 	}
 	defer req.claim.Release(limits.Pipelines, 1)
+	req.conn.BufferMore()
 	p := &pipeline{req: req, checked: checked, deadline: readDeadline{req: req}}
 	p.halted, p.cancel = context.WithCancel(context.Background())
 	defer p.cancel()

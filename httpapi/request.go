@@ -42,6 +42,7 @@ type request struct {
 	leaveLane     func()       // not nil while the request is in the lane for renewals
 	bodyBytes     int          // the units of limits.Bytes that are reserved for the body
 	responseBytes int          // the units of limits.Bytes that are reserved for the response
+	bodyRead      bool         // whether the body has been read to its end
 	bytesExempt   bool         // whether the request's lane covers its body and its response
 
 	failure     error  // the error that the handler returned

@@ -103,7 +103,7 @@ func (req *request) release() {
 		req.leaveLane()
 	}
 	req.claim.Close()
-	req.leaveLane, req.bodyBytes, req.responseBytes, req.bytesExempt = nil, 0, 0, false
+	req.leaveLane, req.bodyBytes, req.responseBytes, req.bytesExempt, req.bodyRead = nil, 0, 0, false, false
 }
 
 // reserveBytes waits briefly for n units of limits.Bytes. If they are not available at once, a request that qualifies

@@ -80,6 +80,22 @@ func TestABodyIsNotReadOrAppliedWithoutAReservation(t *testing.T) {
 	})
 }
 
+func TestOnlyAFewRejectedBodiesAreDiscardedAtATime(t *testing.T) {
+	withClients(t, smallBudget, func(c *testClients) {
+		for range 50 {
+			c.begin(hog, "PUT /v1/znodes/a\nContent-Length: 1048576", c.silentBody(""))
+		}
+		time.Sleep(limits.MaxQueueWait + time.Millisecond)
+		if u := c.usage(limits.Drains); u.InUse != u.Limit {
+			t.Errorf("the pool is at %+v", u)
+		}
+		time.Sleep(limits.MaxQueueWait)
+		if requests := c.usage(limits.Requests).InUse; requests != 2+c.usage(limits.Drains).Limit {
+			t.Errorf("%d requests are still in flight", requests)
+		}
+	})
+}
+
 func TestARequestWaitsBrieflyForMemory(t *testing.T) {
 	withClients(t, smallBudget, func(c *testClients) {
 		c.Fail(apitest.Faults{Hold: true})

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -91,7 +92,7 @@ func (p *pendingCall) wait() answer {
 }
 
 // begin starts a request, written as for server.do. The header line "Unread: true" makes the client ignore the response.
-// If body is not nil, it replaces the body in the text, and its length is not announced.
+// If body is not nil, it replaces the body in the text, and its length is announced only by a Content-Length header.
 func (c *testClients) begin(from, request string, body io.Reader) *pendingCall {
 	head, text, _ := strings.Cut(request, "\n\n")
 	lines := strings.Split(head, "\n")
@@ -104,6 +105,9 @@ func (c *testClients) begin(from, request string, body io.Reader) *pendingCall {
 	for _, line := range lines[1:] {
 		name, value, _ := strings.Cut(line, ": ")
 		r.Header.Add(name, value)
+	}
+	if length, err := strconv.ParseInt(r.Header.Get("Content-Length"), 10, 64); err == nil {
+		r.ContentLength = length
 	}
 	p := &pendingCall{ResponseRecorder: httptest.NewRecorder(), t: c.t, request: lines[0], done: make(chan struct{})}
 	if r.Header.Get("Unread") != "" {

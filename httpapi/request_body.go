@@ -50,6 +50,7 @@ func (req *request) body(limit int) (string, error) {
 	}
 	b, err := readBody(r.Body, size, limit, req.reserveBody)
 	req.claim.Count(0, len(b))
+	req.bodyRead = err == nil
 	switch {
 	case err == nil:
 	case isFull(err):
@@ -106,8 +107,7 @@ func (req *request) throttled(err error, read int) *problem {
 		return hangUp(p)
 	}
 	req.releaseBody()
-	req.setReadDeadline(time.Now().Add(drainTime))
-	if _, err := io.CopyN(io.Discard, req.r.Body, MaxTxnBodyBytes+1); err != io.EOF {
+	if !req.discardInTurn(MaxTxnBodyBytes + 1) {
 		return hangUp(p)
 	}
 	return p
@@ -143,9 +143,29 @@ func (req *request) tooLarge(limit, read int) *problem {
 // If an HTTP/2 body is left unread, net/http resets the stream after the response, and curl 7.88 then reports a stream
 // error instead of the response. Over HTTP/1.1, net/http discards only ownDrainBytes and then closes the connection
 // while the client is still sending.
-func (req *request) drain() {
+func (req *request) drain() { req.discardInTurn(MaxDrainBytes) }
+
+// discardInTurn discards up to n bytes of the body within drainTime, and reports whether that was all of it. Only a few
+// large bodies are discarded at a time. A client that repeats rejected uploads from a thousand threads would otherwise
+// keep a thousand goroutines runnable, and delay all other requests.
+func (req *request) discardInTurn(n int64) (complete bool) {
+	if req.caller.Claim != nil && req.r.ContentLength > computeBytes && !req.bodyRead {
+		defer req.claim.Release(limits.Drains, 1)
+		if turn := req.claim.Enqueue(limits.Drains, 1); turn != nil {
+			req.setReadDeadline(time.Time{})
+			select {
+			case <-turn.Granted():
+			case <-time.After(limits.MaxQueueWait):
+				turn.Cancel()
+				req.setReadDeadline(time.Now())
+				return false
+			}
+		}
+	}
 	req.setReadDeadline(time.Now().Add(drainTime))
-	_, _ = io.CopyN(io.Discard, req.r.Body, MaxDrainBytes)
+	_, err := io.CopyN(io.Discard, req.r.Body, n)
+	req.bodyRead = err == io.EOF
+	return req.bodyRead
 }
 
 // tooLargeProblem returns a too_large problem. A negative size is omitted.

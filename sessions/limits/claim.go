@@ -141,11 +141,19 @@ func (c *Claim) Count(requests, bytes int) {
 	}
 }
 
-// CountRejection counts a request that exceeded a limit outside of the Table, such as a quota. It does nothing if the
-// Claim is not open.
+// CountRejection counts and logs a request that exceeded a limit outside of the Table, such as a quota. It does nothing
+// if the Claim is not open.
 func (c *Claim) CountRejection() {
-	if cl := c.client.Load(); cl != nil {
-		cl.rejections.total.Add(1)
+	cl := c.client.Load()
+	if cl == nil {
+		return
+	}
+	t, rejections := c.table, cl.rejections.total.Add(1)
+	t.mu.Lock()
+	id, warn := cl.id, t.warnings.allow(cl, time.Now())
+	t.mu.Unlock()
+	if warn {
+		t.log.Warn("client exceeded a quota", "client", id.String(), "rejections", rejections)
 	}
 }
 

@@ -63,6 +63,11 @@ func TestWarningsAreRateLimited(t *testing.T) {
 		}
 		time.Sleep(warningPeriod)
 		log.Reset()
+		hog.CountRejection()
+		hog.CountRejection()
+		if n := strings.Count(log.String(), `msg="client exceeded a quota" client="hog`); n != 1 {
+			t.Errorf("two rejections by a quota caused %d warnings", n)
+		}
 		for i := range 100 {
 			_ = open(table, fmt.Sprint(i)).Reject(Streams)
 		}

@@ -17,6 +17,9 @@ const (
 	minIdleTime = 2 * time.Second
 	// maxIdleCandidates bounds the connections that are examined to find an idle one.
 	maxIdleCandidates = 64
+	// maxUnsentBytes bounds what the kernel holds for a client that does not read. By default, Linux accepts up to 4 MiB
+	// for each connection, which no pool would count. Data that is on its way is not limited, so neither is throughput.
+	maxUnsentBytes = 128 << 10
 	// closedForRoom is the value of Conn.busy once the Table has decided to close the connection. Later calls of Busy
 	// cannot raise it to zero.
 	closedForRoom = math.MinInt32 / 2
@@ -31,8 +34,8 @@ type probation struct {
 	conns list.List // of *Conn, oldest first
 }
 
-// Conn is a client's connection that counts against the pool Connections until it is closed. Busy, Idle, Assign and
-// OnProbation accept a nil Conn, which stands for a connection that is not counted.
+// Conn is a client's connection that counts against the pool Connections until it is closed. The methods that are not
+// part of net.Conn accept a nil Conn, which stands for a connection that is not counted.
 type Conn struct {
 	net.Conn
 	table     *Table
@@ -66,6 +69,7 @@ func (l *listener) Accept() (net.Conn, error) {
 			victim.Conn.Close()
 		}
 		if victim != c {
+			limitUnsent(raw, maxUnsentBytes)
 			return c, nil
 		}
 	}
@@ -197,6 +201,14 @@ func (c *Conn) TryAssign(claim *Claim) bool {
 		c.attach(previous)
 	}
 	return fits
+}
+
+// BufferMore lifts the limit on unsent bytes, for a client that may send many requests before it reads a response. The
+// caller must bound the number of such connections.
+func (c *Conn) BufferMore() {
+	if c != nil {
+		limitUnsent(c.Conn, 0)
+	}
 }
 
 // Close closes the connection and releases its place.

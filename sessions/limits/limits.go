@@ -46,6 +46,8 @@ const (
 	Connections
 	// Compute counts the goroutines that are parsing or encoding something large. A unit must not be held during I/O.
 	Compute
+	// Drains counts the large bodies of rejected requests that are being discarded.
+	Drains
 	// InitialStates counts the streams that are sending their initial state.
 	InitialStates
 	// StreamPaths counts the paths of the streams that watch more than one.
@@ -157,6 +159,7 @@ func New(cfg Config) (*Table, error) {
 		Bytes:             withHeadroom(cmp.Or(cfg.MaxBytes, DefaultMaxBytes), 0),
 		Connections:       within(max(connections-int64(t.probation.limit), 1)),
 		Compute:           {limit: int64(max(1, runtime.GOMAXPROCS(0)/2))},
+		Drains:            withHeadroom(4, 4),
 		InitialStates:     withHeadroom(MaxInitialStates, 0),
 		StreamPaths:       withHeadroom(maxStreamPaths, 0),
 		ConnectionWatches: withHeadroom(maxConnectionWatches, 0),

@@ -17,6 +17,7 @@ var poolNames = [numPools]struct{ name, units string }{
 	Bytes:             {"bytes", "bytes in flight"},
 	Connections:       {"connections", "connections"},
 	Compute:           {"compute", "CPUs for large requests and responses"},
+	Drains:            {"drains", "rejected bodies that are being discarded"},
 	InitialStates:     {"initial_states", "streams that are sending their initial state"},
 	StreamPaths:       {"stream_paths", "paths watched by streams"},
 	ConnectionWatches: {"connection_watches", "watches of connections"},

@@ -12,7 +12,9 @@ import (
 const (
 	minSmallWrites = 1024
 	minLargeWrites = 4096
-	slowWrite      = 500 * time.Millisecond
+	// Large writes must be faster, because the writes and renewals of all other clients wait for them.
+	slowSmallWrite = 500 * time.Millisecond
+	slowLargeWrite = 200 * time.Millisecond
 	// smallWriteWork is the largest work of a write that counts against SmallWrites.
 	smallWriteWork = 64
 )
@@ -52,18 +54,18 @@ func (c *Claim) BeginWrite(ctx context.Context, work int64, patient bool) (w Wri
 // Finish removes the write from the backlog, and adapts the limit to its latency.
 func (w *Write) Finish() {
 	t := w.claim.table
+	least, slow := int64(minSmallWrites), slowSmallWrite
+	if w.pool == LargeWrites {
+		least, slow = minLargeWrites, slowLargeWrite
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch pl := &t.pools[w.pool]; {
 	case w.begun.IsZero():
-	case time.Since(w.begun) <= slowWrite:
-		if 2*pl.used >= pl.limit { // A fast write says nothing about a limit that is mostly unused.
-			pl.capacity = withHeadroom(min(pl.limit+w.work, MaxWriteWork), 0)
-		}
-	case w.pool == SmallWrites:
-		pl.capacity = withHeadroom(minSmallWrites, 0)
-	default:
-		pl.capacity = withHeadroom(minLargeWrites, 0)
+	case time.Since(w.begun) > slow:
+		pl.capacity = withHeadroom(least, 0)
+	case 2*pl.used >= pl.limit: // A fast write says nothing about a limit that is mostly unused.
+		pl.capacity = withHeadroom(min(pl.limit+w.work, MaxWriteWork), 0)
 	}
 	w.claim.release(w.pool, w.work)
 }

@@ -15,16 +15,17 @@ const (
 	connectionMemory = 32 << 10
 )
 
-// admissionLimits derives the sizes of the pools from the configuration and from the limits of the machine.
-func (c Config) admissionLimits(machine machineLimits) limits.Config {
+// admissionLimits derives the sizes of the pools from the configuration and from the process's limits on open files and
+// memory, which are 0 if they are unknown.
+func (c Config) admissionLimits(files, memory uint64) limits.Config {
 	l := limits.Config{MaxRequests: c.MaxRequests, MaxStreams: c.MaxStreams, MaxBytes: c.MaxBytesInFlight}
-	if l.MaxBytes == 0 && machine.memory > 0 {
-		l.MaxBytes = int64(min(max(machine.memory/8, minBytesInFlight), maxDefaultBytesInFlight))
+	if l.MaxBytes == 0 && memory > 0 {
+		l.MaxBytes = int64(min(max(memory/8, minBytesInFlight), maxDefaultBytesInFlight))
 	}
 	// Every stream and request can have its own connection, and idle connections may use an eighth of the memory.
-	connections := max(uint64(c.MaxStreams+c.MaxRequests)*3/2, machine.memory/8/connectionMemory)
-	if machine.files > 0 {
-		connections = min(connections, machine.files-min(fileSpare, machine.files/4))
+	connections := max(uint64(c.MaxStreams+c.MaxRequests)*3/2, memory/8/connectionMemory)
+	if files > 0 {
+		connections = min(connections, files-min(fileSpare, files/4))
 	}
 	l.MaxConnections = int(connections)
 	return l
