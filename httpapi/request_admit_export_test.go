@@ -1,14 +1,26 @@
 package httpapi
 
-import "holt/sessions/limits"
+import (
+	"cmp"
+
+	"holt/sessions/limits"
+)
 
 // LimitsOf returns the pools of an API.
 func LimitsOf(a *API) *limits.Table { return a.limits }
 
-// ExemptFromAdmission makes all routes as uncounted as /livez, which also skips the caller's address and some header
-// checks. A comparison with such an API therefore overstates the cost of admission.
+// ExemptFromAdmission makes all routes skip admission control, and nothing else.
 func ExemptFromAdmission(a *API) {
-	for _, e := range a.endpoints {
-		e.uncounted = true
+	for key, e := range a.endpoints {
+		exempt := *e
+		exempt.uncounted = true // This also skips the steps that the handler below makes up for.
+		exempt.handle = func(req *request) error {
+			req.endpoint = e
+			if err := cmp.Or(req.authenticate(), req.checkHeaders()); err != nil {
+				return err
+			}
+			return e.handle(req)
+		}
+		a.endpoints[key] = &exempt
 	}
 }
