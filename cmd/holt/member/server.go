@@ -26,7 +26,7 @@ func (m *member) newService() (*service.Service, error) {
 	return service.New(service.Config{
 		Proposer: m.node, Reader: m.node, Sessions: m.leases, Hub: m.hub, Logger: m.log, Audit: m.audit,
 		Login:  logins,
-		Limits: m.cfg.admissionLimits(m.limits()),
+		Limits: m.cfg.admissionLimits(m.limits().files, usableMemory()),
 		Settings: service.Settings{
 			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
 			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
