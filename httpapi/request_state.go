@@ -34,6 +34,9 @@ func (req *request) readZnode(of aspect) (*znode.Znode, service.View, error) {
 	if err != nil {
 		return nil, service.View{}, err
 	}
+	if req.readsPast() {
+		return req.readPastZnode(path, of)
+	}
 	v, err := req.read()
 	// A caller that may not read the znode must not learn when it changes either.
 	// Under a policy, it must not learn whether the znode exists from the time that the denial takes.

@@ -66,11 +66,7 @@ func (a *API) getTree(req *request) error {
 		}
 		defer req.claim.Release(limits.TreeReads, 1)
 	}
-	s, err := req.read()
-	if err != nil {
-		return err
-	}
-	n, err := s.Get(path)
+	n, s, err := req.readSubtree(path, want)
 	if err != nil {
 		return err
 	}

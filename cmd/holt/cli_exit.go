@@ -142,6 +142,8 @@ func remedyOf(code client.Code) remedy {
 		return remedy{exitRefused, "free some space; deletes are still allowed"}
 	case client.SessionExpired:
 		return remedy{exitRefused, "open a new session; this one's ephemeral znodes and locks are gone or will be soon"}
+	case client.HistoryExpired:
+		return remedy{exitRefused, "choose a later state, or use a backup"}
 	case client.NoChildrenEphemerals:
 		return remedy{exitRefused, "choose a parent that is not ephemeral"}
 	case client.IdempotencyMismatch:

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,9 +14,10 @@ import (
 type diffCmd struct {
 	clientFlags
 	readFlags
+	pastFlags
 	sessionFlags
 	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), or an export (FILE, @/absolute/FILE, or - for standard input)."`
-	B            string `arg:"" help:"The second subtree, in any of the same forms."`
+	B            string `arg:"" optional:"" help:"The second subtree, in any of the same forms. With --at, it defaults to A."`
 	NoData       bool   `help:"Do not compare the data."`
 	NoACLs       bool   `name:"no-acls" help:"Do not compare the ACLs."`
 	NoEphemerals bool   `help:"Ignore ephemeral znodes, which an import does not restore."`
@@ -27,6 +29,8 @@ func (cmd *diffCmd) Help() string {
 	return `Prints the changes that turn A into B, one per line, using the paths in B: + for an added znode, - for a removed one,
 and ~ for one whose data, mode, TTL or ACL differs. Versions and times are not compared, and ACLs are not compared if an
 export has none. Neither subtree is held in memory.
+
+With --at, A is read in the past and B in the present. Ephemeral znodes are then ignored, and a missing subtree is empty.
 
 As with diff(1), the exit status is 0 if the subtrees are equal, 1 if they differ, and 2 after any error.`
 }
@@ -55,22 +59,32 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	if cmd.A == "-" && cmd.B == "-" {
 		return false, usagef("only one of the trees can come from standard input")
 	}
-	a, err := cmd.open(ctx, con, cmd.A)
+	at, err := cmd.moment()
+	if err != nil {
+		return false, err
+	}
+	if at == "" && cmd.B == "" {
+		return false, usagef("expected a second subtree, or --at to compare with the past")
+	}
+	a, err := cmd.open(ctx, con, cmd.A, at)
 	if err != nil {
 		return false, err
 	}
 	defer a.close()
-	b, err := cmd.open(ctx, con, cmd.B)
+	b, err := cmd.open(ctx, con, cmp.Or(cmd.B, cmd.A), "")
 	if err != nil {
 		return false, err
 	}
 	defer b.close()
-	if cmd.NoEphemerals {
+	if cmd.NoEphemerals || at != "" {
 		a.skip, b.skip = isEphemeral, isEphemeral
 	}
 	d := &treeDiff{data: !cmd.NoData, acls: !cmd.NoACLs, counters: cmd.Counters, found: func(c treeChange) error { return cmd.print(con, c) }}
 	if err := d.run(a, b); err != nil {
 		return false, err
+	}
+	if at != "" && d.root == "" {
+		return false, fmt.Errorf("%s does not exist, and did not exist at that time", cmd.A)
 	}
 	return d.added+d.removed+d.changed > 0, nil
 }
@@ -102,7 +116,7 @@ func (con *console) printChange(c treeChange) error {
 }
 
 // open opens the subtree that an argument names: a znode path, a URL or an export.
-func (cmd *diffCmd) open(ctx context.Context, con *console, arg string) (*treeSide, error) {
+func (cmd *diffCmd) open(ctx context.Context, con *console, arg string, at client.Moment) (*treeSide, error) {
 	flags := cmd.clientFlags
 	if strings.HasPrefix(arg, "http://") || strings.HasPrefix(arg, "https://") {
 		u, err := url.Parse(arg)
@@ -115,6 +129,9 @@ func (cmd *diffCmd) open(ctx context.Context, con *console, arg string) (*treeSi
 		}
 	}
 	if !strings.HasPrefix(arg, "/") {
+		if at != "" {
+			return nil, usagef("--at applies to the first subtree, which must be a znode path or a URL")
+		}
 		return fileSide(strings.TrimPrefix(arg, "@"), con)
 	}
 	c, err := flags.connect()
@@ -122,7 +139,7 @@ func (cmd *diffCmd) open(ctx context.Context, con *console, arg string) (*treeSi
 		return nil, err
 	}
 	how := client.TreeQuery{WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
-	s, err := liveSide(ctx, cmd.as(c), arg, how, false)
+	s, err := liveSide(ctx, cmd.as(c).At(at), arg, how, cmd.At != "")
 	if err != nil {
 		c.Close()
 		return nil, err

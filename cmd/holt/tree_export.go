@@ -12,6 +12,7 @@ import (
 type exportCmd struct {
 	clientFlags
 	readFlags
+	pastFlags
 	sessionFlags
 	Path   string `arg:"" default:"/" help:"The root of the subtree to export (default /)." completes:"znode"`
 	Output string `short:"o" placeholder:"FILE" help:"The output file (default: standard output). A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
@@ -35,6 +36,8 @@ type exportReport struct {
 	Znodes int64  `json:"znodes"`
 	Bytes  int64  `json:"bytes"` // written
 
+	At client.Moment `json:"at,omitempty"` // the past state that was exported; Zxid is then that of the present
+
 	LeftOut int64 `json:"left_out,omitempty"` // unreadable znodes, not counting their descendants
 	Masked  int64 `json:"masked,omitempty"`   // znodes whose ACL was exported without its hashes
 }
@@ -47,23 +50,29 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	if cmd.Depth != nil && *cmd.Depth < 0 {
 		return usagef("--depth must not be negative")
 	}
+	at, err := cmd.moment()
+	if err != nil {
+		return err
+	}
 	c, err := cmd.connect()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	tree, err := cmd.as(c).Tree(ctx, cmd.Path, client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency})
+	tree, err := cmd.as(c).At(at).Tree(ctx, cmd.Path, client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency})
 	if err != nil {
 		return err
 	}
 	defer tree.Close()
-	done := exportReport{Path: cmd.Path, Zxid: tree.Zxid}
+	done := exportReport{Path: cmd.Path, Zxid: tree.Zxid, At: at}
 	err = con.save("export", cmp.Or(cmd.Output, stdio), func(w io.Writer) error { return done.write(w, tree) })
 	switch {
 	case err != nil:
 		return err
 	case cmd.JSON:
 		err = writeJSON(con.err, done)
+	case at != "":
+		_, err = fmt.Fprintf(con.err, "%d znodes of %s as of %s, %d bytes\n", done.Znodes, done.Path, at, done.Bytes)
 	default:
 		_, err = fmt.Fprintf(con.err, "%d znodes of %s at zxid %d, %d bytes\n", done.Znodes, done.Path, done.Zxid, done.Bytes)
 	}

@@ -13,6 +13,7 @@ import (
 type lsCmd struct {
 	clientFlags
 	readFlags
+	pastFlags
 	Path      string `arg:"" default:"/" help:"The znode whose children to list (default /)." completes:"znode"`
 	Long      bool   `short:"l" help:"Also show the version, number of children, data size and modification time."`
 	Recursive bool   `short:"R" help:"List the full paths of all descendants, parents before children."`
@@ -26,12 +27,16 @@ func (cmd *lsCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
+	at, err := cmd.moment()
+	if err != nil {
+		return err
+	}
 	c, err := cmd.connect()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	if err := cmd.list(ctx, c, con, cmd.Path, cmd.Prefix); err != nil || cmd.omitted == 0 {
+	if err := cmd.list(ctx, c.At(at), con, cmd.Path, cmd.Prefix); err != nil || cmd.omitted == 0 {
 		return err
 	}
 	return leftOutError(cmd.omitted)
@@ -40,6 +45,9 @@ func (cmd *lsCmd) Run(ctx context.Context, con *console) error {
 func (cmd *lsCmd) list(ctx context.Context, c *client.Client, con *console, dir, prefix string) error {
 	want := client.ChildrenQuery{Consistency: cmd.Consistency, Prefix: prefix,
 		WithStat: cmd.Long || cmd.Recursive || cmd.JSON}
+	if cmd.At != "" {
+		want.Limit = 50 * client.DefaultPage // The member rebuilds the whole list for each page.
+	}
 	for {
 		page, err := c.Children(ctx, dir, want)
 		if errors.Is(err, client.NoNode) && dir != cmd.Path {
@@ -78,7 +86,7 @@ func (cmd *lsCmd) listPage(ctx context.Context, c *client.Client, con *console, 
 		if err := cmd.line(con, path, child); err != nil {
 			return err
 		}
-		if cmd.Recursive && child.Stat.NumChildren > 0 {
+		if cmd.Recursive && child.Stat.NumChildren != 0 { // In the past, it is -1 if it is not known.
 			if err := cmd.list(ctx, c, con, path, ""); err != nil {
 				return err
 			}

@@ -101,6 +101,7 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 	if q.path != "" && q.path[0] != '/' {
 		return nil, argumentError(q, "the path must begin with /")
 	}
+	c.selectPast(q)
 	if err := c.assignKey(q); err != nil {
 		return nil, err
 	}

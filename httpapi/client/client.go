@@ -143,6 +143,7 @@ type Client struct {
 	session *sessionRef // the session to which requests belong; nil if there is none
 	key     string      // the idempotency key of every write; empty selects a random key for each
 	keyless bool        // whether writes are sent without a key
+	at      Moment      // the past state that reads return; empty selects the present
 }
 
 // sessionRef is the part of a session that its requests need.

@@ -36,6 +36,7 @@ const (
 	ReconfigInProgress   = Code(wire.ReconfigInProgress)
 	ReconfigUnsafe       = Code(wire.ReconfigUnsafe)
 	SessionExpired       = Code(wire.SessionExpired)
+	HistoryExpired       = Code(wire.HistoryExpired)
 	BadVersion           = Code(wire.BadVersion)
 	UserExists           = Code(wire.UserExists)
 	TooLarge             = Code(wire.TooLarge)

@@ -122,7 +122,7 @@ func AppendMessage(b []byte, m *watch.Message, now *znode.State) []byte {
 		e := &m.Events[i]
 		b = appendEvent(b, e)
 		if now != nil && hasData(e.Type) {
-			b = appendEventData(b, now.Tree.Get(e.Path), m.Zxid)
+			b = appendEventData(b, writtenZnode(now, e, m.Zxid))
 		}
 		b = append(b, '}')
 	}
@@ -149,10 +149,9 @@ func appendEvent(b []byte, e *znode.Event) []byte {
 // hasData reports whether an event of this type sets the znode's data.
 func hasData(t znode.EventType) bool { return t == znode.NodeCreated || t == znode.NodeDataChanged }
 
-// appendEventData appends the data that transaction z wrote to n, or marks the event as superseded if the znode has
-// changed since.
-func appendEventData(b []byte, n *znode.Znode, z znode.Zxid) []byte {
-	if n == nil || n.Stat().Mzxid != z {
+// appendEventData appends the data of n, or marks the event as superseded if n is nil.
+func appendEventData(b []byte, n *znode.Znode) []byte {
+	if n == nil {
 		return append(b, `,"superseded":true`...)
 	}
 	b = AppendValue(append(b, ','), n.Data())
@@ -169,7 +168,7 @@ func MessageBytes(m *watch.Message, now *znode.State) int {
 		if now == nil || !hasData(e.Type) {
 			continue
 		}
-		if n := now.Tree.Get(e.Path); n != nil && n.Stat().Mzxid == m.Zxid {
+		if n := writtenZnode(now, e, m.Zxid); n != nil {
 			size += valueBytes(n.Data())
 		}
 	}

@@ -324,7 +324,7 @@ func (m *Machine) eraseHistory(op *Op) (result OpResult) {
 			continue
 		}
 		if r, denied := m.denyErase(p, n); denied {
-			r.Path = op.Path // The caller may not be allowed to learn the name.
+			r.Path, r.Denial.Path = op.Path, op.Path // The caller may not be allowed to learn the name.
 			return r
 		}
 		selected = append(selected, n)
@@ -338,7 +338,10 @@ func (m *Machine) eraseHistory(op *Op) (result OpResult) {
 }
 
 func (m *Machine) denyErase(p Path, n *Znode) (r OpResult, denied bool) {
-	return refused(NoAuth, p, nil), n != nil && !m.allowed(n, acl.Admin)
+	if n == nil {
+		return m.denyByPolicy(p, acl.Admin)
+	}
+	return m.deny(n, acl.Admin)
 }
 
 // pathsWithVersions returns the paths that op covers and that may have previous versions. It scans the pools rather

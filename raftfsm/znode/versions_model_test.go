@@ -189,7 +189,15 @@ func (m *pastModel) checkRead(s *State) {
 		}
 	}
 	for n := range tree.Subtree(p) {
-		name := n.Path().String()
+		name, children := n.Path().String(), int64(0)
+		for other := range m.states[i].znodes {
+			if other != "/" && path(other).Parent().String() == name {
+				children++
+			}
+		}
+		if n.NumChildren() != children && (n.NumChildren() != -1 || scope.Depth < 0) {
+			m.Fatalf("%s has %d children at %+v, want %d", name, n.NumChildren(), at, children)
+		}
 		if got[name] = describeVersion(n); scope.NamesOnly && name != p.String() && want[name] != "" {
 			got[name] = want[name]
 		}

@@ -133,6 +133,9 @@ type Scope struct {
 	Depth int
 	// NamesOnly means that only the names of the descendants are needed. Their other fields are then undefined.
 	NamesOnly bool
+	// Unreadable, if not nil, reports whether the ACL of a current znode hides it from the reader. The past znode at its
+	// path then gets that ACL, so that it is hidden too.
+	Unreadable func(current *Znode) bool
 }
 
 // maxOldestAttempts limits the reads with which Past searches for the oldest readable state.
@@ -143,11 +146,11 @@ const maxOldestAttempts = 8
 // The result is exact; otherwise the error is an *ExpiredError.
 //
 // Changes of the children are not recorded with their parent. In the stat of a past znode, Cversion and Pzxid are
-// therefore 0, and NumChildren counts the children within the scope. Created is at least what it was.
+// therefore 0, and Created is an upper bound. NumChildren counts the persistent children. At the edge of the scope, it is
+// -1 if they are no longer known.
 func (s *State) Past(p Path, at At, scope Scope) (*Tree, error) {
 	r := pastReader{state: s, at: at, scope: scope, tree: newTree()}
 	if r.read(p); !r.failed {
-		r.tree.guarded += s.Tree.guarded // The current ACLs also apply to past znodes.
 		return r.tree, nil
 	}
 	// A later state may contain other znodes, which can have gaps of their own.
@@ -224,27 +227,45 @@ func (r *pastReader) visit(t Timeline, depth int, nameOnly bool) bool {
 		}
 		r.require(t.Change(i).Moment)
 	}
-	children := uint64(0)
+	children := int64(0)
 	if depth != 0 {
-		r.require(t.latest.trail().forgot)
+		children = r.visitChildren(t, depth-1, r.scope.NamesOnly)
 	}
-	if depth != 0 && t.HadChildren() {
-		for child := range r.state.ChildTimelines(t.Path()) {
-			if r.covers(child) && r.visit(child, depth-1, r.scope.NamesOnly) {
-				children++
-			}
+	if r.tree == nil || r.failed {
+		return true
+	}
+	if depth == 0 { // The number of children is not worth failing for.
+		counter := pastReader{state: r.state, at: r.at}
+		if children = counter.visitChildren(t, 0, true); counter.failed {
+			children = -1
 		}
 	}
-	if r.tree != nil && !r.failed {
-		n := c.Znode.retained()
-		n.past = true
-		if created := max(n.nextNumber(), t.latest.nextNumber(), children); created > 0 {
-			if n.extra == nil {
-				n.extra = &znodeExtra{pzxid: n.czxid}
-			}
-			n.extra.created, n.extra.children = created, children
+	n := c.Znode.retained()
+	n.past = true
+	if created := max(n.nextNumber(), t.latest.nextNumber()); created > 0 || children != 0 {
+		if n.extra == nil {
+			n.extra = &znodeExtra{pzxid: n.czxid}
 		}
-		r.tree.set(&n)
+		n.extra.created, n.extra.children = created, uint64(children)
 	}
+	if r.scope.Unreadable != nil && r.state.Tree.Guarded() {
+		if current := r.state.Tree.Get(t.Path()); current != nil && r.scope.Unreadable(current) {
+			n.acl = current.acl
+		}
+	}
+	r.tree.set(&n)
 	return true
+}
+
+// visitChildren visits the children of t and returns how many existed.
+func (r *pastReader) visitChildren(t Timeline, depth int, nameOnly bool) (count int64) {
+	r.require(t.latest.trail().forgot)
+	if t.HadChildren() {
+		for child := range r.state.ChildTimelines(t.Path()) {
+			if r.covers(child) && r.visit(child, depth, nameOnly) {
+				count++
+			}
+		}
+	}
+	return count
 }

@@ -1,6 +1,10 @@
 package service
 
-import "holt/raftfsm/znode"
+import (
+	"slices"
+
+	"holt/raftfsm/znode"
+)
 
 // setAuthor names the caller as the author of its transactions, if previous versions are being kept. They are kept only
 // under SeventhRules, so an author never reaches a member that cannot decode it.
@@ -8,10 +12,36 @@ func (s *Service) setAuthor(c *Caller, txns []znode.Txn) {
 	if state, err := s.reader.State(); err != nil || !state.Versions.Enabled() {
 		return
 	}
-	author := znode.NewAuthor(c.Identity.ClaimedUser(), c.Identity.User() != "", c.Address)
+	var author znode.Author
 	for i := range txns {
-		if ops := txns[i].Ops; len(ops) > 1 || ops[0].Session == nil { // A session op changes no persistent znode.
-			txns[i].Author = author
+		if !slices.ContainsFunc(txns[i].Ops, mayChangePersistentZnodes) {
+			continue
 		}
+		if author == "" {
+			author = c.author()
+		}
+		txns[i].Author = author
+	}
+}
+
+func mayChangePersistentZnodes(op znode.Op) bool {
+	switch op.Kind {
+	case znode.Create, znode.Put:
+		return !op.Mode.Ephemeral() || op.Parents
+	case znode.Set, znode.Delete, znode.Load, znode.SetACL, znode.EraseHistory:
+		return true
+	}
+	return false
+}
+
+// author prefers a verified user name to the subject of a certificate, and that to an unverified name.
+func (c *Caller) author() znode.Author {
+	switch names := c.Identity.Names(); {
+	case names.User != "":
+		return znode.NewAuthor(names.User, true, c.Address)
+	case names.Certificate != "":
+		return znode.NewAuthor(names.Certificate, true, c.Address)
+	default:
+		return znode.NewAuthor(names.UnverifiedUser, false, c.Address)
 	}
 }

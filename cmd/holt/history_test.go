@@ -1,0 +1,61 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/raftfsm/znode"
+)
+
+func TestHistoryCommands(t *testing.T) {
+	s := serve(t) // It has written zxids 1 to 3.
+	s.Node.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+	const row = ` +\S+Z +`
+	for _, step := range []verbCase{
+		{args: "set /app/x -", in: "a\nb\x1b[2J\n"},
+		{args: "set /app/x -", in: "a\nc\n"},
+		{args: "acl set /app/x world:anyone:rwa", out: ".*\n"},
+		{args: "rm /app/y"},
+		{args: "history /app/x", out: "ZXID .* PATH\n6" + row + "set_acl +2 +- +127.0.0.1 +/app/x\n5 .*\n4 .*\n2" + row + "create +0 +- +- +/app/x\n"},
+		{args: "history /app/x --diff -n 2", err: "only the newest 2 changes",
+			out: `ZXID.*\n6 .*\n    @@.*\n    -world:anyone:cdrwa\n    \+world:anyone:rwa\n5 .*\n    @@.*\n     a\n    -b \[2J\n    \+c\n`},
+		{args: "history /app --deleted --diff", out: `ZXID.*\n7 .*/app/y\n    @@.*\n    -\(1 bytes of binary data, version 0\)\n`},
+		{args: "history /app -R --before 3 --json", out: `{"zxid":2,.*}\n{"zxid":1,.*"op":"create".*}\n`},
+		{args: "history /none", exit: exitNotFound, err: "no record"},
+		{args: "get /app/x --at 3", out: "é"},
+		{args: "get /app/x --at 2", exit: exitRefused, err: "it can be read from zxid 3"},
+		{args: "get /app/x --at soon", exit: exitUsage, err: "--at must be"},
+		{args: "ls -R --at 6", out: "/app\n/app/x\n/app/y\n"},
+		{args: "export /app/y --at 6", out: `{"path":"/app/y",.*"data":"/w==".*\n`, err: "1 znodes of /app/y as of 6"},
+		{args: "diff /app --at 3", exit: exitFailed, out: `~ /app/x \(data, acl\)\n- /app/y\n`},
+		{args: "diff /app/y --at 3", exit: exitFailed, out: `- /app/y\n`},
+		{args: "diff /none --at 3", exit: exitUsage, err: "did not exist"},
+		{args: "diff /app", exit: exitUsage, err: "expected a second subtree"},
+		{args: "revert /app -R --to 3 --dry-run", out: `~ /app/x \(acl\)\n~ /app/x \(data\)\n\+ /app/y\ndry run: 1 created, 1 updated, 0 deleted, at zxid 7\n`},
+		{args: "revert /app -R --to 3 --unchanged-since 6", exit: exitPrecondition, err: "/app/y changed at zxid 7"},
+		{args: "revert /app -R --to 3", out: "1 created, 1 updated, 0 deleted, at zxid 8\n"},
+		{args: "diff /app --at 3"},
+		{args: "history erase /app/x", out: "old values erased: 5\n"},
+		{args: "history /app/x --diff --before 6 -n 1", out: "ZXID.*\n5 .*\n    \\(the value has been erased\\)\n", err: "only the newest"},
+	} {
+		exit, out, err := holt(t.Context(), step.in, strings.Fields(step.args)...)
+		if exit != step.exit || !regexp.MustCompile(`\A(?:`+step.out+`)\z`).MatchString(out) || !strings.Contains(err, step.err) || step.err == "" && err != "" {
+			t.Errorf("holt %s exited with status %d and printed\n%s%s", step.args, exit, out, err)
+		}
+	}
+}
+
+func TestParseMoment(t *testing.T) {
+	now := time.Date(2026, 3, 10, 12, 0, 0, 0, time.UTC)
+	for text, want := range map[string]client.Moment{
+		"0": "0", "42": "42", "10m": "2026-03-10T11:50:00.000Z", "2d": "2026-03-08T12:00:00.000Z",
+		"2026-03-01T01:00:00.5+01:00": "2026-03-01T00:00:00.500Z", "-1": "", "-5m": "", "d": "", "2026-03-01": "", "": "",
+	} {
+		if got, err := parseMoment("--at", text, now); got != want || (err != nil) != (want == "") {
+			t.Errorf("%q gives %q, %v; want %q", text, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,198 @@
+package httpapi
+
+import (
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"holt/httpapi/codec"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+const (
+	// defaultChanges is the default size of a page of the history.
+	defaultChanges = 100
+	// maxChangesBytes is the amount of data after which such a page ends early.
+	maxChangesBytes = 4 << 20
+)
+
+// getHistory handles GET /v1/history{path}.
+func (a *API) getHistory(req *request) error {
+	path, err := req.znodePath()
+	if err != nil {
+		return err
+	}
+	query, err := req.changesQuery()
+	if err != nil {
+		return err
+	}
+	want, err := req.subtree() // Of its parameters, this route accepts only include.
+	if err != nil {
+		return err
+	}
+	if want.Data {
+		query.MaxDataBytes = maxChangesBytes
+	}
+	if query.Recursive || query.Deleted {
+		if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
+			return err
+		}
+	}
+	v, err := req.read()
+	if err != nil {
+		return err
+	}
+	changes, next, err := v.Changes(path, query)
+	if err != nil {
+		return err
+	}
+	req.setZxid(v.Zxid)
+	w := req.begin(http.StatusOK)
+	defer w.free()
+	since := v.Versions.Since()
+	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())
+	w.b = strconv.AppendUint(append(w.b, `,"since":{"zxid":`...), uint64(since.Zxid), 10)
+	w.b = strconv.AppendInt(append(w.b, `,"time":`...), since.Time, 10)
+	w.b = append(w.b, `},"changes":[`...)
+	for i := 0; i < len(changes) && w.comma(i); i++ {
+		want.Masked = want.ACL && !v.Can(changes[i].Znode, acl.Admin)
+		w.b = codec.AppendChange(w.b, &changes[i], want.Include)
+	}
+	cursor := ""
+	if next != nil {
+		cursor = strconv.FormatUint(uint64(next.Zxid), 10) + next.Path
+	}
+	w.b = append(codec.AppendString(append(w.b, `],"next":`...), cursor), '}', '\n')
+	return w.end()
+}
+
+func (req *request) changesQuery() (q service.ChangesQuery, err error) {
+	if q.Limit, err = req.limit(defaultChanges, maxRows); err != nil {
+		return q, err
+	}
+	if q.Recursive, err = req.query.flag("recursive"); err != nil {
+		return q, err
+	}
+	if q.Deleted, err = req.query.flag("deleted"); err != nil {
+		return q, err
+	}
+	if q.Recursive && q.Deleted {
+		return q, badArguments("deleted cannot be combined with recursive")
+	}
+	if text, ok := req.query.get("before"); ok {
+		number, _, _ := strings.Cut(text, "/")
+		z, err := strconv.ParseUint(number, 10, 63)
+		if err != nil {
+			return q, badArguments("before must be a zxid or the field next of an earlier response, not " + quoted(text))
+		}
+		q.Before = &service.ChangePosition{Zxid: znode.Zxid(z), Path: text[len(number):]}
+	}
+	return q, nil
+}
+
+// deleteHistory handles DELETE /v1/history{path}, which erases old values.
+func (a *API) deleteHistory(req *request) error {
+	path, err := req.znodePath()
+	if err != nil {
+		return err
+	}
+	recursive, err := req.query.flag("recursive")
+	if err != nil {
+		return err
+	}
+	res, err := req.write(znode.EraseHistoryOp(path, recursive))
+	if err != nil {
+		return err
+	}
+	if res.Code != znode.OK {
+		p := req.rejection(res)
+		if res.Code == znode.NoAuth && recursive {
+			p.Detail = "permission denied: " + req.caller.Identity.String() + " has no admin permission on " + path.String() + " or on one of its descendants"
+		}
+		return p
+	}
+	req.setZxid(res.Zxid)
+	return req.writeValue(http.StatusOK, &wire.Erased{Path: path.String(), Erased: res.Ops[0].Deleted})
+}
+
+// readsPast reports whether the request has the parameter at.
+func (req *request) readsPast() bool {
+	_, ok := req.query.get("at")
+	return ok
+}
+
+// readPast returns the znode at path in the state that the parameter at selects, and a view of it and its descendants.
+func (req *request) readPast(path znode.Path, scope znode.Scope) (n *znode.Znode, v service.View, err error) {
+	at, err := req.pastState("at")
+	if err != nil {
+		return nil, v, err
+	}
+	if _, waits := req.query.get("wait"); waits {
+		return nil, v, badArguments("at cannot be combined with wait, because the past does not change")
+	}
+	delete(req.r.Header, "If-None-Match") // The ETag of past children does not identify them.
+	consistency, err := req.consistency()
+	if err == nil {
+		err = req.parseSeenZxid()
+	}
+	if err == nil {
+		v, err = req.api.service.ReadIncluding(req.r.Context(), &req.caller, consistency, at)
+	}
+	if err == nil {
+		v, err = v.Past(path, at, scope)
+	}
+	if err != nil {
+		return nil, v, err
+	}
+	return v.Tree.Get(path), v, nil
+}
+
+// readPastZnode is readZnode for a request with the parameter at. It counts as a tree read, because it visits the
+// children and keeps a copy of them.
+func (req *request) readPastZnode(path znode.Path, of aspect) (*znode.Znode, service.View, error) {
+	if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
+		return nil, service.View{}, err
+	}
+	var scope znode.Scope
+	if of == childrenAspect {
+		_, contents := req.query.get("include")
+		scope = znode.Scope{Depth: 1, NamesOnly: !contents}
+	}
+	return req.readPast(path, scope)
+}
+
+// readSubtree returns the root of a subtree and the view that contains it, in the past if the request asks for that.
+func (req *request) readSubtree(path znode.Path, want subtree) (*znode.Znode, service.View, error) {
+	if !req.readsPast() {
+		v, err := req.read()
+		if err != nil {
+			return nil, v, err
+		}
+		n, err := v.Get(path)
+		return n, v, err
+	}
+	if req.head || want.count { // Any other request already counts as a tree read.
+		if err := req.claim.Acquire(limits.TreeReads, 1); err != nil {
+			return nil, service.View{}, err
+		}
+	}
+	return req.readPast(path, znode.Scope{Depth: want.depth})
+}
+
+// pastState parses a parameter that holds a zxid or a time.
+func (req *request) pastState(name string) (znode.At, error) {
+	text, _ := req.query.get(name)
+	if z, err := strconv.ParseUint(text, 10, 63); err == nil {
+		return znode.AtZxid(znode.Zxid(z)), nil
+	}
+	t, err := time.Parse(time.RFC3339, strings.Replace(text, " ", "+", 1)) // An unescaped plus sign arrives as a space.
+	if err != nil {
+		return znode.At{}, badArguments(name + " must be a zxid or an RFC 3339 time, such as 2026-01-31T12:00:00Z, not " + quoted(text))
+	}
+	return znode.AtTime(t.UnixMilli()), nil
+}

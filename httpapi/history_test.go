@@ -1,0 +1,215 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+func startWithHistory(t *testing.T, change ...func(*apitest.Config)) *server {
+	s := start(t, change...)
+	s.SetSettings(znode.Settings{HistoryBytes: 32 << 20})
+	return s
+}
+
+// changes summarizes one page of the history.
+func (s *server) changes(target string) string {
+	s.t.Helper()
+	var rows []string
+	for _, c := range read[wire.History](s.do("GET /v1/history" + target).is(200)).Changes {
+		row := fmt.Sprint(c.Zxid, " ", c.Op, " ", c.Path)
+		if c.Data != nil {
+			row += "=" + *c.Data
+		}
+		if c.Erased {
+			row += " erased"
+		}
+		rows = append(rows, row)
+	}
+	return strings.Join(rows, ", ")
+}
+
+func (s *server) wantChanges(target, want string) {
+	s.t.Helper()
+	if got := s.changes(target); got != want {
+		s.t.Errorf("%s:\n got %s\nwant %s", target, got, want)
+	}
+}
+
+func (s *server) setACL(path, entries, login string) {
+	s.t.Helper()
+	s.do("PUT " + typed("/v1/acl"+path+"\n\n"+`{"acl":[`+entries+`]}`, login)).is(200)
+}
+
+const (
+	onlyCaller = `{"scheme":"auth","id":"","perms":"cdrwa"}`
+	everyone   = `{"scheme":"world","id":"anyone","perms":"cdrwa"}`
+)
+
+func TestHistoryListsChangesWithTheirAuthors(t *testing.T) {
+	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
+	s.do("PUT /v1/znodes/app/db?parents=true" + basic("root") + "\n\none").is(201)
+	s.do("POST " + typed("/v1/pipeline\n\n"+`{"op":"set","path":"/app/db","data":"two"}`, basic("bob"))).is(200)
+	s.setACL("/app/db", everyone, "")
+	s.do("DELETE /v1/znodes/app/db").is(204)
+	if err := s.Restart(); err != nil {
+		t.Fatal(err)
+	}
+	s.wantChanges("/app/db?include=data,acl", "4 delete /app/db, 3 set_acl /app/db=two, 2 set /app/db=two, 1 create /app/db=one")
+	s.wantChanges("/app?recursive=true&before=3", "2 set /app/db, 1 create /app, 1 create /app/db")
+	s.wantChanges("/app?deleted=true", "4 delete /app/db")
+	var authors []string
+	for _, c := range read[wire.History](s.do("GET /v1/history/app/db")).Changes {
+		authors = append(authors, fmt.Sprint(c.User, "@", c.Address, " ", c.Unverified))
+	}
+	if want := []string{"@127.0.0.1 false", "@127.0.0.1 false", "bob@127.0.0.1 true", "root@127.0.0.1 false"}; !slices.Equal(authors, want) {
+		t.Errorf("the authors are %q, want %q", authors, want)
+	}
+	s.do("GET /v1/history/never").fails(404, wire.NoNode)
+	for _, query := range []string{"before=x", "limit=0", "include=stat", "recursive&deleted"} {
+		s.do("GET /v1/history/app?"+query).fails(400, wire.BadArguments)
+	}
+	start(t).do("GET /v1/history").fails(410, wire.HistoryExpired)
+}
+
+func TestHistoryPagesCoverEveryChangeOnce(t *testing.T) {
+	s := startWithHistory(t)
+	for round := range 3 {
+		var ops []znode.Op
+		for i := range 1000 {
+			ops = append(ops, znode.PutOp(znode.MustPath(fmt.Sprint("/", i%(500+round*250))), ""))
+		}
+		if _, err := s.Propose(t.Context(), &znode.Txn{Ops: ops}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	all := read[wire.History](s.do("GET /v1/history?recursive=true&limit=10000")).Changes
+	var paged []wire.Change
+	for query, pages := "", 0; pages < 100; pages++ {
+		page := read[wire.History](s.do("GET /v1/history?recursive=true&limit=333" + query).is(200))
+		if paged, query = append(paged, page.Changes...), "&before="+url.QueryEscape(page.Next); page.Next == "" {
+			break
+		}
+	}
+	if len(all) != 3001 || fmt.Sprint(paged) != fmt.Sprint(all) {
+		t.Errorf("one page has %d changes; the small pages have %d, or other ones", len(all), len(paged))
+	}
+}
+
+func TestReadsInThePast(t *testing.T) {
+	s := startWithHistory(t)
+	s.SetTime(1000)
+	s.do("PUT /v1/znodes/app/db?parents=true\n\none").is(201)
+	s.SetTime(2000)
+	s.do("PUT /v1/znodes/app/db\n\ntwo").is(200)
+	s.SetTime(3000)
+	s.do("DELETE /v1/znodes/app?recursive=true").is(204)
+	s.do("PUT /v1/znodes/lock?mode=ephemeral\nHolt-Session: " + s.open().ID).is(201)
+
+	s.do("GET /v1/znodes/app/db?at=1").is(200).says("one").has("Holt-Zxid", "5")
+	s.do("GET /v1/znodes/app/db?at=1970-01-01T01:00:02.5+01:00").is(200).says("two")
+	s.do("GET /v1/znodes/app?at=2").is(200).has("Znode-Num-Children", "1")
+	s.do("GET /v1/acl/app?at=2").is(200)
+	if got := read[wire.Children](s.do("GET /v1/children/app?at=2").is(200)).Children; !slices.Equal(got, []string{"db"}) {
+		t.Errorf("the children were %q", got)
+	}
+	if got := s.do("GET /v1/tree?at=1&include=data").is(200).body; strings.Count(got, "\n") != 3 || !strings.Contains(got, `"data":"one"`) {
+		t.Errorf("the tree was %s", got)
+	}
+	if got := read[wire.TreeCount](s.do("GET /v1/tree?at=2&count=true").is(200)); got.Descendants != 2 || got.Bytes != 3 {
+		t.Errorf("the count was %+v", got)
+	}
+	s.do("GET /v1/znodes/app?at=0").fails(404, wire.NoNode)
+	s.do("GET /v1/znodes/app?at=3").fails(404, wire.NoNode)
+	for _, target := range []string{"/lock?at=5", "/app?at=6", "/app?at=9999-01-01T00:00:00Z", "/app?at=", "/app?at=yesterday", "/app?at=1&wait=1s"} {
+		s.do("GET /v1/znodes"+target).fails(400, wire.BadArguments)
+	}
+
+	s.SetSettings(znode.Settings{HistoryBytes: 1})
+	for _, target := range []string{"/v1/znodes/app/db", "/v1/children", "/v1/tree"} {
+		if p := s.do("GET "+target+"?at=2").fails(410, wire.HistoryExpired); p.Oldest == nil || *p.Oldest != (wire.Moment{Zxid: 3, Time: 3000}) {
+			t.Errorf("%s can be read from %+v", target, p.Oldest)
+		}
+	}
+}
+
+func TestOldVersionsNeedTheOldAndTheCurrentPermissions(t *testing.T) {
+	s := startWithHistory(t, func(c *apitest.Config) { c.Login.Super = acl.DigestOf("root", "root").Name })
+	ann, bob := basic("ann"), basic("bob")
+	s.do("PUT /v1/znodes/opened?acl=auth::cdrwa" + ann + "\n\n" + hush).is(201) // zxid 1
+	s.do("PUT /v1/znodes/closed\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/team/x?parents=true\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/reused?acl=auth::cdrwa" + ann + "\n\n" + hush).is(201)
+	s.do("PUT /v1/znodes/reused/" + hush + ann + "\n\nanyone who knows the name may read this").is(201) // zxid 5
+	s.do("PUT /v1/znodes/opened" + ann + "\n\npublic").is(200)
+	s.setACL("/opened", everyone, ann)
+	s.setACL("/closed", onlyCaller, ann)
+	s.do("DELETE /v1/znodes/reused?recursive=true" + ann).is(204)
+	s.do("PUT /v1/znodes/reused" + bob).is(201)
+	s.do("POST " + typed("/v1/txn\n\n"+`{"ops":[{"op":"create","path":"/brief","data":"`+hush+`"},{"op":"set_acl","path":"/brief","acl":[`+onlyCaller+`]}]}`, ann)).is(200)
+	s.do("DELETE /v1/znodes/brief").is(204)
+	root, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	policy, _ := acl.NewList([]acl.Entry{{ID: acl.DigestOf("ann", "ann"), Perms: acl.All}})
+	if res, err := s.Propose(t.Context(), &znode.Txn{Who: root, Ops: []znode.Op{znode.SetPolicyOp(znode.MustPath("/team"), policy)}}); err != nil || res.Code != znode.OK {
+		t.Fatal(res, err)
+	}
+	s.do("PUT /v1/znodes/end").is(201)
+
+	for _, path := range []string{"/opened", "/closed", "/team/x", "/reused"} {
+		s.do("GET /v1/znodes" + path + "?at=5" + ann).is(200).says(hush)
+		s.do("GET /v1/znodes"+path+"?at=5"+bob).fails(403, wire.NoAuth)
+		s.do("POST /v1/revert"+path+"?to=5&dry_run=true"+bob).fails(403, wire.NoAuth)
+	}
+	for _, target := range []string{
+		"/v1/tree?at=5&include=data", "/v1/children?at=5&include=data", "/v1/history?recursive=true&include=data", "/v1/history/opened?include=data",
+		"/v1/history/closed?include=data", "/v1/history/team/x?include=data", "/v1/history/brief?include=data", "/v1/history/reused?deleted=true",
+	} {
+		for login, sees := range map[string]bool{ann: true, bob: false} {
+			if got := s.do("GET " + target + login).body; strings.Contains(got, hush) != sees {
+				t.Errorf("%s, which the caller may see (%t): %s", target, sees, got)
+			}
+		}
+	}
+	if got := s.follow("/v1/watch?recursive=true&since=0&include=data", bob, func() {}, `"/end"`); strings.Contains(got, `"data":"`+hush) {
+		t.Errorf("the stream reveals an old value:\n%s", got)
+	}
+}
+
+func TestErasingOldValues(t *testing.T) {
+	s := startWithHistory(t)
+	s.do("PUT /v1/znodes/app/key?parents=true\n\nleaked").is(201)
+	s.do("PUT /v1/znodes/app/key\n\nrotated").is(200)
+	s.setACL("/app/key", onlyCaller+`,{"scheme":"world","id":"anyone","perms":"rw"}`, basic("ann"))
+	s.do("DELETE /v1/history/app/key").fails(403, wire.NoAuth)
+	s.do("DELETE /v1/history/app?recursive=true").fails(403, wire.NoAuth)
+	s.do("DELETE /v1/history/typo").fails(404, wire.NoNode)
+	for range 2 {
+		if got := read[wire.Erased](s.do("DELETE /v1/history/app?recursive=true\nIdempotency-Key: k" + basic("ann")).is(200)); got.Erased != 1 {
+			t.Errorf("%d values were erased", got.Erased)
+		}
+	}
+	s.wantChanges("/app/key?include=data", "4 erase /app/key=rotated, 3 set_acl /app/key=rotated, 2 set /app/key=rotated, 1 create /app/key erased")
+	s.do("GET /v1/znodes/app/key?at=1").fails(410, wire.HistoryExpired)
+	s.do("POST /v1/revert/app/key?to=1").fails(410, wire.HistoryExpired)
+	if got := s.follow("/v1/watch/app/key?since=0&include=data", "", func() {}, "rotated"); !strings.Contains(got, "superseded") || strings.Contains(s.bytes(), "leaked") {
+		t.Errorf("the value is still in the snapshot or in the stream:\n%s", got)
+	}
+}
+
+func TestAResumedWatchDeliversTheRealValues(t *testing.T) {
+	s := startWithHistory(t)
+	s.do("PUT /v1/znodes/a?acl=auth::cdrwa" + basic("ann") + "\n\none").is(201)
+	s.do("PUT /v1/znodes/a" + basic("ann") + "\n\ntwo").is(200)
+	s.do("DELETE /v1/znodes/a").is(204)
+	got := s.follow("/v1/watch/a?since=0&include=data", basic("ann"), func() {}, "NodeDeleted")
+	if !strings.Contains(got, `"data":"one","encoding":"utf8","version":0`) || !strings.Contains(got, `"data":"two","encoding":"utf8","version":1`) {
+		t.Errorf("the stream is\n%s", got)
+	}
+}

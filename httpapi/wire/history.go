@@ -1,0 +1,57 @@
+package wire
+
+// Moment is the position of a transaction.
+type Moment struct {
+	Zxid uint64 `json:"zxid"`
+	Time int64  `json:"time"` // in milliseconds since the Unix epoch
+}
+
+// Change is one change of a persistent znode.
+type Change struct {
+	Zxid       uint64 `json:"zxid"`
+	Time       int64  `json:"time"` // in milliseconds since the Unix epoch
+	Path       string `json:"path"`
+	Op         string `json:"op"`                   // create, set, delete, set_acl or erase
+	Version    int64  `json:"version"`              // the data version after the change; for a delete, the last one
+	User       string `json:"user"`                 // empty if the client was anonymous or is unknown
+	Address    string `json:"address"`              // empty if it is unknown
+	Unverified bool   `json:"unverified,omitempty"` // whether User was claimed without a checked password
+	Erased     bool   `json:"erased,omitempty"`     // whether the data has been erased
+
+	// Data is the data after the change. It is nil unless it was requested, and if it was erased or the znode deleted.
+	Data     *string    `json:"data,omitempty"`
+	Encoding string     `json:"encoding,omitempty"`
+	ACL      []ACLEntry `json:"acl,omitempty"`
+}
+
+// History is the response of GET /v1/history{path}.
+type History struct {
+	Path    string   `json:"path"`
+	Since   Moment   `json:"since"`   // where the cluster's history starts
+	Changes []Change `json:"changes"` // newest first
+	Next    string   `json:"next"`    // the value of before for the next page; empty on the last page
+}
+
+// Erased is the response of DELETE /v1/history{path}.
+type Erased struct {
+	Path   string `json:"path"`
+	Erased int    `json:"erased"` // the number of old values that were erased
+}
+
+// Reverted is the response of POST /v1/revert{path}.
+type Reverted struct {
+	Path         string           `json:"path"`
+	Zxid         uint64           `json:"zxid"` // of the last transaction, or of the state that a dry run saw
+	DryRun       bool             `json:"dry_run"`
+	Transactions int              `json:"transactions"` // the revert is atomic if there is at most one
+	Created      int              `json:"created"`      // the number of znodes, as are the next two
+	Updated      int              `json:"updated"`
+	Deleted      int              `json:"deleted"`
+	Changes      []RevertedChange `json:"changes"` // in the order in which they are applied
+}
+
+// RevertedChange is one write of a revert.
+type RevertedChange struct {
+	Op   string `json:"op"` // create, set, set_acl or delete
+	Path string `json:"path"`
+}

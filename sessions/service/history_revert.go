@@ -1,0 +1,224 @@
+package service
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// MaxRevertChanges limits the changes of one revert.
+const MaxRevertChanges = 100_000
+
+// RevertRequest describes a revert.
+type RevertRequest struct {
+	Path znode.Path
+	// To selects the state to return to.
+	To znode.At
+	// Recursive also reverts the descendants.
+	Recursive bool
+	// UnchangedSince, if not nil, rejects the revert if it would write a znode that has changed after this zxid.
+	UnchangedSince *znode.Zxid
+}
+
+// Revert is a plan for returning znodes to an earlier state with ordinary writes. Each write is conditional on the
+// version that the plan saw, so a concurrent change rejects its transaction and is never overwritten.
+type Revert struct {
+	// Zxid is the zxid of the state that was planned from, and later that of the last transaction applied.
+	Zxid znode.Zxid
+	// Transactions holds the ops. Those of one znode are always in the same transaction. Deletes come first, children
+	// before their parents, and then the other changes, parents before their children.
+	Transactions [][]znode.Op
+	// Changes is the number of ops other than Raise, and Applied is how many of them have been applied.
+	Changes, Applied int
+
+	lastBytes int // the bytes in the last transaction
+}
+
+// PlanRevert compares the present with the past, and checks that the caller may make every change. It writes nothing.
+// The caller must be able to read every persistent znode concerned, both now and in the past.
+func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*Revert, error) {
+	now, err := s.ReadIncluding(ctx, c, Linearizable, r.To)
+	if err != nil {
+		return nil, err
+	}
+	p := revertPlanner{RevertRequest: r, now: now, plan: &Revert{Zxid: now.Zxid}}
+	scope := znode.Scope{}
+	if r.Recursive {
+		scope.Depth = AnyDepth
+	}
+	if p.past, err = now.past(r.Path, r.To, scope); err != nil {
+		return nil, err
+	}
+	current, old, parent := now.Tree.Get(r.Path), p.past.Tree.Get(r.Path), now.Tree.Get(r.Path.Parent())
+	switch {
+	case current != nil && current.Owner() != 0:
+		err = p.conflict(znode.NodeExists, r.Path, "is ephemeral and cannot be reverted")
+	case current == nil && old == nil:
+		err = p.conflict(znode.NoNode, r.Path, "does not exist, and did not exist "+describeAt(r.To))
+	case parent == nil:
+		err = p.conflict(znode.NoNode, r.Path.Parent(), "does not exist; revert it first")
+	case current != nil:
+		err = p.deleteNewer(current, parent)
+	}
+	if err == nil && old != nil {
+		err = p.restore(old, parent)
+	}
+	return p.plan, err
+}
+
+// ApplyRevert applies the transactions of a plan in order, and stops at the first that fails. It returns the result of a
+// rejected transaction, or else nil. Once it has begun, it continues even if ctx is cancelled, so that a lost connection
+// does not leave half a subtree.
+func (s *Service) ApplyRevert(ctx context.Context, c *Caller, r *Revert) (rejected *znode.Result, err error) {
+	ctx = context.WithoutCancel(ctx)
+	for _, ops := range r.Transactions {
+		res, err := s.WriteRetrying(ctx, c, rand.Text(), ops, s.settings.WriteWait, nil)
+		if err != nil || res.Code != znode.OK {
+			return res, err
+		}
+		r.Zxid, r.Applied = res.Zxid, r.Applied+countChanges(ops)
+	}
+	return nil, nil
+}
+
+func countChanges(ops []znode.Op) (n int) {
+	for i := range ops {
+		if ops[i].Kind != znode.Raise {
+			n++
+		}
+	}
+	return n
+}
+
+type revertPlanner struct {
+	RevertRequest
+	now, past View
+	plan      *Revert
+}
+
+// deleteNewer plans to delete the znodes at and below n that did not exist in the past.
+func (p *revertPlanner) deleteNewer(n, parent *znode.Znode) error {
+	path := n.Path()
+	existed := p.past.Tree.Get(path) != nil
+	switch {
+	case n.Owner() != 0 && existed:
+		return p.conflict(znode.NodeExists, path, "is now an ephemeral znode")
+	case n.Owner() != 0 && p.past.Tree.Get(parent.Path()) == nil:
+		return p.conflict(znode.NotEmpty, parent.Path(), "would be deleted, but has ephemeral children")
+	case n.Owner() != 0 || existed && !p.Recursive:
+		return nil
+	case n.NumChildren() > 0 && !p.Recursive:
+		return p.conflict(znode.NotEmpty, path, "would be deleted, but has children; revert it recursively")
+	}
+	if err := p.require(path, n, acl.Read); err != nil {
+		return err
+	}
+	for child := range p.now.Tree.Children(path, "") {
+		if err := p.deleteNewer(child, n); err != nil {
+			return err
+		}
+	}
+	if existed {
+		return nil
+	}
+	if err := p.require(path, parent, acl.Delete); err != nil {
+		return err
+	}
+	return p.add(znode.DeleteOp(path, znode.Tag{Version: n.Version(), Czxid: n.Czxid()}))
+}
+
+// restore plans to make the znode at the path of old, and its descendants, what they were. parent has the ACL that the
+// parent will have by then.
+func (p *revertPlanner) restore(old, parent *znode.Znode) error {
+	path := old.Path()
+	if err := p.require(path, old, acl.Read); err != nil {
+		return err
+	}
+	ops, err := p.opsToRestore(old, parent)
+	if err == nil {
+		err = p.add(ops...)
+	}
+	for child := range p.past.Tree.Children(path, "") {
+		if err != nil {
+			break
+		}
+		err = p.restore(child, old)
+	}
+	return err
+}
+
+func (p *revertPlanner) opsToRestore(old, parent *znode.Znode) (ops []znode.Op, err error) {
+	path, created := old.Path(), uint64(0)
+	if current := p.now.Tree.Get(path); current != nil {
+		ops, err = p.opsToUpdate(current, old)
+		created = current.Created()
+	} else {
+		ops = []znode.Op{{Kind: znode.Create, Path: path, Data: old.Data(), Null: old.Null(), Mode: old.Mode(), TTL: old.TTL(), ACL: old.ACL()}}
+		err = p.require(path, parent, acl.Create)
+	}
+	// Without its counter, the znode would give new sequential children the names of restored ones.
+	if old.Created() > created && p.now.Can(old, acl.Create) {
+		ops = append(ops, znode.RaiseOp(path, min(old.Created(), znode.MaxCreated)))
+	}
+	return ops, err
+}
+
+func (p *revertPlanner) opsToUpdate(current, old *znode.Znode) (ops []znode.Op, err error) {
+	path, stat := current.Path(), current.Stat()
+	if current.ACL() != old.ACL() {
+		if err := p.require(path, current, acl.Admin); err != nil {
+			return nil, err
+		}
+		ops = append(ops, znode.SetACLOp(path, old.ACL(), znode.Tag{Version: stat.Aversion, Czxid: stat.Czxid}))
+	}
+	if current.Data() == old.Data() && current.Null() == old.Null() {
+		return ops, nil
+	}
+	set := znode.SetOp(path, old.Data(), znode.Tag{Version: stat.Version, Czxid: stat.Czxid})
+	set.Null = old.Null()
+	if p.now.Can(old, acl.Write) { // The old ACL is restored first, so that it protects the old data from the start.
+		return append(ops, set), nil
+	}
+	return append([]znode.Op{set}, ops...), p.require(path, current, acl.Write)
+}
+
+// require checks a permission in the policy of path and in the ACL of n.
+func (p *revertPlanner) require(path znode.Path, n *znode.Znode, perm acl.Perms) error {
+	if err := p.now.RequirePolicy(path, perm); err != nil {
+		return err
+	}
+	return p.now.requireACL(n, perm)
+}
+
+// add appends the ops of one znode to the plan.
+func (p *revertPlanner) add(ops ...znode.Op) error {
+	if len(ops) == 0 {
+		return nil
+	}
+	plan, path, bytes := p.plan, ops[0].Path, 0
+	if t, ok := p.now.Timeline(path); ok && p.UnchangedSince != nil && t.Last().Zxid > *p.UnchangedSince {
+		return p.conflict(znode.BadVersion, path, fmt.Sprintf("changed at zxid %d, which is after zxid %d", t.Last().Zxid, *p.UnchangedSince))
+	}
+	if plan.Changes += countChanges(ops); plan.Changes > MaxRevertChanges {
+		return p.conflict(znode.TooLarge, p.Path, fmt.Sprintf("needs more than %d changes; revert its children one by one", MaxRevertChanges))
+	}
+	for i := range ops {
+		bytes += ops[i].Bytes()
+	}
+	last := len(plan.Transactions) - 1
+	if last < 0 || len(plan.Transactions[last])+len(ops) > znode.MaxTxnOps || plan.lastBytes+bytes > znode.MaxTxnBytes {
+		plan.Transactions, plan.lastBytes = append(plan.Transactions, nil), 0
+		last++
+	}
+	plan.Transactions[last] = append(plan.Transactions[last], ops...)
+	plan.lastBytes += bytes
+	return nil
+}
+
+// conflict returns the error for a revert that Apply would reject with the given code.
+func (p *revertPlanner) conflict(code znode.Code, path znode.Path, reason string) error {
+	return (&Error{Code: Code(code.String()), Path: path.String(), Detail: path.String() + " " + reason}).at(p.now.Zxid)
+}
