@@ -15,6 +15,9 @@ const (
 	// QuietPause is the pause between two changes that makes a znode quiet for its next KeptVersions changes, in
 	// milliseconds.
 	QuietPause = int64(time.Hour / time.Millisecond)
+	// BusyGrace is how long the last KeptVersions versions of a busy znode are safe from the writes to other busy znodes,
+	// in milliseconds.
+	BusyGrace = int64(time.Minute / time.Millisecond)
 
 	// The overheads estimate the memory that is used in addition to paths, data, ACLs and authors.
 	revisionOverhead = 192
@@ -342,6 +345,7 @@ func (n *Znode) pool() pool {
 type evictionKey struct {
 	rank uint64
 	path string
+	time int64 // of the last change, or 0 if the trail has more than KeptVersions revisions
 }
 
 func lessEvictionKey(a, b evictionKey) bool {
@@ -350,7 +354,7 @@ func lessEvictionKey(a, b evictionKey) bool {
 
 func (t *trail) evictionKey() evictionKey {
 	if len(t.earlier) > KeptVersions {
-		return evictionKey{uint64(bits.LeadingZeros64(uint64(t.bytes))), t.path}
+		return evictionKey{uint64(bits.LeadingZeros64(uint64(t.bytes))), t.path, 0}
 	}
-	return evictionKey{64 + uint64(t.last.at.Zxid), t.path}
+	return evictionKey{64 + uint64(t.last.at.Zxid), t.path, t.last.at.Time}
 }

@@ -140,6 +140,11 @@ func (m *Machine) recordChange(old, n *Znode, s stamp) {
 		return
 	}
 	t := m.extendTrail(old, s)
+	if !s.deleted && t.quiet == 0 && m.busyPoolIsSaturated() {
+		for before := old.trail().cost(); t.cost() > before; {
+			m.noteEvicted(Path{t.path}, t.dropOldest(1))
+		}
+	}
 	m.attachTrail(n, &t)
 	m.reindex(old, n)
 }
@@ -167,6 +172,21 @@ func (m *Machine) isImplied(n *Znode, t *trail) bool {
 	last, born := n.impliedStamp(t.last.author, m.versions.since)
 	return t.last == last && t.born == born
 }
+
+// busyPoolIsSaturated reports whether a busy znode could gain a version only at the expense of one that changed within
+// BusyGrace. It then gives up its own oldest version instead. Otherwise, with more busy znodes than fit, each write would
+// evict another znode's versions, which costs as much as the write, and no version would last long enough to be useful.
+func (m *Machine) busyPoolIsSaturated() bool {
+	v, budget := &m.versions, m.historyBudget()
+	if v.Bytes() < budget-budget/saturationMargin || v.bytes[busyPool] < slices.Max(v.bytes[:]) {
+		return false
+	}
+	next, _ := m.versionIndex.pools[busyPool].Min()
+	return next.time != 0 && m.time-next.time < BusyGrace
+}
+
+// saturationMargin is the inverse of the fraction of the budget that may be unused when it counts as full.
+const saturationMargin = 64
 
 // extendTrail returns the trail of n after the change s. No trail may exceed the share of one pool.
 func (m *Machine) extendTrail(n *Znode, s stamp) trail {

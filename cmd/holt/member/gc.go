@@ -14,13 +14,16 @@ const (
 	// heapHeadroomPercent is the headroom of a large heap. Most of a large tree is long-lived, and Go's default of 100
 	// would keep as much garbage as data.
 	heapHeadroomPercent = 25
+	// maxHistoryHeadroom limits the additional headroom that the history earns, which is twice its size. Every collection
+	// has to mark the previous versions, so collections must become rarer for a write to cost the same.
+	maxHistoryHeadroom = 64 << 20
 	// heapPollInterval is how often the heap size is sampled.
 	heapPollInterval = time.Second
 )
 
 // paceGC adjusts the garbage collector to the heap size. A small heap is collected rarely, and a large heap is allowed
 // little garbage. Setting GOGC in the environment disables the adjustment.
-func paceGC(ctx context.Context) {
+func paceGC(ctx context.Context, historyBytes func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -30,8 +33,10 @@ func paceGC(ctx context.Context) {
 	defer tick.Stop()
 	for {
 		rtmetrics.Read(live)
+		heap := live[0].Value.Uint64()
+		pace := gcPercent(heap) + int(uint64(min(2*historyBytes(), maxHistoryHeadroom))*100/max(heap, heapHeadroom))
 		// Ignore changes of up to 10 percent, because SetGCPercent briefly stops the world.
-		if pace := gcPercent(live[0].Value.Uint64()); pace > set*11/10 || pace < set*9/10 {
+		if pace > set*11/10 || pace < set*9/10 {
 			debug.SetGCPercent(pace)
 			set = pace
 		}
@@ -41,6 +46,14 @@ func paceGC(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// historyBytes returns the size of the previous versions of znodes, or 0 if the member has no state yet.
+func (m *member) historyBytes() int64 {
+	if s, err := m.node.State(); err == nil {
+		return s.Versions.Bytes()
+	}
+	return 0
 }
 
 // gcPercent returns the GOGC value for a live heap of the given size in bytes.
