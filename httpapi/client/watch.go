@@ -67,7 +67,7 @@ type Event struct {
 	// The remaining fields are set for NodeCreated and NodeDataChanged if WatchOptions.Data is set.
 	Data       []byte // the data after the transaction; nil if it is unknown
 	Version    int64  // the version of Data
-	Superseded bool   // whether Data is unknown because the znode has changed again
+	Superseded bool   // whether Data is unknown because the znode has changed again and that version is not retained
 }
 
 // WatchOptions selects the changes that Watch reports.

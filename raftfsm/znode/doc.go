@@ -9,6 +9,7 @@
 //	Op, Txn        a request: one or more ops that are applied atomically
 //	Machine        the mutable state, owned by one goroutine; Apply turns a Txn into a Result
 //	State          an immutable view of the machine, safe for any number of readers
+//	Timeline       the retained changes of one path; State.Past reads earlier states (History only buffers events)
 //
 // Paths, stats, sequential names and the precedence of errors follow ZooKeeper; comments point out the differences. A
 // rejected transaction is a Result rather than an error, because every member computes the same rejection at the same

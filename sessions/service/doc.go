@@ -9,6 +9,7 @@
 //   - Every write takes one path to the Raft log, bound to the caller's session and identity (write.go). Permissions
 //     for writes are checked when the log entry is applied, so an ACL cannot change between the check and the write.
 //   - A Pipeline keeps the writes of one connection in order (pipeline.go).
+//   - Old versions are read, listed and reverted under both their own and the current permissions (history_*.go).
 //   - A request in a session fails once the session has ended, and renews it otherwise (session.go).
 //   - A Subscription delivers only the events that the caller may see, and AwaitEvents keeps a response from
 //     overtaking the events that precede it (events.go).

@@ -1,0 +1,9 @@
+package member
+
+import "github.com/prometheus/client_golang/prometheus"
+
+// historyGauge reports the size of the previous versions of znodes.
+func (m *member) historyGauge() prometheus.Collector {
+	opts := prometheus.GaugeOpts{Name: "holt_previous_versions_bytes", Help: "Size of the previous versions of znodes in bytes, which HOLT_HISTORY_BYTES limits."}
+	return prometheus.NewGaugeFunc(opts, func() float64 { return float64(m.historyBytes()) })
+}
