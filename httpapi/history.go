@@ -59,7 +59,7 @@ func (a *API) getHistory(req *request) error {
 	w.b = strconv.AppendUint(append(w.b, `,"since":{"zxid":`...), uint64(since.Zxid), 10)
 	w.b = strconv.AppendInt(append(w.b, `,"time":`...), since.Time, 10)
 	w.b = append(w.b, `},"changes":[`...)
-	for i := 0; i < len(changes) && w.comma(i); i++ {
+	for i := 0; i < len(changes) && w.comma(i) && (!want.Data || w.reserveFor(changes[i].Znode)); i++ {
 		want.Masked = want.ACL && !v.Can(changes[i].Znode, acl.Admin)
 		w.b = codec.AppendChange(w.b, &changes[i], want.Include)
 	}

@@ -12,6 +12,9 @@ import (
 	"holt/sessions/service"
 )
 
+// revertedChangeBytes is the size of a wire.RevertedChange in JSON, without its path.
+const revertedChangeBytes = len(`{"op":"set_acl","path":""},`)
+
 // postRevert handles POST /v1/revert{path}.
 func (a *API) postRevert(req *request) error {
 	want, dryRun, err := req.revertRequest()
@@ -28,6 +31,13 @@ func (a *API) postRevert(req *request) error {
 	if err != nil {
 		return err
 	}
+	result, size := describeRevert(want.Path, plan, dryRun), 0
+	for _, change := range result.Changes {
+		size += len(change.Path) + revertedChangeBytes
+	}
+	if err := req.reserveResponse(size); err != nil {
+		return err
+	}
 	if !dryRun {
 		rejected, err := a.service.ApplyRevert(req.r.Context(), &req.caller, plan)
 		req.setWriteDeadline(time.Now().Add(a.cfg.AnswerTimeout))
@@ -39,7 +49,8 @@ func (a *API) postRevert(req *request) error {
 		}
 	}
 	req.setZxid(plan.Zxid)
-	return req.writeValue(http.StatusOK, describeRevert(want.Path, plan, dryRun))
+	result.Zxid = uint64(plan.Zxid)
+	return req.writeValue(http.StatusOK, result)
 }
 
 func (req *request) revertRequest() (r service.RevertRequest, dryRun bool, err error) {
@@ -83,7 +94,7 @@ func explainFailedRevert(p *problem, plan *service.Revert) *problem {
 
 func describeRevert(path znode.Path, plan *service.Revert, dryRun bool) *wire.Reverted {
 	r := &wire.Reverted{
-		Path: path.String(), Zxid: uint64(plan.Zxid), DryRun: dryRun, Transactions: len(plan.Transactions),
+		Path: path.String(), DryRun: dryRun, Transactions: len(plan.Transactions),
 		Changes: make([]wire.RevertedChange, 0, plan.Changes),
 	}
 	for _, ops := range plan.Transactions {

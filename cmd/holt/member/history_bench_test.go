@@ -20,7 +20,8 @@ import (
 
 // BenchmarkHistoryCPU compares the CPU time of a write with and without the history. A write passes through a whole
 // member, from the HTTP handler to the disk, but not through a socket. Each iteration alternates the two variants, and
-// measures after the default budget is full, so that every write also pays for an eviction.
+// measures after the default budget is full, so that writes also pay for evictions, and after the heap
+// has stopped growing.
 func BenchmarkHistoryCPU(b *testing.B) {
 	for _, znodes := range []int{1, 1000, 100_000} {
 		b.Run(fmt.Sprint("znodes=", znodes), func(b *testing.B) {
@@ -37,7 +38,7 @@ func BenchmarkHistoryCPU(b *testing.B) {
 }
 
 func cpuPerWrite(b *testing.B, historyBytes string, znodes int) time.Duration {
-	const writers, warmUp, measured = 64, 70_000, 60_000
+	const writers, warmUp, measured = 64, 160_000, 96_000
 	for name, value := range map[string]string{
 		"HOLT_DATA_DIR": b.TempDir(), "HOLT_HTTP_ADDR": "127.0.0.1:0", "HOLT_RAFT_ADDR": "127.0.0.1:0", "HOLT_HISTORY_BYTES": historyBytes, "GOGC": "",
 	} {
