@@ -51,11 +51,11 @@ func (con *console) printDiff(previous, change *wire.Change) error {
 	switch {
 	case change.Op == "erase":
 	case change.Op == "set_acl":
-		before, after = aclText(previous), aclText(change)
+		before, after = aclLines(previous), aclLines(change)
 	case change.Erased:
 		lines = []string{"(the value has been erased)"}
 	default:
-		before, after = dataText(previous), dataText(change)
+		before, after = dataLines(previous), dataLines(change)
 	}
 	for i, line := range strings.Split(udiff.Unified("old", "new", before, after), "\n") {
 		if i >= 2 && line != "" { // The first two lines name the files.
@@ -77,8 +77,8 @@ func (con *console) printDiff(previous, change *wire.Change) error {
 	return nil
 }
 
-// dataText returns the data after a change as complete lines of text, or a description if it is not text.
-func dataText(change *wire.Change) string {
+// dataLines returns the data after a change as complete lines of text, or a description if it is not text.
+func dataLines(change *wire.Change) string {
 	switch {
 	case change != nil && change.Erased:
 		return "(erased)\n"
@@ -92,7 +92,7 @@ func dataText(change *wire.Change) string {
 	return strings.TrimSuffix(string(data), "\n") + "\n"
 }
 
-func aclText(change *wire.Change) string {
+func aclLines(change *wire.Change) string {
 	var b strings.Builder
 	if change != nil {
 		for _, e := range change.ACL {
