@@ -42,7 +42,7 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 	}
 	awaitHistory(t, c)
 	as("root", "user", "add", "bob", "--new-password-file", password)
-	as("root", "import", export)
+	as("root", "import", "/app", "-i", export)
 	as("bob", "rm", "-r", "/app")
 	as("bob", "set", "/unrelated", "newer")
 	for _, m := range c.Members {
