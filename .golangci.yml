@@ -236,6 +236,7 @@ linters:
             - holt/raftfsm/certs
             - holt/raftfsm/znode
             - github.com/alecthomas/kong
+            - github.com/aymanbagabas/go-udiff
             - golang.org/x/term
         cmd-member: # subcommands that run a member or work on its data directory, and code that needs its errors or variables
           list-mode: strict

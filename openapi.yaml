@@ -56,6 +56,7 @@ paths:
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
@@ -108,6 +109,7 @@ paths:
       summary: Get the stat of the root znode
       parameters:
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
@@ -318,6 +320,7 @@ paths:
         only the data: a 304 response means that the data is unchanged, and its headers contain the current stat.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
@@ -370,6 +373,7 @@ paths:
       summary: Get the stat of a znode, or check whether it exists
       parameters:
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
@@ -613,6 +617,7 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/include"}
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -666,6 +671,7 @@ paths:
         - {$ref: "#/components/parameters/prefix"}
         - {$ref: "#/components/parameters/include"}
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -720,6 +726,7 @@ paths:
         - {$ref: "#/components/parameters/treeInclude"}
         - {$ref: "#/components/parameters/count"}
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -827,6 +834,7 @@ paths:
         - {$ref: "#/components/parameters/treeInclude"}
         - {$ref: "#/components/parameters/count"}
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -911,6 +919,249 @@ paths:
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/history:
+    get:
+      operationId: getHistoryRoot
+      tags: [znodes]
+      summary: List the changes of the root znode
+      description: |
+        Lists the retained changes of a persistent znode, newest first. The znode may have been deleted. A change is listed
+        only if the caller has the read permission in the ACL of its version, in the current policy and, if the znode
+        exists, in its current ACL. The error is `history_expired` if the cluster keeps no history.
+      parameters:
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/deletedChildren"}
+        - {$ref: "#/components/parameters/changeLimit"}
+        - {$ref: "#/components/parameters/beforeChange"}
+        - {$ref: "#/components/parameters/includeInChange"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: One page of changes.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/History"}
+              example: {path: /app, since: {zxid: 0, time: 0}, changes: [{zxid: 42, time: 1795301499000, path: /app, op: set, version: 3, user: bob, address: 10.0.0.7}], next: ""}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      operationId: deleteHistoryRoot
+      tags: [znodes]
+      summary: Erase the old values of the root znode
+      description: |
+        Erases the data of the previous versions. The current data, the authors and the times remain, and the erasure is
+        recorded as a change. Requires the admin permission on every znode concerned; for a deleted znode, its last ACL
+        decides. Existing backups, and the Raft log and snapshots on the members' disks, are not affected.
+      parameters:
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The old values were erased.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Erased"}
+              example: {path: /app, erased: 3}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/history/{path}:
+    get:
+      operationId: getHistory
+      tags: [znodes]
+      summary: List the changes of a znode
+      description: |
+        Lists the retained changes of a persistent znode, newest first. The znode may have been deleted. A change is listed
+        only if the caller has the read permission in the ACL of its version, in the current policy and, if the znode
+        exists, in its current ACL. The error is `history_expired` if the cluster keeps no history.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/deletedChildren"}
+        - {$ref: "#/components/parameters/changeLimit"}
+        - {$ref: "#/components/parameters/beforeChange"}
+        - {$ref: "#/components/parameters/includeInChange"}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: One page of changes.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/History"}
+              example: {path: /app, since: {zxid: 0, time: 0}, changes: [{zxid: 42, time: 1795301499000, path: /app, op: set, version: 3, user: bob, address: 10.0.0.7}], next: ""}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+    delete:
+      operationId: deleteHistory
+      tags: [znodes]
+      summary: Erase the old values of a znode
+      description: |
+        Erases the data of the previous versions. The current data, the authors and the times remain, and the erasure is
+        recorded as a change. Requires the admin permission on every znode concerned; for a deleted znode, its last ACL
+        decides. Existing backups, and the Raft log and snapshots on the members' disks, are not affected.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/IdempotencyKey"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The old values were erased.
+          headers:
+            Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Erased"}
+              example: {path: /app, erased: 3}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "422": {$ref: "#/components/responses/IdempotencyMismatch"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/revert:
+    post:
+      operationId: postRevertRoot
+      tags: [znodes]
+      summary: Return the root znode to an earlier state
+      description: |
+        Gives the znode the data and the ACL that it had, and creates or deletes it if necessary. These are ordinary
+        writes, each conditional on the version that the member saw when the request began. The caller needs the permissions
+        for those writes, and must be able to read every persistent znode concerned, both now and in the past.
+
+        A revert that fits in one transaction is atomic. If a larger one fails halfway, the problem has the field `applied`,
+        and repeating the request makes the remaining changes.
+      parameters:
+        - {$ref: "#/components/parameters/revertTo"}
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/unchangedSince"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The revert was applied, or would succeed if this is a dry run.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Reverted"}
+              example: {path: /app, zxid: 43, dry_run: false, transactions: 1, created: 1, updated: 0, deleted: 0, changes: [{op: create, path: /app}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/OutcomeUnknown"}
+        "507": {$ref: "#/components/responses/Full"}
+  /v1/revert/{path}:
+    post:
+      operationId: postRevert
+      tags: [znodes]
+      summary: Return a znode to an earlier state
+      description: |
+        Gives the znode the data and the ACL that it had, and creates or deletes it if necessary. These are ordinary
+        writes, each conditional on the version that the member saw when the request began. The caller needs the permissions
+        for those writes, and must be able to read every persistent znode concerned, both now and in the past.
+
+        A revert that fits in one transaction is atomic. If a larger one fails halfway, the problem has the field `applied`,
+        and repeating the request makes the remaining changes.
+      parameters:
+        - {$ref: "#/components/parameters/path"}
+        - {$ref: "#/components/parameters/revertTo"}
+        - {$ref: "#/components/parameters/descendants"}
+        - {$ref: "#/components/parameters/dryRun"}
+        - {$ref: "#/components/parameters/unchangedSince"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The revert was applied, or would succeed if this is a dry run.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Reverted"}
+              example: {path: /app, zxid: 43, dry_run: false, transactions: 1, created: 1, updated: 0, deleted: 0, changes: [{op: create, path: /app}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NotFound"}
+        "409": {$ref: "#/components/responses/Conflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "412": {$ref: "#/components/responses/PreconditionFailed"}
+        "413": {$ref: "#/components/responses/TooLarge"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "428": {$ref: "#/components/responses/PreconditionRequired"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/OutcomeUnknown"}
         "507": {$ref: "#/components/responses/Full"}
@@ -1013,6 +1264,7 @@ paths:
         `digest` entries are replaced by `x`. The ETag covers only the ACL.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -1101,6 +1353,7 @@ paths:
       parameters:
         - {$ref: "#/components/parameters/path"}
         - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/wait"}
         - {$ref: "#/components/parameters/Prefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -3344,6 +3597,60 @@ components:
         `local` reads this member's own state without contacting other members, and may be stale. `linearizable`
         includes every write that was acknowledged before the request.
       schema: {type: string, enum: [local, linearizable]}
+    at:
+      name: at
+      in: query
+      description: |
+        Reads the past, at a zxid or at an RFC 3339 time. The past contains only persistent znodes. The result is exact,
+        or the error is `history_expired`. In a past stat, `cversion` and `pzxid` are 0, and `num_children` is -1 if
+        it is no longer known. This parameter cannot be combined with `wait`, and `If-None-Match` is ignored.
+      schema: {type: string}
+    revertTo:
+      name: to
+      in: query
+      required: true
+      description: The state to return to, as a zxid or an RFC 3339 time.
+      schema: {type: string}
+    unchangedSince:
+      name: unchanged_since
+      in: query
+      description: Rejects the revert with `bad_version` if it would write a znode that has changed after this zxid.
+      schema: {type: integer, minimum: 0}
+    dryRun:
+      name: dry_run
+      in: query
+      description: Reports the changes without making them.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
+    descendants:
+      name: recursive
+      in: query
+      description: Includes all descendants, whether they exist or were deleted.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
+    deletedChildren:
+      name: deleted
+      in: query
+      description: Lists only the deletion of each child that is deleted now. It cannot be combined with `recursive`.
+      allowEmptyValue: true
+      schema: {type: string, enum: ["", "true", "false"]}
+    changeLimit:
+      name: limit
+      in: query
+      description: |
+        The number of changes per page. The default is 100. A page ends early after 4 MiB of data, and never separates
+        the changes that one transaction made to one znode.
+      schema: {type: integer, minimum: 1, maximum: 10000}
+    beforeChange:
+      name: before
+      in: query
+      description: A zxid, to list only earlier changes, or the field `next` of the previous page.
+      schema: {type: string}
+    includeInChange:
+      name: include
+      in: query
+      description: Adds the data after each change, its ACL, or both.
+      schema: {type: string, enum: [data, acl, "data,acl", "acl,data"]}
     format:
       name: format
       in: query
@@ -3845,7 +4152,7 @@ components:
       schema: {type: integer, minimum: 0}
     ZnodeNumChildren:
       required: true
-      schema: {type: integer, minimum: 0}
+      schema: {type: integer, minimum: -1}
   responses:
     NotModified:
       description: |
@@ -3996,6 +4303,8 @@ components:
         The session has ended permanently. For at least an hour afterwards, `reason` says why. The request was not
         applied, unless the response has `done`. In that case, an earlier request with the same idempotency key was
         applied, and its effects were removed when the session ended.
+
+        With the code `history_expired`, the request needs a previous version that is no longer retained.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -4167,7 +4476,75 @@ components:
         mtime: {type: integer, minimum: 0}
         ephemeral_owner: {type: string, description: "The public name of the session that owns the znode, or empty if the znode is not ephemeral."}
         data_length: {type: integer, minimum: 0}
-        num_children: {type: integer, minimum: 0}
+        num_children: {type: integer, minimum: -1, description: "The number of children. In a read with `at`, it is -1 if it is no longer known."}
+    Moment:
+      description: The position of a transaction.
+      type: object
+      additionalProperties: false
+      required: [zxid, time]
+      properties:
+        zxid: {$ref: "#/components/schemas/Zxid"}
+        time: {type: integer, description: "The time of the transaction, in milliseconds since the Unix epoch."}
+    Change:
+      description: One change of a persistent znode.
+      type: object
+      additionalProperties: false
+      required: [zxid, time, path, op, version, user, address]
+      properties:
+        zxid: {$ref: "#/components/schemas/Zxid"}
+        time: {type: integer, description: "The time of the change, in milliseconds since the Unix epoch."}
+        path: {type: string}
+        op: {type: string, enum: [create, set, delete, set_acl, erase]}
+        version: {type: integer, minimum: 0, description: "The data version after the change. For a delete, it is the last version."}
+        user: {type: string, description: "The author's user name or certificate subject. It is empty if the author was anonymous or is unknown."}
+        address: {type: string, description: "The author's IP address, or empty if it is unknown."}
+        unverified: {type: boolean, const: true, description: "The client claimed the user name, and its password was not verified."}
+        erased: {type: boolean, const: true, description: "The data of this version has been erased."}
+        data: {type: string, description: "With `include=data`, the data after the change, unless it was erased or the znode was deleted."}
+        encoding: {$ref: "#/components/schemas/Encoding"}
+        acl: {type: array, items: {$ref: "#/components/schemas/ACLEntry"}}
+    History:
+      type: object
+      additionalProperties: false
+      required: [path, since, changes, next]
+      properties:
+        path: {type: string}
+        since:
+          $ref: "#/components/schemas/Moment"
+          description: The start of the cluster's history. A change up to this zxid describes the version that the znode had then.
+        changes: {type: array, items: {$ref: "#/components/schemas/Change"}}
+        next: {type: string, description: "The value of `before` for the next page, or empty on the last page."}
+    Erased:
+      type: object
+      additionalProperties: false
+      required: [path, erased]
+      properties:
+        path: {type: string}
+        erased: {type: integer, minimum: 0, description: "The number of old values that were erased."}
+    Reverted:
+      type: object
+      additionalProperties: false
+      required: [path, zxid, dry_run, transactions, created, updated, deleted, changes]
+      properties:
+        path: {type: string}
+        zxid:
+          $ref: "#/components/schemas/Zxid"
+          description: The zxid of the revert's last transaction, or of the current state if nothing was written.
+        dry_run: {type: boolean}
+        transactions: {type: integer, minimum: 0, description: "The number of transactions. The revert is atomic if there is at most one."}
+        created: {type: integer, minimum: 0, description: "The number of znodes created."}
+        updated: {type: integer, minimum: 0, description: "The number of znodes whose data or ACL was set."}
+        deleted: {type: integer, minimum: 0, description: "The number of znodes deleted."}
+        changes:
+          description: The writes, in the order in which they are applied.
+          type: array
+          items:
+            type: object
+            additionalProperties: false
+            required: [op, path]
+            properties:
+              op: {type: string, enum: [create, set, set_acl, delete]}
+              path: {type: string}
     Encoding:
       description: "The encoding of `data`: `utf8` if the bytes are valid UTF-8, and `base64` otherwise."
       type: string
@@ -4804,8 +5181,9 @@ components:
             - {type: "null"}
     Event:
       description: |
-        A change to one znode. With `include=data`, the event has the `data`, `encoding` and `version` that the znode
-        has when the event is sent. If the znode has changed again by then, the event has `superseded` instead.
+        A change to one znode. With `include=data`, the event has the `data`, `encoding` and `version` that the
+        transaction wrote. If the znode has changed again and the history does not have that version, the event has
+        `superseded` instead.
       type: object
       additionalProperties: false
       required: [type, path]
@@ -5115,6 +5493,10 @@ components:
         loaded:
           $ref: "#/components/schemas/TreeLoaded"
           description: For a tree import, a summary of the work completed before the error.
+        oldest:
+          $ref: "#/components/schemas/Moment"
+          description: For `history_expired`, a later state in which the same read succeeds. It is absent if the cluster keeps no history.
+        applied: {type: integer, minimum: 0, description: "For a revert, the number of changes that were applied before the error."}
         checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: "For /livez and /readyz, the results of the individual checks."}
     Code:
       description: The closed set of error codes.
@@ -5140,6 +5522,7 @@ components:
         - reconfig_in_progress
         - reconfig_unsafe
         - session_expired
+        - history_expired
         - bad_version
         - user_exists
         - too_large

@@ -97,6 +97,13 @@ var walks = map[string][]string{
 	"DELETE /v1/quotas/{path}": {"/v1/quotas/vault"},
 	"DELETE /v1/sessions":      {"/v1/sessions?name=none"},
 
+	"GET /v1/history":           {"*/v1/history?recursive=true&include=data", "/v1/history?deleted=true"},
+	"GET /v1/history/{path}":    {"*/v1/history/vault?include=data", "*/v1/history/vault?recursive=true", "*/v1/znodes/vault?at=2", "*/v1/children/vault?at=2", "*/v1/tree?at=2"},
+	"DELETE /v1/history":        {"/v1/history?recursive=true"},
+	"DELETE /v1/history/{path}": {"/v1/history/vault?recursive=true"},
+	"POST /v1/revert":           {"/v1/revert?to=0&recursive=true&dry_run=true"},
+	"POST /v1/revert/{path}":    {"*/v1/revert/vault?to=1&recursive=true&dry_run=true"},
+
 	"DELETE /v1/cluster/members/{id}":  {"/v1/cluster/members/nobody"},
 	"POST /v1/sessions/{id}/keepalive": {"/v1/sessions/MINE/keepalive"},
 	"POST /v1/sessions/{id}/watches":   {"*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"data"}`, "*/v1/sessions/MINE/watches\n\n" + `{"path":"/vault","mode":"children"}`},
@@ -124,7 +131,7 @@ func typed(request, headers string) string {
 
 // lair is a server with a subtree of ann's.
 func lair(t *testing.T) (s *server, annsSession string) {
-	s = start(t)
+	s = startWithHistory(t)
 	s.do("PUT /v1/znodes/vault?acl=auth::cdrwa" + basic("ann") + "\n\n" + hush).is(201)
 	s.do("PUT /v1/znodes/vault/" + hush + "?acl=auth::cdrwa" + basic("ann") + "\n\n" + hush).is(201)
 	s.do("PUT /v1/znodes/plain\n\nx").is(201)

@@ -22,6 +22,7 @@
 //	znodes.go children.go txn*.go tree*.go pipeline*.go    the tree
 //	find*.go                                               searches
 //	acl.go policies.go                                     ACLs and policies
+//	history*.go                                            previous versions, reads in the past and reverts
 //	users.go                                               accounts and tokens
 //	sessions*.go watches.go stream*.go locks*.go           sessions, watches, events and locks
 //	cluster*.go snapshot*.go health.go limits.go           the cluster

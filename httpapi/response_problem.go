@@ -46,6 +46,7 @@ var problemKinds = map[wire.Code]problemKind{
 	wire.ReconfigInProgress:   {409, "Another membership change is in progress", true},
 	wire.ReconfigUnsafe:       {409, "The membership change could cost the cluster its quorum", false},
 	wire.SessionExpired:       {410, "The session has ended", false},
+	wire.HistoryExpired:       {410, "The past state is no longer known", false},
 	wire.BadVersion:           {412, "The version does not match", false},
 	wire.UserExists:           {412, "The user already exists", false},
 	wire.TooLarge:             {413, "The request is too large", false},
@@ -216,6 +217,9 @@ func problemOf(err error) *problem {
 	p := newProblem(wire.Code(e.Code), e.Detail)
 	p.Path, p.Zxid, p.hasZxid, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
 	p.Denial = wireDenial(e.Denial)
+	if e.Oldest != nil {
+		p.Oldest = &wire.Moment{Zxid: uint64(e.Oldest.Zxid), Time: e.Oldest.Time}
+	}
 	if e.Code == service.OutcomeUnknown {
 		p.Detail += ": repeat the request with the same idempotency key to learn the outcome; without a key, read the znode before you repeat it"
 	}

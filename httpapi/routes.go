@@ -14,16 +14,16 @@ func (a *API) route() {
 	a.mux = chi.NewRouter()
 	a.endpoints = map[target]*endpoint{}
 
-	a.on("GET", "/v1/znodes/*", endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait"}})
+	a.on("GET", "/v1/znodes/*", endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
 	a.on("PUT", "/v1/znodes/*", endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
 	a.on("POST", "/v1/znodes/*", endpoint{handle: a.postZnode, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
 	a.on("DELETE", "/v1/znodes/*", endpoint{handle: a.deleteZnode, preconditions: []string{"If-Match"}, keyed: true, params: []string{"recursive"}})
 	a.on("GET", "/v1/children/*", endpoint{handle: a.getChildren, preconditions: []string{"If-None-Match"},
-		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait"}})
-	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count"}})
+		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait", "at"}})
+	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count", "at"}})
 	a.on("PUT", "/v1/tree/*", endpoint{handle: a.putTree, takesBody: true, keyed: true, params: []string{"replace", "parents", "preserve"}})
 	a.on("GET", "/v1/find/*", endpoint{handle: a.getFind, params: []string{"consistency", "text", "in", "limit", "after"}})
-	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait"}})
+	a.on("GET", "/v1/acl/*", endpoint{handle: a.getACL, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "at"}})
 	a.on("PUT", "/v1/acl/*", endpoint{handle: a.putACL, preconditions: []string{"If-Match"}, takesBody: true, keyed: true})
 	a.routeUsers()
 	a.on("GET", "/v1/quotas/*", endpoint{handle: a.getQuota, lane: operatorLane, params: []string{"consistency", "all"}})
@@ -33,6 +33,9 @@ func (a *API) route() {
 	a.on("PUT", "/v1/policies/*", endpoint{handle: a.putPolicy, takesBody: true, keyed: true})
 	a.on("DELETE", "/v1/policies/*", endpoint{handle: a.deletePolicy, keyed: true})
 	a.on("GET", "/v1/whoami", endpoint{handle: a.getWhoAmI, params: []string{"consistency", "path"}})
+	a.on("GET", "/v1/history/*", endpoint{handle: a.getHistory, params: []string{"consistency", "recursive", "deleted", "limit", "before", "include"}})
+	a.on("DELETE", "/v1/history/*", endpoint{handle: a.deleteHistory, keyed: true, params: []string{"recursive"}})
+	a.on("POST", "/v1/revert/*", endpoint{handle: a.postRevert, params: []string{"to", "recursive", "dry_run", "unchanged_since"}})
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})
 

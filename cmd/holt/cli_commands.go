@@ -30,6 +30,9 @@ type clientCommands struct {
 	Find   findCmd   `cmd:"" group:"znodes" exits:"3,6,7" help:"Search the names and data of znodes."`
 	Watch  watchCmd  `cmd:"" group:"znodes" exits:"3,6,7" help:"Print changes as they happen, or run a command for each."`
 
+	History historyCmd `cmd:"" group:"znodes" exits:"3,6,7" help:"Show when and by whom a znode was changed."`
+	Revert  revertCmd  `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Return a znode or a subtree to an earlier state."`
+
 	unixCommands
 	Render  renderCmd  `cmd:"" group:"coordination" exits:"3,6,7" help:"Render a config file from znodes and reload a service."`
 	Session sessionCmd `cmd:"" group:"coordination" exits:"6,7" help:"Open, renew, close and inspect sessions."`

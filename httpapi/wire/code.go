@@ -25,6 +25,7 @@ const (
 	ReconfigInProgress   Code = "reconfig_in_progress"
 	ReconfigUnsafe       Code = "reconfig_unsafe"
 	SessionExpired       Code = "session_expired"
+	HistoryExpired       Code = "history_expired"
 	BadVersion           Code = "bad_version"
 	UserExists           Code = "user_exists"
 	TooLarge             Code = "too_large"

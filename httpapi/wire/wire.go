@@ -188,6 +188,8 @@ type Problem struct {
 	Results        []TxnError  `json:"results,omitempty"`         // for a transaction: the outcome of each op
 	Line           *int64      `json:"line,omitempty"`            // for an import: the line at which it stopped, starting at 1
 	Loaded         *TreeLoaded `json:"loaded,omitempty"`          // for an import: the work completed before the error
+	Oldest         *Moment     `json:"oldest,omitempty"`          // for history_expired: a state from which the read succeeds
+	Applied        *int        `json:"applied,omitempty"`         // for a revert: the changes that were applied before the error
 	Checks         []Check     `json:"checks,omitempty"`          // for /livez and /readyz: the results of all checks
 }
 

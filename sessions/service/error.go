@@ -50,6 +50,8 @@ type Error struct {
 	Replayed bool
 	// Applied means that the write was applied earlier, but its effects ended with its session.
 	Applied bool
+	// Oldest is a state in which the read would succeed, for the code HistoryExpired. It is nil if no history is kept.
+	Oldest *znode.Moment
 }
 
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Detail }

@@ -52,7 +52,7 @@ func (m *member) openNode() error {
 	m.leases.Start(m.node)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Logger: m.log, Reaped: m.metrics.observeReaped})
 	m.metrics.registerNode(m.node, m.leases, m.folder.Dir)
-	m.metrics.registry.MustRegister(quotaCollector{m.node})
+	m.metrics.registry.MustRegister(quotaCollector{m.node}, m.historyGauge())
 	m.metrics.registerStreams(m.hub)
 	m.metrics.registerPeers(mux)
 	m.registration = m.newRegistration()
