@@ -38,6 +38,8 @@ type Config struct {
 	Restore Restorer
 	// RestoreWithAccess replaces Restore if the request has with_access=true.
 	RestoreWithAccess Restorer
+	// Connections adds the connections of another protocol to the descriptions of sessions. It may be nil.
+	Connections ConnectionFinder
 
 	// AllowedHosts lists the names accepted in the Host header, in addition to localhost, loopback addresses, the
 	// address on which the request arrived and the hosts of members. Ports are ignored, and "*" allows every name.

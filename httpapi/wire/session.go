@@ -36,6 +36,8 @@ type Session struct {
 	From        string   `json:"from,omitempty"` // the IP address from which the session was opened
 	Ephemerals  []string `json:"ephemerals"`
 	Watches     []Watch  `json:"watches"`
+	// Connection is set if the session is connected to the ZooKeeper port of the member that responded.
+	Connection *SessionConnection `json:"connection,omitempty"`
 }
 
 // SessionRow is one element of Sessions. Its fields have the same meaning as in Session.
@@ -47,6 +49,8 @@ type SessionRow struct {
 	Name        string `json:"name,omitempty"`
 	From        string `json:"from,omitempty"`
 	Holds       *Holds `json:"holds,omitempty"` // set only with include=holds
+
+	Connection *SessionConnection `json:"connection,omitempty"`
 }
 
 // Holds describes the ephemeral znodes of a session that the caller can read: their number, and the first three paths.

@@ -74,7 +74,7 @@ func (m *member) drainZooKeeper(ctx context.Context) {
 	}
 }
 
-// zooKeeperConnection implements httpapi.Config.Connection.
+// zooKeeperConnection implements httpapi.ConnectionFinder.
 func (m *member) zooKeeperConnection(owner znode.Owner, maxWatches int) (service.Connection, bool) {
 	if m.zookeeper == nil {
 		return service.Connection{}, false

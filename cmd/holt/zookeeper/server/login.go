@@ -68,7 +68,11 @@ func (x *executor) rejectAnonymous(r *request) error {
 // recordFailure records a denial or a failed login.
 func (x *executor) recordFailure(r *request, err error) {
 	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", err)
-	x.c.server.service.AuditFailure(&x.c.caller, "read", r.opcode.String(), err)
+	access := "read"
+	if r.opcode.writes() {
+		access = "write"
+	}
+	x.service.AuditFailure(&x.c.caller, access, r.opcode.String(), err)
 }
 
 // whoAmI lists the identities of the connection, without password hashes.
