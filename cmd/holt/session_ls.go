@@ -10,7 +10,8 @@ import (
 
 type sessionLsCmd struct {
 	clientFlags
-	Long bool `short:"l" help:"Also show each session's client address and label."`
+	Long        bool `short:"l" help:"Also show each session's client address and label."`
+	Connections bool `short:"c" help:"Also show the member that each ZooKeeper client is connected to, and its number of watches. This asks every member in --endpoints, or all members with --discover."`
 }
 
 // Help returns the detailed description for --help.
@@ -25,10 +26,17 @@ func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
+	var connections map[string]*wire.SessionConnection
+	if cmd.Connections {
+		if connections, err = cmd.findConnections(ctx, c); err != nil {
+			return err
+		}
+	}
 	for s, err := range c.Sessions(ctx) {
 		if err != nil {
 			return err
 		}
+		s.Connection = cmp.Or(connections[s.Owner], s.Connection)
 		if cmd.JSON {
 			err = writeJSON(con.out, s)
 		} else {
@@ -43,6 +51,9 @@ func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 
 func (cmd *sessionLsCmd) line(s *wire.SessionRow) string {
 	line := fmt.Sprintf("%-10s %8s %8s  %s", s.Owner, span(&s.TimeoutMs), span(s.ExpiresInMs), stamp(s.Opened))
+	if cmd.Connections {
+		line += connectionColumns(s.Connection)
+	}
 	if cmd.Long {
 		line += fmt.Sprintf("  %-15s  %s", cmp.Or(s.From, "-"), cmp.Or(s.Name, "-"))
 	}
@@ -73,6 +84,9 @@ func (cmd *sessionShowCmd) Run(ctx context.Context, con *console) error {
 	}
 	defer c.Close()
 	s, err := c.Session(ctx, cmd.Session)
+	if err == nil {
+		err = cmd.addConnection(ctx, c, s)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -87,6 +101,9 @@ func writeSession(con *console, s *wire.Session) error {
 	lines := []line{{"owner", s.Owner}, {"timeout", span(&s.TimeoutMs)}, {"expires_in", span(s.ExpiresInMs)}, {"opened", stamp(s.Opened)}}
 	if s.Name != "" {
 		lines = append(lines, line{"name", s.Name})
+	}
+	if c := s.Connection; c != nil {
+		lines = append(lines, line{"connection", c.Address + " to " + c.Member})
 	}
 	for _, p := range s.Ephemerals {
 		lines = append(lines, line{"ephemeral", p})

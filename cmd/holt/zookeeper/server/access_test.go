@@ -1,0 +1,166 @@
+package server
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"testing"
+	"time"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/certs"
+	"holt/raftfsm/znode"
+	"holt/sessions/login"
+	"holt/sessions/service"
+)
+
+// plainUsers is a users file whose hashes are the passwords.
+type plainUsers map[string]string
+
+func (u plainUsers) Hash(user string) string       { return u[user] }
+func (plainUsers) Fits(hash, password string) bool { return hash != "" && hash == password }
+
+func onlyFor(id acl.ID) acl.List { return must(acl.NewList([]acl.Entry{{ID: id, Perms: acl.All}})) }
+
+func TestDigestLoginsAndACLs(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		owner, stranger := cluster.connect(0), cluster.connect(0)
+		stranger.ok(opAddWatch, "/", 1)
+		stranger.ok(opAddWatch, "/a", 0)
+		owner.ok(auth("super:test"))
+		owner.ok(auth("second:login"))
+		owner.ok(opAuth, 0, "ip", "")
+		owner.wantBody(owner.ok(opWhoAmI), 3, "digest", "super", "digest", "second", "ip", "192.0.2.1")
+		owner.ok(opCreate, "/a", "secret", creatorACL, 0)
+		owner.ok(create("/a/open", 0))
+
+		// The hash is the one from ZooKeeper's own tests.
+		m := owner.ok(opGetACL, "/a")
+		want(t, "entries", m.Int(), 2)
+		want(t, "first entry", string(m.Bytes(52)), string(encode(31, "digest", "super:D/InIHSb7yEEbrWz8b9l71RjZJU=")))
+
+		for _, request := range []encoded{
+			get("/a"), watching(opExists, "/a"), encode(opGetChildren, "/a", false), encode(opGetACL, "/a"), encode(opGetAllChildrenNumber, "/a"),
+			set("/a", ""), create("/a/b", 0), del("/a/open"), encode(opSetACL, "/a", openACL, -1),
+		} {
+			stranger.expect(codeNoAuth, request)
+		}
+		stranger.ok(opSetWatches, int64(0), []string{"/a"}, []string{"/a"}, []string{"/a"})
+		owner.ok(set("/a", "changed"))
+		stranger.wantEvents("NodeCreated /a/open") // As in ZooKeeper, only the znode's own ACL counts.
+
+		m = owner.ok(opSetACL, "/a", 2, 31, "digest", acl.OldDigestOf("super", "test").Name, 1, "ip", "192.0.2.0/24", 0)
+		want(t, "aversion", m.stat().Aversion, 1)
+		m = stranger.ok(opGetACL, "/a")
+		masked := encode(2, 31, "digest", "super:x", 1, "ip", "192.0.2.0/24")
+		want(t, "ACL without the admin permission", string(m.Bytes(len(masked))), string(masked))
+
+		stranger.expect(codeAuthFailed, opAuth, 0, "kerberos", "")
+		stranger.wantClosed(lingerTime)
+		want(t, "session after a failed login", handshake(t, cluster.dial(0), stranger).session, stranger.session)
+	})
+}
+
+func TestALoginAppliesOnlyToLaterRequests(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		cluster.write(znode.SetACLOp(znode.Root, onlyFor(acl.DigestOf("bob", "pw"))))
+		c := cluster.connect(0)
+		c.send(create("/a", 0), auth("bob:pw"), create("/a", 0))
+		for _, result := range []code{codeNoAuth, codeOK, codeOK} {
+			want(t, "code", c.response().code, result)
+		}
+	})
+}
+
+func TestThePortIsNoWayAroundRequiredLogins(t *testing.T) {
+	required := setup{service: func(c *service.Config) { c.Login.Users, c.Login.RequireLogin = plainUsers{"bob": "pw"}, true }}
+	withCluster(t, required, func(t *testing.T, cluster *testCluster) {
+		for _, request := range []encoded{get("/"), create("/a", 0), encode(opAddWatch, "/", 1), encode(opPing), multi(opMultiRead, get("/"))} {
+			c := cluster.connect(0)
+			c.expect(codeLoginRequired, request)
+			c.wantClosed(lingerTime)
+		}
+		want(t, "mntr", cluster.word(0, "mntr"), "mntr is not executed because it is not in the whitelist.\n")
+		c := cluster.connect(0)
+		c.ok(auth("bob:pw"))
+		c.expect(codeNoNode, get("/a"))
+
+		// Guesses are rate-limited. The client is then disconnected without a verdict, because its password was not checked.
+		for i := range login.MaxFailedLogins + 1 {
+			c := cluster.connectOver(cluster.dialFrom("192.0.2.66", 0))
+			if c.send(auth("bob:guess"+string(rune('a'+i))), create("/a", 0)); i < login.MaxFailedLogins {
+				want(t, "code of a wrong password", c.response().code, codeAuthFailed)
+			} else {
+				c.wantClosed(0)
+			}
+		}
+		c.expect(codeNoNode, get("/a"))
+	})
+}
+
+func TestThePortIsNoWayAroundPolicies(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		member, stranger := cluster.connect(0), cluster.connect(0)
+		member.ok(auth("pay:pw"))
+		member.ok(multi(opMulti, create("/pay", 0), create("/pay/key", 0)))
+		stranger.ok(opAddWatch, "/", 1)
+		stranger.ok(watching(opGetChildren, "/pay"))
+		cluster.write(znode.SetPolicyOp(znode.MustPath("/pay"), onlyFor(acl.DigestOf("pay", "pw"))))
+
+		for _, request := range []encoded{
+			get("/pay/key"), get("/pay/missing"), watching(opExists, "/pay/missing"), encode(opGetChildren, "/pay", false), encode(opGetACL, "/pay"),
+			encode(opGetAllChildrenNumber, "/pay"), encode(opAddWatch, "/pay", 1), set("/pay/key", ""), del("/pay/key"), create("/pay/new", 0),
+			create("/pay/", znode.EphemeralSequential), encode(opSetACL, "/pay", openACL, -1),
+		} {
+			stranger.expect(codeNoAuth, request)
+		}
+		stranger.wantBody(stranger.ok(multi(opMultiRead, get("/pay/key"))), failedItems(codeNoAuth))
+		stranger.wantBody(stranger.ok(multi(opMulti, encode(opCheck, "/pay/missing", -1))), failedItems(codeNoAuth))
+		stranger.send(set("/", ""), get("/pay/key"), encode(opExists, "/pay/missing", false), set("/", "")) // These reads join the batch.
+		for _, result := range []code{codeOK, codeNoAuth, codeNoAuth, codeOK} {
+			want(t, "code in a batch", stranger.response().code, result)
+		}
+		stranger.ok(opSetWatches, int64(0), []string{"/pay/key", "/pay/missing"}, []string{"/pay/key"}, []string{"/pay"})
+		member.ok(multi(opMulti, create("/pay/new", 0), set("/pay/key", "x"), del("/pay/key")))
+		stranger.wantEvents("NodeDataChanged /", "NodeDataChanged /")
+	})
+}
+
+func TestTLSAndClientCertificates(t *testing.T) {
+	var server *tls.Config
+	secure := setup{server: func(c *Config) { c.TLS = func() *tls.Config { return server } }}
+	withCluster(t, secure, func(t *testing.T, cluster *testCluster) {
+		ca, roots := must(certs.NewAuthority("test", time.Hour)), x509.NewCertPool()
+		caPEM, _, _ := ca.PEM()
+		roots.AppendCertsFromPEM(caPEM)
+		pair := func(cert, key []byte, err error) []tls.Certificate {
+			return []tls.Certificate{must(tls.X509KeyPair(must(cert, err), key))}
+		}
+		server = &tls.Config{
+			Certificates: pair(ca.IssueMember(certs.For{Name: "m", Hosts: []string{"member0"}, Life: time.Hour})),
+			ClientAuth:   tls.VerifyClientCertIfGiven, ClientCAs: roots,
+		}
+		dial := func(own []tls.Certificate) *tls.Conn {
+			return tls.Client(cluster.dial(0), &tls.Config{RootCAs: roots, ServerName: "member0", Certificates: own})
+		}
+
+		c := cluster.connectOver(dial(pair(ca.IssueClient(certs.For{Name: "bob", Life: 20 * time.Second}))))
+		c.wantBody(c.ok(opWhoAmI), 2, "x509", "CN=bob", "ip", "192.0.2.1")
+		c.ok(opAuth, 0, "x509", "")
+		c.ok(opCreate, "/a", "", creatorACL, 0)
+		anonymous := cluster.connectOver(dial(nil))
+		anonymous.expect(codeNoAuth, get("/a"))
+		anonymous.expect(codeAuthFailed, opAuth, 0, "x509", "")
+
+		foreign := must(certs.NewAuthority("test", time.Hour))
+		if handshake(t, dial(pair(foreign.IssueClient(certs.For{Name: "bob", Life: time.Hour}))), &client{}) != nil {
+			t.Error("a certificate from another CA was accepted")
+		}
+		if handshake(t, cluster.dial(0), &client{}) != nil || cluster.word(0, "srvr") != "" {
+			t.Error("a client without TLS was served")
+		}
+		want(t, "ruok without TLS", cluster.word(0, "ruok"), "imok")
+		c.wantClosed(21 * time.Second) // The certificate expires.
+	})
+	optional := setup{server: func(c *Config) { c.TLS, c.Plaintext = func() *tls.Config { return server }, true }}
+	withCluster(t, optional, func(t *testing.T, cluster *testCluster) { cluster.connect(0).ok(get("/")) })
+}

@@ -1,0 +1,156 @@
+package server
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+func TestABadFrameEndsOnlyItsConnection(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		bystander := cluster.connect(0)
+		for _, length := range []int{-1, 0, headerBytes - 1, MaxFrameBytes + 1} {
+			c := cluster.connect(0)
+			c.conn.Write(encode(frame(1, set("/", "x")), length, "junk"))
+			want(t, "code of the request before the bad frame", c.response().code, codeOK)
+			c.wantClosed(0)
+		}
+		for _, first := range []string{"GET / HTTP/1.1\r\n\r\n", "\x16\x03\x01\x00\x00", string(frame(0, 0)), string(encode(-1))} {
+			conn := cluster.dial(0)
+			conn.Write([]byte(first))
+			start := time.Now()
+			if readFrame(conn) != nil || time.Since(start) > 0 {
+				t.Errorf("a connection that began with %q was not closed at once", first)
+			}
+		}
+		largest := strings.Repeat("x", MaxFrameBytes-len(encode(0, set("/", ""))))
+		bystander.ok(set("/", largest))
+		want(t, "length of the largest data", len(bystander.ok(get("/")).Text()), len(largest))
+		bystander.ok(opPing)
+		synctest.Wait()
+		want(t, "bytes held by idle connections", cluster.members[0].service.Limits().InUse(limits.Bytes), 0)
+		want(t, "connections", cluster.members[0].server.Stats().Connections, 1)
+	})
+}
+
+func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
+	withCluster(t, setup{service: func(c *service.Config) { c.MaxDataBytes = 100_000 }}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		rejected := func(logged string, request encoded) {
+			t.Helper()
+			time.Sleep(warnInterval)
+			c.expect(codeBadArguments, request)
+			cluster.wantLogged(logged)
+		}
+		c.ok(set("/", strings.Repeat("x", 100_000)))
+		rejected("HOLT_MAX_DATA_BYTES", set("/", strings.Repeat("x", 100_001)))
+		c.ok(multi(opMulti, slices.Repeat([]encoded{encode(opCheck, "/", -1)}, znode.MaxTxnOps)...))
+		rejected("ops in one request", multi(opMulti, slices.Repeat([]encoded{set("/", "")}, znode.MaxTxnOps+1)...))
+		rejected("bytes in one response", multi(opMultiRead, slices.Repeat([]encoded{get("/")}, 200)...))
+
+		for first := 0; first < MaxConnectionWatches; first += 50_000 {
+			paths := make([]string, 50_000)
+			for i := range paths {
+				paths[i] = fmt.Sprint("/", first+i)
+			}
+			c.ok(opSetWatches, int64(0), nil, paths, nil)
+		}
+		c.expect(codeNoNode, watching(opExists, "/0")) // The connection already has this watch.
+		rejected("watches of one connection", watching(opExists, "/other"))
+		c.expect(codeBadArguments, opAddWatch, "/", 0)
+		want(t, "units of the watch pool", cluster.members[0].service.Limits().InUse(limits.ConnectionWatches), MaxConnectionWatches)
+		c.send(encode(opSetWatches, int64(0), nil, []string{"/other"}, nil))
+		c.wantClosed(0)
+	})
+}
+
+func TestAClientThatFallsTooFarBehindItsEventsIsDisconnected(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		slow, prompt, member := cluster.connect(0), cluster.connect(0), cluster.members[0]
+		slow.ok(opAddWatch, "/", 0)
+		prompt.ok(opAddWatch, "/", 0)
+		release := member.holdNext()
+		defer release()
+		slow.send(create("/a", 0)) // Events wait behind this write.
+		synctest.Wait()
+		member.server.watches.queuedEvents.Add(MaxEvents) // Other connections have used up the member's limit.
+		for range reservedEvents + 1 {
+			prompt.ok(set("/", ""))
+		}
+		slow.wantClosed(0)
+		want(t, "events of the other client", len(prompt.events), reservedEvents+1)
+	})
+}
+
+func TestThePortIsNoWayAroundAdmission(t *testing.T) {
+	small := setup{service: func(c *service.Config) { c.Limits.MaxRequests, c.Limits.MaxConnections = 4, 32 }}
+	withCluster(t, small, func(t *testing.T, cluster *testCluster) {
+		table, hog := cluster.members[0].service.Limits(), cluster.connect(0)
+
+		// The client's requests over another protocol fill the pool, so its requests here wait, although pings do not.
+		var elsewhere limits.Claim
+		table.Open(&elsewhere, cluster.members[0].server.sessionConns()[0].caller.Client(), time.Now())
+		want(t, "filling the pool", elsewhere.Acquire(limits.Requests, 4), nil)
+		hog.send(get("/"))
+		time.Sleep(testTimeout * 2 / 3)
+		cluster.connectOver(cluster.dialFrom("192.0.2.2", 0)).ok(set("/", "from a light client"))
+		want(t, "responses while the pool is full", len(hog.messages), 0)
+		if silence := time.Since(time.Unix(0, hog.lastHeard.Load())); silence > testTimeout/3 {
+			t.Errorf("the throttled client has heard nothing for %v", silence)
+		}
+		elsewhere.Close()
+		want(t, "data", hog.response().Text(), "from a light client")
+
+		opened := 0
+		for opened < 40 && handshake(t, cluster.dial(0), &client{timeout: testTimeout}) != nil {
+			opened++
+		}
+		if opened < 20 || opened > 32 {
+			t.Errorf("one address opened %d connections, where the limit is 32", opened)
+		}
+		cluster.connectOver(cluster.dialFrom("192.0.2.3", 0)).ok(get("/"))
+		hog.ok(get("/"))
+	})
+}
+
+func TestThePortIsNoWayAroundQuotas(t *testing.T) {
+	limited := setup{raft: raftfsmtest.Config{Capacity: raftfsm.Capacity{QuotaBytes: 4 << 20}}}
+	withCluster(t, limited, func(t *testing.T, cluster *testCluster) {
+		cluster.write(znode.SetQuotaOp(znode.MustPath("/q"), znode.QuotaLimits{Count: 2, Bytes: 10, Hard: true}))
+		c := cluster.connect(0)
+		c.ok(multi(opMulti, create("/q", 0), create("/q/a", 0)))
+		c.expect(codeQuotaExceeded, create("/q/b", 0))
+		c.expect(codeQuotaExceeded, set("/q/a", "more than ten bytes"))
+		c.wantBody(c.ok(multi(opMulti, set("/q", "x"), create("/q/b", 0))), failedItems(0, codeQuotaExceeded))
+
+		large := encode(opCreate, "/large-", strings.Repeat("x", 900_000), openACL, znode.PersistentSequential)
+		for range 4 {
+			c.ok(large)
+		}
+		c.expect(codeSystemError, large)
+		c.ok(del("/q/a"))
+	})
+}
+
+func TestAFullDiskRejectsOnlyTheWritesThatGrow(t *testing.T) {
+	withCluster(t, setup{raft: raftfsmtest.Config{DiskReserve: 1 << 20}}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(create("/old", 0))
+		cluster.Disk(0).SetFree(1)
+		time.Sleep(10 * time.Second)
+		c.send(create("/a", 0), get("/old"), del("/old"), multi(opMulti, create("/b", 0)))
+		for _, result := range []code{codeSystemError, codeOK, codeOK, codeSystemError} {
+			want(t, "code", c.response().code, result)
+		}
+		handshake(t, cluster.dial(0), c).expect(codeNoNode, get("/old"))
+	})
+}
