@@ -125,6 +125,30 @@ func TestThePortIsNoWayAroundPolicies(t *testing.T) {
 	})
 }
 
+func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		admin, root := cluster.members[0].service, cluster.superuser()
+		must(admin.SetUser(t.Context(), root, "solr", service.UserUpdate{Groups: []string{"search"}}))
+		token := must(admin.CreateToken(t.Context(), root, "solr", "", 0))
+		cluster.write(znode.SetPolicyOp(znode.MustPath("/solr"), onlyFor(acl.ID{Scheme: acl.Group, Name: "search"})))
+
+		c := cluster.connect(1)
+		c.expect(codeNoAuth, create("/solr", 0))
+		c.ok(auth("solr:" + token.Secret))
+		c.ok(opCreate, "/solr", "", creatorACL, 0)
+		entry := encode(1, 31, "user", "solr")
+		want(t, "ACL", string(c.ok(opGetACL, "/solr").Bytes(len(entry))), string(entry))
+		c.ok(opAddWatch, "/solr", 1)
+
+		c.silent.Store(true)
+		must(admin.RevokeToken(t.Context(), root, "solr", token.Hash.ID()))
+		c.wantClosed(time.Second)
+		c = handshake(t, cluster.dial(2), c)
+		c.expect(codeNoAuth, get("/solr"))
+		c.expect(codeAuthFailed, auth("solr:"+token.Secret))
+	})
+}
+
 func TestTLSAndClientCertificates(t *testing.T) {
 	var server *tls.Config
 	secure := setup{server: func(c *Config) { c.TLS = func() *tls.Config { return server } }}

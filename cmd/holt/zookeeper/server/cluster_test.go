@@ -22,9 +22,10 @@ import (
 
 // setup describes a test cluster. The zero value is one member with the default settings and the superuser root:secret.
 type setup struct {
-	raft    raftfsmtest.Config
-	service func(*service.Config)
-	server  func(*Config)
+	raft     raftfsmtest.Config
+	capacity raftfsm.Capacity
+	service  func(*service.Config)
+	server   func(*Config)
 }
 
 var threeMembers = setup{raft: raftfsmtest.Config{Members: 3}}
@@ -111,7 +112,7 @@ func (c *testCluster) attach(i int) raftfsmtest.Attachment {
 		m.server = Start(serverCfg, must(c.network.Listen(memberAddr(i))))
 		c.members[i] = m
 	}
-	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Opened: opened, Closed: func() {
+	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Capacity: c.setup.capacity, Opened: opened, Closed: func() {
 		m.server.Close()
 		hub.Close()
 		leases.Close()

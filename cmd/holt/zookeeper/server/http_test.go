@@ -48,7 +48,7 @@ func (h *httpClient) do(method, target string, result any) int {
 func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 	for library, style := range map[string]struct{ prefix, mark, query string }{
 		"Curator": {"_c_5d0b8a3e-7c1f-4e55-9a0c-1b2f3d4e5f60-lock-", "lock-", ""},
-		"kazoo":   {"f3b1c2d4e5a64789b0c1d2e3f4a5b6c7__lock__", "__lock__", "&mark=__lock__"},
+		"kazoo":   {"f3b1c2d4e5a64789b0c1d2e3f4a5b6c7__lock__", "__lock__", "&prefix=__lock__"},
 	} {
 		t.Run(library, func(t *testing.T) {
 			withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
@@ -77,11 +77,11 @@ func TestZooKeeperAndHTTPClientsShareALockQueue(t *testing.T) {
 				want(t, "HTTP responses while the first client holds the lock", len(acquired), 0)
 
 				first.ok(del(held))
-				want(t, "status of the HTTP lock", <-acquired/100, 2)
+				want(t, "status of the HTTP lock", <-acquired, http.StatusOK)
 				last.wantEvents()
 				want(t, "status of the release", web.do("DELETE", "/v1/locks/lock", nil)/100, 2)
 				last.wantEvents("NodeDeleted /lock/" + queue[1])
-				want(t, "status while the last client holds the lock", web.do("POST", "/v1/locks/lock?wait=0s"+style.query, nil), http.StatusConflict)
+				want(t, "status while the last client holds the lock", web.do("POST", "/v1/locks/lock?wait=0s"+style.query, nil), http.StatusAccepted)
 			})
 		})
 	}

@@ -123,7 +123,7 @@ func TestThePortIsNoWayAroundAdmission(t *testing.T) {
 }
 
 func TestThePortIsNoWayAroundQuotas(t *testing.T) {
-	limited := setup{raft: raftfsmtest.Config{Capacity: raftfsm.Capacity{QuotaBytes: 4 << 20}}}
+	limited := setup{capacity: raftfsm.Capacity{QuotaBytes: 4 << 20}}
 	withCluster(t, limited, func(t *testing.T, cluster *testCluster) {
 		cluster.write(znode.SetQuotaOp(znode.MustPath("/q"), znode.QuotaLimits{Count: 2, Bytes: 10, Hard: true}))
 		c := cluster.connect(0)
