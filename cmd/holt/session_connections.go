@@ -3,8 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,37 +17,23 @@ const (
 	connectionSearchTime = 5 * time.Second
 )
 
-// askEachMember calls ask concurrently with a client for each URL in --endpoints. With --discover, it also uses the URLs
-// that the members advertise. ask is responsible for its own errors, since one member's response may be enough.
-func (f clientFlags) askEachMember(ctx context.Context, first *client.Client, ask func(context.Context, *client.Client)) error {
-	urls := f.endpoints()
-	if f.Discover {
-		cluster, err := first.Cluster(ctx)
-		if err != nil {
-			return err
-		}
-		secure := strings.HasPrefix(urls[0], "https://")
-		for _, m := range cluster.Members {
-			if m.URL != "" && !slices.Contains(urls, m.URL) && (!secure || strings.HasPrefix(m.URL, "https://")) {
-				urls = append(urls, m.URL)
-			}
-		}
+// askEachMember calls ask concurrently with each client from connectEach. ask is responsible for its own errors, since
+// one member's response may be enough.
+func (f *clientFlags) askEachMember(ctx context.Context, ask func(context.Context, *client.Client)) error {
+	_, clients, err := f.connectEach(ctx)
+	for _, c := range clients {
+		defer c.Close()
+	}
+	if err != nil {
+		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectionSearchTime)
 	defer cancel()
 	var wg sync.WaitGroup
-	defer wg.Wait()
-	for _, url := range urls {
-		f.Endpoints, f.Discover = []string{url}, false
-		c, err := f.connect()
-		if err != nil {
-			return err
-		}
-		wg.Go(func() {
-			defer c.Close()
-			ask(ctx, c)
-		})
+	for _, c := range clients {
+		wg.Go(func() { ask(ctx, c) })
 	}
+	wg.Wait()
 	return nil
 }
 
@@ -60,10 +44,10 @@ func newerConnection(found, known *wire.SessionConnection) bool {
 
 // findConnections returns the connections of ZooKeeper sessions by their public names. A member that does not respond
 // contributes none.
-func (f clientFlags) findConnections(ctx context.Context, first *client.Client) (map[string]*wire.SessionConnection, error) {
+func (f *clientFlags) findConnections(ctx context.Context) (map[string]*wire.SessionConnection, error) {
 	var mu sync.Mutex // guards found
 	found := map[string]*wire.SessionConnection{}
-	err := f.askEachMember(ctx, first, func(ctx context.Context, c *client.Client) {
+	err := f.askEachMember(ctx, func(ctx context.Context, c *client.Client) {
 		for s, err := range c.Sessions(ctx) {
 			if err != nil {
 				return
@@ -79,12 +63,12 @@ func (f clientFlags) findConnections(ctx context.Context, first *client.Client) 
 }
 
 // addConnection adds the connection of a ZooKeeper session and its watches to s, if another member has them.
-func (f clientFlags) addConnection(ctx context.Context, first *client.Client, s *wire.Session) error {
+func (f *clientFlags) addConnection(ctx context.Context, s *wire.Session) error {
 	if s.Name != zooKeeperSessionName || s.Connection != nil {
 		return nil
 	}
 	var mu sync.Mutex // guards s.Connection and s.Watches
-	return f.askEachMember(ctx, first, func(ctx context.Context, c *client.Client) {
+	return f.askEachMember(ctx, func(ctx context.Context, c *client.Client) {
 		there, err := c.Session(ctx, s.Owner)
 		mu.Lock()
 		defer mu.Unlock()

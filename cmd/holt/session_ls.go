@@ -28,7 +28,7 @@ func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 	defer c.Close()
 	var connections map[string]*wire.SessionConnection
 	if cmd.Connections {
-		if connections, err = cmd.findConnections(ctx, c); err != nil {
+		if connections, err = cmd.findConnections(ctx); err != nil {
 			return err
 		}
 	}
@@ -85,7 +85,7 @@ func (cmd *sessionShowCmd) Run(ctx context.Context, con *console) error {
 	defer c.Close()
 	s, err := c.Session(ctx, cmd.Session)
 	if err == nil {
-		err = cmd.addConnection(ctx, c, s)
+		err = cmd.addConnection(ctx, s)
 	}
 	switch {
 	case err != nil:

@@ -38,10 +38,14 @@ func (m *member) openUsers() (err error) {
 
 // warnIfUnauthenticated logs a warning if other machines can reach the member and no authentication is configured.
 func (m *member) warnIfUnauthenticated() {
-	if isLoopback(m.cfg.HTTPAddr) || m.cfg.Super != "" || m.cfg.UsersFile != "" || m.cfg.TLSClientCA != "" {
+	if m.cfg.Super != "" || m.cfg.UsersFile != "" || m.cfg.TLSClientCA != "" {
 		return
 	}
-	m.log.Warn("any client that can reach this address has full access: neither HOLT_SUPER nor HOLT_USERS_FILE is set", "http", m.cfg.HTTPAddr)
+	for _, port := range [][2]string{{"http", m.cfg.HTTPAddr}, {"zookeeper", m.cfg.ZooKeeperAddr}} {
+		if protocol, addr := port[0], port[1]; addr != "" && !isLoopback(addr) {
+			m.log.Warn("any client that can reach this address has full access: neither HOLT_SUPER nor HOLT_USERS_FILE is set", protocol, addr)
+		}
+	}
 }
 
 // memberLogin returns the credentials that members use to call each other over HTTP, or empty strings if there is no

@@ -3,12 +3,16 @@ package server
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
+	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/certs"
 	"holt/raftfsm/znode"
+	"holt/sessions/audit"
 	"holt/sessions/login"
 	"holt/sessions/service"
 )
@@ -113,6 +117,7 @@ func TestThePortIsNoWayAroundPolicies(t *testing.T) {
 		} {
 			stranger.expect(codeNoAuth, request)
 		}
+		stranger.wantBody(stranger.ok(opGetAllChildrenNumber, "/"), 4) // /pay and the system znodes
 		stranger.wantBody(stranger.ok(multi(opMultiRead, get("/pay/key"))), failedItems(codeNoAuth))
 		stranger.wantBody(stranger.ok(multi(opMulti, encode(opCheck, "/pay/missing", -1))), failedItems(codeNoAuth))
 		stranger.send(set("/", ""), get("/pay/key"), encode(opExists, "/pay/missing", false), set("/", "")) // These reads join the batch.
@@ -146,6 +151,39 @@ func TestATokenWorksAsThePasswordUntilItIsRevoked(t *testing.T) {
 		c = handshake(t, cluster.dial(2), c)
 		c.expect(codeNoAuth, get("/solr"))
 		c.expect(codeAuthFailed, auth("solr:"+token.Secret))
+	})
+}
+
+func TestWritesDenialsAndFailedLoginsAreAudited(t *testing.T) {
+	var lines lockedBuffer
+	var log *audit.Log
+	audited := setup{service: func(c *service.Config) {
+		log = audit.New(audit.Config{Destination: &lines, Logger: c.Logger})
+		c.Audit, c.Login.Users = log, plainUsers{"bob": "correct horse"}
+	}}
+	withCluster(t, audited, func(t *testing.T, cluster *testCluster) {
+		defer log.Close()
+		bob, stranger := cluster.connect(0), cluster.connect(0)
+		bob.ok(auth("bob:correct horse"))
+		bob.send(encode(opCreate, "/a", "private data", creatorACL, 0), get("/a"), set("/a", "private data"))
+		time.Sleep(time.Second)
+		stranger.expect(codeNoAuth, get("/a"))
+		stranger.expect(codeNoAuth, set("/a", ""))
+		stranger.expect(codeAuthFailed, auth("bob:wrong horse"))
+		time.Sleep(time.Second)
+
+		var got []string
+		for line := range strings.Lines(lines.String()) {
+			var r audit.Record
+			want(t, "decoding a line", json.Unmarshal([]byte(line), &r), nil)
+			want(t, "origin", r.Protocol+" "+r.Address.String(), "zookeeper 192.0.2.1")
+			got = append(got, fmt.Sprint(r.User, " ", r.Op, r.Paths, " ", r.Result))
+		}
+		want(t, "records", strings.Join(got, ","),
+			" open_session[] ok, open_session[] ok,bob create[/a] ok,bob set[/a] ok, read[/a] no_auth, set[/a] no_auth, login[] auth_failed")
+		if text := lines.String() + cluster.log.String(); strings.Contains(text, "horse") || strings.Contains(text, "private") {
+			t.Error("a password or data was logged")
+		}
 	})
 }
 

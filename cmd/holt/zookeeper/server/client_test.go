@@ -131,6 +131,7 @@ type client struct {
 	timeout  time.Duration
 
 	messages  chan *message // everything except ping responses; closed at the end of the input
+	writing   chan struct{} // holds a token during a write
 	silent    atomic.Bool   // suspends the pings
 	lastHeard atomic.Int64  // in Unix nanoseconds
 	xid       int
@@ -170,7 +171,7 @@ func handshake(t *testing.T, conn net.Conn, previous *client) *client {
 		return nil
 	}
 	d := jute.NewDecoder(body[4:])
-	c := &client{t: t, conn: conn, lastZxid: previous.lastZxid, messages: make(chan *message, 1<<14)}
+	c := &client{t: t, conn: conn, lastZxid: previous.lastZxid, messages: make(chan *message, 1<<14), writing: make(chan struct{}, 1)}
 	c.timeout, c.session, c.password = time.Duration(d.Int())*time.Millisecond, d.Long(), d.Text()
 	ended := make(chan struct{})
 	go func() {
@@ -185,7 +186,7 @@ func handshake(t *testing.T, conn net.Conn, previous *client) *client {
 			case <-time.After(c.timeout / 3):
 			}
 			if !c.silent.Load() {
-				conn.Write(frame(-2, opPing))
+				c.write(frame(-2, opPing))
 			}
 		}
 	}()
@@ -218,7 +219,14 @@ func (c *client) send(requests ...encoded) {
 		c.xid++
 		b = append(b, frame(c.xid, r)...)
 	}
+	c.write(b)
+}
+
+// write keeps a ping from landing in the middle of a large request.
+func (c *client) write(b []byte) {
+	c.writing <- struct{}{}
 	c.conn.Write(b)
+	<-c.writing
 }
 
 // next returns the next response or event, or nil if the connection was closed.
@@ -227,10 +235,10 @@ func (c *client) next() *message {
 	select {
 	case m := <-c.messages:
 		if m != nil && m.xid != eventXid {
-			if c.answered++; m.xid != c.answered || m.zxid < c.lastZxid {
+			if c.answered++; m.xid != c.answered || m.zxid != 0 && m.zxid < c.lastZxid {
 				c.t.Fatalf("response %d has xid %d, and zxid %d after %d", c.answered, m.xid, m.zxid, c.lastZxid)
 			}
-			c.lastZxid = m.zxid
+			c.lastZxid = max(c.lastZxid, m.zxid)
 		}
 		return m
 	case <-time.After(time.Minute):

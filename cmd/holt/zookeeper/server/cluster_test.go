@@ -22,10 +22,11 @@ import (
 
 // setup describes a test cluster. The zero value is one member with the default settings and the superuser root:secret.
 type setup struct {
-	raft     raftfsmtest.Config
-	capacity raftfsm.Capacity
-	service  func(*service.Config)
-	server   func(*Config)
+	raft       raftfsmtest.Config
+	capacity   raftfsm.Capacity
+	service    func(*service.Config)
+	logsErrors bool
+	server     func(*Config)
 }
 
 var threeMembers = setup{raft: raftfsmtest.Config{Members: 3}}
@@ -82,6 +83,9 @@ func withCluster(t *testing.T, s setup, scenario func(*testing.T, *testCluster))
 			c.Eventually("the rules are in force", func() bool { return c.members[i].service.RequireRules("", znode.SeventhRules) == nil })
 		}
 		scenario(t, c)
+		if strings.Contains(c.log.String(), "level=ERROR") && !s.logsErrors {
+			t.Error("an error was logged")
+		}
 		if t.Failed() {
 			t.Log(c.log.String())
 		}

@@ -2,6 +2,7 @@ package server
 
 import (
 	"errors"
+	"runtime/debug"
 	"sync"
 	"time"
 
@@ -46,6 +47,7 @@ var executors = sync.Pool{New: func() any { return &executor{batch: new(service.
 // execute handles frames that arrived at the given time, and then sends the events that are due. The calling goroutine
 // must be the connection's executor.
 func (c *conn) execute(frames []byte, arrived time.Duration) {
+	defer c.closeOnPanic()
 	x := executors.Get().(*executor)
 	x.c, x.service, x.zxid = c, c.server.service, c.lastZxid.Load()
 	switch err := x.run(frames); {
@@ -63,6 +65,14 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 		x.out = nil
 	}
 	executors.Put(x)
+}
+
+// closeOnPanic confines a bug in handling a request to its connection, as net/http does.
+func (c *conn) closeOnPanic() {
+	if cause := recover(); cause != nil {
+		c.server.log.Error("panic while serving a ZooKeeper client", "remote", c.remote.String(), "panic", cause, "stack", string(debug.Stack()))
+		c.close()
+	}
 }
 
 func (x *executor) run(frames []byte) error {

@@ -112,7 +112,7 @@ func FuzzServer(f *testing.F) {
 		}
 		conn.Close()
 		s.Close()
-		if strings.Contains(log.String(), `msg="closed a ZooKeeper connection"`) {
+		if strings.Contains(log.String(), `msg="closed a ZooKeeper connection"`) || strings.Contains(log.String(), "level=ERROR") {
 			t.Errorf("a request failed unexpectedly: %s", log)
 		}
 		for pool := range limits.Pools() {

@@ -42,6 +42,17 @@ func TestABadFrameEndsOnlyItsConnection(t *testing.T) {
 	})
 }
 
+func TestAPanicEndsOnlyItsConnection(t *testing.T) {
+	withCluster(t, setup{logsErrors: true}, func(t *testing.T, cluster *testCluster) {
+		c, bystander := cluster.connect(0), cluster.connect(0)
+		cluster.members[0].interceptNext(func(func() ([]*znode.Result, error)) ([]*znode.Result, error) { panic("a bug") })
+		c.send(set("/", ""))
+		c.wantClosed(0)
+		cluster.wantLogged("a bug")
+		bystander.ok(set("/", ""))
+	})
+}
+
 func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
 	withCluster(t, setup{service: func(c *service.Config) { c.MaxDataBytes = 100_000 }}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
@@ -129,6 +140,7 @@ func TestThePortIsNoWayAroundQuotas(t *testing.T) {
 		c := cluster.connect(0)
 		c.ok(multi(opMulti, create("/q", 0), create("/q/a", 0)))
 		c.expect(codeQuotaExceeded, create("/q/b", 0))
+		cluster.wantLogged("hard quota of /q")
 		c.expect(codeQuotaExceeded, set("/q/a", "more than ten bytes"))
 		c.wantBody(c.ok(multi(opMulti, set("/q", "x"), create("/q/b", 0))), failedItems(0, codeQuotaExceeded))
 

@@ -14,7 +14,11 @@ import (
 func (x *executor) login(r *request) error {
 	err := x.c.addLogin(r.path, r.data)
 	if err == nil {
-		return x.respond(r.xid, codeOK)
+		// The zxid is 0, as in ZooKeeper. A client that reconnects logs in before it restores its watches, and must not
+		// conclude from this response that it has seen the events up to the current state.
+		x.start = len(x.out)
+		x.out = beginFrame(x.out, r.xid, 0, codeOK)
+		return x.end()
 	}
 	x.recordFailure(r, err)
 	if service.ErrorOf(err).Code != service.AuthFailed {

@@ -217,7 +217,8 @@ func (x *executor) getEphemerals(r *request) error {
 	return x.end()
 }
 
-// getAllChildrenNumber counts the descendants of a znode. As in ZooKeeper, only the znode itself must be readable.
+// getAllChildrenNumber counts the descendants of a znode. As in ZooKeeper, their ACLs do not matter, but the children of
+// a znode that a policy hides are left out.
 func (x *executor) getAllChildrenNumber(r *request) error {
 	t := x.find(r)
 	if t.code != codeOK {
@@ -230,7 +231,7 @@ func (x *executor) getAllChildrenNumber(r *request) error {
 		}
 		count = -1 // The scan includes the znode itself.
 		for n := range x.view.Tree.Within(t.path, "") {
-			if !inSystemTree(n.Path()) {
+			if p := n.Path(); p == t.path || !inSystemTree(p) && x.view.PolicyAllows(p.Parent(), acl.Read) {
 				count++
 			}
 		}

@@ -107,7 +107,8 @@ func TestSetWatchesReportsWhatChangedDuringAReconnect(t *testing.T) {
 		writer.ok(multi(opMulti, set("/set", "x"), del("/gone"), create("/parent/child", 0), create("/new", 0)))
 
 		c := handshake(t, cluster.dial(1), old)
-		c.ok(opSetWatches2, old.lastZxid, []string{"/same", "/set", "/gone", "/parent"}, []string{"/new", "/later"},
+		c.ok(auth("bob:pw")) // Its response must not advance the last zxid that the client has seen.
+		c.ok(opSetWatches2, c.lastZxid, []string{"/same", "/set", "/gone", "/parent"}, []string{"/new", "/later"},
 			[]string{"/same", "/parent", "/gone"}, []string{"/new"}, []string{"/parent"})
 		want(t, "events before the response", len(c.events), 5)
 		c.wantEvents("NodeDataChanged /set", "NodeDeleted /gone", "NodeCreated /new", "NodeChildrenChanged /parent", "NodeDeleted /gone")

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"math"
 
 	"holt/cmd/holt/zookeeper/jute"
@@ -338,6 +339,7 @@ func (x *executor) resultCode(res *znode.Result) code {
 	}
 	failed, detail := &res.Ops[res.Failed], res.Code.String()
 	if res.Code == znode.QuotaExceeded {
+		detail = cmp.Or(x.service.QuotaDetail(failed), "ephemeral znodes of one session")
 		x.c.claim.CountRejection()
 	}
 	x.c.warn("rejected a ZooKeeper request that exceeds a limit", "limit", detail, "path", failed.Path.String())
