@@ -1,0 +1,41 @@
+package zookeeper
+
+import (
+	"fmt"
+	"os/exec"
+	"regexp"
+	"testing"
+
+	"holt/tests/zookeeper/zktest"
+)
+
+// An operator who asks one member still finds the connection and the watches of a client of another member.
+func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
+	t.Parallel()
+	c := zktest.Start(t, bin, 3, nil)
+	asked, connected := c.Members[0], c.Members[1]
+	conn := zktest.Connect(t, roomyTimeout, zktest.Addr(connected))
+	_, _, _, err := conn.ExistsW("/config")
+	check(t, err)
+	_, _, _, err = conn.ChildrenW("/")
+	check(t, err)
+	c.Equal()
+
+	owner := fmt.Sprint("s", conn.SessionID())
+	for pattern, args := range map[string][]string{
+		`(?m)^` + owner + ` .*  ` + connected.Name + ` +2  127\.0\.0\.1 +zookeeper$`: {"ls", "-l", "--connections", "--discover"},
+		`(?m)^` + owner + ` .*  - +-$`: {"ls", "--connections"},
+		`connection +127\.0\.0\.1:\d+ to ` + connected.Name + `\nwatch +children /\nwatch +data /config\n`: {"show", owner, "--discover"},
+	} {
+		args = append(append([]string{"session"}, args...), "--endpoints", asked.URL)
+		out, err := exec.CommandContext(t.Context(), bin.Path, args...).CombinedOutput()
+		if err != nil || !regexp.MustCompile(pattern).Match(out) {
+			t.Errorf("holt %q: %v, and the output does not match %s:\n%s", args, err, pattern, out)
+		}
+	}
+	for metric, want := range map[string]float64{"holt_zookeeper_sessions": 1, "holt_zookeeper_watches": 2, `holt_zookeeper_requests_total{op="exists"}`: 1} {
+		if got := connected.Metric(metric); got != want {
+			t.Errorf("%s is %v, want %v", metric, got, want)
+		}
+	}
+}
