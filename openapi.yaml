@@ -4981,7 +4981,24 @@ components:
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
         ephemerals: {type: array, items: {type: string}, description: "The paths of the session's ephemeral znodes, sorted."}
-        watches: {type: array, items: {$ref: "#/components/schemas/Watch"}}
+        watches:
+          type: array
+          items: {$ref: "#/components/schemas/Watch"}
+          description: The session's replicated watches, followed by up to 10,000 watches of `connection`.
+        connection: {$ref: "#/components/schemas/SessionConnection"}
+    SessionConnection:
+      type: object
+      additionalProperties: false
+      description: >-
+        The session's connection to the ZooKeeper port. Connections and their watches are not replicated, so only the
+        member that the client is connected to reports them.
+      required: [member, protocol, address, opened, watches]
+      properties:
+        member: {type: string, description: "The name of the member that the client is connected to."}
+        protocol: {type: string, description: "The protocol of the connection, which is `zookeeper`."}
+        address: {type: string, description: "The IP address and port of the client."}
+        opened: {type: integer, minimum: 0, description: "When the connection was opened, in milliseconds since the Unix epoch."}
+        watches: {type: integer, minimum: 0, description: "The number of watches that the connection has."}
     Sessions:
       type: object
       additionalProperties: false
@@ -5000,6 +5017,7 @@ components:
               opened: {type: integer, minimum: 0}
               name: {$ref: "#/components/schemas/SessionLabel"}
               from: {$ref: "#/components/schemas/SessionFrom"}
+              connection: {$ref: "#/components/schemas/SessionConnection"}
               holds:
                 type: object
                 additionalProperties: false

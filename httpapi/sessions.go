@@ -113,7 +113,7 @@ func (a *API) getSession(req *request) error {
 	}
 	w := req.begin(http.StatusOK)
 	defer w.free()
-	w.b = appendSessionRow(append(w.b, '{'), live, leases)
+	w.b = a.appendConnection(appendSessionRow(append(w.b, '{'), live, leases), live.Owner)
 	w.b = append(w.b, `,"ephemerals":[`...)
 	n := 0
 	for p := range s.Sessions.Ephemerals(live.Owner) {

@@ -211,6 +211,7 @@ func (l *sessionList) write(page []sessionRank, next string) error {
 			its = leases[i : i+1]
 		}
 		w.b = appendSessionRow(append(w.b, '{'), l.state.Sessions.Get(owner), its)
+		w.b = l.req.api.appendConnection(w.b, owner)
 		if l.holds {
 			w.b = l.appendHolds(w.b, owner)
 		}

@@ -168,7 +168,7 @@ func (a *API) getSessionWatches(req *request) error {
 // appendWatches appends the session's watches that the caller may see, each as a wire.Watch.
 func (w *streamedResponse) appendWatches(s service.View, o znode.Owner, ref service.SessionRef) {
 	n := 0
-	for one := range s.Sessions.Watches(o) {
+	for one := range w.req.api.sessionWatches(s, o) {
 		if !s.CanSeeInSession(ref, one.Path) {
 			continue
 		}

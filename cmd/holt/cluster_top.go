@@ -86,7 +86,7 @@ func (cmd *topCmd) Run(ctx context.Context, con *console) error {
 
 // connectEach returns the names of the cluster's members, and a client for each URL to ask. Credentials are sent to the
 // URLs that the members advertise only with --discover.
-func (cmd *topCmd) connectEach(ctx context.Context) (names []string, clients []*client.Client, err error) {
+func (cmd *clientFlags) connectEach(ctx context.Context) (names []string, clients []*client.Client, err error) {
 	first, err := cmd.connect()
 	if err != nil {
 		return nil, nil, err
@@ -105,7 +105,7 @@ func (cmd *topCmd) connectEach(ctx context.Context) (names []string, clients []*
 		}
 	}
 	for _, url := range urls {
-		flags := cmd.clientFlags
+		flags := *cmd
 		flags.Endpoints, flags.Discover = []string{url}, false
 		c, err := flags.connect()
 		if err != nil {

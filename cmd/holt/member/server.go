@@ -61,7 +61,7 @@ func (m *member) openServer() error {
 			WaitingWrites: raftfsm.MaxProposals, WaitingWriteBytes: raftfsm.MaxProposalBytes, DiskReserveBytes: int64(m.cfg.DiskReserve),
 			Members: raftfsm.MaxMembers, Voters: raftfsm.MaxVoters,
 		},
-		Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
+		Connections: m.zooKeeperConnection, Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
 	})
 	if err != nil {
 		return err
