@@ -1,10 +1,6 @@
 package httpapi
 
-import (
-	"cmp"
-
-	"holt/sessions/limits"
-)
+import "holt/sessions/limits"
 
 // LimitsOf returns the pools of an API.
 func LimitsOf(a *API) *limits.Table { return a.limits }
@@ -16,7 +12,10 @@ func ExemptFromAdmission(a *API) {
 		exempt.uncounted = true // This also skips the steps that the handler below makes up for.
 		exempt.handle = func(req *request) error {
 			req.endpoint = e
-			if err := cmp.Or(req.authenticate(), req.checkHeaders()); err != nil {
+			if err := req.authenticate(); err != nil {
+				return err
+			}
+			if err := req.checkHeaders(); err != nil {
 				return err
 			}
 			return e.handle(req)
