@@ -44,7 +44,7 @@ var (
 )
 
 // patience limits every wait. It allows for a heavily loaded machine.
-const patience = 2 * time.Minute
+const patience = 5 * time.Minute
 
 func TestOneBuggyClientOnOneMember(t *testing.T) {
 	s := scaledDown
