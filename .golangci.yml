@@ -260,6 +260,7 @@ linters:
             - holt/raftfsm/znode
             - holt/tests
             - holt/cmd/holt/processtest
+            - holt/cmd/holt/zookeeper/jute
             - github.com/anishathalye/porcupine
             - github.com/chromedp/cdproto
             - github.com/chromedp/chromedp
