@@ -30,6 +30,7 @@ var newWrites = []struct{ method, target, body string }{
 	{"DELETE", "/v1/policies/pay", ""},
 	{"PUT", "/v1/policies/pay", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`},
 	{"PUT", "/v1/znodes/pay/secret?parents=true&acl=user:ann:cdrwa", "x"},
+	{"DELETE", "/v1/history/pay/secret", ""},
 	{"PUT", "/v1/quotas/pay", `{"count":100}`},
 	{"PUT", "/v1/tree/imported?preserve=true", `{"path":"/imported","mode":"persistent","data":"","null":true,"stat":{"version":3,"czxid":5,"mzxid":9000,"ctime":1,"mtime":2}}`},
 }
