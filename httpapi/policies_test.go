@@ -43,9 +43,9 @@ func (s *server) setPolicy(path string, g modelGrants) {
 
 // policyVault is like lair, but every znode has an open ACL and only a policy protects the subtree.
 func policyVault(t *testing.T) (s *server, annsSession string) {
-	s = start(t, withSuperuser)
-	s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
+	s = startWithHistory(t, withSuperuser)
 	s.do("PUT /v1/znodes/vault" + basic("ann") + "\n\n" + hush).is(201)
+	s.setPolicy("/vault", modelGrants{"ann": "cdrwa"})
 	s.do("PUT /v1/znodes/vault/" + hush + basic("ann") + "\n\n" + hush).is(201)
 	s.do("PUT /v1/znodes/plain\n\nx").is(201)
 	session := s.open()
