@@ -98,7 +98,7 @@ var walks = map[string][]string{
 	"DELETE /v1/sessions":      {"/v1/sessions?name=none"},
 
 	"GET /v1/history":           {"*/v1/history?recursive=true&include=data", "/v1/history?deleted=true"},
-	"GET /v1/history/{path}":    {"*/v1/history/vault?include=data", "*/v1/history/vault?recursive=true", "*/v1/znodes/vault?at=2", "*/v1/children/vault?at=2", "*/v1/tree?at=2"},
+	"GET /v1/history/{path}":    {"*/v1/history/vault?include=data", "*/v1/history/vault?recursive=true", "*/v1/znodes/vault?at=3", "*/v1/children/vault?at=3", "*/v1/tree?at=3"},
 	"DELETE /v1/history":        {"/v1/history?recursive=true"},
 	"DELETE /v1/history/{path}": {"/v1/history/vault?recursive=true"},
 	"POST /v1/revert":           {"/v1/revert?to=0&recursive=true&dry_run=true"},
