@@ -39,7 +39,7 @@ interface ApiResponse {
 
 /** The view that the UI shows, parsed from the URL fragment. */
 interface ViewAddress {
-  section: "tree" | "sessions" | "watches" | "events" | "cluster" | "compare"
+  section: "tree" | "sessions" | "watches" | "events" | "cluster" | "access" | "compare"
   path: string // the znode in the tree section, the session's owner in the sessions section, otherwise ""
   query: URLSearchParams
 }
@@ -130,6 +130,7 @@ interface Directory {
   path: string
   status: "loading" | "ready" | "gone" | "failed"
   problem: unknown
+  denied: boolean // the caller may not list the children; the rows are those that lead to readable subtrees
   count: number
   zxid: number
   stat: Stat | null
@@ -222,9 +223,36 @@ interface Subtree {
   commonAncestor(paths: string[]): string
 }
 
+// History.
+
+interface EncodedData { data?: string; encoding?: "utf8" | "base64" }
+/** A row of /v1/history. The data and the ACL are those after the change, and are present only on request. */
+interface HistoryChange extends EncodedData {
+  zxid: number; time: number; path: string; op: "create" | "set" | "set_acl" | "delete" | "erase"; version: number
+  user: string; address: string; unverified?: boolean; erased?: boolean; acl?: Acl
+}
+interface HistoryPage { since: { zxid: number; time: number }; changes: HistoryChange[]; next: string }
+/** The response of /v1/revert. */
+interface RevertPlan {
+  zxid: number; transactions: number; created: number; updated: number; deleted: number
+  changes: { op: "create" | "set" | "set_acl" | "delete"; path: string }[]
+}
+
+// Access.
+
+/** The permissions that the policy or the ACL at a path grants to the caller. */
+interface Grant { path: string; may: string }
+interface Policy extends Grant { acl: Acl }
+/** The response of /v1/whoami. It has access only if the request named a path. */
+interface WhoAmI { identities: { scheme: string; id: string }[]; access: Grant & { policy?: Grant; acl?: Grant } }
+interface Account { name: string; groups: string[]; has_password: boolean; tokens: number }
+interface Token { id: string; name?: string; created: string; expires?: string }
+
 // Sessions, watches and the cluster.
 
-interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] } }
+interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] }
+  connection?: { member: string; address: string; opened: number; watches: number } // set if a ZooKeeper client is connected to this member
+}
 interface LockEntry {
   path: string; owner: string; name?: string; from?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
   data?: string; encoding?: "utf8" | "base64"
@@ -257,7 +285,13 @@ interface Member {
   id: string; raft_addr: string; url: string; voter: boolean; observer: boolean; leader: boolean; reachable: boolean; ready: boolean
   zxid: number; lag: number; snapshot_zxid: number; snapshot_time: number; disk_free_bytes: number; disk_full: boolean; version: string; uptime_ms: number
 }
-interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[] }
+interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[]; state_bytes?: number; quota_bytes?: number }
+interface Quota { path: string; count?: number; bytes?: number; hard: boolean; used_count: number; used_bytes: number; exceeded: boolean }
+/** A row of /v1/clients. The rates are per second. */
+interface ClientUsage {
+  client: string; user?: string; address?: string; load: number; pool?: string
+  request_rate: number; byte_rate: number; rejection_rate: number; connections: number; streams: number; sessions: number; watches: number
+}
 interface Sample { name: string; labels: Record<string, string>; value: number }
 /** Aggregates the samples that have the name and whose labels pass the filter. */
 type SampleAggregator = (samples: Sample[], name: string, counts?: (labels: Sample["labels"]) => boolean) => number

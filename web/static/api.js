@@ -120,6 +120,19 @@ export class Api {
       }
     }
   }
+
+  /** Sends a write to a route that accepts no idempotency key. It is never retried, and its outcome is unknown unless
+   * the entire response arrives.
+   * @param {string} method @param {string} url @param {RequestOptions} [options] */
+  async writeOnce(method, url, options) {
+    if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
+    try {
+      const text = await (await this.request(method, url, options)).text()
+      return { json: async () => JSON.parse(text) }
+    } catch (err) {
+      throw err instanceof Problem && ["unreachable", "cancelled"].includes(err.code) ? new Problem({ code: "outcome_unknown", status: 504 }) : err
+    }
+  }
 }
 
 /** Awaits a response body, and throws a Problem if the connection breaks.

@@ -1,4 +1,4 @@
-// The Cluster view: the members, and the load, readiness and limits of the member that serves the UI.
+// The Cluster view: the members and quotas, and the clients, load, readiness and limits of the member that serves the UI.
 
 import { h, fill } from "./dom.js"
 import { visible } from "./path.js"
@@ -10,6 +10,8 @@ import { poll } from "./poll.js"
 import { cell, POLL_MS, tableHead, quiet } from "./listing.js"
 import { faultTolerance } from "./health.js"
 import { chart } from "./chart.js"
+import { clientList } from "./clients.js"
+import { quotaList, stateSize } from "./quotas.js"
 import { metrics, quantile, since, sum } from "./metrics.js"
 
 // Polling intervals in ms.
@@ -43,6 +45,7 @@ function members(c) {
     c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}. `, faultTolerance(c.members))
       : h("p", { class: "notice" }, h("strong", null, "There is no leader. "), "Writes fail and sessions do not expire. Reads work, but may be stale. Check that most voters are running and can reach the Raft addresses below."),
     table("Members", rows, ["Member", "Role", "Address", "State", "zxid", "Disk free", "Last snapshot", "Version, uptime"]),
+    stateSize(c),
     quiet(`Reported by member ${visible(c.name)}, ${localTime(Date.now())}.`),
   ]
 }
@@ -56,7 +59,7 @@ const factMetrics = "start_time_seconds resident_memory_bytes znodes ephemerals 
 const facts = (s) => table("This member", factMetrics.map((name) => [name.replace(/_(bytes|seconds)$/, "").replaceAll("_", " "), formatByUnit(name, sum(s, "holt_" + name) + sum(s, "process_" + name))]))
 
 // The charts exclude streams, which last as long as the client reads, and the UI's own monitoring requests.
-const counted = (/** @type {Sample["labels"]} */ l) => !/^\/(metrics|ui|readyz|livez|v1\/watch|v1\/pipeline)|events$/.test(l.route)
+const counted = (/** @type {Sample["labels"]} */ l) => !/^\/(metrics|ui|readyz|livez|v1\/clients|v1\/quotas|v1\/watch|v1\/pipeline)|events$/.test(l.route)
 
 /** Charts this member's load from successive scrapes of its metrics. */
 function loadCharts() {
@@ -90,13 +93,18 @@ export function clusterView(app) {
   const name = `member ${app.config.member}`
   const verbose = { query: { verbose: true } }
   const charts = loadCharts()
-  const opened = h("div")
+  const opened = h("div"), clients = h("div")
+  const showClients = () => fill(clients, clientList(app))
+  addEventListener("holt-login", showClients)
+  showClients()
   const folded = h("details", { class: "card", ontoggle: () => fill(opened, folded.open && poll(LIMITS_EVERY, () => fetchLimits(app), (all, body) =>
     fill(body, table("Limits", Object.entries(all).map(([name, n]) => [h("code", null, name), formatByUnit(name, n)])))).element) }, h("summary", null, "Limits"), opened)
-  app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits")].map((url) => curl("GET", url)))
+  app.shell.curl([api.url("/v1/cluster", undefined, verbose.query), api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits"),
+    api.url("/v1/clients"), api.url("/v1/quotas", undefined, { all: true })].map((url) => curl("GET", url)))
   return {
     element: h("section", { class: "page" }, h("h2", null, "Cluster"), card("Members", POLL_MS, () => api.get("/v1/cluster", undefined, verbose), members), charts.element,
       quiet(`The charts cover only ${name} and are updated every two seconds. Latency excludes streams, long polls and lock waits.`),
+      h("section", { class: "card", "aria-label": "Heaviest clients" }, h("h3", null, "Heaviest clients"), clients),
       h("div", { class: "pair" }, card(`Load on ${name}`, METRICS_EVERY, () => metrics(app), (samples) => {
         charts.add(samples)
         return facts(samples)
@@ -106,8 +114,8 @@ export function clusterView(app) {
       }), (readiness) => [
         h("p", null, readiness.ok ? "The member is ready to serve requests." : bad("The member is not ready to serve requests.")),
         table("Checks", readiness.checks.map((/** @type {{name: string, ok: boolean, detail: string}} */ c) => [c.name, c.ok ? "passing" : bad("failing"), visible(c.detail)])),
-      ])), folded),
+      ])), h("section", { class: "card", "aria-label": "Subtree quotas" }, h("h3", null, "Subtree quotas"), quotaList(app, "")), folded),
     update() {},
-    close() {},
+    close: () => removeEventListener("holt-login", showClients),
   }
 }

@@ -1,6 +1,6 @@
 // The details of one difference between two trees: the data side by side, and any other attributes that differ.
 
-import { identityLabel } from "./acl-panel.js"
+import { identityLabel } from "./acl-editor.js"
 import { progress } from "./helpers.js"
 import { bytesOf } from "./api.js"
 import { diffView, hunksView } from "./text-diff.js"
@@ -17,7 +17,7 @@ const HEX_MAX = 64 << 10 // the maximum number of bytes of binary data that are 
 /** @typedef {import("./comparison.js").Comparison} Comparison */
 /** @typedef {import("./tree-diff.js").Difference} Difference */
 
-/** Makes data readable by decompressing it and showing binary data in hexadecimal. @param {TreeLine} line */
+/** Makes data readable by decompressing it and showing binary data in hexadecimal. @param {EncodedData} line */
 async function readable(line) {
   const { text, bytes, gzipped: gzipped } = await toDraft(bytesOf(line))
   return { text: text ?? hexLines(bytes, 0, HEX_MAX), note: text === undefined ? `Binary data; at most the first ${size(HEX_MAX)} are shown. ` : gzipped ? "Decompressed from gzip. " : "" }
@@ -65,9 +65,15 @@ function attributeTable({ what }, a, b) {
 /** @param {Difference} d @param {TreeLine[]} lines */
 async function dataView(d, lines) {
   if (lines[1] && !d.what.includes("data")) return h("p", { class: "quiet" }, "The data is the same.")
+  return dataDiff(lines, d.a ? "-" : "+")
+}
+
+/** Shows the differences between two values, or one value that was added or removed.
+ * @param {EncodedData[]} lines @param {"+" | "-"} sign the sign of a single value */
+export async function dataDiff(lines, sign) {
   const read = await Promise.all(lines.map(readable)), { texts, note } = formatted(read.map((r) => r.text))
   const notes = [...new Set(read.map((r) => r.note))].join("") + note
   const [one, two] = texts
-  const view = two !== undefined ? diffView(one, two) : one ? hunksView("Data", [{ same: false, sides: [{ sign: d.a ? "-" : "+", lines: one.split("\n"), at: 0 }] }]) : h("p", { class: "quiet" }, "The znode has no data.")
+  const view = two !== undefined ? diffView(one, two) : one ? hunksView("Data", [{ same: false, sides: [{ sign, lines: one.split("\n"), at: 0 }] }]) : h("p", { class: "quiet" }, "The znode has no data.")
   return [notes && h("p", { class: "quiet" }, notes), view]
 }

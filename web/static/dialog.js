@@ -12,7 +12,8 @@ import { asProblem, problemBox, errorMessage } from "./problems.js"
 
 /** Opens a dialog. Enter activates the first button of kind main or danger. guard describes the work that closing the
  * dialog would lose, or returns "".
- * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void}} d */
+ * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void,
+ *   closeLabel?: string}} d */
 export function openDialog(d) {
   const error = h("p", { class: "error", role: "alert" })
   const heading = h("h2", { id: uniqueId("dialog") }, d.title)
@@ -46,7 +47,7 @@ export function openDialog(d) {
   const form = h("form", { method: "dialog", onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); if (first) press(first) } },
     heading, h("div", { class: "dialog-body" }, d.body), error,
     h("div", { class: "dialog-buttons" }, buttons,
-      h("button", { type: "button", class: "plain", onclick: cancel }, d.buttons.length ? "Cancel" : "Close")))
+      h("button", { type: "button", class: "plain", onclick: cancel }, d.closeLabel || (d.buttons.length ? "Cancel" : "Close"))))
   const element = h("dialog", { class: d.wide ? "wide" : null, "aria-labelledby": heading.id, oncancel: (/** @type {Event} */ e) => { e.preventDefault(); cancel() }, onclose: close,
     // Browsers fire the cancel event only for the first of two consecutive Escape presses.
     onkeydown: (/** @type {KeyboardEvent} */ e) => { if (e.key === "Escape" && !e.isComposing) e.preventDefault(), cancel() } }, form)

@@ -2,6 +2,7 @@
 // state that is at least as recent as the event.
 
 import { base, join, parent, sequence } from "./path.js"
+import { reachableChildren, unreadableChild } from "./readable.js"
 
 export const PAGE = 200 // rows
 export const SORT_MAX = 5000 // the most children that can be sorted other than by name, which requires reading all of them
@@ -14,9 +15,6 @@ const keys = /** @type {Record<Sort["by"], (r: Row) => number>} */ ({
   name: () => 0, created: (r) => r.stat.czxid, modified: (r) => r.stat.mzxid, version: (r) => r.stat.version,
   children: (r) => r.stat.num_children, size: (r) => r.stat.data_length, sequence: (r) => sequence(r.name) })
 
-/** The placeholder stat of a znode that the caller may not read. */
-const unreadableStat = { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 }
-
 const fingerprint = (/** @type {Row} */ r) => JSON.stringify([r.stat, r.mode, r.ttl_ms])
 
 /** Implements Directory. Sorted by name, it has pages of PAGE rows. In any other order it has a single page.
@@ -28,6 +26,7 @@ export class Dir {
     this.path = path
     this.status = /** @type {Directory["status"]} */ ("loading")
     this.problem = /** @type {unknown} */ (null)
+    this.denied = false // whether the caller may not list the children, so that only those on the way to readable subtrees are known
     this.count = 0
     this.reportedCount = 0 // the count last reported to listeners
     this.zxid = -1 // the zxid of the latest read, or -1 if the cache is invalid
@@ -260,10 +259,15 @@ export class Dir {
   async read(query, k = 0) {
     const { epoch } = this
     const { api } = this.store
-    const a = await api.request("GET", api.url("/v1/children", this.path, { ...query, include: "stat" }))
-    const body = await a.json()
+    const a = await api.request("GET", api.url("/v1/children", this.path, { ...query, include: "stat" })).catch((err) => (err.code === "no_auth" ? null : Promise.reject(err)))
+    const body = a ? { ...await a.json(), zxid: a.zxid } : await reachableChildren(api, this.path, query)
     if (body.left_out) body.children = await this.withUnreadable(query, body.children)
-    return epoch === this.epoch ? [{ ...body, k, zxid: a.zxid }] : []
+    if (epoch !== this.epoch) return []
+    if (this.denied !== !a) {
+      this.denied = !a
+      this.store.say("shape", this.path)
+    }
+    return [{ ...body, k }]
   }
 
   /** Lists the children by name, with placeholders for those that the caller may not read.
@@ -271,7 +275,7 @@ export class Dir {
   async withUnreadable(query, known) {
     const { children } = await this.store.api.get("/v1/children", this.path, { query })
     const rows = new Map(known.map((c) => [c.name, c]))
-    return children.map((/** @type {string} */ name) => rows.get(name) || { name, mode: "persistent", ttl_ms: 0, stat: { ...unreadableStat }, unreadable: true })
+    return children.map((/** @type {string} */ name) => rows.get(name) || unreadableChild(name))
   }
 
   /** Reads pages and installs them together. @param {number[]} pages */

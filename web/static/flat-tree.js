@@ -86,7 +86,7 @@ export class FlatTree {
   measure(b = this.root) {
     const d = this.store.directory(b.path)
     b.count = d ? d.count : 0
-    b.note = d && ((d.status === "loading" && !d.count) || d.status === "failed" || d.status === "gone") ? 1 : 0
+    b.note = d && ((d.status === "loading" && !d.count) || d.denied || d.status === "failed" || d.status === "gone") ? 1 : 0
     b.rows = b.note + b.count
     for (const k of b.children) {
       k.at = d?.count ? d.indexOf(base(k.path)) : -1
@@ -100,7 +100,7 @@ export class FlatTree {
   at(i) {
     if (i > 0) return this.itemIn(this.root, i - 1)
     const d = this.store.directory("/")
-    const row = d?.stat ? { name: "/", path: "/", stat: d.stat, mode: /** @type {Mode} */ ("persistent"), ttl_ms: 0, zxid: d.zxid, flash: 0 } : undefined
+    const row = d?.stat ? { name: "/", path: "/", stat: d.stat, mode: /** @type {Mode} */ ("persistent"), ttl_ms: 0, zxid: d.zxid, flash: 0, unreadable: d.denied } : undefined
     return { key: "/", path: "/", dir: "", row, level: 1, pos: 1, size: 1, open: true }
   }
 

@@ -45,6 +45,10 @@ export const pathList = (paths) => h("ul", { class: "paths" }, paths.slice(0, LI
 /** Creates a small button. @param {string} text @param {() => void} onclick */
 export const button = (text, onclick) => h("button", { type: "button", class: "small", onclick }, text)
 
+/** Creates a small button that is hidden in read-only mode.
+ * @param {string} text @param {string} label the accessible name, or "" to use the text @param {() => void} onclick */
+export const writeButton = (text, label, onclick) => h("button", { type: "button", class: "small writes", "aria-label": label || null, onclick }, text)
+
 /** Creates a text input without spell checking or autocompletion.
  * @param {string} value @param {Record<string, any>} [options] */
 export const input = (value, options) => h("input", { class: "path", spellcheck: "false", autocomplete: "off", value,

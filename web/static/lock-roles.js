@@ -1,6 +1,6 @@
 // Tells the locks that sessions hold from the locks that they wait for. Both are ephemeral znodes in a lock's queue.
 
-import { isLockEntryName, parent } from "./path.js"
+import { isForeignReaderName, isLockEntryName, parent } from "./path.js"
 
 export const MAX_LOCKS = 50 // locks that are looked up per refresh
 const MAX_ENTRIES = 200 // queue entries that are read per lock
@@ -20,6 +20,7 @@ export async function lockRoles(api, paths) {
     if (!queue) return "unknown"
     const isEntry = (/** @type {LockEntry} */ e) => e.path === path
     if (queue.holders.some(isEntry)) return "held"
+    if (isForeignReaderName(path)) return "unknown"
     // Holders are listed first, so if the listing was cut off among the waiters, the remaining entries wait too.
     const cutOff = queue.places > queue.holders.length + queue.waiting.length
     return queue.waiting.some(isEntry) || (cutOff && queue.waiting.length > 0) ? "waiting" : "unknown"

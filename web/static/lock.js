@@ -3,7 +3,7 @@
 import { elidedName } from "./helpers.js"
 import { fill, h } from "./dom.js"
 import { cell, tableHead, labelled, PAGE, quiet, shortZnodeLink } from "./listing.js"
-import { base } from "./path.js"
+import { base, isForeignReaderName } from "./path.js"
 import { reconcile, poll } from "./poll.js"
 import { link } from "./route.js"
 import { age } from "./stat.js"
@@ -39,7 +39,8 @@ export function lockQueue(app, path) {
     const all = [...holders.map((p) => ({ ...p, position: "Holder" })), ...waiting.map((p, i) => ({ ...p, position: i ? `Waiting, no. ${i + 1}` : "Next" }))]
     if (!table.isConnected) fill(body, summary, table)
     table.hidden = !places
-    fill(summary, !places ? "This znode has no lock holders or waiters." : places > all.length ? `Showing the first ${all.length} of ${count(places)} queue entries.` : `${holders.length} holding, ${waiting.length} waiting.`)
+    fill(summary, !places ? "This znode has no lock holders or waiters." : places > all.length ? `Showing the first ${all.length} of ${count(places)} queue entries.` : `${holders.length} holding, ${waiting.length} waiting.`,
+      waiting.some((p) => isForeignReaderName(p.path)) && " A Curator or kazoo reader that is listed as waiting holds the lock too if only readers are ahead of it.")
     reconcile(rows, all, (p) => p.fencing_token + p.path, (p) => updateRow(labelled(columns, row(p)), p), updateRow)
   })
 }

@@ -21,10 +21,10 @@ import { failoverNotice, viewUrlAt } from "./failover-notice.js"
 const sections = {
   sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
   events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
-  compare: async () => (await import("./compare-view.js")).compareView,
+  access: async () => (await import("./access.js")).accessView, compare: async () => (await import("./compare-view.js")).compareView,
 }
-const lazyModules = [...Object.values(sections), () => import("./login-dialog.js"), () => import("./acl-panel.js"), () => import("./lock.js")]
-const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", compare: "Compare" }
+const lazyModules = [...Object.values(sections), () => import("./login-dialog.js"), () => import("./acl-panel.js"), () => import("./lock.js"), () => import("./history.js")]
+const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", access: "Access", compare: "Compare" }
 
 const RETRY_MS = 3000 // ms before a failed start is retried
 const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
@@ -75,6 +75,9 @@ async function start() {
     guards: new Set(), readOnly: () => config.read_only || settings.get("read_only") === "yes",
   })
   api.readOnly = app.readOnly
+  const markReadOnly = () => document.body.classList.toggle("read-only", app.readOnly())
+  addEventListener("holt-readonly", markReadOnly)
+  markReadOnly()
   app.route.unsavedWork = () => [...app.guards].map((g) => g()).find(Boolean) || ""
   addEventListener("beforeunload", (e) => {
     if (app.route.unsavedWork()) e.preventDefault()
@@ -139,7 +142,7 @@ function listenToKeys(app, shell) {
     const target = /** @type {HTMLElement} */ (e.target)
     if (e.ctrlKey || e.metaKey || e.altKey || target.closest("input, textarea, select, dialog, [contenteditable]")) return
     if (e.timeStamp - g < 1500) { // event timestamps are unaffected by a busy main thread
-      const to = /** @type {Record<string, ViewAddress["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster" })[e.key]
+      const to = /** @type {Record<string, ViewAddress["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster", a: "access" })[e.key]
       g = -Infinity
       if (to) {
         e.preventDefault()

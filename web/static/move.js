@@ -6,10 +6,13 @@ import { curl } from "./curl.js"
 import { field, fill, h } from "./dom.js"
 import { openDialog } from "./dialog.js"
 import { pageSession } from "./page-session.js"
-import { isBelow, pathError, sequence } from "./path.js"
+import { isBelow, pathError, sequence, visible } from "./path.js"
+import { policyChangeWarning } from "./policy-change.js"
 import { problemBox } from "./problems.js"
 import { dataSize, restoreCounters, splitEphemerals, readTree, localError, samplePaths, copyTransaction } from "./subtree.js"
 import { plural, size } from "./format.js"
+
+const DEBOUNCE = 300 // ms after a keystroke until the policy of the new path is looked up
 
 /** Opens the dialog for moving a subtree. @type {OnPath} */
 export const moveDialog = (app, path) => copyDialog(app, path, true)
@@ -26,6 +29,8 @@ function copyDialog(app, path, moves) {
   // The znodes to create. It is empty until the subtree has been read.
   let lines = /** @type {TreeLine[]} */ ([])
   let reading = Promise.resolve()
+  const policyNotice = h("div", { role: "status" }), accept = checkbox(`${label} despite the different policy`)
+  let shownWarning = "", typing = 0
 
   function refresh() {
     fill(notes, progress()) // the previous summary is out of date
@@ -54,6 +59,25 @@ function copyDialog(app, path, moves) {
       lost.length > 0 && h("p", { class: "notice" }, `${plural(lost.length, "ephemeral")} of other sessions will not be copied.`),
       kept.some((l) => sequence(l.path) >= 0) && h("p", { class: "notice" }, "Sequential names and their counters are kept."))
     draw()
+    previewPolicy()
+  }
+  /** Shows whether the policy would change, and returns the warning. A new warning must be accepted again.
+   * @param {string} target */
+  async function checkPolicy(target) {
+    const warning = pathError(target) || target === path ? "" : await policyChangeWarning(app.api, lines.map((l) => l.path), path, target)
+    if (target !== to.value || warning === shownWarning) return warning
+    shownWarning = warning
+    accept.box.checked = false
+    fill(policyNotice, warning && [h("p", { class: "notice" }, visible(warning)), accept.element])
+    return warning
+  }
+  function previewPolicy() {
+    checkPolicy(to.value).catch(() => {}) // run checks again and reports the error
+  }
+  function onInput() {
+    draw()
+    clearTimeout(typing)
+    typing = window.setTimeout(previewPolicy, DEBOUNCE)
   }
   const json = () => copyTransaction(lines, path, to.value, moves, parents.box.checked)
   const ephemeral = () => lines.some((l) => l.mode === "ephemeral")
@@ -66,6 +90,8 @@ function copyDialog(app, path, moves) {
     rejectIf(to, pathError(to.value))
     rejectIf(to, (to.value === path || moves && isBelow(to.value, path)) && "Enter a different path. A znode cannot move below itself.")
     const target = to.value, { ops } = json() // the inputs may change during the requests
+    const warning = await checkPolicy(target)
+    rejectIf(accept.box, !!warning && !(warning === shownWarning && accept.box.checked) && "The new path is under a different policy. Confirm that above, or choose another path.")
     try {
       await checkAcls()
       await txn(app, ops, ephemeral() ? own.id : "")
@@ -79,8 +105,8 @@ function copyDialog(app, path, moves) {
     showZnode(app, target)
   }
   openDialog({
-    title: `${label} a znode`, buttons: [{ label, kind: "main", run }],
-    body: [h("div", { oninput: draw }, h("p", null, pathText(path), " and everything below it"), field("New path", to), parents.element, notes), box.element],
+    title: `${label} a znode`, buttons: [{ label, kind: "main", run }], closed: () => clearTimeout(typing),
+    body: [h("div", { oninput: onInput }, h("p", null, pathText(path), " and everything below it"), field("New path", to), parents.element, notes, policyNotice), box.element],
   })
   refresh()
 }

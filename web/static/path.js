@@ -91,7 +91,12 @@ export function sequence(name) {
 }
 
 /** Reports whether a path is named like a lock queue entry of holt, Curator or kazoo. @param {string} path */
-export const isLockEntryName = (path) => /(lock|latch)[-_]+\d{10,}$/.test(path)
+export const isLockEntryName = (path) => /((lock|latch)[-_]+|__(READ|WRIT)__)\d{10,}$/.test(path)
+
+/** Reports whether a path is named like a reader's entry in a read-write lock of Curator or kazoo. The server's queue
+ * treats it as exclusive, although its own library lets several readers hold the lock.
+ * @param {string} path */
+export const isForeignReaderName = (path) => /__(READ|rlock)__\d{10,}$/.test(path)
 
 /** Reports whether a znode is an entry in a lock queue. @param {Znode} z */
 export const isLockEntry = (z) => !!z.stat.ephemeral_owner && isLockEntryName(z.path)

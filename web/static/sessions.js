@@ -12,6 +12,7 @@ import { cell, POLL_MS, listing, PAGE, quiet, shortZnodeLink, znodeLink } from "
 import { lockRoles } from "./lock-roles.js"
 import { parent } from "./path.js"
 import { pageSession } from "./page-session.js"
+import { connectionDetails, connectionSummary } from "./zookeeper-session.js"
 
 const DEBOUNCE = 250 // ms after a keystroke in the filter
 const FILTER_MAX = 256 // characters
@@ -72,7 +73,7 @@ const urlOf = (app, owner) => app.api.url("/v1/sessions/" + encodeURIComponent(o
 function detail(app, owner, ended, close) {
   const url = urlOf(app, owner)
   const left = h("strong")
-  const facts = h("p")
+  const facts = h("p"), connection = h("p")
   const held = pathSection("held lock", "held locks")
   const awaited = pathSection("awaited lock", "awaited locks")
   const ephemerals = pathSection("ephemeral znode", "ephemeral znodes")
@@ -93,11 +94,13 @@ function detail(app, owner, ended, close) {
     return { ...s, roleOf: await lockRoles(app.api, s.ephemerals) }
   }
   const { element, now } = poll(POLL_MS, read, (/** @type {SessionDetail & SessionRow} */ s, body) => {
-    if (!last) fill(body, facts, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
+    if (!last) fill(body, facts, connection, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
     fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
+    fill(connection, connectionDetails(app, s))
+    connection.hidden = !connection.textContent
     for (const [section, role] of /** @type {const} */ ([[held, "held"], [awaited, "waiting"]])) {
       const locks = new Set(s.ephemerals.filter((path) => s.roleOf(path) === role).map(parent))
       section.show([...locks].map((path) => ({ path })))
@@ -127,14 +130,16 @@ async function addLockRoles(app, sessions) {
 }
 
 /** Fills the cells that can change while a session exists. @param {HTMLElement} row @param {SessionRow} s */
-function updateRow(row, { holds: { ephemerals, first } = { ephemerals: 0, first: [] }, roleOf, expires_in_ms }) {
-  const [, , , holdsCell, waitsCell, , , expiresCell] = /** @type {HTMLElement[]} */ ([...row.children])
+function updateRow(row, s) {
+  const { holds: { ephemerals, first } = { ephemerals: 0, first: [] }, roleOf, expires_in_ms } = s
+  const [, nameCell, , holdsCell, waitsCell, , , expiresCell] = /** @type {HTMLElement[]} */ ([...row.children])
   const more = ephemerals > first.length ? [`${count(ephemerals - first.length)} more held or awaited`] : []
   const key = (/** @type {string} */ path) => `${roleOf(path)} ${path}`
   const line = (/** @type {string} */ text) => text[0] !== "/" ? h("div", { class: "quiet" }, text)
     : h("div", null, shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
   reconcile(holdsCell, [...first.filter((path) => roleOf(path) !== "waiting"), ...more], key, line)
   reconcile(waitsCell, first.filter((path) => roleOf(path) === "waiting"), key, line)
+  fill(nameCell, s.name && elidedName(s.name), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
   countdown(expiresCell, expires_in_ms)
   return row
 }
@@ -153,7 +158,7 @@ export function sessionsView(app, address) {
     complete: (body) => addLockRoles(app, body.sessions),
     after: () => query().after, rows: (body) => body.sessions, key: (s) => s.owner, link: (after) => link("sessions", address.path, { ...query(), after }),
     make: (/** @type {SessionRow} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
-      cell(s.name && elidedName(s.name)), cell(s.from), cell(), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
+      cell(), cell(s.from), cell(), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
   })
   let list = make(), typing = 0
   const chosen = h("div"), page = h("div", null, list.element)

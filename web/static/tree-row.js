@@ -37,8 +37,9 @@ export function makeSelection() {
   }
 }
 
-/** Reports whether a row can be expanded. @param {import("./flat-tree.js").Item} item */
-export const isExpandable = (item) => item.open || !!item.row?.stat.num_children
+/** Reports whether a row can be expanded. An unreadable znode may have readable descendants.
+ * @param {import("./flat-tree.js").Item} item */
+export const isExpandable = (item) => item.open || !!item.row?.stat.num_children || !!item.row?.unreadable
 
 /** Returns the badges of a znode. Whether it is sequential can only be inferred from its name. @param {Row} row */
 function badges({ mode, name, stat, ttl_ms, unreadable }) {
@@ -96,7 +97,7 @@ export class TreeRow {
     const { row, note } = item
     const e = this.element
     const stat = row?.stat
-    const n = stat?.num_children || 0
+    const n = (!row?.unreadable && stat?.num_children) || 0
     const flash = row?.flash && state.now - row.flash < FLASH ? row.flash : 0
     if (flash > this.flashed) this.even = !this.even // alternating the class restarts the animation
     this.flashed = flash
@@ -136,5 +137,6 @@ export class TreeRow {
 /** Returns the text of a directory's placeholder row. @param {Directory} d */
 function noteText(d) {
   if (d.status === "gone") return "deleted"
+  if (d.denied && d.status === "ready") return d.count ? "other children are hidden" : "no permission to list children"
   return d.status === "failed" ? `${errorMessage(d.problem)} Press Enter to try again.` : "loading…"
 }

@@ -86,7 +86,7 @@ export function treeView(app, address) {
   function showPosition(at, n, dir) {
     const d = store.directory(dir)
     const text = `${app.live.paused ? "Paused. " : app.live.state.name !== "live" ? "No live updates. " : ""}Row ${count(at + 1)} of ${count(n)}. ` +
-      (d?.status === "ready" ? `${visible(dir)} has ${plural(d.count, "child", "children")}.` : "")
+      (d?.status === "ready" && !d.denied ? `${visible(dir)} has ${plural(d.count, "child", "children")}.` : "")
     if (status.textContent !== text) status.textContent = text
     showTour()
   }
@@ -124,7 +124,7 @@ export function treeView(app, address) {
   function showTour() {
     const d = store.directory("/")
     if (tour === undefined && d?.status === "ready") {
-      tour = d.count || app.readOnly() ? null : createTour(app, closeTour)
+      tour = d.count || d.denied || app.readOnly() ? null : createTour(app, closeTour)
       // A narrow screen shows only one of the two panes.
       if (tour && path() === "/") element.dataset.pane = "znode"
     }

@@ -36,7 +36,7 @@ const table = (app, path, after) => listing(app, {
 /** Lists the watches on one znode, and refreshes the list while it is in the document.
  * @param {App} app @param {string} path @returns {HTMLElement} */
 export const znodeWatches = (app, path) => h("div", null, table(app, () => path, () => undefined).element,
-  quiet("Session watches on this exact path. Streams and recursive watches on parents are not listed."))
+  quiet("Session watches on this exact path. Streams, the watches of ZooKeeper clients, and recursive watches on parents are not listed."))
 
 /** @param {App} app */
 const streamsUrl = (app) => app.api.url("/v1/streams", undefined, { limit: PAGE })
@@ -78,7 +78,8 @@ export function watchesView(app, address) {
     form.field.value = path()
     all.hidden = !path()
     // The visible rows belong to a different query, so both lists are replaced.
-    fill(list, h("h3", null, "Streams"), streamList(app, path()).element, h("h3", null, "Session watches"), table(app, path, after).element)
+    fill(list, h("h3", null, "Streams"), streamList(app, path()).element, h("h3", null, "Session watches"), table(app, path, after).element,
+      quiet("The watches of a ZooKeeper client are listed with ", h("a", { href: link("sessions", "", { text: "zookeeper" }) }, "its session"), "."))
     app.shell.curl([curl("GET", urlOf(app, path(), after())), curl("GET", streamsUrl(app))])
   }
   render()

@@ -1,11 +1,12 @@
-// The pane that shows one znode: its data, stat, lock queue, watches, ACL and actions. It follows changes while it is
-// shown.
+// The pane that shows one znode: its data, history, stat, lock queue, watches, ACL and actions. It follows changes
+// while it is shown.
 
 import { fill, h, tabs } from "./dom.js"
 import { ancestors, base, isLockEntry, parent, visible } from "./path.js"
 import { bytesOf } from "./api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "./problems.js"
-import { openLogin } from "./login-button.js"
+import { lastAuthor } from "./author.js"
+import { denialNotice } from "./denial.js"
 import { curl } from "./curl.js"
 import { link } from "./route.js"
 import { localTime, count, size, duration } from "./format.js"
@@ -23,11 +24,13 @@ const READ_INTERVAL = 200
 
 // The delay in ms before a failed read is retried.
 const RETRY_MS = 3000
+// The same for a denied read, which is retried less often because each denial is written to the audit log.
+const DENIED_RETRY_MS = 15000
 
 // How long a change is highlighted, in ms.
 const FLASH = 1600
 
-const tabList = [{ id: "data", text: "Data" }, { id: "stat", text: "Stat" }, { id: "lock", text: "Lock" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }]
+const tabList = [{ id: "data", text: "Data" }, { id: "history", text: "History" }, { id: "stat", text: "Stat" }, { id: "lock", text: "Lock" }, { id: "watches", text: "Watches" }, { id: "access", text: "ACL" }]
 
 /** Creates the pane. @param {App} app */
 export function znodePane(app) {
@@ -70,6 +73,7 @@ class Pane {
     /** The rendered content of each tab. @type {Record<string, HTMLElement>} */
     this.panels = {}
     this.queue = /** @type {ReturnType<Poll> | null} */ (null)
+    this.history = /** @type {{changed(): void} | null} */ (null)
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
     this.badges = h("p", { class: "badges" })
@@ -115,7 +119,7 @@ class Pane {
         this.onMissing()
       }
     }), this.app.live.listen((m) => {
-      if (m.kind === "state" && m.state.name === "live" && Date.now() - this.failedAt > READ_INTERVAL) this.retry()
+      if (m.kind === "state" && m.state.name === "live" && Date.now() - this.failedAt > (this.denial() ? DENIED_RETRY_MS : READ_INTERVAL)) this.retry()
       this.renderAsOf()
     })]
     this.read()
@@ -139,10 +143,16 @@ class Pane {
   onMissing() {
     this.status = this.snapshot ? "deleted" : "missing"
     delete this.panels.lock
+    this.history?.changed()
     this.problem = null
     this.editing?.changed(null)
     this.app.shell.announce(`${visible(this.path)} ${this.snapshot ? "was deleted" : "does not exist"}`)
     this.render()
+  }
+
+  /** Returns the error of the last read if it was denied. */
+  denial() {
+    return this.problem instanceof Problem && this.problem.code === "no_auth" ? this.problem : null
   }
 
   /** Retries a failed read. */
@@ -168,7 +178,7 @@ class Pane {
       this.problem = p
       this.failedAt = Date.now()
       clearTimeout(this.timer)
-      this.timer = window.setTimeout(() => this.retry(), RETRY_MS)
+      this.timer = window.setTimeout(() => this.retry(), this.denial() ? DENIED_RETRY_MS : RETRY_MS)
       if (!this.snapshot) this.status = "failed"
       // Do not render the same error again, because that would lose the focus.
       if (!known) this.render()
@@ -205,6 +215,7 @@ class Pane {
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
     delete this.panels.stat
     if (this.panels.lock) this.queue?.now()
+    if (this.panels.history) this.history?.changed()
     this.editing?.changed(now)
     this.render()
     this.fetchPermissions(now)
@@ -241,7 +252,7 @@ class Pane {
   /** Shows a tab. @param {string} id */
   showTab(id) {
     // Hidden lists are not refreshed.
-    if (id !== this.tab) for (const list of ["watches", "lock"]) delete this.panels[list]
+    if (id !== this.tab) for (const list of ["watches", "lock", "history", "stat", "quotas"]) delete this.panels[list]
     this.tab = id
     this.tabs.mark(id)
     this.render()
@@ -319,17 +330,20 @@ class Pane {
   renderNote() {
     /** @param {string} text @param {string} label @param {() => void} onclick */
     const showNotice = (text, label, onclick) => fill(this.note, h("p", { class: "notice" }, text, " ", label && h("button", { type: "button", onclick }, label)))
-    const retry = () => this.read()
+    const { app, path } = this, denial = this.denial(), retry = () => this.read()
     const make = () => recreateZnode(this.app, this.path, this.snapshot, this.acl, () => this.path && this.read())
     const create = this.app.readOnly() || this.editing ? "" : "Create it"
     if (this.status === "loading") fill(this.note, h("p", { class: "quiet" }, "Loading…"))
     else if (this.status === "missing") showNotice("There is no znode at this path.", create, make)
-    else if (this.problem instanceof Problem && this.problem.code === "no_auth") showNotice("You have no permission to read this znode.", "Sign in", () => openLogin(this.app))
+    else if (denial) fill(this.note, denialNotice(this.app, denial))
     else if (this.status === "failed") fill(this.note, problemBox(this.problem, retry))
     else if (this.status === "deleted") showNotice("This znode was deleted. Its last known value is shown.", create && create + " again", make)
     else if (this.problem) showNotice(`It could not be refreshed, so this may be out of date. ${errorMessage(this.problem)}`, "Try again", retry)
     else fill(this.note)
-    if (this.status === "missing") this.note.append(substituteLink(this.app, this.path))
+    if (this.status === "missing") this.note.append(substituteLink(app, path))
+    if (this.status !== "missing" && (this.status !== "deleted" || this.editing)) return
+    const deletion = this.note.appendChild(h("div"))
+    import("./history.js").then(async (m) => fill(deletion, await m.deletionNotice(app, path, () => this.path && this.read())), () => {})
   }
 
   renderAsOf() {
@@ -342,10 +356,15 @@ class Pane {
   createPanel({ znode, bytes }) {
     const { app, path } = this, { version, mtime, data_length } = znode.stat
     if (this.tab === "watches") return lazyPanel(import("./watches.js"), (m) => m.znodeWatches(app, path))
-    if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path, () => this.read()))
+    if (this.tab === "access") return lazyPanel(import("./acl-panel.js"), (m) => m.aclPanel(app, path, () => { this.permissionsKey = ""; this.read() }))
+    if (this.tab === "history") return lazyPanel(import("./history.js"), (m) => (this.history = m.historyPanel(app, znode)).element)
     if (this.tab === "lock") return lazyPanel(import("./lock.js"), (m) => (this.queue = m.lockQueue(app, path)).element)
-    if (this.tab === "stat") return statTable(app, znode)
-    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], !data_length && ". No data.")
+    if (this.tab === "stat") {
+      // The quotas refresh themselves, so they outlive the table, which is replaced at each change.
+      this.panels.quotas ||= lazyPanel(import("./quotas.js"), (m) => h("div", { class: "quotas" }, h("h3", null, "Quotas"), m.quotaList(app, path)))
+      return h("div", null, statTable(app, znode), this.panels.quotas)
+    }
+    const summary = h("p", { class: "quiet" }, `Version ${count(version)}`, mtime > 0 && [version ? ", modified " : ", created ", localTime(mtime)], lastAuthor(app, znode), !data_length && ". No data.")
     if (!data_length) return summary
     return h("div", null, summary,
       bytes ? viewer(app, bytes) : h("p", { class: "notice" }, `The data is large: ${size(data_length)}. `,
@@ -355,7 +374,8 @@ class Pane {
   curl() {
     const { api } = this.app
     if (this.tab === "lock") return [curl("GET", api.url("/v1/locks", this.path))]
-    if (this.tab === "access") return [curl("GET", api.url("/v1/acl", this.path))]
+    if (this.tab === "history") return [curl("GET", api.url("/v1/history", this.path)), curl("GET", api.url("/v1/history", this.path, { deleted: true }))]
+    if (this.tab === "access") return [api.url("/v1/acl", this.path), api.url("/v1/whoami", undefined, { path: this.path })].map((url) => curl("GET", url))
     if (this.tab === "watches") return [curl("GET", api.url("/v1/watches", undefined, { path: this.path }))]
     return this.editing && this.tab === "data" ? this.editing.curl() : [curl(this.tab === "stat" ? "HEAD" : "GET", api.url("/v1/znodes", this.path))]
   }

@@ -1,0 +1,224 @@
+package ui
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/json"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+)
+
+// serveWithAccounts starts a member whose superuser is root. In these tests, the password of each user is
+// "secret-of-" followed by the name.
+func serveWithAccounts(t *testing.T, more harness.Env) *harness.Member {
+	t.Helper()
+	hash := sha256.Sum256([]byte("root:secret-of-root"))
+	env := harness.Env{"HOLT_SUPER": "root:" + base64.StdEncoding.EncodeToString(hash[:])}
+	for name, value := range more {
+		env[name] = value
+	}
+	return serve(t, env)
+}
+
+// request sends a request, anonymously if user is "", and returns the status and body of the response.
+func request(t *testing.T, m *harness.Member, user, password, method, target, body string) (int, string) {
+	t.Helper()
+	req, err := http.NewRequestWithContext(t.Context(), method, m.URL+target, strings.NewReader(body))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if strings.HasPrefix(body, "{") {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	if user != "" {
+		req.SetBasicAuth(user, password)
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return resp.StatusCode, string(text)
+}
+
+// send sends a request that must succeed, and returns the body of the response.
+func send(t *testing.T, m *harness.Member, user, method, target, body string) string {
+	t.Helper()
+	status, text := request(t, m, user, "secret-of-"+user, method, target, body)
+	if status >= http.StatusMultipleChoices {
+		t.Fatalf("%s %s: %d %s", method, target, status, text)
+	}
+	return text
+}
+
+func signInAs(p *Page, user string) {
+	p.t.Helper()
+	p.Within("banner", "").Click("button", "Sign in")
+	d := p.Within("dialog", "Sign in")
+	d.Fill("User", user)
+	d.Fill("Password", "secret-of-"+user)
+	p.Press("Enter")
+	p.See("Signed in as " + user)
+}
+
+// A superuser creates a user, a token and a policy, and removes them again.
+func TestManageUsersTokensAndPolicies(t *testing.T) {
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	put(t, m, "/teams/pay/db", "value")
+	expect := func(user, password string, want int) {
+		t.Helper()
+		if status, body := request(t, m, user, password, "GET", "/v1/znodes/teams/pay/db", ""); status != want {
+			t.Errorf("a read by %q has the status %d, want %d: %s", user, status, want, body)
+		}
+	}
+	p := chromium.Open(t, m.URL+"/ui/#/access", Options{})
+	signInAs(p, "root")
+	p.Click("button", "New user")
+	d := p.Within("dialog", "Create a user")
+	d.Fill("Name", "ann")
+	d.Fill("Groups", "pay, oncall")
+	d.Fill("New password", "secret-of-ann")
+	d.Click("button", "Create")
+	d.See("The passwords differ.")
+	p.AxeInBoth("a new user")
+	d.Fill("Repeat the password", "secret-of-ann")
+	d.Click("button", "Create")
+	p.Within("table", "Users").See("ann", "oncall", "pay")
+
+	p.Click("button", "New policy")
+	d = p.Within("dialog", "Policy")
+	d.Fill("Path", "/teams/pay")
+	d.Choose("Identity", "Group")
+	d.Fill("Identity ID", "pay")
+	d.Click("button", "Save")
+	d.See("Click Add to include this identity")
+	d.Click("button", "Add")
+	d.Click("checkbox", "Edit ACL")
+	p.AxeInBoth("a new policy")
+	d.Click("button", "Save")
+	p.Within("table", "Policies").See("/teams/pay", "Group pay ra")
+	expect("", "", http.StatusForbidden)
+	expect("ann", "secret-of-ann", http.StatusOK)
+	p.AxeInBoth("the Access view")
+
+	p.Click("button", "Tokens of ann")
+	d = p.Within("dialog", "Tokens")
+	d.See("This user has no tokens.")
+	d.Fill("Token name", "deploy")
+	d.Click("button", "Create token")
+	token := Of[string](d, "textbox", "New token deploy", "function() { return this.value }")
+	d.Find("button", "Revoke deploy")
+	expect("ann", token, http.StatusOK)
+	p.AxeInBoth("a new token")
+	p.Answer(true) // The token has not been copied.
+	d.Click("button", "Close")
+	p.Asked(1)
+	p.Within("table", "Users").See("set 1")
+	p.Click("button", "Tokens of ann")
+	d.Find("button", "Revoke deploy")
+	if Eval[bool](p, `[...document.querySelectorAll("input")].some((e) => e.value === `+quote(token)+`) || document.body.textContent.includes(`+quote(token)+`)`) {
+		t.Error("the token is shown a second time")
+	}
+	p.Answer(true)
+	d.Click("button", "Revoke deploy")
+	d.See("This user has no tokens.")
+	expect("ann", token, http.StatusUnauthorized)
+	d.Click("button", "Close")
+	p.Within("table", "Users").See("set 0")
+
+	p.Click("button", "Edit user ann")
+	d = p.Within("dialog", "Edit a user")
+	d.Fill("Groups", "search")
+	d.Click("button", "Save")
+	p.Within("table", "Users").See("search")
+	expect("ann", "secret-of-ann", http.StatusForbidden) // The password is unchanged, or the status would be 401.
+	p.Click("button", "Remove the policy of /teams/pay")
+	d = p.Within("dialog", "Remove a policy")
+	d.See("will be open to everyone")
+	d.Click("button", "Remove")
+	p.See("0 policies.")
+	expect("", "", http.StatusOK)
+	p.Click("button", "Remove user ann")
+	p.Within("dialog", "Remove a user").Click("button", "Remove")
+	p.See("0 users.")
+}
+
+// A user who may read only their team's subtree signs in with a token, finds the subtree from the root, and works in it.
+func TestATeamMemberInAClosedCluster(t *testing.T) {
+	t.Parallel()
+	m := serveWithAccounts(t, nil)
+	put(t, m, "/teams/pay/db", "the pay database")
+	put(t, m, "/teams/search/index", "hidden")
+	send(t, m, "root", "PUT", "/v1/users/ann", `{"password":"secret-of-ann","groups":["pay"]}`)
+	send(t, m, "root", "PUT", "/v1/policies/", `{"acl":[{"scheme":"group","id":"ops","perms":"cdrwa"}]}`)
+	send(t, m, "root", "PUT", "/v1/policies/teams/pay", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`)
+	send(t, m, "root", "PUT", "/v1/policies/teams/pay/public", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"},{"scheme":"user","id":"bob","perms":"r"}]}`)
+	send(t, m, "root", "PUT", "/v1/acl/teams/pay/db", `{"acl":[{"scheme":"user","id":"ann","perms":"ra"}]}`)
+	var issued struct{ Token string }
+	if err := json.Unmarshal([]byte(send(t, m, "root", "POST", "/v1/users/ann/tokens", "{}")), &issued); err != nil {
+		t.Fatal(err)
+	}
+
+	p := chromium.Open(t, m.URL+"/ui/", Options{})
+	p.See("You have no permission to read this znode. The policy of / denies it", "no permission to list children", "Live · zxid")
+	p.Within("region", "Znode").Click("button", "Sign in")
+	d := p.Within("dialog", "Sign in")
+	d.Fill("Token", "holt_wrong")
+	p.Press("Enter")
+	d.See("This token is wrong, has expired or was revoked.")
+	d.Fill("Token", issued.Token)
+	p.Press("Enter")
+	p.See("Signed in as ann.", "Policies allow you to read these subtrees: /teams/pay", "Live · zxid")
+	p.DoubleClick("treeitem", "teams no access")
+	p.Find("treeitem", "pay")
+	p.AxeInBoth("a closed cluster")
+	p.DoubleClick("treeitem", "pay")
+	p.Click("treeitem", "db")
+	p.See("the pay database")
+	p.NotSee("search")
+	send(t, m, "ann", "PUT", "/v1/znodes/teams/pay/new", "")
+	p.Find("treeitem", "new")
+
+	p.Click("tab", "ACL")
+	p.Within("table", "Your permissions").See("The policy of /teams/pay yes yes yes yes yes", "The ACL yes no no no yes", "Both (effective) yes no no no yes")
+	p.Within("table", "ACL").See("User ann")
+	p.Within("table", "Policy").See("Group pay")
+	p.AxeInBoth("effective permissions")
+
+	moreAction(p, "Duplicate")
+	d = p.Within("dialog", "Duplicate a znode")
+	d.See("1 znode with")
+	d.Fill("New path", "/teams/pay/public")
+	d.See("/teams/pay/db is under the policy of /teams/pay, but /teams/pay/public would be under the policy of /teams/pay/public.")
+	d.Click("button", "Duplicate")
+	d.See("The new path is under a different policy.")
+	if status, _ := request(t, m, "ann", issued.Token, "GET", "/v1/znodes/teams/pay/public", ""); status != http.StatusNotFound {
+		t.Errorf("before the confirmation, the status of the copy is %d", status)
+	}
+	p.AxeInBoth("a copy under another policy")
+	d.Click("checkbox", "Duplicate despite the different policy")
+	d.Click("button", "Duplicate")
+	p.See("/teams/pay/db was copied to /teams/pay/public.")
+
+	p.Go(m.URL + "/ui/#/tree/teams/search/index")
+	p.See("The policy of / denies it, and also hides whether the znode exists.")
+	p.Click("link", "Cluster")
+	p.See("Only a superuser can see the clients.")
+	p.Click("link", "Access")
+	p.See("You have no permission to read 1 more.", "Only a superuser can list and manage other users.")
+	p.Find("button", "Tokens of ann")
+	p.Resize(Phone)
+	p.AxeInBoth("the Access view on a phone")
+	if !Eval[bool](p, "document.documentElement.scrollWidth <= innerWidth") {
+		t.Error("the Access view is wider than the window")
+	}
+}

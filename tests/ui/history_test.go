@@ -1,0 +1,130 @@
+package ui
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+)
+
+// statField matches the stat in a line of an export.
+var statField = regexp.MustCompile(`"stat":\{[^}]*\}`)
+
+// A subtree is deleted by mistake. A colleague finds out who did it, and restores it with its ACLs in one step.
+func TestRestoreADeletedSubtree(t *testing.T) {
+	t.Parallel()
+	znodes, transactions := 50, "This is one atomic transaction."
+	if harness.Long() {
+		znodes, transactions = 5000, "transactions, so it is not atomic."
+	}
+	m := serveWithAccounts(t, nil)
+	send(t, m, "root", "PUT", "/v1/users/bob", `{"password":"secret-of-bob","groups":["pay"]}`)
+	send(t, m, "root", "PUT", "/v1/users/ann", `{"password":"secret-of-ann","groups":["pay"]}`)
+	send(t, m, "ann", "PUT", "/v1/znodes/shop/orders?parents=true", "all orders")
+	var ops []string
+	for i := 1; i < znodes; i++ {
+		ops = append(ops, fmt.Sprintf(`{"op":"create","path":"/shop/orders/n%04d","data":"order %d","acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`, i, i))
+		if len(ops) == 1000 || i == znodes-1 {
+			send(t, m, "ann", "POST", "/v1/txn", `{"ops":[`+strings.Join(ops, ",")+`]}`)
+			ops = nil
+		}
+	}
+	export := func() string {
+		var kept []string
+		for line := range strings.Lines(send(t, m, "root", "GET", "/v1/tree/shop/orders?include=data,acl", "")) {
+			kept = append(kept, statField.ReplaceAllString(line, ""))
+		}
+		return strings.Join(kept, "")
+	}
+	before := export()
+	if n := strings.Count(before, `"id":"pay"`); n != znodes-1 {
+		t.Fatalf("the export has %d ACLs, want %d", n, znodes-1)
+	}
+
+	p := chromium.Open(t, m.URL+"/ui/#/tree/shop/orders", Options{})
+	signInAs(p, "bob")
+	p.See("all orders", "by ann from 127.")
+	p.Within("group", "Actions").Click("button", "Delete")
+	d := p.Within("dialog", "Delete a znode")
+	d.Fill("Type orders to delete", "orders")
+	d.Click("button", "Delete")
+	p.See("/shop/orders and all descendants deleted.")
+
+	p = chromium.Open(t, m.URL+"/ui/#/tree/shop/orders/n0001", Options{})
+	signInAs(p, "ann")
+	p.See("Deleted by bob from 127.", "Its ancestor /shop/orders is missing too")
+	p.Go(m.URL + "/ui/#/tree/shop/orders")
+	p.Find("button", "Restore…")
+	p.AxeInBoth("a deleted znode")
+	p.Go(m.URL + "/ui/#/tree/shop?tab=history")
+	p.Within("list", "Recently deleted children").See("orders was deleted", "by bob from 127.")
+	p.AxeInBoth("deleted children")
+	p.Click("button", "Restore orders")
+	d = p.Within("dialog", "Restore a znode")
+	d.See(" znodes created, 0 updated, 0 deleted.", transactions, "Create /shop/orders/n0001", "+ all orders")
+	p.AxeInBoth("the preview of a restore")
+	if status := m.Status("/v1/znodes/shop/orders"); status != http.StatusNotFound {
+		t.Errorf("after the preview, the status of the deleted znode is %d", status)
+	}
+	d.Click("button", "Restore")
+	p.See("/shop/orders is back to its state")
+	p.NotSee("Recently deleted children")
+	if after := export(); after != before {
+		t.Errorf("the restored subtree differs:\n%.600s\nwant:\n%.600s", after, before)
+	}
+	if status := m.Status("/v1/znodes/shop/orders/n0001"); status != http.StatusForbidden {
+		t.Errorf("an anonymous read of a restored znode has the status %d", status)
+	}
+}
+
+// The History tab shows diffs, and a revert does not overwrite a change that was made after its preview.
+func TestRevertAValue(t *testing.T) {
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/db", "host=one\nport=1")
+	_, header, _ := m.Get("/v1/znodes/db")
+	created := header.Get("Znode-Czxid")
+	put(t, m, "/db", "host="+attack+"\nport=1")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{})
+	p.See("Data changed by an anonymous client from 127.", "- host=one", "+ host=", "Live · zxid")
+	unharmed(p)
+	p.AxeInBoth("the history")
+	p.Click("button", "Read-only")
+	p.Gone("button", "Revert to zxid "+created)
+	p.Click("button", "Read-only")
+	p.Click("button", "Revert to zxid "+created)
+	d := p.Within("dialog", "Revert a znode")
+	d.See("0 znodes created, 1 updated, 0 deleted.", "+ host=one")
+
+	put(t, m, "/db", "host=three\nport=1")
+	d.Click("button", "Revert")
+	d.See("A znode changed after the preview, so nothing was written.", "- host=three")
+	if _, _, data := m.Get("/v1/znodes/db"); data != "host=three\nport=1" {
+		t.Errorf("the rejected revert left %q", data)
+	}
+	d.Click("button", "Revert")
+	p.See("/db is back to its state", "version 3, zxid")
+	if _, _, data := m.Get("/v1/znodes/db"); data != "host=one\nport=1" {
+		t.Errorf("the revert left %q", data)
+	}
+
+	for i := range 20 {
+		put(t, m, "/db", fmt.Sprint("value ", i))
+	}
+	p.See("version 23, zxid")
+	p.Click("button", "Older")
+	p.See("Created by an anonymous client")
+	send(t, m, "", "DELETE", "/v1/history/db", "")
+	p.Click("button", "Diff at zxid "+created)
+	p.See("it has been erased from the history")
+}
+
+func TestTheHistoryIsOff(t *testing.T) {
+	t.Parallel()
+	m := serve(t, harness.Env{"HOLT_HISTORY_BYTES": "0"})
+	put(t, m, "/db", "value")
+	chromium.Open(t, m.URL+"/ui/#/tree/db?tab=history", Options{}).See("No history is available.")
+}

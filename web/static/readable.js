@@ -1,0 +1,37 @@
+// Finds the readable subtrees below a znode whose children the caller may not list, so that a team can still reach its
+// own subtree from the root.
+
+import { join } from "./path.js"
+
+const MAX_NAMES = 50 // Each of these children takes a request.
+
+/** The placeholder for a child that the caller may not read. @param {string} name */
+export const unreadableChild = (name) => ({ name, mode: "persistent", ttl_ms: 0, unreadable: true,
+  stat: { version: 0, cversion: 0, aversion: 0, czxid: 0, mzxid: 0, pzxid: 0, ctime: 0, mtime: 0, ephemeral_owner: "", data_length: 0, num_children: 0 } })
+
+/** Returns the paths of the policies at and below a path that grant the caller the read permission.
+ * @param {App["api"]} api @param {string} path */
+export async function readableSubtrees(api, path) {
+  const response = await api.request("GET", api.url("/v1/policies", path, { all: true }))
+  const { policies } = /** @type {{policies: Policy[]}} */ (await response.json())
+  return { paths: policies.filter((p) => p.may.includes("r")).map((p) => p.path), zxid: response.zxid }
+}
+
+/** Substitutes for a denied listing of children. It has only the children that lead to a readable subtree.
+ * @param {App["api"]} api @param {string} path @param {Record<string, string | number>} query that of the listing */
+export async function reachableChildren(api, path, { prefix = "", offset = 0, limit }) {
+  const { paths, zxid } = await readableSubtrees(api, path)
+  const names = [...new Set(paths.filter((p) => p !== path).map((p) => p.slice(join(path, "").length).split("/")[0]))].sort().slice(0, MAX_NAMES)
+  const all = (await Promise.all(names.map(async (name) => {
+    if (!paths.includes(join(path, name))) return unreadableChild(name)
+    try {
+      return { name, mode: "persistent", ttl_ms: 0, stat: (await api.get("/v1/children", join(path, name), { query: { limit: 1, include: "stat" } })).stat }
+    } catch (/** @type {any} */ err) {
+      if (err.code === "no_node") return [] // A policy can precede its znode.
+      if (err.code === "no_auth") return unreadableChild(name)
+      throw err
+    }
+  }))).flat()
+  const children = all.filter((c) => c.name.startsWith(String(prefix))).slice(Number(offset), Number(offset) + Number(limit))
+  return { children, offset: all.indexOf(children[0]), stat: { ...unreadableChild("").stat, num_children: all.length }, zxid }
+}
