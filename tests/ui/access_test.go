@@ -119,6 +119,7 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	d.Find("button", "Revoke deploy")
 	expect("ann", token, http.StatusOK)
 	p.AxeInBoth("a new token")
+	p.Press("Enter") // This must not create a second token.
 	p.Answer(true) // The token has not been copied.
 	d.Click("button", "Close")
 	p.Asked(1)

@@ -65,7 +65,7 @@ func TestAZooKeeperSession(t *testing.T) {
 	sessions := p.Within("table", "Sessions")
 	sessions.See("zookeeper on this member, 1 watch")
 	sessions.Click("link", fmt.Sprint("s", conn.SessionID()))
-	p.See(fmt.Sprintf("ID as %#x.", conn.SessionID()), "The client connected to member a from 127.", "1 held lock", "1 awaited lock", "/config data")
+	p.See(fmt.Sprintf("ID as %#x.", conn.SessionID()), "The client connected to member a", "1 held lock", "1 awaited lock", "/config data")
 	p.AxeInBoth("a ZooKeeper session")
 	p.Go(m.URL + "/ui/#/tree/lock?tab=lock")
 	p.See("1 holding, 1 waiting.")

@@ -81,7 +81,7 @@ export function deleteDialog(app, paths) {
     const notes = [
       owned.length > 0 && `This deletes ${plural(owned.length, "ephemeral znode")} of a live session (${owned[0].stat.ephemeral_owner}${owned.length > 1 ? " and possibly others" : ""}). Its client may not expect that.`,
       word && "Znodes added or changed below it in the meantime are deleted too.",
-      !undoable && "This delete is too large to undo.",
+      !undoable && "This delete is too large to undo. The History tab of the parent can restore it while the history retains it.",
       !fits && !huge && "The znodes do not fit in one transaction, so they are deleted one by one.",
     ]
     fill(body, h("p", null, n ? `${plural(n, "znode")} with ${size(bytes)} of data:` : "Already deleted."),

@@ -1,5 +1,5 @@
-// The History tab, which lists the changes of a znode and its recently deleted children, and the notice that says who
-// deleted a missing znode.
+// The History tab, which lists the changes of a znode and its recently deleted children, and the notice about the
+// deletion of a missing znode.
 
 import { byline } from "./author.js"
 import { fill, h } from "./dom.js"
@@ -110,7 +110,7 @@ export function historyPanel(app, { path, stat }) {
   return { element, changed() { timer ||= window.setTimeout(refresh, REFRESH_DELAY) } }
 }
 
-/** Says who deleted a missing znode, and offers to restore it. It shows nothing if the history has no record of that.
+/** Names the author of a missing znode's deletion, and offers to restore it. It shows nothing if the history has no record of that.
  * @param {App} app @param {string} path @param {() => void} onRestore */
 export async function deletionNotice(app, path, onRestore) {
   const { changes = [] } = /** @type {Partial<HistoryPage>} */ (await app.api.get("/v1/history", path, { query: { limit: 1 } }).catch(() => ({})))

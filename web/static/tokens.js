@@ -44,7 +44,8 @@ export function tokensDialog(app, user, onClose) {
   /** @param {Token & {token: string}} t */
   function showSecret({ id, name, token }) {
     const status = h("span", { role: "status" }), copied = () => uncopied.delete(id)
-    const secret = input(token, { readonly: true, oncopy: copied })
+    // Enter in this field would submit the dialog and create another token.
+    const secret = input(token, { readonly: true, oncopy: copied, onkeydown: (/** @type {KeyboardEvent} */ e) => e.key === "Enter" && e.preventDefault() })
     uncopied.add(id)
     secrets.append(h("div", { class: "notice" }, field(`New token ${visible(name || id)}`, secret, "Copy the token now. It is shown only once."),
       h("div", { class: "row" }, button("Copy", async () => fill(status, (await copyText(token)) ? (copied(), "Copied.") : "The browser blocked copying. Select the token and copy it.")), status)))

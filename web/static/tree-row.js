@@ -137,6 +137,6 @@ export class TreeRow {
 /** Returns the text of a directory's placeholder row. @param {Directory} d */
 function noteText(d) {
   if (d.status === "gone") return "deleted"
-  if (d.denied && d.status === "ready") return d.count ? "other children are hidden" : "no permission to list children"
+  if (d.denied && d.status === "ready") return d.count ? "any other children are hidden" : "no permission to list children"
   return d.status === "failed" ? `${errorMessage(d.problem)} Press Enter to try again.` : "loading…"
 }

@@ -19,8 +19,8 @@ export function connectionDetails(app, { owner, name, connection }) {
   if (!connection && name !== SESSION_NAME) return null
   const id = ["ZooKeeper clients show this session's ID as ", h("code", null, "0x" + BigInt(owner.slice(1)).toString(16)), ". "]
   if (connection) {
-    return [id, `The client connected to member ${visible(connection.member)} from ${connection.address} `, age(connection.opened),
-      `, and its connection has ${plural(connection.watches, "watch", "watches")}.`]
+    return [id, `The client connected to member ${visible(connection.member)} `, age(connection.opened),
+      ` from ${connection.address}, and its connection has ${plural(connection.watches, "watch", "watches")}.`]
   }
   const others = app.live.members.filter((m) => m.id !== app.config.member && /^https?:/.test(m.url))
   return [id, "The client is not connected to this member. Only the member that it is connected to can list its watches.",

@@ -67,3 +67,10 @@ test("what a proxy says is not taken for the server's word", async (t) => {
   }
   assert.deepEqual(heard, [0, 0, 0]) // no answer
 })
+
+test("a write without an idempotency key is sent once, and a lost response is an unknown outcome", async (t) => {
+  let requests = 0
+  t.mock.method(globalThis, "fetch", async () => { requests++; throw new TypeError("the connection was reset") })
+  await assert.rejects(new Api().writeOnce("POST", "/v1/users/ann/tokens"), { code: "outcome_unknown" })
+  assert.equal(requests, 1)
+})

@@ -25,3 +25,10 @@ test("the number of requests is limited", async (t) => {
   await lockRoles(app.api, Array.from({ length: 3 * MAX_LOCKS }, (_, i) => entry(`/lock${i}`, 1)))
   assert.equal(requests, MAX_LOCKS)
 })
+
+test("the entries of Curator and kazoo are recognised, and their readers are not reported as waiting", async (t) => {
+  const names = ["_c_1f-__READ__", "_c_2f-__READ__", "3f__rlock__", "_c_4f-__WRIT__", "5f__lock__", "_c_6f-lock-", "_c_7f-latch-"]
+  const paths = names.map((name, i) => `/lock/${name}000000000${i}`), [first, ...rest] = paths.map((path) => ({ path }))
+  const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: paths.length }))
+  assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "unknown", "unknown", "waiting", "waiting", "waiting", "waiting"])
+})
