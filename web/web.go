@@ -19,7 +19,7 @@ const (
 	// MaxFirstBytes limits the files that a browser loads before it shows the tree.
 	MaxFirstBytes = 140 << 10
 	// MaxBytes limits all files together, except for the editor library.
-	MaxBytes = 190 << 10
+	MaxBytes = 210 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
 	MaxLibraryBytes = 135 << 10
 )

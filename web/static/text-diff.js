@@ -82,7 +82,7 @@ export function hunksView(label, hunks) {
     if (left <= 0) return head
     const block = (/** @type {number} */ from, /** @type {number} */ to) => h("div", { class: same ? "sides same" : "sides" }, sides.map((s, k) =>
       h(s.sign === "-" ? "del" : s.sign.trim() ? "ins" : "div", { class: "lines" }, s.lines.slice(from, to).map((l, n) =>
-        h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ", truncate(l, sides[k ? k - 1 : 1].lines[from + n]))))))
+        h("div", { class: "dl", "data-n": s.at + from + n + 1 }, s.sign, " ", truncate(l, sides[k ? k - 1 : 1]?.lines[from + n]))))))
     const max = Math.max(...sides.map((s) => s.lines.length))
     left -= same ? Math.min(max, 2 * CONTEXT) : max
     const [first, last] = [i ? CONTEXT : 0, i < hunks.length - 1 ? CONTEXT : 0]

@@ -1,0 +1,10 @@
+import test from "node:test"
+import assert from "node:assert/strict"
+import { dataDiff } from "../static/compare-detail.js"
+import { page } from "./fake-app.js"
+
+test("the data of a znode that exists on only one side is shown", async (t) => {
+  page(t)
+  const [, view] = await dataDiff([{ data: "one\ntwo", encoding: "utf8" }], "+")
+  assert.equal(view.textContent, "+ one+ two")
+})
