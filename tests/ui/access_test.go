@@ -120,7 +120,7 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 	expect("ann", token, http.StatusOK)
 	p.AxeInBoth("a new token")
 	p.Press("Enter") // This must not create a second token.
-	p.Answer(true) // The token has not been copied.
+	p.Answer(true)   // The token has not been copied.
 	d.Click("button", "Close")
 	p.Asked(1)
 	p.Within("table", "Users").See("set 1")
