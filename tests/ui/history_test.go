@@ -10,8 +10,9 @@ import (
 	"holt/tests/harness"
 )
 
-// statField matches the stat in a line of an export.
-var statField = regexp.MustCompile(`"stat":\{[^}]*\}`)
+// unrestoredFields matches the fields of an export that a restore changes: the stat, and the sequence counter, which
+// also counts the recreated children.
+var unrestoredFields = regexp.MustCompile(`"stat":\{[^}]*\}|"created":\d+`)
 
 // A subtree is deleted by mistake. A colleague finds out who did it, and restores it with its ACLs in one step.
 func TestRestoreADeletedSubtree(t *testing.T) {
@@ -35,7 +36,7 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 	export := func() string {
 		var kept []string
 		for line := range strings.Lines(send(t, m, "root", "GET", "/v1/tree/shop/orders?include=data,acl", "")) {
-			kept = append(kept, statField.ReplaceAllString(line, ""))
+			kept = append(kept, unrestoredFields.ReplaceAllString(line, ""))
 		}
 		return strings.Join(kept, "")
 	}

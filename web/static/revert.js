@@ -26,7 +26,7 @@ function describePlan(plan) {
     h("p", null, h("strong", null, `Preview: ${summary(plan)}.`), " Data and ACLs are restored. ",
       transactions > 1 ? `This takes ${count(transactions)} transactions, so it is not atomic.` : "This is one atomic transaction."),
     deleted > 0 && h("p", { class: "notice" }, `${plural(deleted, "znode")} that did not exist then will be deleted.`),
-    h("ul", { class: "paths plan", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, verbs[c.op], " ", pathText(c.path))),
+    h("ul", { class: "paths", tabindex: 0, "aria-label": "Planned changes" }, changes.slice(0, LISTED_CHANGES).map((c) => h("li", null, verbs[c.op], " ", pathText(c.path))),
       changes.length > LISTED_CHANGES && h("li", null, `and ${count(changes.length - LISTED_CHANGES)} more`)),
   ]
 }
