@@ -26,7 +26,7 @@
 //	users.go                                               accounts and tokens
 //	sessions*.go watches.go stream*.go locks*.go           sessions, watches, events and locks
 //	cluster*.go snapshot*.go health.go limits.go           the cluster
-//	clients.go                                             the heaviest clients
+//	clients.go quotas.go                                   the heaviest clients, and quotas
 //	openapi.go ui.go                                       the OpenAPI spec and the web UI
 //
 // Package codec has the JSON encoding for hot paths, wire has all JSON types and error codes, queue orders the entries

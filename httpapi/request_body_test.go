@@ -292,7 +292,7 @@ func TestAPanicIsLoggedAndNotShown(t *testing.T) {
 	if log := s.log.String(); !strings.Contains(log, "request panicked") || !strings.Contains(log, "getZnode") {
 		t.Errorf("the log is %s", log)
 	}
-	s.do("GET /v1/cluster").is(200)
+	s.do("GET /livez").is(200)
 
 	s = start(t)
 	s.Fail(apitest.Faults{State: fmt.Errorf("secret of the disk")})

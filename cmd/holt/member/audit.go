@@ -13,15 +13,25 @@ import (
 	"holt/sessions/audit"
 )
 
+// openAuditFile opens the destination of the audit log. It runs before the data directory is created, so that an invalid
+// path leaves nothing behind.
+func (m *member) openAuditFile() error {
+	if m.cfg.AuditLog == "" {
+		return nil
+	}
+	destination, err := m.auditDestination()
+	if err != nil {
+		return configError{fmt.Errorf("HOLT_AUDIT_LOG: %w", err)}
+	}
+	m.auditFile = destination
+	return nil
+}
+
 // openAuditLog starts the audit log, if one is configured. Its metrics are exported in either case.
 func (m *member) openAuditLog() error {
 	written, dropped := func() uint64 { return 0 }, func() uint64 { return 0 }
-	if m.cfg.AuditLog != "" {
-		destination, err := m.auditDestination()
-		if err != nil {
-			return configError{fmt.Errorf("HOLT_AUDIT_LOG: %w", err)}
-		}
-		m.audit = audit.New(audit.Config{Destination: destination, Member: m.folder.Name, Logger: m.log})
+	if m.auditFile != nil {
+		m.audit = audit.New(audit.Config{Destination: m.auditFile, Member: m.folder.Name, Logger: m.log})
 		written, dropped = m.audit.Written, m.audit.Dropped
 	}
 	m.metrics.registry.MustRegister(

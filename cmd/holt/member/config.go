@@ -54,7 +54,7 @@ type Config struct {
 	Super string `help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
 	UsersFile    string `reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
-	RequireLogin bool   `help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
+	RequireLogin bool   `help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
 
 	MaxDataBytes        int           `help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`

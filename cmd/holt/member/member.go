@@ -10,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -52,7 +53,8 @@ type member struct {
 	certificates certificates
 	backups      *backups
 	folder       *raftfsm.Folder
-	audit        *audit.Log // nil if there is no audit log
+	auditFile    io.WriteCloser // nil if there is no audit log; owned by audit once that exists
+	audit        *audit.Log     // nil if there is no audit log
 	hub          *watch.Hub
 	leases       *sessions.Leases
 	node         *raftfsm.Node
@@ -98,7 +100,7 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	}
 	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
+	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}

@@ -82,6 +82,8 @@ func (m *member) close() error {
 	}
 	if m.audit != nil {
 		m.audit.Close()
+	} else if m.auditFile != nil && m.cfg.AuditLog != "-" {
+		_ = m.auditFile.Close() // Nothing has been written to it.
 	}
 	if m.folder != nil {
 		errs = append(errs, m.folder.Close())
