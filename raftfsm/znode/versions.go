@@ -21,7 +21,7 @@ const (
 
 	// The overheads estimate the memory that is used in addition to paths, data, ACLs and authors.
 	revisionOverhead = 192
-	trailOverhead    = 320
+	trailOverhead    = 480 // includes room for the next revision
 	deletedOverhead  = 96
 )
 
