@@ -11,13 +11,12 @@ import (
 	"holt/sessions/limits"
 )
 
-// lane names the reserved capacity that a request may use if its ordinary pool has no room.
+// lane names the reserved capacity that a request may use if its ordinary pool has no room. 0 means none.
 type lane uint8
 
 const (
-	noLane lane = iota
 	// operatorLane is for the routes with which an operator finds the cause of an overload and removes it.
-	operatorLane
+	operatorLane lane = iota + 1
 	// statusLane is operatorLane for a request with parameters or from the superuser. Ordinary clients poll the same route
 	// without parameters.
 	statusLane

@@ -13,14 +13,13 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 )
 
 // A user deletes 5,000 znodes by mistake. After every member has been killed, an operator finds out who did it, and
 // restores the subtree with its ACLs in one step.
 func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": acl.DigestOf("root", "secret").Name}).Start()
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest}).Start()
 	password, export := filepath.Join(t.TempDir(), "password"), filepath.Join(t.TempDir(), "export")
 	as := func(user string, args ...string) string {
 		t.Helper()
@@ -37,7 +36,7 @@ func TestADeletedSubtreeIsTracedAndRestored(t *testing.T) {
 		}
 		fmt.Fprintf(&lines, `{"path":%q,"mode":"persistent","data":"%0256d","acl":[{"scheme":"user","id":"bob","perms":"cdrwa"},{"scheme":"group","id":"g%d","perms":"r"}]}`+"\n", path, i, i/100)
 	}
-	if err := errors.Join(os.WriteFile(password, []byte("secret\n"), 0o600), os.WriteFile(export, []byte(lines.String()), 0o600)); err != nil {
+	if err := errors.Join(os.WriteFile(password, []byte("root\n"), 0o600), os.WriteFile(export, []byte(lines.String()), 0o600)); err != nil {
 		t.Fatal(err)
 	}
 	awaitHistory(t, c)

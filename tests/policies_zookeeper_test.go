@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"holt/raftfsm/acl"
 	"holt/tests/zookeeper/zktest"
 )
 
@@ -16,7 +15,7 @@ import (
 func TestAPolicyGovernsZooKeeperClients(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")
-	m.Env["HOLT_SUPER"], m.Env["HOLT_ZOOKEEPER_ADDR"] = acl.DigestOf("root", "root").Name, zktest.FreeAddrs(t, 1)[0]
+	m.Env["HOLT_SUPER"], m.Env["HOLT_ZOOKEEPER_ADDR"] = rootDigest, zktest.FreeAddrs(t, 1)[0]
 	zktest.AwaitServing(t, m.Start())
 	for target, body := range map[string]string{
 		"/v1/users/ann":    `{"password":"a long password","groups":["pay"]}`,

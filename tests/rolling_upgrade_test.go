@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"holt/httpapi/client"
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 	"holt/tests/zookeeper/zktest"
 )
@@ -72,7 +71,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 		}
 		t.Cleanup(func() { _ = from.Close() })
 	}
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": acl.DigestOf("root", "root").Name})
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": rootDigest})
 	for _, m := range c.Members {
 		m.StartAs(nil, from.Path, "serve")
 	}
@@ -182,7 +181,7 @@ func TestRollingUpgradeUnderWrites(t *testing.T) {
 func TestPoliciesOnTheCommandLine(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "m1")
-	m.Env["HOLT_SUPER"] = acl.DigestOf("root", "root").Name
+	m.Env["HOLT_SUPER"] = rootDigest
 	m.Start().Ready()
 	password := filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("root\n"), 0o600); err != nil {

@@ -30,7 +30,7 @@ type clientCommands struct {
 	Find   findCmd   `cmd:"" group:"znodes" exits:"3,6,7" help:"Search the names and data of znodes."`
 	Watch  watchCmd  `cmd:"" group:"znodes" exits:"3,6,7" help:"Print changes as they happen, or run a command for each."`
 
-	History historyCmd `cmd:"" group:"znodes" exits:"3,6,7" help:"Show when and by whom a znode was changed."`
+	History historyCmd `cmd:"" group:"znodes" exits:"3,6,7" help:"Show who changed a znode and when. --diff adds what changed."`
 	Revert  revertCmd  `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Return a znode or a subtree to an earlier state."`
 
 	unixCommands

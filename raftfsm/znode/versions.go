@@ -3,7 +3,6 @@ package znode
 import (
 	"encoding/binary"
 	"math/bits"
-	"time"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -14,10 +13,10 @@ const (
 	KeptVersions = 10
 	// QuietPause is the pause between two changes that makes a znode quiet for its next KeptVersions changes, in
 	// milliseconds.
-	QuietPause = int64(time.Hour / time.Millisecond)
+	QuietPause int64 = 60 * 60 * 1000
 	// BusyGrace is how long the last KeptVersions versions of a busy znode are safe from the writes to other busy znodes,
 	// in milliseconds.
-	BusyGrace = int64(time.Minute / time.Millisecond)
+	BusyGrace int64 = 60 * 1000
 
 	// The overheads estimate the memory that is used in addition to paths, data, ACLs and authors.
 	revisionOverhead = 192
