@@ -11,15 +11,15 @@ import (
 	"holt/tests/harness"
 )
 
-// A disk fills up to its reserve with what is written, and nothing else is on it. Deleting makes room, though bolt's file never shrinks by
-// itself, and though what was deleted is in the log and in older snapshots. All is in proportion to the defaults: a snapshot each
-// quarter of the reserve.
+// Deleting znodes must free space on a disk that they have filled, although the deleted data is still in the log, in older
+// snapshots and in the history. The sizes are in the same proportion to the reserve as the defaults.
 func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	const reserve = 16 * mib
 	m := bin.NewMember(t, "relief")
 	m.Env["HOLT_DISK_RESERVE"] = fmt.Sprint(reserve)
 	m.Env["HOLT_SNAPSHOT_BYTES"] = fmt.Sprint(reserve / 4)
+	m.Env["HOLT_HISTORY_BYTES"] = fmt.Sprint(reserve / 8)
 	m.StartOnSmallDisk(5 * reserve).Ready()
 	c := m.Client()
 	n, err := fillNoise(t.Context(), c, 10_000)
