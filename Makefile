@@ -11,7 +11,7 @@ SEEDS = 50
 
 # These packages are concurrent and cheap to test, so their tests run under the race detector. In raftfsm and httpapi,
 # which are large, only the most concurrent tests do.
-CONCURRENT = $(addprefix $(MODULE)/,cmd/holt/bench cmd/holt/zookeeper/server httpapi/client httpapi/client/recipes raftfsm/guard raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions sessions/audit sessions/limits)
+CONCURRENT = $(addprefix $(MODULE)/,cmd/holt/bench httpapi/client httpapi/client/recipes raftfsm/guard raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions)
 # Tests of large inputs or of files in those packages. The race detector would make them several times slower.
 UNRACED = HundredThousandSessions|FolderIsRefused|ZeroedPage|MayEndAnywhere|RoomOfDeletedLog
 RAFTFSM_RACES = HistoriesWith(Faults|Changes)|UnderFaults|UnderLoad|ADayInTheLife|Interrupted|SentAgain

@@ -5,6 +5,7 @@ import (
 	"io"
 	"regexp"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/raftfsm/znode"
@@ -25,6 +26,7 @@ func TestFourLetterWords(t *testing.T) {
 		c.ok(multi(opMulti, create("/open", znode.Ephemeral), encode(opCreate, "/hidden", "", creatorACL, znode.Ephemeral)))
 		c.ok(watching(opGetData, "/open"))
 		c.ok(watching(opGetData, "/hidden"))
+		synctest.Wait() // A response is counted after it has been sent.
 		const version = `Zookeeper version: 3\.9\.3-holt, built on \d\d/\d\d/\d{4} \d\d:\d\d UTC\n`
 		const summary = `Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d\nOutstanding: 0\nZxid: 0x2\nMode: leader\nNode count: 3\n`
 		for word, pattern := range map[string]string{
