@@ -28,6 +28,8 @@ type lockQueueCache struct {
 
 // cachedLockQueue is the most recent known queue of one lock.
 type cachedLockQueue struct {
+	turn sync.Mutex // held by currentLockQueue; acquired before mu
+
 	mu       sync.Mutex   // guards the fields below
 	queue    *queue.Queue // never modified once stored; nil before the first use
 	pzxid    znode.Zxid   // the last change to the lock's children that queue includes
@@ -39,6 +41,16 @@ func (a *API) currentLockQueue(c *service.Caller, lock znode.Path) (service.View
 	s, err := a.service.Current(c)
 	if err != nil {
 		return s, nil, err
+	}
+	if isLargeLock(s.Tree.Get(lock)) {
+		// Requests take turns and read the state when it is their turn, so that the cached queue only moves forward. In a
+		// burst, each would otherwise have to undo the entries that were added while it waited for the cache.
+		turn := &a.locks.queues.get(s.State, lock).turn
+		turn.Lock()
+		defer turn.Unlock()
+		if s, err = a.service.Current(c); err != nil {
+			return s, nil, err
+		}
 	}
 	return s, a.lockQueueAt(s.State, lock), nil
 }

@@ -280,11 +280,13 @@ func TestARefusalOverHTTP2TakesTheBodyFirst(t *testing.T) {
 	}
 }
 
-// broken panics where a Reader should answer.
+// broken is a Reader whose methods panic as long as it has no Reader to delegate to.
 type broken struct{ service.Reader }
 
 func TestAPanicIsLoggedAndNotShown(t *testing.T) {
-	s := start(t, func(c *apitest.Config) { c.Reader = broken{} })
+	var working service.Reader
+	reader := &broken{}
+	s := start(t, func(c *apitest.Config) { working, c.Reader = c.Reader, reader })
 	p := s.do("GET /v1/znodes/a").fails(500, wire.Internal)
 	if b, _ := json.Marshal(p); strings.Contains(string(b), "nil") {
 		t.Errorf("the client is told %s", b)
@@ -292,7 +294,8 @@ func TestAPanicIsLoggedAndNotShown(t *testing.T) {
 	if log := s.log.String(); !strings.Contains(log, "request panicked") || !strings.Contains(log, "getZnode") {
 		t.Errorf("the log is %s", log)
 	}
-	s.do("GET /livez").is(200)
+	reader.Reader = working
+	s.do("GET /v1/cluster").is(200)
 
 	s = start(t)
 	s.Fail(apitest.Faults{State: fmt.Errorf("secret of the disk")})
