@@ -7,6 +7,8 @@ import (
 	"net/netip"
 	"sync/atomic"
 	"time"
+
+	"holt/raftfsm/socket"
 )
 
 const (
@@ -38,6 +40,7 @@ type probation struct {
 // part of net.Conn accept a nil Conn, which stands for a connection that is not counted.
 type Conn struct {
 	net.Conn
+	raw       net.Conn // the connection as it was accepted, for socket options
 	table     *Table
 	accepted  time.Time
 	busy      atomic.Int32           // the number of requests in progress, or about closedForRoom
@@ -63,7 +66,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &Conn{Conn: raw, table: l.table, accepted: time.Now()}
+		c := &Conn{Conn: socket.Wrap(raw), raw: raw, table: l.table, accepted: time.Now()}
 		victim := l.table.admitConn(c)
 		if victim != nil {
 			victim.Conn.Close()
@@ -207,7 +210,7 @@ func (c *Conn) TryAssign(claim *Claim) bool {
 // caller must bound the number of such connections.
 func (c *Conn) BufferMore() {
 	if c != nil {
-		limitUnsent(c.Conn, 0)
+		limitUnsent(c.raw, 0)
 	}
 }
 
