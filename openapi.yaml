@@ -59,7 +59,7 @@ paths:
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
-        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/ZnodeReadPrefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -112,7 +112,7 @@ paths:
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
-        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/ZnodeReadPrefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -171,6 +171,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatchStar"}
+        - {$ref: "#/components/parameters/ZnodeWritePrefer"}
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
@@ -232,6 +233,7 @@ paths:
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/ZnodeWritePrefer"}
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
@@ -323,7 +325,7 @@ paths:
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
-        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/ZnodeReadPrefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -376,7 +378,7 @@ paths:
         - {$ref: "#/components/parameters/at"}
         - {$ref: "#/components/parameters/format"}
         - {$ref: "#/components/parameters/wait"}
-        - {$ref: "#/components/parameters/Prefer"}
+        - {$ref: "#/components/parameters/ZnodeReadPrefer"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfNoneMatch"}
@@ -435,6 +437,7 @@ paths:
         - {$ref: "#/components/parameters/HoltSession"}
         - {$ref: "#/components/parameters/IfMatch"}
         - {$ref: "#/components/parameters/IfNoneMatchStar"}
+        - {$ref: "#/components/parameters/ZnodeWritePrefer"}
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
@@ -520,6 +523,7 @@ paths:
         - {$ref: "#/components/parameters/IdempotencyKey"}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
+        - {$ref: "#/components/parameters/ZnodeWritePrefer"}
       requestBody:
         description: The znode's data as raw bytes. The Content-Type is ignored.
         content:
@@ -3851,6 +3855,23 @@ components:
         `wait=<seconds>` is equivalent to the `wait` parameter, with a maximum of 300. Other preferences are ignored.
       schema: {type: string}
       example: wait=30
+    ZnodeReadPrefer:
+      name: Prefer
+      in: header
+      description: |
+        `return=minimal` omits the `Znode-*` headers and adds `Vary: Prefer`. The status, the body and the other headers
+        are unchanged. `wait=<seconds>` is equivalent to the `wait` parameter, with a maximum of 300. Other preferences
+        are ignored.
+      schema: {type: string}
+      example: return=minimal, wait=30
+    ZnodeWritePrefer:
+      name: Prefer
+      in: header
+      description: |
+        `return=minimal` omits the `Znode-*` headers and adds `Vary: Prefer`. The status, the other headers and the body,
+        which contains the stat, are unchanged. Other preferences are ignored.
+      schema: {type: string}
+      example: return=minimal
     rows:
       name: limit
       in: query
@@ -4119,39 +4140,49 @@ components:
       required: true
       schema: {type: string}
     ZnodeVersion:
-      required: true
+      description: |
+        The number of changes to the znode's data. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeCversion:
-      required: true
+      description: |
+        The number of changes to the znode's children. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeAversion:
-      required: true
+      description: |
+        The number of changes to the znode's ACL. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeCzxid:
-      required: true
+      description: |
+        The zxid that created the znode. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeMzxid:
-      required: true
+      description: |
+        The zxid that last changed the data. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodePzxid:
-      required: true
+      description: |
+        The zxid that last changed the children. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeCtime:
-      required: true
+      description: |
+        The creation time, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeMtime:
-      required: true
+      description: |
+        The time at which the data last changed, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeEphemeralOwner:
       description: |
-        The public name of the session that owns the znode, or empty if the znode is not ephemeral. The header is not
-        marked as required, because generated clients reject an empty required header.
+        The public name of the session that owns the znode, or empty if the znode is not ephemeral. It is omitted
+        only with `Prefer: return=minimal`.
       schema: {type: string}
     ZnodeDataLength:
-      required: true
+      description: |
+        The length of the data in bytes. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: 0}
     ZnodeNumChildren:
-      required: true
+      description: |
+        The number of children. It is omitted only with `Prefer: return=minimal`.
       schema: {type: integer, minimum: -1}
   responses:
     NotModified:

@@ -23,6 +23,7 @@ type API struct {
 	meter         StreamMetrics
 	mux           *chi.Mux
 	endpoints     map[target]*endpoint
+	znodeRoutes   map[string]*endpoint // the endpoints of znodeRoute, by method
 	unrouted      RouteMetrics
 	origins       *http.CrossOriginProtection
 	corsOrigins   map[string]bool // Config.CORSOrigins, normalized
@@ -61,7 +62,12 @@ func New(cfg Config) (*API, error) {
 }
 
 // Handler returns the API as an http.Handler.
-func (a *API) Handler() http.Handler { return http.HandlerFunc(a.serve) }
+func (a *API) Handler() http.Handler { return handler{a} }
+
+// handler is a type of its own so that NewServer can recognize it.
+type handler struct{ api *API }
+
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.serve(w, r) }
 
 // EndStreams ends all streams, long polls and pipelines, which would otherwise keep the server from shutting down.
 // Streams that are requested later end at once. It may be called more than once.

@@ -140,6 +140,13 @@ func (c *contract) checkHeaders(op *openapi3.Operation, res *http.Response) erro
 	if want == nil {
 		return fmt.Errorf("openapi.yaml does not have this status")
 	}
+	// OpenAPI cannot express that the stat headers are required unless the request asks for a minimal response.
+	for name, header := range want.Value.Headers {
+		required := strings.HasPrefix(name, "Znode-") && !strings.HasSuffix(header.Ref, "/ZnodeOptional")
+		if required && res.Header[name] == nil && !strings.Contains(res.Request.Header.Get("Prefer"), "minimal") {
+			return fmt.Errorf("the header %s is missing", name)
+		}
+	}
 	for name := range res.Header {
 		listed := slices.Contains(unlisted, name)
 		for known := range want.Value.Headers {

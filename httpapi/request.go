@@ -36,6 +36,9 @@ type request struct {
 	logged   bool           // whether the request goes to the access log
 	sent     countingWriter // counts the bytes of the response if logged is set
 
+	connection  *connection
+	headerLines *[]byte // response headers in the format of HTTP/1, in addition to the header map; see setStat
+
 	conn          *limits.Conn // nil if the listener does not count connections
 	claim         limits.Claim // everything that the request holds
 	pool          limits.Pool  // the pool that counts the request itself
@@ -60,15 +63,12 @@ type deadliner interface {
 // serve handles every request. It is one function instead of a chain of middleware, because each layer would add a
 // wrapper and an allocation to a path that must stay nearly as fast as a bare handler.
 func (a *API) serve(w http.ResponseWriter, r *http.Request) {
-	var conn *limits.Conn
-	if c, ok := r.Context().Value(connectionKey{}).(*connection); ok {
-		conn = c.counted
-	}
-	if !conn.Busy() {
+	connection := connectionOf(r)
+	if !connection.counted.Busy() {
 		panic(http.ErrAbortHandler) // The connection has just been closed to make room, so no response could be sent.
 	}
 	req := a.requests.Get().(*request)
-	req.conn = conn
+	req.connection, req.conn = connection, connection.counted
 	req.ResponseWriter, req.r, req.status, req.head = w, r, 0, r.Method == http.MethodHead
 	begun := time.Now()
 	req.assignRequestID()
@@ -138,7 +138,7 @@ func (a *API) finish(req *request, begun time.Time) {
 	}
 	req.release()
 	req.conn.Idle(begun.Add(took))
-	req.conn = nil
+	req.connection, req.conn, req.headerLines = nil, nil, nil
 	req.ResponseWriter, req.r, req.endpoint, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
 	req.id, req.sent, req.caller, req.waited = "", countingWriter{}, service.Caller{}, 0
 	req.failure, req.auditTarget = nil, ""
@@ -174,7 +174,7 @@ func (req *request) WriteHeader(status int) {
 		req.awaitEvents()
 		req.status = status
 	}
-	req.ResponseWriter.WriteHeader(status)
+	req.sendHeader(status)
 }
 
 // Write begins the response through WriteHeader, so that no handler can bypass the wait for events.
@@ -261,5 +261,4 @@ var (
 	typeYAML    = []string{"application/yaml"}
 	noStore     = []string{"no-store, no-transform"}
 	noSniff     = []string{"nosniff"}
-	sandbox     = []string{"sandbox"}
 )

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"net/netip"
 	"strings"
 	"time"
 
@@ -38,9 +37,8 @@ func (req *request) admit(now time.Time) error {
 		return nil
 	}
 	if !req.caller.Address.IsValid() { // A request that matches no route is not authenticated.
-		peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
 		if req.caller.Address = req.api.forwardedFor(req.r).WithZone(""); !req.caller.Address.IsValid() {
-			req.caller.Address = peer.Addr().Unmap().WithZone("")
+			req.caller.Address = req.peer().Unmap().WithZone("")
 		}
 	}
 	req.api.limits.Open(&req.claim, req.caller.Client(), now)

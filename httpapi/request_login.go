@@ -1,14 +1,9 @@
 package httpapi
 
 import (
-	"context"
-	"net"
-	"net/netip"
 	"strings"
-	"sync/atomic"
 
 	"holt/httpapi/wire"
-	"holt/sessions/limits"
 	"holt/sessions/login"
 )
 
@@ -30,8 +25,8 @@ func (req *request) authenticate() error {
 	if !required && (req.endpoint.anyQuery || req.endpoint.uncounted) {
 		return nil
 	}
-	peer, _ := netip.ParseAddrPort(req.r.RemoteAddr)
-	caller.Identity.Peer, caller.Address = peer.Addr(), peer.Addr().Unmap().WithZone("")
+	peer := req.peer()
+	caller.Identity.Peer, caller.Address = peer, peer.Unmap().WithZone("")
 	if client := req.api.forwardedFor(req.r); client.IsValid() {
 		caller.Address = client.WithZone("")
 	}
@@ -65,23 +60,19 @@ func (req *request) readCredentials() error {
 // readAuthorization verifies the Authorization header, unless the previous request on the connection had the same.
 func (req *request) readAuthorization(values []string) error {
 	logins, id := req.api.service.Logins(), &req.caller.Identity
-	ok := len(values) == 1
-	conn, _ := req.r.Context().Value(connectionKey{}).(*connection)
-	if ok && conn != nil {
-		if last := conn.lastLogin.Load(); last != nil && last.header == values[0] && logins.StillValid(&last.identity) {
-			*id = last.identity
-			return nil
-		}
-	}
-	if !ok {
+	if len(values) != 1 {
 		return errAuthorization()
+	}
+	if last := req.connection.lastLogin.Load(); last != nil && last.header == values[0] && logins.StillValid(&last.identity) {
+		*id = last.identity
+		return nil
 	}
 	if err := req.logIn(values[0]); err != nil {
 		return err
 	}
-	if conn != nil && !req.isDiagnostic() {
+	if !req.isDiagnostic() {
 		id.Who() // Later requests then share the cached digests.
-		conn.lastLogin.Store(&acceptedLogin{values[0], *id})
+		req.connection.lastLogin.Store(&acceptedLogin{values[0], *id})
 	}
 	return nil
 }
@@ -111,23 +102,4 @@ func (req *request) isDiagnostic() bool {
 
 func errAuthorization() error {
 	return newProblem(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password) or Bearer")
-}
-
-// connection holds the state that the requests of one connection share.
-type connection struct {
-	lastLogin atomic.Pointer[acceptedLogin]
-	counted   *limits.Conn // nil if the listener does not count connections
-}
-
-// acceptedLogin is an Authorization header and the identity that it proved.
-type acceptedLogin struct {
-	header   string
-	identity login.Identity
-}
-
-type connectionKey struct{}
-
-// withConnection is the ConnContext of the http.Server.
-func withConnection(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connectionKey{}, &connection{counted: limits.ConnOf(c)})
 }

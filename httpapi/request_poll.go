@@ -43,9 +43,11 @@ func (of aspect) get(v service.View, path znode.Path) (*znode.Znode, error) {
 	return v.Get(path)
 }
 
-// mayPoll is a cheap test for whether the request might be a long poll.
+// mayPoll reports whether the request asks for a long poll, validly or not.
 func (req *request) mayPoll() bool {
-	return len(req.query.names) > 0 || req.r.Header["Prefer"] != nil
+	_, inQuery := req.query.get("wait")
+	_, inHeader := preference(req.r.Header["Prefer"], "wait")
+	return inQuery || inHeader
 }
 
 // pollTime returns the time that the request may wait, from the wait parameter or else from the Prefer header. An

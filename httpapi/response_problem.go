@@ -240,9 +240,8 @@ func (req *request) fail(err error) {
 		p.Zxid = uint64(req.api.cfg.Cluster.Status().Zxid)
 	}
 	h := req.Header()
-	for _, name := range statHeaders {
-		delete(h, name) // The handler may have set them before it failed.
-	}
+	req.headerLines = nil // The handler may have set these headers before it failed.
+	delete(h, "ETag")
 	if p.Status != http.StatusNotFound {
 		delete(h, "Preference-Applied") // The request did not wait.
 	}

@@ -2,52 +2,75 @@ package httpapi
 
 import (
 	"strconv"
+	"strings"
 	"sync"
 
 	"holt/raftfsm/znode"
 )
 
-// statHeaders lists the headers of a response about a znode, in the order in which setStat formats their values.
+// statHeaders lists the headers that setStat sets.
 var statHeaders = [...]string{
 	"Znode-Version", "Znode-Cversion", "Znode-Aversion", "Znode-Czxid", "Znode-Mzxid", "Znode-Pzxid", "Znode-Ctime",
 	"Znode-Mtime", "Znode-Data-Length", "Znode-Num-Children", "Znode-Ephemeral-Owner", "Holt-Zxid", "ETag",
 }
 
-// Indexes into statHeaders.
-const (
-	versionAt = 0
-	etagAt    = len(statHeaders) - 1
-)
+// rawDataHeaders are the header lines that keep caches from storing a znode's data, and browsers from running it.
+const rawDataHeaders = "Cache-Control: no-store, no-transform\r\nContent-Security-Policy: sandbox\r\nX-Content-Type-Options: nosniff\r\n"
 
-// setStat sets the headers for a znode with stat s, read at zxid z. It returns the ETag and the version as they appear
-// in the headers. All values share one string and one array, which saves about thirty allocations.
-func (req *request) setStat(s *znode.Stat, z znode.Zxid) (tag, version string) {
+// setStat sets the headers for a znode with stat s, read at zxid z. It omits the Znode-* headers if the client prefers
+// a minimal response.
+//
+// The headers are written to req.headerLines and not to the header map. net/http grows, copies, sorts and validates
+// that map for every response, which with this many headers would take a fifth of the CPU time of a read.
+func (req *request) setStat(s *znode.Stat, z znode.Zxid) {
 	req.zxid = z
-	var room [320]byte
-	var ends [len(statHeaders)]int
-	b := room[:0]
-	for i, n := range [...]int64{
-		s.Version, s.Cversion, s.Aversion, int64(s.Czxid), int64(s.Mzxid), int64(s.Pzxid), s.Ctime, s.Mtime,
-		s.DataLength, s.NumChildren,
-	} {
-		b = strconv.AppendInt(b, n, 10)
-		ends[i] = len(b)
+	req.headerLines = buffers.Get().(*[]byte)
+	b := appendTag(append(*req.headerLines, "ETag: "...), s)
+	b = strconv.AppendUint(append(b, "\r\nHolt-Zxid: "...), uint64(z), 10)
+	if value, _ := preference(req.r.Header["Prefer"], "return"); value == "minimal" {
+		b = append(b, "\r\nVary: Prefer"...)
+	} else {
+		b = strconv.AppendInt(append(b, "\r\nZnode-Aversion: "...), s.Aversion, 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Ctime: "...), s.Ctime, 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Cversion: "...), s.Cversion, 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Czxid: "...), int64(s.Czxid), 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Data-Length: "...), s.DataLength, 10)
+		b = append(append(b, "\r\nZnode-Ephemeral-Owner: "...), s.EphemeralOwner...)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Mtime: "...), s.Mtime, 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Mzxid: "...), int64(s.Mzxid), 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Num-Children: "...), s.NumChildren, 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Pzxid: "...), int64(s.Pzxid), 10)
+		b = strconv.AppendInt(append(b, "\r\nZnode-Version: "...), s.Version, 10)
 	}
-	b = append(b, s.EphemeralOwner...)
-	ends[etagAt-2] = len(b)
-	b = strconv.AppendUint(b, uint64(z), 10)
-	ends[etagAt-1] = len(b)
-	b = appendTag(b, s)
-	ends[etagAt] = len(b)
+	*req.headerLines = append(b, "\r\n"...)
+}
 
-	text, values := string(b), make([]string, len(statHeaders))
-	h, start := req.Header(), 0
-	for i, end := range ends {
-		values[i] = text[start:end]
-		h[statHeaders[i]] = values[i : i+1 : i+1]
-		start = end
+// sendHeader begins the response, with the headers of both the header map and req.headerLines.
+func (req *request) sendHeader(status int) {
+	lines := req.headerLines
+	req.headerLines = nil
+	switch {
+	case lines == nil:
+		req.ResponseWriter.WriteHeader(status)
+	case req.connection.http1 != nil && req.r.ProtoMajor == 1:
+		// WriteHeader comes first, because net/http sends no "100 Continue" after it, and sends nothing during it.
+		req.ResponseWriter.WriteHeader(status)
+		req.connection.http1.headerLines = lines
+	default:
+		h, text := req.Header(), string(*lines)
+		releaseBuffer(lines)
+		values := make([]string, 0, strings.Count(text, "\n"))
+		for line := range strings.Lines(text) {
+			name, value, _ := strings.Cut(strings.TrimSuffix(line, "\r\n"), ": ")
+			values = append(values, value)
+			if n := len(values); h[name] == nil {
+				h[name] = values[n-1 : n : n]
+			} else {
+				h[name] = append(h[name], value)
+			}
+		}
+		req.ResponseWriter.WriteHeader(status)
 	}
-	return values[etagAt], values[versionAt]
 }
 
 // appendTag appends the ETag of a znode's data. A pair of version and czxid is never reused.

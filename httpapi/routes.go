@@ -9,15 +9,18 @@ import (
 	"holt/httpapi/wire"
 )
 
+// znodeRoute is the route of most requests, which find recognizes without the router.
+const znodeRoute = "/v1/znodes/*"
+
 // route registers all endpoints.
 func (a *API) route() {
 	a.mux = chi.NewRouter()
-	a.endpoints = map[target]*endpoint{}
+	a.endpoints, a.znodeRoutes = map[target]*endpoint{}, map[string]*endpoint{}
 
-	a.on("GET", "/v1/znodes/*", endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
-	a.on("PUT", "/v1/znodes/*", endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
-	a.on("POST", "/v1/znodes/*", endpoint{handle: a.postZnode, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
-	a.on("DELETE", "/v1/znodes/*", endpoint{handle: a.deleteZnode, preconditions: []string{"If-Match"}, keyed: true, params: []string{"recursive"}})
+	a.on("GET", znodeRoute, endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
+	a.on("PUT", znodeRoute, endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
+	a.on("POST", znodeRoute, endpoint{handle: a.postZnode, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
+	a.on("DELETE", znodeRoute, endpoint{handle: a.deleteZnode, preconditions: []string{"If-Match"}, keyed: true, params: []string{"recursive"}})
 	a.on("GET", "/v1/children/*", endpoint{handle: a.getChildren, preconditions: []string{"If-None-Match"},
 		params: []string{"consistency", "limit", "offset", "after", "prefix", "include", "wait", "at"}})
 	a.on("GET", "/v1/tree/*", endpoint{handle: a.getTree, params: []string{"consistency", "depth", "include", "count", "at"}})
@@ -136,11 +139,18 @@ func (a *API) on(method, route string, e endpoint) {
 func (a *API) add(method, pattern string, e *endpoint) {
 	a.mux.Method(method, pattern, e)
 	a.endpoints[target{method, pattern}] = e
+	if pattern == znodeRoute {
+		a.znodeRoutes[method] = e
+	}
 }
 
 // find returns the endpoint for a request. If none matches, it returns one that explains why.
 func (a *API) find(req *request) *endpoint {
 	path := req.r.URL.EscapedPath()
+	if e := a.znodeRoutes[req.r.Method]; e != nil && strings.HasPrefix(path, znodeRoute[:len(znodeRoute)-len("*")]) {
+		req.path = path[len(e.prefix):]
+		return e
+	}
 	req.routeContext.Reset()
 	if pattern := a.mux.Find(req.routeContext, req.r.Method, path); pattern != "" {
 		e := a.endpoints[target{req.r.Method, pattern}]

@@ -139,7 +139,7 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 	if t.ConnectionState().NegotiatedProtocol == "h2" {
 		return t // net/http needs a *tls.Conn for HTTP/2.
 	}
-	return &secureConn{problemConn{t}, t}
+	return &secureConn{http1Conn{Conn: t}, t}
 }
 
 var errPlain = errors.New("the client connected without TLS, and HOLT_TLS_OPTIONAL is not set")
@@ -148,7 +148,7 @@ var errPlain = errors.New("the client connected without TLS, and HOLT_TLS_OPTION
 func (l *secureListener) handlePlaintext(c *peekedConn) net.Conn {
 	if l.tls.Optional {
 		c.SetDeadline(time.Time{})
-		return &problemConn{c}
+		return &http1Conn{Conn: c}
 	}
 	l.logRejected(c, errPlain)
 	// With 421, a client that knows both URLs of this member moves on to the other one during a migration (RFC 9110,
@@ -179,7 +179,7 @@ func (l *secureListener) logRejected(c net.Conn, err error) {
 
 // secureConn is a TLS connection that carries HTTP/1.
 type secureConn struct {
-	problemConn
+	http1Conn
 	tls *tls.Conn
 }
 
@@ -204,7 +204,7 @@ func (b *peekedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite is used by problemConn.
+// CloseWrite is used by http1Conn.
 func (b *peekedConn) CloseWrite() error {
 	if half, ok := b.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -24,10 +24,10 @@ func (a *API) getZnode(req *request) error {
 		return err
 	}
 	stat := n.Stat()
-	tag, version := req.setStat(&stat, s.Zxid)
-	h := req.Header()
+	req.setStat(&stat, s.Zxid)
 	if none := req.r.Header["If-None-Match"]; len(none) > 0 {
-		same, err := noneMatch(none, tag[1:len(tag)-1], version)
+		tag, version := dataAspect.tag(&stat)
+		same, err := noneMatch(none, tag, version)
 		if err != nil {
 			return err
 		}
@@ -50,10 +50,8 @@ func (a *API) getZnode(req *request) error {
 		req.computeIfLarge(size, func() { *b = codec.AppendZnode(slices.Grow(*b, size), n, &stat) })
 		return req.writeJSON(http.StatusOK, *b)
 	}
-	h["Content-Type"] = typeBytes
-	h["Cache-Control"] = noStore
-	h["X-Content-Type-Options"] = noSniff
-	h["Content-Security-Policy"] = sandbox
+	req.Header()["Content-Type"] = typeBytes
+	*req.headerLines = append(*req.headerLines, rawDataHeaders...)
 	req.setLength(len(n.Data()))
 	req.WriteHeader(http.StatusOK)
 	if !req.head {

@@ -16,6 +16,8 @@ import (
 const (
 	znodesPrefix = "/v1/znodes"
 	rawData      = "application/octet-stream"
+	// withoutStatHeaders is the Prefer header of calls that do not read the Znode-* headers. Older members ignore it.
+	withoutStatHeaders = "return=minimal"
 )
 
 // Consistency specifies how recent the state that serves a read must be.
@@ -108,11 +110,26 @@ func (c *Client) Get(ctx context.Context, path string, how Consistency) (*Znode,
 	return c.read(ctx, http.MethodGet, path, how)
 }
 
+// GetData is like Get, but returns only the data and the quoted ETag. It is cheaper for both the client and the member,
+// because the stat is not sent.
+func (c *Client) GetData(ctx context.Context, path string, how Consistency) (data []byte, tag string, err error) {
+	q := &call{method: http.MethodGet, prefix: znodesPrefix, path: path, query: how.query(), limit: MaxDataAnswer,
+		header: map[string]string{"Accept": rawData, "Prefer": withoutStatHeaders}}
+	a, err := c.do(ctx, q)
+	if err != nil {
+		return nil, "", err
+	}
+	if tag = tagOf(a.header); tag == "" {
+		return nil, "", invalidResponseError(q, a.endpoint, a.header, errors.New("the header ETag is missing"))
+	}
+	return a.body, tag, nil
+}
+
 // GetJSON reads a znode in its JSON representation, which includes its mode. It returns NoNode if the znode does not
 // exist.
 func (c *Client) GetJSON(ctx context.Context, path string, how Consistency) (*wire.Znode, error) {
 	return doJSON[wire.Znode](ctx, c, &call{method: http.MethodGet, prefix: znodesPrefix, path: path, query: how.query(),
-		limit: MaxJSONAnswer, header: map[string]string{"Accept": "application/json"}})
+		limit: MaxJSONAnswer, header: map[string]string{"Accept": "application/json", "Prefer": withoutStatHeaders}})
 }
 
 // Stat reads a znode without its data. It returns NoNode if the znode does not exist.
@@ -157,7 +174,7 @@ func (c *Client) Put(ctx context.Context, path string, data []byte, when Precond
 // PutAs is like Put, with options for creating the znode. The options do not affect a znode that already exists.
 func (c *Client) PutAs(ctx context.Context, path string, data []byte, when Precondition, how Making) (*Written, error) {
 	q := &call{method: http.MethodPut, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
-		query: how.query(), header: when.addHeader(map[string]string{"Content-Type": rawData})}
+		query: how.query(), header: when.addHeader(map[string]string{"Content-Type": rawData, "Prefer": withoutStatHeaders})}
 	return c.doWrite(ctx, q)
 }
 
@@ -170,7 +187,7 @@ func (c *Client) Create(ctx context.Context, path string, data []byte, mode Mode
 // CreateAs is like Create, with all creation options.
 func (c *Client) CreateAs(ctx context.Context, path string, data []byte, how Making) (*Written, error) {
 	q := &call{method: http.MethodPost, prefix: znodesPrefix, path: path, body: data, write: true, limit: MaxJSONAnswer,
-		query: how.query(), header: map[string]string{"Content-Type": rawData}}
+		query: how.query(), header: map[string]string{"Content-Type": rawData, "Prefer": withoutStatHeaders}}
 	return c.doWrite(ctx, q)
 }
 

@@ -11,31 +11,41 @@ import (
 )
 
 // Listener wraps l so that malformed requests are also rejected with a problem. net/http responds to them in plain text
-// before any handler runs, so the connection is the only place to change that.
-func Listener(l net.Listener) net.Listener { return &problemListener{l} }
+// before any handler runs, so the connection is the only place to change that. It also makes the headers of responses
+// about znodes cheaper to send.
+func Listener(l net.Listener) net.Listener { return &http1Listener{l} }
 
-type problemListener struct{ net.Listener }
+type http1Listener struct{ net.Listener }
 
-func (l *problemListener) Accept() (net.Conn, error) {
+func (l *http1Listener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &problemConn{c}, nil
+	return &http1Conn{Conn: c}, nil
 }
 
-// problemConn replaces the error responses of net/http with problems.
-type problemConn struct{ net.Conn }
+// http1Conn edits the HTTP/1 responses that net/http writes to a connection. It adds the header lines that a handler has
+// formatted itself, and replaces the error responses of net/http with problems.
+type http1Conn struct {
+	net.Conn
+	// headerLines belongs to the response that the next Write begins. It comes from buffers and is nil at all other
+	// times. Only the goroutine that serves the connection sets it, between WriteHeader and the first byte of the body.
+	headerLines *[]byte
+}
 
 // NetConn lets limits.ConnOf find the underlying connection.
-func (c *problemConn) NetConn() net.Conn { return c.Conn }
+func (c *http1Conn) NetConn() net.Conn { return c.Conn }
 
 // netHTTPErrorHeader follows the status line in an error response of net/http. It never does in a handler's response, which has
 // a Date header.
 var netHTTPErrorHeader = []byte("\r\nContent-Type: text/plain; charset=utf-8\r\nConnection: close\r\n\r\n")
 
-// Write relies on net/http writing an error response in a single call.
-func (c *problemConn) Write(b []byte) (int, error) {
+// Write relies on net/http writing a status line in a single call, and likewise a whole error response.
+func (c *http1Conn) Write(b []byte) (int, error) {
+	if c.headerLines != nil {
+		return c.writeWithHeaderLines(b)
+	}
 	const line, longest = "HTTP/1.1 ", 1024
 	if len(b) > longest || !bytes.HasPrefix(b, []byte(line)) {
 		return c.Conn.Write(b)
@@ -54,8 +64,21 @@ func (c *problemConn) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// writeWithHeaderLines writes the start of a response, with c.headerLines inserted after the status line.
+func (c *http1Conn) writeWithHeaderLines(b []byte) (int, error) {
+	buffer := c.headerLines
+	c.headerLines = nil
+	defer releaseBuffer(buffer)
+	lines, afterStatus := *buffer, bytes.IndexByte(b, '\n')+1
+	*buffer = append(append(append(*buffer, b[:afterStatus]...), lines...), b[afterStatus:]...)
+	if _, err := c.Conn.Write((*buffer)[len(lines):]); err != nil {
+		return 0, err
+	}
+	return len(b), nil
+}
+
 // CloseWrite lets net/http give the client time to read an error response before the connection closes.
-func (c *problemConn) CloseWrite() error {
+func (c *http1Conn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}

@@ -1,0 +1,113 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/httpapi/wire"
+)
+
+// HTTP/1 connections get the headers of a znode as text, and all others through the header map.
+func TestZnodeHeadersAreTheSameOnEveryProtocol(t *testing.T) {
+	s := startSecured(t, false)
+	for _, size := range []int{0, 256, 100_000} {
+		data := strings.Repeat("x", size)
+		s.do("PUT /v1/znodes/a\n\n" + data)
+		want := s.do("GET /v1/znodes/a").is(200).says(data).has("Znode-Data-Length", fmt.Sprint(size)).header
+		want.Del("Date")
+		if len(want) != 18 {
+			t.Errorf("the response has %d headers, want 18: %v", len(want), want)
+		}
+		for _, version := range versions {
+			res, body := s.ask(s.as(version, nil), "GET", "/v1/znodes/a", "")
+			res.Header.Del("Date")
+			if body != data || !maps.EqualFunc(res.Header, want, slices.Equal) {
+				t.Errorf("%s, %d bytes: got %d bytes and the headers %v, want %v", version, size, len(body), res.Header, want)
+			}
+		}
+	}
+}
+
+func TestZnodeHeadersStayWithTheirResponse(t *testing.T) {
+	s := start(t)
+	c, err := net.Dial("tcp", s.addr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	const rest = " HTTP/1.1\r\nHost: localhost\r\n"
+	io.WriteString(c, "PUT /v1/znodes/a"+rest+"Expect: 100-continue\r\nContent-Length: 1\r\n\r\nx"+
+		"GET /v1/znodes/a"+rest+"If-None-Match: \"unclosed\r\n\r\n"+ // This fails after the headers have been prepared.
+		"GET /v1/znodes/a"+rest+"If-None-Match: \"0.1\"\r\n\r\n"+
+		"GET /livez"+rest+"\r\n")
+	in := bufio.NewReader(c)
+	for _, want := range []string{`100 [] []`, `201 ["0.1"] [1]`, `400 [] []`, `304 ["0.1"] [1]`, `200 [] []`} {
+		res, err := http.ReadResponse(in, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		io.Copy(io.Discard, res.Body)
+		if got := fmt.Sprint(res.StatusCode, res.Header["Etag"], res.Header["Znode-Czxid"]); got != want {
+			t.Errorf("status, ETag and czxid are %s, want %s", got, want)
+		}
+	}
+}
+
+func TestMiddlewareSeesZnodeHeaders(t *testing.T) {
+	s := start(t)
+	versions := make(chan string, 1)
+	server := httptest.NewUnstartedServer(nil)
+	server.Listener = httpapi.Listener(server.Listener)
+	server.Config = httpapi.NewServer("", http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		s.api.Handler().ServeHTTP(w, r)
+		versions <- w.Header().Get("Znode-Version")
+	}), slog.New(slog.DiscardHandler))
+	server.Start()
+	defer server.Close()
+	res, err := server.Client().Get(server.URL + "/v1/znodes/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	res.Body.Close()
+	if got := <-versions; got != "0" {
+		t.Errorf("the middleware saw Znode-Version %q", got)
+	}
+}
+
+func TestMinimalResponseOmitsOnlyTheStatHeaders(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"https://app.example"} })
+	s.do("PUT /v1/znodes/a\n\nx").is(201)
+	for _, request := range []string{
+		"GET /v1/znodes/a", "HEAD /v1/znodes/a", "GET /v1/znodes/a?format=json", "GET /v1/znodes/a\nIf-None-Match: \"0.1\"",
+		"PUT /v1/znodes/b\nIdempotency-Key: put", "POST /v1/znodes/c\nIdempotency-Key: post",
+	} {
+		s.do(request) // Both of the following writes are replays of this one.
+		full, minimal := s.do(request), s.do(request+"\nPrefer: respond-async, Return = \"minimal\"")
+		minimal.is(full.status).says(full.body)
+		if vary := minimal.header["Vary"]; !slices.Equal(slices.Sorted(slices.Values(vary)), []string{"Origin", "Prefer"}) {
+			t.Errorf("%s: Vary is %q", request, vary)
+		}
+		maps.DeleteFunc(full.header, func(name string, _ []string) bool { return strings.HasPrefix(name, "Znode-") })
+		for _, name := range []string{"Date", "Vary"} {
+			full.header.Del(name)
+			minimal.header.Del(name)
+		}
+		if !maps.EqualFunc(minimal.header, full.header, slices.Equal) {
+			t.Errorf("%s: the headers are %v, want %v", request, minimal.header, full.header)
+		}
+	}
+	s.do("GET /v1/znodes/a\nPrefer: return=representation").is(200).has("Znode-Czxid", "1")
+	s.do("GET /v1/znodes/a\nPrefer: return=minimal, wait=0").is(200).has("Znode-Czxid", "").has("Preference-Applied", "wait=0")
+	s.do("GET /v1/znodes/missing\nPrefer: return=minimal").fails(404, wire.NoNode)
+}
