@@ -34,6 +34,7 @@ func (n *Node) observe() {
 	})
 	n.raft.RegisterObserver(o)
 	defer n.raft.DeregisterObserver(o)
+	n.wg.Go(n.watchLeaderSilence)
 	// Observations can be dropped in a burst, so poll as well.
 	tick := time.NewTicker(250 * time.Millisecond)
 	defer tick.Stop()

@@ -32,6 +32,9 @@ type votingRight struct {
 	minTerm   atomic.Uint64    // leaders of earlier terms are rejected until granted is set
 	votedTerm atomic.Uint64    // the member does not vote in this term or earlier ones
 	claims    chan peer.Target // an unconfirmed member that claims to be the leader; capacity 1
+
+	contending atomic.Bool // the member is taking part in replacing a silent leader; see vote_timeout.go
+	preVotes   latch       // closed while a contending member waits for its turn
 }
 
 var (

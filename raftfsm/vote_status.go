@@ -23,6 +23,7 @@ type voterStatus struct {
 	term       uint64 // 0 if the member has not confirmed a term yet; see votingRight
 	lastIndex  uint64 // the index of its last log entry
 	neverVoted bool   // it is an initial member that has not yet been allowed to vote
+	flags      electionFlags
 }
 
 // voterStatus returns this member's status.
@@ -32,6 +33,7 @@ func (n *Node) voterStatus() (s voterStatus) {
 		s.term = n.raft.CurrentTerm()
 	}
 	s.lastIndex, s.neverVoted = n.raft.LastIndex(), !granted && !n.cfg.Joined
+	s.flags = n.electionFlags()
 	return s
 }
 
@@ -40,10 +42,11 @@ func (n *Node) onTerm(context.Context, peer.Peer, byte, []byte) ([]byte, error) 
 	s := n.voterStatus()
 	b := binary.AppendUvarint(nil, s.term)
 	b = binary.AppendUvarint(b, s.lastIndex)
+	never := byte(0)
 	if s.neverVoted {
-		return append(b, 1), nil
+		never = 1
 	}
-	return append(b, 0), nil
+	return binary.AppendUvarint(append(b, never), uint64(s.flags)), nil
 }
 
 // askVoter requests the status of the member at the other end of conn.
@@ -52,11 +55,14 @@ func askVoter(ctx context.Context, conn *peer.Conn) (s voterStatus, err error) {
 	if err != nil {
 		return s, err
 	}
+	// Older versions send no flags. Assuming that they have timed out makes this member forget a silent leader on time, so
+	// that it grants their first pre-vote.
+	s.flags = flagTimedOut
 	never := uint64(0)
-	for i, v := range []*uint64{&s.term, &s.lastIndex, &never} {
+	for i, v := range []*uint64{&s.term, &s.lastIndex, &never, (*uint64)(&s.flags)} {
 		num, size := binary.Uvarint(b)
 		if size <= 0 {
-			if i < 2 { // older versions do not send the third field
+			if i < 2 { // older versions send only two or three fields
 				return s, errors.New("malformed voter status response")
 			}
 			break
