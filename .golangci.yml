@@ -250,9 +250,13 @@ linters:
             - holt/raftfsm$
             - holt/raftfsm/guard
             - github.com/alecthomas/kong
+        peers: # the benchmark shares no code with the servers that it measures
+          list-mode: strict
+          files: ["**/tests/peers/**"]
+          allow: [$gostd, holt/tests/peers, golang.org/x/net/http2/hpack, golang.org/x/sys/unix]
         black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
-          files: ["**/tests/**/*.go", "**/tests/*.go"]
+          files: ["**/tests/**/*.go", "**/tests/*.go", "!**/tests/peers/**"]
           allow:
             - $gostd
             - holt/httpapi/client

@@ -27,7 +27,7 @@ RACE = -race -gcflags=all=-dwarf=false
 ROOMY = GOGC=400
 
 .PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
-.PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench fuzz dist generate module fresh
+.PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build:
 	go build -o holt ./cmd/holt
@@ -106,6 +106,7 @@ page:
 unit:
 	$(ROOMY) $(TEST) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
 	$(ROOMY) $(TEST) -run='$(UNRACED)' ./sessions ./raftfsm/guard
+	cd tests/peers && $(TEST) ./...
 
 race:
 	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -skip='$(UNRACED)' $(CONCURRENT)
@@ -139,6 +140,11 @@ pictures:
 
 bench:
 	go test -run='^$$' -bench=. -benchmem $(PACKAGES)
+
+# Compares holt with ZooKeeper, etcd and, if BASELINE names a git revision, an earlier holt. Requires an idle Linux
+# machine. PEERS_FLAGS=-help lists the flags.
+bench-peers:
+	$(ALIKE) BASELINE='$(BASELINE)' ./tests/peers/run $(PEERS_FLAGS)
 
 # Runs every fuzz target for FUZZTIME.
 fuzz:

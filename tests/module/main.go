@@ -94,12 +94,14 @@ func copyFile(from, to, old, name string) error {
 	return os.WriteFile(to, text, info.Mode().Perm())
 }
 
-// renamed returns a file's contents with the module name replaced in Go imports and in the package paths of the linter
-// configuration.
+// renamed returns a file's contents with the module name replaced in Go imports, in the names of nested modules, and
+// in the package paths of the linter configuration.
 func renamed(file string, text []byte, old, name string) ([]byte, error) {
 	switch {
 	case file == ".golangci.yml":
 		return bytes.ReplaceAll(text, []byte(" "+old+"/"), []byte(" "+name+"/")), nil
+	case filepath.Base(file) == "go.mod":
+		return bytes.Replace(text, []byte("module "+old+"/"), []byte("module "+name+"/"), 1), nil
 	case filepath.Ext(file) == ".go":
 		return reimported(file, text, old, name)
 	}

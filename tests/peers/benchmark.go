@@ -1,0 +1,176 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"log"
+	"slices"
+	"strings"
+	"time"
+
+	"holt/tests/peers/report"
+)
+
+const (
+	clusterSize = 3
+	// maxSettleTime limits the wait for a cluster to become idle after a measurement.
+	maxSettleTime = time.Second
+)
+
+// benchmark holds the state of one run.
+type benchmark struct {
+	*options
+	report         *report.Report
+	dataDir        string
+	launcher, slow *launcher // slow is nil until slowLauncher creates it
+	lastPort       int
+	targets        map[targetKey]*target // the targets whose clusters are running
+}
+
+// setup describes the clusters of a workload. Workloads with equal setups share their clusters.
+type setup struct {
+	// name separates the clusters of workloads that must not affect each other.
+	name      string
+	single    bool // one member instead of clusterSize
+	slowSyncs bool
+}
+
+type targetKey struct {
+	setup
+	*service
+}
+
+// probe measures one workload on one target.
+type probe struct {
+	workload *report.Workload
+	target   *target
+	measure  measureFunc
+}
+
+// measureFunc performs one repetition of a measurement.
+type measureFunc func(*target) (report.Measurement, error)
+
+// probes returns a probe for each of the candidates that the flags select, and starts the clusters that they need.
+func (b *benchmark) probes(w *report.Workload, s setup, candidates []*service, measure measureFunc) (probes []probe) {
+	for _, service := range candidates {
+		if slices.Contains(b.services, service) && strings.Contains(w.Name, b.only) {
+			probes = append(probes, probe{w, b.targetFor(s, service), measure})
+		}
+	}
+	return probes
+}
+
+// targetFor returns the service's target for a setup. It starts a cluster unless the server already has one.
+func (b *benchmark) targetFor(s setup, service *service) *target {
+	t := &target{service: service}
+	for key, other := range b.targets {
+		if key.setup == s && key.server == service.server {
+			t.cluster, t.setupErr = other.cluster, other.setupErr
+			return t
+		}
+	}
+	if err := b.startTarget(t, s); err != nil {
+		t.setupErr = fmt.Errorf("starting the cluster: %w", err)
+	}
+	if b.targets == nil {
+		b.targets = map[targetKey]*target{}
+	}
+	b.targets[targetKey{s, service}] = t
+	return t
+}
+
+func (b *benchmark) startTarget(t *target, s setup) (err error) {
+	l, size := b.launcher, clusterSize
+	if s.single {
+		size = 1
+	}
+	if s.slowSyncs {
+		if l, err = b.slowLauncher(); err != nil {
+			return err
+		}
+	}
+	if t.cluster, err = b.startCluster(t.server, size, l); err != nil {
+		return err
+	}
+	return t.createKeys()
+}
+
+// stopClusters stops all running clusters.
+func (b *benchmark) stopClusters() {
+	for _, t := range b.targets {
+		if t.cluster != nil {
+			t.stop()
+		}
+	}
+	b.targets = nil
+}
+
+// warmUp repeats ZooKeeper's probes and discards their results, so that the JVM has compiled the code that they use.
+// The other servers are compiled ahead of time.
+func (b *benchmark) warmUp(probes []probe) {
+	probes = slices.DeleteFunc(slices.Clone(probes), func(p probe) bool {
+		return p.target.server != zooKeeperServer || p.target.setupErr != nil
+	})
+	if len(probes) == 0 || b.jvmWarmUp <= 0 {
+		return
+	}
+	log.Printf("warming up ZooKeeper for %v", b.jvmWarmUp)
+	for i, start := 0, time.Now(); time.Since(start) < b.jvmWarmUp; i++ {
+		p := probes[i%len(probes)]
+		if _, err := p.run(); err != nil {
+			p.workload.Record(p.target.name, report.Measurement{}, fmt.Errorf("during the warm-up: %w", err))
+			time.Sleep(time.Second)
+		}
+	}
+}
+
+// alternate runs every probe once per round. It reverses the order after each round, so that a steady drift in the
+// machine's speed favors no service. A probe that has failed is not repeated.
+func (b *benchmark) alternate(probes []probe, rounds int) {
+	probes = slices.Clone(probes)
+	for range rounds {
+		for _, p := range probes {
+			if !p.workload.Failed(p.target.name) {
+				m, err := p.run()
+				b.record(p.workload, p.target.name, m, err)
+			}
+		}
+		slices.Reverse(probes)
+	}
+}
+
+// run performs one measurement, and then waits for the cluster to become idle.
+func (p probe) run() (report.Measurement, error) {
+	if p.target.setupErr != nil {
+		return report.Measurement{}, p.target.setupErr
+	}
+	m, err := p.measure(p.target)
+	p.target.awaitIdle(maxSettleTime)
+	return m, cmp.Or(p.target.checkRunning(), err)
+}
+
+// record adds a measurement to the report, logs it, and saves the report.
+func (b *benchmark) record(w *report.Workload, column string, m report.Measurement, failure error) {
+	if b.launcher.ctx.Err() != nil {
+		select {} // A signal has killed the servers, so the measurement is invalid. The program is about to exit.
+	}
+	w.Record(column, m, failure)
+	if failure != nil {
+		log.Printf("%-9s %s: failed: %v", column, w.Name, failure)
+	} else {
+		log.Printf("%-9s %s: %.2f, %d errors", column, w.Name, m.Values, m.Errors)
+	}
+	if err := b.report.Save(b.out); err != nil {
+		log.Print(err)
+	}
+}
+
+// measured returns a measurement without errors.
+func measured(values ...float64) report.Measurement { return report.Measurement{Values: values} }
+
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }
+
+// microsecondsEach divides a duration among n operations.
+func microsecondsEach(d time.Duration, n int) float64 {
+	return float64(d) / float64(time.Microsecond) / float64(n)
+}

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/tests/peers/client"
+	"holt/tests/peers/report"
+)
+
+func TestInvalidFlagsAreRejected(t *testing.T) {
+	for args, want := range map[string]string{
+		"-suite read,reed":   `unknown suite "reed"`,
+		"-peers consul":      `unknown service "consul"`,
+		"-peers holt-zk":     "needs the flag -holt",
+		"-etcd /nonexistent": "no such file",
+		"-rounds 0":          "must be positive",
+		"read":               "unexpected argument",
+	} {
+		if _, err := parseOptions(strings.Fields(args), io.Discard); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got error %v, want %q", args, err, want)
+		}
+	}
+}
+
+func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
+	b := &benchmark{options: &options{out: t.TempDir()}, report: &report.Report{}, launcher: &launcher{ctx: t.Context()}}
+	workload := b.report.AddTable("table").AddWorkload("workload", "metric")
+	var order []string
+	measure := func(target *target) (report.Measurement, error) {
+		if order = append(order, target.name); target.service == baselineService {
+			return report.Measurement{}, errors.New("broken")
+		}
+		return measured(1), nil
+	}
+	var probes []probe
+	for _, s := range []*service{holtService, baselineService, etcdService} {
+		probes = append(probes, probe{workload, &target{service: s, cluster: &cluster{}}, measure})
+	}
+	b.alternate(probes, 2)
+	if want := []string{"holt", "baseline", "etcd", "etcd", "holt"}; !slices.Equal(order, want) {
+		t.Errorf("the order was %v, want %v", order, want)
+	}
+	if !workload.Failed("baseline") || workload.Failed("etcd") {
+		t.Error("only the baseline should have failed")
+	}
+}
+
+// truncatingConn returns a value that is too short from its first read.
+type truncatingConn struct {
+	client.Conn
+	reads     *int
+	recovered chan struct{} // closed at the third read
+}
+
+func (c truncatingConn) Read(string) ([]byte, error) {
+	switch *c.reads++; *c.reads {
+	case 1:
+		return []byte("short"), nil
+	case 3:
+		close(c.recovered)
+	}
+	return writtenValue, nil
+}
+
+func (truncatingConn) Close() {}
+
+func TestLoadCountsErrorsAndReconnects(t *testing.T) {
+	conn, dials := truncatingConn{reads: new(int), recovered: make(chan struct{})}, 0
+	s := &service{dial: func(string, client.Options) (client.Conn, error) { dials++; return conn, nil }}
+	self := &member{process: &process{Process: &os.Process{Pid: os.Getpid()}}}
+	var result loadResult
+	err := load{operation: localRead, clients: 1}.run(&target{service: s, cluster: &cluster{members: []*member{self}}}, &result,
+		func() { <-conn.recovered })
+	if err != nil || result.errors.count != 1 || dials != 2 {
+		t.Errorf("got error %v, %d failed requests and %d connections, want nil, 1 and 2", err, result.errors.count, dials)
+	}
+}
+
+func TestCycleEndsWhenEveryMemberHasANewSnapshot(t *testing.T) {
+	c := &cluster{members: []*member{{dataDir: t.TempDir()}, {dataDir: t.TempDir()}}}
+	create := func(member int, name string) {
+		if err := os.MkdirAll(filepath.Join(c.members[member].dataDir, "snapshots", name), 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	create(0, "2-900-1700000000001")
+	cycle := &snapshotCycle{probe: probe{target: &target{cluster: c}}}
+	cycle.startSnapshots, _ = c.snapshots()
+	create(0, "2-1800-1700000000002")
+	if cycle.awaitEnd(0) {
+		t.Error("the cycle ended before the second member had a snapshot")
+	}
+	create(1, "2-1801-1700000000003.tmp")
+	if newest, writing := c.snapshots(); !writing || !slices.Equal(newest, []string{"2-1800-1700000000002", ""}) {
+		t.Errorf("got the snapshots %q and writing=%v while the second member writes its first snapshot", newest, writing)
+	}
+	create(1, "2-1801-1700000000003")
+	if !cycle.awaitEnd(0) {
+		t.Error("the cycle did not end")
+	}
+}

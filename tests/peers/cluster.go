@@ -1,0 +1,147 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"net"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+const (
+	// Servers listen on ports below those that Linux assigns to outgoing connections.
+	firstPort, portCount = 10000, 20000
+	// shownLogBytes is how much of a member's log is printed when the member has exited unexpectedly.
+	shownLogBytes = 2000
+)
+
+// member is one server process of a cluster.
+type member struct {
+	clientAddr, peerAddr string
+	// secondAddr is holt's port for ZooKeeper's protocol, or ZooKeeper's port for elections.
+	secondAddr       string
+	dataDir, logPath string
+	args, env        []string
+	process          *process
+}
+
+// cluster is a set of running members.
+type cluster struct {
+	launcher *launcher
+	dir      string
+	members  []*member
+}
+
+// startCluster starts the members of a new cluster. It does not wait until they are ready.
+func (b *benchmark) startCluster(s *server, size int, l *launcher) (*cluster, error) {
+	dir, err := os.MkdirTemp(b.dataDir, s.name+"-")
+	if err != nil {
+		return nil, err
+	}
+	c := &cluster{launcher: l, dir: dir}
+	for i := range size {
+		m := &member{dataDir: filepath.Join(dir, fmt.Sprint(i+1)), logPath: filepath.Join(dir, fmt.Sprint(i+1, ".log"))}
+		if err := errors.Join(os.Mkdir(m.dataDir, 0o700), b.assignAddrs(&m.clientAddr, &m.peerAddr, &m.secondAddr)); err != nil {
+			return nil, err
+		}
+		c.members = append(c.members, m)
+	}
+	for i := range c.members {
+		if err = s.configure(b.options, c.members, i); err == nil {
+			err = c.startMember(i)
+		}
+		if err != nil {
+			c.stop()
+			return nil, err
+		}
+	}
+	return c, nil
+}
+
+// assignAddrs sets each address to a free port on loopback that this run has not used yet.
+func (b *benchmark) assignAddrs(addrs ...*string) error {
+	if b.lastPort == 0 {
+		b.lastPort = firstPort + rand.IntN(portCount/2)
+	}
+	for len(addrs) > 0 {
+		if b.lastPort++; b.lastPort >= firstPort+portCount {
+			return errors.New("no free port was found")
+		}
+		if l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", b.lastPort)); err == nil {
+			*addrs[0], addrs = l.Addr().String(), addrs[1:]
+			l.Close()
+		}
+	}
+	return nil
+}
+
+// startMember starts member i. If the member is running, it is killed first.
+func (c *cluster) startMember(i int) error {
+	m := c.members[i]
+	if m.process != nil {
+		m.process.killAndWait()
+	}
+	p, err := c.launcher.start(m.args, m.env, m.logPath)
+	if err == nil {
+		m.process = p
+	}
+	return err
+}
+
+// stop kills all members and removes their data.
+func (c *cluster) stop() {
+	for _, m := range c.members {
+		if m.process != nil {
+			m.process.killAndWait()
+		}
+	}
+	if err := os.RemoveAll(c.dir); err != nil {
+		log.Print(err)
+	}
+}
+
+// checkRunning fails if a member has exited, and prints the end of that member's log.
+func (c *cluster) checkRunning() error {
+	for i, m := range c.members {
+		if !m.process.running() {
+			output, _ := os.ReadFile(m.logPath)
+			log.Printf("%s ends with:\n%s", m.logPath, output[max(0, len(output)-shownLogBytes):])
+			return fmt.Errorf("member %d has exited", i+1)
+		}
+	}
+	return nil
+}
+
+// cpuTime returns the CPU time that all members together have used.
+func (c *cluster) cpuTime() (total time.Duration) {
+	for _, m := range c.members {
+		total += cpuTime(m.process.Pid)
+	}
+	return total
+}
+
+// cpuPercent waits for the given time, and returns the CPU usage of all members as a percentage of one CPU.
+func (c *cluster) cpuPercent(window time.Duration) float64 {
+	before, start := c.cpuTime(), time.Now()
+	time.Sleep(window)
+	return 100 * float64(c.cpuTime()-before) / float64(time.Since(start))
+}
+
+// awaitIdle waits up to a limit until the members have finished background work, such as a snapshot or a garbage
+// collection, which would otherwise slow down the next measurement.
+func (c *cluster) awaitIdle(limit time.Duration) {
+	const window, idlePercent = 40 * time.Millisecond, 30
+	for deadline := time.Now().Add(limit); c.cpuPercent(window) > idlePercent && time.Now().Before(deadline); {
+	}
+}
+
+// residentBytes returns the resident memory of all members together.
+func (c *cluster) residentBytes() (total float64) {
+	for _, m := range c.members {
+		total += float64(residentBytes(m.process.Pid))
+	}
+	return total
+}

@@ -1,0 +1,8 @@
+module holt/tests/peers
+
+go 1.26.0
+
+require (
+	golang.org/x/net v0.59.0
+	golang.org/x/sys v0.49.0
+)

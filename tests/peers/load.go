@@ -1,0 +1,158 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"holt/tests/peers/client"
+	"holt/tests/peers/report"
+)
+
+// reconnectPause is how long a client waits after an error before it reconnects.
+const reconnectPause = 100 * time.Millisecond
+
+// operation performs one request on a key.
+type operation func(c client.Conn, key string) error
+
+func localRead(c client.Conn, key string) error { return checkValue(c.Read(key)) }
+
+func linearizableRead(c client.Conn, key string) error { return checkValue(c.ReadLinearizable(key)) }
+
+func checkValue(value []byte, err error) error {
+	if err == nil && len(value) != valueBytes {
+		return fmt.Errorf("a read returned %d bytes instead of %d", len(value), valueBytes)
+	}
+	return err
+}
+
+var writtenValue = randomValue(valueBytes)
+
+func write(c client.Conn, key string) error { return c.Write(key, writtenValue) }
+
+// load is a closed-loop workload: each client has its own connection, and sends a request as soon as it has the response
+// to the previous one. Client i connects to member firstMember+i.
+type load struct {
+	operation   operation
+	clients     int
+	firstMember int
+	options     client.Options
+	// rampUp is how long the clients run before the measurement starts.
+	rampUp time.Duration
+}
+
+// loadResult describes the requests that completed during one or more windows of a load.
+type loadResult struct {
+	latencies                     []float64 // in milliseconds, for successful requests only
+	elapsed, serverCPU, clientCPU time.Duration
+	errors                        errorCounter
+}
+
+// errorCounter counts failed requests. It is safe for concurrent use.
+type errorCounter struct {
+	mu    sync.Mutex // guards count and last
+	count int
+	last  error
+}
+
+func (e *errorCounter) add(err error) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.count++
+	e.last = err
+}
+
+// measured returns a measurement with the given values and the errors so far.
+func (e *errorCounter) measured(values ...float64) report.Measurement {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return report.Measurement{Values: values, Errors: e.count, LastError: e.last}
+}
+
+// run applies the load to a target, and adds the requests that complete while window runs to the result. Errors are
+// counted during the ramp-up too.
+func (l load) run(t *target, result *loadResult, window func()) error {
+	conns := make([]client.Conn, l.clients)
+	defer closeAll(conns)
+	err := inParallel(l.clients, func(i int) (err error) {
+		conns[i], err = t.connect(l.firstMember+i, l.options)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	var measuring, stopped atomic.Bool
+	var clients sync.WaitGroup
+	latencies := make([][]float64, l.clients)
+	for i := range conns {
+		clients.Go(func() {
+			for key := i; !stopped.Load(); key += l.clients {
+				start := time.Now()
+				if err := l.request(t, &conns[i], i, keys[key%keyCount]); err != nil {
+					result.errors.add(err)
+					time.Sleep(reconnectPause)
+				} else if measuring.Load() {
+					latencies[i] = append(latencies[i], milliseconds(time.Since(start)))
+				}
+			}
+		})
+	}
+	time.Sleep(l.rampUp)
+	serverCPU, clientCPU, start := t.cpuTime(), cpuTime(os.Getpid()), time.Now()
+	measuring.Store(true)
+	window()
+	measuring.Store(false)
+	result.elapsed += time.Since(start)
+	result.serverCPU += t.cpuTime() - serverCPU
+	result.clientCPU += cpuTime(os.Getpid()) - clientCPU
+	stopped.Store(true)
+	clients.Wait()
+	result.latencies = append(result.latencies, slices.Concat(latencies...)...)
+	return nil
+}
+
+// request performs one operation of client i. After an error it closes the connection, and the next call reconnects.
+func (l load) request(t *target, conn *client.Conn, i int, key string) (err error) {
+	if *conn == nil {
+		if *conn, err = t.connect(l.firstMember+i, l.options); err != nil {
+			return err
+		}
+	}
+	if err = l.operation(*conn, key); err != nil {
+		(*conn).Close()
+		*conn = nil
+	}
+	return err
+}
+
+// loadMetrics names the values that loadResult.measurement returns.
+var loadMetrics = []string{"requests/s", "p50 (ms)", "p99 (ms)", "server CPU (µs/request)", "client CPU (µs/request)"}
+
+// The indexes of two of the loadMetrics.
+const throughputMetric, p99Metric = 0, 2
+
+func (r *loadResult) measurement() (report.Measurement, error) {
+	n := len(r.latencies)
+	if n == 0 {
+		return r.errors.measured(), errors.New("no request succeeded")
+	}
+	slices.Sort(r.latencies)
+	return r.errors.measured(float64(n)/r.elapsed.Seconds(), report.Percentile(r.latencies, 50), report.Percentile(r.latencies, 99),
+		microsecondsEach(r.serverCPU, n), microsecondsEach(r.clientCPU, n)), nil
+}
+
+// sliceOf returns the function that measures one slice of a load.
+func (b *benchmark) sliceOf(l load) measureFunc {
+	l.rampUp = b.slice / 6
+	return func(t *target) (report.Measurement, error) {
+		var result loadResult
+		if err := l.run(t, &result, func() { time.Sleep(b.slice) }); err != nil {
+			return report.Measurement{}, err
+		}
+		return result.measurement()
+	}
+}

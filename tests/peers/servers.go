@@ -1,0 +1,140 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strconv"
+	"strings"
+)
+
+// server describes how to run one kind of cluster. Apart from addresses and limits that the workloads would exceed,
+// every server uses its default settings.
+type server struct {
+	name string
+	// program returns the path of the executable or jar, or "" if none was given.
+	program func(*options) string
+	version func(*options) string
+	// configure sets the command line and environment of member i, whose addresses and directory already exist.
+	configure func(o *options, members []*member, i int) error
+}
+
+var holtServer = &server{
+	name:    "holt",
+	program: func(o *options) string { return o.holt },
+	version: func(o *options) string { return holtVersion(o.holt, o.holtRevision) },
+	configure: func(o *options, members []*member, i int) error {
+		m := members[i]
+		configureHolt(o.holt, members, i)
+		m.env = append(append(m.env, "HOLT_ZOOKEEPER_ADDR="+m.secondAddr), o.holtEnv...)
+		return nil
+	},
+}
+
+var baselineServer = &server{
+	name:    "baseline",
+	program: func(o *options) string { return o.baseline },
+	version: func(o *options) string { return holtVersion(o.baseline, o.baselineRevision) },
+	configure: func(o *options, members []*member, i int) error {
+		configureHolt(o.baseline, members, i)
+		return nil
+	},
+}
+
+func holtVersion(program, revision string) string {
+	if revision == "" {
+		return firstLineOf(program, "version")
+	}
+	return "revision " + revision + ", " + firstLineOf(program, "version")
+}
+
+func configureHolt(program string, members []*member, i int) {
+	var list []string
+	for j, m := range members {
+		list = append(list, fmt.Sprintf("m%d=%s=http://%s", j+1, m.peerAddr, m.clientAddr))
+	}
+	m := members[i]
+	m.args = []string{program, "serve"}
+	m.env = []string{fmt.Sprintf("HOLT_NAME=m%d", i+1), "HOLT_HTTP_ADDR=" + m.clientAddr, "HOLT_RAFT_ADDR=" + m.peerAddr,
+		"HOLT_DATA_DIR=" + m.dataDir, "HOLT_CLUSTER=" + strings.Join(list, ","), "HOLT_PEER_SECRET=secret-of-the-benchmark"}
+}
+
+var jvmOptions = []string{"-Xms512m", "-Xmx2g"}
+
+// zooKeeperConfig has the timing of ZooKeeper's sample configuration, and no limit on the connections of one host.
+const zooKeeperConfig = `tickTime=2000
+initLimit=10
+syncLimit=5
+maxClientCnxns=0
+admin.enableServer=false
+dataDir=%s
+clientPortAddress=%s
+clientPort=%s
+`
+
+var zooKeeperServer = &server{
+	name:    "zookeeper",
+	program: func(o *options) string { return o.zooKeeperJar },
+	version: func(o *options) string {
+		return firstLineOf("java", "-cp", o.zooKeeperJar, "org.apache.zookeeper.version.VersionInfoMain") + ", " +
+			firstLineOf("java", "--version") + ", " + strings.Join(jvmOptions, " ")
+	},
+	configure: func(o *options, members []*member, i int) error {
+		m := members[i]
+		host, port, _ := strings.Cut(m.clientAddr, ":")
+		config := fmt.Appendf(nil, zooKeeperConfig, m.dataDir, host, port)
+		if len(members) > 1 {
+			for j, peer := range members {
+				_, electionPort, _ := strings.Cut(peer.secondAddr, ":")
+				config = fmt.Appendf(config, "server.%d=%s:%s\n", j+1, peer.peerAddr, electionPort)
+			}
+		}
+		path := filepath.Join(m.dataDir, "zoo.cfg")
+		m.args = append(append([]string{"java"}, jvmOptions...), "-cp", o.zooKeeperJar,
+			"org.apache.zookeeper.server.quorum.QuorumPeerMain", path)
+		return errors.Join(os.WriteFile(path, config, 0o600),
+			os.WriteFile(filepath.Join(m.dataDir, "myid"), []byte(strconv.Itoa(i+1)), 0o600))
+	},
+}
+
+var etcdServer = &server{
+	name:    "etcd",
+	program: func(o *options) string { return o.etcd },
+	version: func(o *options) string { return firstLineOf(o.etcd, "--version") },
+	configure: func(o *options, members []*member, i int) error {
+		var list []string
+		for j, m := range members {
+			list = append(list, fmt.Sprintf("m%d=http://%s", j+1, m.peerAddr))
+		}
+		m := members[i]
+		m.args = []string{o.etcd, fmt.Sprintf("--name=m%d", i+1), "--data-dir=" + m.dataDir,
+			"--listen-client-urls=http://" + m.clientAddr, "--advertise-client-urls=http://" + m.clientAddr,
+			"--listen-peer-urls=http://" + m.peerAddr, "--initial-advertise-peer-urls=http://" + m.peerAddr,
+			"--initial-cluster=" + strings.Join(list, ","), "--log-level=error", "--quota-backend-bytes=6000000000"}
+		return nil
+	},
+}
+
+// bareHTTPServer shows the lowest cost of a read through net/http.
+var bareHTTPServer = &server{
+	name:    "nethttp",
+	program: func(*options) string { return ownExecutable },
+	version: func(*options) string { return "a net/http server with a constant response, " + runtime.Version() },
+	configure: func(_ *options, members []*member, i int) error {
+		members[i].args = []string{ownExecutable, serveHTTPCommand, members[i].clientAddr}
+		return nil
+	},
+}
+
+// serveBareHTTP responds to every request with the same value. It returns only if it cannot listen.
+func serveBareHTTP(addr string) error {
+	value := randomValue(valueBytes)
+	return http.ListenAndServe(addr, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Etag", `"1"`)
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Write(value)
+	}))
+}
