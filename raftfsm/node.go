@@ -46,7 +46,7 @@ type Node struct {
 	restoring sync.Mutex // held while this member proposes a restore
 
 	ready     atomic.Bool // the member has caught up at least once since startup
-	committed chan struct{}
+	followers followers
 
 	transferRefusals atomic.Uint64 // counts requests that the library refused because of a leadership transfer
 
@@ -58,8 +58,6 @@ type Node struct {
 
 	opened     chan struct{} // closed once raft is set
 	termOpened chan struct{} // signaled when this member has applied its first entry as leader; capacity 1
-	notifyMu   sync.Mutex    // guards notifying
-	notifying  map[string]bool
 
 	ctx       context.Context // canceled by Close; stop is its Done channel
 	cancel    context.CancelFunc
@@ -85,7 +83,7 @@ func Open(cfg Config) (*Node, error) {
 func newNode(cfg Config) *Node {
 	n := &Node{
 		cfg: cfg, log: cfg.Logger.With("node", cfg.Name), mux: cfg.Mux, progress: &progress{}, proposals: newProposals(newOrigin()),
-		outbox: newOutbox(), started: time.Now(), committed: make(chan struct{}, 1), opened: make(chan struct{}), notifying: make(map[string]bool),
+		outbox: newOutbox(), started: time.Now(), opened: make(chan struct{}),
 		changing: make(chan struct{}, 1), termOpened: make(chan struct{}, 1),
 	}
 	n.outbox.node = n
@@ -120,7 +118,7 @@ func (n *Node) open() error {
 		return errors.Join(err, n.raft.Shutdown().Error(), n.trans.Close())
 	}
 	for _, run := range []func(){
-		n.outbox.run, n.notifyCommits, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders,
+		n.outbox.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
 	} {
 		n.wg.Go(run)
@@ -183,7 +181,7 @@ func (n *Node) startRaft() error {
 
 // routes returns the handlers for messages from other members.
 func (n *Node) routes() map[byte]peer.Route {
-	return map[byte]peer.Route{
+	routes := map[byte]peer.Route{
 		kindForward:   {Handler: n.onForward, Ordered: true},
 		kindReadIndex: {Handler: n.onReadIndex},
 		kindTerm:      {Handler: n.onTerm},
@@ -194,6 +192,11 @@ func (n *Node) routes() map[byte]peer.Route {
 		kindChange:    {Handler: n.onChange},
 		kindMember:    {Handler: n.onMember},
 	}
+	if n.cfg.LogVersion == command.LogVersion { // An emulated older program gets its appends from the library's transport.
+		routes[kindAppend] = peer.Route{Handler: n.onAppend, Ordered: true}
+		routes[kindCommitted] = peer.Route{Handler: n.onCommitted, Ordered: true}
+	}
+	return routes
 }
 
 // currentTerm returns the current Raft term, or 0 until the member is open.

@@ -139,10 +139,7 @@ func (o *outbox) addBarrier(req *barrierRequest) {
 	entry := command.Entry{Term: req.term, Time: n.cfg.Now().UnixMilli()}
 	a := n.raft.Apply(entry.Append(nil), enqueueTimeout)
 	o.whenDone(a, func(err error) {
-		select {
-		case n.committed <- struct{}{}:
-		default:
-		}
+		n.announceCommit()
 		if err != nil {
 			req.done <- barrierResponse{err: err}
 			return

@@ -55,10 +55,7 @@ func (o *outbox) propose(term uint64) bool {
 	o.whenDone(f, func(err error) {
 		n.logEntry(f, e, term, err)
 		o.pace.ended(begun, len(e.commands))
-		select {
-		case n.committed <- struct{}{}:
-		default:
-		}
+		n.announceCommit()
 		o.entryFailed(err, e, term)
 	})
 	return true
@@ -70,7 +67,9 @@ func (o *outbox) whenDone(f raft.Future, ended func(error)) {
 	go func() {
 		ended(f.Error())
 		<-o.slots
-		o.signal()
+		if o.waiting() > 0 { // A command that arrives later wakes the outbox itself.
+			o.signal()
+		}
 	}()
 }
 
@@ -101,6 +100,7 @@ func (o *outbox) openTerm(term uint64) {
 			o.pause()
 			return
 		}
+		n.announceCommit()
 		select {
 		case n.termOpened <- struct{}{}:
 		default:

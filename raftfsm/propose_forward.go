@@ -13,15 +13,17 @@ import (
 
 // Kinds of messages between members. A number must never be reused.
 const (
-	kindForward   = 1 // one-way, ordered: commands for the leader to propose
-	kindRefused   = 2 // pushed to the sender: the sequence numbers of rejected commands, and the reason
-	kindReadIndex = 3 // call: the leader's read index
-	kindTerm      = 4 // call: the current term of a member
-	kindBarrier   = 5 // call: a barrier for commands sent over lost connections
-	kindAsk       = 6 // call: a session request for the leader
-	kindReport    = 7 // call: a member's status report
-	kindDigest    = 8 // call: a member's digest at a mark
-	// Kinds 9 to 15 are reserved.
+	kindForward   = 1  // one-way, ordered: commands for the leader to propose
+	kindRefused   = 2  // pushed to the sender: the sequence numbers of rejected commands, and the reason
+	kindReadIndex = 3  // call: the leader's read index
+	kindTerm      = 4  // call: the current term of a member
+	kindBarrier   = 5  // call: a barrier for commands sent over lost connections
+	kindAsk       = 6  // call: a session request for the leader
+	kindReport    = 7  // call: a member's status report
+	kindDigest    = 8  // call: a member's digest at a mark
+	kindAppend    = 9  // call, ordered: Raft's AppendEntries
+	kindCommitted = 10 // one-way, ordered: a commit notice
+	// Kinds 11 to 15 are reserved.
 	kindChange = 16 // call: a membership change for the leader
 	kindMember = 17 // call: whether the caller is a member
 )
@@ -138,6 +140,7 @@ func (n *Node) onForward(ctx context.Context, from peer.Peer, _ byte, frame []by
 
 // uvarints decodes count varints from the start of b and returns them with the remaining bytes.
 func uvarints(b []byte, count int) (nums []uint64, rest []byte, ok bool) {
+	nums = make([]uint64, 0, count)
 	for range count {
 		v, k := binary.Uvarint(b)
 		if k <= 0 {

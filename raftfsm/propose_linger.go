@@ -25,6 +25,8 @@ type lingerPolicy struct {
 	waited int        // commands that were queued when the last entry was applied
 	enough int
 	until  time.Time
+	end    time.Time // when the last entry was completed
+	burst  bool      // that entry was proposed within burstGap of its predecessor's end
 }
 
 // applied records the number of queued commands. It is called before the results of the last entry are delivered.
@@ -41,9 +43,17 @@ func (p *lingerPolicy) ended(begun time.Time, commands int) {
 	defer p.mu.Unlock()
 	all, took := commands+p.waited, now.Sub(begun)
 	p.enough, p.until = all-all/8, now
+	p.burst, p.end = begun.Sub(p.end) < burstGap, now
 	if took >= slowEntry {
 		p.until = now.Add(min(took/2, maxLinger))
 	}
+}
+
+// inBurst reports whether entries follow each other so closely that another one is expected at once.
+func (p *lingerPolicy) inBurst() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.burst
 }
 
 // linger returns how much longer the next entry should wait, given the number of queued commands.

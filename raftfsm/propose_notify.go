@@ -1,92 +1,154 @@
 package raftfsm
 
 import (
+	"context"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/peer"
 )
 
-// The delay between repeated commit notifications doubles from notifyPauseMin to notifyPauseMax.
+// Raft tells followers about a commit only with the next entry or after CommitTimeout, which would delay requests on
+// followers. The leader therefore sends a commit notice, which is the same empty append that Raft would send. It states
+// only that an entry was committed in this leader's term. That remains true, so late and duplicate notices are
+// harmless, and a follower whose log does not match rejects the notice.
+//
+// During a burst of writes, the next entry soon carries the same information. The notice is then deferred, unless
+// clients are waiting for commits on that follower.
+
 const (
-	notifyPauseMin = 500 * time.Microsecond
-	notifyPauseMax = 16 * time.Millisecond
+	// burstGap is the longest time between one entry's commit and the next entry within a burst.
+	burstGap = time.Millisecond
+	// maxNoticeDelay is how long a deferred notice waits for the next entry.
+	maxNoticeDelay = 2 * time.Millisecond
+	// waitingMemory is for how long a follower gets every notice at once after it reported waiting clients.
+	waitingMemory = time.Second
 )
 
-// notifyCommits informs followers of a commit immediately. Raft would do so only with the next entry or after
-// CommitTimeout, which would delay requests on followers. The notification is the same empty append that Raft sends. It
-// states only that an entry was committed in this leader's term, which remains true, so late and duplicate messages are
-// harmless. A follower whose log does not match rejects it.
-func (n *Node) notifyCommits() {
-	for {
-		select {
-		case <-n.committed:
-		case <-n.stop:
-			return
-		}
-		if n.commitToSend(0) == nil {
-			continue
-		}
-		for _, s := range n.others() {
-			n.notifyCommit(s)
-		}
+// announceCommit schedules notices for the entries that this leader has applied.
+func (n *Node) announceCommit() {
+	for _, f := range n.followers.list() {
+		f.mu.Lock()
+		f.scheduleNotice()
+		f.mu.Unlock()
 	}
 }
 
-// commitToSend returns the view to announce to a member that knows of the commits up to told. It returns nil if there
-// is no newer commit, if this member is not the leader, or if a later entry will carry the commit index.
-func (n *Node) commitToSend(told uint64) *view {
+// written records that an append is on the line, so that a notice on the line cannot overtake it.
+func (f *follower) written(req *raft.AppendEntriesRequest) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if req.Term == f.term && req.PrevLogEntry == f.sent { // The logs are known to match up to this append.
+		f.advance(req)
+	}
+}
+
+// appended records the result of an append.
+func (f *follower) appended(req *raft.AppendEntriesRequest, accepted bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	switch {
+	case req.Term < f.term:
+	case !accepted:
+		f.sent, f.notified = 0, 0
+	case req.Term > f.term:
+		f.term, f.sent, f.notified = req.Term, 0, 0
+		fallthrough
+	default:
+		f.advance(req)
+	}
+}
+
+// advance records what an append tells the member. The caller holds f.mu.
+func (f *follower) advance(req *raft.AppendEntriesRequest) {
+	f.sent = max(f.sent, req.PrevLogEntry+uint64(len(req.Entries)))
+	f.notified = max(f.notified, req.LeaderCommitIndex)
+	f.scheduleNotice()
+}
+
+// unannounced returns the view whose commit the member should learn from a notice. It returns nil if there is no news,
+// if the member lacks the entry, or if a later entry will carry the commit index. The caller holds f.mu.
+func (f *follower) unannounced() *view {
+	n := f.node
 	v := n.progress.latest.Load()
-	if v.index <= told || !n.leads() || n.raft.CurrentTerm() != v.term || n.raft.LastIndex() != v.index {
+	if v.term != f.term || v.index <= f.notified || v.index > f.sent {
+		return nil
+	}
+	if n.currentTerm() != v.term || !n.leads() || n.raft.LastIndex() != v.index {
 		return nil
 	}
 	return v
 }
 
-// notifyCommit sends notifications to a member until it knows the latest commit, using at most one goroutine per
-// member. A member outside the quorum may receive the notification before the entry, so it is retried a few times.
-func (n *Node) notifyCommit(s server) {
-	n.notifyMu.Lock()
-	defer n.notifyMu.Unlock()
-	if n.notifying[s.Name] {
-		return
+// scheduleNotice wakes notifyCommits, now or after maxNoticeDelay, if the member needs a notice. The caller holds f.mu.
+func (f *follower) scheduleNotice() {
+	switch {
+	case f.unannounced() == nil:
+	case f.line == nil || !f.node.outbox.pace.inBurst() || time.Since(f.waiting) < waitingMemory:
+		f.wakeNotifier()
+	case f.deferred == nil:
+		f.deferred = time.AfterFunc(maxNoticeDelay, f.wakeNotifier)
+	default:
+		f.deferred.Reset(maxNoticeDelay)
 	}
-	n.notifying[s.Name] = true
-	n.wg.Go(func() {
-		defer func() {
-			n.notifyMu.Lock()
-			delete(n.notifying, s.Name)
-			n.notifyMu.Unlock()
-		}()
-		told, pause := uint64(0), notifyPauseMin
-		for {
-			v := n.commitToSend(told)
-			if v == nil {
-				return
-			}
-			if n.sendCommit(s, v) {
-				told, pause = v.index, notifyPauseMin
-				continue
-			}
-			if pause > notifyPauseMax {
-				return // the member is lagging or down, so leave it to Raft
-			}
-			if !n.sleep(pause) {
-				return
-			}
-			pause *= 2
-		}
-	})
 }
 
-// sendCommit sends one notification and reports whether the member accepted it.
-func (n *Node) sendCommit(s server, v *view) bool {
+func (f *follower) wakeNotifier() {
+	select {
+	case f.wake <- struct{}{}:
+	default:
+	}
+}
+
+// notifyCommits sends notices to the member. Each member has its own goroutine, because sending can block.
+func (f *follower) notifyCommits() {
+	for {
+		select {
+		case <-f.wake:
+		case <-f.ctx.Done():
+			return
+		}
+		f.mu.Lock()
+		v, line := f.unannounced(), f.line
+		if v != nil {
+			f.notified = v.index
+		}
+		f.mu.Unlock()
+		if v != nil {
+			f.sendNotice(line, v)
+		}
+	}
+}
+
+// sendNotice sends one notice, as a one-way message if the member has a line. Raft makes up for a lost notice after
+// CommitTimeout.
+func (f *follower) sendNotice(line *peer.Line, v *view) {
+	n := f.node
 	self := n.trans.EncodePeer(raft.ServerID(n.cfg.Name), n.trans.LocalAddr())
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(n.cfg.Name), Addr: self},
 		Term:      v.term, Leader: self,
 		PrevLogEntry: v.index, PrevLogTerm: v.term, LeaderCommitIndex: v.index,
 	}
-	var resp raft.AppendEntriesResponse
-	err := n.trans.AppendEntries(raft.ServerID(s.Name), raft.ServerAddress(s.Addr), req, &resp)
-	return err == nil && resp.Success
+	if line != nil {
+		_ = line.Send(kindCommitted, encodeAppend(make([]byte, 0, 128), req))
+	} else {
+		_ = n.trans.AppendEntries(f.id, f.at, req, new(raft.AppendEntriesResponse))
+	}
+}
+
+// onCommitted passes a commit notice to Raft.
+func (n *Node) onCommitted(_ context.Context, _ peer.Peer, _ byte, payload []byte) ([]byte, error) {
+	_, err := n.submitAppend(payload)
+	return nil, err
+}
+
+// clientsWaiting reports whether this member has clients that would notice a late commit: a write in flight, an open
+// subscription, or a request that had to wait for a later state since the last call.
+func (n *Node) clientsWaiting() bool {
+	if n.progress.waited.Swap(false) || n.proposals.len() > 0 {
+		return true
+	}
+	return n.cfg.Watchers != nil && (n.cfg.Streams == nil || n.cfg.Streams() > 0)
 }

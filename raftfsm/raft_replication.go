@@ -32,7 +32,7 @@ type retryingTransport struct {
 // AppendEntries sends an append, and repeats it until the member responds or there is no reason to go on.
 func (t retryingTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.Transport.AppendEntries(id, at, req, resp)
-	if isHeartbeat := req.PrevLogEntry == 0 && len(req.Entries) == 0; err == nil || isHeartbeat {
+	if err == nil || isHeartbeat(req) {
 		return err
 	}
 	// One entry is enough to find out whether the member is back. The library continues after the last entry sent.

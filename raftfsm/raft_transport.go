@@ -52,7 +52,7 @@ func (d memberTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerA
 
 // AppendEntries sends log entries to a member.
 func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	err := d.NetworkTransport.AppendEntries(id, raftAddress(id, at), req, resp)
+	err := d.node.follower(id, at).appendEntries(d.NetworkTransport, req, resp)
 	if err == nil && (len(req.Entries) > 0 || resp.Term > req.Term) {
 		d.node.addressLatch.wait()
 	}

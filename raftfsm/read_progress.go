@@ -21,6 +21,7 @@ type progress struct {
 	latest   atomic.Pointer[view]
 	finished atomic.Uint64                // the Raft index up to which watchers and sessions have been notified
 	saved    atomic.Pointer[SnapshotMark] // the latest snapshot, or nil
+	waited   atomic.Bool                  // a caller had to wait; cleared by clientsWaiting
 	stop     <-chan struct{}              // aborts all waits when closed
 
 	mu      sync.Mutex // guards the fields below
@@ -67,6 +68,7 @@ func (p *progress) wait(ctx context.Context, q *waiters, at uint64, now func() u
 	if now() >= at {
 		return p.latest.Load()
 	}
+	p.waited.Store(true)
 	w := &waiter{at: at, woken: make(chan struct{})}
 	p.mu.Lock()
 	// The value changes before the waker takes p.mu, so any update that this check misses will wake w.

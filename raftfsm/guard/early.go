@@ -38,7 +38,7 @@ type Writer interface {
 // early; see Logs.StoreEarly.
 //
 // Second, a former leader that receives the same entries again acknowledges them only after they are durable
-// (Transport.pump).
+// (Transport.Submit).
 //
 // Third, the state machine calls Logs.Durable before it applies an entry.
 //

@@ -103,7 +103,8 @@ type Transport struct {
 	patience time.Duration
 	logs     *Logs
 
-	notifiedCommit uint64 // highest commit index sent by commitNotice; used only by pump
+	submitting     chan struct{} // held by Submit; guards notifiedCommit
+	notifiedCommit uint64        // the highest commit index that Raft received in an empty append
 	consumer       chan raft.RPC
 	injected       chan raft.RPC // holds at most maxInjected RPCs; Inject fails when it is full
 	closing        chan struct{}
@@ -136,6 +137,7 @@ func NewTransport(c TransportConfig) (*Transport, error) {
 		applied:    c.Applied,
 		patience:   c.Patience,
 		logs:       c.Logs,
+		submitting: make(chan struct{}, 1),
 		consumer:   make(chan raft.RPC),
 		injected:   make(chan raft.RPC, maxInjected),
 		closing:    make(chan struct{}),
@@ -162,33 +164,45 @@ func (t *Transport) pump() {
 		case <-t.closing:
 			return
 		}
-		if t.acknowledgeApplied(rpc) {
-			continue
-		}
-		rpc.Command = withSenderIdentity(rpc.Command)
-		if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
-			if t.waitDurable(req) != nil {
-				continue // Drop the request, because Raft would acknowledge entries that are not durable.
-			}
-			adjusted := t.logs.skipBoundaryCheck(t.skipCompacted(req))
-			if first := t.commitNotice(adjusted); first != nil && !t.deliver(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}) {
-				return
-			}
-			rpc.Command = adjusted
-		}
-		if !t.deliver(rpc) {
-			return
-		}
+		_ = t.Submit(rpc) // A request that fails here is dropped.
 	}
 }
 
-// deliver passes an RPC to Raft and reports whether Raft accepted it before Close.
-func (t *Transport) deliver(rpc raft.RPC) bool {
+// Submit delivers an RPC from another member to Raft, and returns once Raft has accepted it. It is exported for requests
+// that do not arrive through the inner transport. After an error, the RPC gets no response.
+func (t *Transport) Submit(rpc raft.RPC) error {
+	select {
+	case t.submitting <- struct{}{}:
+	case <-t.closing:
+		return raft.ErrTransportShutdown
+	}
+	defer func() { <-t.submitting }()
+	if t.acknowledgeApplied(rpc) {
+		return nil
+	}
+	rpc.Command = withSenderIdentity(rpc.Command)
+	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
+		if err := t.waitDurable(req); err != nil {
+			return err // Raft would acknowledge entries that are not durable.
+		}
+		adjusted := t.logs.skipBoundaryCheck(t.skipCompacted(req))
+		if first := t.commitNotice(adjusted); first != nil {
+			if err := t.deliver(raft.RPC{Command: first, RespChan: make(chan raft.RPCResponse, 1)}); err != nil {
+				return err
+			}
+		}
+		rpc.Command = adjusted
+	}
+	return t.deliver(rpc)
+}
+
+// deliver passes an RPC to Raft, unless the Transport is closed first.
+func (t *Transport) deliver(rpc raft.RPC) error {
 	select {
 	case t.consumer <- rpc:
-		return true
+		return nil
 	case <-t.closing:
-		return false
+		return raft.ErrTransportShutdown
 	}
 }
 
@@ -197,10 +211,12 @@ func (t *Transport) deliver(rpc raft.RPC) bool {
 // earlier entries would wait for an extra sync. It returns nil if req has no entries or commits nothing new.
 func (t *Transport) commitNotice(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	committed := min(req.LeaderCommitIndex, req.PrevLogEntry)
-	if len(req.Entries) == 0 || committed <= t.notifiedCommit {
+	if committed <= t.notifiedCommit {
 		return nil
 	}
-	t.notifiedCommit = committed
+	if t.notifiedCommit = committed; len(req.Entries) == 0 {
+		return nil
+	}
 	first := *req
 	first.Entries, first.LeaderCommitIndex = nil, committed
 	return &first

@@ -30,15 +30,7 @@ func recordBytes(entries []*raft.Log) uint64 {
 func makeRecord(b []byte, from position, entries []*raft.Log) ([]byte, position) {
 	b = append(b[:0], make([]byte, recordHead)...)
 	for _, e := range entries {
-		b = binary.BigEndian.AppendUint64(b, e.Index)
-		b = binary.BigEndian.AppendUint64(b, e.Term)
-		b = append(b, byte(e.Type))
-		b = binary.BigEndian.AppendUint64(b, uint64(e.AppendedAt.Unix()))
-		b = binary.BigEndian.AppendUint32(b, uint32(e.AppendedAt.Nanosecond()))
-		b = binary.BigEndian.AppendUint32(b, uint32(len(e.Data)))
-		b = binary.BigEndian.AppendUint32(b, uint32(len(e.Extensions)))
-		b = append(b, e.Data...)
-		b = append(b, e.Extensions...)
+		b = AppendEntry(b, e)
 	}
 	binary.BigEndian.PutUint32(b[4:], uint32(len(b)-recordHead))
 	binary.BigEndian.PutUint64(b[8:], from.at)
@@ -64,7 +56,7 @@ func readRecord(b []byte, from position) (entries []raft.Log, end position, ok b
 		return nil, from, false
 	}
 	for rest := b[recordHead:]; len(rest) > 0; {
-		e, n := readEntry(rest)
+		e, n := ReadEntry(rest)
 		if n == 0 {
 			return nil, from, false
 		}
@@ -73,8 +65,22 @@ func readRecord(b []byte, from position) (entries []raft.Log, end position, ok b
 	return entries, position{from.at + uint64(roundToBlocks(len(b))), sum}, true
 }
 
-// readEntry decodes the entry at the start of b. The returned length is 0 if the entry is truncated.
-func readEntry(b []byte) (e raft.Log, length int) {
+// AppendEntry appends the encoding of a log entry to b.
+func AppendEntry(b []byte, e *raft.Log) []byte {
+	b = binary.BigEndian.AppendUint64(b, e.Index)
+	b = binary.BigEndian.AppendUint64(b, e.Term)
+	b = append(b, byte(e.Type))
+	b = binary.BigEndian.AppendUint64(b, uint64(e.AppendedAt.Unix()))
+	b = binary.BigEndian.AppendUint32(b, uint32(e.AppendedAt.Nanosecond()))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(e.Data)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(e.Extensions)))
+	b = append(b, e.Data...)
+	return append(b, e.Extensions...)
+}
+
+// ReadEntry decodes the entry at the start of b, with which it shares memory. The returned length is 0 if the entry is
+// truncated.
+func ReadEntry(b []byte) (e raft.Log, length int) {
 	if len(b) < entryHead {
 		return e, 0
 	}

@@ -180,23 +180,27 @@ func (c *Conn) read() error {
 			}
 			continue
 		}
-		res := result{payload: payload}
-		switch kind {
-		case responseOK:
-		case responseError:
-			remote, err := parseError(payload)
-			if err != nil {
-				return err
-			}
-			res = result{err: remote}
-		default:
-			return fmt.Errorf("%w: unknown response kind %d", ErrFrame, kind)
+		res, err := parseResponse(kind, payload)
+		if err != nil {
+			return err
 		}
 		// Drop the response if its caller is no longer waiting.
 		if k := c.removeCall(id); k != nil {
 			k.result <- res
 		}
 	}
+}
+
+// parseResponse returns the result that a response frame carries, or an error if the frame is malformed.
+func parseResponse(kind byte, payload []byte) (result, error) {
+	switch kind {
+	case responseOK:
+		return result{payload: payload}, nil
+	case responseError:
+		remote, err := parseError(payload)
+		return result{err: remote}, err
+	}
+	return result{}, fmt.Errorf("%w: unknown response kind %d", ErrFrame, kind)
 }
 
 // asRemote converts a handler's error to the error that the remote caller receives.

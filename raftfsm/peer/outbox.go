@@ -16,6 +16,9 @@ type outbox struct {
 	turn chan struct{} // held by the first sender that is waiting for space
 	done chan struct{} // closed when the connection has terminated
 
+	writing chan struct{} // held while frames are written to the connection; guards direct
+	direct  []byte        // the buffer of writeIfIdle
+
 	mu      sync.Mutex // guards the fields below
 	buf     []byte
 	frames  int
@@ -28,11 +31,15 @@ type outbox struct {
 // it was more than a quarter full.
 const maxIdleBuffer = 256 << 10
 
+// maxDirectPayload is the size in bytes of the largest payload that writeIfIdle writes.
+const maxDirectPayload = 1 << 10
+
 func newOutbox() *outbox {
 	return &outbox{
 		wake:    make(chan struct{}, 1),
 		turn:    make(chan struct{}, 1),
 		done:    make(chan struct{}),
+		writing: make(chan struct{}, 1),
 		drained: make(chan struct{}),
 	}
 }
@@ -58,6 +65,29 @@ func (o *outbox) put(ctx context.Context, id uint64, kind byte, payload []byte) 
 	o.waiting--
 	o.mu.Unlock()
 	return err
+}
+
+// writeIfIdle writes a small frame on the caller's goroutine if no other frame is queued or being written, which saves
+// waking the writer. It reports whether it did, and returns the error of the write.
+func (o *outbox) writeIfIdle(w io.Writer, id uint64, kind byte, payload []byte) (bool, error) {
+	if len(payload) > maxDirectPayload {
+		return false, nil
+	}
+	select {
+	case o.writing <- struct{}{}:
+	default:
+		return false, nil
+	}
+	defer func() { <-o.writing }()
+	o.mu.Lock()
+	idle := o.frames == 0 && o.waiting == 0
+	o.mu.Unlock()
+	if !idle {
+		return false, nil
+	}
+	o.direct = appendFrame(o.direct[:0], id, kind, payload)
+	_, err := w.Write(o.direct)
+	return true, err
 }
 
 // putSlow waits for the sender's turn and then for space in the queue.
@@ -138,6 +168,7 @@ func (o *outbox) run(w io.Writer) error {
 		// Yield so that runnable senders can add their frames first, which results in fewer and larger writes. If no
 		// goroutine is runnable, this costs well under a microsecond.
 		runtime.Gosched()
+		o.writing <- struct{}{}
 		o.mu.Lock()
 		out := o.buf
 		o.buf, o.frames = spare, 0
@@ -146,7 +177,9 @@ func (o *outbox) run(w io.Writer) error {
 			o.drained = make(chan struct{})
 		}
 		o.mu.Unlock()
-		if _, err := w.Write(out); err != nil {
+		_, err := w.Write(out)
+		<-o.writing
+		if err != nil {
 			return err
 		}
 		if spare = nil; cap(out) <= maxIdleBuffer || len(out) > cap(out)/4 {

@@ -124,9 +124,10 @@ func (s *incoming) read() error {
 		route := s.routes[kind]
 		switch {
 		case route.Handler == nil:
-			s.reply(id, kind, nil, &RemoteError{Code: CodeUnknownKind, Text: fmt.Sprintf("no call of kind %d", kind)})
+			s.reply(id, kind, false, nil, &RemoteError{Code: CodeUnknownKind, Text: fmt.Sprintf("no call of kind %d", kind)})
 		case route.Ordered:
-			s.run(route.Handler, id, kind, payload)
+			// A dialer that sent nothing else is waiting for this response, so there is nothing to batch it with.
+			s.run(route.Handler, id, kind, payload, r.buf.Buffered() == 0)
 		default:
 			select {
 			case s.slots <- struct{}{}:
@@ -134,7 +135,7 @@ func (s *incoming) read() error {
 				return s.ctx.Err()
 			}
 			s.wg.Go(func() {
-				s.run(route.Handler, id, kind, payload)
+				s.run(route.Handler, id, kind, payload, false)
 				<-s.slots
 			})
 		}
@@ -142,14 +143,14 @@ func (s *incoming) read() error {
 }
 
 // run calls the handler and sends its result.
-func (s *incoming) run(h Handler, id uint64, kind byte, payload []byte) {
+func (s *incoming) run(h Handler, id uint64, kind byte, payload []byte, direct bool) {
 	resp, err := h(s.ctx, s.from, kind, payload)
-	s.reply(id, kind, resp, err)
+	s.reply(id, kind, direct, resp, err)
 }
 
 // reply queues the response to a call, or logs the error of a one-way message. It blocks while the queue is full, so a
-// dialer that does not read responses cannot run further calls.
-func (s *incoming) reply(id uint64, kind byte, resp []byte, err error) {
+// dialer that does not read responses cannot run further calls. If direct is set, the response may bypass the queue.
+func (s *incoming) reply(id uint64, kind byte, direct bool, resp []byte, err error) {
 	if id == 0 {
 		if err != nil {
 			s.log.Debug("one-way message failed", "kind", kind, "error", err)
@@ -162,6 +163,15 @@ func (s *incoming) reply(id uint64, kind byte, resp []byte, err error) {
 	answer := responseOK
 	if err != nil {
 		answer, resp = responseError, errorPayload(asRemote(err))
+	}
+	if direct {
+		written, err := s.out.writeIfIdle(s.nc, id, answer, resp)
+		if err != nil {
+			s.fail(err)
+		}
+		if written {
+			return
+		}
 	}
 	// put fails only if the connection has terminated, and then no caller is waiting.
 	_ = s.out.put(s.ctx, id, answer, resp)

@@ -2,6 +2,7 @@ package raftfsmtest
 
 import (
 	"bytes"
+	"encoding/binary"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -11,6 +12,13 @@ import (
 const (
 	rpcAppendEntries   = 0
 	rpcInstallSnapshot = 2
+)
+
+// An append is usually a frame instead: its length, the call ID 1, its kind, and the number of entries.
+const (
+	frameCallID = 1
+	frameAppend = 9
+	frameHead   = 6
 )
 
 // Side is one end of a snapshot transfer.
@@ -100,7 +108,7 @@ func (c *Cluster) LoseResponse(i, minEntries int, cut bool) *Trigger {
 // FreezeBeforeAppend freezes the next member that sends an append or a heartbeat, before anything is delivered.
 func (c *Cluster) FreezeBeforeAppend() *Trigger {
 	return c.arm(&rpcFault{
-		matches:       func(_ *dialedConn, request []byte) bool { return isRequest(request, rpcAppendEntries) },
+		matches:       func(_ *dialedConn, request []byte) bool { return countEntries(request) >= 0 },
 		beforeRequest: func(conn *dialedConn) { c.net.SetPaused(conn.from, true) },
 	})
 }
@@ -113,6 +121,10 @@ func isRequest(b []byte, rpcType byte) bool {
 
 // countEntries returns the number of log entries in a write that starts an append, or -1 for any other write.
 func countEntries(b []byte) int {
+	if len(b) > frameHead && int(binary.BigEndian.Uint32(b)) == len(b)-4 && b[4] == frameCallID && b[5] == frameAppend {
+		entries, _ := binary.Uvarint(b[frameHead:])
+		return int(entries)
+	}
 	if !isRequest(b, rpcAppendEntries) {
 		return -1
 	}
@@ -126,12 +138,17 @@ func (c *dialedConn) Write(b []byte) (int, error) {
 		return f.writeBody(c, b)
 	}
 	if f := c.set.armed.Load(); f != nil && f.matches(c, b) && c.set.armed.CompareAndSwap(f, nil) {
-		if f.beforeRequest == nil {
-			c.fault.Store(f)
-		} else {
+		if f.beforeRequest != nil {
 			f.beforeRequest(c)
 			f.fired.Store(true)
+			return c.Conn.Write(b)
 		}
+		c.fault.Store(f)
+		n, err := c.Conn.Write(b)
+		if err != nil { // The connection was already dead, so wait for the next attempt.
+			c.set.armed.CompareAndSwap(nil, f)
+		}
+		return n, err
 	}
 	return c.Conn.Write(b)
 }

@@ -1,0 +1,83 @@
+package peer
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+	"time"
+)
+
+// Line is a connection for calls that has no goroutines of its own. The caller writes each request and reads its
+// response, which saves two hand-offs per call. A Line therefore carries one call at a time, does not support pushes,
+// and notices that the other member has gone only when it is used. After any error except a *RemoteError, it must be
+// closed.
+type Line struct {
+	nc      net.Conn
+	timeout time.Duration
+	in      *bufio.Reader
+
+	writing chan struct{} // held while a frame is written; guards buf
+	buf     []byte
+}
+
+const (
+	// lineCallID is the ID of every call on a Line.
+	lineCallID = 1
+	// lineReadBuffer is the size in bytes of a Line's read buffer. Larger responses bypass it.
+	lineReadBuffer = 512
+)
+
+// DialLine connects to a member like Dial. The timeout limits each write, and the wait for each response.
+func (m *Mux) DialLine(ctx context.Context, t Target, timeout time.Duration) (*Line, error) {
+	nc, _, err := m.connect(ctx, t, KindCalls)
+	if err != nil {
+		return nil, err
+	}
+	return &Line{nc: nc, timeout: timeout, in: bufio.NewReaderSize(nc, lineReadBuffer), writing: make(chan struct{}, 1)}, nil
+}
+
+// Request writes a call. The caller must read its Response before the next Request.
+func (l *Line) Request(kind byte, payload []byte) error { return l.write(lineCallID, kind, payload) }
+
+// Send writes a one-way message. It may be called concurrently with the other methods, including while a call is
+// waiting for its response.
+func (l *Line) Send(kind byte, payload []byte) error { return l.write(0, kind, payload) }
+
+func (l *Line) write(id uint64, kind byte, payload []byte) error {
+	if len(payload) > MaxPayload {
+		return ErrTooLarge
+	}
+	l.writing <- struct{}{}
+	defer func() { <-l.writing }()
+	frame := appendFrame(l.buf[:0], id, kind, payload)
+	if cap(frame) <= maxIdleBuffer {
+		l.buf = frame
+	}
+	_ = l.nc.SetWriteDeadline(time.Now().Add(l.timeout))
+	_, err := l.nc.Write(frame)
+	if err != nil {
+		l.nc.Close() // Another frame must not follow a partial one.
+	}
+	return err
+}
+
+// Response waits for the response to the last Request. An error from the handler is returned as a *RemoteError.
+func (l *Line) Response() ([]byte, error) {
+	_ = l.nc.SetReadDeadline(time.Now().Add(l.timeout))
+	id, kind, payload, err := readFrame(l.in)
+	if err != nil {
+		return nil, err
+	}
+	if id != lineCallID {
+		return nil, fmt.Errorf("%w: unexpected call ID %d", ErrFrame, id)
+	}
+	res, err := parseResponse(kind, payload)
+	if err != nil {
+		return nil, err
+	}
+	return res.payload, res.err
+}
+
+// Close closes the connection and interrupts the methods that are in progress.
+func (l *Line) Close() error { return l.nc.Close() }

@@ -1,0 +1,71 @@
+package peer
+
+import (
+	"context"
+	"errors"
+	"os"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/peer/peertest"
+)
+
+func dialLine(t *testing.T, n *peertest.Network, handler Handler) *Line {
+	t.Helper()
+	member(t, n, "ash", map[byte]Route{kindOrdered: {Handler: handler, Ordered: true}})
+	l, err := member(t, n, "birch", nil).DialLine(t.Context(), at("ash"), time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { l.Close() })
+	return l
+}
+
+func TestALineDeliversCallsAndMessagesInOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		got := make(chan string, 3)
+		l := dialLine(t, peertest.New(), func(_ context.Context, _ Peer, _ byte, payload []byte) ([]byte, error) {
+			got <- string(payload)
+			return payload, nil
+		})
+		if err := errors.Join(l.Send(kindOrdered, []byte("a")), l.Request(kindOrdered, []byte("b")), l.Send(kindOrdered, []byte("c"))); err != nil {
+			t.Fatal(err)
+		}
+		if b, err := l.Response(); err != nil || string(b) != "b" {
+			t.Errorf("the response is %q, %v; want b", b, err)
+		}
+		if order := []string{<-got, <-got, <-got}; !slices.Equal(order, []string{"a", "b", "c"}) {
+			t.Errorf("the handler received %q", order)
+		}
+		if err := l.Request(kindEcho, nil); err != nil {
+			t.Fatal(err)
+		}
+		_, err := l.Response()
+		if remote, ok := errors.AsType[*RemoteError](err); !ok || remote.Code != CodeUnknownKind {
+			t.Errorf("a call of an unknown kind returned %v", err)
+		}
+	})
+}
+
+func TestALineTimesOutWhenTheMemberIsFrozen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := peertest.New()
+		l := dialLine(t, n, echo)
+		n.SetPaused("ash", true)
+		start := time.Now()
+		if err := l.Request(kindOrdered, nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := l.Response(); !errors.Is(err, os.ErrDeadlineExceeded) || time.Since(start) != time.Second {
+			t.Errorf("Response returned %v after %v, want a timeout after 1s", err, time.Since(start))
+		}
+		if err := l.Request(kindOrdered, make([]byte, 2*peertest.Buffer)); !errors.Is(err, os.ErrDeadlineExceeded) {
+			t.Errorf("a large Request returned %v, want a timeout", err)
+		}
+		if err := l.Send(kindOrdered, nil); err == nil {
+			t.Error("a frame was written after a partial one")
+		}
+	})
+}

@@ -1,0 +1,118 @@
+package raftfsm_test
+
+import (
+	"context"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// maxNoticeDelay is the longest time for which a leader may defer a commit notice.
+const maxNoticeDelay = 2 * time.Millisecond
+
+type noWatchers struct{}
+
+func (noWatchers) Publish(*znode.State) {}
+
+// noticeDelay writes a burst of the given length through the leader after a pause, and returns how much later the
+// follower has applied the last write. The simulated network and disks take no time.
+func noticeDelay(t *testing.T, c *raftfsmtest.Cluster, follower, writes int) time.Duration {
+	t.Helper()
+	time.Sleep(2 * time.Second)
+	var last znode.Zxid
+	for range writes {
+		last = must(t, c, c.Leader(), znode.PutOp(path("/a"), "x")).Zxid
+		synctest.Wait()
+	}
+	start := time.Now()
+	for range 1000 { // Poll, because a waiting read would ask for prompt notices.
+		synctest.Wait()
+		if s, err := c.Node(follower).State(); err == nil && s.Zxid >= last {
+			break
+		}
+		time.Sleep(100 * time.Microsecond)
+	}
+	return time.Since(start)
+}
+
+func TestCommitNoticesAreDeferredOnlyInABurstThatNobodyWatches(t *testing.T) {
+	var streams [3]atomic.Int64
+	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{Watchers: noWatchers{}, Streams: func() int { return int(streams[i].Load()) }}
+	}}
+	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		follower := c.Followers()[0]
+		if d := noticeDelay(t, c, follower, 1); d != 0 {
+			t.Errorf("a single write reached the follower after %v, want no delay", d)
+		}
+		// Raft's own periodic append can fall into the delay, so try several times.
+		longest := time.Duration(0)
+		for range 5 {
+			longest = max(longest, noticeDelay(t, c, follower, 5))
+		}
+		if longest != maxNoticeDelay {
+			t.Errorf("the end of a burst reached an idle follower after up to %v, want %v", longest, maxNoticeDelay)
+		}
+		streams[follower].Store(1)
+		if d := noticeDelay(t, c, follower, 5); d != 0 {
+			t.Errorf("the end of a burst reached a follower with a stream after %v, want no delay", d)
+		}
+	})
+}
+
+func TestWritesThroughFollowersNeverWaitForADeferredNotice(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		time.Sleep(2 * time.Second)
+		start := time.Now()
+		for i := range 30 {
+			must(t, c, i/5%3, znode.PutOp(path("/a"), "x"))
+		}
+		if d := time.Since(start); d != 0 {
+			t.Errorf("30 writes waited for %v, want no delay", d)
+		}
+	})
+}
+
+func TestOnlyTheFirstReadAtAZxidWaitsForADeferredNotice(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		time.Sleep(2 * time.Second)
+		start := time.Now()
+		for range 30 {
+			must(t, c, c.Leader(), znode.PutOp(path("/a"), "x"))
+			z := must(t, c, c.Leader(), znode.PutOp(path("/a"), "y")).Zxid
+			if _, err := c.Node(c.Followers()[0]).StateAt(context.Background(), z); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if d := time.Since(start); d > maxNoticeDelay {
+			t.Errorf("30 reads waited for %v, want at most %v", d, maxNoticeDelay)
+		}
+	})
+}
+
+// An older member knows neither appends on a line nor one-way notices, and cannot say whether its clients are waiting.
+func TestAnOlderFollowerGetsEveryNoticeUntilItIsUpgraded(t *testing.T) {
+	var versions [3]atomic.Uint32
+	for i := range versions {
+		versions[i].Store(7)
+	}
+	cfg := raftfsmtest.Config{Attach: func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load())}
+	}}
+	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
+		follower := c.Followers()[0]
+		if d := noticeDelay(t, c, follower, 5); d != 0 {
+			t.Errorf("the end of a burst reached an older follower after %v, want no delay", d)
+		}
+		versions[follower].Store(0)
+		c.Restart(follower)
+		c.WaitReady()
+		if noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5) == 0 {
+			t.Error("the upgraded follower is still treated as an older one")
+		}
+	})
+}

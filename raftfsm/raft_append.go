@@ -1,0 +1,224 @@
+package raftfsm
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/peer"
+)
+
+// maxLineAppend is the most log data, in bytes, that one append on a line carries. Larger appends use the library's
+// transport, which does not copy them into one buffer.
+const maxLineAppend = 1 << 20
+
+// errNoLine means that an append was not delivered on a line and must use the library's transport.
+var errNoLine = errors.New("no line for this append")
+
+// follower is the leader's replication state for another member.
+//
+// Every write waits for an append, so appends bypass the library's transport, with its reflection and its hand-offs
+// between goroutines. They are calls on a peer.Line. Heartbeats, large appends and appends to members that do not know
+// the call still use the library's transport.
+type follower struct {
+	node *Node
+	id   raft.ServerID
+	at   raft.ServerAddress
+
+	ctx    context.Context // canceled when the member moves or leaves, or when this one stops
+	cancel context.CancelFunc
+	wake   chan struct{} // wakes notifyCommits; capacity 1
+
+	calling sync.Mutex // held during a call on the line, and never waited for; guards buf
+	buf     []byte
+
+	mu       sync.Mutex // guards the fields below
+	line     *peer.Line // nil until the first append, and after a failure
+	unhook   func() bool
+	older    bool        // the member does not know kindAppend
+	term     uint64      // the term to which sent and notified refer
+	sent     uint64      // a notice up to this index will arrive after its entry
+	notified uint64      // the highest commit index that was sent
+	waiting  time.Time   // when the member last reported that clients were waiting for commits
+	deferred *time.Timer // wakes notifyCommits for a deferred notice; nil until the first one
+}
+
+// followers holds the replication state of the members to which this one has sent appends.
+type followers struct {
+	mu  sync.Mutex
+	all []*follower // replaced rather than modified
+}
+
+func (fs *followers) list() []*follower {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	return fs.all
+}
+
+// follower returns the replication state of a member, and creates it if necessary. Creating one discards those of
+// members that have moved or left, which bounds their number.
+func (n *Node) follower(id raft.ServerID, at raft.ServerAddress) *follower {
+	fs := &n.followers
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	for _, f := range fs.all {
+		if f.id == id && f.at == at {
+			return f
+		}
+	}
+	f := &follower{node: n, id: id, at: at, wake: make(chan struct{}, 1)}
+	f.ctx, f.cancel = context.WithCancel(n.ctx)
+	all := []*follower{f}
+	for _, old := range fs.all {
+		if n.currentTerm() == 0 || slices.ContainsFunc(n.servers(), old.is) {
+			all = append(all, old)
+		} else {
+			old.cancel()
+		}
+	}
+	fs.all = all
+	n.wg.Go(f.notifyCommits)
+	return f
+}
+
+func (f *follower) is(s server) bool { return s.Name == string(f.id) && s.raw == f.at }
+
+// appendEntries sends an append or a heartbeat and waits for the response.
+func (f *follower) appendEntries(library *raft.NetworkTransport, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	err := errNoLine
+	if !isHeartbeat(req) {
+		err = f.appendOnLine(req, resp)
+	}
+	if errors.Is(err, errNoLine) {
+		err = library.AppendEntries(f.id, raftAddress(f.id, f.at), req, resp)
+	}
+	if err != nil {
+		f.setOlder(false) // The member may be restarting with a newer program.
+	}
+	if !isHeartbeat(req) {
+		f.appended(req, err == nil && resp.Success)
+	}
+	return err
+}
+
+func isHeartbeat(req *raft.AppendEntriesRequest) bool {
+	return req.PrevLogEntry == 0 && len(req.Entries) == 0
+}
+
+// appendOnLine sends an append as a call on the member's line.
+func (f *follower) appendOnLine(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	size := 0
+	for _, e := range req.Entries {
+		size += len(e.Data) + len(e.Extensions)
+	}
+	// The line is busy if an append of an earlier term is still waiting for its response.
+	if size > maxLineAppend || !f.calling.TryLock() {
+		return errNoLine
+	}
+	defer f.calling.Unlock()
+	line, err := f.connect()
+	if err != nil {
+		return err
+	}
+	f.buf = encodeAppend(f.buf[:0], req)
+	if err = line.Request(kindAppend, f.buf); err == nil {
+		f.written(req)
+		err = f.readResponse(line, resp)
+	}
+	if err != nil {
+		f.disconnect()
+	}
+	if remote, ok := errors.AsType[*peer.RemoteError](err); ok && remote.Code == peer.CodeUnknownKind {
+		f.setOlder(true)
+		return errNoLine
+	}
+	return err
+}
+
+func (f *follower) readResponse(line *peer.Line, resp *raft.AppendEntriesResponse) error {
+	b, err := line.Response()
+	if err != nil {
+		return err
+	}
+	waiting, err := decodeAppendResponse(b, resp)
+	if waiting {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.waiting = time.Now()
+	}
+	return err
+}
+
+func (f *follower) setOlder(older bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.older = older
+}
+
+// connect returns the member's line, and dials it if necessary. The caller holds f.calling.
+func (f *follower) connect() (*peer.Line, error) {
+	f.mu.Lock()
+	line, older := f.line, f.older
+	f.mu.Unlock()
+	if older || f.ctx.Err() != nil {
+		return nil, errNoLine
+	}
+	if line != nil {
+		return line, nil
+	}
+	timeout := f.node.cfg.RPCTimeout
+	ctx, cancel := context.WithTimeout(f.ctx, timeout)
+	defer cancel()
+	line, err := f.node.mux.DialLine(ctx, peer.Target{Name: string(f.id), Addr: parseAddress(f.at).Addr}, timeout)
+	if err != nil {
+		return nil, err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.line, f.unhook = line, context.AfterFunc(f.ctx, func() { line.Close() })
+	return line, nil
+}
+
+// disconnect closes the member's line. The caller holds f.calling.
+func (f *follower) disconnect() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.unhook()
+	f.line.Close()
+	f.line = nil
+}
+
+// onAppend passes an append from a leader to Raft and returns its response.
+func (n *Node) onAppend(ctx context.Context, _ peer.Peer, _ byte, payload []byte) ([]byte, error) {
+	responses, err := n.submitAppend(payload)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case r := <-responses:
+		if r.Error != nil {
+			return nil, r.Error
+		}
+		return encodeAppendResponse(r.Response.(*raft.AppendEntriesResponse), n.clientsWaiting()), nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// submitAppend passes an encoded append to Raft, under the same rules as one from the library's transport.
+func (n *Node) submitAppend(payload []byte) (<-chan raft.RPCResponse, error) {
+	req, err := decodeAppend(payload)
+	if err != nil {
+		return nil, err
+	}
+	responses := make(chan raft.RPCResponse, 1)
+	rpc := raft.RPC{Command: req, RespChan: responses}
+	if !n.voting.granted.Load() && n.refuseLeader(rpc) {
+		return responses, nil
+	}
+	return responses, n.trans.Submit(rpc)
+}

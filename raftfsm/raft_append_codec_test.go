@@ -1,0 +1,68 @@
+package raftfsm
+
+import (
+	"reflect"
+	"testing"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+func sampleAppend() *raft.AppendEntriesRequest {
+	return &raft.AppendEntriesRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("m1"), Addr: []byte("m1:7")},
+		Term:      7, PrevLogEntry: 300, PrevLogTerm: 6, LeaderCommitIndex: 299,
+		Entries: []*raft.Log{
+			{Index: 301, Term: 6, Type: raft.LogCommand, Data: []byte("data"), Extensions: []byte("x"), AppendedAt: time.Unix(1700000000, 5)},
+			{Index: 302, Term: 7, Type: raft.LogNoop, AppendedAt: time.Unix(1700000001, 0)},
+		},
+	}
+}
+
+func TestAppendsSurviveEncoding(t *testing.T) {
+	want := sampleAppend()
+	b := encodeAppend(nil, want)
+	if got, err := decodeAppend(b); err != nil || !reflect.DeepEqual(got, want) {
+		t.Errorf("decoded %+v, %v; want %+v", got, err, want)
+	}
+	for n := range len(b) {
+		if got, err := decodeAppend(b[:n]); err == nil {
+			t.Errorf("the first %d of %d bytes were decoded as %+v", n, len(b), got)
+		}
+	}
+	for flags := range 8 {
+		want, waiting := raft.AppendEntriesResponse{Term: 7, LastLog: 300, Success: flags&1 != 0, NoRetryBackoff: flags&2 != 0}, flags&4 != 0
+		var got raft.AppendEntriesResponse
+		gotWaiting, err := decodeAppendResponse(encodeAppendResponse(&want, waiting), &got)
+		if err != nil || gotWaiting != waiting || !reflect.DeepEqual(got, want) {
+			t.Errorf("decoded %+v, %t, %v; want %+v, %t", got, gotWaiting, err, want, waiting)
+		}
+	}
+}
+
+// A later version of the library may add a field that the encoding would silently drop.
+func TestTheEncodingOfAppendsKnowsEveryField(t *testing.T) {
+	for typ, want := range map[reflect.Type]int{
+		reflect.TypeFor[raft.AppendEntriesRequest]():  7,
+		reflect.TypeFor[raft.AppendEntriesResponse](): 5,
+		reflect.TypeFor[raft.RPCHeader]():             3,
+		reflect.TypeFor[raft.Log]():                   6,
+	} {
+		if got := typ.NumField(); got != want {
+			t.Errorf("%v has %d fields, but the encoding was written for %d", typ, got, want)
+		}
+	}
+}
+
+func FuzzDecodeAppend(f *testing.F) {
+	f.Add(encodeAppend(nil, sampleAppend()))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		req, err := decodeAppend(b)
+		if err != nil {
+			return
+		}
+		if again, err := decodeAppend(encodeAppend(nil, req)); err != nil || !reflect.DeepEqual(again, req) {
+			t.Errorf("%+v became %+v, %v", req, again, err)
+		}
+	})
+}
