@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"holt/raftfsm/socket"
 )
 
 // Mux is a member's endpoint for all of its connections to other members. It is safe for concurrent use.
@@ -168,6 +170,8 @@ func (m *Mux) admit(c net.Conn) {
 		m.logRefusal(errTooManyHandshakes, c)
 		return
 	}
+	setSocketOptions(c, m.log)
+	c = socket.Wrap(c)
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()
@@ -181,7 +185,6 @@ func (m *Mux) admit(c net.Conn) {
 
 // handleConn runs the listener's handshake and then serves the connection until it is closed.
 func (m *Mux) handleConn(c net.Conn) {
-	setSocketOptions(c, m.log)
 	var layer *raftLayer
 	var rt *routes
 	counted := false

@@ -8,6 +8,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"holt/raftfsm/socket"
 )
 
 // connect dials a target, authenticates both sides and returns the connection with the remote member's name. If that
@@ -56,6 +58,7 @@ func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, se
 		return nil, "", fmt.Errorf("peer: %v is on another machine, so a shared secret is required", t)
 	}
 	setSocketOptions(c, m.log)
+	c = socket.Wrap(c)
 	c.SetDeadline(time.Now().Add(m.cfg.HandshakeTimeout))
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	l, err := secure.clientLink(ctx, c)
