@@ -75,6 +75,7 @@ func Run(cfg Config, p Process) error {
 	defer ignoreHangups(log)()
 	notifier := newNotifier(log)
 	limitHeap(log)
+	relaxTimers()
 	m, err := open(cfg, p, log)
 	if err != nil {
 		return err
