@@ -40,6 +40,7 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
+	dropCache(f)
 	return log, nil
 }
 

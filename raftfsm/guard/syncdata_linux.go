@@ -15,3 +15,9 @@ func syncData(f *os.File) error {
 		}
 	}
 }
+
+// dropCache asks the kernel to drop the clean pages of a file from the page cache. Large reads and writes leave the file
+// in large folios, and each later write and sync of one block would have to visit every block of its folio.
+func dropCache(f *os.File) {
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED) // It is only a hint.
+}
