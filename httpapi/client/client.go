@@ -171,6 +171,7 @@ type shared struct {
 	endpoints   endpointRing
 	credentials *credentials
 	monitors    monitors
+	renewals    renewalSchedule
 	discovery   *discovery // nil without Config.DiscoverMembers
 	timeout     time.Duration
 	unreachable time.Duration
@@ -188,6 +189,7 @@ func New(cfg Config) (*Client, error) {
 	cfg.Timeout = cmp.Or(cfg.Timeout, defaultTimeout)
 	c := &shared{
 		monitors:    monitors{active: map[monitorKey]*monitor{}},
+		renewals:    renewalSchedule{joinable: map[*Session]bool{}},
 		timeout:     cfg.Timeout,
 		unreachable: cmp.Or(cfg.Unreachable, cfg.Timeout),
 		silence:     cmp.Or(cfg.SilenceTimeout, DefaultSilenceTimeout),

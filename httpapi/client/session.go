@@ -35,7 +35,8 @@ func (id SessionID) GoString() string { return id.String() }
 func (id SessionID) LogValue() slog.Value { return slog.StringValue(id.String()) }
 
 // Session is a lease. The servers keep its ephemeral znodes, locks and watches for as long as it is renewed, and it
-// renews itself until Close or Leave is called.
+// renews itself until Close or Leave is called. The sessions of one Client, and of the Clients derived from it, are
+// renewed together in one request.
 //
 // A renewal counts only once it is acknowledged, and then from the moment it was sent. If no renewal is acknowledged
 // for Timeout, measured by this process's clock, the session is permanently lost, even if the servers have not expired
@@ -51,6 +52,10 @@ type Session struct {
 	ended       chan struct{} // closed when the renewal goroutine has exited
 	lost        chan struct{} // closed when the session is lost
 	expiryTimer *time.Timer   // checks for expiry at the deadline, even while a renewal hangs
+
+	// renewalSchedule.mu guards these fields. It is locked before mu.
+	due   time.Time     // when the next renewal is due
+	batch *renewalBatch // the batch in flight that contains the session, or nil
 
 	mu         sync.Mutex // guards the fields below
 	deadline   time.Time  // the session is certainly alive before this time
@@ -100,7 +105,8 @@ func (c *Client) OpenNamedSession(ctx context.Context, name string, timeout time
 	s.deadline = a.sent.Add(s.Timeout)
 	s.expiryTimer = time.AfterFunc(time.Until(s.deadline), func() { _ = s.Err() })
 	ctx, s.stop = context.WithCancel(context.WithoutCancel(ctx))
-	go s.renewLoop(ctx, s.Timeout/3)
+	c.renewals.plan(s, s.Timeout/3, true)
+	go s.renewLoop(ctx)
 	return s, nil
 }
 
@@ -150,7 +156,8 @@ func (s *Session) Close(ctx context.Context) error {
 }
 
 // Leave stops renewing the session without closing it. The session expires unless another holder of its ID renews it.
-// The Session cannot be used afterwards.
+// A request that is already renewing it together with other sessions runs to its end, which takes at most a quarter of
+// the timeout. The Session cannot be used afterwards.
 func (s *Session) Leave() {
 	s.stop()
 	<-s.ended
@@ -162,26 +169,35 @@ func (s *Session) Leave() {
 	}
 }
 
-// renewLoop renews the session, for the first time after wait, until the session ends or ctx is done.
-func (s *Session) renewLoop(ctx context.Context, wait time.Duration) {
+// renewLoop renews the session, alone or in batches, until the session ends or ctx is done.
+func (s *Session) renewLoop(ctx context.Context) {
 	defer close(s.ended)
-	for {
-		t := time.NewTimer(min(wait, s.Left()))
+	schedule := &s.base.renewals
+	defer schedule.remove(s)
+	for ctx.Err() == nil && s.Err() == nil {
+		var batchDone <-chan struct{}
+		var due <-chan time.Time
+		switch batch, wait := schedule.next(ctx, s); {
+		case batch != nil:
+			batchDone = batch.done
+		case wait > 0:
+			due = time.After(min(wait, s.Left()))
+		default:
+			wait, renewed := s.renewAlone(ctx)
+			schedule.plan(s, wait, renewed)
+			continue
+		}
 		select {
+		case <-batchDone:
+		case <-due:
+		case <-s.lost:
 		case <-ctx.Done():
-			t.Stop()
-			return
-		case <-t.C:
 		}
-		if s.Err() != nil {
-			return
-		}
-		wait = s.renew(ctx)
 	}
 }
 
-// renew sends one renewal and returns the time to wait before the next.
-func (s *Session) renew(ctx context.Context) time.Duration {
+// renewAlone sends one renewal and returns the time to wait before the next.
+func (s *Session) renewAlone(ctx context.Context) (wait time.Duration, renewed bool) {
 	left := s.Left()
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
@@ -192,24 +208,37 @@ func (s *Session) renew(ctx context.Context) time.Duration {
 	if err == nil {
 		err = a.decode(q, &in)
 	}
+	if err != nil {
+		s.recordFailure(err)
+		return max(minRenewalInterval, s.Timeout/20), false
+	}
+	return s.acknowledge(a.sent, millis(in.NextKeepaliveMs)), true
+}
+
+// acknowledge extends the deadline for a successful renewal that was sent at the given time, unless the session has
+// ended. It returns the time to wait before the next renewal, for which the server has suggested the interval next.
+func (s *Session) acknowledge(sent time.Time, next time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	switch {
-	case err == nil && s.err == nil:
-		s.deadline = a.sent.Add(s.Timeout)
-		s.renewalErr = nil
+	if s.err == nil {
+		s.deadline, s.renewalErr = sent.Add(s.Timeout), nil
 		s.expiryTimer.Reset(time.Until(s.deadline))
-		next := millis(in.NextKeepaliveMs)
-		if next <= 0 || next > s.Timeout/2 {
-			next = s.Timeout / 3
-		}
-		return max(minRenewalInterval, next-time.Since(a.sent))
-	case errors.Is(err, SessionExpired):
+	}
+	if next <= 0 || next > s.Timeout/2 {
+		next = s.Timeout / 3
+	}
+	return max(minRenewalInterval, next-time.Since(sent))
+}
+
+// recordFailure notes the error of a renewal. The session is lost if the servers say that it has ended.
+func (s *Session) recordFailure(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if errors.Is(err, SessionExpired) {
 		s.lose(err)
-	default:
+	} else {
 		s.renewalErr = err
 	}
-	return max(minRenewalInterval, s.Timeout/20)
 }
 
 // lose marks the session as lost, keeping the first reason. The caller must hold s.mu.

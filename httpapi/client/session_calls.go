@@ -7,6 +7,7 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -30,21 +31,32 @@ func keepaliveCall(id SessionID) *call {
 // Keepalive renews the given sessions, which any client may have opened. The results are in the same order as ids. If
 // the call itself fails, no session is known to have been renewed.
 func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, error) {
+	renewals, _, err := c.keepaliveAll(ctx, ids, 0)
+	return renewals, err
+}
+
+// keepaliveAll is Keepalive with a time limit for the call and for each attempt, or with the default limits if that is
+// 0. It also returns the time at which the successful attempt was sent.
+func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.Duration) (_ []Renewal, sent time.Time, err error) {
 	body, err := json.Marshal(ids)
 	if err != nil {
-		return nil, err
+		return nil, sent, err
 	}
 	q := &call{method: http.MethodPost, prefix: "/v1/keepalive", body: body, write: true, idempotent: true, allowStale: true,
-		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer}
-	in, err := doJSON[[]wire.KeepaliveResult](ctx, c, q)
+		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer, timeout: limit, attemptTimeout: limit}
+	a, err := c.do(ctx, q)
 	if err != nil {
-		return nil, err
+		return nil, sent, err
 	}
-	if len(*in) != len(ids) {
-		return nil, invalidResponseError(q, "", nil, errors.New("got "+strconv.Itoa(len(*in))+" results for "+strconv.Itoa(len(ids))+" sessions"))
+	var in []wire.KeepaliveResult
+	if err := a.decode(q, &in); err != nil {
+		return nil, sent, err
+	}
+	if !slices.EqualFunc(in, ids, func(r wire.KeepaliveResult, id SessionID) bool { return r.ID == string(id) }) {
+		return nil, sent, invalidResponseError(q, a.endpoint, a.header, errors.New("the results do not match the sessions in the request"))
 	}
 	out := make([]Renewal, len(ids))
-	for i, r := range *in {
+	for i, r := range in {
 		out[i] = Renewal{ID: ids[i]}
 		if r.Kept != nil {
 			out[i].Timeout, out[i].ExpiresIn, out[i].Next = millis(r.TimeoutMs), millis(r.ExpiresInMs), millis(r.NextKeepaliveMs)
@@ -54,7 +66,7 @@ func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, er
 		e.Problem.Code, e.Problem.Reason = r.Code, r.Reason
 		out[i].Err = e
 	}
-	return out, nil
+	return out, a.sent, nil
 }
 
 // Session returns information about a session without renewing it. The session is identified by its owner (its public
