@@ -227,8 +227,9 @@ func (req *request) writeJSON(status int, body []byte) error {
 func (req *request) writeWhole(status int, contentType []string, body []byte) error {
 	h := req.Header()
 	h["Content-Type"] = contentType
-	h["Cache-Control"] = noStore
-	h["X-Content-Type-Options"] = noSniff
+	delete(h, "Cache-Control") // The handler may have prepared a streamed response.
+	delete(h, "X-Content-Type-Options")
+	req.addHeaderLines(wholeResponseHeaders)
 	req.setLength(len(body))
 	req.chargeResponse(len(body))
 	req.WriteHeader(status)

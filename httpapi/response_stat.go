@@ -14,8 +14,20 @@ var statHeaders = [...]string{
 	"Znode-Mtime", "Znode-Data-Length", "Znode-Num-Children", "Znode-Ephemeral-Owner", "Holt-Zxid", "ETag",
 }
 
-// rawDataHeaders are the header lines that keep caches from storing a znode's data, and browsers from running it.
-const rawDataHeaders = "Cache-Control: no-store, no-transform\r\nContent-Security-Policy: sandbox\r\nX-Content-Type-Options: nosniff\r\n"
+// Header lines that keep caches from storing a response, and browsers from running it.
+const (
+	wholeResponseHeaders = "Cache-Control: no-store, no-transform\r\nX-Content-Type-Options: nosniff\r\n"
+	rawDataHeaders       = wholeResponseHeaders + "Content-Security-Policy: sandbox\r\n"
+)
+
+// addHeaderLines appends text in the format of HTTP/1 to the response's headers. The header map must not contain the
+// same headers.
+func (req *request) addHeaderLines(lines string) {
+	if req.headerLines == nil {
+		req.headerLines = buffers.Get().(*[]byte)
+	}
+	*req.headerLines = append(*req.headerLines, lines...)
+}
 
 // setStat sets the headers for a znode with stat s, read at zxid z. It omits the Znode-* headers if the client prefers
 // a minimal response.
@@ -24,8 +36,8 @@ const rawDataHeaders = "Cache-Control: no-store, no-transform\r\nContent-Securit
 // that map for every response, which with this many headers would take a fifth of the CPU time of a read.
 func (req *request) setStat(s *znode.Stat, z znode.Zxid) {
 	req.zxid = z
-	req.headerLines = buffers.Get().(*[]byte)
-	b := appendTag(append(*req.headerLines, "ETag: "...), s)
+	req.addHeaderLines("ETag: ")
+	b := appendTag(*req.headerLines, s)
 	b = strconv.AppendUint(append(b, "\r\nHolt-Zxid: "...), uint64(z), 10)
 	if value, _ := preference(req.r.Header["Prefer"], "return"); value == "minimal" {
 		b = append(b, "\r\nVary: Prefer"...)

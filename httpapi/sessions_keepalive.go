@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -36,13 +37,15 @@ func (a *API) postSessionKeepalive(req *request) error {
 	if _, err := req.ownSession(); err != nil {
 		return err
 	}
-	lease, err := a.service.Renew(req.r.Context(), &req.caller)
+	lease, err := a.service.RenewAfterPause(req.r.Context(), &req.caller, req.conn.IdleTime())
 	if err != nil {
 		return err
 	}
 	req.setOwnZxid()
-	k := renewal(&lease)
-	return req.writeValue(http.StatusOK, &k)
+	b := buffers.Get().(*[]byte)
+	defer releaseBuffer(b)
+	*b = codec.AppendKept(*b, renewal(&lease))
+	return req.writeJSON(http.StatusOK, *b)
 }
 
 // postKeepalive handles POST /v1/keepalive, which renews many sessions. The response has the format of the request.

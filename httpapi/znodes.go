@@ -51,7 +51,7 @@ func (a *API) getZnode(req *request) error {
 		return req.writeJSON(http.StatusOK, *b)
 	}
 	req.Header()["Content-Type"] = typeBytes
-	*req.headerLines = append(*req.headerLines, rawDataHeaders...)
+	req.addHeaderLines(rawDataHeaders)
 	req.setLength(len(n.Data()))
 	req.WriteHeader(http.StatusOK)
 	if !req.head {

@@ -18,6 +18,9 @@ const (
 	// batchGap is the minimum time between the starts of two requests. The first request after an idle period is sent
 	// immediately.
 	batchGap = 25 * time.Millisecond
+	// minBusyBatch is the size of a request after which the next one may wait for longer than batchGap. After a smaller
+	// one, waiting would gather too few sessions to be worthwhile.
+	minBusyBatch = 4
 )
 
 // batcher combines the calls of many goroutines into requests to the leader. One request is in flight at a time. A
@@ -25,8 +28,7 @@ const (
 type batcher[K comparable] struct {
 	// send sends one request to the leader. It returns a reply for each key, or no replies if waitedFor is false.
 	send func(ctx context.Context, keys []K, waitedFor bool) ([]leaseReply, error)
-	wake chan struct{} // buffered, with capacity 1
-	last time.Time     // when the last request started; used only by the run goroutine
+	wake chan struct{} // buffered, with capacity 1; signaled when the next request is due earlier than before
 
 	mu        sync.Mutex // guards the fields below, and each caller until it is done
 	pending   map[K]*pendingSession
@@ -35,6 +37,10 @@ type batcher[K comparable] struct {
 	abandoned int // how many of those slots belong to callers that have given up
 	touches   int // pending sessions that were queued by a touch
 	closed    bool
+
+	last time.Time     // when the last request started
+	busy bool          // whether that request had at least minBusyBatch sessions
+	gap  time.Duration // the time from last to the next request; meaningless while the queue is empty
 }
 
 // pendingSession is a session that is queued for a request to the leader.
@@ -67,20 +73,26 @@ func newBatcher[K comparable](send func(context.Context, []K, bool) ([]leaseRepl
 
 // get queues the sessions and waits for their leases.
 func (b *batcher[K]) get(ctx context.Context, keys []K) ([]command.Lease, error) {
+	return b.getWithin(ctx, keys, batchGap, nil)
+}
+
+// getWithin is like get, for a caller that accepts the given time between two requests. It also gives up when timeUp
+// is closed.
+func (b *batcher[K]) getWithin(ctx context.Context, keys []K, gap time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
 	c := &caller{leases: make([]command.Lease, len(keys)), sentAt: make([]time.Time, len(keys)), missing: len(keys), done: make(chan struct{})}
-	if err := b.add(c, keys); err != nil {
+	if err := b.add(c, keys, gap); err != nil {
 		return nil, err
 	}
-	b.signal()
 	select {
 	case <-c.done:
 		return c.result()
 	case <-ctx.Done():
-		return b.giveUp(c)
+	case <-timeUp:
 	}
+	return b.giveUp(c)
 }
 
 // result returns the leases with ExpiresIn counted from now. It subtracts the time that has passed since each lease was
@@ -97,7 +109,16 @@ func (c *caller) result() ([]command.Lease, error) {
 	return c.leases, nil
 }
 
-func (b *batcher[K]) signal() {
+// schedule makes the next request start no later than gap after the last one. It must be called before a session is
+// queued.
+func (b *batcher[K]) schedule(gap time.Duration) {
+	if gap < batchGap || !b.busy {
+		gap = batchGap
+	}
+	if len(b.queue) > 0 && b.gap <= gap {
+		return
+	}
+	b.gap = gap
 	select {
 	case b.wake <- struct{}{}:
 	default:
@@ -105,7 +126,7 @@ func (b *batcher[K]) signal() {
 }
 
 // add appends a caller's sessions to the queue.
-func (b *batcher[K]) add(c *caller, keys []K) error {
+func (b *batcher[K]) add(c *caller, keys []K, gap time.Duration) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed {
@@ -120,6 +141,7 @@ func (b *batcher[K]) add(c *caller, keys []K) error {
 		}
 	}
 	b.waiting += len(keys)
+	b.schedule(gap)
 	for i, k := range keys {
 		w := b.pendingFor(k)
 		w.slots = append(w.slots, resultSlot{c, i})
@@ -141,19 +163,18 @@ func (b *batcher[K]) pendingFor(k K) *pendingSession {
 // touch queues a session for which no caller waits.
 func (b *batcher[K]) touch(k K) {
 	b.mu.Lock()
+	defer b.mu.Unlock()
 	w := b.pending[k]
-	switch {
-	case b.closed || w == nil && b.touches >= MaxTouches:
-		b.mu.Unlock()
+	if b.closed || w == nil && b.touches >= MaxTouches {
 		return
-	case w == nil:
+	}
+	b.schedule(batchGap)
+	if w == nil {
 		w = b.pendingFor(k)
 		w.queuedByTouch = true
 		b.touches++
 	}
 	w.touch = true
-	b.mu.Unlock()
-	b.signal()
 }
 
 // giveUp ends the wait of a caller. Its result slots are removed later, by dropAbandoned.
@@ -170,41 +191,31 @@ func (b *batcher[K]) giveUp(c *caller) ([]command.Lease, error) {
 
 // run sends requests until ctx is done.
 func (b *batcher[K]) run(ctx context.Context) {
-	for {
+	timer := time.NewTimer(batchGap)
+	defer timer.Stop()
+	for ctx.Err() == nil {
+		switch wait, queued := b.untilNextRequest(); {
+		case !queued:
+			timer.Stop()
+		case wait > 0:
+			timer.Reset(wait)
+		default:
+			b.sendBatch(ctx)
+			continue
+		}
 		select {
 		case <-b.wake:
+		case <-timer.C:
 		case <-ctx.Done():
-			return
-		}
-		for b.hasQueued() {
-			if !sleep(ctx, batchGap-time.Since(b.last)) {
-				return
-			}
-			b.last = time.Now()
-			b.sendBatch(ctx)
 		}
 	}
 }
 
-// sleep waits for d, and reports whether ctx is still active.
-func sleep(ctx context.Context, d time.Duration) bool {
-	if d <= 0 {
-		return ctx.Err() == nil
-	}
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-func (b *batcher[K]) hasQueued() bool {
+// untilNextRequest returns the time until the next request is due, if any session is queued.
+func (b *batcher[K]) untilNextRequest() (wait time.Duration, queued bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return len(b.queue) > 0
+	return b.gap - time.Since(b.last), len(b.queue) > 0
 }
 
 // sendBatch sends one request and distributes its replies.
@@ -256,6 +267,7 @@ func (b *batcher[K]) takeBatch() (keys []K, batch []*pendingSession, waitedFor b
 	if b.queue = b.queue[n:]; len(b.queue) == 0 {
 		b.queue = nil
 	}
+	b.last, b.busy, b.gap = time.Now(), len(keys) >= minBusyBatch, batchGap
 	return keys, batch, waitedFor
 }
 
@@ -318,6 +330,7 @@ func (b *batcher[K]) requeue(k K, w *pendingSession) {
 		b.fail(w, command.ErrShuttingDown)
 		return
 	}
+	b.schedule(batchGap)
 	to := b.pendingFor(k)
 	to.slots = append(to.slots, w.slots...)
 }

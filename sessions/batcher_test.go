@@ -319,3 +319,45 @@ func TestLeasesThatWereNotStarted(t *testing.T) {
 		l.Start(nil) // too late: nothing begins
 	})
 }
+
+func TestBusyBatcherWaitsForTheLeastPatientCaller(t *testing.T) {
+	const patience = 200 * time.Millisecond
+	for _, tt := range []struct {
+		name     string
+		previous int           // the size of the previous request
+		hurried  time.Duration // when an ordinary caller arrives, or 0
+		want     time.Duration
+	}{
+		{"after a small request", minBusyBatch - 1, 0, batchGap},
+		{"after a large request", minBusyBatch, 0, patience},
+		{"with an early ordinary caller", minBusyBatch, time.Millisecond, batchGap},
+		{"with a late ordinary caller", minBusyBatch, patience / 2, patience / 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			o := &oracle{}
+			asking(t, o, func(t *testing.T, b *batcher[znode.Owner]) {
+				start := time.Now()
+				b.get(t.Context(), ownersFrom(1, tt.previous))
+				if tt.hurried > 0 {
+					time.AfterFunc(tt.hurried, func() { b.get(t.Context(), ownersFrom(2, 1)) })
+				}
+				if _, err := b.getWithin(t.Context(), ownersFrom(1, 1), patience, nil); err != nil || time.Since(start) != tt.want {
+					t.Errorf("the call took %v, want %v; error %v", time.Since(start), tt.want, err)
+				}
+				if n := len(o.asked()); n != 2 {
+					t.Errorf("%d requests were sent, want 2", n)
+				}
+			})
+		})
+	}
+}
+
+func TestCallerGivesUpWhenItsTimeIsUp(t *testing.T) {
+	asking(t, &oracle{err: command.ErrNoLeader}, func(t *testing.T, b *batcher[znode.Owner]) {
+		start, timeUp := time.Now(), make(chan struct{})
+		time.AfterFunc(time.Second, func() { close(timeUp) })
+		if _, err := b.getWithin(t.Context(), ownersFrom(1, 1), 0, timeUp); !errors.Is(err, command.ErrNoLeader) || time.Since(start) != time.Second {
+			t.Errorf("the call returned %v after %v", err, time.Since(start))
+		}
+	})
+}

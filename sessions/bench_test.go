@@ -79,7 +79,7 @@ func BenchmarkGather(b *testing.B) {
 	}
 	for i := 0; b.Loop(); i++ {
 		c := &caller{leases: make([]command.Lease, 1), missing: 1, done: make(chan struct{})}
-		if err := a.add(c, keys[i%1000:i%1000+1]); err != nil {
+		if err := a.add(c, keys[i%1000:i%1000+1], batchGap); err != nil {
 			b.Fatal(err)
 		}
 		if i%1000 == 999 {

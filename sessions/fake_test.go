@@ -366,3 +366,16 @@ func story(t *testing.T, tell func(t *testing.T)) {
 	t.Helper()
 	synctest.Test(t, tell)
 }
+
+// sleep waits for d, and reports whether ctx is still active.
+func sleep(ctx context.Context, d time.Duration) bool {
+	if d <= 0 {
+		return ctx.Err() == nil
+	}
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

@@ -118,6 +118,13 @@ func (l *Leases) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]comm
 	return l.renewals.get(ctx, keys)
 }
 
+// KeepaliveWithin is like Keepalive, but on a busy member the renewal may wait up to delay for others to join it. Each
+// batch costs a round trip to the leader and a confirmation by a quorum, so fewer batches cost less. Closing timeUp has
+// the same effect as ending ctx.
+func (l *Leases) KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
+	return l.renewals.getWithin(ctx, keys, delay, timeUp)
+}
+
 // Lookup is like Keepalive, but identifies sessions by their public names and does not renew them.
 func (l *Leases) Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error) {
 	return l.lookups.get(ctx, owners)

@@ -164,6 +164,15 @@ func (c *Conn) Idle(now time.Time) {
 	}
 }
 
+// IdleTime returns the time since the last request on the connection ended, or since it was accepted. It returns 0 for a
+// nil Conn.
+func (c *Conn) IdleTime() time.Duration {
+	if c == nil {
+		return 0
+	}
+	return time.Since(c.accepted) - time.Duration(c.idleSince.Load())
+}
+
 // OnProbation reports whether the connection is not charged to any client. Such a connection should be closed after its
 // current request.
 func (c *Conn) OnProbation() bool { return c != nil && c.client.Load() == nil }

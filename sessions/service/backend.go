@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"time"
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -42,4 +43,11 @@ type Sessions interface {
 	Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error)
 	// Touch renews a session in the background, with best effort. It never waits.
 	Touch(key znode.SessionKey)
+}
+
+// delayingSessions is an optional extension of Sessions, which package sessions implements.
+type delayingSessions interface {
+	// KeepaliveWithin is like Keepalive, but may wait up to delay for other renewals to join this one. Closing
+	// timeUp has the same effect as ending ctx.
+	KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error)
 }

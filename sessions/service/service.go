@@ -68,11 +68,12 @@ type Service struct {
 	logins   *login.Authenticator
 	limits   *limits.Table
 
-	leases        leaseTracker
-	subscriptions subscriptionSet
-	renewalLane   renewalLane
-	census        sessionCensus
-	openLogins    loginWatcher
+	leases         leaseTracker
+	keepaliveTimer sharedTimer
+	subscriptions  subscriptionSet
+	renewalLane    renewalLane
+	census         sessionCensus
+	openLogins     loginWatcher
 }
 
 // New returns a Service, or an error if cfg is invalid.

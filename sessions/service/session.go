@@ -159,7 +159,11 @@ func (s *Service) RenewAll(ctx context.Context, keys []znode.SessionKey) ([]comm
 }
 
 func (s *Service) renew(ctx context.Context, key znode.SessionKey) (command.Lease, error) {
-	leases, err := s.keepalive(ctx, []znode.SessionKey{key})
+	return onlyLease(s.keepalive(ctx, []znode.SessionKey{key}))
+}
+
+// onlyLease converts the result of renewing one session, so that an ended session is an error.
+func onlyLease(leases []command.Lease, err error) (command.Lease, error) {
 	switch {
 	case err != nil:
 		return command.Lease{}, err

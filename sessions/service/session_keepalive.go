@@ -1,0 +1,65 @@
+package service
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// maxRenewalDelay bounds the time for which a keepalive waits for others to join it.
+const maxRenewalDelay = 200 * time.Millisecond
+
+// RenewAfterPause is Renew for a keepalive from a client that has sent nothing for the given time. Such a client is not
+// working through a list of requests, so its renewal may wait briefly to share a confirmation with more others.
+func (s *Service) RenewAfterPause(ctx context.Context, c *Caller, pause time.Duration) (command.Lease, error) {
+	sessions, canDelay := s.sessions.(delayingSessions)
+	state, err := s.reader.State()
+	if !canDelay || err != nil || c.Generation != 0 {
+		return s.Renew(ctx, c)
+	}
+	live := state.Sessions.ByKey(*c.Session)
+	if live == nil {
+		return s.Renew(ctx, c)
+	}
+	keys, limit := []znode.SessionKey{*c.Session}, s.settings.LinearWait
+	delay := min(renewalDelay(pause, time.Duration(live.Timeout)*time.Millisecond), limit/4)
+	leases, err := sessions.KeepaliveWithin(ctx, keys, delay, s.keepaliveTimer.after(limit))
+	if err == nil {
+		s.leases.record(keys, leases)
+	}
+	return onlyLease(leases, err)
+}
+
+// renewalDelay returns how long a keepalive may wait for others: a small part of both the client's pause and the
+// session's timeout. It is rounded down, so that the renewals of similar clients do not each reschedule the batch.
+//
+// A keepalive that is already late never waits. This also protects a client that renews many sessions in turn, each on
+// its own connection, where the delays would add up.
+func renewalDelay(pause, timeout time.Duration) time.Duration {
+	if pause > timeout/2 {
+		return 0
+	}
+	return min(pause/10, timeout/50, maxRenewalDelay).Truncate(maxRenewalDelay / 8)
+}
+
+// sharedTimer times many waits of the same length. It is much cheaper than a context with a timeout for each.
+type sharedTimer struct {
+	mu      sync.Mutex // guards the fields below
+	started time.Time
+	expired chan struct{}
+}
+
+// after returns a channel that is closed after d, or up to 2 % earlier. All calls must pass the same d.
+func (t *sharedTimer) after(d time.Duration) <-chan struct{} {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.expired == nil || time.Since(t.started) > d/50 {
+		expired := make(chan struct{})
+		time.AfterFunc(d, func() { close(expired) })
+		t.started, t.expired = time.Now(), expired
+	}
+	return t.expired
+}
