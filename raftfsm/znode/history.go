@@ -272,8 +272,10 @@ func (d *trustedReader) num() uint64 {
 }
 
 // str returns a string that shares memory with the input, which is never modified.
-func (d *trustedReader) str() string {
-	n := d.num()
+func (d *trustedReader) str() string { return d.take(d.num()) }
+
+// take is like str for a string of n bytes without a length prefix.
+func (d *trustedReader) take(n uint64) string {
 	s := d.b[:n:n]
 	d.b = d.b[n:]
 	return unsafe.String(unsafe.SliceData(s), len(s))

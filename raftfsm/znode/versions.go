@@ -87,25 +87,7 @@ type stamp struct {
 	erased  bool // the data after the change has been erased
 }
 
-// revision is a previous version of a znode, together with the change that produced it.
-type revision struct {
-	znode Znode // as returned by Znode.retained
-	stamp
-	sum uint64
-}
-
-func newRevision(n Znode, s stamp) revision {
-	r := revision{znode: n, stamp: s}
-	r.sum = s.hash(r.znode.hash(), noTrail)
-	return r
-}
-
-func (r *revision) cost() int64 {
-	return int64(revisionOverhead + len(r.znode.text) + len(r.znode.acl.Encoded()) + len(r.author))
-}
-
-// trail is the history of one path. It is immutable, except that the machine may append to earlier beyond its length,
-// where no reader looks.
+// trail is the history of one path. It is immutable.
 //
 // The revisions have no gaps: only the oldest are ever evicted. When a deletion is evicted, the trail no longer shows
 // that the path was in use before, so the parent's trail records this in forgot.
@@ -113,14 +95,12 @@ type trail struct {
 	// last is the change that produced the znode. If its kind is 0, only its author is set, and the rest of it and born
 	// follow from the znode's stat.
 	last    stamp
-	born    Moment     // the creation of the oldest znode that the trail describes
-	earlier []revision // oldest first
-	forgot  Moment     // the set of children is unknown before this moment
-	quiet   uint8      // the number of further changes after which the znode is no longer quiet
+	born    Moment // the creation of the oldest znode that the trail describes
+	earlier revisionList
+	forgot  Moment // the set of children is unknown before this moment
+	quiet   uint8  // the number of further changes after which the znode is no longer quiet
 
-	path  string // a copy of the path that does not share memory with any data; set if cost is not 0
-	bytes int64  // the sum of the costs of the revisions
-	sum   uint64 // the sum of the hashes of the revisions
+	path string // a copy of the path that does not share memory with any data; set if cost is not 0
 }
 
 // noTrail is the trail of a znode whose author is unknown and that has no previous versions.
@@ -240,44 +220,24 @@ func (t *trail) sameAs(o *trail) bool {
 func (t *trail) cost() int64 {
 	switch {
 	case t.last.deleted:
-		return t.bytes + int64(trailOverhead+deletedOverhead+len(t.path))
-	case len(t.earlier) > 0:
-		return t.bytes + int64(trailOverhead+len(t.path))
+		return t.earlier.bytes + int64(trailOverhead+deletedOverhead+len(t.path))
+	case t.earlier.count > 0:
+		return t.earlier.bytes + int64(trailOverhead+len(t.path))
 	}
 	return 0
 }
 
-// push appends a revision.
-func (t *trail) push(r revision) {
-	if n := len(t.earlier); n == cap(t.earlier) { // The built-in append would leave up to half of the memory unused.
-		t.earlier = append(make([]revision, 0, n+n/2+1), t.earlier...)
-	}
-	t.earlier = append(t.earlier, r)
-	t.bytes += r.cost()
-	t.sum += r.sum
-}
-
 // dropOldest removes the oldest n revisions, and returns the last deletion among them.
 func (t *trail) dropOldest(n int) (deletion Moment) {
-	for i := range t.earlier[:n] {
-		r := &t.earlier[i]
-		t.bytes -= r.cost()
-		t.sum -= r.sum
-		if !r.deleted {
-			continue
+	t.earlier.dropOldest(n, func(i int) {
+		next := t.last
+		if i+1 < t.earlier.count {
+			next = t.earlier.at(i + 1).stamp
 		}
-		next := &t.last
-		if i+1 < len(t.earlier) {
-			next = &t.earlier[i+1].stamp
-		}
-		if deletion = r.at; !next.deleted {
+		if deletion = t.earlier.at(i).at; !next.deleted {
 			t.born = next.at
 		}
-	}
-	rest := t.earlier[n:]
-	if t.earlier = nil; len(rest) > 0 {
-		t.earlier = append(make([]revision, 0, len(rest)+len(rest)/4+1), rest...)
-	}
+	})
 	return deletion
 }
 
@@ -291,7 +251,7 @@ func (n *Znode) trailHash() uint64 {
 	if t.last.deleted {
 		subject = n.hash() // The tree's sum does not cover a deleted znode.
 	}
-	return t.sum + t.last.hash(subject, t)
+	return t.earlier.sum + t.last.hash(subject, t)
 }
 
 // hash combines the stamp with the hash of its subject and with the scalar fields of t. It runs three times for each
@@ -352,8 +312,8 @@ func lessEvictionKey(a, b evictionKey) bool {
 }
 
 func (t *trail) evictionKey() evictionKey {
-	if len(t.earlier) > KeptVersions {
-		return evictionKey{uint64(bits.LeadingZeros64(uint64(t.bytes))), t.path, 0}
+	if t.earlier.count > KeptVersions {
+		return evictionKey{uint64(bits.LeadingZeros64(uint64(t.earlier.bytes))), t.path, 0}
 	}
 	return evictionKey{64 + uint64(t.last.at.Zxid), t.path, t.last.at.Time}
 }

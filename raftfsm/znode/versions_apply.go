@@ -80,9 +80,9 @@ func (m *Machine) adoptVersions(s *State) {
 			if t.cost() > 0 {
 				m.versionIndex.pools[n.pool()].Set(t.evictionKey())
 			}
-			if cap(t.earlier) > len(t.earlier) { // The machine that produced s may still append to it.
+			if !t.earlier.isClipped() { // The machine that produced s may still append to it.
 				clipped := *t
-				clipped.earlier = slices.Clip(t.earlier)
+				clipped.earlier.clip()
 				m.replaceTrail(n, &clipped)
 			}
 		}
@@ -166,7 +166,7 @@ func (m *Machine) startTrail(n *Znode, s stamp) {
 
 // isImplied reports whether t has no revisions, and its last change follows from the stat of n.
 func (m *Machine) isImplied(n *Znode, t *trail) bool {
-	if len(t.earlier) > 0 {
+	if t.earlier.count > 0 {
 		return false
 	}
 	last, born := n.impliedStamp(t.last.author, m.versions.since)
@@ -192,7 +192,7 @@ const saturationMargin = 64
 func (m *Machine) extendTrail(n *Znode, s stamp) trail {
 	t := *n.trail()
 	before, born := n.lastStamp(m.versions.since)
-	t.push(newRevision(n.retained(), before))
+	t.earlier.push(&revision{n.retained(), before})
 	t.last, t.born = s, born
 	if t.path == "" {
 		t.path = strings.Clone(n.Path().String())
@@ -202,7 +202,7 @@ func (m *Machine) extendTrail(n *Znode, s stamp) trail {
 	} else if t.quiet > 0 {
 		t.quiet--
 	}
-	for t.bytes > m.settings.HistoryBytes/int64(numPools) {
+	for t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
 	}
 	return t
@@ -211,7 +211,7 @@ func (m *Machine) extendTrail(n *Znode, s stamp) trail {
 // surplus returns the number of revisions to evict from a trail that has more than KeptVersions, and otherwise 0.
 // Evicting up to half at once spreads the cost of copying the rest over many writes.
 func (t *trail) surplus() int {
-	return max(min(len(t.earlier)/2, len(t.earlier)-KeptVersions), 0)
+	return max(min(t.earlier.count/2, t.earlier.count-KeptVersions), 0)
 }
 
 // attachTrail gives t to a znode that no reader has seen yet.
@@ -280,7 +280,7 @@ func (m *Machine) evictVersions() {
 			m.versions.deleted.znodes.Delete(n)
 			m.reindex(n, nil)
 		default:
-			m.noteEvicted(path, t.dropOldest(len(t.earlier)))
+			m.noteEvicted(path, t.dropOldest(t.earlier.count))
 			m.replaceTrail(n, &t)
 		}
 	}
@@ -391,9 +391,8 @@ func (r *revision) holdsOldValue(n *Znode) bool {
 }
 
 func (n *Znode) erasableValues() (count int) {
-	t := n.trail()
-	for i := range t.earlier {
-		if t.earlier[i].holdsOldValue(n) {
+	for r := range n.trail().earlier.all() {
+		if r.holdsOldValue(n) {
 			count++
 		}
 	}
@@ -403,13 +402,12 @@ func (n *Znode) erasableValues() (count int) {
 // erase removes the old values from the trail of n, and records the erasure as a change.
 func (m *Machine) erase(n *Znode, s stamp) {
 	t := *n.trail()
-	t.earlier, t.bytes, t.sum = nil, 0, 0
-	for _, r := range n.trail().earlier {
+	t.earlier = revisionList{}
+	for r := range n.trail().earlier.all() {
 		if r.holdsOldValue(n) {
 			r.znode.text, r.erased = t.path, true
-			r = newRevision(r.znode, r.stamp)
 		}
-		t.push(r)
+		t.earlier.push(&r)
 	}
 	erased := *n
 	erased.setTrail(&t)

@@ -93,9 +93,8 @@ func (e *versionsEncoder) flush(b []byte) {
 // trail writes b and then t.
 func (e *versionsEncoder) trail(b []byte, t *trail) {
 	b = appendNums(e.appendStamp(b, &t.last), uint64(t.born.Zxid), uint64(t.born.Time))
-	e.flush(appendNums(b, uint64(t.forgot.Zxid), uint64(t.forgot.Time), uint64(t.quiet), uint64(len(t.earlier))))
-	for i := range t.earlier {
-		r := &t.earlier[i]
+	e.flush(appendNums(b, uint64(t.forgot.Zxid), uint64(t.forgot.Time), uint64(t.quiet), uint64(t.earlier.count)))
+	for r := range t.earlier.all() {
 		e.flush(e.appendRetained(e.appendStamp(e.buf[:0], &r.stamp), &r.znode))
 	}
 }
@@ -197,12 +196,12 @@ func (d *versionsDecoder) trail(n *Znode, deleted bool) {
 	for count := d.num(); count > 0 && d.bad == nil; count-- {
 		s := d.stamp(p)
 		d.check(s.kind != 0 && laterOf(previous, s.at) == s.at && laterOf(s.at, t.last.at) == t.last.at, p, "is out of order")
-		t.push(newRevision(d.retained(p), s))
+		t.earlier.push(&revision{d.retained(p), s})
 		previous = s.at
 	}
-	t.earlier = append([]revision(nil), t.earlier...)[:len(t.earlier):len(t.earlier)]
+	t.earlier.clip()
 	d.check(t.last.deleted == deleted && !t.last.erased && !t.isAuthorOnly(), p, "has an invalid last change")
-	d.check(t.last.kind != 0 || t.last.at == Moment{} && t.quiet == 0 && len(t.earlier) == 0, p, "lacks its last change")
+	d.check(t.last.kind != 0 || t.last.at == Moment{} && t.quiet == 0 && t.earlier.count == 0, p, "lacks its last change")
 	n.setTrail(&t)
 }
 

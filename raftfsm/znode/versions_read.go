@@ -78,13 +78,14 @@ func (s *State) DeletedChildren(p Path) iter.Seq[Timeline] {
 func (t Timeline) Path() Path { return t.latest.Path() }
 
 // Len returns the number of changes, which is at least 1.
-func (t Timeline) Len() int { return len(t.latest.trail().earlier) + 1 }
+func (t Timeline) Len() int { return t.latest.trail().earlier.count + 1 }
 
 // Change returns change i. The oldest has the index 0.
 func (t Timeline) Change(i int) Change {
 	n, s := t.latest, stamp{}
-	if earlier := n.trail().earlier; i < len(earlier) {
-		n, s = &earlier[i].znode, earlier[i].stamp
+	if earlier := &n.trail().earlier; i < earlier.count {
+		r := earlier.at(i)
+		n, s = new(r.znode), r.stamp
 	} else {
 		s, _ = n.lastStamp(t.since)
 	}

@@ -3,78 +3,153 @@
 package member
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
-	"runtime"
+	"os"
+	"os/exec"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
+
+	"holt/raftfsm/znode"
 )
 
-// BenchmarkHistoryCPU compares the CPU time of a write with and without the history. A write passes through a whole
-// member, from the HTTP handler to the disk, but not through a socket. Each iteration alternates the two variants, and
-// measures after the default budget is full, so that writes also pay for evictions, and after the heap
-// has stopped growing.
+const (
+	// benchSlice is the number of requests that one member serves before the other takes its turn.
+	benchSlice = 1024
+	// benchClients is the number of concurrent requests.
+	benchClients = 64
+	// benchWarmUp is the number of overwrites that fills the default budget of the history twice.
+	benchWarmUp = 160_000
+	// benchZnodesVariable passes the number of znodes to a member process, and marks the process as one.
+	benchZnodesVariable = "TEST_BENCH_ZNODES"
+)
+
+// BenchmarkHistoryCPU compares the CPU time of a request with and without the history. A request passes through a whole
+// member, from the HTTP handler to the disk, but not through a socket. The budget of the history is full, so writes
+// also pay for evictions.
+//
+// The two members take turns in short slices, so that changes in the machine's speed affect both. Each has a process of
+// its own, whose whole CPU time counts, including garbage collection and snapshots. One iteration is one slice for each
+// member, and a member takes a snapshot about every 200 slices of writes.
 func BenchmarkHistoryCPU(b *testing.B) {
+	if znodes := os.Getenv(benchZnodesVariable); znodes != "" {
+		serveSlices(b, znodes)
+		return
+	}
 	for _, znodes := range []int{1, 1000, 100_000} {
 		b.Run(fmt.Sprint("znodes=", znodes), func(b *testing.B) {
-			var off, on time.Duration
-			for b.Loop() {
-				off += cpuPerWrite(b, "0", znodes)
-				on += cpuPerWrite(b, "32MiB", znodes)
+			off, on := startBenchMember(b, "0", znodes), startBenchMember(b, "32MiB", znodes)
+			for _, method := range []string{http.MethodPut, http.MethodGet} {
+				b.Run(method, func(b *testing.B) {
+					var offStart, onStart, offEnd, onEnd time.Duration
+					for range 16 {
+						offStart, onStart = off.runSlice(b, method), on.runSlice(b, method)
+					}
+					for b.Loop() {
+						offEnd, onEnd = off.runSlice(b, method), on.runSlice(b, method)
+					}
+					without, with := float64(offEnd-offStart), float64(onEnd-onStart)
+					b.ReportMetric(0, "ns/op")
+					b.ReportMetric(without/float64(b.N*benchSlice), "cpu-ns/request-off")
+					b.ReportMetric(with/float64(b.N*benchSlice), "cpu-ns/request-on")
+					b.ReportMetric(100*(with-without)/without, "%more")
+				})
 			}
-			b.ReportMetric(float64(off)/float64(b.N), "cpu-ns/write-off")
-			b.ReportMetric(float64(on)/float64(b.N), "cpu-ns/write-on")
-			b.ReportMetric(100*float64(on-off)/float64(off), "%more")
 		})
 	}
 }
 
-func cpuPerWrite(b *testing.B, historyBytes string, znodes int) time.Duration {
-	const writers, warmUp, measured = 64, 160_000, 96_000
-	for name, value := range map[string]string{
-		"HOLT_DATA_DIR": b.TempDir(), "HOLT_HTTP_ADDR": "127.0.0.1:0", "HOLT_RAFT_ADDR": "127.0.0.1:0", "HOLT_HISTORY_BYTES": historyBytes, "GOGC": "",
-	} {
-		b.Setenv(name, value)
-	}
-	cfg, err := Load(Config{}, func(string) bool { return false })
+// benchMember is a process that runs serveSlices.
+type benchMember struct {
+	methods io.Writer
+	output  *bufio.Scanner
+}
+
+func startBenchMember(b *testing.B, historyBytes string, znodes int) *benchMember {
+	cmd := exec.Command(os.Args[0], "-test.run=^$", "-test.bench=^BenchmarkHistoryCPU$", "-test.benchtime=1x")
+	cmd.Env = append(os.Environ(), fmt.Sprint(benchZnodesVariable, "=", znodes), "HOLT_HISTORY_BYTES="+historyBytes,
+		"HOLT_DATA_DIR="+b.TempDir(), "HOLT_HTTP_ADDR=127.0.0.1:0", "HOLT_RAFT_ADDR=127.0.0.1:0")
+	cmd.Stderr = os.Stderr
+	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
-	m, err := open(cfg, testProcess(), slog.New(slog.DiscardHandler))
+	stdout, err := cmd.StdoutPipe()
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() {
-		if err := m.close(); err != nil {
+	if err := cmd.Start(); err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		_ = stdin.Close() // The process exits at the end of its input.
+		if err := cmd.Wait(); err != nil {
 			b.Error(err)
 		}
-	}()
-	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
-	defer cancel()
-	if _, err := m.node.Linearizable(ctx); err != nil {
+	})
+	return &benchMember{stdin, bufio.NewScanner(stdout)}
+}
+
+// runSlice makes the member serve one slice of requests, and returns the CPU time that it has used since it started.
+func (m *benchMember) runSlice(b *testing.B, method string) (used time.Duration) {
+	if _, err := fmt.Fprintln(m.methods, method); err != nil {
 		b.Fatal(err)
 	}
-	runtime.GC()
-	m.wg.Go(func() { paceGC(m.ctx, m.historyBytes) })
-	handler, value := m.api.Handler(), strings.Repeat("x", 256)
-	template := httptest.NewRequest(http.MethodPut, "http://127.0.0.1/", strings.NewReader(value))
+	var other []string
+	for m.output.Scan() {
+		if _, err := fmt.Sscanf(m.output.Text(), "cpu %d", &used); err == nil {
+			return used
+		}
+		other = append(other, m.output.Text())
+	}
+	b.Fatalf("the member exited:\n%s", strings.Join(other, "\n"))
+	return 0
+}
+
+// serveSlices runs a member. For each HTTP method on standard input, it serves one slice of requests and prints the CPU
+// time of the process.
+func serveSlices(b *testing.B, znodeCount string) {
+	var znodes int64
+	if _, err := fmt.Sscan(znodeCount, &znodes); err != nil {
+		b.Fatal(err)
+	}
 	var next atomic.Int64
-	write := func(count int) {
+	nextPath := func() string { return fmt.Sprint("/", next.Add(1)*7919%znodes) }
+	value := strings.Repeat("x", 256)
+	m := openBenchMember(b)
+	for range (znodes + benchWarmUp) / 256 {
+		txn := &znode.Txn{}
+		for range 256 {
+			txn.Ops = append(txn.Ops, znode.PutOp(znode.MustPath(nextPath()), value))
+		}
+		if r, err := m.node.Propose(b.Context(), txn); err != nil || r.Code != znode.OK {
+			b.Fatalf("the warm-up failed: %+v, %v", r, err)
+		}
+	}
+	if s, err := m.node.State(); err != nil || s.Versions.Enabled() != (os.Getenv("HOLT_HISTORY_BYTES") != "0") {
+		b.Fatalf("the setting is not in force: %v", err)
+	}
+	handler := m.api.Handler()
+	for methods := bufio.NewScanner(os.Stdin); methods.Scan() && !b.Failed(); {
+		template := httptest.NewRequest(methods.Text(), "http://127.0.0.1/", nil)
 		var wg sync.WaitGroup
-		for range writers {
+		for range benchClients {
 			wg.Go(func() {
-				for range count / writers {
+				for range benchSlice / benchClients {
 					r, url, w := *template, *template.URL, httptest.NewRecorder()
-					url.Path = fmt.Sprint("/v1/znodes/", int(next.Add(1))*7919%znodes)
-					r.URL, r.Body = &url, io.NopCloser(strings.NewReader(value))
+					r.URL, url.Path = &url, "/v1/znodes"+nextPath()
+					if r.Method == http.MethodPut {
+						r.Body, r.ContentLength = io.NopCloser(strings.NewReader(value)), int64(len(value))
+					}
 					if handler.ServeHTTP(w, &r); w.Code >= 300 {
 						b.Errorf("status %d: %s", w.Code, w.Body)
 						return
@@ -83,15 +158,31 @@ func cpuPerWrite(b *testing.B, historyBytes string, znodes int) time.Duration {
 			})
 		}
 		wg.Wait()
+		fmt.Printf("\ncpu %d\n", cpuTime(b))
 	}
-	write(znodes + warmUp)
-	before := cpuTime(b)
-	write(measured)
-	used := cpuTime(b) - before
-	if s, err := m.node.State(); err != nil || s.Versions.Enabled() != (historyBytes != "0") {
-		b.Fatalf("the setting is not in force: %v", err)
+}
+
+func openBenchMember(b *testing.B) *member {
+	cfg, err := Load(Config{}, func(string) bool { return false })
+	if err != nil {
+		b.Fatal(err)
 	}
-	return used / measured
+	m, err := open(cfg, testProcess(), slog.New(slog.DiscardHandler))
+	if err != nil {
+		b.Fatal(err)
+	}
+	b.Cleanup(func() {
+		if err := m.close(); err != nil {
+			b.Error(err)
+		}
+	})
+	ctx, cancel := context.WithTimeout(b.Context(), time.Minute)
+	defer cancel()
+	if _, err := m.node.Linearizable(ctx); err != nil {
+		b.Fatal(err)
+	}
+	m.wg.Go(func() { paceGC(m.ctx, m.historyBytes) })
+	return m
 }
 
 func cpuTime(b *testing.B) time.Duration {
