@@ -100,7 +100,9 @@ type trail struct {
 	forgot  Moment // the set of children is unknown before this moment
 	quiet   uint8  // the number of further changes after which the znode is no longer quiet
 
-	path string // a copy of the path that does not share memory with any data; set if cost is not 0
+	// These fields are set if cost is not 0.
+	path string // a copy of the path that does not share memory with any data
+	hash uint64 // the result of trailHash
 }
 
 // noTrail is the trail of a znode whose author is unknown and that has no previous versions.
@@ -131,6 +133,9 @@ func (n *Znode) setTrail(t *trail) {
 		both.extra = *n.extra
 	}
 	both.extra.trail, n.extra = &both.trail, &both.extra
+	if t.cost() > 0 {
+		both.trail.hash = n.computeTrailHash()
+	}
 }
 
 // shareTrail is like setTrail, but reuses the trail of from, which may be nil. from must be plain if n is.
@@ -243,10 +248,17 @@ func (t *trail) dropOldest(n int) (deletion Moment) {
 
 // trailHash returns the contribution of the trail of n to the digest.
 func (n *Znode) trailHash() uint64 {
-	t := n.trail()
-	if t == noTrail {
+	switch t := n.trail(); {
+	case t == noTrail:
 		return 0
+	case t.cost() > 0:
+		return t.hash
 	}
+	return n.computeTrailHash() // Other znodes may share the trail.
+}
+
+func (n *Znode) computeTrailHash() uint64 {
+	t := n.trail()
 	subject := xxhash.Sum64String(n.text[:n.pathLen])
 	if t.last.deleted {
 		subject = n.hash() // The tree's sum does not cover a deleted znode.
@@ -254,7 +266,7 @@ func (n *Znode) trailHash() uint64 {
 	return t.earlier.sum + t.last.hash(subject, t)
 }
 
-// hash combines the stamp with the hash of its subject and with the scalar fields of t. It runs three times for each
+// hash combines the stamp with the hash of its subject and with the scalar fields of t. It runs twice for each
 // change, so the fields are laid out by hand, as in Znode.hash.
 func (s *stamp) hash(subject uint64, t *trail) uint64 {
 	var b [9 * 8]byte
@@ -286,12 +298,12 @@ const (
 
 // pool returns the pool of the trail of n.
 func (n *Znode) pool() pool {
-	switch t, name := n.trail(), n.Name(); {
+	switch t := n.trail(); {
 	case !t.last.deleted && t.quiet > 0:
 		return quietPool
 	case !t.last.deleted:
 		return busyPool
-	case n.Mode() != Persistent || IsNumber(name[max(0, len(name)-numberDigits):]):
+	case n.Mode() != Persistent || IsNumber(n.Name()[max(0, len(n.Name())-numberDigits):]):
 		return queuePool
 	case t.quiet > 0:
 		return quietDeletedPool

@@ -139,11 +139,15 @@ func (m *Machine) recordChange(old, n *Znode, s stamp) {
 		}
 		return
 	}
-	t := m.extendTrail(old, s)
-	if !s.deleted && t.quiet == 0 && m.busyPoolIsSaturated() {
-		for before := old.trail().cost(); t.cost() > before; {
-			m.noteEvicted(Path{t.path}, t.dropOldest(1))
-		}
+	t := *old.trail()
+	oldCost := t.cost()
+	before := t.advance(old, s, m.versions.since)
+	saturated := !s.deleted && t.quiet == 0 && m.busyPoolIsSaturated()
+	if !saturated || oldCost > 0 { // Otherwise the new revision would be dropped at once.
+		m.addRevision(&t, old, before)
+	}
+	for saturated && t.cost() > oldCost {
+		m.noteEvicted(Path{t.path}, t.dropOldest(1))
 	}
 	m.attachTrail(n, &t)
 	m.reindex(old, n)
@@ -188,24 +192,27 @@ func (m *Machine) busyPoolIsSaturated() bool {
 // saturationMargin is the inverse of the fraction of the budget that may be unused when it counts as full.
 const saturationMargin = 64
 
-// extendTrail returns the trail of n after the change s. No trail may exceed the share of one pool.
-func (m *Machine) extendTrail(n *Znode, s stamp) trail {
-	t := *n.trail()
-	before, born := n.lastStamp(m.versions.since)
-	t.earlier.push(&revision{n.retained(), before})
-	t.last, t.born = s, born
-	if t.path == "" {
-		t.path = strings.Clone(n.Path().String())
-	}
+// advance makes s the last change in t, which is a copy of the trail of n. It returns the change that produced n.
+func (t *trail) advance(n *Znode, s stamp, since Moment) (before stamp) {
+	before, t.born = n.lastStamp(since)
+	t.last = s
 	if s.at.Time-before.at.Time >= QuietPause {
 		t.quiet = KeptVersions
 	} else if t.quiet > 0 {
 		t.quiet--
 	}
+	return before
+}
+
+// addRevision adds n, which the change s produced, to t. No trail may exceed the share of one pool.
+func (m *Machine) addRevision(t *trail, n *Znode, s stamp) {
+	t.earlier.push(&revision{n.retained(), s})
+	if t.path == "" {
+		t.path = strings.Clone(n.Path().String())
+	}
 	for t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
 	}
-	return t
 }
 
 // surplus returns the number of revisions to evict from a trail that has more than KeptVersions, and otherwise 0.
@@ -409,9 +416,7 @@ func (m *Machine) erase(n *Znode, s stamp) {
 		}
 		t.earlier.push(&r)
 	}
-	erased := *n
-	erased.setTrail(&t)
 	s.kind, s.deleted = EraseHistory, t.last.deleted
-	t = m.extendTrail(&erased, s)
+	m.addRevision(&t, n, t.advance(n, s, m.versions.since))
 	m.replaceTrail(n, &t)
 }
