@@ -10,6 +10,7 @@ import (
 	"io"
 	"math"
 	"strings"
+	"unsafe"
 
 	"holt/raftfsm/acl"
 )
@@ -50,10 +51,15 @@ type decoder struct {
 	r    *bufio.Reader
 	crc  hash.Hash32
 	tree *Tree
-	last *Znode
+	last *Znode // the previous znode, which is one of scratch
 	dir  string // directory of last
-	buf  []byte
-	bad  error // first error from reading a number; later numbers read as 0
+	bad  error  // first error from reading a number; later numbers read as 0
+
+	// The znodes are decoded into these two in turn, because the tree copies most of them into its leaves.
+	scratch [2]struct {
+		znode Znode
+		text  []byte
+	}
 
 	parent *Znode // parent of the znodes being read
 	seen   uint64 // children of parent read so far
@@ -199,8 +205,10 @@ func (d *decoder) node(newest Zxid) error {
 		}
 		dir = string(b)
 	}
-	n := &Znode{nameAt: uint16(len(dir) + 1), null: flag&flagNull != 0}
-	if err := d.text(n, dir); err != nil {
+	scratch := &d.scratch[d.tree.Len()%2]
+	n := &scratch.znode
+	*n = Znode{nameAt: uint16(len(dir) + 1), null: flag&flagNull != 0, borrowed: true}
+	if err := d.text(n, dir, &scratch.text); err != nil {
 		return err
 	}
 	if d.stat(n, flag); d.bad != nil {
@@ -219,26 +227,26 @@ func (d *decoder) node(newest Zxid) error {
 	}
 	d.tree.load(n)
 	if n.Owner() != 0 {
-		d.ephemerals = append(d.ephemerals, n)
+		d.ephemerals = append(d.ephemerals, d.tree.Get(n.Path()))
 	}
 	d.last, d.dir = n, dir
 	return nil
 }
 
-// text reads the name and data of n, which is in the directory dir.
-func (d *decoder) text(n *Znode, dir string) error {
+// text reads the name and data of n, which is in the directory dir, into buf.
+func (d *decoder) text(n *Znode, dir string, buf *[]byte) error {
 	name, err := d.str(MaxPathBytes)
 	if err != nil {
 		return err
 	}
-	d.buf = append(append(append(d.buf[:0], dir...), '/'), name...)
-	n.pathLen = uint16(len(d.buf))
+	*buf = append(append(append((*buf)[:0], dir...), '/'), name...)
+	n.pathLen = uint16(len(*buf))
 	data, err := d.str(MaxDataBytes)
 	if err != nil {
 		return err
 	}
-	d.buf = append(d.buf, data...)
-	n.text = string(d.buf)
+	*buf = append(*buf, data...)
+	n.text = unsafe.String(&(*buf)[0], len(*buf))
 	return nil
 }
 

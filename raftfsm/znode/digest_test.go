@@ -92,7 +92,7 @@ func TestEveryFieldIsInTheDigest(t *testing.T) {
 		hash func() uint64
 		skip string // what follows from the others
 	}{
-		{n, n.hash, "nameAt extra past"},
+		{n, n.hash, "nameAt extra past borrowed"},
 		{n.extra, n.hash, "trail"},
 	} {
 		everyField(t, tt.of, tt.hash, tt.skip)

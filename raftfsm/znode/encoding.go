@@ -44,8 +44,10 @@ const (
 	sectionRestored = 6
 	sectionRules    = 7
 
-	// bufferBytes is the size of the read and write buffers. The data of any znode fits in one buffer.
+	// bufferBytes is the size of the read buffer. The data of any znode fits in it.
 	bufferBytes = 2 * MaxDataBytes
+	// writeBufferBytes is the size of the write buffer, which is small enough to stay in the CPU's cache.
+	writeBufferBytes = 256 << 10
 )
 
 // Flags of an encoded znode.
@@ -65,7 +67,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Encode writes the state to w.
 func (s *State) Encode(w io.Writer) error {
 	e := &encoder{crc: crc32.New(castagnoli)}
-	e.w = bufio.NewWriterSize(io.MultiWriter(w, e.crc), bufferBytes)
+	e.w = bufio.NewWriterSize(io.MultiWriter(w, e.crc), writeBufferBytes)
 	e.str(stateMagic)
 	e.byte(s.formatVersion())
 	e.byte(sectionMeta)
@@ -73,7 +75,7 @@ func (s *State) Encode(w io.Writer) error {
 	e.num(uint64(s.Time))
 	e.num(uint64(s.Tree.Len()))
 	e.byte(sectionZnodes)
-	for n := range s.Tree.All() {
+	for n := range s.Tree.scan() {
 		if e.node(n); e.err != nil {
 			return e.err
 		}

@@ -169,6 +169,7 @@ func (m *Machine) Apply(txn *Txn) *Result {
 		m.overage = min(m.overage, m.bytesOverQuota())
 		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)
+		m.tree.pack()
 	}
 	return r
 }

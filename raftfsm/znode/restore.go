@@ -98,16 +98,10 @@ func (n *Znode) withoutChildren(gone uint64, z Zxid, now int64) *Znode {
 // Sequence numbers continue from the higher of the two counters.
 func (t *Tree) recreateChanged(before *Tree, z Zxid) *Tree {
 	out := emptyTree()
-	was := before.znodes.Iter()
-	defer was.Release()
-	more := was.First()
 	for n := range t.All() {
-		for more && lessZnode(was.Item(), n) {
-			more = was.Next()
-		}
-		var old *Znode
-		if more && !lessZnode(n, was.Item()) {
-			old = was.Item().withoutTrail()
+		old := before.Get(n.Path())
+		if old != nil {
+			old = old.withoutTrail()
 		}
 		out.load(n.recreateChanged(old, z))
 	}
@@ -140,7 +134,7 @@ func (n *Znode) recreateChanged(old *Znode, z Zxid) *Znode {
 // equal reports whether n and o are identical in every field.
 func (n *Znode) equal(o *Znode) bool {
 	a, b := *n, *o
-	a.extra, b.extra = nil, nil
+	a.extra, b.extra, a.borrowed, b.borrowed = nil, nil, false, false
 	if a != b || (n.extra == nil) != (o.extra == nil) {
 		return false
 	}

@@ -2,19 +2,20 @@ package znode
 
 import (
 	"iter"
-	"strings"
-	"sync"
 
 	"github.com/tidwall/btree"
 )
 
-// degree is the degree of the B-trees. Degrees from 16 to 32 were the fastest for batches of writes.
+// degree is the degree of the general B-trees. Degrees from 16 to 32 were the fastest for batches of writes.
 const degree = 32
+
+// minPackedZnodes is the size from which a tree packs its leaves. The garbage collector marks a smaller tree quickly.
+const minPackedZnodes = 10_000
 
 // Tree is a set of znodes ordered by directory and then name, so the children of a znode are adjacent and sorted. It is
 // copy-on-write: one goroutine may modify a tree while any number of others read its copies.
 type Tree struct {
-	znodes  *btree.BTreeG[*Znode]
+	znodes  znodeBTree
 	bytes   int64                // total size of the data
 	size    int64                // contribution to the size of the state
 	guarded int                  // number of znodes whose ACL is not open
@@ -31,9 +32,6 @@ type dueAt struct {
 	n   *Znode
 }
 
-// pivots pools the znodes used as search keys, which escape to the heap through the B-tree's comparison function.
-var pivots = sync.Pool{New: func() any { return new(Znode) }}
-
 // newTree returns a tree that contains only the root, created at zxid 0.
 func newTree() *Tree {
 	t := emptyTree()
@@ -41,62 +39,35 @@ func newTree() *Tree {
 	return t
 }
 
-func emptyTree() *Tree {
-	return &Tree{znodes: btree.NewBTreeGOptions(lessZnode, btree.Options{NoLocks: true, Degree: degree})}
-}
+func emptyTree() *Tree { return &Tree{znodes: newZnodeBTree()} }
 
-// lessZnode orders znodes by directory and then name. The root comes first because both are empty.
-func lessZnode(a, b *Znode) bool {
-	if a.nameAt == b.nameAt { // With directories of equal length, comparing whole paths gives the same order.
-		return a.text[:a.pathLen] < b.text[:b.pathLen]
-	}
-	if c := strings.Compare(a.dir(), b.dir()); c != 0 {
-		return c < 0
-	}
-	return a.Name() < b.Name()
-}
+// lessZnode reports whether a precedes b in a tree.
+func lessZnode(a, b *Znode) bool { return a.sortKey().compare(b.sortKey()) < 0 }
 
-// Get returns the znode at p, or nil.
-func (t *Tree) Get(p Path) *Znode {
-	path := p.String()
-	pivot := pivots.Get().(*Znode)
-	pivot.text, pivot.pathLen, pivot.nameAt = path, uint16(len(path)), uint16(strings.LastIndexByte(path, '/')+1)
-	n, _ := t.znodes.Get(pivot)
-	pivot.text = ""
-	pivots.Put(pivot)
-	return n
-}
+// Get returns the znode at p, or nil. Two calls may return different pointers for the same znode.
+func (t *Tree) Get(p Path) *Znode { return t.znodes.get(keyOf(p)) }
 
 // Children yields the children of p whose names are greater than after, sorted by name.
 func (t *Tree) Children(p Path, after string) iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) {
-		dir := p.String()
-		if p.IsRoot() {
-			dir = ""
-		}
-		// Only the root has the name "", and the loop skips it.
-		path := dir + "/" + after
-		pivot := &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
-		t.znodes.Ascend(pivot, func(n *Znode) bool {
-			if n.dir() != dir {
-				return false
-			}
-			if n.Name() == after {
-				return true
-			}
-			return yield(n)
-		})
+		dir := directory(p)
+		t.ascend(keyIn(dir, after), func(n *Znode) bool { return n.dir() == dir }, yield)
 	}
 }
 
 // All yields every znode, ordered by directory and then name. The root comes first, and every parent precedes its
 // children.
 func (t *Tree) All() iter.Seq[*Znode] {
-	return func(yield func(*Znode) bool) { t.znodes.Scan(yield) }
+	return func(yield func(*Znode) bool) { t.znodes.root.ascend(nil, nil, yield) }
+}
+
+// scan is like All but does not allocate. Each *Znode is valid only until the next one is yielded.
+func (t *Tree) scan() iter.Seq[*Znode] {
+	return func(yield func(*Znode) bool) { t.znodes.root.ascend(nil, new(Znode), yield) }
 }
 
 // Len returns the number of znodes, including the root.
-func (t *Tree) Len() int { return t.znodes.Len() }
+func (t *Tree) Len() int { return t.znodes.len() }
 
 // Bytes returns the total size of the data of all znodes.
 func (t *Tree) Bytes() int64 { return t.bytes }
@@ -109,7 +80,7 @@ func (t *Tree) HasNullData() bool { return t.nulls > 0 }
 
 // Copy returns a copy-on-write copy of the tree in O(1) time.
 func (t *Tree) Copy() *Tree {
-	c := &Tree{znodes: t.znodes.Copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, sum: t.sum}
+	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, sum: t.sum}
 	if t.due != nil {
 		c.due = t.due.Copy()
 	}
@@ -163,7 +134,7 @@ func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 
 // set stores n and returns the znode that it replaced, or nil.
 func (t *Tree) set(n *Znode) (old *Znode) {
-	old, _ = t.znodes.Set(n)
+	old = t.znodes.set(n)
 	t.updateTotals(n, +1)
 	if old != nil {
 		t.updateTotals(old, -1)
@@ -175,7 +146,7 @@ func (t *Tree) set(n *Znode) (old *Znode) {
 }
 
 func (t *Tree) remove(n *Znode) {
-	if gone, ok := t.znodes.Delete(n); ok {
+	if gone := t.znodes.delete(n.sortKey()); gone != nil {
 		t.updateTotals(gone, -1)
 		t.unindexExpiry(gone)
 		t.countDigests(gone.acl, -1)
@@ -213,9 +184,20 @@ func (t *Tree) unindexExpiry(n *Znode) {
 	}
 }
 
-// load appends n, which must sort after every znode in the tree.
+// pack packs the leaves of a large tree. It must not be called while a znode in the tree may still be changed in place.
+func (t *Tree) pack() {
+	if t.Len() >= minPackedZnodes {
+		t.znodes.pack()
+	}
+}
+
+// load appends n, which must sort after every znode in the tree. If n is borrowed, the caller may reuse it and its text.
 func (t *Tree) load(n *Znode) {
-	t.znodes.Load(n)
+	packed := t.Len() >= minPackedZnodes && n.isPackable()
+	if !packed && n.borrowed {
+		n = new(*n).ownText()
+	}
+	t.znodes.load(n, packed)
 	t.countDigests(n.acl, +1)
 	t.updateTotals(n, +1)
 	t.indexExpiry(n)

@@ -44,7 +44,7 @@ func (t *Tree) recountDigests(n, old *Znode) {
 // namesUsers reports whether any ACL has an entry with the scheme user or group. It visits every znode.
 func (t *Tree) namesUsers() bool {
 	if t.Guarded() {
-		for n := range t.All() {
+		for n := range t.scan() {
 			if n.acl.NamesUsers() {
 				return true
 			}

@@ -1,8 +1,6 @@
 package znode
 
-import "sort"
-
-// Rank returns the number of children of p whose names are less than or equal to name. It takes O(log² n) time in the
+// Rank returns the number of children of p whose names are less than or equal to name. It takes O(log n) time in the
 // size of the whole tree.
 func (t *Tree) Rank(p Path, name string) int {
 	if name == "" {
@@ -14,15 +12,16 @@ func (t *Tree) Rank(p Path, name string) int {
 
 // Nth returns the child of p at the zero-based index i in name order, or nil.
 func (t *Tree) Nth(p Path, i int) *Znode {
-	if i < 0 || i >= t.znodes.Len() { // This also prevents an overflow below.
+	if i < 0 || i >= t.Len() { // This also prevents an overflow below.
 		return nil
 	}
 	dir := directory(p)
-	n, ok := t.znodes.GetAt(t.countUpTo(dir, "") + i)
-	if !ok || n.dir() != dir {
-		return nil
+	if i += t.countUpTo(dir, ""); i < t.Len() {
+		if n := t.znodes.at(i); n.dir() == dir {
+			return n
+		}
 	}
-	return n
+	return nil
 }
 
 // directory returns the directory under which the children of p are sorted: p itself, or "" for the root.
@@ -35,11 +34,4 @@ func directory(p Path) string {
 
 // countUpTo returns the number of znodes that sort at or before the given directory and name, which need not exist. The
 // name "" sorts before all children of a directory. The root is always counted.
-func (t *Tree) countUpTo(dir, name string) int {
-	path := dir + "/" + name
-	pivot := &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
-	return sort.Search(t.znodes.Len(), func(i int) bool {
-		n, _ := t.znodes.GetAt(i)
-		return lessZnode(pivot, n)
-	})
-}
+func (t *Tree) countUpTo(dir, name string) int { return t.znodes.countUpTo(keyIn(dir, name)) }

@@ -13,7 +13,7 @@ func (t *Tree) Within(p Path, after string) iter.Seq[*Znode] {
 		dir := directory(p)
 		below := dir + "/"
 		// Unrelated directories can sort between a directory and its subdirectories: "/a" < "/a!" < "/a/b".
-		children, deeper := pivotAt(dir, ""), pivotAt(below, "")
+		children, deeper, skipChildren := keyIn(dir, ""), keyIn(below, ""), false
 		switch at := strings.LastIndexByte(after, '/'); {
 		case after == "":
 			if n := t.Get(p); n == nil || !yield(n) {
@@ -21,33 +21,22 @@ func (t *Tree) Within(p Path, after string) iter.Seq[*Znode] {
 			}
 		case after == p.String():
 		case after[:at] == dir:
-			children = pivotAt(dir, after[at+1:])
+			children = keyIn(dir, after[at+1:])
 		default:
-			children, deeper = nil, pivotAt(after[:at], after[at+1:])
+			skipChildren, deeper = true, keyIn(after[:at], after[at+1:])
 		}
-		if children != nil && !t.ascend(children, func(n *Znode) bool { return n.dir() == dir }, yield) {
+		if !skipChildren && !t.ascend(children, func(n *Znode) bool { return n.dir() == dir }, yield) {
 			return
 		}
 		t.ascend(deeper, func(n *Znode) bool { return strings.HasPrefix(n.dir(), below) }, yield)
 	}
 }
 
-// pivotAt returns a search key for a name in a directory. The name "" sorts before all children.
-func pivotAt(dir, name string) *Znode {
-	path := dir + "/" + name
-	return &Znode{text: path, pathLen: uint16(len(path)), nameAt: uint16(len(dir) + 1)}
-}
-
-// ascend yields the znodes after pivot for as long as they satisfy among. It returns false if yield stopped the
-// iteration.
-func (t *Tree) ascend(pivot *Znode, among, yield func(*Znode) bool) bool {
-	more, begun := true, false
-	t.znodes.Ascend(pivot, func(n *Znode) bool {
-		if !begun {
-			if begun = true; !lessZnode(pivot, n) {
-				return true // Skip the pivot itself, which for the name "" can only be the root.
-			}
-		}
+// ascend yields the znodes whose keys are greater than after, for as long as they satisfy among. It returns false if yield
+// stopped the iteration.
+func (t *Tree) ascend(after sortKey, among, yield func(*Znode) bool) bool {
+	more := true
+	t.znodes.root.ascend(&after, nil, func(n *Znode) bool {
 		if !among(n) {
 			return false
 		}

@@ -164,17 +164,23 @@ func (n *Znode) withoutTrail() *Znode {
 // withoutTrails returns a copy of t in which no znode has a trail.
 func (t *Tree) withoutTrails() *Tree {
 	out := t.Copy()
-	for n := range t.All() {
-		if bare := n.withoutTrail(); bare != n {
-			out.replace(bare)
+	out.updateTrails(func(n *Znode) {
+		if n.trail() != noTrail {
+			n.shareTrail(nil)
 		}
-	}
+	})
 	return out
+}
+
+// updateTrails calls update with a copy of each znode in order, and stores the copy if update gave it another trail. The
+// pointer is valid only during the call.
+func (t *Tree) updateTrails(update func(*Znode)) {
+	t.znodes.root.modifyLeaves(t.znodes.generation, func(l *btreeLeaf) { l.updateTrails(update, t.indexExpiry) })
 }
 
 // replace stores n in place of a znode that differs from it only in its trail.
 func (t *Tree) replace(n *Znode) {
-	t.znodes.Set(n)
+	t.znodes.set(n)
 	t.indexExpiry(n)
 }
 

@@ -75,7 +75,7 @@ func (m *Machine) adoptVersions(s *State) {
 		return
 	}
 	for _, tree := range []*Tree{s.Tree, s.Versions.deleted} {
-		for n := range tree.All() {
+		for n := range tree.scan() {
 			t := n.trail()
 			if t.cost() > 0 {
 				m.versionIndex.pools[n.pool()].Set(t.evictionKey())
@@ -118,17 +118,17 @@ func (m *Machine) recordChange(old, n *Znode, s stamp) {
 	case old != nil && old.Owner() != 0 || n != nil && n.Owner() != 0:
 		return
 	case old == nil:
-		if old, _ = m.versions.deleted.znodes.Get(n); old == nil {
+		if old = m.versions.deleted.znodes.get(n.sortKey()); old == nil {
 			m.startTrail(n, s)
 			return
 		}
-		m.versions.deleted.znodes.Delete(old)
+		m.versions.deleted.znodes.delete(n.sortKey())
 		s.kind = Create
 	case n == nil:
 		remains := old.retained()
-		remains.text, remains.null = strings.Clone(old.Path().String()), false
+		remains.text, remains.null, remains.borrowed = strings.Clone(old.Path().String()), false, false
 		n, s.kind, s.deleted = &remains, Delete, true
-		m.versions.deleted.znodes.Set(n)
+		m.versions.deleted.znodes.set(n)
 	case n.mzxid != old.mzxid || n.version != old.version || n.czxid != old.czxid || n.text != old.text || n.null != old.null:
 		s.kind = Set
 	case n.Stat().Aversion != old.Stat().Aversion:
@@ -237,7 +237,7 @@ func (m *Machine) attachTrail(n *Znode, t *trail) {
 func (m *Machine) replaceTrail(n *Znode, t *trail) {
 	c := *n
 	if m.attachTrail(&c, t); t.last.deleted {
-		m.versions.deleted.znodes.Set(&c)
+		m.versions.deleted.znodes.set(&c)
 	} else {
 		m.tree.replace(&c)
 	}
@@ -284,7 +284,7 @@ func (m *Machine) evictVersions() {
 			m.replaceTrail(n, &t)
 		case t.last.deleted:
 			m.noteEvicted(path, t.last.at)
-			m.versions.deleted.znodes.Delete(n)
+			m.versions.deleted.znodes.delete(n.sortKey())
 			m.reindex(n, nil)
 		default:
 			m.noteEvicted(path, t.dropOldest(t.earlier.count))

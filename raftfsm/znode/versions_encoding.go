@@ -66,7 +66,7 @@ func (e *versionsEncoder) versions(s *State) {
 	v := &s.Versions
 	e.flush(appendNums(e.buf[:0], uint64(v.since.Zxid), uint64(v.since.Time)))
 	previous := noTrail
-	for n := range s.Tree.All() {
+	for n := range s.Tree.scan() {
 		switch t := n.trail(); {
 		case n.Owner() != 0:
 		case t.isAuthorOnly():
@@ -153,12 +153,9 @@ func (d *versionsDecoder) versions() {
 	*v = Versions{since: d.moment(), deleted: emptyTree()}
 	d.check(d.state.Settings.HistoryBytes > 0, Root, "is present although the settings turn it off")
 	previous := &znodeExtra{trail: noTrail}
-	for n := range d.state.Tree.All() { // No reader has seen these znodes yet.
-		if d.bad != nil {
+	d.state.Tree.updateTrails(func(n *Znode) {
+		if d.bad != nil || n.Owner() != 0 {
 			return
-		}
-		if n.Owner() != 0 {
-			continue
 		}
 		switch form := d.num(); form {
 		case trailFollows:
@@ -173,7 +170,7 @@ func (d *versionsDecoder) versions() {
 			}
 		}
 		v.add(n, +1)
-	}
+	})
 	var last *Znode
 	for count := d.num(); count > 0 && d.bad == nil; count-- {
 		p, err := ParsePath(d.string(MaxPathBytes))
@@ -182,7 +179,7 @@ func (d *versionsDecoder) versions() {
 		d.check(last == nil || lessZnode(last, &n), p, "is out of order")
 		d.check(n.Data() == "" && v.latest(d.state.Tree, p) == nil, p, "describes a deleted znode that exists")
 		d.trail(&n, true)
-		v.deleted.znodes.Load(&n)
+		v.deleted.znodes.load(&n, false)
 		v.add(&n, +1)
 		last = &n
 	}
