@@ -22,7 +22,7 @@ const (
 	snapshotVersion    = 1
 	snapshotHeaderSize = len(snapshotMagic) + 1 + 8 + 8
 	// snapshotBuffer is the I/O buffer size. The store's own buffer is only 4 KiB.
-	snapshotBuffer = 1 << 20
+	snapshotBuffer = 256 << 10
 )
 
 // snapshot implements raft.FSMSnapshot for a view.
@@ -35,7 +35,7 @@ type snapshot struct {
 // Persist writes the snapshot. Raft calls it concurrently with Apply.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	start := time.Now()
-	if err := writeSnapshot(sink, s.view); err != nil {
+	if err := writePacedSnapshot(sink, s.view, s.progress); err != nil {
 		return errors.Join(fmt.Errorf("writing a snapshot: %w", err), sink.Cancel())
 	}
 	s.log.Info("wrote a snapshot", "zxid", s.view.state.Zxid, "znodes", s.view.state.Tree.Len(), "took", time.Since(start).String())
@@ -49,7 +49,10 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 // Release implements raft.FSMSnapshot. There are no resources to release.
 func (s *snapshot) Release() {}
 
-func writeSnapshot(w io.Writer, v *view) error {
+func writeSnapshot(w io.Writer, v *view) error { return writePacedSnapshot(w, v, nil) }
+
+// writePacedSnapshot writes v, and pauses while p advances. If p is nil, it never pauses.
+func writePacedSnapshot(w io.Writer, v *view, p *progress) error {
 	buf := bufio.NewWriterSize(w, snapshotBuffer)
 	head := append([]byte(snapshotMagic), snapshotVersion)
 	head = binary.BigEndian.AppendUint64(head, v.index)
@@ -57,11 +60,15 @@ func writeSnapshot(w io.Writer, v *view) error {
 	if _, err := buf.Write(head); err != nil {
 		return err
 	}
-	z, err := zstd.NewWriter(buf, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	z, err := newCompressor(buf)
 	if err != nil {
 		return err
 	}
-	if err := v.state.Encode(z); err != nil {
+	var out io.Writer = z
+	if p != nil {
+		out = &pacer{w: z, progress: p, index: v.index, resumed: time.Now()}
+	}
+	if err := v.state.Encode(out); err != nil {
 		return err
 	}
 	if err := z.Close(); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// SnapshotBytes is the minimum number of log bytes between snapshots. For a large state, the threshold is a quarter
+	// SnapshotBytes is the minimum number of log bytes between snapshots. For a large state, the threshold is half
 	// of the state's size, so that snapshots write at most a few times as much as the log.
 	SnapshotBytes = 64 << 20
 	// TrailingShare determines how much log is kept after a snapshot for lagging members: about
@@ -34,8 +34,9 @@ type logSize struct {
 	state   func() int64 // returns the approximate size of the state in bytes
 	entries int64
 	bytes   int64
-	held    bool // snapshots are suspended
-	urgent  bool // the next snapshot is due regardless of size
+	base    int64 // the size of the state when the count began
+	held    bool  // snapshots are suspended
+	urgent  bool  // the next snapshot is due regardless of size
 	running atomic.Bool
 	overdue atomic.Bool // another snapshot became due while one was running
 }
@@ -44,6 +45,9 @@ type logSize struct {
 func (s *logSize) applied(logs []*raft.Log) {
 	for _, l := range logs {
 		s.bytes += int64(len(l.Data))
+	}
+	if s.entries == 0 {
+		s.base = s.state()
 	}
 	s.entries += int64(len(logs))
 	if s.held || !s.urgent && !s.overLimit() {
@@ -67,9 +71,13 @@ func (s *logSize) begin() bool {
 
 // overLimit reports whether the log since the last snapshot has too many bytes or too many entries. The number of
 // entries matters only above MaxTrailingLogs, because that many are kept after a snapshot anyway.
+//
+// Replaying an entry that creates znodes takes about twice as long as one that overwrites them, so the growth of the state
+// lowers the limit.
 func (s *logSize) overLimit() bool {
-	limit := max(s.limit, s.state()/4)
-	return s.bytes > limit || s.entries > max(limit/minEntryBytes, MaxTrailingLogs)
+	size := s.state()
+	limit := max(s.limit, size/4, size/2-max(size-s.base, 0))
+	return s.bytes > limit || s.entries > max(max(s.limit, size/4)/minEntryBytes, MaxTrailingLogs)
 }
 
 // hold suspends or resumes snapshots.

@@ -1,0 +1,130 @@
+package raftfsm
+
+import (
+	"io"
+	"time"
+
+	"github.com/klauspost/compress/zstd"
+)
+
+const (
+	// compressionSample is the number of bytes after which a compressor checks whether compression is worth its time.
+	compressionSample = 2 << 20
+	// maxRawBytes limits the bytes that a compressor stores uncompressed before it tries again.
+	maxRawBytes = 64 << 20
+	// maxRawBlock is the size of the largest block in a zstd frame.
+	maxRawBlock = 128 << 10
+)
+
+// rawFrameHeader starts a zstd frame that has a window of maxRawBlock bytes, no content size and no checksum (RFC 8878).
+const rawFrameHeader = "\x28\xb5\x2f\xfd\x00\x38"
+
+// compressor writes a sequence of zstd frames. Compression takes three quarters of a snapshot's time even if it gains little,
+// as with keys, tokens and already compressed values. After a sample that shrinks by less than a third, the compressor
+// therefore writes a frame of raw blocks. These frames double in length for as long as the samples stay poor.
+type compressor struct {
+	out     countingWriter
+	encoder *zstd.Encoder
+	left    int // the input bytes until the end of the current sample or raw frame
+	raw     int // the length of the last raw frame, or 0 if the last sample was good
+	inRaw   bool
+}
+
+// countingWriter counts the bytes that are written to w.
+type countingWriter struct {
+	w     io.Writer
+	bytes int
+}
+
+func (c *countingWriter) Write(p []byte) (int, error) {
+	c.bytes += len(p)
+	return c.w.Write(p)
+}
+
+func newCompressor(w io.Writer) (c *compressor, err error) {
+	c = &compressor{out: countingWriter{w: w}, left: compressionSample}
+	c.encoder, err = zstd.NewWriter(&c.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	return c, err
+}
+
+func (c *compressor) Write(p []byte) (written int, err error) {
+	for written < len(p) && err == nil {
+		if c.left == 0 {
+			err = c.nextSection()
+			continue
+		}
+		block := p[written:min(len(p), written+min(c.left, maxRawBlock))]
+		if c.inRaw {
+			err = c.writeRawBlock(block, 0)
+		} else {
+			_, err = c.encoder.Write(block)
+		}
+		written, c.left = written+len(block), c.left-len(block)
+	}
+	return written, err
+}
+
+// nextSection starts the next sample or raw frame.
+func (c *compressor) nextSection() error {
+	if !c.inRaw && c.out.bytes <= compressionSample*2/3 {
+		c.left, c.raw, c.out.bytes = compressionSample, 0, 0
+		return nil
+	}
+	if err := c.Close(); err != nil {
+		return err
+	}
+	if c.inRaw = !c.inRaw; !c.inRaw {
+		c.left, c.out.bytes = compressionSample, 0
+		c.encoder.Reset(&c.out)
+		return nil
+	}
+	c.raw = min(max(2*c.raw, compressionSample), maxRawBytes)
+	c.left = c.raw
+	_, err := io.WriteString(&c.out, rawFrameHeader)
+	return err
+}
+
+// writeRawBlock writes an uncompressed block. last is 1 for the last block of a frame, and otherwise 0.
+func (c *compressor) writeRawBlock(p []byte, last int) error {
+	header := len(p)<<3 | last
+	if _, err := c.out.Write([]byte{byte(header), byte(header >> 8), byte(header >> 16)}); err != nil {
+		return err
+	}
+	_, err := c.out.Write(p)
+	return err
+}
+
+// Close ends the current frame.
+func (c *compressor) Close() error {
+	if c.inRaw {
+		return c.writeRawBlock(nil, 1)
+	}
+	return c.encoder.Close()
+}
+
+const (
+	// snapshotPauseFactor is the ratio of a paced snapshot's pauses to its work.
+	snapshotPauseFactor = 3
+	// maxSnapshotPause limits one pause, so that a slow disk does not slow the snapshot down several times over.
+	maxSnapshotPause = 20 * time.Millisecond
+)
+
+// pacer spreads the work of a snapshot over time while the member is applying entries. The members of a cluster take their
+// snapshots at about the same moment, so at full speed they would delay every request.
+type pacer struct {
+	w        io.Writer
+	progress *progress
+	index    uint64    // the applied index at the end of the last write
+	resumed  time.Time // the end of the last pause
+}
+
+// Write writes b, and then pauses if an entry has been applied since the last write.
+func (p *pacer) Write(b []byte) (int, error) {
+	n, err := p.w.Write(b)
+	if index := p.progress.latest.Load().index; index != p.index {
+		p.index = index
+		time.Sleep(min(snapshotPauseFactor*time.Since(p.resumed), maxSnapshotPause))
+	}
+	p.resumed = time.Now()
+	return n, err
+}

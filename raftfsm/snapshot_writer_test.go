@@ -1,0 +1,123 @@
+package raftfsm
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+	"github.com/klauspost/compress/zstd"
+
+	"holt/raftfsm/znode"
+)
+
+// writerFunc is an io.Writer that calls itself.
+type writerFunc func([]byte) (int, error)
+
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+func compress(w io.Writer, data []byte) error {
+	c, err := newCompressor(w)
+	if err != nil {
+		return err
+	}
+	for piece := range slices.Chunk(data, 300_000) {
+		if _, err := c.Write(piece); err != nil {
+			return err
+		}
+	}
+	return c.Close()
+}
+
+func TestOnlyCompressibleSectionsOfASnapshotAreCompressed(t *testing.T) {
+	const sample = compressionSample
+	random, zeros := make([]byte, 3*sample), make([]byte, 3*sample)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(random)
+	for _, tt := range []struct {
+		name      string
+		data      []byte
+		rawFrames int
+		maxBytes  int
+	}{
+		{"compressible", zeros, 0, sample / 100},
+		{"ending with a sample", random[:sample], 0, sample * 101 / 100},
+		{"ending with a raw frame", random[:2*sample], 1, sample * 201 / 100},
+		{"ending within a raw frame", slices.Concat(random, random[:5]), 2, sample * 301 / 100},
+		{"compressible after random", slices.Concat(random[:2*sample], zeros), 1, sample * 201 / 100},
+	} {
+		var out bytes.Buffer
+		if err := compress(&out, tt.data); err != nil {
+			t.Fatal(err)
+		}
+		if frames := bytes.Count(out.Bytes(), []byte(rawFrameHeader)); frames != tt.rawFrames || out.Len() > tt.maxBytes {
+			t.Errorf("%s: %d bytes with %d raw frames, want at most %d with %d", tt.name, out.Len(), frames, tt.maxBytes, tt.rawFrames)
+		}
+		z, err := zstd.NewReader(&out, zstd.WithDecoderConcurrency(2))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := io.ReadAll(z); err != nil || !bytes.Equal(got, tt.data) {
+			t.Errorf("%s: read back %d bytes that differ from the input: %v", tt.name, len(got), err)
+		}
+		z.Close()
+	}
+
+	errFull := errors.New("the disk is full")
+	for _, space := range []int{sample / 2, sample * 3 / 2} {
+		disk := writerFunc(func(p []byte) (int, error) {
+			if space -= len(p); space < 0 {
+				return 0, errFull
+			}
+			return len(p), nil
+		})
+		if err := compress(disk, random[:2*sample]); !errors.Is(err, errFull) {
+			t.Errorf("got %v, want %v", err, errFull)
+		}
+	}
+}
+
+func TestASnapshotPausesOnlyWhileEntriesAreApplied(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var work time.Duration
+		applied := &progress{}
+		p := &pacer{progress: applied, resumed: time.Now(), w: writerFunc(func(b []byte) (int, error) {
+			time.Sleep(work)
+			return len(b), nil
+		})}
+		for _, tt := range []struct {
+			index       uint64
+			work, pause time.Duration
+		}{
+			{0, time.Millisecond, 0},
+			{1, time.Millisecond, snapshotPauseFactor * time.Millisecond},
+			{2, time.Second, maxSnapshotPause},
+			{2, time.Millisecond, 0},
+		} {
+			applied.publish(&view{index: tt.index, state: &znode.State{}})
+			start := time.Now()
+			work = tt.work
+			if _, err := p.Write([]byte("x")); err != nil || time.Since(start)-work != tt.pause {
+				t.Errorf("%+v: paused for %s: %v", tt, time.Since(start)-work, err)
+			}
+		}
+	})
+}
+
+func TestAGrowingStateIsSavedMoreOften(t *testing.T) {
+	for _, tt := range []struct{ growth, wantEntries int64 }{{0, 51}, {100, 35}} {
+		state, entries, due := int64(10_000), int64(0), false
+		s := &logSize{limit: 1000, due: func() { due = true }, state: func() int64 { return state }}
+		for ; !due && entries < 100; entries++ {
+			state += tt.growth
+			s.applied([]*raft.Log{{Data: make([]byte, 100)}})
+		}
+		if entries != tt.wantEntries {
+			t.Errorf("growing by %d bytes, a snapshot is due after %d entries, want %d", tt.growth, entries, tt.wantEntries)
+		}
+	}
+}
