@@ -58,7 +58,11 @@ linters:
         peer:
           list-mode: strict
           files: ["**/raftfsm/peer/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/certs, github.com/hashicorp/raft$, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/certs, holt/raftfsm/socket, github.com/hashicorp/raft$, golang.org/x/sys/unix]
+        socket:
+          list-mode: strict
+          files: ["**/raftfsm/socket/*.go", "!$test"]
+          allow: [$gostd]
         certs:
           list-mode: strict
           files: ["**/raftfsm/certs/*.go", "!$test"]
@@ -74,6 +78,7 @@ linters:
             - $gostd
             - holt/raftfsm/command
             - holt/raftfsm/guard
+            - holt/raftfsm/journal
             - holt/raftfsm/peer
             - holt/raftfsm/watch
             - holt/raftfsm/znode
@@ -88,7 +93,7 @@ linters:
         limits:
           list-mode: strict
           files: ["**/sessions/limits/*.go", "!$test"]
-          allow: [$gostd]
+          allow: [$gostd, holt/raftfsm/socket]
         audit:
           list-mode: strict
           files: ["**/sessions/audit/*.go", "!$test"]

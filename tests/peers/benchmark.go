@@ -6,6 +6,7 @@ import (
 	"log"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"holt/tests/peers/report"
@@ -65,13 +66,21 @@ func (b *benchmark) targetFor(s setup, service *service) *target {
 	t := &target{service: service}
 	for key, other := range b.targets {
 		if key.setup == s && key.server == service.server {
-			t.cluster, t.setupErr = other.cluster, other.setupErr
+			t.cluster, t.ready = other.cluster, other.ready
 			return t
 		}
 	}
-	if err := b.startTarget(t, s); err != nil {
-		t.setupErr = fmt.Errorf("starting the cluster: %w", err)
-	}
+	err := b.startTarget(t, s)
+	// Waiting is left to the first use, so that the clusters of a suite start at the same time.
+	t.ready = sync.OnceValue(func() error {
+		if err == nil {
+			err = t.createKeys()
+		}
+		if err != nil {
+			return fmt.Errorf("starting the cluster: %w", err)
+		}
+		return nil
+	})
 	if b.targets == nil {
 		b.targets = map[targetKey]*target{}
 	}
@@ -89,10 +98,8 @@ func (b *benchmark) startTarget(t *target, s setup) (err error) {
 			return err
 		}
 	}
-	if t.cluster, err = b.startCluster(t.server, size, l); err != nil {
-		return err
-	}
-	return t.createKeys()
+	t.cluster, err = b.startCluster(t.server, size, l)
+	return err
 }
 
 // stopClusters stops all running clusters.
@@ -109,7 +116,7 @@ func (b *benchmark) stopClusters() {
 // The other servers are compiled ahead of time.
 func (b *benchmark) warmUp(probes []probe) {
 	probes = slices.DeleteFunc(slices.Clone(probes), func(p probe) bool {
-		return p.target.server != zooKeeperServer || p.target.setupErr != nil
+		return p.target.ready() != nil || p.target.server != zooKeeperServer
 	})
 	if len(probes) == 0 || b.jvmWarmUp <= 0 {
 		return
@@ -125,24 +132,32 @@ func (b *benchmark) warmUp(probes []probe) {
 }
 
 // alternate runs every probe once per round. It reverses the order after each round, so that a steady drift in the
-// machine's speed favors no service. A probe that has failed is not repeated.
+// machine's speed favors no service. A probe is not repeated after it has failed or has used up cellTime.
 func (b *benchmark) alternate(probes []probe, rounds int) {
-	probes = slices.Clone(probes)
-	for range rounds {
-		for _, p := range probes {
-			if !p.workload.Failed(p.target.name) {
+	for _, p := range probes {
+		_ = p.target.ready() // No cluster may still be starting during a measurement. The probe reports any error.
+	}
+	spent := make([]time.Duration, len(probes))
+	for round := range rounds {
+		order := slices.All(probes)
+		if round%2 == 1 {
+			order = slices.Backward(probes)
+		}
+		for i, p := range order {
+			if spent[i] < b.cellTime && !p.workload.Failed(p.target.name) {
+				start := time.Now()
 				m, err := p.run()
+				spent[i] += time.Since(start)
 				b.record(p.workload, p.target.name, m, err)
 			}
 		}
-		slices.Reverse(probes)
 	}
 }
 
 // run performs one measurement, and then waits for the cluster to become idle.
 func (p probe) run() (report.Measurement, error) {
-	if p.target.setupErr != nil {
-		return report.Measurement{}, p.target.setupErr
+	if err := p.target.ready(); err != nil {
+		return report.Measurement{}, err
 	}
 	m, err := p.measure(p.target)
 	p.target.awaitIdle(maxSettleTime)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/tests/peers/client"
 	"holt/tests/peers/report"
@@ -29,7 +30,7 @@ func TestInvalidFlagsAreRejected(t *testing.T) {
 }
 
 func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
-	b := &benchmark{options: &options{out: t.TempDir()}, report: &report.Report{}, launcher: &launcher{ctx: t.Context()}}
+	b := &benchmark{options: &options{out: t.TempDir(), cellTime: time.Hour}, report: &report.Report{}, launcher: &launcher{ctx: t.Context()}}
 	workload := b.report.AddTable("table").AddWorkload("workload", "metric")
 	var order []string
 	measure := func(target *target) (report.Measurement, error) {
@@ -40,7 +41,7 @@ func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 	}
 	var probes []probe
 	for _, s := range []*service{holtService, baselineService, etcdService} {
-		probes = append(probes, probe{workload, &target{service: s, cluster: &cluster{}}, measure})
+		probes = append(probes, probe{workload, &target{service: s, cluster: &cluster{}, ready: func() error { return nil }}, measure})
 	}
 	b.alternate(probes, 2)
 	if want := []string{"holt", "baseline", "etcd", "etcd", "holt"}; !slices.Equal(order, want) {
@@ -48,6 +49,12 @@ func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 	}
 	if !workload.Failed("baseline") || workload.Failed("etcd") {
 		t.Error("only the baseline should have failed")
+	}
+
+	order, b.cellTime = nil, time.Nanosecond
+	b.alternate(probes, 2)
+	if want := []string{"holt", "etcd"}; !slices.Equal(order, want) {
+		t.Errorf("with no time for repetitions, the order was %v, want %v", order, want)
 	}
 }
 

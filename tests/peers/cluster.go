@@ -103,10 +103,10 @@ func (c *cluster) stop() {
 	}
 }
 
-// checkRunning fails if a member has exited, and prints the end of that member's log.
+// checkRunning fails if a member has exited unexpectedly, and prints the end of that member's log.
 func (c *cluster) checkRunning() error {
 	for i, m := range c.members {
-		if !m.process.running() {
+		if !m.process.running() && c.launcher.ctx.Err() == nil {
 			output, _ := os.ReadFile(m.logPath)
 			log.Printf("%s ends with:\n%s", m.logPath, output[max(0, len(output)-shownLogBytes):])
 			return fmt.Errorf("member %d has exited", i+1)

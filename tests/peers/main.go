@@ -18,6 +18,7 @@ import (
 	"os/signal"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -30,22 +31,19 @@ const (
 	delaySyncsCommand = "delay-syncs"
 )
 
-// suite is a group of measurements that -suite can select.
-type suite struct {
-	name string
-	run  func(*benchmark)
-}
-
-var suites = []suite{
-	{"sync", (*benchmark).syncSuite},
-	{"read", (*benchmark).readSuite},
-	{"write", (*benchmark).writeSuite},
-	{"slow-write", (*benchmark).slowWriteSuite},
-	{"watch", (*benchmark).watchSuite},
-	{"sessions", (*benchmark).sessionsSuite},
-	{"tree", (*benchmark).treeSuite},
-	{"tree-write", (*benchmark).treeWriteSuite},
-	{"failover", (*benchmark).failoverSuite},
+// suites lists the names that -suite can select, in the order in which they run. Suites in one entry share their clusters.
+var suites = []struct {
+	names []string
+	run   func(*benchmark)
+}{
+	{[]string{"sync"}, (*benchmark).syncSuite},
+	{[]string{"read", "write"}, (*benchmark).readAndWriteSuites},
+	{[]string{"slow-write"}, (*benchmark).slowWriteSuite},
+	{[]string{"watch"}, (*benchmark).watchSuite},
+	{[]string{"sessions"}, (*benchmark).sessionsSuite},
+	{[]string{"tree"}, (*benchmark).treeSuite},
+	{[]string{"tree-write"}, (*benchmark).treeWriteSuite},
+	{[]string{"failover"}, (*benchmark).failoverSuite},
 }
 
 func main() {
@@ -84,8 +82,8 @@ func run(options *options) error {
 	b.report = &report.Report{Facts: describeRun(options), Columns: append(serviceNames(), diskColumn)}
 	started := time.Now()
 	for _, s := range suites {
-		if slices.Contains(options.suites, s.name) {
-			log.Printf("running suite %s", s.name)
+		if slices.ContainsFunc(s.names, options.hasSuite) {
+			log.Printf("starting %s", strings.Join(s.names, " and "))
 			s.run(b)
 			b.stopClusters()
 		}

@@ -24,17 +24,18 @@ type options struct {
 	command                            string
 	holtRevision, baselineRevision     string
 
-	rounds, repeats            int
-	slice, jvmWarmUp           time.Duration
-	syncDelay                  time.Duration
-	watchers, sessions, znodes int
+	rounds, repeats     int
+	slice, jvmWarmUp    time.Duration
+	syncDelay, cellTime time.Duration
+	watchers, sessions  int
+	znodes, treeWriters int
 }
 
 // parseOptions parses and validates the arguments. It prints the help text to usage.
 func parseOptions(args []string, usage io.Writer) (*options, error) {
 	var suiteNames []string
 	for _, s := range suites {
-		suiteNames = append(suiteNames, s.name)
+		suiteNames = append(suiteNames, s.names...)
 	}
 	o := &options{}
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
@@ -59,22 +60,24 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	flags.StringVar(&o.holtRevision, "holt-revision", "", "git `revision` of holt to show in the report")
 	flags.StringVar(&o.baselineRevision, "baseline-revision", "", "git `revision` of the baseline to show in the report")
 
-	flags.IntVar(&o.rounds, "rounds", 5, "number of slices for each workload of reads or writes")
-	flags.DurationVar(&o.slice, "slice", 700*time.Millisecond, "measured time of one slice")
-	flags.IntVar(&o.repeats, "repeats", 3, "number of repetitions for watchers, sessions, restarts and failovers")
+	flags.IntVar(&o.rounds, "rounds", 5, "number of slices for each workload of reads or writes; slow-write uses half as many")
+	flags.DurationVar(&o.slice, "slice", 500*time.Millisecond, "measured time of one slice")
+	flags.IntVar(&o.repeats, "repeats", 5, "maximum number of repetitions for watchers, sessions, restarts and failovers")
+	flags.DurationVar(&o.cellTime, "cell-time", 8*time.Second, "time after which a workload is not repeated again on the same service")
 	flags.DurationVar(&o.jvmWarmUp, "jvm-warm-up", 25*time.Second, "minimum warm-up of each ZooKeeper cluster")
 	flags.DurationVar(&o.syncDelay, "sync-delay", 5*time.Millisecond, "time that the suite slow-write adds to each sync")
 	flags.IntVar(&o.watchers, "watchers", 5000, "number of watchers")
 	flags.IntVar(&o.sessions, "sessions", 5000, "number of idle sessions")
 	flags.IntVar(&o.znodes, "znodes", 1_000_000, "number of znodes in the large tree")
+	flags.IntVar(&o.treeWriters, "tree-writers", 256, "number of clients in the suite tree-write")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	if min(o.rounds, o.repeats, o.watchers, o.sessions, o.znodes) <= 0 || min(o.slice, o.syncDelay) <= 0 {
-		return nil, errors.New("-rounds, -slice, -repeats, -sync-delay, -watchers, -sessions and -znodes must be positive")
+	if min(o.rounds, o.repeats, o.watchers, o.sessions, o.znodes, o.treeWriters) <= 0 || min(o.slice, o.syncDelay, o.cellTime) <= 0 {
+		return nil, errors.New("all counts, and -slice, -cell-time and -sync-delay, must be positive")
 	}
 	var err error
 	if o.suites, err = splitNames("suite", *suiteList, suiteNames); err != nil {
@@ -85,6 +88,8 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	}
 	return o, o.selectServices(*serviceList)
 }
+
+func (o *options) hasSuite(name string) bool { return slices.Contains(o.suites, name) }
 
 // setFile returns the parser of a flag that names an existing file.
 func setFile(path *string) func(string) error {

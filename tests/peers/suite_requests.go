@@ -8,10 +8,29 @@ import (
 
 var clientCounts = []int{64, 256}
 
-// readSuite measures local and linearizable reads.
-func (b *benchmark) readSuite() {
-	table := b.report.AddTable("Reads")
+// readAndWriteSuites measures reads and writes on the same clusters, so that the JVM needs only one warm-up.
+func (b *benchmark) readAndWriteSuites() {
 	var probes []probe
+	if b.hasSuite("read") {
+		probes = b.readProbes()
+	}
+	if b.hasSuite("write") {
+		probes = append(probes, b.writeProbes("Writes", setup{})...)
+	}
+	b.warmUp(probes)
+	b.alternate(probes, b.rounds)
+}
+
+// slowWriteSuite measures writes on a simulated slow disk. The fixed delay makes the results vary less, so half the
+// rounds are enough.
+func (b *benchmark) slowWriteSuite() {
+	probes := b.writeProbes(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{slowSyncs: true})
+	b.warmUp(probes)
+	b.alternate(probes, (b.rounds+1)/2)
+}
+
+func (b *benchmark) readProbes() (probes []probe) {
+	table := b.report.AddTable("Reads")
 	add := func(name string, candidates []*service, l load) {
 		probes = append(probes, b.probes(table.AddWorkload(name, loadMetrics...), setup{}, candidates, b.sliceOf(l))...)
 	}
@@ -22,21 +41,11 @@ func (b *benchmark) readSuite() {
 		add(fmt.Sprintf("local, %d clients, minimal headers", clients), []*service{holtService}, l)
 	}
 	add("linearizable, 64 clients", coordinationServices, load{operation: linearizableRead, clients: 64, options: defaultOptions})
-	b.warmUp(probes)
-	b.alternate(probes, b.rounds)
+	return probes
 }
 
-// writeSuite measures writes.
-func (b *benchmark) writeSuite() { b.measureWrites("Writes", setup{}) }
-
-// slowWriteSuite measures writes on a simulated slow disk.
-func (b *benchmark) slowWriteSuite() {
-	b.measureWrites(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{slowSyncs: true})
-}
-
-func (b *benchmark) measureWrites(title string, s setup) {
+func (b *benchmark) writeProbes(title string, s setup) (probes []probe) {
 	table := b.report.AddTable(title)
-	var probes []probe
 	add := func(name string, measure measureFunc) {
 		probes = append(probes, b.probes(table.AddWorkload(name, loadMetrics...), s, coordinationServices, measure)...)
 	}
@@ -45,8 +54,7 @@ func (b *benchmark) measureWrites(title string, s setup) {
 	for _, clients := range clientCounts {
 		add(fmt.Sprintf("%d clients", clients), b.sliceOf(load{operation: write, clients: clients, options: defaultOptions}))
 	}
-	b.warmUp(probes)
-	b.alternate(probes, b.rounds)
+	return probes
 }
 
 // singleWriter measures one client that writes through the member at the given offset from the leader.

@@ -16,7 +16,7 @@ const (
 	// bulkSessions is the number of sessions that share a connection and are renewed together.
 	bulkSessions = 100
 	// noSessionsWindow is the length of a measurement without sessions.
-	noSessionsWindow = time.Second
+	noSessionsWindow = 500 * time.Millisecond
 )
 
 var sessionMetrics = []string{"CPU of all members (% of one CPU)", "resident memory of all members (MB)"}

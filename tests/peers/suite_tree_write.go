@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,14 +27,12 @@ const (
 	fillerBytes, maxFillerWrites = 256 << 10, 8192
 )
 
-var (
-	cycleLoad     = load{operation: write, clients: 64, options: defaultOptions}
-	errNoSnapshot = errors.New("the members did not complete a snapshot in time")
-)
+var errNoSnapshot = errors.New("the members did not complete a snapshot in time")
 
 // snapshotCycle is the measurement of one cluster.
 type snapshotCycle struct {
 	probe
+	load           load
 	startSnapshots []string // the newest snapshot of each member at the start of the cycle
 	result         loadResult
 	finished       bool
@@ -43,7 +42,7 @@ type snapshotCycle struct {
 
 // treeWriteSuite compares writes to a large tree with the same writes to an almost empty one.
 func (b *benchmark) treeWriteSuite() {
-	table := b.report.AddTable("Writes of 64 clients during one snapshot cycle")
+	table := b.report.AddTable(fmt.Sprintf("Writes of %d clients during one snapshot cycle", b.treeWriters))
 	candidates, metrics := []*service{holtService, baselineService}, append(slices.Clone(loadMetrics), "length of the cycle (s)")
 	empty := table.AddWorkload("empty tree", metrics...)
 	large := table.AddWorkload(report.Count(b.znodes)+" znodes", metrics...)
@@ -51,7 +50,7 @@ func (b *benchmark) treeWriteSuite() {
 
 	var cycles []*snapshotCycle
 	for _, p := range append(b.probes(empty, setup{name: "empty"}, candidates, nil), b.probes(large, setup{name: "large"}, candidates, nil)...) {
-		c := &snapshotCycle{probe: p, err: p.target.setupErr}
+		c := &snapshotCycle{probe: p, load: load{operation: write, clients: b.treeWriters, options: defaultOptions}, err: p.target.ready()}
 		if c.err == nil && p.workload == large {
 			c.err = b.createTree(p.target)
 		}
@@ -108,7 +107,7 @@ func (c *snapshotCycle) advanceToStart() error {
 		return err
 	}
 	var completed bool
-	if err := cycleLoad.run(t, &loadResult{}, func() { completed = c.awaitEnd(maxCycleTime) }); err != nil {
+	if err := c.load.run(t, &loadResult{}, func() { completed = c.awaitEnd(maxCycleTime) }); err != nil {
 		return err
 	}
 	if !completed {
@@ -123,7 +122,7 @@ func (c *snapshotCycle) advanceToStart() error {
 func (c *snapshotCycle) runSlice() {
 	var ended bool
 	if c.err == nil {
-		c.err = cycleLoad.run(c.target, &c.result, func() { ended = c.awaitEnd(cycleSlice) })
+		c.err = c.load.run(c.target, &c.result, func() { ended = c.awaitEnd(cycleSlice) })
 		c.target.awaitIdle(maxTreeSettleTime)
 	}
 	if c.err == nil {

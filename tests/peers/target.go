@@ -57,8 +57,9 @@ func randomValue(size int) []byte {
 type target struct {
 	*service
 	*cluster
-	// setupErr is set if the cluster could not be started. All measurements of the target then fail with it.
-	setupErr error
+	// ready waits until the cluster has started and has the workloads' znodes. If it fails, so do all measurements of the
+	// target, and the cluster may be nil.
+	ready func() error
 }
 
 // connect opens a connection to member i. The index wraps around, so that consecutive indexes use all members.

@@ -20,7 +20,7 @@ func (r *Report) Markdown() string {
 	for _, fact := range r.Facts {
 		fmt.Fprintf(&b, "- %s: %s\n", fact.Name, fact.Value)
 	}
-	b.WriteString("\nA cell shows the median of its repetitions, followed by half their range. A dash means that nothing was measured.\n")
+	b.WriteString("\nA cell shows the median of its repetitions, followed by half their range if there were several. A dash means that nothing was measured.\n")
 	for _, t := range r.Tables {
 		columns := slices.DeleteFunc(slices.Clone(r.Columns), func(column string) bool {
 			return !slices.ContainsFunc(t.Workloads, func(w *Workload) bool { return w.Results[column] != nil })
