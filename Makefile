@@ -58,8 +58,8 @@ long-processes:
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
 
 long-page:
-	@echo "$@: the web UI in all 12 configurations, and 20 rounds of the leak test"
-	HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
+	@echo "$@: the web UI in all 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
+	HOLT_TEST_LONG=1 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
 
 long-race:
 	@echo "$@: the race detector over every package"

@@ -270,7 +270,11 @@ func TestARestoreIsKilled(t *testing.T) {
 		snapshotVerb(t, 0, "save", files[which], endpoints(c, 0), "--consistency=linearizable")
 	}
 	is, outcomes := "two", map[string]int{}
-	for round, who := range []string{"the leader", "a follower", "the follower it is sent to", "the leader it is sent to"} {
+	victims := []string{"the leader", "a follower"}
+	if harness.Long() {
+		victims = append(victims, "the follower it is sent to", "the leader it is sent to")
+	}
+	for round, who := range victims {
 		next := map[string]string{"one": "two", "two": "one"}[is]
 		backup, err := os.ReadFile(files[next])
 		if err != nil {

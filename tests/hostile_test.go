@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// crowd is how many attackers of each kind there are at once.
-	crowd = 20
+	// attackGoroutines is the least number of goroutines that the attackers must add to the server.
+	attackGoroutines = 20
 	// slack is how much later than it promises the server may give up on somebody: as long as a busy machine needs.
 	slack = time.Minute
 	// lull is how long after the server should have given up somebody reads who read nothing before.
@@ -177,6 +177,7 @@ func TestHostileClientsDisturbNobodyAndLeaveNothing(t *testing.T) {
 }
 
 func hostileClients(t *testing.T) {
+	crowd := harness.Size(4, 20) // the number of concurrent attackers of each kind
 	m := bin.NewMember(t, "besieged").Start().Ready()
 	c := m.Client()
 	if _, err := c.Put(t.Context(), "/large", bytes.Repeat([]byte("x"), 1<<20), client.Any()); err != nil {
@@ -226,7 +227,7 @@ func hostileClients(t *testing.T) {
 	c.Close()
 	t.Logf("%d writes of a well-behaved client meanwhile, the slowest took %v; goroutines: %v before, %v at most", served,
 		slowest.Round(time.Millisecond), before, during)
-	if during < before+crowd {
+	if during < before+attackGoroutines {
 		t.Errorf("there were never more than %v goroutines: nobody attacked", during)
 	}
 	harness.Eventually(t, slack, fmt.Sprintf("at most %v goroutines again", before+spareGoroutines), func() bool {

@@ -176,7 +176,8 @@ func TestARecoveryIsKilled(t *testing.T) {
 	for _, m := range c.Members {
 		m.Kill()
 	}
-	const before, rounds, most = 4, 16, 100
+	const most = 100
+	before, rounds, step := harness.Size(1, 4), harness.Size(5, 16), harness.Size(9*time.Millisecond, 3*time.Millisecond)
 	refused := 0
 	for i := 0; i < rounds || refused == 0 && i < most; i++ {
 		dir := t.TempDir() + "/data"
@@ -186,7 +187,7 @@ func TestARecoveryIsKilled(t *testing.T) {
 		// A few before anything is noted, the others ever later after it: how long a recovery takes depends on the disk.
 		delay := time.Duration(i) * time.Millisecond
 		if i >= before {
-			delay = time.Duration((i-before)%rounds) * 3 * time.Millisecond
+			delay = time.Duration((i-before)%rounds) * step
 		}
 		killRecovery(t, dir, i >= before, delay)
 		switch code, out := holt(t, "check", dir); {

@@ -23,8 +23,6 @@ import (
 )
 
 const (
-	// fewZnodes and manyZnodes are how large a tree is that is exported, the latter in long runs.
-	fewZnodes, manyZnodes = 15_000, 1_000_000
 	// unbufferedZnodes are more than the buffers of a connection take.
 	unbufferedZnodes = 50_000
 	// perShelf is how many of them are below one.
@@ -95,10 +93,7 @@ func export(t *testing.T, c *client.Client) exported {
 // A tree is exported while it is being changed at both ends: what comes is what was there at one zxid, on any member.
 func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
 	t.Parallel()
-	znodes := fewZnodes
-	if harness.Long() {
-		znodes = manyZnodes
-	}
+	znodes := harness.Size(8000, 1_000_000)
 	c := bin.NewCluster(t, 3, nil).Start()
 	for _, p := range []string{"/t", "/t/a", "/t/z"} {
 		if _, err := c.Client(0).Create(t.Context(), p, nil, client.Persistent); err != nil {
@@ -121,7 +116,7 @@ func TestAnExportIsOfOneMomentWhateverIsWritten(t *testing.T) {
 	defer wg.Wait()
 	defer stop()
 	var exports []exported
-	for round := range 6 {
+	for round := range harness.Size(3, 6) {
 		from := c.Zxid()
 		harness.Eventually(t, harness.SettleTime, "further writes", func() bool { return c.Zxid() > from+100 || t.Failed() })
 		one := c.Members[round%len(c.Members)].Client()
@@ -221,7 +216,7 @@ func allKinds(t *testing.T, c *harness.Cluster) {
 func TestATreeMovesToAnotherCluster(t *testing.T) {
 	t.Parallel()
 	from, to := bin.NewMember(t, "a").Start().Ready().Alone(), bin.NewCluster(t, 3, nil).Start()
-	fillTree(t, from.Members[0], "/t", 2*fewZnodes)
+	fillTree(t, from.Members[0], "/t", harness.Size(15_000, 30_000))
 	allKinds(t, from)
 	file := filepath.Join(t.TempDir(), "tree")
 	t.Log(mustHolt(t, from, "export", "/t", "-o", file))
@@ -286,7 +281,8 @@ func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, half := range []int{len(whole) / 2, len(whole)/2 + 17} {
+	halves := []int{len(whole) / 2, len(whole)/2 + 17}
+	for _, half := range halves[:harness.Size(1, 2)] {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodPut, m.URL+"/v1/tree/copy", halfway{bytes.NewReader(whole[:half])})
 		if err != nil {
 			t.Fatal(err)

@@ -1,6 +1,7 @@
 package docker
 
 import (
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -49,12 +50,13 @@ func TestTheSameSourcesGiveTheSameBytes(t *testing.T) {
 	t.Parallel()
 	build(t)
 	first := inspect(t, "holt")
-	// Another folder, other times, and no layer kept of the first build.
+	// The copy has another path and other modification times, and lacks all files that the build must not depend on. A short
+	// run lets Docker reuse the layers whose inputs are unchanged. A long run builds every layer again.
 	sources := t.TempDir()
 	for _, part := range []string{"Dockerfile", ".dockerignore", "go.mod", "go.sum", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
 		copyAll(t, filepath.Join(docker.Root, part), filepath.Join(sources, part))
 	}
-	must(t, "build", "--no-cache", "--build-arg=VERSION="+version, "--tag", "holt:again", sources)
+	must(t, "build", fmt.Sprint("--no-cache=", harness.Long()), "--build-arg=VERSION="+version, "--tag", "holt:again", sources)
 	second := inspect(t, "holt:again")
 	if !slices.Equal(first.RootFS.Layers, second.RootFS.Layers) {
 		t.Errorf("the layers of the same sources: %v and %v", first.RootFS.Layers, second.RootFS.Layers)

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"holt/tests/harness"
 	"holt/tests/needs"
 )
 
@@ -46,10 +47,15 @@ func (p *Page) axe(view, options string) {
 	}
 }
 
-// AxeInBoth runs all checks in the light colour scheme, and the contrast checks in the dark one.
+// AxeInBoth runs all checks in the light colour scheme, and the contrast checks in the dark one. In a short
+// run, it checks the dark scheme only for the first view of each page.
 func (p *Page) AxeInBoth(view string) {
 	p.t.Helper()
 	p.Axe(view + ", light")
+	if p.darkChecked && !harness.Long() {
+		return
+	}
+	p.darkChecked = true
 	p.Dark(true)
 	p.Until("the page is dark", "matchMedia('(prefers-color-scheme: dark)').matches")
 	p.axe(view+", dark", `{resultTypes: ["violations"], runOnly: ["color-contrast"]}`)

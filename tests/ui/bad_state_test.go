@@ -5,6 +5,8 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+
+	"holt/tests/harness"
 )
 
 // With any URL fragment, the UI starts, shows a view and requests only znodes. web/tests/route.test.js covers more
@@ -15,11 +17,14 @@ func TestInvalidURLFragments(t *testing.T) {
 	put(t, m, "/app/one", "data")
 	p := chromium.Open(t, m.URL+"/ui/", Options{})
 	p.Find("treeitem", "app")
-	for _, hash := range []string{
-		"#/tree/%ff", "#/tree/app/../../metrics", "#/tree" + strings.Repeat("/a", 1<<15), "#/tree?open=" + strings.Repeat("/a", 1<<15),
-		"#/tree/app?open=../..&open=%ff&open=/..&sort=constructor&desc=9&tab=__proto__", "#/tree/" + url.PathEscape(attack), "#/sessions/" + url.PathEscape(attack),
-		"#/watches?path=" + url.QueryEscape(attack), "#/events?path=" + url.QueryEscape("/../x"),
-	} {
+	fragments := []string{
+		"#/tree/app/../../metrics", "#/tree/app?open=../..&open=%ff&open=/..&sort=constructor&desc=9&tab=__proto__", "#/tree/" + url.PathEscape(attack),
+	}
+	if harness.Long() {
+		fragments = append(fragments, "#/tree/%ff", "#/tree"+strings.Repeat("/a", 1<<15), "#/tree?open="+strings.Repeat("/a", 1<<15),
+			"#/sessions/"+url.PathEscape(attack), "#/watches?path="+url.QueryEscape(attack), "#/events?path="+url.QueryEscape("/../x"))
+	}
+	for _, hash := range fragments {
 		for _, how := range []string{"anew", "from within"} {
 			if how == "anew" {
 				p.Go("about:blank")
@@ -62,7 +67,12 @@ func TestSettingsThatAreGarbage(t *testing.T) {
 	put(t, m, "/app/one", `{"a": 1}`)
 	p := chromium.Open(t, m.URL+"/ui/#/tree/app/one", Options{})
 	p.See("1 child")
-	for _, garbage := range []string{"", "null", "[]", "{}", "[null, 1, {}, [[]]]", "constructor", "__proto__", "NaN", "-1e308", "yes", "closed", attack, `["/..", "nonsense", "\u202e", "` + strings.Repeat("x", 100_000) + `"]`} {
+	values := []string{"null", "[null, 1, {}, [[]]]", "__proto__", attack}
+	if harness.Long() {
+		values = append(values, "", "[]", "{}", "constructor", "NaN", "-1e308", "yes", "closed",
+			`["/..", "nonsense", "\u202e", "`+strings.Repeat("x", 100_000)+`"]`)
+	}
+	for _, garbage := range values {
 		Eval[bool](p, fmt.Sprintf(`["read_only", "curl", "scheme", "recent", "tree_width", "view.json", "view.text"].forEach(k => localStorage.setItem("holt." + k, %s)), true`, quote(garbage)))
 		p.Reload()
 		p.See("one persistent", `"a"`)

@@ -159,7 +159,7 @@ func TestDifferencesAreCopied(t *testing.T) {
 // A subtree is compared with its export, and the comparison of a large subtree can be stopped.
 func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	t.Parallel()
-	const most = 30000
+	most := harness.Size(5000, 30_000)
 	m := serve(t, nil)
 	for _, path := range []string{"/left", "/right"} {
 		if err := Children(context.Background(), m.Client(), path, most); err != nil {
@@ -168,7 +168,7 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	}
 	b := startProxy(t, m)
 	p := chromium.Open(t, b.URL+"/ui/#/compare?a=/left&b=/right", Options{})
-	p.See("No differences in 30,001 znodes.")
+	p.See("No differences in " + harness.Size("5,001", "30,001") + " znodes.")
 
 	_, _, export := m.Get("/v1/tree/left?include=data,acl")
 	file := filepath.Join(t.TempDir(), "left.ndjson")

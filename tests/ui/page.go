@@ -60,6 +60,7 @@ type tab struct {
 	downloadDir string // receives the downloads
 	scripts     bool   // whether JavaScript is enabled
 	keyboard    bool
+	darkChecked bool // whether AxeInBoth has checked the dark colour scheme
 }
 
 // Open opens a URL in a new browser context. The page is closed when the test ends.

@@ -5,6 +5,7 @@ import (
 	"compress/gzip"
 	"context"
 	"fmt"
+	"maps"
 	"net/url"
 	"strings"
 	"testing"
@@ -26,30 +27,36 @@ func unharmed(p *Page) {
 
 // Names that could be mistaken for something else, and how they are displayed.
 func hostileNames() map[string]string {
-	return map[string]string{
-		`<img src=x onerror="window.attacked=1">`:            `<img src=x onerror="window.attacked=1">`,
+	names := map[string]string{
+		`<img src=x onerror="window.attacked=1">`: `<img src=x onerror="window.attacked=1">`,
+		"gnp.\u202eexe":                "gnp.\u2039U+202E\u203aexe",
+		"__proto__":                    "__proto__",
+		"100% of #1 & more? a+b=c; \\": "100% of #1 & more? a+b=c; \\",
+		"$(touch attacked)`id`":        "$(touch attacked)`id`",
+	}
+	if !harness.Long() {
+		return names
+	}
+	maps.Copy(names, map[string]string{
 		`"><svg onload=window.attacked=1>`:                   `"><svg onload=window.attacked=1>`,
 		`'; window.attacked=1; '`:                            `'; window.attacked=1; '`,
 		`javascript:window.attacked=1`:                       `javascript:window.attacked=1`,
 		`{{constructor.constructor('window.attacked=1')()}}`: `{{constructor.constructor('window.attacked=1')()}}`,
-		"gnp.\u202eexe":                                      "gnp.\u2039U+202E\u203aexe",
 		"zero\u200bwidth":                                    "zero\u2039U+200B\u203awidth",
 		"\u2066isolated\u2069":                               "\u2039U+2066\u203aisolated\u2039U+2069\u203a",
 		"שלום.txt":                                           "שלום.txt",
-		"__proto__":                                          "__proto__",
 		"constructor":                                        "constructor",
 		"hasOwnProperty":                                     "hasOwnProperty",
-		"100% of #1 & more? a+b=c; \\":                       "100% of #1 & more? a+b=c; \\",
 		"%2e%2e%2f":                                          "%2e%2e%2f",
 		"café é":                                             "café é",
 		"😀👩‍💻":                                               "😀👩\u2039U+200D\u203a💻",
 		"long" + strings.Repeat("x", 3000):                   "longxxxx",
-		"$(touch attacked)`id`":                              "$(touch attacked)`id`",
 		"-rf --help":                                         "-rf --help",
 		"undefined":                                          "undefined",
 		"&lt;b&gt;":                                          "&lt;b&gt;",
 		"\ufeffbom":                                          "\u2039U+FEFF\u203abom",
-	}
+	})
+	return names
 }
 
 // Any name is shown as text with invisible characters escaped, and its znode can be opened, read and deleted.
@@ -119,13 +126,14 @@ func TestHostileData(t *testing.T) {
 		_, _ = z.Write(make([]byte, 1<<20)) // a buffer takes it all
 	}
 	_ = z.Close()
+	depth, width := harness.Size(20, 20_000), harness.Size(2000, 20_000)
 	for _, c := range []struct{ name, data, see string }{
 		{"html", attack, "window.attacked=1"},
 		{"xml", `<?xml version="1.0"?><?xml-stylesheet href="javascript:window.attacked=1"?><html xmlns="http://www.w3.org/1999/xhtml"><script>window.attacked=1</script></html>`, "window.attacked=1"},
 		{"json", `{"__proto__": {"attacked": "<img src=x onerror=window.attacked=1>"}, "constructor": null, "a": "` + "\u202e" + `"}`, "__proto__"},
 		{"json-strings", `["</script><script>window.attacked=1</script>", "\ud800", "` + strings.Repeat(`\u0000`, 100) + `"]`, "window.attacked=1"},
-		{"deep", strings.Repeat("[", 20_000) + strings.Repeat("]", 20_000), "JSON"},
-		{"wide", "[" + strings.Repeat("1,", 20_000) + "1]", "JSON"},
+		{"deep", strings.Repeat("[", depth) + strings.Repeat("]", depth), "JSON"},
+		{"wide", "[" + strings.Repeat("1,", width) + "1]", "JSON"},
 		{"yaml", "a: &a [x, x]\nb: &b [*a, *a]\nc: &c [*b, *b]\nd: !!js/function 'window.attacked=1'\n", "js/function"},
 		{"laughs", `<?xml version="1.0"?><!DOCTYPE l [<!ENTITY a "ha"><!ENTITY b "&a;&a;&a;&a;"><!ENTITY c SYSTEM "file:///etc/passwd">]><l>&b;&c;</l>`, "ENTITY"},
 		{"latin", "caf\xe9 \xff\xfe\x00", "63 61 66 e9"},

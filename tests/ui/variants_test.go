@@ -8,12 +8,16 @@ import (
 	"testing"
 )
 
-// eachWay runs a scenario with the mouse in light mode on a phone, and with the keyboard in dark mode at 200 % zoom.
-// HOLT_TEST_WAYS selects more of the twelve combinations.
+// eachWay runs a scenario either with the mouse in light mode on a phone, or with the keyboard in dark mode at 200 %
+// zoom. The test's name decides which, so that both are used. HOLT_TEST_WAYS selects more of the twelve combinations.
 func eachWay(t *testing.T, story func(t *testing.T, o Options)) {
 	t.Parallel()
 	const all = 12
-	for i := range min(amount(t, "HOLT_TEST_WAYS", 2), all) {
+	first, count := 0, min(amount(t, "HOLT_TEST_WAYS", 1), all)
+	if count == 1 {
+		first = len(t.Name()) % 2
+	}
+	for i := first; i < first+count; i++ {
 		o := Options{Size: []Size{Phone, Zoomed, Desktop}[i%3], Keyboard: i%2 == 1, Dark: (i%2 == 1) != (i >= all/2)}
 		hand, scheme := map[bool]string{false: "mouse", true: "keyboard"}[o.Keyboard], map[bool]string{false: "light", true: "dark"}[o.Dark]
 		t.Run(fmt.Sprintf("%s-%s-%d", hand, scheme, o.Size.Width), func(t *testing.T) {
