@@ -13,8 +13,12 @@ import (
 	"holt/tests/peers/report"
 )
 
-// reconnectPause is how long a client waits after an error before it reconnects.
-const reconnectPause = 100 * time.Millisecond
+const (
+	// reconnectPause is how long a client waits after an error before it reconnects.
+	reconnectPause = 100 * time.Millisecond
+	// maxSliceLengths limits how often a slice is extended because no request has completed in it.
+	maxSliceLengths = 10
+)
 
 // operation performs one request on a key.
 type operation func(c client.Conn, key string) error
@@ -50,6 +54,7 @@ type loadResult struct {
 	latencies                     []float64 // in milliseconds, for successful requests only
 	elapsed, serverCPU, clientCPU time.Duration
 	errors                        errorCounter
+	progressed                    atomic.Bool // whether a request has completed during a window
 }
 
 // errorCounter counts failed requests. It is safe for concurrent use.
@@ -97,6 +102,9 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 					time.Sleep(reconnectPause)
 				} else if measuring.Load() {
 					latencies[i] = append(latencies[i], milliseconds(time.Since(start)))
+					if len(latencies[i]) == 1 {
+						result.progressed.Store(true)
+					}
 				}
 			}
 		})
@@ -145,12 +153,18 @@ func (r *loadResult) measurement() (report.Measurement, error) {
 		microsecondsEach(r.serverCPU, n), microsecondsEach(r.clientCPU, n)), nil
 }
 
-// sliceOf returns the function that measures one slice of a load.
+// sliceOf returns the function that measures one slice of a load. If the server pauses for the whole slice, the slice is
+// extended, so that the pause gives a low sample instead of a failure.
 func (b *benchmark) sliceOf(l load) measureFunc {
 	l.rampUp = b.slice / 6
 	return func(t *target) (report.Measurement, error) {
 		var result loadResult
-		if err := l.run(t, &result, func() { time.Sleep(b.slice) }); err != nil {
+		err := l.run(t, &result, func() {
+			for i := 0; i < maxSliceLengths && !result.progressed.Load(); i++ {
+				time.Sleep(b.slice)
+			}
+		})
+		if err != nil {
 			return report.Measurement{}, err
 		}
 		return result.measurement()
