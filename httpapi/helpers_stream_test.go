@@ -48,6 +48,9 @@ func newWorld(t *testing.T, l net.Listener, change ...func(*apitest.Config)) *wo
 		if l, err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if _, inMemory := l.(*pipes); !inMemory {
+		l = httpapi.Listener(l)
 		addr := l.Addr().String()
 		w.dial, w.waits = func() (net.Conn, error) { return net.Dial("tcp", addr) }, hang
 	} else {

@@ -3,6 +3,7 @@ package httpapi
 import (
 	"math/rand/v2"
 	"net/http"
+	"sync"
 	"time"
 
 	"holt/httpapi/codec"
@@ -27,8 +28,13 @@ const (
 )
 
 // stream is one client's event stream. It is a cursor into the history rather than a queue, so an idle stream holds
-// only this struct and its subscription. It runs entirely on the request's goroutine.
+// only this struct and its subscription. It runs on the request's goroutine, except for push.
 type stream struct {
+	// mu guards the other fields and the request. The request's goroutine releases it only while live waits, and keeps it
+	// when the stream ends, so that a late push finds it locked.
+	mu sync.Mutex
+	pushState
+
 	req      *request
 	options  *streamOptions
 	control  *http.ResponseController
@@ -88,20 +94,26 @@ func (s *stream) live() error {
 	revoked, stopWatching := s.req.watchLogin()
 	defer stopWatching()
 	for !s.done {
-		var err error
+		var next func(*stream) error
+		s.mu.Unlock()
 		select {
 		case <-s.sub.Ready(): // s.sub is replaced when the initial state is sent again.
-			err = s.deliver()
+			next = (*stream).deliver
 		case <-s.timer.C:
-			err = s.heartbeat()
+			next = (*stream).heartbeat
 		case <-s.req.api.ending:
-			err = s.deliverLast()
+			next = (*stream).deliverLast
 		case <-s.sub.Done():
-			err = s.deliverLast()
+			next = (*stream).deliverLast
 		case <-revoked:
-			err = errEnding // The client learns the reason when it reconnects.
+			next = func(*stream) error { return errEnding } // The client learns the reason when it reconnects.
 		case <-gone:
-			err = errGone
+			next = func(*stream) error { return errGone }
+		}
+		s.mu.Lock()
+		err := s.finishPush()
+		if err == nil && !s.done {
+			err = next(s)
 		}
 		if err != nil {
 			return err
@@ -177,9 +189,25 @@ const minRetry, maxRetry = time.Second, 5 * time.Second
 func appendRetry(b []byte) []byte { return codec.AppendRetry(b, minRetry+rand.N(maxRetry-minRetry)) }
 
 // deliver sends one batch of pending messages with a single flush. If more are pending, the subscription stays ready.
-func (s *stream) deliver() error {
-	n, upTo, lost, err := s.sub.Take(s.batch[:])
-	if err != nil || s.req.checkLogin() != nil {
+func (s *stream) deliver() error { return s.sendBatch(s.take()) }
+
+// takenBatch holds the results of Subscription.Take. The messages are in stream.batch.
+type takenBatch struct {
+	n    int
+	upTo znode.Zxid
+	lost bool
+	err  error
+}
+
+func (s *stream) take() (t takenBatch) {
+	t.n, t.upTo, t.lost, t.err = s.sub.Take(s.batch[:])
+	return t
+}
+
+// sendBatch sends the messages that take has returned.
+func (s *stream) sendBatch(taken takenBatch) error {
+	n, upTo, lost := taken.n, taken.upTo, taken.lost
+	if taken.err != nil || s.req.checkLogin() != nil {
 		return errEnding
 	}
 	defer clear(s.batch[:n])
@@ -207,7 +235,8 @@ func (s *stream) deliver() error {
 		}
 	}
 	s.position = max(s.position, upTo)
-	if err = s.flush(); err == nil {
+	err := s.flush()
+	if err == nil {
 		s.sub.Sent(s.position)
 	}
 	return err
@@ -239,24 +268,39 @@ func (s *stream) sendMessage(m *service.Message) error {
 	}
 	s.done = s.options.once
 	s.unsentMessages++
-	form := withoutData
-	if s.options.data {
-		form = withData
+	block, size, err := s.encodeSmall(m, largeBytes)
+	switch {
+	case err != nil:
+		return err
+	case block == nil:
+		return s.sendLarge(m, size, s.form())
 	}
-	return s.encode(m, form)
+	return s.write(block)
 }
 
-// encode sends a message in the given encoding.
-func (s *stream) encode(m *service.Message, form int) error {
+// form returns the encoding of the stream's messages.
+func (s *stream) form() int {
+	if s.options.data {
+		return withData
+	}
+	return withoutData
+}
+
+// encodeSmall returns the encoding of a message and an upper bound on its size. If that bound exceeds limit, it returns
+// only the bound.
+func (s *stream) encodeSmall(m *service.Message, limit int) (block []byte, size int, err error) {
+	form := s.form()
+	if block = m.Cached(form); block != nil && len(block) <= limit {
+		return block, len(block), nil
+	}
 	now, err := s.dataOf(form)
 	if err != nil {
-		return err
+		return nil, 0, err
 	}
-	size := codec.MessageBytes(m, now)
-	if size <= largeBytes {
-		return s.write(m.Encoded(form, func() []byte { return codec.AppendMessage(make([]byte, 0, size), m, now) }))
+	if size = codec.MessageBytes(m, now); size > limit {
+		return nil, size, nil
 	}
-	return s.encodeLarge(m, size, form)
+	return m.Encoded(form, func() []byte { return codec.AppendMessage(make([]byte, 0, size), m, now) }), size, nil
 }
 
 // dataOf returns the state that supplies the data for an encoding, or nil if the encoding has no data.
@@ -271,8 +315,8 @@ func (s *stream) dataOf(form int) (*znode.State, error) {
 	return now.State, nil
 }
 
-// encodeLarge is encode for a message that counts against MaxStreamBytes. It holds no state while it waits.
-func (s *stream) encodeLarge(m *service.Message, size, form int) error {
+// sendLarge sends a message that counts against MaxStreamBytes. It holds no state while it waits.
+func (s *stream) sendLarge(m *service.Message, size, form int) error {
 	room := &s.req.api.streamBudgets.data
 	if form == withoutData {
 		room = &s.req.api.streamBudgets.events // Streams that share a claim must use the same encoding.
@@ -314,61 +358,4 @@ func (s *stream) await(c <-chan struct{}, why string) error {
 			return errGone
 		}
 	}
-}
-
-// comment sends an SSE comment and flushes it.
-func (s *stream) comment(text string) error {
-	if err := s.writeBlock(func(b []byte) []byte { return codec.AppendComment(b, text) }); err != nil {
-		return err
-	}
-	return s.flush()
-}
-
-// sendPosition sends an open or a bookmark event.
-func (s *stream) sendPosition(name string) error {
-	leader := s.req.api.cfg.Cluster.Status().Leader
-	return s.writeBlock(func(b []byte) []byte { return codec.AppendMark(b, name, s.position, leader) })
-}
-
-// writeBlock writes a small block.
-func (s *stream) writeBlock(block func([]byte) []byte) error {
-	b := buffers.Get().(*[]byte)
-	defer releaseBuffer(b)
-	*b = block(*b)
-	return s.write(*b)
-}
-
-// write writes complete blocks, which may stay in the buffer of net/http until the next flush. A client that does not
-// accept them in time is disconnected, so that it cannot hold the memory and the goroutine indefinitely.
-func (s *stream) write(b []byte) error {
-	if s.req.status == 0 {
-		s.req.WriteHeader(http.StatusOK)
-		if err := s.writeBlock(appendRetry); err != nil {
-			return err
-		}
-	}
-	if s.unflushed == 0 || s.unflushed+len(b) > flushBytes {
-		s.unflushed = 0
-		s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout + time.Duration(len(b))*time.Second/slowestRate))
-	}
-	s.unflushed += len(b)
-	s.req.claim.Count(0, len(b))
-	_, err := s.req.ResponseWriter.Write(b)
-	return err
-}
-
-func (s *stream) flush() error {
-	if s.unflushed == 0 {
-		return nil
-	}
-	s.unflushed = 0
-	err := s.control.Flush()
-	if err == nil && s.unsentMessages > 0 {
-		s.req.api.meter.Sent(s.unsentMessages)
-	}
-	s.unsentMessages = 0
-	if s.req.r.ProtoMajor > 1 {
-		s.req.setWriteDeadline(time.Time{}) // Over HTTP/2, the deadline would end even an idle stream.
-	}
-	return err
 }

@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"bytes"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/http"
 	"runtime"
@@ -11,6 +12,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"holt/httpapi"
 )
 
 // crowd is many clients of streams over loopback that cost as little as clients can: plain sockets and one thread that
@@ -35,9 +38,9 @@ func gather(b *testing.B, h http.Handler, many int, target string) *crowd {
 	if err != nil {
 		b.Fatal(err)
 	}
-	srv := &http.Server{Handler: h, ReadHeaderTimeout: time.Minute}
+	srv := httpapi.NewServer("", h, slog.New(slog.DiscardHandler))
 	served := make(chan struct{})
-	go func() { _ = srv.Serve(l); close(served) }()
+	go func() { _ = srv.Serve(httpapi.Listener(l)); close(served) }()
 	c := &crowd{told: make(chan struct{}, 1), ended: make(chan struct{})}
 	if c.poll, err = unix.EpollCreate1(0); err != nil {
 		b.Fatal(err)

@@ -36,6 +36,10 @@ func (req *request) stream(w *streamOptions, now service.View) error {
 		return nil
 	}
 	s := &stream{req: req, options: w, control: http.NewResponseController(req.ResponseWriter)}
+	if !w.once {
+		s.socket = req.pushSocket()
+	}
+	s.mu.Lock()
 	defer s.close()
 	ofSession, end := w.filter.Session != 0, StreamLeft
 	req.api.meter.Begin(ofSession)
@@ -122,7 +126,9 @@ func (s *stream) subscribe(after znode.Zxid) error {
 	case err != nil:
 		return errEnding // The client reconnects later, or to another member.
 	}
-	s.sub = sub
+	if s.sub = sub; s.socket != nil {
+		sub.SetPush(s.push)
+	}
 	return nil
 }
 

@@ -12,7 +12,10 @@
 // The package retains nothing for closed subscriptions. Reading znode data, checking ACLs and speaking HTTP are left to
 // the caller.
 //
-// The lock order is Hub.mu, then Subscription.mu. The mutexes of encodingCache and flushWaiters are taken with no other
-// lock held. No lock is held while a message is encoded or while one subscription scans the history. Publish takes no
-// lock.
+// The hub notifies a subscriber through a channel or, more cheaply, by calling a function on a shared worker; see
+// Subscription.SetPush.
+//
+// The lock order is Hub.mu, then Subscription.mu or pushQueue.mu. The mutexes of encodingCache and flushWaiters are
+// taken with no other lock held. No lock is held while a message is encoded or pushed, or while one subscription scans
+// the history. Publish takes no lock.
 package watch

@@ -53,6 +53,7 @@ type Hub struct {
 	pending    atomic.Int64  // total size of the queued messages
 	encodings  encodingCache
 	flushes    flushWaiters
+	pushes     pushQueue
 
 	mu       sync.Mutex // guards the fields below and Subscription.slot
 	closed   bool
@@ -81,7 +82,7 @@ func (h *Hub) Publish(s *znode.State) {
 	signal(h.published)
 }
 
-// Close ends all subscriptions and waits for the hub's goroutine to exit. Subscribers can still take their remaining
+// Close ends all subscriptions and waits for the hub's goroutines to exit. Subscribers can still take their remaining
 // messages.
 func (h *Hub) Close() {
 	h.once.Do(func() {
@@ -91,6 +92,7 @@ func (h *Hub) Close() {
 		close(h.done)
 	})
 	<-h.ended
+	h.pushes.running.Wait()
 }
 
 // Streams returns the number of subscriptions and the number of distinct sessions that have one.
@@ -170,7 +172,7 @@ func (h *Hub) offer(r *znode.Record) {
 	defer h.mu.Unlock()
 	h.index.match(r, &h.matching)
 	if len(h.matching.found) > 0 {
-		h.matching.deliver(r, &h.encodings)
+		h.matching.deliver(r, &h.encodings, &h.pushes)
 	}
 }
 

@@ -173,7 +173,7 @@ func TestHistoryTooShort(t *testing.T) {
 // to a subscription that is behind. It must be found to be behind still.
 func TestHubAheadOfTake(t *testing.T) {
 	for name, later := range map[string]func(*Subscription){
-		"a message":  func(s *Subscription) { s.offer(&Message{Zxid: 3, Events: make([]znode.Event, 1)}) },
+		"a message":  func(s *Subscription) { s.offer(3, &Message{Zxid: 3, Events: make([]znode.Event, 1)}) },
 		"a snapshot": func(s *Subscription) { s.skip(2, 3) },
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -7,7 +7,8 @@ import "holt/raftfsm/znode"
 // edge per event. A matching is reused for the next record.
 type matching struct {
 	found []match
-	sets  []eventSet // sets[0] is the empty set
+	due   []*Subscription // the subscriptions that need a push
+	sets  []eventSet      // sets[0] is the empty set
 	edges map[edge]int32
 }
 
@@ -89,7 +90,7 @@ func (m *matching) grow(from int32, event int) int32 {
 }
 
 // deliver offers each subscription its message and resets m for the next record.
-func (m *matching) deliver(r *znode.Record, kept *encodingCache) {
+func (m *matching) deliver(r *znode.Record, kept *encodingCache, pushes *pushQueue) {
 	for i := range m.found {
 		if set := m.found[i].set; set != tooMany {
 			m.sets[set].wanted++
@@ -99,7 +100,7 @@ func (m *matching) deliver(r *znode.Record, kept *encodingCache) {
 	for i := range m.found {
 		f := &m.found[i]
 		if f.set == tooMany || m.sets[f.set].message == nil && made > MaxPendingBytes {
-			f.sub.miss(r.Zxid)
+			f.sub.offer(r.Zxid, nil)
 			continue
 		}
 		s := &m.sets[f.set]
@@ -107,11 +108,15 @@ func (m *matching) deliver(r *znode.Record, kept *encodingCache) {
 			s.message = m.message(s, r, kept)
 			made += s.message.size()
 		}
-		f.sub.offer(s.message)
+		if f.sub.offer(r.Zxid, s.message) {
+			m.due = append(m.due, f.sub)
+		}
 	}
+	pushes.add(m.due)
+	clear(m.due)
 	clear(m.found) // Let closed subscriptions be garbage collected.
 	clear(m.sets)
-	m.found, m.sets = m.found[:0], m.sets[:1]
+	m.found, m.due, m.sets = m.found[:0], m.due[:0], m.sets[:1]
 	if cap(m.sets) > maxRetainedSets {
 		m.sets = make([]eventSet, 1)
 	}

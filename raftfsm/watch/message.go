@@ -46,6 +46,16 @@ func (m *Message) Encoded(form int, encode func() []byte) []byte {
 	return b
 }
 
+// Cached returns the bytes that Encoded has cached for a form, or nil.
+func (m *Message) Cached(form int) []byte {
+	if e := m.forms[form].Load(); e != nil {
+		if b := e.bytes.Load(); b != nil {
+			return *b
+		}
+	}
+	return nil
+}
+
 // Approximate memory use of a message and of each of its events.
 const (
 	messageBytes = 112

@@ -6,8 +6,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Subscription delivers messages to one subscriber. Ready, Take and Sent must be called from a single goroutine; Close
-// may be called from any.
+// Subscription delivers messages to one subscriber. Calls of Take and Sent must not be concurrent; Close may be called
+// at any time.
 //
 // A subscription is either live or behind. While it is live, the hub puts every message in its queue. When a message
 // does not fit, the subscription falls behind: the hub only records the zxid of the last message that it missed, and
@@ -28,6 +28,8 @@ type Subscription struct {
 	lastTaken   znode.Zxid // zxid of the last message taken
 	behind      bool
 	closed      bool
+	push        func() bool // see SetPush; may be nil
+	pushDue     bool        // the subscription is in the hub's pushQueue
 }
 
 // maxIdleQueue is the capacity that an empty queue retains. One message at a time is the common case.
@@ -154,24 +156,24 @@ func (s *Subscription) Close() {
 	h.flushes.wakeSession(s.filter.Session)
 }
 
-// offer is called by the hub with a message for s.
-func (s *Subscription) offer(m *Message) {
-	if s.accept(m.Zxid, m) {
+// offer is called by the hub with the message of transaction z, or with nil if a limit prevented its creation. It
+// reports whether the hub must add s to its pushQueue.
+func (s *Subscription) offer(z znode.Zxid, m *Message) (push bool) {
+	s.mu.Lock()
+	wake := s.accept(z, m)
+	if wake && s.push != nil && !s.behind && len(m.Events) <= maxPushedEvents {
+		wake, push, s.pushDue = false, !s.pushDue, true
+	}
+	s.mu.Unlock()
+	if wake {
 		signal(s.ready) // Signal after unlocking, because the subscriber needs the lock.
 	}
+	return push
 }
 
-// miss is called by the hub when transaction z matches s but a limit prevented the creation of its message.
-func (s *Subscription) miss(z znode.Zxid) {
-	if s.accept(z, nil) {
-		signal(s.ready)
-	}
-}
-
-// accept queues m, or records z as missed if m is nil or does not fit. It reports whether Ready must be signaled.
+// accept queues m, or records z as missed if m is nil or does not fit. It reports whether the subscriber must be
+// notified. s.mu must be held.
 func (s *Subscription) accept(z znode.Zxid, m *Message) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	switch {
 	case z <= s.from:
 		return false

@@ -45,7 +45,7 @@ func (s *Service) Observe(f Filter, after znode.Zxid) (*Feed, error) {
 	return feed, nil
 }
 
-// Subscription delivers the events that one caller may see, in zxid order. Its methods are for one goroutine.
+// Subscription delivers the events that one caller may see, in zxid order. It is not safe for concurrent use.
 type Subscription struct {
 	service *Service
 	caller  *Caller
@@ -73,6 +73,10 @@ func (s *Service) Subscribe(c *Caller, f Filter, after znode.Zxid) (*Subscriptio
 
 // Ready receives a value when Take may have something new.
 func (sub *Subscription) Ready() <-chan struct{} { return sub.feed.Ready() }
+
+// SetPush lets a shared worker deliver new messages by calling push, which must never block. It either calls Take and
+// returns true, or returns false to have Ready signaled. Calls may overlap and may follow Close.
+func (sub *Subscription) SetPush(push func() (delivered bool)) { sub.feed.SetPush(push) }
 
 // Done is closed when the member shuts down.
 func (sub *Subscription) Done() <-chan struct{} { return sub.feed.Done() }

@@ -1,0 +1,113 @@
+package httpapi
+
+import (
+	"bytes"
+	"strconv"
+	"time"
+
+	"holt/raftfsm/socket"
+	"holt/raftfsm/znode"
+)
+
+// When one change reaches thousands of streams, waking their goroutines and passing through net/http costs as much as
+// the system calls. While a stream's goroutine is idle, a worker of the hub therefore pushes small messages straight to
+// the socket, as one chunk of the HTTP/1.1 response. The worker never waits: it leaves everything else, including bytes
+// that the socket does not accept at once, to the stream's goroutine.
+
+// maxPushBytes bounds the messages of one push, and with that the memory that a stalled client can hold outside of the
+// budgets.
+const maxPushBytes = 4 << 10
+
+// pushState holds the part of a stream that concerns pushes.
+type pushState struct {
+	socket *socket.TryWriter // nil if the stream does not use pushes
+
+	// A push that fails leaves one of these for finishPush. No other push is attempted until then.
+	declined  *takenBatch // a batch that the push took but could not send
+	unwritten []byte      // the end of a chunk
+}
+
+// pushSocket returns a writer for the request's socket, or nil unless the response is chunked and unencrypted and
+// reaches the connection unchanged.
+func (req *request) pushSocket() *socket.TryWriter {
+	if req.connection.http1 == nil || req.r.ProtoMajor != 1 || req.r.ProtoMinor == 0 {
+		return nil
+	}
+	return socket.NewTryWriter(req.connection.http1.Conn)
+}
+
+// push delivers the pending messages without blocking. If it returns false, the hub wakes the stream's goroutine.
+func (s *stream) push() (delivered bool) {
+	if !s.mu.TryLock() {
+		return false
+	}
+	defer s.mu.Unlock()
+	if s.declined != nil || s.unwritten != nil {
+		return false
+	}
+	taken := s.take()
+	chunk := buffers.Get().(*[]byte)
+	defer releaseBuffer(chunk)
+	if *chunk = s.appendChunk(*chunk, taken); len(*chunk) == 0 {
+		s.declined = new(taken)
+		return false
+	}
+	clear(s.batch[:taken.n])
+	s.position, s.unsentMessages = max(s.position, taken.upTo), taken.n
+	if n := s.socket.TryWrite(*chunk); n < len(*chunk) {
+		s.unwritten = bytes.Clone((*chunk)[n:])
+		return false
+	}
+	s.pushed()
+	return true
+}
+
+// appendChunk appends the messages of a batch as one HTTP chunk. It appends nothing if the batch needs any of the other
+// steps of sendBatch.
+func (s *stream) appendChunk(b []byte, taken takenBatch) []byte {
+	if taken.err != nil || taken.n == 0 || s.sub.Filtered() || !s.req.api.service.Logins().CheckQuickly(&s.req.caller.Identity) {
+		return b
+	}
+	var blocks [streamBatch][]byte
+	size := 0
+	for i, m := range s.batch[:taken.n] {
+		if m.Zxid <= s.position || m.Events[0].Type == znode.SessionEnded {
+			return b
+		}
+		blocks[i], _, _ = s.encodeSmall(m, maxPushBytes) // sendBatch reports an error.
+		if size += len(blocks[i]); blocks[i] == nil || size > maxPushBytes {
+			return b
+		}
+	}
+	s.req.claim.Count(0, size)
+	b = append(strconv.AppendInt(b, int64(size), 16), "\r\n"...)
+	for _, block := range blocks[:taken.n] {
+		b = append(b, block...)
+	}
+	return append(b, "\r\n"...)
+}
+
+// pushed records that the socket has accepted the whole chunk.
+func (s *stream) pushed() {
+	s.req.api.meter.Sent(s.unsentMessages)
+	s.unsentMessages = 0
+	s.sub.Sent(s.position)
+}
+
+// finishPush completes the work that a push has left. The stream's goroutine calls it before it writes anything else.
+func (s *stream) finishPush() error {
+	if taken := s.declined; taken != nil {
+		s.declined = nil
+		return s.sendBatch(*taken)
+	}
+	if s.unwritten == nil {
+		return nil
+	}
+	s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout))
+	if _, err := s.req.connection.http1.Conn.Write(s.unwritten); err != nil {
+		return err
+	}
+	s.unwritten = nil
+	s.pushed()
+	return nil
+}

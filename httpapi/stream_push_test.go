@@ -1,0 +1,189 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/httpapi/apitest"
+	"holt/raftfsm/znode"
+)
+
+// openRawStream reads the response on conn up to the open event, and returns a reader of the events that follow.
+func openRawStream(t *testing.T, conn net.Conn) *eventReader {
+	t.Helper()
+	if err := conn.SetDeadline(time.Now().Add(hang)); err != nil {
+		t.Fatal(err)
+	}
+	res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	events := &eventReader{r: bufio.NewReader(res.Body)}
+	if e, err := events.next(); err != nil || e.name != "open" {
+		t.Fatalf("the stream begins with %s, %v", e, err)
+	}
+	return events
+}
+
+// smallBufferListener accepts TCP connections whose send buffers fill up quickly.
+type smallBufferListener struct{ net.Listener }
+
+func listenWithSmallBuffers(t *testing.T) net.Listener {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return smallBufferListener{l}
+}
+
+func (l smallBufferListener) Accept() (net.Conn, error) {
+	c, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	return c, c.(*net.TCPConn).SetWriteBuffer(64 << 10)
+}
+
+// overfillStream opens two streams, of which one is not read, and sends more small messages than that one's socket
+// holds. The other stream must receive each message before the next is written. overfillStream returns the unread
+// stream and the messages.
+func overfillStream(t *testing.T, w *world) (stalled *eventReader, sent []string) {
+	t.Helper()
+	path := ""
+	for range 14 {
+		path += "/" + strings.Repeat("x", 250)
+		w.do("create " + path)
+	}
+	stalled = openRawStream(t, w.rawWatch("/v1/watch"+path))
+	healthy := w.watch("/v1/watch" + path)
+	healthy.next()
+	for range 200 {
+		want := message(w.do("set "+path+" x"), "NodeDataChanged "+path)
+		healthy.says(want)
+		sent = append(sent, want)
+	}
+	return stalled, sent
+}
+
+func TestAStalledStreamDelaysNoOtherAndLaterReceivesEveryMessage(t *testing.T) {
+	w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
+	stalled, sent := overfillStream(t, w)
+	for i, want := range sent {
+		if got, err := stalled.next(); err != nil || got.String() != want {
+			t.Fatalf("message %d is %.80s, %v; want %.80s", i, got, err, want)
+		}
+	}
+}
+
+func TestAStreamThatStallsDuringAPushIsCutOff(t *testing.T) {
+	w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = 200 * time.Millisecond })
+	stalled, sent := overfillStream(t, w)
+	for limit := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
+		if streams, _ := w.Hub.Streams(); streams == 1 {
+			break
+		} else if time.Now().After(limit) {
+			t.Fatalf("%d streams are open, want 1", streams)
+		}
+	}
+	for i, want := range sent {
+		got, err := stalled.next()
+		if err == io.EOF {
+			t.Fatal("the stream ended normally")
+		} else if err != nil {
+			return
+		} else if got.String() != want {
+			t.Fatalf("message %d is %.80s, want %.80s", i, got, want)
+		}
+	}
+	t.Error("the stream received every message")
+}
+
+// The worker that pushes small messages leaves large ones to the stream's goroutine.
+func TestSmallAndLargeMessagesStayInOrder(t *testing.T) {
+	w := newWorld(t, nil)
+	w.do("create /a")
+	c := w.watch("/v1/watch/a")
+	c.next()
+	var sent []string
+	for i := range 50 {
+		ops, events := []znode.Op{}, []string{}
+		for range []int{1, 1, 16, 1, 200}[i%5] {
+			ops, events = append(ops, znode.SetOp(znode.MustPath("/a"), "x")), append(events, "NodeDataChanged /a")
+		}
+		sent = append(sent, message(w.run(nil, ops...).Zxid, events...))
+	}
+	c.says(sent...)
+}
+
+func TestAnHTTP10StreamReceivesNoChunks(t *testing.T) {
+	w := newWorld(t, nil)
+	conn, err := w.dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	if _, err := fmt.Fprint(conn, "GET /v1/watch/a HTTP/1.0\r\nHost: localhost\r\n\r\n"); err != nil {
+		t.Fatal(err)
+	}
+	events := openRawStream(t, conn)
+	for _, op := range []string{"create /a", "delete /a", "create /a"} {
+		w.do(op)
+		if line, err := events.r.ReadString('\n'); err != nil || !strings.HasPrefix(line, "id: ") {
+			t.Fatalf("the event begins with %q, %v", line, err)
+		}
+		if _, err := events.next(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// slowUsers is a users file that takes until release is closed to compare a password with a hash that is marked as slow.
+type slowUsers struct {
+	editableUsers
+	comparing chan struct{} // receives a value when such a comparison begins
+	release   chan struct{}
+}
+
+func (u *slowUsers) Fits(hash, password string) bool {
+	if strings.HasPrefix(hash, "slow:") {
+		select {
+		case u.comparing <- struct{}{}:
+		default:
+		}
+		<-u.release
+	}
+	return u.editableUsers.Fits(hash, password)
+}
+
+func TestAChangedPasswordStopsPushesWithoutDelayingOtherStreams(t *testing.T) {
+	file := &slowUsers{comparing: make(chan struct{}, 1), release: make(chan struct{})}
+	file.hashes.Store("fay", "salt:fay")
+	w := newWorld(t, nil, func(c *apitest.Config) { c.Login.Users = file })
+	release := sync.OnceFunc(func() { close(file.release) })
+	defer release()
+	w.do("create /a")
+	revoked := w.watch("/v1/watch/a", "Authorization: Basic "+base64.StdEncoding.EncodeToString([]byte("fay:fay")))
+	other := w.watch("/v1/watch/a")
+	revoked.next()
+	other.next()
+	before := w.do("set /a x")
+	revoked.says(message(before, "NodeDataChanged /a"))
+	other.says(message(before, "NodeDataChanged /a"))
+
+	file.hashes.Store("fay", "slow:changed")
+	other.says(message(w.do("set /a y"), "NodeDataChanged /a"))
+	<-file.comparing
+	other.says(message(w.do("set /a z"), "NodeDataChanged /a"))
+	release()
+	revoked.says(mark("bookmark", before))
+	revoked.ends()
+}

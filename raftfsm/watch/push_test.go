@@ -1,0 +1,63 @@
+package watch
+
+import (
+	"slices"
+	"sync"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+func TestEverySubscriptionIsPushedEveryMessageWithoutBeingWoken(t *testing.T) {
+	const subscriptions, writes = 5 * pushBatch, 20
+	r := newRig(t)
+	r.then(create("/a"))
+	var mu sync.Mutex // guards taken, and serializes the calls of Take
+	taken := make(map[*Subscription]int)
+	for range subscriptions {
+		s := r.subscribe(onA(), 1)
+		s.SetPush(func() bool {
+			mu.Lock()
+			defer mu.Unlock()
+			n, _, _ := s.Take(make([]*Message, writes))
+			taken[s] += n
+			return true
+		})
+	}
+	for range writes {
+		r.then(write("/a"))
+	}
+	r.hub.Close() // It waits for the workers.
+	if len(taken) != subscriptions {
+		t.Errorf("%d of %d subscriptions were pushed", len(taken), subscriptions)
+	}
+	for s, n := range taken {
+		if woken := ready(s); n != writes || woken {
+			t.Fatalf("a subscription took %d of %d messages; woken: %t", n, writes, woken)
+		}
+	}
+}
+
+func TestTheSubscriberIsWokenIfAMessageIsNotPushed(t *testing.T) {
+	tests := []struct {
+		name       string
+		events     int
+		wantPushes int
+	}{
+		{"the push fails", 1, 1},
+		{"the message is large", maxPushedEvents + 1, 0},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			r := newRig(t)
+			r.then(create("/a"))
+			s, pushes := r.subscribe(onA(), 1), 0
+			s.SetPush(func() bool { pushes++; return false })
+			r.then(slices.Repeat([]znode.Op{write("/a")}, tt.events)...)
+			r.hub.Close()
+			if woken := ready(s); pushes != tt.wantPushes || !woken {
+				t.Errorf("%d pushes, want %d; woken: %t", pushes, tt.wantPushes, woken)
+			}
+		})
+	}
+}
