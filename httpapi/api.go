@@ -23,7 +23,6 @@ type API struct {
 	meter         StreamMetrics
 	mux           *chi.Mux
 	endpoints     map[target]*endpoint
-	znodeRoutes   map[string]*endpoint // the endpoints of znodeRoute, by method
 	unrouted      RouteMetrics
 	origins       *http.CrossOriginProtection
 	corsOrigins   map[string]bool // Config.CORSOrigins, normalized

@@ -9,13 +9,16 @@ import (
 	"holt/httpapi/wire"
 )
 
-// znodeRoute is the route of most requests, which find recognizes without the router.
-const znodeRoute = "/v1/znodes/*"
+// The routes of most requests, which findFrequent recognizes without the router.
+const (
+	znodeRoute     = "/v1/znodes/*"
+	keepaliveRoute = "/v1/sessions/{id}/keepalive"
+)
 
 // route registers all endpoints.
 func (a *API) route() {
 	a.mux = chi.NewRouter()
-	a.endpoints, a.znodeRoutes = map[target]*endpoint{}, map[string]*endpoint{}
+	a.endpoints = map[target]*endpoint{}
 
 	a.on("GET", znodeRoute, endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
 	a.on("PUT", znodeRoute, endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
@@ -52,7 +55,7 @@ func (a *API) route() {
 	a.on("DELETE", "/v1/sessions", endpoint{superOnly: true, handle: a.deleteSessions, lane: operatorLane, params: []string{"from", "name"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, lane: operatorLane, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true})
-	a.on("POST", "/v1/sessions/{id}/keepalive", endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})
+	a.on("POST", keepaliveRoute, endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})
 	a.on("POST", "/v1/sessions/{id}/watches", endpoint{handle: a.postWatch, takesBody: true})
 	a.on("GET", "/v1/sessions/{id}/watches", endpoint{handle: a.getSessionWatches, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}/watches", endpoint{handle: a.deleteWatch, params: []string{"path", "mode"}})
@@ -139,26 +142,35 @@ func (a *API) on(method, route string, e endpoint) {
 func (a *API) add(method, pattern string, e *endpoint) {
 	a.mux.Method(method, pattern, e)
 	a.endpoints[target{method, pattern}] = e
-	if pattern == znodeRoute {
-		a.znodeRoutes[method] = e
-	}
 }
 
 // find returns the endpoint for a request. If none matches, it returns one that explains why.
 func (a *API) find(req *request) *endpoint {
 	path := req.r.URL.EscapedPath()
-	if e := a.znodeRoutes[req.r.Method]; e != nil && strings.HasPrefix(path, znodeRoute[:len(znodeRoute)-len("*")]) {
-		req.path = path[len(e.prefix):]
-		return e
+	pattern := findFrequent(path)
+	if pattern == "" {
+		req.routeContext.Reset()
+		pattern = a.mux.Find(req.routeContext, req.r.Method, path)
 	}
-	req.routeContext.Reset()
-	if pattern := a.mux.Find(req.routeContext, req.r.Method, path); pattern != "" {
-		e := a.endpoints[target{req.r.Method, pattern}]
+	if e := a.endpoints[target{req.r.Method, pattern}]; e != nil {
 		req.path = path[len(e.prefix):]
 		return e
 	}
 	req.path = path
 	return &endpoint{handle: a.unroutable, anyQuery: true, allowAnonymous: true, metrics: a.unrouted}
+}
+
+// findFrequent returns the pattern that the router would find for a path, if it is one of the most frequent, or else "".
+func findFrequent(path string) string {
+	if strings.HasPrefix(path, "/v1/znodes/") {
+		return znodeRoute
+	}
+	if rest, ok := strings.CutPrefix(path, "/v1/sessions/"); ok {
+		if id, action, _ := strings.Cut(rest, "/"); id != "" && action == "keepalive" {
+			return keepaliveRoute
+		}
+	}
+	return ""
 }
 
 // unroutable responds with 404, or with 405 if the path exists for other methods.
