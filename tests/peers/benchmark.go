@@ -15,7 +15,7 @@ import (
 const (
 	clusterSize = 3
 	// maxSettleTime limits the wait for a cluster to become idle after a measurement.
-	maxSettleTime = time.Second
+	maxSettleTime = 400 * time.Millisecond
 )
 
 // benchmark holds the state of one run.

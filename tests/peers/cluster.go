@@ -33,6 +33,7 @@ type cluster struct {
 	launcher *launcher
 	dir      string
 	members  []*member
+	pools    map[poolKey]*connPool
 }
 
 // startCluster starts the members of a new cluster. It does not wait until they are ready.
@@ -41,7 +42,7 @@ func (b *benchmark) startCluster(s *server, size int, l *launcher) (*cluster, er
 	if err != nil {
 		return nil, err
 	}
-	c := &cluster{launcher: l, dir: dir}
+	c := &cluster{launcher: l, dir: dir, pools: map[poolKey]*connPool{}}
 	for i := range size {
 		m := &member{dataDir: filepath.Join(dir, fmt.Sprint(i+1)), logPath: filepath.Join(dir, fmt.Sprint(i+1, ".log"))}
 		if err := errors.Join(os.Mkdir(m.dataDir, 0o700), b.assignAddrs(&m.clientAddr, &m.peerAddr, &m.secondAddr)); err != nil {
@@ -97,6 +98,9 @@ func (c *cluster) stop() {
 		if m.process != nil {
 			m.process.killAndWait()
 		}
+	}
+	for _, pool := range c.pools {
+		closeAll(pool.conns)
 	}
 	if err := os.RemoveAll(c.dir); err != nil {
 		log.Print(err)

@@ -45,8 +45,10 @@ type load struct {
 	clients     int
 	firstMember int
 	options     client.Options
-	// rampUp is how long the clients run before the measurement starts.
+	// rampUp is how long the clients run before the measurement starts, after each has completed its first request.
 	rampUp time.Duration
+	// pooled keeps the connections open for the next run.
+	pooled bool
 }
 
 // loadResult describes the requests that completed during one or more windows of a load.
@@ -82,16 +84,23 @@ func (e *errorCounter) measured(values ...float64) report.Measurement {
 // counted during the ramp-up too.
 func (l load) run(t *target, result *loadResult, window func()) error {
 	conns := make([]client.Conn, l.clients)
-	defer closeAll(conns)
+	if l.pooled {
+		conns = t.pooledConns(l)
+	} else {
+		defer closeAll(conns)
+	}
 	err := inParallel(l.clients, func(i int) (err error) {
-		conns[i], err = t.connect(l.firstMember+i, l.options)
+		if conns[i] == nil {
+			conns[i], err = t.connect(l.firstMember+i, l.options)
+		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
 	var measuring, stopped atomic.Bool
-	var clients sync.WaitGroup
+	var clients, firstRequests sync.WaitGroup
+	firstRequests.Add(l.clients)
 	latencies := make([][]float64, l.clients)
 	for i := range conns {
 		clients.Go(func() {
@@ -106,9 +115,13 @@ func (l load) run(t *target, result *loadResult, window func()) error {
 						result.progressed.Store(true)
 					}
 				}
+				if key == i {
+					firstRequests.Done()
+				}
 			}
 		})
 	}
+	firstRequests.Wait()
 	time.Sleep(l.rampUp)
 	serverCPU, clientCPU, start := t.cpuTime(), cpuTime(os.Getpid()), time.Now()
 	measuring.Store(true)
@@ -156,7 +169,7 @@ func (r *loadResult) measurement() (report.Measurement, error) {
 // sliceOf returns the function that measures one slice of a load. If the server pauses for the whole slice, the slice is
 // extended, so that the pause gives a low sample instead of a failure.
 func (b *benchmark) sliceOf(l load) measureFunc {
-	l.rampUp = b.slice / 6
+	l.rampUp, l.pooled = b.slice/8, true
 	return func(t *target) (report.Measurement, error) {
 		var result loadResult
 		err := l.run(t, &result, func() {

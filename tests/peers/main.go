@@ -79,7 +79,7 @@ func run(options *options) error {
 	defer os.RemoveAll(dir)
 
 	b := &benchmark{options: options, dataDir: dir, launcher: newLauncher(contextUntilSignal(dir))}
-	b.report = &report.Report{Facts: describeRun(options), Columns: append(serviceNames(), diskColumn)}
+	b.report = &report.Report{Facts: describeRun(options), Columns: append(serviceNames(), diskColumn), Ratios: ratios}
 	started := time.Now()
 	for _, s := range suites {
 		if slices.ContainsFunc(s.names, options.hasSuite) {

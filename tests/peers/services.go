@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"holt/tests/peers/client"
+	"holt/tests/peers/report"
 )
 
 // service is a server together with the protocol through which it is measured. It is a column in the tables.
@@ -23,9 +24,19 @@ var (
 	etcdService          = &service{name: "etcd", server: etcdServer, dial: client.DialEtcd}
 	bareHTTPService      = &service{name: "nethttp", server: bareHTTPServer, dial: client.DialHolt}
 
+	// services has the order of the columns.
 	services = []*service{holtService, holtZooKeeperService, baselineService, zooKeeperService, etcdService, bareHTTPService}
-	// coordinationServices omits the bare HTTP server, which serves only local reads.
-	coordinationServices = services[:len(services)-1]
+	// The next two lists have the order of measurement, which puts the services of a ratio next to each other. The bare
+	// HTTP server serves only local reads.
+	localReadServices    = []*service{zooKeeperService, holtZooKeeperService, baselineService, holtService, bareHTTPService, etcdService}
+	coordinationServices = []*service{zooKeeperService, holtZooKeeperService, baselineService, holtService, etcdService}
+
+	ratios = []report.Ratio{
+		{Numerator: holtService.name, Denominator: baselineService.name},
+		{Numerator: holtService.name, Denominator: etcdService.name},
+		{Numerator: holtService.name, Denominator: bareHTTPService.name},
+		{Numerator: holtZooKeeperService.name, Denominator: zooKeeperService.name},
+	}
 )
 
 func serviceNames() []string {

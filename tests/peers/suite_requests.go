@@ -36,7 +36,7 @@ func (b *benchmark) readProbes() (probes []probe) {
 	}
 	for _, clients := range clientCounts {
 		l := load{operation: localRead, clients: clients, options: defaultOptions}
-		add(fmt.Sprintf("local, %d clients", clients), services, l)
+		add(fmt.Sprintf("local, %d clients", clients), localReadServices, l)
 		l.options.MinimalHeaders = true
 		add(fmt.Sprintf("local, %d clients, minimal headers", clients), []*service{holtService}, l)
 	}

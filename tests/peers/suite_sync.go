@@ -15,7 +15,7 @@ const (
 	diskColumn = "disk"
 	// syncRecordBytes is the approximate size of one write in a server's log.
 	syncRecordBytes = 320
-	syncsPerRound   = 100
+	syncsPerRound   = 40
 )
 
 // syncSuite measures one sync, which is the lower bound on the latency of a durable write.

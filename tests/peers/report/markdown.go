@@ -8,11 +8,10 @@ import (
 	"strings"
 )
 
-// A table that has both of these columns also shows their ratio.
-const (
-	subjectColumn  = "holt"
-	baselineColumn = "baseline"
-)
+const legend = `
+A value is the median of its rounds, followed by half their interquartile range if there were several. A ratio is the median of the
+ratios within each round, followed by their quartiles. A dash means that nothing was measured.
+`
 
 // Markdown renders the facts and all tables that have results.
 func (r *Report) Markdown() string {
@@ -20,27 +19,24 @@ func (r *Report) Markdown() string {
 	for _, fact := range r.Facts {
 		fmt.Fprintf(&b, "- %s: %s\n", fact.Name, fact.Value)
 	}
-	b.WriteString("\nA cell shows the median of its repetitions, followed by half their range if there were several. A dash means that nothing was measured.\n")
+	b.WriteString(legend)
 	for _, t := range r.Tables {
 		columns := slices.DeleteFunc(slices.Clone(r.Columns), func(column string) bool {
 			return !slices.ContainsFunc(t.Workloads, func(w *Workload) bool { return w.Results[column] != nil })
 		})
 		if len(columns) > 0 {
 			fmt.Fprintf(&b, "\n## %s\n\n", t.Title)
-			t.writeRows(&b, columns)
+			t.writeRows(&b, columns, func(w *Workload, metric string, i int) string { return w.Results[columns[i]].cell(metric) })
+			t.writeRatios(&b, r.Ratios, columns)
 			t.writeProblems(&b, columns)
 		}
 	}
 	return b.String()
 }
 
-func (t *Table) writeRows(b *strings.Builder, columns []string) {
-	heading := append([]string{"workload", "metric"}, columns...)
-	withRatio := slices.Contains(columns, subjectColumn) && slices.Contains(columns, baselineColumn)
-	if withRatio {
-		heading = append(heading, subjectColumn+" ÷ "+baselineColumn)
-	}
-	fmt.Fprintf(b, "| %s |\n|---|---|%s\n", strings.Join(heading, " | "), strings.Repeat("--:|", len(heading)-2))
+// writeRows writes a Markdown table with one row for each metric. It calls cell with the index of each heading.
+func (t *Table) writeRows(b *strings.Builder, headings []string, cell func(w *Workload, metric string, i int) string) {
+	fmt.Fprintf(b, "| workload | metric | %s |\n|---|---|%s\n", strings.Join(headings, " | "), strings.Repeat("--:|", len(headings)))
 	for _, w := range t.Workloads {
 		if len(w.Results) == 0 {
 			continue
@@ -48,15 +44,29 @@ func (t *Table) writeRows(b *strings.Builder, columns []string) {
 		name := w.Name
 		for _, metric := range w.Metrics {
 			cells := []string{name, metric}
-			for _, column := range columns {
-				cells = append(cells, w.Results[column].cell(metric))
-			}
-			if withRatio {
-				cells = append(cells, ratioCell(w.Results[subjectColumn], w.Results[baselineColumn], metric))
+			for i := range headings {
+				cells = append(cells, cell(w, metric, i))
 			}
 			fmt.Fprintf(b, "| %s |\n", strings.Join(cells, " | "))
 			name = ""
 		}
+	}
+}
+
+// writeRatios writes a second table with the ratios whose columns both have results.
+func (t *Table) writeRatios(b *strings.Builder, all []Ratio, columns []string) {
+	var ratios []Ratio
+	var headings []string
+	for _, r := range all {
+		if slices.Contains(columns, r.Numerator) && slices.Contains(columns, r.Denominator) {
+			ratios, headings = append(ratios, r), append(headings, r.Numerator+" ÷ "+r.Denominator)
+		}
+	}
+	if len(ratios) > 0 {
+		b.WriteString("\n")
+		t.writeRows(b, headings, func(w *Workload, metric string, i int) string {
+			return ratioCell(w.Results[ratios[i].Numerator], w.Results[ratios[i].Denominator], metric)
+		})
 	}
 }
 
@@ -101,11 +111,18 @@ func (r *Result) cell(metric string) string {
 }
 
 func ratioCell(numerator, denominator *Result, metric string) string {
-	if numerator == nil || denominator == nil || numerator.Failure != "" || denominator.Failure != "" ||
-		Median(denominator.Samples[metric]) == 0 {
+	if numerator == nil || denominator == nil || numerator.Failure != "" || denominator.Failure != "" {
 		return "–"
 	}
-	return fmt.Sprintf("%.2f", Median(numerator.Samples[metric])/Median(denominator.Samples[metric]))
+	ratios := pairedRatios(numerator.Samples[metric], denominator.Samples[metric])
+	switch len(ratios) {
+	case 0:
+		return "–"
+	case 1:
+		return fmt.Sprintf("%.2f", ratios[0])
+	}
+	lower, upper := quartiles(ratios)
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", Median(ratios), lower, upper)
 }
 
 // formatValue rounds a value to two decimal places below 10, to one below 100, and otherwise to an integer.

@@ -15,7 +15,15 @@ type Report struct {
 	Facts []Fact `json:"facts"`
 	// Columns lists all column names in the order in which tables show them.
 	Columns []string `json:"columns"`
-	Tables  []*Table `json:"tables"`
+	// Ratios lists the pairs of columns that tables compare.
+	Ratios []Ratio  `json:"ratios"`
+	Tables []*Table `json:"tables"`
+}
+
+// Ratio names two columns to compare.
+type Ratio struct {
+	Numerator   string `json:"numerator"`
+	Denominator string `json:"denominator"`
 }
 
 // Fact is one line of the report's heading.

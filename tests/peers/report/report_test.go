@@ -43,13 +43,17 @@ func TestFormatValue(t *testing.T) {
 // sampleReport has an empty table, an unused column, a result with errors, and a result that failed after one sample.
 func sampleReport() *Report {
 	r := &Report{Facts: []Fact{{"Command", "`peers`"}}, Columns: []string{"holt", "baseline", "zookeeper", "etcd"}}
+	r.Ratios = []Ratio{{"holt", "baseline"}, {"holt", "zookeeper"}}
 	r.AddTable("Reads").AddWorkload("not selected", "requests/s")
 	table := r.AddTable("Writes")
 	many := table.AddWorkload("64 clients", "requests/s", "p50 (ms)")
 	for _, rate := range []float64{11000, 9000, 10000} {
 		many.Record("holt", Measurement{Values: []float64{rate, 2}}, nil)
 	}
-	many.Record("baseline", Measurement{Values: []float64{8000, 4}, Errors: 3, LastError: errors.New("timeout")}, nil)
+	// The median of the ratios within each round is 1.10, but the ratio of the medians is 1.00.
+	for _, rate := range []float64{10000, 4500, 12500} {
+		many.Record("baseline", Measurement{Values: []float64{rate, 4}, Errors: 1, LastError: errors.New("timeout")}, nil)
+	}
 	one := table.AddWorkload("1 client", "p50 (ms)")
 	one.Record("etcd", Measurement{Values: []float64{1.5}}, nil)
 	one.Record("baseline", Measurement{Values: []float64{1}}, nil)
@@ -61,11 +65,17 @@ func sampleReport() *Report {
 func TestMarkdown(t *testing.T) {
 	const want = `Writes
 
-| workload | metric | holt | baseline | etcd | holt ÷ baseline |
-|---|---|--:|--:|--:|--:|
-| 64 clients | requests/s | 10,000 ±10% | 8,000 **(errors: 3)** | – | 1.25 |
-|  | p50 (ms) | 2.00 ±0% | 4.00 **(errors: 3)** | – | 0.50 |
-| 1 client | p50 (ms) | **failed** | 1.00 | 1.50 | – |
+| workload | metric | holt | baseline | etcd |
+|---|---|--:|--:|--:|
+| 64 clients | requests/s | 10,000 ±10% | 10,000 ±40% **(errors: 3)** | – |
+|  | p50 (ms) | 2.00 ±0% | 4.00 ±0% **(errors: 3)** | – |
+| 1 client | p50 (ms) | **failed** | 1.00 | 1.50 |
+
+| workload | metric | holt ÷ baseline |
+|---|---|--:|
+| 64 clients | requests/s | 1.10 (0.80–2.00) |
+|  | p50 (ms) | 0.50 (0.50–0.50) |
+| 1 client | p50 (ms) | – |
 
 - baseline, 64 clients: Failed requests: 3. Last error: "timeout".
 - holt, 1 client: The measurement failed: "member 2 has exited".

@@ -18,11 +18,28 @@ func Percentile(sorted []float64, percent int) float64 {
 	return sorted[max(rank, 1)-1]
 }
 
-// spread returns half the range of the samples as a percentage of their median, or zero if the median is zero.
+// quartiles returns the lower and upper quartile of the samples, which must not be empty.
+func quartiles(samples []float64) (lower, upper float64) {
+	sorted := slices.Sorted(slices.Values(samples))
+	return Percentile(sorted, 25), Percentile(sorted, 75)
+}
+
+// spread returns half the interquartile range as a percentage of the median, or zero if the median is zero.
 func spread(samples []float64) float64 {
 	median := math.Abs(Median(samples))
 	if median == 0 {
 		return 0
 	}
-	return 100 * (slices.Max(samples) - slices.Min(samples)) / 2 / median
+	lower, upper := quartiles(samples)
+	return 100 * (upper - lower) / 2 / median
+}
+
+// pairedRatios divides the samples of the same round. It omits rounds that lack a sample or have a denominator of zero.
+func pairedRatios(numerators, denominators []float64) (ratios []float64) {
+	for i := range min(len(numerators), len(denominators)) {
+		if denominators[i] != 0 {
+			ratios = append(ratios, numerators[i]/denominators[i])
+		}
+	}
+	return ratios
 }
