@@ -181,11 +181,13 @@ func (m *Machine) setData(op *Op, n *Znode, z Zxid) OpResult {
 	case !n.matches(op.If):
 		return refused(BadVersion, op.Path, n)
 	}
-	n = n.withData(op.Data, z, m.now)
-	n.null = op.Null
-	m.put(n)
-	m.emit(NodeDataChanged, n)
-	return OpResult{Znode: n}
+	next, space := n.allocateSuccessor()
+	*next = n.withData(op.Data, z, m.now)
+	next.null = op.Null
+	m.put(next)
+	m.undo[len(m.undo)-1].space = space
+	m.emit(NodeDataChanged, next)
+	return OpResult{Znode: next}
 }
 
 func (m *Machine) delete(op *Op, z Zxid) OpResult {

@@ -112,7 +112,7 @@ func (m *Machine) overwritePreserving(op *Op, n *Znode, z Zxid) OpResult {
 	if newACL {
 		n = m.changeACL(n, op.ACL)
 	}
-	next := n.withData(op.Data, z, m.now)
+	next := new(n.withData(op.Data, z, m.now))
 	next.null = op.Null
 	if op.Preserved.Version <= n.version || op.Preserved.Aversion < n.Stat().Aversion {
 		next.czxid, next.ctime = z, m.now

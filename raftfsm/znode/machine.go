@@ -82,7 +82,10 @@ type State struct {
 }
 
 // change is an undo record: new replaced old. old is nil for a create, and new is nil for a delete.
-type change struct{ new, old *Znode }
+type change struct {
+	new, old *Znode
+	space    *trailSpace // allocated together with new, or nil
+}
 
 // NewMachine returns a machine at zxid 0 whose tree contains only the root.
 func NewMachine() *Machine {
@@ -222,7 +225,7 @@ const maxRetainedChildEvents = 64
 // put stores n in the tree and records the change for undo.
 func (m *Machine) put(n *Znode) {
 	old := m.tree.set(n)
-	m.undo = append(m.undo, change{n, old})
+	m.undo = append(m.undo, change{new: n, old: old})
 	m.dirty = true
 	if o := n.Owner(); o != 0 && old == nil {
 		m.addEphemeral(o, n.Path())
@@ -232,7 +235,7 @@ func (m *Machine) put(n *Znode) {
 // remove deletes n from the tree and records the change for undo.
 func (m *Machine) remove(n *Znode) {
 	m.tree.remove(n)
-	m.undo = append(m.undo, change{nil, n})
+	m.undo = append(m.undo, change{old: n})
 	m.dirty = true
 	if o := n.Owner(); o != 0 {
 		m.removeEphemeral(o, n.Path())

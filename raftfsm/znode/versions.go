@@ -123,18 +123,36 @@ func (n *Znode) isPlain() bool {
 	return m == nil || m.trail != nil && m.pzxid == 0 && m.aversion == 0
 }
 
-// setTrail attaches t to a znode that no reader has seen yet.
-func (n *Znode) setTrail(t *trail) {
-	both := &struct {
-		extra znodeExtra
-		trail trail
-	}{trail: *t}
-	if n.extra != nil {
-		both.extra = *n.extra
+// trailSpace is the memory for a trail that belongs to one znode.
+type trailSpace struct {
+	extra znodeExtra
+	trail trail
+}
+
+// allocateSuccessor returns the memory for the znode that replaces n. If n has previous versions, its successor needs a
+// trail of its own, so the space for that is allocated with it. Each write then has one cache miss less.
+func (n *Znode) allocateSuccessor() (*Znode, *trailSpace) {
+	if n.trail().cost() == 0 {
+		return new(Znode), nil
 	}
-	both.extra.trail, n.extra = &both.trail, &both.extra
+	both := new(struct {
+		znode Znode
+		space trailSpace
+	})
+	return &both.znode, &both.space
+}
+
+// setTrail attaches a copy of t to a znode that no reader has seen yet. space is unused memory for the copy, or nil.
+func (n *Znode) setTrail(t *trail, space *trailSpace) {
+	if space == nil {
+		space = new(trailSpace)
+	}
+	if n.extra != nil {
+		space.extra = *n.extra
+	}
+	space.trail, space.extra.trail, n.extra = *t, &space.trail, &space.extra
 	if t.cost() > 0 {
-		both.trail.hash = n.computeTrailHash()
+		space.trail.hash = n.computeTrailHash()
 	}
 }
 

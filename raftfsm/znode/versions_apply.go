@@ -103,7 +103,7 @@ func (m *Machine) recordVersions(author Author) {
 	}
 	s := stamp{at: Moment{m.zxid, m.time}, author: author}
 	for _, c := range m.undo {
-		m.recordChange(c.old, c.new, s)
+		m.recordChange(c, s)
 	}
 	for _, n := range m.erasing {
 		m.erase(n, s)
@@ -112,8 +112,9 @@ func (m *Machine) recordVersions(author Author) {
 	m.evictVersions()
 }
 
-// recordChange records that n replaced old. One of them may be nil.
-func (m *Machine) recordChange(old, n *Znode, s stamp) {
+// recordChange adds one change to the trail of its path.
+func (m *Machine) recordChange(c change, s stamp) {
+	old, n := c.old, c.new
 	switch {
 	case old != nil && old.Owner() != 0 || n != nil && n.Owner() != 0:
 		return
@@ -149,7 +150,7 @@ func (m *Machine) recordChange(old, n *Znode, s stamp) {
 	for saturated && t.cost() > oldCost {
 		m.noteEvicted(Path{t.path}, t.dropOldest(1))
 	}
-	m.attachTrail(n, &t)
+	m.attachTrail(n, &t, c.space)
 	m.reindex(old, n)
 }
 
@@ -221,22 +222,22 @@ func (t *trail) surplus() int {
 	return max(min(t.earlier.count/2, t.earlier.count-KeptVersions), 0)
 }
 
-// attachTrail gives t to a znode that no reader has seen yet.
-func (m *Machine) attachTrail(n *Znode, t *trail) {
+// attachTrail gives t to a znode that no reader has seen yet. See setTrail for space.
+func (m *Machine) attachTrail(n *Znode, t *trail, space *trailSpace) {
 	if m.isImplied(n, t) {
 		*t = trail{last: stamp{author: t.last.author}, forgot: t.forgot}
 	}
 	if t.isAuthorOnly() {
 		n.shareTrail(m.versionIndex.authors.get(t.last.author))
 	} else {
-		n.setTrail(t)
+		n.setTrail(t, space)
 	}
 }
 
 // replaceTrail replaces an existing or deleted znode with a copy that has the trail t.
 func (m *Machine) replaceTrail(n *Znode, t *trail) {
 	c := *n
-	if m.attachTrail(&c, t); t.last.deleted {
+	if m.attachTrail(&c, t, nil); t.last.deleted {
 		m.versions.deleted.znodes.set(&c)
 	} else {
 		m.tree.replace(&c)

@@ -199,7 +199,7 @@ func (d *versionsDecoder) trail(n *Znode, deleted bool) {
 	t.earlier.clip()
 	d.check(t.last.deleted == deleted && !t.last.erased && !t.isAuthorOnly(), p, "has an invalid last change")
 	d.check(t.last.kind != 0 || t.last.at == Moment{} && t.quiet == 0 && t.earlier.count == 0, p, "lacks its last change")
-	n.setTrail(&t)
+	n.setTrail(&t, nil)
 }
 
 func (d *versionsDecoder) stamp(p Path) stamp {

@@ -57,14 +57,18 @@ type Stat struct {
 	NumChildren    int64
 }
 
-// newZnode copies the path and data, so that the znode does not keep a larger buffer in memory.
 func newZnode(p Path, data string) *Znode {
 	path := p.String()
+	return &Znode{text: joinText(path, data), pathLen: uint16(len(path)), nameAt: uint16(strings.LastIndexByte(path, '/') + 1)}
+}
+
+// joinText copies the path and data, even if the data is empty, so that a znode does not keep a larger buffer in memory.
+func joinText(path, data string) string {
 	var b strings.Builder
 	b.Grow(len(path) + len(data))
 	b.WriteString(path)
 	b.WriteString(data)
-	return &Znode{text: b.String(), pathLen: uint16(len(path)), nameAt: uint16(strings.LastIndexByte(path, '/') + 1)}
+	return b.String()
 }
 
 // Path returns the znode's path.
@@ -190,9 +194,9 @@ func (n *Znode) matches(tags []Tag) bool {
 }
 
 // withData returns a copy of n with new data.
-func (n *Znode) withData(data string, z Zxid, now int64) *Znode {
-	c := newZnode(n.Path(), data)
-	c.extra, c.acl, c.czxid, c.ctime = n.extra, n.acl, n.czxid, n.ctime
+func (n *Znode) withData(data string, z Zxid, now int64) Znode {
+	c := *n
+	c.text, c.null, c.borrowed = joinText(n.text[:n.pathLen], data), false, false
 	c.version, c.mzxid, c.mtime = n.version+1, z, now
 	return c
 }

@@ -51,7 +51,7 @@ func BenchmarkHistoryCPU(b *testing.B) {
 			for _, method := range []string{http.MethodPut, http.MethodGet} {
 				b.Run(method, func(b *testing.B) {
 					var offStart, onStart, offEnd, onEnd time.Duration
-					for range 16 {
+					for range 32 { // The heap grows to its final size.
 						offStart, onStart = off.runSlice(b, method), on.runSlice(b, method)
 					}
 					for b.Loop() {
