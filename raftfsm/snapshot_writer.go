@@ -9,7 +9,7 @@ import (
 
 const (
 	// compressionSample is the number of bytes after which a compressor checks whether compression is worth its time.
-	compressionSample = 2 << 20
+	compressionSample = 1 << 20
 	// maxRawBytes limits the bytes that a compressor stores uncompressed before it tries again.
 	maxRawBytes = 64 << 20
 	// maxRawBlock is the size of the largest block in a zstd frame.
@@ -21,7 +21,7 @@ const rawFrameHeader = "\x28\xb5\x2f\xfd\x00\x38"
 
 // compressor writes a sequence of zstd frames. Compression takes three quarters of a snapshot's time even if it gains little,
 // as with keys, tokens and already compressed values. After a sample that shrinks by less than a third, the compressor
-// therefore writes a frame of raw blocks. These frames double in length for as long as the samples stay poor.
+// therefore writes a frame of raw blocks. These frames quadruple in length for as long as the samples stay poor.
 type compressor struct {
 	out     countingWriter
 	encoder *zstd.Encoder
@@ -78,7 +78,7 @@ func (c *compressor) nextSection() error {
 		c.encoder.Reset(&c.out)
 		return nil
 	}
-	c.raw = min(max(2*c.raw, compressionSample), maxRawBytes)
+	c.raw = min(max(4*c.raw, compressionSample), maxRawBytes)
 	c.left = c.raw
 	_, err := io.WriteString(&c.out, rawFrameHeader)
 	return err
