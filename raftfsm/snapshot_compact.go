@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// SnapshotBytes is the minimum number of log bytes between snapshots. For a large state, the threshold is half
-	// of the state's size, so that snapshots write at most a few times as much as the log.
+	// SnapshotBytes is the minimum number of log bytes between snapshots. For a large state, the threshold is between a
+	// quarter and half of the state's size, so that snapshots write at most a few times as much as the log.
 	SnapshotBytes = 64 << 20
 	// TrailingShare determines how much log is kept after a snapshot for lagging members: about
 	// SnapshotBytes/TrailingShare bytes.
@@ -76,8 +76,8 @@ func (s *logSize) begin() bool {
 // lowers the limit.
 func (s *logSize) overLimit() bool {
 	size := s.state()
-	limit := max(s.limit, size/4, size/2-max(size-s.base, 0))
-	return s.bytes > limit || s.entries > max(max(s.limit, size/4)/minEntryBytes, MaxTrailingLogs)
+	lowest, growth := max(s.limit, size/4), max(size-s.base, 0)
+	return s.bytes > max(lowest, size/2-growth) || s.entries > max(lowest/minEntryBytes, MaxTrailingLogs)
 }
 
 // hold suspends or resumes snapshots.

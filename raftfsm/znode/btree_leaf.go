@@ -23,7 +23,7 @@ const (
 // btreeLeaf holds consecutive znodes of a znodeBTree. Each is either loose, which means that it is an object of its own, or
 // packed into a record.
 //
-// A garbage collection takes time for each object, so it marks a packed tree about ten times as fast. A write always stores
+// A garbage collection takes time for each object, so it marks a packed tree several times as fast. A write always stores
 // a loose znode, and the leaf is packed again once a third of it has changed. That bounds both the copying for each write
 // and the memory that obsolete records use. Whether a znode is packed affects no result, and may differ between members.
 type btreeLeaf struct {

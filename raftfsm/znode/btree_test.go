@@ -3,10 +3,12 @@ package znode
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"runtime"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"holt/raftfsm/acl"
@@ -137,6 +139,13 @@ func TestPackingChangesNoResult(t *testing.T) {
 	r, rng := packedRig(t, znodes), rand.New(rand.NewPCG(2, 42))
 	before, snapshot := r.State(), r.encoded()
 	loaded := FromState(decode(t, snapshot))
+	var reader sync.WaitGroup
+	defer reader.Wait()
+	reader.Go(func() {
+		if err := before.Encode(io.Discard); err != nil { // This lets the race detector check the copy-on-write.
+			t.Error(err)
+		}
+	})
 	for range 3000 {
 		txn := &Txn{Author: pick(rng, "", testAuthor)}
 		for range 1 + rng.IntN(3) {
