@@ -4,8 +4,6 @@ import (
 	"runtime"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // timerSlack is how late the kernel may end a thread's sleep. It matches the resolution of Go's timers on Linux.
@@ -21,6 +19,6 @@ const timerSlack = time.Millisecond
 func relaxTimers() {
 	if runtime.GOMAXPROCS(0) == 2 {
 		// The call fails in a program that was built with cgo, which is harmless.
-		_, _, _ = syscall.AllThreadsSyscall(unix.SYS_PRCTL, unix.PR_SET_TIMERSLACK, uintptr(timerSlack.Nanoseconds()), 0)
+		_, _, _ = syscall.AllThreadsSyscall(syscall.SYS_PRCTL, syscall.PR_SET_TIMERSLACK, uintptr(timerSlack.Nanoseconds()), 0)
 	}
 }
