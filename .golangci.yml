@@ -146,6 +146,7 @@ linters:
             - holt/raftfsm/acl
             - holt/raftfsm/certs
             - holt/raftfsm/command
+            - holt/raftfsm/socket
             - holt/raftfsm/znode
             - holt/sessions/audit
             - holt/sessions/limits
