@@ -57,7 +57,7 @@ type demand struct{ files, memory, disk uint64 }
 // demand estimates the peak resource usage for a state of the given size.
 func (c Config) demand(znodes, dataBytes uint64) demand {
 	state := dataBytes + znodes*znodeMemory
-	logs := max(uint64(c.SnapshotBytes), state/4)
+	logs := max(uint64(c.SnapshotBytes), state/2)
 	return demand{
 		files:  uint64(c.MaxStreams) + uint64(c.MaxRequests) + fileSpare,
 		memory: baseMemory + uint64(c.MaxStreams)*streamMemory + state*stateFactorNum/stateFactorDenom,
