@@ -279,6 +279,11 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return fmt.Errorf("restoring a snapshot: %w", err)
 	}
+	return f.install(v)
+}
+
+// install replaces the state with the decoded snapshot v.
+func (f *fsm) install(v *view) error {
 	if now := f.progress.latest.Load().index; v.index < now {
 		return fmt.Errorf("restoring a snapshot: it ends at index %d, but index %d is already applied", v.index, now)
 	}

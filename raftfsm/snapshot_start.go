@@ -1,9 +1,11 @@
 package raftfsm
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 	"sync"
 
@@ -30,7 +32,7 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 		if meta.Index < newest && (first == 0 || first > meta.Index+1 || last < newest) {
 			break // the log does not cover the gap to the newest snapshot
 		}
-		if err := restoreOne(f, snaps, meta.ID); err != nil {
+		if err := restoreOne(f, snaps, dir, meta.ID); err != nil {
 			failed = errors.Join(failed, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
 		}
@@ -68,12 +70,39 @@ func checkLogGap(dir string, known, first, last uint64) error {
 	return nil
 }
 
-func restoreOne(f *fsm, snaps raft.SnapshotStore, id string) error {
-	_, r, err := snaps.Open(id)
-	if err != nil {
+// restoreOne restores the snapshot with the given ID. The store reads the whole file to verify its checksum before it
+// returns it, so a file in a data directory is decoded through a second handle in the meantime.
+func restoreOne(f *fsm, snaps raft.SnapshotStore, dir, id string) error {
+	if dir == "" {
+		_, r, err := snaps.Open(id)
+		if err != nil {
+			return err
+		}
+		return f.Restore(r)
+	}
+	verified := make(chan error, 1)
+	go func() {
+		_, r, err := snaps.Open(id)
+		if err == nil {
+			err = r.Close()
+		}
+		verified <- err
+	}()
+	v, err := readSnapshotFile(guard.SnapshotFile(dir, id))
+	// A wrong checksum explains any decoding error, including one that suggests a later format.
+	if err := cmp.Or(<-verified, err); err != nil {
 		return err
 	}
-	return f.Restore(r)
+	return f.install(v)
+}
+
+func readSnapshotFile(path string) (*view, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return readSnapshot(file)
 }
 
 // readableSnapshots is a snapshot store that hides unreadable snapshots. Raft assumes that this member started from the

@@ -60,6 +60,9 @@ func (s *SnapFiles) DropOlder() error {
 // stateFile is the library's name for the file that holds a snapshot's data.
 const stateFile = "state.bin"
 
+// SnapshotFile returns the path of the file that holds the data of a snapshot in the data directory dir.
+func SnapshotFile(dir, id string) string { return filepath.Join(dir, SnapshotDir, id, stateFile) }
+
 // fileSink is a snapshot being written.
 type fileSink struct {
 	raft.SnapshotSink
