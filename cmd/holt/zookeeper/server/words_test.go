@@ -28,13 +28,14 @@ func TestFourLetterWords(t *testing.T) {
 		c.ok(watching(opGetData, "/hidden"))
 		synctest.Wait() // A response is counted after it has been sent.
 		const version = `Zookeeper version: 3\.9\.3-holt, built on \d\d/\d\d/\d{4} \d\d:\d\d UTC\n`
-		const summary = `Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d\nOutstanding: 0\nZxid: 0x2\nMode: leader\nNode count: 3\n`
+		// The client keeps pinging, and the response to a ping may be waiting for the session's renewal.
+		const summary = `Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d\nOutstanding: [01]\nZxid: 0x2\nMode: leader\nNode count: 3\n`
 		for word, pattern := range map[string]string{
 			"ruok": `imok`,
 			"isro": `rw`,
 			"srvr": version + summary,
-			"stat": version + `Clients:\n /192.0.2.1:0\[1\]\(queued=0,recved=\d+,sent=\d+\)\n\n` + summary,
-			"cons": ` /192.0.2.1:0\[1\]\(queued=0,recved=\d+,sent=\d+,sid=0x1,est=\d+,to=6000,lzxid=0x2\)\n\n`,
+			"stat": version + `Clients:\n /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+\)\n\n` + summary,
+			"cons": ` /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+,sid=0x1,est=\d+,to=6000,lzxid=0x2\)\n\n`,
 			"mntr": `zk_version\t3.9.3-holt.*\nzk_server_state\tleader\n(zk_\w+\t[\d.]+\n)+zk_watch_count\t2\nzk_ephemerals_count\t2\n(zk_\w+\t\d+\n)+` +
 				`zk_synced_followers\t2\n(zk_\w+\t\d+\n)+`,
 			"conf": `clientPort=2181\n(\w+=\d+\n)+minSessionTimeout=2000\nmaxSessionTimeout=3600000\nserverId=1\n`,
