@@ -18,6 +18,14 @@ type noWatchers struct{}
 
 func (noWatchers) Publish(*znode.State) {}
 
+// onlyFollower crashes one follower and returns the other, which every commit then needs. Otherwise its append could be
+// sent after the commit, and would make a notice unnecessary.
+func onlyFollower(c *raftfsmtest.Cluster) int {
+	followers := c.Followers()
+	c.Crash(followers[1])
+	return followers[0]
+}
+
 // noticeDelay writes a burst of the given length through the leader after a pause, and returns how much later the
 // follower has applied the last write. The simulated network and disks take no time.
 func noticeDelay(t *testing.T, c *raftfsmtest.Cluster, follower, writes int) time.Duration {
@@ -45,7 +53,7 @@ func TestCommitNoticesAreDeferredOnlyInABurstThatNobodyWatches(t *testing.T) {
 		return raftfsmtest.Attachment{Watchers: noWatchers{}, Streams: func() int { return int(streams[i].Load()) }}
 	}}
 	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
-		follower := c.Followers()[0]
+		follower := onlyFollower(c)
 		if d := noticeDelay(t, c, follower, 1); d != 0 {
 			t.Errorf("a single write reached the follower after %v, want no delay", d)
 		}
@@ -104,13 +112,13 @@ func TestAnOlderFollowerGetsEveryNoticeUntilItIsUpgraded(t *testing.T) {
 		return raftfsmtest.Attachment{LogVersion: uint8(versions[i].Load())}
 	}}
 	story(t, cfg, func(t *testing.T, c *raftfsmtest.Cluster) {
-		follower := c.Followers()[0]
+		follower := onlyFollower(c)
 		if d := noticeDelay(t, c, follower, 5); d != 0 {
 			t.Errorf("the end of a burst reached an older follower after %v, want no delay", d)
 		}
 		versions[follower].Store(0)
 		c.Restart(follower)
-		c.WaitReady()
+		c.Eventually("the follower is ready", c.Node(follower).Ready)
 		if noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5)+noticeDelay(t, c, follower, 5) == 0 {
 			t.Error("the upgraded follower is still treated as an older one")
 		}
