@@ -265,7 +265,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, errHalted
 	}
 	v := f.progress.latest.Load()
-	return &snapshot{view: v, log: f.log, progress: f.progress}, nil
+	return &snapshot{view: v, log: f.log, progress: f.progress, overdue: &f.size.overdue}, nil
 }
 
 // Restore replaces the state with a snapshot, at startup or when this member has fallen too far behind. It rejects a
@@ -292,6 +292,7 @@ func (f *fsm) install(v *view) error {
 	f.machine = znode.FromState(v.state)
 	f.digests.forget()
 	f.progress.saved.Store(&SnapshotMark{Zxid: v.state.Zxid, Time: v.state.Time})
+	f.progress.space.latest.Store(&snapshotSize{state: v.state.Size(), file: v.fileBytes})
 	f.publish(v)
 	// This member never saw the results of the commands that the snapshot covers.
 	f.proposals.endSent(v.index)

@@ -87,12 +87,13 @@ func newNode(cfg Config) *Node {
 		changing: make(chan struct{}, 1), termOpened: make(chan struct{}, 1),
 	}
 	n.outbox.node = n
+	n.disk.checkNow = make(chan struct{}, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.stop = n.ctx.Done()
 	n.progress.stop = n.stop
 	n.reads = rounds{ask: n.readIndex, ctx: n.ctx, spawn: n.wg.Go, ended: n.countRound}
 	n.leaderRounds = rounds{ask: n.leaderIndex, ctx: n.ctx, spawn: n.wg.Go}
-	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, due: func() {
+	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, wrote: n.noteLogGrowth, due: func() {
 		trailing := n.size.trailing()
 		n.wg.Go(func() { n.compact(trailing) })
 	}}

@@ -14,6 +14,8 @@ type view struct {
 	state *znode.State
 	index uint64 // the index of the last applied entry
 	term  uint64 // the term of that entry
+
+	fileBytes int64 // the size of the snapshot from which the view was read, if any
 }
 
 // progress holds the latest view and the waiters for later ones.
@@ -21,8 +23,9 @@ type progress struct {
 	latest   atomic.Pointer[view]
 	finished atomic.Uint64                // the Raft index up to which watchers and sessions have been notified
 	saved    atomic.Pointer[SnapshotMark] // the latest snapshot, or nil
-	waited   atomic.Bool                  // a caller had to wait; cleared by clientsWaiting
-	stop     <-chan struct{}              // aborts all waits when closed
+	space    snapshotSpace
+	waited   atomic.Bool     // a caller had to wait; cleared by clientsWaiting
+	stop     <-chan struct{} // aborts all waits when closed
 
 	mu      sync.Mutex // guards the fields below
 	byZxid  waiters

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -30,12 +31,15 @@ type snapshot struct {
 	view     *view
 	log      *slog.Logger
 	progress *progress
+	overdue  *atomic.Bool // the next snapshot is already due
 }
 
 // Persist writes the snapshot. Raft calls it concurrently with Apply.
 func (s *snapshot) Persist(sink raft.SnapshotSink) error {
-	start := time.Now()
-	if err := writePacedSnapshot(sink, s.view, s.progress); err != nil {
+	start, space := time.Now(), &s.progress.space
+	defer space.written.Store(0)
+	pace := &pacer{progress: s.progress, overdue: s.overdue, index: s.view.index, resumed: start}
+	if err := writePacedSnapshot(meteredWriter{sink, &space.written}, s.view, pace); err != nil {
 		return errors.Join(fmt.Errorf("writing a snapshot: %w", err), sink.Cancel())
 	}
 	s.log.Info("wrote a snapshot", "zxid", s.view.state.Zxid, "znodes", s.view.state.Tree.Len(), "took", time.Since(start).String())
@@ -43,6 +47,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 		return err
 	}
 	s.progress.saved.Store(&SnapshotMark{Zxid: s.view.state.Zxid, Time: time.Now().UnixMilli()})
+	space.latest.Store(&snapshotSize{state: s.view.state.Size(), file: space.written.Swap(0)})
 	return nil
 }
 
@@ -51,8 +56,8 @@ func (s *snapshot) Release() {}
 
 func writeSnapshot(w io.Writer, v *view) error { return writePacedSnapshot(w, v, nil) }
 
-// writePacedSnapshot writes v, and pauses while p advances. If p is nil, it never pauses.
-func writePacedSnapshot(w io.Writer, v *view, p *progress) error {
+// writePacedSnapshot writes v at the pace that p sets. If p is nil, it never pauses.
+func writePacedSnapshot(w io.Writer, v *view, p *pacer) error {
 	buf := bufio.NewWriterSize(w, snapshotBuffer)
 	head := append([]byte(snapshotMagic), snapshotVersion)
 	head = binary.BigEndian.AppendUint64(head, v.index)
@@ -66,7 +71,7 @@ func writePacedSnapshot(w io.Writer, v *view, p *progress) error {
 	}
 	var out io.Writer = z
 	if p != nil {
-		out = &pacer{w: z, progress: p, index: v.index, resumed: time.Now()}
+		p.w, out = z, p
 	}
 	if err := v.state.Encode(out); err != nil {
 		return err
@@ -78,7 +83,8 @@ func writePacedSnapshot(w io.Writer, v *view, p *progress) error {
 }
 
 func readSnapshot(r io.Reader) (*view, error) {
-	in := bufio.NewReaderSize(r, snapshotBuffer)
+	file := &countingReader{r: r}
+	in := bufio.NewReaderSize(file, snapshotBuffer)
 	head := make([]byte, snapshotHeaderSize)
 	if _, err := io.ReadFull(in, head); err != nil {
 		return nil, fmt.Errorf("reading the header: %w", err)
@@ -91,10 +97,10 @@ func readSnapshot(r io.Reader) (*view, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer z.Close()
 	s, err := znode.DecodeState(z)
+	z.Close() // waits for the goroutine that reads the file
 	if err != nil {
 		return nil, err
 	}
-	return &view{state: s, index: binary.BigEndian.Uint64(rest[1:]), term: binary.BigEndian.Uint64(rest[9:])}, nil
+	return &view{state: s, index: binary.BigEndian.Uint64(rest[1:]), term: binary.BigEndian.Uint64(rest[9:]), fileBytes: file.bytes}, nil
 }

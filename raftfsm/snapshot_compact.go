@@ -31,7 +31,8 @@ const (
 type logSize struct {
 	limit   int64 // bytes; SnapshotBytes unless configured
 	due     func()
-	state   func() int64 // returns the approximate size of the state in bytes
+	state   func() int64      // returns the approximate size of the state in bytes
+	wrote   func(bytes int64) // is told the size of each applied batch; may be nil
 	entries int64
 	bytes   int64
 	base    int64 // the size of the state when the count began
@@ -43,8 +44,12 @@ type logSize struct {
 
 // applied counts applied entries. Only the apply goroutine calls it.
 func (s *logSize) applied(logs []*raft.Log) {
+	var bytes int64
 	for _, l := range logs {
-		s.bytes += int64(len(l.Data))
+		bytes += int64(len(l.Data))
+	}
+	if s.bytes += bytes; s.wrote != nil {
+		s.wrote(bytes)
 	}
 	if s.entries == 0 {
 		s.base = s.state()

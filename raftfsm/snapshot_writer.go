@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"io"
+	"sync/atomic"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
@@ -114,14 +115,16 @@ const (
 type pacer struct {
 	w        io.Writer
 	progress *progress
-	index    uint64    // the applied index at the end of the last write
-	resumed  time.Time // the end of the last pause
+	overdue  *atomic.Bool // the next snapshot is already due
+	index    uint64       // the applied index at the end of the last write
+	resumed  time.Time    // the end of the last pause
 }
 
-// Write writes b, and then pauses if an entry has been applied since the last write.
+// Write writes b, and then pauses if an entry has been applied since the last write. It does not pause once the next
+// snapshot is due, because the log would then outgrow its limit.
 func (p *pacer) Write(b []byte) (int, error) {
 	n, err := p.w.Write(b)
-	if index := p.progress.latest.Load().index; index != p.index {
+	if index := p.progress.latest.Load().index; index != p.index && !p.overdue.Load() {
 		p.index = index
 		time.Sleep(min(snapshotPauseFactor*time.Since(p.resumed), maxSnapshotPause))
 	}

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -85,20 +86,23 @@ func TestASnapshotPausesOnlyWhileEntriesAreApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var work time.Duration
 		applied := &progress{}
-		p := &pacer{progress: applied, resumed: time.Now(), w: writerFunc(func(b []byte) (int, error) {
+		p := &pacer{progress: applied, overdue: new(atomic.Bool), resumed: time.Now(), w: writerFunc(func(b []byte) (int, error) {
 			time.Sleep(work)
 			return len(b), nil
 		})}
 		for _, tt := range []struct {
 			index       uint64
 			work, pause time.Duration
+			overdue     bool
 		}{
-			{0, time.Millisecond, 0},
-			{1, time.Millisecond, snapshotPauseFactor * time.Millisecond},
-			{2, time.Second, maxSnapshotPause},
-			{2, time.Millisecond, 0},
+			{0, time.Millisecond, 0, false},
+			{1, time.Millisecond, snapshotPauseFactor * time.Millisecond, false},
+			{2, time.Second, maxSnapshotPause, false},
+			{2, time.Millisecond, 0, false},
+			{3, time.Millisecond, 0, true},
 		} {
 			applied.publish(&view{index: tt.index, state: &znode.State{}})
+			p.overdue.Store(tt.overdue)
 			start := time.Now()
 			work = tt.work
 			if _, err := p.Write([]byte("x")); err != nil || time.Since(start)-work != tt.pause {

@@ -8,6 +8,11 @@ import (
 const (
 	// diskCheckEvery is the interval between checks of free disk space.
 	diskCheckEvery = time.Second
+	// diskChecksPerReserve is how often free space is also checked while the log grows by the size of the reserve. A fast
+	// disk can fill the whole reserve within diskCheckEvery.
+	diskChecksPerReserve = 16
+	// snapshotMarginShare determines the space that must remain beyond the next snapshot, as a fraction of the reserve.
+	snapshotMarginShare = 2
 	// DefaultDiskReserve is the free space, in bytes, below which writes that grow the state are rejected.
 	DefaultDiskReserve = 256 << 20
 	// reclaimTrailing is how many log entries a member keeps when disk space is low. Members that lag further receive a
@@ -24,6 +29,22 @@ type disk struct {
 	full    atomic.Bool
 	free    atomic.Uint64 // free bytes at the last check
 	reclaim reclaim
+
+	unchecked uint64        // log bytes since the last signal on checkNow; only the apply goroutine uses it
+	checkNow  chan struct{} // capacity 1
+}
+
+// noteLogGrowth requests a check of the free space whenever the log has grown by a fraction of the reserve.
+func (n *Node) noteLogGrowth(bytes int64) {
+	d := &n.disk
+	if d.unchecked += uint64(bytes); d.unchecked < n.cfg.DiskReserve/diskChecksPerReserve {
+		return
+	}
+	d.unchecked = 0
+	select {
+	case d.checkNow <- struct{}{}:
+	default:
+	}
 }
 
 // watchDisk monitors free space, so that writes that grow the state are rejected while it is low.
@@ -40,6 +61,7 @@ func (n *Node) watchDisk() {
 		}
 		select {
 		case <-tick.C:
+		case <-n.disk.checkNow:
 		case <-n.stop:
 			return
 		}
@@ -47,21 +69,34 @@ func (n *Node) watchDisk() {
 }
 
 func (n *Node) checkDisk() {
-	free, err := n.cfg.FreeBytes()
+	free, required, err := n.diskSpace()
+	if err == nil && free < required && required > n.cfg.DiskReserve && !n.disk.full.Load() && n.cfg.Storage.DropOlder != nil {
+		n.dropOlder() // This is cheap, and it often makes enough space for the next snapshot.
+		free, required, err = n.diskSpace()
+	}
 	if err != nil {
 		n.log.Warn("failed to check free disk space", "error", err)
 		return
 	}
 	n.disk.free.Store(free)
-	full := free < n.cfg.DiskReserve
+	full := free < required
 	if n.disk.full.Swap(full) == full {
 		return
 	}
 	if full {
-		n.log.Error("the disk is nearly full: only deletes are accepted", "free_bytes", free, "reserve_bytes", n.cfg.DiskReserve)
+		n.log.Error("the disk is nearly full: only deletes are accepted", "free_bytes", free, "reserve_bytes", required)
 	} else {
 		n.log.Info("the disk has enough free space again", "free_bytes", free)
 	}
+}
+
+// diskSpace returns the free space, and the space that must be free for the state to grow. The latter is the reserve, or
+// more if the next snapshot needs more. Only a snapshot lets the member delete its log, so a member whose log had taken that
+// space could not free any.
+func (n *Node) diskSpace() (free, required uint64, err error) {
+	needed := n.progress.space.needed(n.progress.latest.Load().state.Size())
+	free, err = n.cfg.FreeBytes()
+	return free, max(n.cfg.DiskReserve, needed+n.cfg.DiskReserve/snapshotMarginShare), err
 }
 
 // reclaim records the last attempt to reclaim space. Only watchDisk's goroutine uses it.

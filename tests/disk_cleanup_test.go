@@ -22,35 +22,36 @@ func TestDeletingMakesRoomOnAFullDisk(t *testing.T) {
 	m.Env["HOLT_HISTORY_BYTES"] = fmt.Sprint(reserve / 8)
 	m.StartOnSmallDisk(5 * reserve).Ready()
 	c := m.Client()
-	n, err := fillNoise(t.Context(), c, 10_000)
+	n, err := fillNoise(t.Context(), c, 0, 10_000)
 	if !errors.Is(err, client.DiskFull) {
 		t.Fatalf("after %d writes: %v, want disk_full", n, err)
 	}
 	t.Logf("disk_full after %d writes", n)
-	for i := range n {
-		if _, err := c.Delete(t.Context(), fmt.Sprintf("/noise%d", i), client.Any()); err != nil {
-			t.Fatalf("delete %d of %d: %v", i, n, err)
+	// The disk cannot hold the znodes of all rounds. Space is freed in steps, so a write may have to wait.
+	const rounds, perRound = 4, 80
+	deleted := 0
+	for range rounds {
+		for ; deleted < n; deleted++ {
+			if _, err := c.Delete(t.Context(), fmt.Sprintf("/noise%d", deleted), client.Any()); err != nil {
+				t.Fatalf("delete %d of %d: %v", deleted, n, err)
+			}
 		}
+		harness.Eventually(t, harness.SettleTime, "writes succeed again", func() bool {
+			n, err = fillNoise(t.Context(), c, n, deleted+perRound)
+			return err == nil
+		})
 	}
-	harness.Eventually(t, harness.SettleTime, "writes are taken again", func() bool {
-		_, err := c.Put(t.Context(), "/more", []byte("room"), client.Any())
-		return err == nil
-	})
-	// What was deleted goes in steps, and a busy machine writes faster than it comes to them.
-	harness.Eventually(t, harness.SettleTime, "half as much is written again", func() bool {
-		_, err := fillNoise(t.Context(), c, n/2)
-		return err == nil
-	})
 }
 
-// fillNoise writes znodes of 200 KiB that cannot be compressed until an error comes, and gives how many were acknowledged.
-func fillNoise(ctx context.Context, c *client.Client, most int) (int, error) {
-	noise, data := rand.NewChaCha8([32]byte{}), make([]byte, 200<<10)
-	for i := range most {
+// fillNoise writes the znodes /noiseN, with N from first to end-1. Each holds 200 KiB that cannot be compressed. It stops
+// at the first error, and returns the next N.
+func fillNoise(ctx context.Context, c *client.Client, first, end int) (int, error) {
+	noise, data := rand.NewChaCha8([32]byte{byte(first), byte(first >> 8)}), make([]byte, 200<<10)
+	for i := first; i < end; i++ {
 		noise.Read(data)
 		if _, err := c.Put(ctx, fmt.Sprintf("/noise%d", i), data, client.Any()); err != nil {
 			return i, err
 		}
 	}
-	return most, nil
+	return end, nil
 }

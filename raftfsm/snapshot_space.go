@@ -1,0 +1,49 @@
+package raftfsm
+
+import (
+	"cmp"
+	"io"
+	"sync/atomic"
+)
+
+// snapshotSpace tracks the figures from which the disk space for future snapshots is estimated.
+type snapshotSpace struct {
+	latest  atomic.Pointer[snapshotSize] // nil if there is no snapshot
+	written atomic.Int64                 // the bytes that the snapshot in progress has written
+}
+
+// snapshotSize holds the sizes of a snapshot in bytes.
+type snapshotSize struct{ state, file int64 }
+
+// needed estimates the free space that a member needs to take snapshots of a state of the given size indefinitely. A
+// snapshot is written before its predecessor is deleted, so the disk must hold two. The estimate assumes that the growth of
+// the state since the latest snapshot cannot be compressed.
+func (s *snapshotSpace) needed(stateBytes int64) uint64 {
+	latest := cmp.Or(s.latest.Load(), &snapshotSize{})
+	next := min(stateBytes, latest.file+max(stateBytes-latest.state, 0))
+	return uint64(max(next+max(next-latest.file, 0)-s.written.Load(), 0))
+}
+
+// meteredWriter adds the number of bytes that are written to w to a counter that other goroutines may read.
+type meteredWriter struct {
+	w     io.Writer
+	bytes *atomic.Int64
+}
+
+func (m meteredWriter) Write(p []byte) (int, error) {
+	n, err := m.w.Write(p)
+	m.bytes.Add(int64(n))
+	return n, err
+}
+
+// countingReader counts the bytes that are read from r.
+type countingReader struct {
+	r     io.Reader
+	bytes int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.bytes += int64(n)
+	return n, err
+}

@@ -1,0 +1,66 @@
+package raftfsm_test
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// A member that cannot write a snapshot cannot delete its log, so the log must not take the space of the next snapshot.
+func TestTheLogLeavesSpaceForTheNextSnapshot(t *testing.T) {
+	const reserve, valueBytes, values = 10_000, 10_000, 20
+	noise := rand.NewChaCha8([32]byte{})
+	for _, tt := range []struct {
+		name  string
+		value func() string
+		want  error
+	}{
+		{"random values", func() string {
+			b := make([]byte, valueBytes)
+			noise.Read(b)
+			return string(b)
+		}, command.ErrDiskFull},
+		{"compressible values", func() string { return strings.Repeat("x", valueBytes) }, nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				l := c.Leader()
+				for i := range values {
+					must(t, c, l, znode.PutOp(path(fmt.Sprintf("/v%d", i)), tt.value()))
+				}
+				c.Disk(l).SetFree(values * valueBytes / 2)
+				time.Sleep(3 * time.Second)
+				if _, err := propose(t, c, l, time.Second, znode.PutOp(path("/a"), "x")); !errors.Is(err, tt.want) {
+					t.Errorf("with space for half of the state, a write returned %v, want %v", err, tt.want)
+				}
+				c.Disk(l).SetFree(3 * values * valueBytes)
+				time.Sleep(3 * time.Second)
+				must(t, c, l, znode.PutOp(path("/a"), "x"))
+			})
+		})
+	}
+}
+
+// A fast disk can fill the reserve between two periodic checks.
+func TestAGrowingLogTriggersACheckOfFreeSpace(t *testing.T) {
+	const reserve, value = 1 << 20, 100 << 10
+	story(t, raftfsmtest.Config{DiskReserve: reserve}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		l := c.Leader()
+		c.Disk(l).SetFree(reserve - 1)
+		for range 3 {
+			_, err := propose(t, c, l, time.Second, znode.PutOp(path("/a"), strings.Repeat("x", value)))
+			if errors.Is(err, command.ErrDiskFull) {
+				return
+			}
+			time.Sleep(time.Microsecond)
+		}
+		t.Error("three large writes were accepted on a full disk")
+	})
+}
