@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"net/http"
 	"regexp"
 	"runtime/debug"
@@ -11,6 +12,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
@@ -133,7 +135,7 @@ func (a *API) finish(req *request, begun time.Time) {
 	took := time.Since(begun)
 	req.endpoint.metrics.End(req.status, took-req.waited)
 	req.logAccess(took)
-	if req.status == http.StatusInsufficientStorage {
+	if req.status == http.StatusInsufficientStorage && !errors.Is(req.failure, command.ErrDiskFull) { // A full disk is not the client's fault.
 		req.claim.CountRejection()
 	}
 	req.release()
