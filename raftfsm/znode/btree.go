@@ -98,7 +98,7 @@ func (t *znodeBTree) get(k sortKey) *Znode {
 	for n.branch != nil {
 		n = n.branch.children[n.branch.search(k)]
 	}
-	if i, found := n.leaf.search(k); found {
+	if i, found := n.leaf.find(k); found {
 		return n.leaf.at(i, nil)
 	}
 	return nil
@@ -159,8 +159,9 @@ func (n btreeNode) ascend(after *sortKey, scratch *Znode, yield func(*Znode) boo
 func (t *znodeBTree) set(n *Znode) (old *Znode) {
 	k := n.sortKey()
 	t.modify(k, func(l *btreeLeaf) sibling {
-		i, found := l.search(k)
+		i, found := l.find(k)
 		if !found {
+			i, _ = l.search(k)
 			return l.insert(i, n)
 		}
 		old = l.at(i, nil)
@@ -173,7 +174,7 @@ func (t *znodeBTree) set(n *Znode) (old *Znode) {
 // delete removes and returns the znode with the key k, or returns nil.
 func (t *znodeBTree) delete(k sortKey) (old *Znode) {
 	t.modify(k, func(l *btreeLeaf) sibling {
-		if i, found := l.search(k); found {
+		if i, found := l.find(k); found {
 			old = l.at(i, nil)
 			l.remove(i)
 		}

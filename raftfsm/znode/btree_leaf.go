@@ -1,7 +1,9 @@
 package znode
 
 import (
+	"bytes"
 	"encoding/binary"
+	"hash/maphash"
 	"math"
 	"slices"
 	"strings"
@@ -34,6 +36,8 @@ type btreeLeaf struct {
 
 	// offsets holds the offset of each znode's record, or isLoose.
 	offsets [maxLeafZnodes]uint16
+	// tags holds a one-byte hash of each znode's path, so that a lookup rarely reads any other znode. See find.
+	tags [maxLeafZnodes]byte
 	// pointers holds the *Znode of a loose znode, and the *znodeExtra of a packed one.
 	pointers [maxLeafZnodes]unsafe.Pointer
 }
@@ -137,6 +141,24 @@ func (l *btreeLeaf) search(k sortKey) (i int, found bool) {
 	return i, false
 }
 
+// tagSeed differs between processes, so clients cannot choose paths whose tags collide.
+var tagSeed = maphash.MakeSeed()
+
+func (k sortKey) tag() byte { return byte(maphash.String(tagSeed, k.path)) }
+
+// find returns the index of the znode with the key k. It is faster than search, which has a cache miss or two at each step.
+func (l *btreeLeaf) find(k sortKey) (i int, found bool) {
+	for tag := k.tag(); ; i++ {
+		skipped := bytes.IndexByte(l.tags[i:l.count], tag)
+		if skipped < 0 {
+			return 0, false
+		}
+		if i += skipped; l.key(i).path == k.path {
+			return i, true
+		}
+	}
+}
+
 // indexAfter returns the number of znodes whose keys are at most k.
 func (l *btreeLeaf) indexAfter(k sortKey) int {
 	i, found := l.search(k)
@@ -157,6 +179,7 @@ func (l *btreeLeaf) replace(i int, n *Znode) {
 // insert adds n before znode i, and splits l if it is then full.
 func (l *btreeLeaf) insert(i int, n *Znode) sibling {
 	l.move(i+1, l, i)
+	l.tags[i] = n.sortKey().tag()
 	if l.setLoose(i, n); n.isPackable() {
 		l.changes++
 	}
@@ -190,6 +213,7 @@ func (l *btreeLeaf) move(to int, source *btreeLeaf, from int) {
 	end := source.count
 	copy(l.pointers[to:], source.pointers[from:end])
 	copy(l.offsets[to:], source.offsets[from:end])
+	copy(l.tags[to:], source.tags[from:end])
 	l.count = to + end - from
 }
 
@@ -219,6 +243,7 @@ func (l *btreeLeaf) load(n *Znode, packed bool) sibling {
 		right.load(n, packed)
 		return right.asSibling()
 	}
+	l.tags[l.count] = n.sortKey().tag()
 	if l.count++; packed {
 		l.appendRecord(l.count-1, n)
 	} else {
