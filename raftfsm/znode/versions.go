@@ -34,6 +34,7 @@ type Versions struct {
 	since   Moment
 	deleted *Tree           // nil if no versions are kept
 	bytes   [numPools]int64 // the cost of the trails in each pool
+	paths   int             // the number of trails whose cost is not 0
 	sum     uint64          // the sum of the hashes of all trails
 }
 
@@ -59,6 +60,9 @@ func (v *Versions) Bytes() (total int64) {
 	}
 	return total
 }
+
+// Paths returns the number of existing or deleted znodes that have previous versions.
+func (v *Versions) Paths() int { return v.paths }
 
 func (v *Versions) copy() Versions {
 	c := *v

@@ -267,7 +267,10 @@ func (m *Machine) reindex(old, n *Znode) {
 
 // add adds the trail of n to the totals if sign is +1, and subtracts it if sign is -1.
 func (v *Versions) add(n *Znode, sign int) {
-	v.bytes[n.pool()] += int64(sign) * n.trail().cost()
+	if cost := n.trail().cost(); cost > 0 {
+		v.bytes[n.pool()] += int64(sign) * cost
+		v.paths += sign
+	}
 	v.sum += uint64(sign) * n.trailHash()
 }
 

@@ -14,16 +14,17 @@ const (
 	// heapHeadroomPercent is the headroom of a large heap. Most of a large tree is long-lived, and Go's default of 100
 	// would keep as much garbage as data.
 	heapHeadroomPercent = 25
-	// maxHistoryHeadroom limits the additional headroom that the history earns, which is twice its size. Every collection
-	// has to mark the previous versions, so collections must become rarer for a write to cost the same.
-	maxHistoryHeadroom = 64 << 20
+	// maxHistoryHeadroom limits the additional headroom that the history earns. See historyHeadroom.
+	maxHistoryHeadroom = 96 << 20
+	// headroomPerHistoryPath is the headroom for each znode that has previous versions, which takes several objects.
+	headroomPerHistoryPath = 1 << 10
 	// heapPollInterval is how often the heap size is sampled.
 	heapPollInterval = time.Second
 )
 
 // paceGC adjusts the garbage collector to the heap size. A small heap is collected rarely, and a large heap is allowed
 // little garbage. Setting GOGC in the environment disables the adjustment.
-func paceGC(ctx context.Context, historyBytes func() int64) {
+func paceGC(ctx context.Context, extraHeadroom func() int64) {
 	if os.Getenv("GOGC") != "" {
 		return
 	}
@@ -34,7 +35,7 @@ func paceGC(ctx context.Context, historyBytes func() int64) {
 	for {
 		rtmetrics.Read(live)
 		heap := live[0].Value.Uint64()
-		pace := gcPercent(heap) + int(uint64(min(2*historyBytes(), maxHistoryHeadroom))*100/max(heap, heapHeadroom))
+		pace := gcPercent(heap) + int(uint64(extraHeadroom())*100/max(heap, heapHeadroom))
 		// Ignore changes of up to 10 percent, because SetGCPercent briefly stops the world.
 		if pace > set*11/10 || pace < set*9/10 {
 			debug.SetGCPercent(pace)
@@ -48,12 +49,14 @@ func paceGC(ctx context.Context, historyBytes func() int64) {
 	}
 }
 
-// historyBytes returns the size of the previous versions of znodes, or 0 if the member has no state yet.
-func (m *member) historyBytes() int64 {
-	if s, err := m.node.State(); err == nil {
-		return s.Versions.Bytes()
+// historyHeadroom returns how many more bytes of garbage the history allows. Every collection has to mark the previous
+// versions, so collections must become rarer for a request to cost the same.
+func (m *member) historyHeadroom() int64 {
+	s, err := m.node.State()
+	if err != nil {
+		return 0
 	}
-	return 0
+	return min(2*s.Versions.Bytes()+headroomPerHistoryPath*int64(s.Versions.Paths()), maxHistoryHeadroom)
 }
 
 // gcPercent returns the GOGC value for a live heap of the given size in bytes.

@@ -181,7 +181,7 @@ func openBenchMember(b *testing.B) *member {
 	if _, err := m.node.Linearizable(ctx); err != nil {
 		b.Fatal(err)
 	}
-	m.wg.Go(func() { paceGC(m.ctx, m.historyBytes) })
+	m.wg.Go(func() { paceGC(m.ctx, m.historyHeadroom) })
 	return m
 }
 

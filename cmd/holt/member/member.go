@@ -132,7 +132,7 @@ func (m *member) serve() error {
 	defer signal.Stop(signals)
 	served := make(chan error, 1)
 	go func() { served <- m.server.Serve(m.listener) }()
-	m.wg.Go(func() { paceGC(m.ctx, m.historyBytes) })
+	m.wg.Go(func() { paceGC(m.ctx, m.historyHeadroom) })
 	m.watchCertificates()
 	m.wg.Go(func() { m.warnOfLimits(m.ctx) })
 	m.wg.Go(func() { m.warnOfQuotas(m.ctx) })
