@@ -27,6 +27,7 @@ type Sessions struct {
 type keyEntry struct {
 	key   SessionKey
 	owner Owner
+	live  *Session // nil if the session has ended
 }
 
 type ephemeral struct {
@@ -73,10 +74,8 @@ func (s *Sessions) Get(o Owner) *Session {
 
 // ByKey returns the live session with the key k, or nil.
 func (s *Sessions) ByKey(k SessionKey) *Session {
-	if found, ok := s.keys.Get(keyEntry{key: k}); ok {
-		return s.Get(found.owner)
-	}
-	return nil
+	found, _ := s.keys.Get(keyEntry{key: k})
+	return found.live
 }
 
 // Ended returns the tombstone of session o. It returns nil if the session is alive, never existed or ended too long
@@ -143,7 +142,7 @@ func (s *Sessions) WatchesAt(p Path) iter.Seq[*Watch] {
 
 func (s *Sessions) open(n *Session) {
 	s.live.Set(n)
-	s.keys.Set(keyEntry{n.Key, n.Owner})
+	s.keys.Set(keyEntry{n.Key, n.Owner, n})
 	s.size += n.size()
 	s.sum += n.hash()
 }
@@ -153,6 +152,7 @@ func (s *Sessions) update(n *Session) {
 	if old, ok := s.live.Set(n); ok {
 		s.sum -= old.hash()
 	}
+	s.keys.Set(keyEntry{n.Key, n.Owner, n})
 	s.sum += n.hash()
 }
 
@@ -166,7 +166,7 @@ func (s *Sessions) end(t *Tombstone) {
 }
 
 func (s *Sessions) addTombstone(t *Tombstone) {
-	s.keys.Set(keyEntry{t.Key, t.Owner})
+	s.keys.Set(keyEntry{key: t.Key, owner: t.Owner})
 	s.ended.Set(t)
 	s.tombstones = append(s.tombstones, t)
 	s.sum += t.hash()

@@ -231,8 +231,9 @@ func TestSessionsAreBounded(t *testing.T) {
 	var k SessionKey
 	for i := range Owner(MaxSessions - 1) {
 		k[0], k[1], k[2] = byte(i>>16), byte(i>>8), byte(i)
-		s.live.Load(&Session{Key: k, Owner: i + 1, Timeout: 1000})
-		s.keys.Load(keyEntry{k, i + 1})
+		live := &Session{Key: k, Owner: i + 1, Timeout: 1000}
+		s.live.Load(live)
+		s.keys.Load(keyEntry{k, i + 1, live})
 	}
 	r.zxid = MaxSessions
 	r.open("ann")

@@ -244,6 +244,13 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				if s.Digest() != m.reloaded.Digest() || s.Versions.Bytes() > m.settings.HistoryBytes {
 					t.Fatalf("step %d: digests %s and %s; %d of %d bytes", step, s.Digest(), m.reloaded.Digest(), s.Versions.Bytes(), m.settings.HistoryBytes)
 				}
+				paths := 0
+				for _, pool := range m.subject.versionIndex.pools {
+					paths += pool.Len()
+				}
+				if got, reloaded := s.Versions.Paths(), m.reloaded.State().Versions.Paths(); got != paths || reloaded != paths {
+					t.Fatalf("step %d: %d and %d paths have versions, want %d", step, got, reloaded, paths)
+				}
 				for range 4 {
 					m.checkRead(s)
 				}
