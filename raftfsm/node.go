@@ -314,13 +314,19 @@ func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, erro
 // succeeds or is rejected independently. An error applies to all of them: either none was applied, or the outcome of
 // all is unknown. The Validate method of command.Command limits their number.
 func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
-	results, err := n.propose(ctx, &command.Command{Txns: txns})
+	return n.ProposeAllUntil(ctx, txns, nil)
+}
+
+// ProposeAllUntil is like ProposeAll, but also stops waiting when timeUp is closed. Many writes can share that channel,
+// which is much cheaper than a context with a timeout for each.
+func (n *Node) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	results, err := n.propose(ctx, &command.Command{Txns: txns}, timeUp)
 	n.counts.wrote(results, err, len(txns))
 	return results, err
 }
 
 // propose proposes a command and waits for its outcome.
-func (n *Node) propose(ctx context.Context, cmd *command.Command) ([]*znode.Result, error) {
+func (n *Node) propose(ctx context.Context, cmd *command.Command, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	if n.ctx.Err() != nil {
 		return nil, command.ErrShuttingDown
 	}
@@ -333,6 +339,8 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command) ([]*znode.Resu
 	select {
 	case o = <-p.done:
 	case <-ctx.Done():
+		o = n.proposals.abandon(p, command.ErrNoLeader)
+	case <-timeUp:
 		o = n.proposals.abandon(p, command.ErrNoLeader)
 	case <-n.stop:
 		o = n.proposals.abandon(p, command.ErrShuttingDown)

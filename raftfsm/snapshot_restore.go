@@ -184,7 +184,7 @@ func (r *restore) step(s command.RestoreStep) (znode.Zxid, error) {
 }
 
 func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zxid, error) {
-	results, err := r.node.propose(ctx, &command.Command{Restore: s})
+	results, err := r.node.propose(ctx, &command.Command{Restore: s}, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -246,7 +246,9 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				}
 				paths := 0
 				for _, pool := range m.subject.versionIndex.pools {
-					paths += pool.Len()
+					if pool != nil {
+						paths += pool.Len()
+					}
 				}
 				if got, reloaded := s.Versions.Paths(), m.reloaded.State().Versions.Paths(); got != paths || reloaded != paths {
 					t.Fatalf("step %d: %d and %d paths have versions, want %d", step, got, reloaded, paths)

@@ -31,10 +31,10 @@ func (c *Caller) Client() limits.ClientID {
 // proposeAdmitted proposes transactions once the backlog of writes has room for their cost. Because the backlog is
 // short, renewals and the writes of other clients never wait long for it. A patient caller waits until ctx ends, and any
 // other is rejected early.
-func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.Txn, patient bool) ([]*znode.Result, error) {
+func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.Txn, patient bool, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	first := &txns[0].Ops[0]
 	if c.Claim == nil || first.Kind == znode.CloseSession { // Ending a session relieves the member, and happens only once.
-		return s.proposer.ProposeAll(ctx, txns)
+		return s.proposeUntil(ctx, txns, timeUp)
 	}
 	if err := s.admitReplicated(c, first); err != nil {
 		return nil, err
@@ -44,11 +44,19 @@ func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.T
 		return nil, err
 	}
 	defer write.Finish()
-	results, err := s.proposer.ProposeAll(ctx, txns)
+	results, err := s.proposeUntil(ctx, txns, timeUp)
 	if err == nil && first.Kind == znode.OpenSession && len(results) > 0 {
 		s.noteSessionUser(c, results[0])
 	}
 	return results, err
+}
+
+// proposeUntil hands transactions to the proposer. timeUp must be nil unless that is a timedProposer.
+func (s *Service) proposeUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	if timeUp == nil {
+		return s.proposer.ProposeAll(ctx, txns)
+	}
+	return s.proposer.(timedProposer).ProposeAllUntil(ctx, txns, timeUp)
 }
 
 // estimateWork returns the probable cost of applying transactions to the current tree. A transaction that is rejected

@@ -45,6 +45,12 @@ type Sessions interface {
 	Touch(key znode.SessionKey)
 }
 
+// timedProposer is an optional extension of Proposer, which package raftfsm implements.
+type timedProposer interface {
+	// ProposeAllUntil is like ProposeAll. Closing timeUp has the same effect as ending ctx.
+	ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error)
+}
+
 // delayingSessions is an optional extension of Sessions, which package sessions implements.
 type delayingSessions interface {
 	// KeepaliveWithin is like Keepalive, but may wait up to delay for other renewals to join this one. Closing

@@ -70,6 +70,7 @@ type Service struct {
 
 	leases         leaseTracker
 	keepaliveTimer sharedTimer
+	writeTimer     sharedTimer
 	subscriptions  subscriptionSet
 	renewalLane    renewalLane
 	census         sessionCensus

@@ -2,7 +2,6 @@ package service
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"holt/raftfsm/command"
@@ -43,23 +42,4 @@ func renewalDelay(pause, timeout time.Duration) time.Duration {
 		return 0
 	}
 	return min(pause/10, timeout/50, maxRenewalDelay).Truncate(maxRenewalDelay / 8)
-}
-
-// sharedTimer times many waits of the same length. It is much cheaper than a context with a timeout for each.
-type sharedTimer struct {
-	mu      sync.Mutex // guards the fields below
-	started time.Time
-	expired chan struct{}
-}
-
-// after returns a channel that is closed after d, or up to 2 % earlier. All calls must pass the same d.
-func (t *sharedTimer) after(d time.Duration) <-chan struct{} {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.expired == nil || time.Since(t.started) > d/50 {
-		expired := make(chan struct{})
-		time.AfterFunc(d, func() { close(expired) })
-		t.started, t.expired = time.Now(), expired
-	}
-	return t.expired
 }

@@ -187,9 +187,15 @@ func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, pati
 		}
 	}
 	s.reduceIdentities(txns)
-	ctx, cancel := context.WithTimeout(ctx, s.settings.WriteWait)
-	defer cancel()
-	results, err := s.proposeAdmitted(ctx, c, txns, patient)
+	var timeUp <-chan struct{}
+	if _, timed := s.proposer.(timedProposer); timed && !patient { // Only a patient write can wait long for admission.
+		timeUp = s.writeTimer.after(s.settings.WriteWait)
+	} else {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, s.settings.WriteWait)
+		defer cancel()
+	}
+	results, err := s.proposeAdmitted(ctx, c, txns, patient, timeUp)
 	if err == nil && (len(results) != len(txns) || slices.Contains(results, nil)) {
 		return nil, command.ErrUnknown // A faulty Proposer must not cause a panic after a write that may be applied.
 	}
