@@ -32,7 +32,7 @@ type logSize struct {
 	limit   int64 // bytes; SnapshotBytes unless configured
 	due     func()
 	state   func() int64      // returns the approximate size of the state in bytes
-	wrote   func(bytes int64) // is told the size of each applied batch; may be nil
+	wrote   func(bytes int64) // is called with the size of each applied batch; may be nil
 	entries int64
 	bytes   int64
 	base    int64 // the size of the state when the count began
