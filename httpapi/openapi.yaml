@@ -3862,14 +3862,18 @@ components:
         `return=minimal` omits the `Znode-*` headers and adds `Vary: Prefer`. The status, the body and the other headers
         are unchanged. `wait=<seconds>` is equivalent to the `wait` parameter, with a maximum of 300. Other preferences
         are ignored.
+
+        The `Znode-*` headers are declared as required, so do not send `return=minimal` from a client that enforces this.
       schema: {type: string}
-      example: return=minimal, wait=30
+      example: wait=30
     ZnodeWritePrefer:
       name: Prefer
       in: header
       description: |
         `return=minimal` omits the `Znode-*` headers and adds `Vary: Prefer`. The status, the other headers and the body,
         which contains the stat, are unchanged. Other preferences are ignored.
+
+        The `Znode-*` headers are declared as required, so do not send `return=minimal` from a client that enforces this.
       schema: {type: string}
       example: return=minimal
     rows:
@@ -4142,47 +4146,58 @@ components:
     ZnodeVersion:
       description: |
         The number of changes to the znode's data. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeCversion:
       description: |
         The number of changes to the znode's children. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeAversion:
       description: |
         The number of changes to the znode's ACL. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeCzxid:
       description: |
         The zxid that created the znode. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeMzxid:
       description: |
         The zxid that last changed the data. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodePzxid:
       description: |
         The zxid that last changed the children. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeCtime:
       description: |
         The creation time, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeMtime:
       description: |
         The time at which the data last changed, in Unix milliseconds. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeEphemeralOwner:
       description: |
         The public name of the session that owns the znode, or empty if the znode is not ephemeral. It is omitted
-        only with `Prefer: return=minimal`.
+        only with `Prefer: return=minimal`. The header is not marked as required, because generated clients reject an
+        empty required header.
       schema: {type: string}
     ZnodeDataLength:
       description: |
         The length of the data in bytes. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: 0}
     ZnodeNumChildren:
       description: |
         The number of children. It is omitted only with `Prefer: return=minimal`.
+      required: true
       schema: {type: integer, minimum: -1}
   responses:
     NotModified:
