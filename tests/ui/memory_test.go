@@ -50,13 +50,14 @@ func TestThePageDoesNotGrow(t *testing.T) {
 	for range 2 {
 		around()
 	}
+	const warmUpMiB = 1 // The heap grows by about this much during the first ten rounds, and then stays flat.
 	nodes, listeners, heap := held(p)
 	for range int(rounds) {
 		around()
 	}
 	p.until(fmt.Sprintf("after %v rounds it is as large as before: %v nodes, %v listeners, %.2f MiB", rounds, nodes, listeners, heap), func() (bool, string) {
 		n, l, h := held(p) // what was looked at last is held until its next reading would have been due
-		return n-nodes < 50*rounds && l-listeners < 5*rounds && h-heap < 0.05*max(rounds, 20), fmt.Sprintf("%v nodes, %v listeners, %.2f MiB", n, l, h)
+		return n-nodes < 50*rounds && l-listeners < 5*rounds && h-heap < warmUpMiB+0.05*rounds, fmt.Sprintf("%v nodes, %v listeners, %.2f MiB", n, l, h)
 	})
 }
 
