@@ -39,7 +39,7 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	start, space := time.Now(), &s.progress.space
 	defer space.written.Store(0)
 	pace := &pacer{progress: s.progress, overdue: s.overdue, index: s.view.index, resumed: start}
-	if err := writePacedSnapshot(meteredWriter{sink, &space.written}, s.view, pace); err != nil {
+	if err := writePacedSnapshot(countingWriter{sink, &space.written}, s.view, pace); err != nil {
 		return errors.Join(fmt.Errorf("writing a snapshot: %w", err), sink.Cancel())
 	}
 	s.log.Info("wrote a snapshot", "zxid", s.view.state.Zxid, "znodes", s.view.state.Tree.Len(), "took", time.Since(start).String())

@@ -24,15 +24,15 @@ func (s *snapshotSpace) needed(stateBytes int64) uint64 {
 	return uint64(max(next+max(next-latest.file, 0)-s.written.Load(), 0))
 }
 
-// meteredWriter adds the number of bytes that are written to w to a counter that other goroutines may read.
-type meteredWriter struct {
+// countingWriter adds the number of bytes that are written to w to a counter that other goroutines may read.
+type countingWriter struct {
 	w     io.Writer
 	bytes *atomic.Int64
 }
 
-func (m meteredWriter) Write(p []byte) (int, error) {
-	n, err := m.w.Write(p)
-	m.bytes.Add(int64(n))
+func (c countingWriter) Write(p []byte) (int, error) {
+	n, err := c.w.Write(p)
+	c.bytes.Add(int64(n))
 	return n, err
 }
 

@@ -31,20 +31,9 @@ type compressor struct {
 	inRaw   bool
 }
 
-// countingWriter counts the bytes that are written to w.
-type countingWriter struct {
-	w     io.Writer
-	bytes int
-}
-
-func (c *countingWriter) Write(p []byte) (int, error) {
-	c.bytes += len(p)
-	return c.w.Write(p)
-}
-
 func newCompressor(w io.Writer) (c *compressor, err error) {
-	c = &compressor{out: countingWriter{w: w}, left: compressionSample}
-	c.encoder, err = zstd.NewWriter(&c.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	c = &compressor{out: countingWriter{w, new(atomic.Int64)}, left: compressionSample}
+	c.encoder, err = zstd.NewWriter(c.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
 	return c, err
 }
 
@@ -67,21 +56,23 @@ func (c *compressor) Write(p []byte) (written int, err error) {
 
 // nextSection starts the next sample or raw frame.
 func (c *compressor) nextSection() error {
-	if !c.inRaw && c.out.bytes <= compressionSample*2/3 {
-		c.left, c.raw, c.out.bytes = compressionSample, 0, 0
+	if !c.inRaw && c.out.bytes.Load() <= compressionSample*2/3 {
+		c.left, c.raw = compressionSample, 0
+		c.out.bytes.Store(0)
 		return nil
 	}
 	if err := c.Close(); err != nil {
 		return err
 	}
 	if c.inRaw = !c.inRaw; !c.inRaw {
-		c.left, c.out.bytes = compressionSample, 0
-		c.encoder.Reset(&c.out)
+		c.left = compressionSample
+		c.out.bytes.Store(0)
+		c.encoder.Reset(c.out)
 		return nil
 	}
 	c.raw = min(max(4*c.raw, compressionSample), maxRawBytes)
 	c.left = c.raw
-	_, err := io.WriteString(&c.out, rawFrameHeader)
+	_, err := io.WriteString(c.out, rawFrameHeader)
 	return err
 }
 

@@ -75,6 +75,9 @@ func TestBeforeTheDiskIsFullOnlyDeletesAreTaken(t *testing.T) {
 	if m.Pid != pid || m.Ended() {
 		t.Error("the member did not recover by itself")
 	}
+	if m.Log.Has("client exceeded a quota") {
+		t.Error("the member blamed a client for its full disk")
+	}
 	if _, err := c.Get(t.Context(), "/fill0", client.Linearizable); !errors.Is(err, client.NoNode) {
 		t.Errorf("the deleted znode: %v, want no_node", err)
 	}
