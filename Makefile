@@ -22,11 +22,13 @@ HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
 # detector needs a second compilation.
 ALIKE = CGO_ENABLED=0 GOFLAGS='-trimpath -buildvcs=false -gcflags=all=-dwarf=false -ldflags=-w'
 TEST = $(ALIKE) go test -vet=off
+# GATE leaves out the tests marked //holt:long. See tests/tier.
+GATE = $(ALIKE) $(CURDIR)/tests/tier test
 RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-.PHONY: long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
+.PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
 .PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build:
@@ -49,13 +51,19 @@ steady:
 
 # Runs the same tests at full size. Each part prints what it adds and can be run separately.
 test-long: install
-	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-race long-seeds long-day long-page long-dist long-clients
+	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-packages long-race long-seeds long-day long-page long-dist long-clients
 	$(MAKE) long-zookeeper
 
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install"
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
+
+# Covers every package that no other long target runs in full, so that a new package needs no entry here.
+long-packages:
+	@echo "$@: all tests of the remaining packages, at full size"
+	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/docker|/overload|/ui|/zookeeper)?$$')
+	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
 	@echo "$@: the web UI in all 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
@@ -104,8 +112,8 @@ page:
 	node web/codemirror/build.js --check
 
 unit:
-	$(ROOMY) $(TEST) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
-	$(ROOMY) $(TEST) -run='$(UNRACED)' ./sessions ./raftfsm/guard
+	$(ROOMY) $(GATE) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
+	$(ROOMY) $(GATE) -run='$(UNRACED)' ./sessions ./raftfsm/guard
 	cd tests/peers && $(TEST) ./...
 
 race:
@@ -115,7 +123,7 @@ race:
 
 # Tests the built binary as processes, in containers and in a browser.
 blackbox:
-	$(TEST) -count=1 -p=2 -timeout=40m ./tests/...
+	$(GATE) -count=1 -p=2 -timeout=40m ./tests/...
 
 # Runs only the container tests of blackbox, which use a private Docker engine. Requires root.
 docker:
