@@ -145,7 +145,7 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// raftConfig returns the configuration for hashicorp/raft. DESIGN.md explains the choices.
+// raftConfig returns the configuration for hashicorp/raft. docs/design/raft-library.md explains the choices.
 func (n *Node) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
 	c.LocalID = raft.ServerID(n.cfg.Name)

@@ -18,7 +18,7 @@ const (
 
 var errMalformedAppend = errors.New("malformed append")
 
-// encodeAppend appends the payload of a kindAppend frame to b. DESIGN.md gives the format.
+// encodeAppend appends the payload of a kindAppend frame to b. docs/design/format-peer.md gives the format.
 func encodeAppend(b []byte, req *raft.AppendEntriesRequest) []byte {
 	for _, v := range [...]uint64{
 		uint64(len(req.Entries)), req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex,

@@ -40,14 +40,24 @@ func TestAnchorsAreNamedAsOnGitHub(t *testing.T) {
 	}
 }
 
+// allPages returns the paths of the README, the manual and the design documents.
+func allPages(t *testing.T) []string {
+	t.Helper()
+	var pages []string
+	for _, pattern := range []string{"README.md", "raftfsm/DESIGN.md", "docs/*.md", "docs/design/*.md"} {
+		matches, err := filepath.Glob(filepath.Join(bin.Root, pattern))
+		if err != nil || len(matches) == 0 {
+			t.Fatalf("Glob(%q) = %q, %v, want at least one page", pattern, matches, err)
+		}
+		pages = append(pages, matches...)
+	}
+	return pages
+}
+
 // Every link to a heading, in the same page or in another, leads to one that is there.
 func TestTheLinksToHeadingsLeadSomewhere(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	checked := 0
-	for _, page := range append(pages, filepath.Join(bin.Root, "README.md"), filepath.Join(bin.Root, "raftfsm", "DESIGN.md")) {
+	for _, page := range allPages(t) {
 		from, err := filepath.Rel(bin.Root, page)
 		if err != nil {
 			t.Fatal(err)

@@ -190,14 +190,9 @@ func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
 
 // Every relative link in the manual points to an existing file.
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
-	pages, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
-	if err != nil || len(pages) < 10 {
-		t.Fatalf("%d pages, %v", len(pages), err)
-	}
-	pages = append(pages, filepath.Join(bin.Root, "README.md"), filepath.Join(bin.Root, "raftfsm", "DESIGN.md"))
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
-	readme := readFile(t, "README.md")
-	for _, page := range pages {
+	readme, design := readFile(t, "README.md"), readFile(t, "raftfsm/DESIGN.md")
+	for _, page := range allPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
@@ -210,8 +205,12 @@ func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 				t.Errorf("%s links to %s: %v", filepath.Base(page), m[1], err)
 			}
 		}
-		if name := filepath.Base(page); filepath.Base(filepath.Dir(page)) == "docs" && !strings.Contains(readme, "(docs/"+name+")") {
+		dir, name := filepath.Base(filepath.Dir(page)), filepath.Base(page)
+		if dir == "docs" && !strings.Contains(readme, "(docs/"+name+")") {
 			t.Errorf("the README does not lead to docs/%s", name)
+		}
+		if filepath.Dir(page) == filepath.Join(bin.Root, "docs", "design") && !strings.Contains(design, "(../docs/design/"+name+")") {
+			t.Errorf("DESIGN.md does not link to docs/design/%s", name)
 		}
 	}
 }

@@ -10,12 +10,12 @@ import (
 	"holt/tests/tour"
 )
 
-// DESIGN.md shows a record as it is written.
+// The example in docs/design/format-journal.md matches the record that the journal writes.
 func TestTheRecordInTheDesign(t *testing.T) {
 	entry := &raft.Log{Index: 7, Term: 2, Data: []byte("blue"), AppendedAt: time.Unix(1700000000, 5)}
 	b, _ := makeRecord(nil, position{at: 4096, sum: 0x01020304}, []*raft.Log{entry})
 	got := b[:recordHead+entryHead+len(entry.Data)]
-	if want := tour.Hex(t, "../DESIGN.md", "record"); !bytes.Equal(got, want) {
+	if want := tour.Hex(t, "../../docs/design/format-journal.md", "record"); !bytes.Equal(got, want) {
 		t.Errorf("it is % x, not % x", got, want)
 	}
 }

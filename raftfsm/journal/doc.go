@@ -19,8 +19,8 @@
 //
 // # File layout
 //
-// The file consists of 4 KiB blocks: the marks, followed by a ring of records. Each append is one record. DESIGN.md
-// gives the exact format.
+// The file consists of 4 KiB blocks: the marks, followed by a ring of records. Each append is one record.
+// docs/design/format-journal.md gives the exact format.
 //
 // A position counts all bytes ever written to the ring and never decreases; modulo the capacity it is an offset in the
 // ring. Each record contains its own position, and its checksum is chained to that of the previous record.

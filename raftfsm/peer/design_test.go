@@ -21,14 +21,14 @@ func TestTheHandshakeInTheDesignIsWhatIsSent(t *testing.T) {
 	got := bytes.Join([][]byte{
 		said, challenge, proofOf(secret, roleDialer, said, challenge), v, proofOf(secret, roleListener, said, challenge, v),
 	}, nil)
-	if want := tour.Hex(t, "../DESIGN.md", "handshake"); !bytes.Equal(got, want) {
+	if want := tour.Hex(t, "../../docs/design/format-peer.md", "handshake"); !bytes.Equal(got, want) {
 		t.Errorf("sent is\n%s\nshown is\n%s", hex.Dump(got), hex.Dump(want))
 	}
 }
 
 func TestTheFramesInTheDesignAreWhatIsSent(t *testing.T) {
 	got := appendFrame(appendFrame(nil, 1, 4, nil), 1, responseOK, []byte{7, 0xac, 2, 0})
-	if want := tour.Hex(t, "../DESIGN.md", "frames"); !bytes.Equal(got, want) {
+	if want := tour.Hex(t, "../../docs/design/format-peer.md", "frames"); !bytes.Equal(got, want) {
 		t.Errorf("sent is\n%s\nshown is\n%s", hex.Dump(got), hex.Dump(want))
 	}
 }

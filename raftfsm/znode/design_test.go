@@ -13,7 +13,7 @@ func TestTheStateInTheDesignIsWhatIsWritten(t *testing.T) {
 	m.SetRules(SecondRules)
 	m.Advance(1700000000000, 2)
 	m.Apply(&Txn{Ops: []Op{PutOp(MustPath("/colour"), "blue")}})
-	if got, want := encode(t, m.State()), tour.Hex(t, "../DESIGN.md", "state"); !bytes.Equal(got, want) {
+	if got, want := encode(t, m.State()), tour.Hex(t, "../../docs/design/format-snapshot.md", "state"); !bytes.Equal(got, want) {
 		t.Errorf("written is\n%s\nshown is\n%s", hex.Dump(got), hex.Dump(want))
 	}
 }
