@@ -3,6 +3,7 @@ package znode
 import (
 	"encoding/binary"
 	"math/bits"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 )
@@ -104,7 +105,7 @@ type trail struct {
 	forgot  Moment // the set of children is unknown before this moment
 	quiet   uint8  // the number of further changes after which the znode is no longer quiet
 
-	// These fields are set if cost is not 0.
+	// These fields are set only if cost is not 0. Other trails may be shared by znodes with different paths.
 	path string // a copy of the path that does not share memory with any data
 	hash uint64 // the result of trailHash
 }
@@ -155,8 +156,18 @@ func (n *Znode) setTrail(t *trail, space *trailSpace) {
 		space.extra = *n.extra
 	}
 	space.trail, space.extra.trail, n.extra = *t, &space.trail, &space.extra
-	if t.cost() > 0 {
-		space.trail.hash = n.computeTrailHash()
+	if t.cost() == 0 {
+		space.trail.path, space.trail.hash = "", 0
+		return
+	}
+	space.trail.bindTo(n)
+	space.trail.hash = n.computeTrailHash()
+}
+
+// bindTo records that t belongs to the path of n.
+func (t *trail) bindTo(n *Znode) {
+	if t.path == "" {
+		t.path = strings.Clone(n.Path().String())
 	}
 }
 

@@ -208,9 +208,7 @@ func (t *trail) advance(n *Znode, s stamp, since Moment) (before stamp) {
 // addRevision adds n, which the change s produced, to t. No trail may exceed the share of one pool.
 func (m *Machine) addRevision(t *trail, n *Znode, s stamp) {
 	t.earlier.push(&revision{n.retained(), s})
-	if t.path == "" {
-		t.path = strings.Clone(n.Path().String())
-	}
+	t.bindTo(n)
 	for t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
 	}

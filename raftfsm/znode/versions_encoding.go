@@ -1,9 +1,6 @@
 package znode
 
-import (
-	"math"
-	"strings"
-)
+import "math"
 
 // sectionVersions is the tag of versionsSection, and the prefix of the hashes of versions.
 const sectionVersions = 12
@@ -188,7 +185,7 @@ func (d *versionsDecoder) versions() {
 // trail reads a trail and attaches it to n.
 func (d *versionsDecoder) trail(n *Znode, deleted bool) {
 	p := n.Path()
-	t := trail{last: d.stamp(p), born: d.moment(), forgot: d.moment(), quiet: uint8(d.count(KeptVersions)), path: strings.Clone(p.String())}
+	t := trail{last: d.stamp(p), born: d.moment(), forgot: d.moment(), quiet: uint8(d.count(KeptVersions))}
 	var previous Moment
 	for count := d.num(); count > 0 && d.bad == nil; count-- {
 		s := d.stamp(p)

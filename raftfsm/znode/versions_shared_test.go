@@ -1,0 +1,70 @@
+package znode
+
+import (
+	"bytes"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+// sharedTrailSetups leave /a and /bbbb with equal trails that have no revisions, so that a snapshot stores the trail once.
+var sharedTrailSetups = map[string]func(*rig){
+	"an import with preserved times": func(r *rig) {
+		var ops []Op
+		for _, p := range []string{"/a", "/bbbb"} {
+			op := LoadOp(path(p), "imported", Persistent, 0, false)
+			op.Preserved = &Preserved{Version: 3, Ctime: 5, Mtime: 7}
+			ops = append(ops, op)
+		}
+		r.at(1000).do(ops...)
+	},
+	"one transaction that deletes in two directories": func(r *rig) {
+		r.do(createWith("/a", "first"), createWith("/bbbb", "first"), create("/a/x"), create("/bbbb/x"))
+		r.do(remove("/a/x"), remove("/bbbb/x"))
+		settings := r.Settings()
+		r.SetSettings(Settings{HistoryBytes: 1}) // This evicts both deletions.
+		r.SetSettings(settings)
+	},
+}
+
+func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
+	value := strings.Repeat("x", 1000)
+	followUps := map[string]func(*rig){
+		"eviction": func(r *rig) {
+			r.do(set("/bbbb", "second"))
+			for i := range 200 {
+				r.at(r.Now() + BusyGrace).do(put(fmt.Sprint("/other-", i%20), value))
+			}
+		},
+		"erasure": func(r *rig) {
+			r.do(set("/bbbb", "second"))
+			if erased := r.do(EraseHistoryOp(path("/bbbb"), true)).Ops[0].Deleted; erased != 1 {
+				r.Errorf("%d values were erased, want 1", erased)
+			}
+		},
+		"a deletion that is evicted": func(r *rig) {
+			r.do(remove("/bbbb"))
+			r.SetSettings(Settings{HistoryBytes: 1})
+		},
+	}
+	for setupName, setup := range sharedTrailSetups {
+		for followUpName, followUp := range followUps {
+			t.Run(setupName+", then "+followUpName, func(t *testing.T) {
+				running := newVersionsRig(t, Settings{HistoryBytes: 20_000})
+				setup(running)
+				restarted := &rig{t, FromState(decode(t, running.encoded()))}
+				if restarted.tree.Get(path("/a")).trail() != restarted.tree.Get(path("/bbbb")).trail() {
+					t.Fatal("the znodes do not share a trail")
+				}
+				if p := restarted.tree.Get(path("/bbbb")).trail().path; p != "" {
+					t.Fatalf("the shared trail has the path %q", p)
+				}
+				followUp(running)
+				followUp(restarted)
+				if !bytes.Equal(running.encoded(), restarted.encoded()) || running.versions.bytes != restarted.versions.bytes {
+					t.Error("the restarted machine has a different history")
+				}
+			})
+		}
+	}
+}
