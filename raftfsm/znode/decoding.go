@@ -25,7 +25,7 @@ var ErrLaterFormat = fmt.Errorf("%w for this version of holt", ErrCorruptState)
 var residue = crc32.Checksum(make([]byte, 4), castagnoli)
 
 // DecodeState reads a state written by Encode and consumes r to the end. It validates everything, including the
-// checksum, the paths, their order, that every znode has a parent, and that every child count is correct. An error
+// checksum, the digest, the paths, their order, that every znode has a parent, and that every child count is correct. An error
 // either wraps ErrCorruptState or comes from r.
 func DecodeState(r io.Reader) (*State, error) { return decodeState(r, math.MaxInt64) }
 
@@ -141,7 +141,32 @@ func (d *decoder) state() (*State, error) {
 	if err := d.linkEphemerals(); err != nil {
 		return nil, err
 	}
-	return s, d.end()
+	if d.version < formatDigest {
+		return s, d.end()
+	}
+	stored, err := d.digest()
+	if err != nil {
+		return nil, err
+	}
+	if err := d.end(); err != nil {
+		return nil, err
+	}
+	if s.Digest() != stored {
+		return nil, corrupt("the contents have the digest %s, but the state that was saved had %s", s.Digest(), stored)
+	}
+	return s, nil
+}
+
+// digest reads the digest section.
+func (d *decoder) digest() (Digest, error) {
+	if err := d.section(sectionDigest); err != nil {
+		return 0, err
+	}
+	b, err := d.bytes(8)
+	if err != nil {
+		return 0, err
+	}
+	return Digest(binary.LittleEndian.Uint64(b)), nil
 }
 
 func (d *decoder) head() error {

@@ -17,7 +17,8 @@ func (d *decoder) rules(s *State) error {
 		return corrupt("the history contains ACLs, which rules version %d does not support", rules)
 	case rules > uint64(NewestRules):
 		return fmt.Errorf("%w: rules version %d is newer than the supported version %d", ErrLaterFormat, rules, NewestRules)
-	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels), (rules >= uint64(SeventhRules)) != (d.version >= formatOptional):
+	case (rules >= uint64(SixthRules)) != (d.version >= formatLabels), (rules >= uint64(SeventhRules)) != (d.version >= formatOptional),
+		(rules >= uint64(EighthRules)) != (d.version >= formatDigest):
 		return corrupt("rules version %d does not match format version %d", rules, d.version)
 	}
 	s.Rules = Rules(rules)

@@ -20,6 +20,7 @@ import (
 //	restored   the zxid of the last restore (since version 4)
 //	rules      the rules in force and the retained spent watches (since version 5)
 //	optional   any number of the optionalSections (since version 8)
+//	digest     the Digest of the state as a little-endian u64 (since version 9)
 //	end        the little-endian CRC32C of all preceding bytes
 //
 // Numbers are uvarints. Equal states encode to equal bytes on every member. Version 3 also added containers and TTLs,
@@ -27,7 +28,8 @@ import (
 // lowest version from 3 upwards that can represent the state; see formatVersion.
 const (
 	stateMagic     = "holtstate"
-	stateVersion   = 8
+	stateVersion   = 9
+	formatDigest   = 9
 	formatOptional = 8
 	formatLabels   = 7
 	formatACLs     = 6
@@ -43,6 +45,7 @@ const (
 	sectionOutcomes = 5
 	sectionRestored = 6
 	sectionRules    = 7
+	sectionDigest   = 255
 
 	// bufferBytes is the size of the read buffer. The data of any znode fits in it.
 	bufferBytes = 2 * MaxDataBytes
@@ -64,8 +67,10 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Encode writes the state to w.
+// Encode writes the state to w, and verifies it on the way. If the state is damaged, the error wraps ErrDamagedState and
+// the output is incomplete, so that no decoder accepts it.
 func (s *State) Encode(w io.Writer) error {
+	v := verifier{state: s}
 	e := &encoder{crc: crc32.New(castagnoli)}
 	e.w = bufio.NewWriterSize(io.MultiWriter(w, e.crc), writeBufferBytes)
 	e.str(stateMagic)
@@ -79,6 +84,7 @@ func (s *State) Encode(w io.Writer) error {
 		if e.node(n); e.err != nil {
 			return e.err
 		}
+		v.znode(n)
 	}
 	e.sessions(s.Sessions, s.formatVersion() >= formatLabels)
 	e.history(&s.History)
@@ -92,6 +98,13 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	if s.formatVersion() >= formatOptional {
 		e.optionalSections(s)
+	}
+	// The parts are verified after they were read, so that damage cannot slip in between the two.
+	if err := v.finish(); err != nil {
+		return err
+	}
+	if s.formatVersion() >= formatDigest {
+		e.write(binary.LittleEndian.AppendUint64([]byte{sectionDigest}, uint64(s.Digest())))
 	}
 	e.byte(sectionEnd)
 	if e.err == nil {
@@ -107,6 +120,8 @@ func (s *State) Encode(w io.Writer) error {
 // upgrade.
 func (s *State) formatVersion() byte {
 	switch {
+	case s.Rules >= EighthRules:
+		return formatDigest
 	case s.Rules >= SeventhRules:
 		return formatOptional
 	case s.Rules >= SixthRules:

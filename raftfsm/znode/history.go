@@ -2,6 +2,7 @@ package znode
 
 import (
 	"encoding/binary"
+	"hash/crc32"
 	"iter"
 	"slices"
 	"sort"
@@ -44,6 +45,7 @@ type chunk struct {
 	records    int
 	spending   int // number of records that spent one-shot watches
 	b          []byte
+	crc        uint32 // the CRC32C of b
 	seekPoints []seekPoint
 }
 
@@ -88,7 +90,7 @@ func (c *chunk) reindex() {
 			c.spending++
 		}
 	}
-	c.b = whole.b
+	c.b, c.crc = whole.b, crc32.Checksum(whole.b, castagnoli)
 }
 
 // Floor returns the zxid after which the history is complete.
@@ -142,6 +144,7 @@ func (h *History) add(r *Record) {
 	t.addSeekPoint()
 	before := len(t.b)
 	t.b = r.encode(t.b, t.last)
+	t.crc = crc32.Update(t.crc, castagnoli, t.b[before:])
 	t.last = r.Zxid
 	t.records++
 	if r.spends() {

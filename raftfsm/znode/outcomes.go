@@ -3,6 +3,8 @@ package znode
 import (
 	"iter"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // Outcomes holds the results of recent transactions that had an idempotency key, oldest first. An Outcomes value is
@@ -15,7 +17,8 @@ type Outcomes struct {
 	tail  []byte   // the open chunk; append-only, so the bytes visible to older copies never change
 	start int      // offset of the oldest outcome in the first chunk
 	count int
-	bytes int // total size of the stored outcomes
+	bytes int    // total size of the stored outcomes
+	sum   uint64 // sum of the hashes of their encodings
 }
 
 // outcomePos locates an outcome by its chunk number, counted since the index was built, and its offset in that chunk.
@@ -126,6 +129,7 @@ func (o *Outcomes) add(one outcome, x *outcomeIndex) {
 	x.byKey[one.key] = outcomePos{x.first + uint32(len(o.full)), uint32(before)}
 	o.count++
 	o.bytes += len(o.tail) - before
+	o.sum += xxhash.Sum64(o.tail[before:])
 }
 
 // oldest returns the oldest outcome.
@@ -144,6 +148,7 @@ func (o *Outcomes) dropOldest(x *outcomeIndex) {
 	next := len(b) - len(rest)
 	o.count--
 	o.bytes -= next - o.start
+	o.sum -= xxhash.Sum64(b[o.start:next])
 	if o.start = next; len(rest) > 0 {
 		return
 	}

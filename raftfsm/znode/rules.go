@@ -21,9 +21,11 @@ const (
 	SixthRules
 	// SeventhRules add every kind of op after SetACL, and the parts of the state that are stored in optional sections.
 	SeventhRules
+	// EighthRules are those of cluster version 9. States are stored with their digest.
+	EighthRules
 
 	// NewestRules are the newest rules that this version of holt supports.
-	NewestRules = SeventhRules
+	NewestRules = EighthRules
 )
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
