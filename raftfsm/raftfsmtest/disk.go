@@ -3,6 +3,7 @@ package raftfsmtest
 import (
 	"encoding/binary"
 	"io/fs"
+	"maps"
 	"math"
 	"math/rand/v2"
 	"sync"
@@ -17,14 +18,19 @@ import (
 
 // Disk is the simulated storage for a member's log, vote and journal. A write is durable when it returns. Unsynced
 // writes survive a process crash, but a power loss discards them unless a later write has made them durable. The log is
-// a separate file, so a write to the stable store does not sync it. A Disk is safe for concurrent use.
+// a separate file, so a write to the stable store does not sync it.
+//
+// A Disk syncs as often as a data directory does: once for an append to the journal, and twice for every other write,
+// which is a bbolt transaction. As in bbolt, transactions run one at a time. A Disk is safe for concurrent use.
 type Disk struct {
 	journal journaltest.File
+	writer  chan struct{} // held during a transaction; waiting for a mutex would stop the virtual clock
 
 	mu            sync.Mutex // guards the fields below
 	visible       *records   // the state that reads see, including the page cache
 	durable       *records   // the state that survives a power loss
 	unsynced      unsynced
+	syncs         int
 	syncDelay     time.Duration
 	appendDelay   time.Duration // see SlowAppends
 	snapshotDelay time.Duration // see SlowSnapshots
@@ -39,6 +45,7 @@ type unsynced map[bool][]func(*records)
 
 func newDisk(journalBytes uint64) *Disk {
 	d := &Disk{visible: newRecords(), durable: newRecords(), unsynced: make(unsynced), free: math.MaxUint64}
+	d.writer = make(chan struct{}, 1)
 	if err := journal.Make(&d.journal, [journal.IDBytes]byte{}, journalBytes); err != nil {
 		panic(err) // an in-memory file cannot fail
 	}
@@ -58,6 +65,25 @@ func (d *Disk) Slow(each time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.syncDelay = each
+}
+
+// Syncs returns the number of syncs that have been started on the disk, excluding those of snapshots.
+func (d *Disk) Syncs() int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.syncs
+}
+
+// awaitSync counts one sync and waits for as long as it takes. A crashed member does not sync.
+func (d *Disk) awaitSync() {
+	d.mu.Lock()
+	var delay time.Duration
+	if !d.frozen {
+		d.syncs++
+		delay = d.syncDelay
+	}
+	d.mu.Unlock()
+	time.Sleep(delay)
 }
 
 // SlowSnapshots makes it take this long to finish writing a snapshot. Zero removes the delay.
@@ -111,21 +137,21 @@ func (d *Disk) thaw() {
 // goroutines end quietly.
 var ErrNoSpace = &fs.PathError{Op: "write", Path: "log", Err: syscall.ENOSPC}
 
-// write applies a change and syncs it after the configured delay. If the member is killed during the delay, the change
-// is written but not synced.
+// write applies a change as bbolt commits a transaction: it syncs the new pages, and then writes and syncs the meta page
+// that refers to them. If the member is killed during the first sync, the change is lost. If it is killed during the
+// second, the change is written but not synced.
 func (d *Disk) write(log bool, do func(*records)) error {
-	d.mu.Lock()
-	slow, crashed := d.syncDelay, d.frozen
-	d.mu.Unlock()
-	if slow > 0 {
-		time.Sleep(slow)
-	}
+	d.writer <- struct{}{}
+	defer func() { <-d.writer }()
+	d.awaitSync()
+	crashed := d.isFrozen()
+	d.awaitSync()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if log && d.broken != nil && !d.frozen {
 		return d.broken
 	}
-	if !crashed { // a write that started after the crash never reaches the disk
+	if !crashed {
 		do(d.visible)
 		d.unsynced[log] = append(d.unsynced[log], do)
 	}
@@ -193,8 +219,16 @@ func (d *Disk) DeleteRange(lo, hi uint64) error {
 
 // Set stores a value in the stable store.
 func (d *Disk) Set(key, val []byte) error {
-	kept := append([]byte{}, val...)
-	return d.write(false, func(r *records) { r.conf[string(key)] = kept })
+	return d.SetAll(map[string][]byte{string(key): val})
+}
+
+// SetAll stores several values in the stable store in one transaction.
+func (d *Disk) SetAll(values map[string][]byte) error {
+	kept := make(map[string][]byte, len(values))
+	for key, val := range values {
+		kept[key] = append([]byte{}, val...)
+	}
+	return d.write(false, func(r *records) { maps.Copy(r.conf, kept) })
 }
 
 // SetUint64 stores a number in the stable store.

@@ -59,6 +59,9 @@ func (m *mounted) SyncTo(end uint64) error { return m.failIfCrashed(m.Log.SyncTo
 // DeleteRange deletes the entries from lo to hi inclusive.
 func (m *mounted) DeleteRange(lo, hi uint64) error { return m.failIfCrashed(m.Log.DeleteRange(lo, hi)) }
 
+// SetAll stores several values in the stable store in one transaction.
+func (m *mounted) SetAll(values map[string][]byte) error { return m.disk.SetAll(values) }
+
 // journalFile is the journal file on a Disk. It is subject to the disk's delays and faults.
 type journalFile struct {
 	*journaltest.File
@@ -87,12 +90,7 @@ func (f journalFile) WriteAt(p []byte, at int64) (int, error) {
 // Sync makes earlier writes durable. If the process has crashed by then, Sync does nothing, and no other member can
 // observe its result.
 func (f journalFile) Sync() error {
-	f.disk.mu.Lock()
-	slow := f.disk.syncDelay
-	f.disk.mu.Unlock()
-	if slow > 0 {
-		time.Sleep(slow)
-	}
+	f.disk.awaitSync()
 	f.disk.mu.Lock()
 	defer f.disk.mu.Unlock()
 	if f.disk.frozen {
