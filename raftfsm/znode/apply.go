@@ -146,7 +146,7 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 	p := op.Path.Parent()
 	missing := []Path{p}
 	above := m.tree.Get(p.Parent())
-	for ; above == nil; above = m.tree.Get(p.Parent()) {
+	for ; above == nil && !p.IsRoot(); above = m.tree.Get(p.Parent()) {
 		p = p.Parent()
 		missing = append(missing, p)
 	}

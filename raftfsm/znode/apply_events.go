@@ -55,6 +55,7 @@ func (m *Machine) recordHistory(z Zxid) {
 	} else {
 		slices.SortFunc(r.Told, compareTold)
 		m.history.add(r)
+		m.history.trim(m.retention.eventBytes, m.retention.eventRecords)
 	}
 	if m.rules >= SecondRules && m.history.floor > before.floor {
 		m.keepSpent(&before, r)

@@ -51,7 +51,7 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 		return exceeded(ReserveLimit, Root)
 	}
 	t := m.mutableSessions()
-	t.evictTombstones(m.now - TombstoneTime)
+	t.evictTombstones(m.now-TombstoneTime, m.retention.tombstones)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z}
 	if m.rules >= SixthRules { // Older snapshot formats cannot store a label.
 		s.Label = op.Session.Label.clone()
@@ -96,7 +96,7 @@ func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 	m.appendEvent(Event{Type: SessionEnded, Cause: so.Reason})
 	m.endedSession = s.Owner
 	t.end(&Tombstone{Key: s.Key, Owner: s.Owner, Reason: so.Reason, Zxid: z, Time: m.now})
-	t.evictTombstones(m.now - TombstoneTime)
+	t.evictTombstones(m.now-TombstoneTime, m.retention.tombstones)
 	delete(m.usage, s.Owner)
 	return OpResult{Session: s}
 }

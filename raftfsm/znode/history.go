@@ -133,7 +133,7 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 	}, true
 }
 
-// add appends a copy of r and evicts old records if necessary.
+// add appends a copy of r.
 func (h *History) add(r *Record) {
 	if h.tail.records >= chunkRecords || len(h.tail.b) >= chunkBytes {
 		h.full = append(h.full, h.tail)
@@ -152,7 +152,6 @@ func (h *History) add(r *Record) {
 	}
 	h.records++
 	h.bytes += len(t.b) - before
-	h.trim()
 }
 
 // resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.
@@ -160,9 +159,12 @@ func (h *History) resetTo(z Zxid) {
 	*h = History{floor: z, tail: chunk{base: z, last: z}, restored: h.restored}
 }
 
-// trim evicts the oldest chunks until the history is within its limits.
-func (h *History) trim() {
-	for h.bytes > MaxHistoryBytes || h.records > MaxHistoryRecords {
+// trim evicts the oldest chunks until the history is within both limits.
+func (h *History) trim(bytes, records int) {
+	for range len(h.full) + 1 {
+		if h.bytes <= bytes && h.records <= records {
+			return
+		}
 		c := h.tail
 		if len(h.full) > 0 {
 			c, h.full = h.full[0], h.full[1:]

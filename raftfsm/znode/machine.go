@@ -9,28 +9,30 @@ import (
 // Machine is the mutable replicated state. Only one goroutine may use it; readers use the immutable values returned by
 // State.
 type Machine struct {
-	tree     *Tree
-	sessions *Sessions
-	history  History
-	zxid     Zxid
-	time     int64 // time of the last transaction that changed the state
-	now      int64 // time of the next transaction; never less than time
-	term     uint64
-	rules    Rules
-	settings Settings
-	overage  int64 // by how much the state exceeded QuotaBytes when that was set; it shrinks with the state
-	quotas   Quotas
-	charges  quotaCharges // reusable buffer
-	policies *Policies
-	accounts *Accounts
+	tree      *Tree
+	sessions  *Sessions
+	history   History
+	zxid      Zxid
+	time      int64 // time of the last transaction that changed the state
+	now       int64 // time of the next transaction; never less than time
+	term      uint64
+	rules     Rules
+	settings  Settings
+	overage   int64 // by how much the state exceeded QuotaBytes when that was set; it shrinks with the state
+	quotas    Quotas
+	charges   quotaCharges // reusable buffer
+	policies  *Policies
+	accounts  *Accounts
+	retention retention
 
-	versions     Versions
-	versionIndex versionIndex
-	outcomes     Outcomes
-	index        outcomeIndex
-	sessionsView *Sessions // the copy shared with the last State; nil once it is stale
-	usage        map[Owner]*sessionUsage
-	fired        uint64 // watch notifications since the machine was created; not replicated
+	versions      Versions
+	versionIndex  versionIndex
+	outcomes      Outcomes
+	index         outcomeIndex
+	sessionsView  *Sessions // the copy shared with the last State; nil once it is stale
+	usage         map[Owner]*sessionUsage
+	fired         uint64 // watch notifications since the machine was created; not replicated
+	versionFaults int    // see VersionFaults
 
 	// The remaining fields describe the current transaction.
 	caller       acl.Who
@@ -81,6 +83,19 @@ type State struct {
 	overage int64 // see Machine
 }
 
+// retention holds the limits beyond which a machine evicts. Every member uses defaultRetention, and tests lower it.
+type retention struct {
+	eventBytes, eventRecords int
+	outcomes, outcomeBytes   int
+	tombstones               int
+}
+
+var defaultRetention = retention{
+	eventBytes: MaxHistoryBytes, eventRecords: MaxHistoryRecords,
+	outcomes: MaxOutcomes, outcomeBytes: MaxOutcomeBytes,
+	tombstones: MaxTombstones,
+}
+
 // change is an undo record: new replaced old. old is nil for a create, and new is nil for a delete.
 type change struct {
 	new, old *Znode
@@ -89,7 +104,7 @@ type change struct {
 
 // NewMachine returns a machine at zxid 0 whose tree contains only the root.
 func NewMachine() *Machine {
-	m := &Machine{tree: newTree(), sessions: newSessions(), usage: make(map[Owner]*sessionUsage)}
+	m := &Machine{tree: newTree(), sessions: newSessions(), usage: make(map[Owner]*sessionUsage), retention: defaultRetention}
 	m.index = m.outcomes.index()
 	return m
 }
@@ -100,7 +115,7 @@ func FromState(s *State) *Machine {
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
 		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
-		policies: s.Policies, accounts: s.Accounts,
+		policies: s.Policies, accounts: s.Accounts, retention: defaultRetention,
 	}
 	m.index = m.outcomes.index()
 	m.adoptVersions(s)

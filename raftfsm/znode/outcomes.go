@@ -163,7 +163,7 @@ func (o *Outcomes) dropOldest(x *outcomeIndex) {
 
 // trim evicts the oldest outcomes until both limits are met.
 func (o *Outcomes) trim(count, bytes int, x *outcomeIndex) {
-	for o.count > count || o.bytes > bytes {
+	for o.count > 0 && (o.count > count || o.bytes > bytes) {
 		o.dropOldest(x)
 	}
 }

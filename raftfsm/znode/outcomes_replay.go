@@ -35,7 +35,7 @@ func (m *Machine) storeOutcome(txn *Txn, r *Result) {
 			break
 		}
 	}
-	m.outcomes.trim(MaxOutcomes, MaxOutcomeBytes, &m.index)
+	m.outcomes.trim(m.retention.outcomes, m.retention.outcomeBytes, &m.index)
 	m.dirty = true
 }
 

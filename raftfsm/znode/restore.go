@@ -48,7 +48,7 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 		ended = append(ended, n)
 		table.addTombstone(&Tombstone{Key: n.Key, Owner: n.Owner, Reason: Killed, Zxid: z, Time: now})
 	}
-	table.evictTombstones(now - TombstoneTime)
+	table.evictTombstones(now-TombstoneTime, m.retention.tombstones)
 	m.resetTxn()
 	clear(m.undo)
 	m.tree, m.sessions, m.sessionsView, m.usage = tree, table, nil, make(map[Owner]*sessionUsage)

@@ -172,9 +172,9 @@ func (s *Sessions) addTombstone(t *Tombstone) {
 	s.sum += t.hash()
 }
 
-// evictTombstones drops the tombstones older than before, and the oldest tombstones in excess of MaxTombstones.
-func (s *Sessions) evictTombstones(before int64) {
-	for len(s.tombstones) > 0 && (s.tombstones[0].Time < before || len(s.tombstones) > MaxTombstones) {
+// evictTombstones drops the tombstones older than before, and the oldest tombstones in excess of limit.
+func (s *Sessions) evictTombstones(before int64, limit int) {
+	for len(s.tombstones) > 0 && (s.tombstones[0].Time < before || len(s.tombstones) > limit) {
 		t := s.tombstones[0]
 		s.tombstones = s.tombstones[1:]
 		s.ended.Delete(t)

@@ -5,8 +5,6 @@ import (
 	"strings"
 
 	"github.com/tidwall/btree"
-
-	"holt/raftfsm/acl"
 )
 
 // versionIndex holds what the machine derives from the trails. It is not part of the state.
@@ -64,6 +62,11 @@ func (m *Machine) adjustVersions() {
 		m.evictVersions()
 		return
 	}
+	m.discardVersions()
+}
+
+// discardVersions removes all previous versions, and starts an empty history if the settings ask for one.
+func (m *Machine) discardVersions() {
 	m.tree = m.tree.withoutTrails()
 	m.resetVersions()
 }
@@ -147,7 +150,7 @@ func (m *Machine) recordChange(c change, s stamp) {
 	if !saturated || oldCost > 0 { // Otherwise the new revision would be dropped at once.
 		m.addRevision(&t, old, before)
 	}
-	for saturated && t.cost() > oldCost {
+	for saturated && t.earlier.count > 0 && t.cost() > oldCost {
 		m.noteEvicted(Path{t.path}, t.dropOldest(1))
 	}
 	m.attachTrail(n, &t, c.space)
@@ -209,7 +212,7 @@ func (t *trail) advance(n *Znode, s stamp, since Moment) (before stamp) {
 func (m *Machine) addRevision(t *trail, n *Znode, s stamp) {
 	t.earlier.push(&revision{n.retained(), s})
 	t.bindTo(n)
-	for t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
+	for t.earlier.count > 0 && t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))
 	}
 }
@@ -273,24 +276,17 @@ func (v *Versions) add(n *Znode, sign int) {
 }
 
 // evictVersions evicts previous versions until they fit their budget.
+//
+// If a step frees nothing, the index disagrees with the trails. Looping or panicking would stop every member at the same
+// entry, and again after each restart, so the machine discards all previous versions instead.
 func (m *Machine) evictVersions() {
 	for budget := m.historyBudget(); m.versions.Bytes() > budget; {
-		largest := slices.Index(m.versions.bytes[:], slices.Max(m.versions.bytes[:]))
-		key, _ := m.versionIndex.pools[largest].Min()
-		path := Path{key.path}
-		n := m.versions.latest(m.tree, path)
-		t := *n.trail()
-		switch surplus := t.surplus(); {
-		case surplus > 0:
-			m.noteEvicted(path, t.dropOldest(surplus))
-			m.replaceTrail(n, &t)
-		case t.last.deleted:
-			m.noteEvicted(path, t.last.at)
-			m.versions.deleted.znodes.delete(n.sortKey())
-			m.reindex(n, nil)
-		default:
-			m.noteEvicted(path, t.dropOldest(t.earlier.count))
-			m.replaceTrail(n, &t)
+		before := m.versions.Bytes()
+		m.evictFromLargestPool()
+		if m.versions.Bytes() >= before {
+			m.versionFaults++
+			m.discardVersions()
+			return
 		}
 	}
 	for _, e := range m.versionIndex.evicted {
@@ -304,6 +300,34 @@ func (m *Machine) evictVersions() {
 	clear(m.versionIndex.evicted)
 	m.versionIndex.evicted = m.versionIndex.evicted[:0]
 }
+
+// evictFromLargestPool evicts some or all revisions of the first trail in the pool that holds the most bytes.
+func (m *Machine) evictFromLargestPool() {
+	largest := slices.Index(m.versions.bytes[:], slices.Max(m.versions.bytes[:]))
+	key, _ := m.versionIndex.pools[largest].Min()
+	path := Path{key.path}
+	n := m.versions.latest(m.tree, path)
+	if n == nil {
+		return
+	}
+	t := *n.trail()
+	switch surplus := t.surplus(); {
+	case surplus > 0:
+		m.noteEvicted(path, t.dropOldest(surplus))
+		m.replaceTrail(n, &t)
+	case t.last.deleted:
+		m.noteEvicted(path, t.last.at)
+		m.versions.deleted.znodes.delete(n.sortKey())
+		m.reindex(n, nil)
+	default:
+		m.noteEvicted(path, t.dropOldest(t.earlier.count))
+		m.replaceTrail(n, &t)
+	}
+}
+
+// VersionFaults returns how often the machine has discarded the previous versions because they were inconsistent. Any
+// value other than 0 indicates a bug or faulty memory.
+func (m *Machine) VersionFaults() int { return m.versionFaults }
 
 // noteEvicted notes that a deletion of p has been evicted, unless at is zero.
 func (m *Machine) noteEvicted(p Path, at Moment) {
@@ -326,99 +350,4 @@ func (v *Versions) latest(tree *Tree, p Path) *Znode {
 		return nil
 	}
 	return v.deleted.Get(p)
-}
-
-// EraseHistoryOp returns an op that erases the data of the previous versions of p and, if recursive is set, of its
-// descendants, whether they exist or were deleted. OpResult.Deleted is the number of values erased. The op must be alone
-// in its transaction, and requires SeventhRules.
-func EraseHistoryOp(p Path, recursive bool) Op {
-	return Op{Kind: EraseHistory, Path: p, Recursive: recursive}
-}
-
-// eraseHistory checks an EraseHistoryOp and selects its znodes, which recordVersions then changes. The caller needs the
-// admin permission on the op's path and on each of those znodes. For a deleted znode, its last ACL decides.
-func (m *Machine) eraseHistory(op *Op) (result OpResult) {
-	if m.rules < SeventhRules {
-		return refused(BadArguments, op.Path, nil) // The proposer should have checked the rules.
-	}
-	top := m.versions.latest(m.tree, op.Path)
-	if r, denied := m.denyErase(op.Path, top); denied {
-		return r
-	}
-	var selected []*Znode
-	for _, p := range m.pathsWithVersions(op) {
-		n := m.versions.latest(m.tree, p)
-		values := n.erasableValues()
-		if values == 0 {
-			continue
-		}
-		if r, denied := m.denyErase(p, n); denied {
-			r.Path, r.Denial.Path = op.Path, op.Path // The caller may not be allowed to learn the name.
-			return r
-		}
-		selected = append(selected, n)
-		result.Deleted += values
-	}
-	if top == nil && selected == nil && m.tree.Get(op.Path) == nil {
-		return refused(NoNode, op.Path, nil)
-	}
-	m.erasing, m.dirty = selected, selected != nil
-	return result
-}
-
-func (m *Machine) denyErase(p Path, n *Znode) (r OpResult, denied bool) {
-	if n == nil {
-		return m.denyByPolicy(p, acl.Admin)
-	}
-	return m.deny(n, acl.Admin)
-}
-
-// pathsWithVersions returns the paths that op covers and that may have previous versions. It scans the pools rather
-// than the subtree, so that the budget bounds its time.
-func (m *Machine) pathsWithVersions(op *Op) (paths []Path) {
-	switch {
-	case !m.versions.Enabled():
-	case op.Recursive:
-		for _, pool := range m.versionIndex.pools {
-			pool.Scan(func(key evictionKey) bool {
-				if covers(op.Path, Path{key.path}) {
-					paths = append(paths, Path{key.path})
-				}
-				return true
-			})
-		}
-	case m.versions.latest(m.tree, op.Path) != nil:
-		paths = append(paths, op.Path)
-	}
-	return paths
-}
-
-// holdsOldValue reports whether r has data other than the current data of n, which an ACL change leaves in place.
-func (r *revision) holdsOldValue(n *Znode) bool {
-	old := &r.znode
-	return old.Data() != "" && (old.czxid != n.czxid || old.version != n.version || old.Data() != n.Data())
-}
-
-func (n *Znode) erasableValues() (count int) {
-	for r := range n.trail().earlier.all() {
-		if r.holdsOldValue(n) {
-			count++
-		}
-	}
-	return count
-}
-
-// erase removes the old values from the trail of n, and records the erasure as a change.
-func (m *Machine) erase(n *Znode, s stamp) {
-	t := *n.trail()
-	t.earlier = revisionList{}
-	for r := range n.trail().earlier.all() {
-		if r.holdsOldValue(n) {
-			r.znode.text, r.erased = t.path, true
-		}
-		t.earlier.push(&r)
-	}
-	s.kind, s.deleted = EraseHistory, t.last.deleted
-	m.addRevision(&t, n, t.advance(n, s, m.versions.since))
-	m.replaceTrail(n, &t)
 }

@@ -68,3 +68,22 @@ func TestZnodesThatShareATrailKeepSeparateHistories(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEvictionThatFreesNothingDiscardsTheHistory(t *testing.T) {
+	for _, wrongPath := range []string{"/", "/missing"} {
+		r := newVersionsRig(t, Settings{HistoryBytes: 20_000})
+		r.do(createWith("/a", "first"))
+		r.do(set("/a", "second"))
+		r.versionIndex.pools[busyPool].Set(evictionKey{path: wrongPath})
+		for i := range 100 {
+			r.at(r.Now() + BusyGrace).do(put(fmt.Sprint("/other-", i%20), strings.Repeat("x", 1000)))
+		}
+		if r.VersionFaults() != 1 || r.versions.since.Zxid == 0 || r.versions.Bytes() == 0 {
+			t.Errorf("with %s in the index: %d faults, and %d bytes of history since zxid %d; want one fault and a new history",
+				wrongPath, r.VersionFaults(), r.versions.Bytes(), r.versions.since.Zxid)
+		}
+		if got := decode(t, r.encoded()).Tree.Get(path("/a")).Data(); got != "second" {
+			t.Errorf("/a holds %q, want %q", got, "second")
+		}
+	}
+}

@@ -1,0 +1,85 @@
+package znode
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// terminationArguments names, for each function with a loop that is neither a range nor a counter, the quantity that
+// every iteration reduces. An endless loop in Apply stops all members at the same entry, and again after each restart.
+var terminationArguments = map[string]string{
+	"apply.go createParents":               "the depth of the path",
+	"apply_acl.go newEvent":                "the depth of the path",
+	"apply_events.go fireRecursiveWatches": "the depth of the path",
+	"btree.go at":                          "the height of the node",
+	"btree.go countUpTo":                   "the height of the node",
+	"btree.go get":                         "the height of the node",
+	"btree.go search":                      "the interval, which is halved",
+	"btree.go ascend":                      "the remaining children",
+	"btree_leaf.go find":                   "the remaining tags",
+	"btree_leaf.go search":                 "the interval, which is halved",
+	"decoding_sessions.go chunk":           "the bytes left to read, of which each iteration reads at least one",
+	"history.go After":                     "the remaining bytes; a record has at least three",
+	"outcomes.go all":                      "the remaining bytes; an outcome has at least 32",
+	"outcomes.go index":                    "the remaining bytes; an outcome has at least 32",
+	"outcomes.go trim":                     "the number of outcomes",
+	"path.go checkPath":                    "the remaining names",
+	"policy.go Nearest":                    "the depth of the path",
+	"quota_apply.go addUpwards":            "the depth of the path",
+	"result.go refuse":                     "the number of missing results",
+	"session_table.go evictTombstones":     "the number of tombstones",
+	"versions_apply.go addRevision":        "the number of revisions",
+	"versions_apply.go evictVersions":      "the size of the versions, which the loop checks",
+	"versions_apply.go recordChange":       "the number of revisions",
+	"versions_list.go records":             "the remaining bytes; a record has at least recordPrefixBytes",
+	"versions_read.go read":                "the depth of the path; the root always has a timeline",
+	"versions_read.go visit":               "the remaining changes; the last one is never erased",
+	"watch_spent.go spent":                 "the remaining bytes; a record has at least three",
+}
+
+// isCounter reports whether a loop counts up or down by one towards a bound.
+func isCounter(loop *ast.ForStmt) bool {
+	_, counts := loop.Post.(*ast.IncDecStmt)
+	_, compares := loop.Cond.(*ast.BinaryExpr)
+	return counts && compares
+}
+
+func TestEveryLoopHasATerminationArgument(t *testing.T) {
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := map[string]bool{}
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var function string
+		for node := range ast.Preorder(file) {
+			switch node := node.(type) {
+			case *ast.FuncDecl:
+				function = name + " " + node.Name.Name
+			case *ast.ForStmt:
+				found[function] = found[function] || !isCounter(node)
+			}
+		}
+	}
+	for function, needsArgument := range found {
+		if needsArgument && terminationArguments[function] == "" {
+			t.Errorf("%s has a loop that is missing from terminationArguments", function)
+		}
+	}
+	for function := range terminationArguments {
+		if !found[function] {
+			t.Errorf("terminationArguments lists %s, which has no such loop", function)
+		}
+	}
+}
