@@ -128,10 +128,10 @@ func (l *listing) estimateBytes(remaining int) int {
 // equivalent value of after.
 func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 	if l.offset == 0 {
-		return v.Tree.Rank(path, max(l.after, justBefore(l.prefix)))
+		return v.Unchecked().Tree.Rank(path, max(l.after, justBefore(l.prefix)))
 	}
 	at := min(l.offset, children)
-	if n := v.Tree.Nth(path, at-1); n != nil {
+	if n := v.Unchecked().Tree.Nth(path, at-1); n != nil {
 		l.after = n.Name()
 	}
 	return at
@@ -140,7 +140,7 @@ func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 // in yields the requested children, without applying the limit.
 func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
-		for n := range v.Tree.Children(path, max(l.after, justBefore(l.prefix))) {
+		for n := range v.Unchecked().Tree.Children(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
 			}

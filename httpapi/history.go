@@ -54,7 +54,7 @@ func (a *API) getHistory(req *request) error {
 	req.setZxid(v.Zxid)
 	w := req.begin(http.StatusOK)
 	defer w.free()
-	since := v.Versions.Since()
+	since := v.VersionsSince()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())
 	w.b = strconv.AppendUint(append(w.b, `,"since":{"zxid":`...), uint64(since.Zxid), 10)
 	w.b = strconv.AppendInt(append(w.b, `,"time":`...), since.Time, 10)
@@ -149,7 +149,8 @@ func (req *request) readPast(path znode.Path, scope znode.Scope) (n *znode.Znode
 	if err != nil {
 		return nil, v, err
 	}
-	return v.Tree.Get(path), v, nil
+	n, err = v.Get(path)
+	return n, v, err
 }
 
 // readPastZnode is readZnode for a request with the parameter at. It counts as a tree read, because it visits the

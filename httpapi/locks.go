@@ -117,14 +117,14 @@ func (req *request) parseLockRequest() (lr *lockRequest, s service.View, err err
 	// A session that this member knows needs no separate renewal, because the proposal that follows renews it.
 	s, err = req.current()
 	if err == nil {
-		lr.session = s.Sessions.ByKey(*req.caller.Session)
+		lr.session = s.OwnSession()
 	}
 	if lr.session == nil {
 		if lr.session, s, err = req.findSession(service.SessionRef{Key: req.caller.Session}); err != nil {
 			return nil, s, err
 		}
 	}
-	if s.Rules < znode.ThirdRules {
+	if s.Rules() < znode.ThirdRules {
 		return nil, s, newProblem(wire.Behind,
 			"locks are unavailable until every member is known to support them, which takes a moment after a start or an upgrade")
 	}

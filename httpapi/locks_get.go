@@ -34,7 +34,7 @@ func (a *API) getLock(req *request) error {
 	if same {
 		return req.notModified()
 	}
-	q := a.lockQueueAt(s.State, n.Path())
+	q := a.lockQueueAt(s.Unchecked(), n.Path())
 	w := req.begin(http.StatusOK)
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), n.Path().String())
@@ -58,8 +58,8 @@ func (w *streamedResponse) appendLockEntries(s service.View, lock znode.Path, q 
 		if !w.comma(inArray) {
 			return
 		}
-		n := s.Tree.Get(lock.Child(p.Name))
-		w.b = appendLockEntry(w.b, n, s.Sessions.Get(n.Owner()), p, s.Can(n, acl.Read))
+		n := s.Unchecked().Tree.Get(lock.Child(p.Name))
+		w.b = appendLockEntry(w.b, n, s.Session(n.Owner()), p, s.Can(n, acl.Read))
 		written++
 		inArray++
 	}

@@ -42,17 +42,17 @@ func (a *API) currentLockQueue(c *service.Caller, lock znode.Path) (service.View
 	if err != nil {
 		return s, nil, err
 	}
-	if isLargeLock(s.Tree.Get(lock)) {
+	if isLargeLock(s.Unchecked().Tree.Get(lock)) {
 		// Requests take turns and read the state when it is their turn, so that the cached queue only moves forward. In a
 		// burst, each would otherwise have to undo the entries that were added while it waited for the cache.
-		turn := &a.locks.queues.get(s.State, lock).turn
+		turn := &a.locks.queues.get(s.Unchecked(), lock).turn
 		turn.Lock()
 		defer turn.Unlock()
 		if s, err = a.service.Current(c); err != nil {
 			return s, nil, err
 		}
 	}
-	return s, a.lockQueueAt(s.State, lock), nil
+	return s, a.lockQueueAt(s.Unchecked(), lock), nil
 }
 
 // lockQueueAt returns the queue of a lock exactly as it is in state s. The caller must not modify the queue.
@@ -76,7 +76,7 @@ func (a *API) lockQueueAt(s *znode.State, lock znode.Path) *queue.Queue {
 	default:
 		// A concurrent request has already advanced the cache beyond s. Only a later state has the history to go back.
 		if latest, err := a.service.Current(nil); err == nil && latest.Zxid >= c.pzxid {
-			q = patchLockQueue(c.queue, s, n, &latest.History, pzxid, c.pzxid)
+			q = patchLockQueue(c.queue, s, n, &latest.Unchecked().History, pzxid, c.pzxid)
 		}
 	}
 	if q == nil {

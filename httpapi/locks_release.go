@@ -116,12 +116,12 @@ const noEntryCode = znode.BadArguments
 // releaseOps returns at least one op for a release, and the result that the ops have in state s. A holder has more than
 // one entry only until an entry that was rejected as conflicting has been deleted.
 func (a *API) releaseOps(lr *lockRequest, token znode.Zxid, s service.View) (ops []znode.Op, expected znode.Code) {
-	entries := a.lockQueueAt(s.State, lr.lock).OwnedBy(uint64(lr.session.Owner), lr.holder)
+	entries := a.lockQueueAt(s.Unchecked(), lr.lock).OwnedBy(uint64(lr.session.Owner), lr.holder)
 	if len(entries) == 0 {
 		return []znode.Op{znode.DeleteOp(znode.Root)}, noEntryCode
 	}
 	for _, entry := range entries {
-		if n := s.Tree.Get(lr.lock.Child(entry.Name)); token == 0 || n.Czxid() == token {
+		if n := s.Unchecked().Tree.Get(lr.lock.Child(entry.Name)); token == 0 || n.Czxid() == token {
 			ops = append(ops, deleteByCzxid(n.Path(), n.Czxid()))
 		}
 	}

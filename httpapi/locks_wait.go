@@ -101,7 +101,7 @@ func (req *request) lockStatus(lr *lockRequest) (status lockStatus, err error) {
 
 // existsWithCzxid reports whether the znode exists and was created at the given zxid.
 func existsWithCzxid(s service.View, p znode.Path, czxid znode.Zxid) bool {
-	n := s.Tree.Get(p)
+	n := s.Unchecked().Tree.Get(p)
 	return n != nil && n.Czxid() == czxid
 }
 

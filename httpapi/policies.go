@@ -141,8 +141,7 @@ func wireDenial(d *znode.Denial) *wire.Denial {
 func (req *request) effectivePermissions(path znode.Path, l acl.List) acl.Perms {
 	granted := req.caller.Permissions(l)
 	if v, err := req.current(); err == nil {
-		policy, _ := v.Policies.Nearest(path)
-		granted &= req.caller.Permissions(policy.ACL)
+		granted &= v.PolicyPermissions(path)
 	}
 	return granted
 }

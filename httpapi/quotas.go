@@ -85,7 +85,7 @@ func (a *API) putQuota(req *request) error {
 	}
 	// The write has been applied, so a failure to read the usage must not turn the response into an error.
 	if v, err := req.current(); err == nil {
-		current, _ := v.Quotas.Get(path)
+		current, _ := v.Unchecked().Quotas.Get(path)
 		q.Used = current.Used
 	}
 	req.setZxid(res.Zxid)
@@ -139,10 +139,11 @@ func quotaJSON(q znode.Quota) wire.Quota {
 // stateSize returns the size of this member's state, or zeros if the member has not caught up or no limit is in force.
 func (req *request) stateSize() wire.StateSize {
 	v, err := req.current()
-	if err != nil || v.Settings.QuotaBytes == 0 {
+	if err != nil || v.Totals().QuotaBytes == 0 {
 		return wire.StateSize{}
 	}
-	return wire.StateSize{StateBytes: v.LiveBytes(), QuotaBytes: v.Settings.QuotaBytes}
+	totals := v.Totals()
+	return wire.StateSize{StateBytes: totals.StateBytes, QuotaBytes: totals.QuotaBytes}
 }
 
 // backupTooLarge returns the problem for a backup that does not fit within the size limit.

@@ -233,7 +233,7 @@ func (req *request) reserveForReads(ops []znode.Op) error {
 		if err != nil {
 			break
 		}
-		if n := now.Tree.Get(ops[i].Path); n != nil {
+		if n := now.Unchecked().Tree.Get(ops[i].Path); n != nil {
 			result := req.readResultBytes(&ops[i], n)
 			size, data = size+result, data+min(result, max(len(n.Data()), int(n.NumChildren())))
 		}

@@ -148,7 +148,7 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 
 // pollSatisfied reports whether the view satisfies the condition of the long poll.
 func (req *request) pollSatisfied(path znode.Path, s service.View, of aspect) (bool, error) {
-	n := s.Tree.Get(path)
+	n := s.Unchecked().Tree.Get(path)
 	none := req.r.Header["If-None-Match"]
 	if n == nil || len(none) == 0 {
 		return (n == nil) == (len(none) > 0), nil

@@ -40,7 +40,7 @@ func (req *request) readZnode(of aspect) (*znode.Znode, service.View, error) {
 	v, err := req.read()
 	// A caller that may not read the znode must not learn when it changes either.
 	// Under a policy, it must not learn whether the znode exists from the time that the denial takes.
-	if err == nil && req.mayPoll() && (v.Tree.Get(path) != nil || !v.PolicyAllows(path, acl.Read)) {
+	if err == nil && req.mayPoll() && (v.Unchecked().Tree.Get(path) != nil || !v.PolicyAllows(path, acl.Read)) {
 		_, err = of.get(v, path)
 	}
 	if err == nil && req.mayPoll() {

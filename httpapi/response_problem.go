@@ -193,7 +193,7 @@ func (req *request) tooManyZnodes(path znode.Path, res *znode.Result) *problem {
 	if s, err := req.current(); err == nil && !res.Replayed && !s.Guarded() {
 		size := int64(0)
 		req.beginCompute()
-		for range s.Tree.Subtree(path) {
+		for range s.Unchecked().Tree.Subtree(path) {
 			if size++; size%countBatch == 0 {
 				req.yieldCompute()
 			}

@@ -116,10 +116,7 @@ func (a *API) getSession(req *request) error {
 	w.b = a.appendConnection(appendSessionRow(append(w.b, '{'), live, leases), live.Owner)
 	w.b = append(w.b, `,"ephemerals":[`...)
 	n := 0
-	for p := range s.Sessions.Ephemerals(live.Owner) {
-		if !s.CanSeeInSession(sub, p) {
-			continue
-		}
+	for p := range s.Ephemerals(sub, live.Owner) {
 		if !w.comma(n) {
 			break
 		}

@@ -40,7 +40,7 @@ func (a *API) appendConnection(b []byte, owner znode.Owner) []byte {
 // sessionWatches yields the replicated watches of a session, and then those of its connection to this member.
 func (a *API) sessionWatches(v service.View, owner znode.Owner) iter.Seq[*znode.Watch] {
 	return func(yield func(*znode.Watch) bool) {
-		for w := range v.Sessions.Watches(owner) {
+		for w := range v.Unchecked().Sessions.Watches(owner) {
 			if !yield(w) {
 				return
 			}

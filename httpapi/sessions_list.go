@@ -122,7 +122,7 @@ func (l *sessionList) first(n int) ([]sessionRank, error) {
 		slices.SortFunc(page, l.compare)
 		page = page[:min(n, len(page))]
 	}
-	for s := range l.state.Sessions.All(from) {
+	for s := range l.state.Sessions(from) {
 		if !l.matches(s) {
 			continue
 		}
@@ -171,8 +171,8 @@ func (l *sessionList) matches(s *znode.Session) bool {
 	if l.text == nil || l.text.in(s.Label.Name) >= 0 || l.text.in(s.Label.From) >= 0 || l.text.in(s.Owner.String()) >= 0 {
 		return true
 	}
-	for p := range l.state.Sessions.Ephemerals(s.Owner) {
-		if l.text.in(p.String()) >= 0 && l.state.CanSee(p) {
+	for p := range l.state.Ephemerals(service.SessionRef{}, s.Owner) {
+		if l.text.in(p.String()) >= 0 {
 			return true
 		}
 	}
@@ -181,10 +181,7 @@ func (l *sessionList) matches(s *znode.Session) bool {
 
 // visibleEphemerals returns the number of the session's ephemerals that the caller may see, and the paths of the first few.
 func (l *sessionList) visibleEphemerals(o znode.Owner, first int) (n int, paths []string) {
-	for p := range l.state.Sessions.Ephemerals(o) {
-		if !l.state.CanSee(p) {
-			continue
-		}
+	for p := range l.state.Ephemerals(service.SessionRef{}, o) {
 		if n++; n <= first {
 			paths = append(paths, p.String())
 		}
@@ -210,7 +207,7 @@ func (l *sessionList) write(page []sessionRank, next string) error {
 		if leases != nil {
 			its = leases[i : i+1]
 		}
-		w.b = appendSessionRow(append(w.b, '{'), l.state.Sessions.Get(owner), its)
+		w.b = appendSessionRow(append(w.b, '{'), l.state.Session(owner), its)
 		w.b = l.req.api.appendConnection(w.b, owner)
 		if l.holds {
 			w.b = l.appendHolds(w.b, owner)

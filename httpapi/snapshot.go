@@ -37,7 +37,7 @@ func (a *API) getSnapshot(req *request) error {
 	if req.head {
 		return nil
 	}
-	return s.Encode(pieceWriter{req})
+	return s.Unchecked().Encode(pieceWriter{req})
 }
 
 // pieceWriter writes a long response with a new deadline for each piece, so that a slow client can finish but a stalled one

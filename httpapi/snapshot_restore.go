@@ -61,7 +61,7 @@ func (a *API) putSnapshot(req *request) error {
 		switch s, err := a.service.Read(req.r.Context(), &req.caller, service.Linearizable); {
 		case err != nil:
 			return err
-		case s.Tree.Len() > 1:
+		case s.Totals().Znodes > 1:
 			return notEmpty(s)
 		}
 	}
@@ -77,7 +77,7 @@ func (a *API) putSnapshot(req *request) error {
 
 // notEmpty returns the problem for a restore over existing znodes.
 func notEmpty(s service.View) error {
-	return newProblem(wire.NotEmpty, "the tree is not empty (znodes besides the root: "+strconv.Itoa(s.Tree.Len()-1)+
+	return newProblem(wire.NotEmpty, "the tree is not empty (znodes besides the root: "+strconv.Itoa(s.Totals().Znodes-1)+
 		"); use ?replace=true to replace them with the backup and end all sessions").atPath(znode.Root, s.Zxid)
 }
 
@@ -89,7 +89,7 @@ func (req *request) readBackup() (*znode.State, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := current.Settings.DecodeBackup(body)
+	s, err := current.Unchecked().Settings.DecodeBackup(body)
 	switch {
 	case err == nil:
 		err = s.Restorable()
@@ -133,7 +133,7 @@ func (req *request) restore(s *znode.State, replace, withAccess bool) error {
 	if withAccess {
 		restore = req.api.cfg.RestoreWithAccess
 	} else if before, err := req.current(); err == nil {
-		done.KeptAccess = strings.Join(before.AccessParts(), ",")
+		done.KeptAccess = strings.Join(before.Unchecked().AccessParts(), ",")
 	}
 	z, err := restore(ctx, s, replace)
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))

@@ -62,7 +62,7 @@ func (a *API) getWatch(req *request) error {
 
 // requireReadable returns an error if the caller may not read a watched path. It returns nil for a zero View.
 func (w *streamOptions) requireReadable(now service.View) error {
-	if w.skipUnreadable || now.State == nil {
+	if w.skipUnreadable || !now.HasState() {
 		return nil
 	}
 	return now.RequireReadable(w.filter.Paths)
@@ -202,10 +202,10 @@ func (a *API) getSessionEvents(req *request) error {
 
 // sessionEnd returns the tombstone of a stream's session, or nil if it is alive. now must not predate the session.
 func sessionEnd(now service.View, owner znode.Owner) *znode.Tombstone {
-	if owner == 0 || now.Sessions.Get(owner) != nil {
+	if owner == 0 || now.Session(owner) != nil {
 		return nil
 	}
-	if t := now.Sessions.Ended(owner); t != nil {
+	if t := now.EndedSession(owner); t != nil {
 		return t
 	}
 	return &znode.Tombstone{Owner: owner, Reason: znode.Expired} // The tombstone has been evicted.

@@ -27,7 +27,7 @@ func (s *stream) dump(now service.View) error {
 		depth = service.AnyDepth
 	}
 	for _, p := range f.Paths {
-		n := now.Tree.Get(p)
+		n := now.Unchecked().Tree.Get(p)
 		if n == nil || f.Recursive && s.covered(p) {
 			continue
 		}

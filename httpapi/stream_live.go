@@ -154,7 +154,7 @@ func (s *stream) keepsManySpent() bool {
 		return false
 	}
 	n := 0
-	for w := range now.Sessions.Spent(owner) {
+	for w := range now.Unchecked().Sessions.Spent(owner) {
 		if w.Zxid <= s.position {
 			n++
 		}
@@ -254,7 +254,7 @@ func (s *stream) restartLagged() error {
 	if err != nil {
 		return errEnding
 	}
-	if s.position < now.History.Restored() {
+	if s.position < now.RestoredAt() {
 		return s.startFrom(now, resetRestored)
 	}
 	return s.startFrom(now, resetLagged)
@@ -312,7 +312,7 @@ func (s *stream) dataOf(form int) (*znode.State, error) {
 	if err != nil {
 		return nil, errEnding
 	}
-	return now.State, nil
+	return now.Unchecked(), nil
 }
 
 // sendLarge sends a message that counts against MaxStreamBytes. It holds no state while it waits.

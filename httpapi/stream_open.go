@@ -61,7 +61,7 @@ func (req *request) stream(w *streamOptions, now service.View) error {
 }
 
 func (req *request) setStreamHeaders(now service.View) {
-	if now.State == nil {
+	if !now.HasState() {
 		req.setOwnZxid()
 	} else {
 		req.setZxid(now.Zxid)
@@ -85,7 +85,7 @@ func (s *stream) run(now service.View) error {
 	}
 	s.start()
 	w := s.options
-	if now.State == nil || w.resumes && w.since > now.Zxid {
+	if !now.HasState() || w.resumes && w.since > now.Zxid {
 		var err error
 		if now, err = s.awaitPosition(); err != nil {
 			return err
@@ -139,9 +139,9 @@ func (s *stream) resetReason(now service.View) string {
 		return ""
 	case w.lost:
 		return resetHistory
-	case w.since < now.History.Restored():
+	case w.since < now.RestoredAt():
 		return resetRestored
-	case w.since < now.History.Floor():
+	case w.since < now.EventsFloor():
 		return resetHistory
 	case w.since > now.Zxid:
 		return resetRestored
@@ -236,7 +236,7 @@ const resetBytes = 256 << 10
 func (s *stream) reset(now service.View, reason string) error {
 	events, whole := s.provenChanges(now, reason), true
 	if owner := s.options.filter.Session; owner != 0 {
-		events, whole = now.SpentSince(owner, s.position)
+		events, whole = now.Unchecked().SpentSince(owner, s.position)
 	}
 	events = slices.DeleteFunc(events, func(e znode.Event) bool { return !now.CanSee(e.Path) })
 	for {
@@ -277,9 +277,9 @@ func (s *stream) provenChanges(now service.View, reason string) []znode.Event {
 		return nil
 	}
 	for _, p := range f.Paths {
-		n := now.Tree.Get(p)
+		n := now.Unchecked().Tree.Get(p)
 		if n == nil {
-			if up := now.Tree.Get(p.Parent()); up == nil || up.Stat().Pzxid > s.position {
+			if up := now.Unchecked().Tree.Get(p.Parent()); up == nil || up.Stat().Pzxid > s.position {
 				events = append(events, znode.Event{Type: znode.NodeDeleted, Path: p})
 			}
 			continue

@@ -108,7 +108,8 @@ func (req *request) subtree() (want subtree, err error) {
 func (req *request) countTree(v service.View, n *znode.Znode, depth int) error {
 	c := wire.TreeCount{Path: n.Path().String()}
 	if n.Path().IsRoot() && depth < 0 && !v.Guarded() {
-		c.Descendants, c.Bytes = int64(v.Tree.Len()-1), v.Tree.Bytes()
+		totals := v.Totals()
+		c.Descendants, c.Bytes = int64(totals.Znodes-1), totals.DataBytes
 		return req.writeValue(http.StatusOK, &c)
 	}
 	c.Descendants = -1 // The walk includes n itself.

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"net/url"
@@ -106,8 +107,8 @@ func (a *API) putUser(req *request) error {
 		return accountFailure(err)
 	}
 	account := &znode.Account{Name: name} // Another request may already have removed the account.
-	if now, err := req.current(); err == nil && now.Accounts.Get(name) != nil {
-		account = now.Accounts.Get(name)
+	if now, err := req.current(); err == nil {
+		account = cmp.Or(now.Unchecked().Accounts.Get(name), account)
 	}
 	req.awaitMembers(res.Zxid)
 	if res.Ops[0].Created {

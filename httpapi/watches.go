@@ -203,9 +203,9 @@ func (a *API) getWatches(req *request) error {
 	if err != nil {
 		return err
 	}
-	rows := watchesAfter(s.Sessions, after)
+	rows := watchesAfter(s.Unchecked().Sessions, after)
 	if one {
-		rows = watchesAt(s.Sessions, path, after)
+		rows = watchesAt(s.Unchecked().Sessions, path, after)
 	}
 	next, last := "", (*znode.Watch)(nil)
 	req.setZxid(s.Zxid)

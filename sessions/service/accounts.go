@@ -47,7 +47,7 @@ func (v View) Users() ([]*znode.Account, error) {
 	if !v.caller.Identity.IsSuperuser() {
 		return nil, v.caller.notAccountManager("list the users")
 	}
-	return slices.Collect(v.Accounts.All()), nil
+	return slices.Collect(v.state.Accounts.All()), nil
 }
 
 // User returns an account. Only its own user and a superuser may read it.
@@ -55,7 +55,7 @@ func (v View) User(name string) (*znode.Account, error) {
 	if id := &v.caller.Identity; !id.IsSuperuser() && !id.Who().IsUser(name) {
 		return nil, v.caller.notAccountManager("access the account of another user")
 	}
-	if a := v.Accounts.Get(name); a != nil {
+	if a := v.state.Accounts.Get(name); a != nil {
 		return a, nil
 	}
 	return nil, noUser(name).at(v.Zxid)
@@ -189,9 +189,9 @@ func (s *Service) authorizeAccountChange(ctx context.Context, c *Caller, change 
 	if err != nil {
 		return nil, err
 	}
-	id, account := &c.Identity, v.Accounts.Get(change.User)
+	id, account := &c.Identity, v.state.Accounts.Get(change.User)
 	switch own := id.Who().IsUser(change.User); {
-	case !s.logins.HasSuperuser() && !v.Accounts.Any():
+	case !s.logins.HasSuperuser() && !v.state.Accounts.Any():
 		return nil, &Error{Code: NoAuth, Detail: "the first account requires a superuser: set HOLT_SUPER on every member to the output of 'holt digest root'"}
 	case !id.IsSuperuser() && own && account == nil:
 		return nil, c.notAccountManager("create an account; this user is only in the users file")

@@ -151,11 +151,11 @@ func (s *Service) AwaitEvents(ctx context.Context, c *Caller, z znode.Zxid, limi
 // the session. The client confirms that it has received all events up to the zxid received, so the one-shot watches
 // that fired up to there can be forgotten. v is zero if this member has no state yet.
 func (s *Service) ResumeSession(ctx context.Context, v View, key znode.SessionKey, received znode.Zxid) (znode.Owner, error) {
-	owner, err := s.touch(ctx, v.State, key)
-	if err != nil || v.State == nil || received > v.Zxid {
+	owner, err := s.touch(ctx, v.state, key)
+	if err != nil || v.state == nil || received > v.Zxid {
 		return owner, err
 	}
-	for w := range v.Sessions.Spent(owner) {
+	for w := range v.state.Sessions.Spent(owner) {
 		if w.Zxid > received {
 			continue
 		}

@@ -11,7 +11,7 @@ import (
 // visiblePart returns the part of m that the caller may see through the filter f, or nil if there is none. If nothing
 // is hidden, it returns m itself, so that subscribers keep sharing its encoding.
 func (v View) visiblePart(m *Message, f *Filter) *Message {
-	if !v.Guarded() && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
+	if !v.state.Guarded() && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
 		return m
 	}
 	hidden := func(e znode.Event) bool { return !v.canSeeEvent(&e, f) }
@@ -50,10 +50,10 @@ func (v View) canReadPath(p znode.Path) bool {
 	if !v.PolicyAllows(p, acl.Read) {
 		return false
 	}
-	if !v.Tree.Guarded() {
+	if !v.state.Tree.Guarded() {
 		return true
 	}
-	n := v.Tree.Get(p)
+	n := v.state.Tree.Get(p)
 	return n == nil || v.aclAllows(n, acl.Read)
 }
 
@@ -75,7 +75,7 @@ func (v View) watchedDepth(p znode.Path, f *Filter) int {
 		consider(at, f.Recursive)
 	}
 	if f.Session != 0 {
-		for w := range v.Sessions.Watches(f.Session) {
+		for w := range v.state.Sessions.Watches(f.Session) {
 			consider(w.Path, w.Mode == znode.PersistentRecursive)
 		}
 	}

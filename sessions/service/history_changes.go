@@ -46,10 +46,10 @@ func (v View) Changes(path znode.Path, q ChangesQuery) (changes []znode.Change, 
 	if err := v.Require(path, acl.Read); err != nil {
 		return nil, nil, err
 	}
-	if !v.Versions.Enabled() {
+	if !v.state.Versions.Enabled() {
 		return nil, nil, (&Error{Code: HistoryExpired, Path: path.String(), Detail: historyIsOff}).at(v.Zxid)
 	}
-	t, ok := v.Timeline(path)
+	t, ok := v.state.Timeline(path)
 	if !ok {
 		if _, err = v.Get(path); err != nil {
 			err = (&Error{Code: NoNode, Path: path.String(), Detail: "znode " + path.String() + " does not exist, and the history has no record of it"}).at(v.Zxid)
@@ -93,12 +93,12 @@ func (l *changeLister) visit(t znode.Timeline, hidden znode.Zxid) {
 		}
 	}
 	if l.query.Recursive {
-		for child := range l.view.ChildTimelines(t.Path()) {
+		for child := range l.view.state.ChildTimelines(t.Path()) {
 			l.visit(child, hidden)
 		}
 		return
 	}
-	for child := range l.view.DeletedChildren(t.Path()) {
+	for child := range l.view.state.DeletedChildren(t.Path()) {
 		if l.view.Require(child.Path(), acl.Read) == nil {
 			l.addChanges(child, hidden)
 		}

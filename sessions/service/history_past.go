@@ -21,9 +21,9 @@ func (s *Service) ReadIncluding(ctx context.Context, c *Caller, consistency Cons
 	v, err := s.Read(ctx, c, consistency)
 	switch {
 	case err != nil:
-	case at.ByTime && at.Time > max(v.Time, time.Now().Add(maxClockSkew).UnixMilli()):
+	case at.ByTime && at.Time > max(v.state.Time, time.Now().Add(maxClockSkew).UnixMilli()):
 		err = &Error{Code: BadArguments, Detail: "the time " + formatTime(at.Time) + " is in the future"}
-	case at.ByTime && at.Time >= v.Time && consistency != Linearizable: // This member may lack earlier transactions.
+	case at.ByTime && at.Time >= v.state.Time && consistency != Linearizable: // This member may lack earlier transactions.
 		v, err = s.Latest(ctx, c)
 	case !at.ByTime && at.Zxid > v.Zxid:
 		if v, err = s.CatchUp(ctx, c, at.Zxid); err == nil && at.Zxid > v.Zxid {
@@ -44,12 +44,12 @@ func (v View) Past(path znode.Path, at znode.At, scope znode.Scope) (View, error
 	if err != nil {
 		return v, err
 	}
-	if past.Tree.Get(path) != nil {
+	if past.state.Tree.Get(path) != nil {
 		_, err = past.Get(path)
 		return past, err
 	}
 	e := &Error{Code: NoNode, Path: path.String(), Detail: "no persistent znode existed at " + path.String() + " " + describeAt(at)}
-	if n := v.Tree.Get(path); n != nil && n.Owner() != 0 {
+	if n := v.state.Tree.Get(path); n != nil && n.Owner() != 0 {
 		e.Code, e.Detail = BadArguments, path.String()+" is ephemeral, and ephemeral znodes have no history"
 	}
 	return v, e.at(v.Zxid)
@@ -61,18 +61,18 @@ func (v View) past(path znode.Path, at znode.At, scope znode.Scope) (View, error
 		return v, err
 	}
 	scope.Unreadable = func(n *znode.Znode) bool { return !v.aclAllows(n, acl.Read) }
-	tree, err := v.State.Past(path, at, scope)
+	tree, err := v.state.Past(path, at, scope)
 	if expired, ok := errors.AsType[*znode.ExpiredError](err); ok {
 		e := &Error{Code: HistoryExpired, Path: path.String(), Detail: historyIsOff}
-		if v.Versions.Enabled() {
+		if v.state.Versions.Enabled() {
 			e.Oldest = &expired.Oldest
 			e.Detail = fmt.Sprintf("the state of %s %s is no longer known; it can be read from zxid %d (%s) onwards",
 				path, describeAt(at), e.Oldest.Zxid, formatTime(e.Oldest.Time))
 		}
 		return v, e.at(v.Zxid)
 	}
-	state := *v.State
-	state.Tree, v.State = tree, &state
+	state := *v.state
+	state.Tree, v.state = tree, &state
 	return v, err
 }
 

@@ -52,7 +52,7 @@ func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*
 	if p.past, err = now.past(r.Path, r.To, scope); err != nil {
 		return nil, err
 	}
-	current, old, parent := now.Tree.Get(r.Path), p.past.Tree.Get(r.Path), now.Tree.Get(r.Path.Parent())
+	current, old, parent := now.state.Tree.Get(r.Path), p.past.state.Tree.Get(r.Path), now.state.Tree.Get(r.Path.Parent())
 	switch {
 	case current != nil && current.Owner() != 0:
 		err = p.conflict(znode.NodeExists, r.Path, "is ephemeral and cannot be reverted")
@@ -102,11 +102,11 @@ type revertPlanner struct {
 // deleteNewer plans to delete the znodes at and below n that did not exist in the past.
 func (p *revertPlanner) deleteNewer(n, parent *znode.Znode) error {
 	path := n.Path()
-	existed := p.past.Tree.Get(path) != nil
+	existed := p.past.state.Tree.Get(path) != nil
 	switch {
 	case n.Owner() != 0 && existed:
 		return p.conflict(znode.NodeExists, path, "is now an ephemeral znode")
-	case n.Owner() != 0 && p.past.Tree.Get(parent.Path()) == nil:
+	case n.Owner() != 0 && p.past.state.Tree.Get(parent.Path()) == nil:
 		return p.conflict(znode.NotEmpty, parent.Path(), "would be deleted, but has ephemeral children")
 	case n.Owner() != 0 || existed && !p.Recursive:
 		return nil
@@ -116,7 +116,7 @@ func (p *revertPlanner) deleteNewer(n, parent *znode.Znode) error {
 	if err := p.require(path, n, acl.Read); err != nil {
 		return err
 	}
-	for child := range p.now.Tree.Children(path, "") {
+	for child := range p.now.state.Tree.Children(path, "") {
 		if err := p.deleteNewer(child, n); err != nil {
 			return err
 		}
@@ -141,7 +141,7 @@ func (p *revertPlanner) restore(old, parent *znode.Znode) error {
 	if err == nil {
 		err = p.add(ops...)
 	}
-	for child := range p.past.Tree.Children(path, "") {
+	for child := range p.past.state.Tree.Children(path, "") {
 		if err != nil {
 			break
 		}
@@ -152,7 +152,7 @@ func (p *revertPlanner) restore(old, parent *znode.Znode) error {
 
 func (p *revertPlanner) opsToRestore(old, parent *znode.Znode) (ops []znode.Op, err error) {
 	path, created := old.Path(), uint64(0)
-	if current := p.now.Tree.Get(path); current != nil {
+	if current := p.now.state.Tree.Get(path); current != nil {
 		ops, err = p.opsToUpdate(current, old)
 		created = current.Created()
 	} else {
@@ -199,7 +199,7 @@ func (p *revertPlanner) add(ops ...znode.Op) error {
 		return nil
 	}
 	plan, path, bytes := p.plan, ops[0].Path, 0
-	if t, ok := p.now.Timeline(path); ok && p.UnchangedSince != nil && t.Last().Zxid > *p.UnchangedSince {
+	if t, ok := p.now.state.Timeline(path); ok && p.UnchangedSince != nil && t.Last().Zxid > *p.UnchangedSince {
 		return p.conflict(znode.BadVersion, path, fmt.Sprintf("changed at zxid %d, which is after zxid %d", t.Last().Zxid, *p.UnchangedSince))
 	}
 	if plan.Changes += countChanges(ops); plan.Changes > MaxRevertChanges {

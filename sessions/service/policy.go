@@ -14,10 +14,10 @@ const NoPolicy Code = "no_policy"
 // PolicyAllows reports whether the policy in effect at a path grants the permissions to the caller. It returns true if
 // there is no such policy.
 func (v View) PolicyAllows(path znode.Path, p acl.Perms) bool {
-	if v.Policies == nil {
+	if v.state.Policies == nil {
 		return true
 	}
-	policy, _ := v.Policies.Nearest(path)
+	policy, _ := v.state.Policies.Nearest(path)
 	return policy.ACL.IsOpen() || policy.ACL.Allows(v.caller.Identity.Who(), p)
 }
 
@@ -26,16 +26,22 @@ func (v View) RequirePolicy(path znode.Path, p acl.Perms) error {
 	if v.PolicyAllows(path, p) {
 		return nil
 	}
-	return v.caller.denied(path, v.Policies.Deny(v.caller.Identity.Who(), path, p)).at(v.Zxid)
+	return v.caller.denied(path, v.state.Policies.Deny(v.caller.Identity.Who(), path, p)).at(v.Zxid)
+}
+
+// PolicyPermissions returns all permissions that the policy in effect at a path grants to the caller.
+func (v View) PolicyPermissions(path znode.Path) acl.Perms {
+	policy, _ := v.state.Policies.Nearest(path)
+	return v.caller.Permissions(policy.ACL)
 }
 
 // Require returns an error with the code NoAuth unless the caller has the permissions both in the policy of a path and,
 // if a znode exists there, in its ACL.
 func (v View) Require(path znode.Path, p acl.Perms) error {
-	if err := v.RequirePolicy(path, p); err != nil || !v.Tree.Guarded() {
+	if err := v.RequirePolicy(path, p); err != nil || !v.state.Tree.Guarded() {
 		return err
 	}
-	if n := v.Tree.Get(path); n != nil {
+	if n := v.state.Tree.Get(path); n != nil {
 		return v.requireACL(n, p)
 	}
 	return nil
@@ -94,7 +100,7 @@ type Grant struct {
 // Access returns the caller's permissions on a path, whether or not a znode exists there.
 func (v View) Access(path znode.Path) Access {
 	a := Access{Effective: acl.All}
-	if policy, ok := v.Policies.Nearest(path); ok {
+	if policy, ok := v.state.Policies.Nearest(path); ok {
 		a.Effective = v.caller.Permissions(policy.ACL)
 		a.Policy = &Grant{policy.Path, a.Effective}
 	}
@@ -111,8 +117,8 @@ func (v View) Access(path znode.Path) Access {
 
 // nearestZnode returns the znode at p, or else its nearest ancestor that exists.
 func (v View) nearestZnode(p znode.Path) *znode.Znode {
-	n := v.Tree.Get(p)
-	for ; n == nil; n = v.Tree.Get(p) {
+	n := v.state.Tree.Get(p)
+	for ; n == nil; n = v.state.Tree.Get(p) {
 		p = p.Parent()
 	}
 	return n
@@ -120,7 +126,7 @@ func (v View) nearestZnode(p znode.Path) *znode.Znode {
 
 // Policy returns the policy in effect at a path. The caller needs the read or the admin permission in that policy.
 func (v View) Policy(path znode.Path) (znode.Policy, error) {
-	policy, ok := v.Policies.Nearest(path)
+	policy, ok := v.state.Policies.Nearest(path)
 	switch {
 	case !ok:
 		return policy, (&Error{Code: NoPolicy, Detail: "no policy covers " + path.String(), Path: path.String()}).at(v.Zxid)
@@ -133,7 +139,7 @@ func (v View) Policy(path znode.Path) (znode.Policy, error) {
 // PoliciesWithin returns the policies at and below top that the caller may read, sorted by path, and the number of the
 // others.
 func (v View) PoliciesWithin(top znode.Path) (readable []znode.Policy, omitted int) {
-	for _, policy := range v.Policies.All() {
+	for _, policy := range v.state.Policies.All() {
 		switch {
 		case !covers(top, policy.Path):
 		case v.canReadPolicy(policy):

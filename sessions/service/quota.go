@@ -45,7 +45,7 @@ func (v View) Quota(path znode.Path) (znode.Quota, error) {
 	if _, err := v.Get(path); err != nil && ErrorOf(err).Code != NoNode {
 		return znode.Quota{}, err
 	}
-	q, ok := v.Quotas.Get(path)
+	q, ok := v.state.Quotas.Get(path)
 	if !ok {
 		return q, noQuota(path, v.Zxid)
 	}
@@ -55,7 +55,7 @@ func (v View) Quota(path znode.Path) (znode.Quota, error) {
 // VisibleQuotas yields the quotas whose paths the caller may learn of, sorted by path.
 func (v View) VisibleQuotas() iter.Seq[znode.Quota] {
 	return func(yield func(znode.Quota) bool) {
-		for q := range v.Quotas.All() {
+		for q := range v.state.Quotas.All() {
 			if v.CanSee(q.Path) && !yield(q) {
 				return
 			}

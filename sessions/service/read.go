@@ -44,20 +44,20 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 			_, err = s.touch(ctx, state, *c.Session)
 		}
 	}
-	return View{state, c}, err
+	return newView(state, c), err
 }
 
 // Current returns this member's state at once. It ignores c.Seen and the caller's session, so it is meant for the
-// later steps of an operation that began with Read or Write. c may be nil if the view is used only for its State.
+// later steps of an operation that began with Read or Write. c may be nil if the view is used only for Zxid and Unchecked.
 func (s *Service) Current(c *Caller) (View, error) {
 	state, err := s.reader.State()
-	return View{state, c}, err
+	return newView(state, c), err
 }
 
 // Latest is like Current, but linearizable.
 func (s *Service) Latest(ctx context.Context, c *Caller) (View, error) {
 	state, err := s.linearizableAndRenew(ctx, nil)
-	return View{state, c}, err
+	return newView(state, c), err
 }
 
 // CatchUp waits until this member has reached a zxid that the client may have from another member. If a quorum
@@ -66,7 +66,7 @@ func (s *Service) CatchUp(ctx context.Context, c *Caller, z znode.Zxid) (View, e
 	briefly, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	if state, err := s.reader.StateAt(briefly, z); err == nil {
-		return View{state, c}, nil
+		return newView(state, c), nil
 	}
 	return s.Latest(ctx, c)
 }

@@ -58,7 +58,7 @@ func (v View) RequireNotEnded() error {
 	if v.caller.Session == nil {
 		return nil
 	}
-	return v.caller.requireCurrent(v.State)
+	return v.caller.requireCurrent(v.state)
 }
 
 func requireNotEnded(state *znode.State, key znode.SessionKey) error {
@@ -115,16 +115,18 @@ func (s *Service) askLeader(ctx context.Context, ref SessionRef) (znode.Owner, e
 
 // FindSession returns a live session and a view that contains it, which is v or a later one.
 func (s *Service) FindSession(ctx context.Context, v View, ref SessionRef) (*znode.Session, View, error) {
-	live, ended := ref.in(v.State)
+	live, ended := ref.in(v.state)
 	if live == nil && ended == nil {
 		owner, err := s.askLeader(ctx, ref)
 		if err == nil {
-			v.State, err = s.awaitZxid(ctx, znode.Zxid(owner)) // The public name is the zxid that opened the session.
+			var state *znode.State
+			state, err = s.awaitZxid(ctx, znode.Zxid(owner)) // The public name is the zxid that opened the session.
+			v = newView(state, v.caller)
 		}
 		if err != nil {
 			return nil, v, err
 		}
-		live, ended = ref.in(v.State)
+		live, ended = ref.in(v.state)
 	}
 	switch {
 	case live != nil:

@@ -53,13 +53,13 @@ func (s *Service) EndSessions(ctx context.Context, c *Caller, f SessionFilter) (
 		return 0, 0, err
 	}
 	var owners []znode.Owner
-	for session := range v.Sessions.All(0) {
+	for session := range v.state.Sessions.All(0) {
 		if f.matches(session) {
 			owners = append(owners, session.Owner)
 		}
 	}
 	for deadline := time.Now().Add(MaxKillTime); len(owners) > 0 && time.Now().Before(deadline); {
-		size := killGroupSize(v.Sessions, owners)
+		size := killGroupSize(v.state.Sessions, owners)
 		n, err := s.killGroup(ctx, c, owners[:size])
 		if killed += n; err != nil {
 			return killed, len(owners) - n, partlyKilled(err, killed)

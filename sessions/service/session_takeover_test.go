@@ -64,7 +64,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	wantCode("close", err, service.SessionMoved)
 
 	current := &service.Caller{Session: &second.Key, Generation: second.Generation()}
-	if view, err := s.Read(ctx, current, service.Local); err != nil || view.Tree.Len() != 1 {
+	if view, err := s.Read(ctx, current, service.Local); err != nil || view.Unchecked().Tree.Len() != 1 {
 		t.Errorf("the new connection sees the late write, or fails: %v", err)
 	}
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {

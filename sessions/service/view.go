@@ -7,12 +7,30 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// View is one immutable state as one caller may see it. Its methods enforce read permissions. The embedded State does
-// not: use it for the zxid, and for the names and positions of the children of a znode that Get has returned.
+// View is one immutable state as one caller may see it. Its methods enforce read permissions, except for Unchecked.
 type View struct {
-	*znode.State
+	// Zxid is the zxid of the state, which every caller may know.
+	Zxid znode.Zxid
+
+	state  *znode.State
 	caller *Caller
 }
+
+// newView returns the caller's view of a state, which is nil after an error.
+func newView(state *znode.State, c *Caller) View {
+	v := View{state: state, caller: c}
+	if state != nil {
+		v.Zxid = state.Zxid
+	}
+	return v
+}
+
+// HasState reports whether the view can be used. The zero View has no state.
+func (v View) HasState() bool { return v.state != nil }
+
+// Unchecked returns the whole state, without regard to the caller's permissions. It is the only way around them. The
+// code that calls it is responsible for what the client learns.
+func (v View) Unchecked() *znode.State { return v.state }
 
 // Can reports whether the caller has a permission on n, both in its ACL and in the policy of its path. Without an ACL
 // and without policies, it takes two comparisons.
@@ -26,7 +44,7 @@ func (v View) Get(path znode.Path) (*znode.Znode, error) {
 	if err := v.RequirePolicy(path, acl.Read); err != nil {
 		return nil, err
 	}
-	switch n := v.Tree.Get(path); {
+	switch n := v.state.Tree.Get(path); {
 	case n == nil:
 		return nil, (&Error{Code: NoNode, Detail: "znode " + path.String() + " does not exist", Path: path.String()}).at(v.Zxid)
 	case !v.aclAllows(n, acl.Read):
@@ -38,7 +56,7 @@ func (v View) Get(path znode.Path) (*znode.Znode, error) {
 
 // GetACL is like Get, for a caller that wants only the ACL. The permission to change an ACL is enough to read it.
 func (v View) GetACL(path znode.Path) (*znode.Znode, error) {
-	if n := v.Tree.Get(path); n != nil && v.Can(n, acl.Admin) {
+	if n := v.state.Tree.Get(path); n != nil && v.Can(n, acl.Admin) {
 		return n, nil
 	}
 	return v.Get(path)
@@ -47,7 +65,7 @@ func (v View) GetACL(path znode.Path) (*znode.Znode, error) {
 // CanSee reports whether the caller may learn of a path that it did not name. The policy of the path must allow
 // reading, and so must the ACL of its znode or, if there is none, of the nearest ancestor that exists.
 func (v View) CanSee(p znode.Path) bool {
-	return v.PolicyAllows(p, acl.Read) && (!v.Tree.Guarded() || v.aclAllows(v.nearestZnode(p), acl.Read))
+	return v.PolicyAllows(p, acl.Read) && (!v.state.Tree.Guarded() || v.aclAllows(v.nearestZnode(p), acl.Read))
 }
 
 // AnyDepth is the depth for a Walk without a limit.
@@ -76,7 +94,7 @@ func (w *walker) walk(n *znode.Znode, depth int) error {
 	if err := w.visit(n); err != nil || depth == 0 || n.NumChildren() == 0 {
 		return err
 	}
-	for child := range w.view.Tree.Children(n.Path(), "") {
+	for child := range w.view.state.Tree.Children(n.Path(), "") {
 		if err := w.walk(child, depth-1); err != nil {
 			return err
 		}
@@ -90,8 +108,8 @@ func (w *walker) walk(n *znode.Znode, depth int) error {
 func (v View) Scan(top znode.Path, after string) iter.Seq2[*znode.Znode, bool] {
 	return func(yield func(*znode.Znode, bool) bool) {
 		dirs := listableDirs{view: v, top: top}
-		for n := range v.Tree.Within(top, after) {
-			visible := !v.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
+		for n := range v.state.Tree.Within(top, after) {
+			visible := !v.state.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
 			if !yield(n, visible) {
 				return
 			}
@@ -121,7 +139,7 @@ func (d *listableDirs) listable(p znode.Path) bool {
 	}
 	last := &d.last[p.Depth()]
 	if last.path != p.String() {
-		*last = listableDir{p.String(), d.view.Can(d.view.Tree.Get(p), acl.Read) && d.listable(p.Parent())}
+		*last = listableDir{p.String(), d.view.Can(d.view.state.Tree.Get(p), acl.Read) && d.listable(p.Parent())}
 	}
 	return last.listable
 }
@@ -130,4 +148,16 @@ func (d *listableDirs) listable(p znode.Path) bool {
 // the session by its secret ID sees all of them.
 func (v View) CanSeeInSession(ref SessionRef, p znode.Path) bool {
 	return ref.Key != nil || v.CanSee(p)
+}
+
+// Ephemerals yields the paths of a session's ephemeral znodes that CanSeeInSession allows. ref is the way in which the
+// caller has named the session.
+func (v View) Ephemerals(ref SessionRef, owner znode.Owner) iter.Seq[znode.Path] {
+	return func(yield func(znode.Path) bool) {
+		for p := range v.state.Sessions.Ephemerals(owner) {
+			if v.CanSeeInSession(ref, p) && !yield(p) {
+				return
+			}
+		}
+	}
 }

@@ -146,7 +146,7 @@ func (c *testCluster) write(ops ...znode.Op) *znode.Result {
 
 // latest returns a linearizable state from member i.
 func (c *testCluster) latest(i int) *znode.State {
-	return must(c.members[i].service.Latest(c.t.Context(), nil)).State
+	return must(c.members[i].service.Latest(c.t.Context(), nil)).Unchecked()
 }
 
 func (c *testCluster) wantLogged(text string) {

@@ -200,8 +200,8 @@ func (c *conn) wake() {
 }
 
 // holdsSession reports whether, in the given state, the session is alive and belongs to this connection.
-func (c *conn) holdsSession(state *znode.State) bool {
-	live := state.Sessions.Get(c.session.Owner)
+func (c *conn) holdsSession(view service.View) bool {
+	live := view.Session(c.session.Owner)
 	return live != nil && live.Generation() == c.session.Generation()
 }
 

@@ -115,7 +115,7 @@ func (x *executor) refresh() error {
 	switch {
 	case err != nil:
 		return err
-	case c.lost.Load() || !c.holdsSession(view.State):
+	case c.lost.Load() || !c.holdsSession(view):
 		return errSessionLost
 	}
 	x.view = view
@@ -248,7 +248,7 @@ func (x *executor) appendEvents(z znode.Zxid) error {
 		return nil
 	}
 	index := &x.c.server.watches
-	index.catchUp(x.view.State)
+	index.catchUp(x.view.Unchecked())
 	events, open := index.takeEvents(x.c, z)
 	if !open {
 		return errClosed // Events may have been dropped, so no later response may be sent.

@@ -61,11 +61,11 @@ func (x *executor) auditDenial(r *request, denied error) {
 	}
 }
 
-func (t *target) stat(tree *znode.Tree) znode.Stat {
+func (t *target) stat(view service.View) znode.Stat {
 	if t.znode == nil {
 		return systemStat(t.path)
 	}
-	return statOf(tree, t.znode)
+	return statOf(view, t.znode)
 }
 
 // read handles exists, getData, getChildren, getChildren2 and getACL.
@@ -110,13 +110,13 @@ func (x *executor) appendRead(op opcode, t *target) error {
 	if t.znode != nil {
 		owner = t.znode.Owner()
 	}
-	stat := t.stat(x.view.Tree)
+	stat := t.stat(x.view)
 	x.out = appendStat(x.out, &stat, owner)
 	return nil
 }
 
 func (x *executor) appendChildren(t *target) error {
-	count := t.stat(x.view.Tree).NumChildren
+	count := t.stat(x.view).NumChildren
 	if count > manyChildren {
 		if err := x.c.acquire(limits.Compute, 1); err != nil {
 			return err
@@ -131,7 +131,7 @@ func (x *executor) appendChildren(t *target) error {
 			x.out = jute.AppendText(x.out, name)
 		}
 	default:
-		for child := range x.view.Tree.Children(t.path, "") {
+		for child := range x.view.Unchecked().Tree.Children(t.path, "") {
 			x.out = jute.AppendText(x.out, child.Name())
 		}
 		if count > t.znode.NumChildren() {
@@ -207,7 +207,7 @@ func (x *executor) getEphemerals(r *request) error {
 	}
 	start, count := len(x.out), int32(0)
 	x.out = jute.AppendInt(x.out, 0)
-	for p := range x.view.Sessions.Ephemerals(x.c.session.Owner) {
+	for p := range x.view.Ephemerals(service.SessionRef{Key: x.c.caller.Session}, x.c.session.Owner) {
 		if strings.HasPrefix(p.String(), prefix) && !inSystemTree(p) {
 			x.out = jute.AppendText(x.out, p.String())
 			count++
@@ -224,13 +224,13 @@ func (x *executor) getAllChildrenNumber(r *request) error {
 	if t.code != codeOK {
 		return x.respond(r.xid, t.code)
 	}
-	count := int(t.stat(x.view.Tree).NumChildren)
+	count := int(t.stat(x.view).NumChildren)
 	if t.znode != nil && count > 0 {
 		if err := x.c.acquire(limits.Searches, 1); err != nil {
 			return err
 		}
 		count = -1 // The scan includes the znode itself.
-		for n := range x.view.Tree.Within(t.path, "") {
+		for n := range x.view.Unchecked().Tree.Within(t.path, "") {
 			if p := n.Path(); p == t.path || !inSystemTree(p) && x.view.PolicyAllows(p.Parent(), acl.Read) {
 				count++
 			}

@@ -6,6 +6,7 @@ import (
 
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // ZooKeeper has three system znodes that clients expect to find. This port shows them as empty and read-only, although
@@ -45,11 +46,11 @@ func systemStat(p znode.Path) znode.Stat {
 }
 
 // statOf returns the stat of n as this port shows it, where the root has /zookeeper among its children.
-func statOf(tree *znode.Tree, n *znode.Znode) znode.Stat {
+func statOf(view service.View, n *znode.Znode) znode.Stat {
 	s := clientStat(n)
 	if n.Path().IsRoot() {
 		s.Cversion--
-		if tree.Get(systemRootPath) == nil {
+		if view.Unchecked().Tree.Get(systemRootPath) == nil {
 			s.NumChildren++
 		}
 	}

@@ -23,7 +23,7 @@ func (x *executor) withWatches(do func(*watchIndex)) error {
 			return err
 		}
 	}
-	index.advanceLocked(x.view.State)
+	index.advanceLocked(x.view.Unchecked())
 	x.c.hasWatched = true
 	do(index)
 	return nil
@@ -167,7 +167,7 @@ func (x *executor) missedEvent(t *target, mode znode.WatchMode, since znode.Zxid
 		return znode.NodeDeleted
 	}
 	// A restore replaces the tree with one whose zxids say nothing about what the client has seen.
-	stat, restored := t.stat(x.view.Tree), since < x.view.History.Restored()
+	stat, restored := t.stat(x.view), since < x.view.RestoredAt()
 	switch {
 	case mode == znode.DataWatch && (stat.Mzxid > since || restored):
 		return znode.NodeDataChanged

@@ -91,7 +91,7 @@ func (c *conn) answerWord(word string) error {
 	s := c.server
 	view, err := s.service.Current(&c.caller)
 	w := &wordResponse{server: s, view: view, status: s.cfg.Status()}
-	switch serving := err == nil && w.status.Mode != "" && view.Rules >= znode.SeventhRules; {
+	switch serving := err == nil && w.status.Mode != "" && view.Rules() >= znode.SeventhRules; {
 	case !s.allowsWord(word):
 		fmt.Fprintf(w, "%s is not executed because it is not in the whitelist.\n", word)
 	case word == "ruok":
@@ -122,7 +122,7 @@ func (w *wordResponse) summary(withClients bool) {
 	stats := w.server.Stats()
 	fmt.Fprintf(w, "Latency min/avg/max: %d/%.4f/%d\n", stats.MinLatency.Milliseconds(), stats.MeanLatency.Seconds()*1000, stats.MaxLatency.Milliseconds())
 	fmt.Fprintf(w, "Received: %d\nSent: %d\nConnections: %d\nOutstanding: %d\n", stats.Received, stats.Sent, stats.Connections, stats.Outstanding)
-	fmt.Fprintf(w, "Zxid: %#x\nMode: %s\nNode count: %d\n", uint64(w.view.Zxid), w.status.Mode, w.view.Tree.Len())
+	fmt.Fprintf(w, "Zxid: %#x\nMode: %s\nNode count: %d\n", uint64(w.view.Zxid), w.status.Mode, w.view.Totals().Znodes)
 }
 
 func (w *wordResponse) cons() { w.clients(true) }
@@ -158,11 +158,11 @@ func (w *wordResponse) mntr() {
 	line("num_alive_connections", stats.Connections)
 	line("outstanding_requests", stats.Outstanding)
 	line("uptime", w.server.now().Milliseconds())
-	line("znode_count", view.Tree.Len())
+	line("znode_count", view.Totals().Znodes)
 	line("watch_count", stats.Watches)
-	line("ephemerals_count", view.Sessions.NumEphemerals())
-	line("approximate_data_size", view.Tree.Bytes())
-	line("global_sessions", view.Sessions.Len())
+	line("ephemerals_count", view.Totals().Ephemerals)
+	line("approximate_data_size", view.Totals().DataBytes)
+	line("global_sessions", view.Totals().Sessions)
 	if files := w.server.cfg.Files; files != nil {
 		open, limit := files()
 		line("open_file_descriptor_count", open)
@@ -238,9 +238,9 @@ func (w *wordResponse) wchp() {
 func (w *wordResponse) dump() {
 	var list strings.Builder
 	owners := 0
-	for session := range w.view.Sessions.All(0) {
+	for session := range w.view.Sessions(0) {
 		first := true
-		for path := range w.view.Sessions.Ephemerals(session.Owner) {
+		for path := range w.view.Unchecked().Sessions.Ephemerals(session.Owner) {
 			if w.lines == MaxWordLines {
 				break
 			}

@@ -171,7 +171,7 @@ func (x *executor) expect(r *request, path znode.Path) []znode.Tag {
 		return []znode.Tag{{Version: math.MaxInt64}} // No znode shows a negative version.
 	}
 	var current int64
-	if n := x.view.Tree.Get(path); n != nil && r.opcode == opSetACL {
+	if n := x.view.Unchecked().Tree.Get(path); n != nil && r.opcode == opSetACL {
 		current = n.Stat().Aversion
 	} else if n != nil {
 		current = n.Version()
@@ -292,7 +292,7 @@ func (x *executor) appendResult(op opcode, n *znode.Znode) {
 		x.out = appendData(x.out, n)
 	}
 	if op != opCreate {
-		stat := statOf(x.view.Tree, n)
+		stat := statOf(x.view, n)
 		x.out = appendStat(x.out, &stat, n.Owner())
 	}
 }
