@@ -110,6 +110,8 @@ type Storage struct {
 	// DropOlder deletes all snapshots except the newest. Shrink releases the disk space of deleted log entries. Both
 	// are nil if the storage has no space to release.
 	DropOlder, Shrink func() error
+	// Upgrade makes the storage unusable for programs before cluster version 9. It is idempotent, and may be nil.
+	Upgrade func() error
 }
 
 func (c *Config) validate() error {

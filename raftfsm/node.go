@@ -121,6 +121,7 @@ func (n *Node) open() error {
 	for _, run := range []func(){
 		n.outbox.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
+		n.upgradeStorage,
 	} {
 		n.wg.Go(run)
 	}

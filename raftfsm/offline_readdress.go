@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"path/filepath"
@@ -14,9 +15,6 @@ import (
 	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 )
-
-// snapshotMetaFile is the file in which Raft stores a snapshot's metadata, including the configuration.
-const snapshotMetaFile = "meta.json"
 
 // Readdressed describes a member of the latest configuration before and after Readdress.
 type Readdressed struct{ Was, Is Member }
@@ -34,7 +32,14 @@ func Readdress(dir string, moved []Member) (all []Readdressed, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	r := &readdressing{dir: dir, store: store, moved: make(map[string]Member)}
+	if _, err := openSnapshots(store, slog.New(slog.DiscardHandler)); err != nil { // This completes their checksums.
+		return nil, err
+	}
+	logs, err := offlineLog(store)
+	if err != nil {
+		return nil, err
+	}
+	r := &readdressing{dir: dir, store: store, logs: logs, moved: make(map[string]Member)}
 	for _, m := range moved {
 		if err := checkSpec(command.MemberSpec{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL}); err != nil {
 			return nil, err
@@ -54,6 +59,7 @@ func Readdress(dir string, moved []Member) (all []Readdressed, err error) {
 type readdressing struct {
 	dir   string
 	store *guard.Store
+	logs  *guard.Logs
 	moved map[string]Member // by name
 
 	entries []*raft.Log        // the configuration entries
@@ -64,7 +70,7 @@ type readdressing struct {
 	join    *Join              // the contents of JoinFile, or nil
 }
 
-// meta is the contents of a snapshotMetaFile.
+// meta is the contents of a guard.SnapshotMetaFile.
 type meta struct {
 	fields        map[string]json.RawMessage
 	configuration raft.Configuration
@@ -84,7 +90,7 @@ func (r *readdressing) read() error {
 	}
 	for i := first; i <= last && last > 0; i++ {
 		var l raft.Log
-		switch err := r.store.GetLog(i, &l); {
+		switch err := r.logs.GetLog(i, &l); {
 		case errors.Is(err, raft.ErrLogNotFound):
 			continue // replaced by a snapshot
 		case err != nil:
@@ -97,10 +103,10 @@ func (r *readdressing) read() error {
 			r.at, r.newest = i, raft.DecodeConfiguration(l.Data)
 		}
 	}
-	if err := readJSON(filepath.Join(r.dir, MembersFile), &r.members); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filepath.Join(r.dir, MembersFile), &r.members); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	if err := readJSON(filepath.Join(r.dir, JoinFile), &r.join); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filepath.Join(r.dir, JoinFile), &r.join); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -114,9 +120,9 @@ func (r *readdressing) readSnapshots() error {
 	}
 	r.metas = make(map[string]*meta)
 	for _, n := range names {
-		path := filepath.Join(dir, n.name, snapshotMetaFile)
+		path := filepath.Join(dir, n.name, guard.SnapshotMetaFile)
 		m := &meta{}
-		if err := readJSON(path, &m.fields); err != nil {
+		if err := readJSON(r.store, path, &m.fields); err != nil {
 			return err
 		}
 		if err := json.Unmarshal(m.fields[configurationField], &m.configuration); err != nil {
@@ -186,7 +192,7 @@ func (r *readdressing) write() error {
 	for _, l := range r.entries {
 		l.Data = raft.EncodeConfiguration(r.configuration(raft.DecodeConfiguration(l.Data)))
 	}
-	if err := r.store.StoreLogs(r.entries); err != nil {
+	if err := r.logs.StoreLogs(r.entries); err != nil {
 		return fmt.Errorf("writing the log: %w", err)
 	}
 	for path, m := range r.metas {

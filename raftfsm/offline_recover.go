@@ -69,7 +69,7 @@ type RecoveryPlan struct {
 type Recovery struct {
 	cfg   RecoverConfig
 	store *guard.Store
-	snaps *raft.FileSnapshotStore
+	snaps *guard.SnapFiles
 	plan  RecoveryPlan
 	view  *view // the state to write as a snapshot
 	index uint64
@@ -102,10 +102,14 @@ func (r *Recovery) Close() error { return r.store.Close() }
 func (r *Recovery) open() error {
 	quiet := slog.New(slog.DiscardHandler) // discards the library's progress messages
 	var err error
-	if r.snaps, err = raft.NewFileSnapshotStoreWithLogger(r.cfg.Dir, snapshotsKept, raftLogger(quiet)); err != nil {
-		return fmt.Errorf("opening the snapshots: %w", err)
+	if r.snaps, err = openSnapshots(r.store, quiet); err != nil {
+		return err
 	}
-	held, err := replay(r.store, r.snaps, r.cfg.Dir)
+	logs, err := offlineLog(r.store)
+	if err != nil {
+		return err
+	}
+	held, err := replay(logs, r.snaps, r.cfg.Dir)
 	if err != nil {
 		return err
 	}
@@ -151,7 +155,7 @@ func (r *Recovery) lift(s *znode.State) znode.Zxid {
 func (r *Recovery) findSelf(conf raft.Configuration) error {
 	name := r.store.Identity.Name
 	var listed []Member // empty for a member that joined, whose Raft address includes its URL
-	if err := readJSON(filepath.Join(r.cfg.Dir, MembersFile), &listed); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := readJSON(r.store, filepath.Join(r.cfg.Dir, MembersFile), &listed); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	byName := make(map[string]Member)

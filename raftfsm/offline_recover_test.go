@@ -256,10 +256,12 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 		b[len(b)/2] ^= 1
 		must(t, os.WriteFile(path, b, 0o600))
 	}
-	inLog := func(dir string, do func(*guard.Store) error) {
+	inLog := func(dir string, do func(*guard.Logs) error) {
 		s, err := guard.OpenStore(dir, guard.Identity{})
 		must(t, err)
-		must(t, do(s))
+		logs, err := offlineLog(s)
+		must(t, err)
+		must(t, do(logs))
 		must(t, s.Close())
 	}
 	for name, c := range map[string]struct {
@@ -269,12 +271,12 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 	}{
 		"a folder of nobody":  {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.IdentityFile))) }, "is not a member's data directory"},
 		"the log is gone":     {past{entries: 5}, func(dir string) { must(t, os.Remove(filepath.Join(dir, guard.BoltFile))) }, "missing or empty"},
-		"an entry is damaged": {past{entries: 5}, func(dir string) { inLog(dir, func(s *guard.Store) error { return s.StoreLog(damagedEntry(t, 4)) }) }, "entry 4"},
+		"an entry is damaged": {past{entries: 5}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.StoreLog(damagedEntry(t, 4)) }) }, "entry 4"},
 		"a later version's entry": {past{entries: 5}, func(dir string) {
-			inLog(dir, func(s *guard.Store) error { return s.StoreLog(entryOf(7, oldTerm, oldTerm, begunAt, []byte{200})) })
+			inLog(dir, func(s *guard.Logs) error { return s.StoreLog(entryOf(7, oldTerm, oldTerm, begunAt, []byte{200})) })
 		}, ErrTooOld.Error()},
-		"entries are missing":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Store) error { return s.DeleteRange(4, 5) }) }, "entry 4"},
-		"the log's beginning":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Store) error { return s.DeleteRange(1, 5) }) }, "begins at 6"},
+		"entries are missing":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(4, 5) }) }, "entry 4"},
+		"the log's beginning":        {past{entries: 9}, func(dir string) { inLog(dir, func(s *guard.Logs) error { return s.DeleteRange(1, 5) }) }, "begins at 6"},
 		"the snapshot is damaged":    {past{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { flip(filepath.Join(snapshots(dir)[0], "state.bin")) }, "cannot be read"},
 		"the snapshot has no head":   {past{entries: 99, snapshot: 50, dropped: 20}, func(dir string) { must(t, os.Remove(filepath.Join(snapshots(dir)[0], "meta.json"))) }, "cannot be read"},
 		"the older one goes too far": {past{entries: 99, snapshot: 50, second: 80, dropped: 60}, func(dir string) { flip(filepath.Join(snapshots(dir)[1], "state.bin")) }, "cannot be read"},
@@ -301,10 +303,12 @@ func TestHalfARestoreIsLeftOut(t *testing.T) {
 	dir, want := left(t, past{entries: 50})
 	s, err := guard.OpenStore(dir, guard.Identity{})
 	must(t, err)
+	logs, err := offlineLog(s)
+	must(t, err)
 	id := command.RestoreID{1}
 	for i, step := range []command.RestoreStep{{Kind: command.RestoreBegin, ID: id}, {Kind: command.RestorePiece, ID: id, Data: "the beginning of a state"}} {
 		c := command.Command{Origin: 3, Seq: uint64(100 + i), Restore: &step}
-		must(t, s.StoreLog(entryOf(uint64(52+i), oldTerm, oldTerm, begunAt+60, c.Append(nil))))
+		must(t, logs.StoreLog(entryOf(uint64(52+i), oldTerm, oldTerm, begunAt+60, c.Append(nil))))
 	}
 	must(t, s.Close())
 	plan := recovered(t, dir)

@@ -53,6 +53,8 @@ func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed
 		return nil, h.halted
 	case h.halted != nil:
 		return nil, guard.Damaged(dir, h.halted, "the stored state is corrupt")
+	case errors.As(err, new(*guard.StoreError)):
+		return nil, err
 	case err != nil:
 		return nil, guard.Damaged(filepath.Join(dir, guard.BoltFile), err, "the log cannot be read to its end")
 	}
@@ -78,9 +80,6 @@ func (h *replayed) apply(f *fsm, logs raft.LogStore, last uint64) (err error) {
 	for i := h.index + 1; i <= last; i++ {
 		var l raft.Log
 		if err := logs.GetLog(i, &l); err != nil {
-			return fmt.Errorf("entry %d: %w", i, err)
-		}
-		if err := checkEntry(&l); err != nil {
 			return fmt.Errorf("entry %d: %w", i, err)
 		}
 		if l.Term < h.term {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -42,9 +43,32 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 		return nil, fmt.Errorf("%w: %w", ErrTooOld, failed)
 	}
 	if newest > 0 {
+		failed = errors.Join(failed, unlistedSnapshots(list, snaps, dir))
 		return nil, guard.Damaged(filepath.Join(dir, guard.SnapshotDir), failed, "the newest snapshot, up to %d, cannot be read", newest)
 	}
 	return nil, checkLogGap(dir, 0, first, last)
+}
+
+// unlistedSnapshots returns the reasons why snapshots in the data directory dir are missing from list.
+func unlistedSnapshots(list []*raft.SnapshotMeta, snaps raft.SnapshotStore, dir string) error {
+	if dir == "" {
+		return nil
+	}
+	names, reasons := snapshotNames(filepath.Join(dir, guard.SnapshotDir))
+	for _, n := range names {
+		if slices.ContainsFunc(list, func(meta *raft.SnapshotMeta) bool { return meta.ID == n.name }) {
+			continue
+		}
+		_, r, err := snaps.Open(n.name)
+		if err == nil {
+			err = r.Close()
+		}
+		if refused, ok := errors.AsType[*guard.StoreError](err); ok { // The caller adds the advice.
+			err = errors.Join(fmt.Errorf("%s: %s", refused.Path, refused.Detail), refused.Err)
+		}
+		reasons = errors.Join(reasons, err)
+	}
+	return reasons
 }
 
 // newestIndex returns the index of the newest snapshot, readable or not, or 0 if there is none.

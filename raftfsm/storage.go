@@ -9,9 +9,6 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/hashicorp/raft"
-
-	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 )
 
@@ -44,6 +41,7 @@ type Folder struct {
 	Members []Member // see Config
 	Joined  bool     // see Config
 	store   *guard.Store
+	fatal   func(error) // see FolderConfig
 }
 
 // FolderConfig configures OpenFolder.
@@ -92,7 +90,7 @@ func OpenFolder(cfg FolderConfig) (*Folder, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Folder{Storage: Storage{Dir: cfg.Dir}, Name: store.Identity.Name, Cluster: store.Identity.Cluster, store: store}
+	f := &Folder{Storage: Storage{Dir: cfg.Dir}, Name: store.Identity.Name, Cluster: store.Identity.Cluster, store: store, fatal: cfg.Fatal}
 	if err := f.open(cfg); err != nil {
 		return nil, errors.Join(err, store.Close())
 	}
@@ -151,14 +149,14 @@ func (j *Join) list() (ms []Member) {
 // loadMemberList loads the stored member list, or stores first on the first start.
 func (f *Folder) loadMemberList(first []Member) (err error) {
 	var j Join
-	switch err := readJSON(filepath.Join(f.Dir, JoinFile), &j); {
+	switch err := readJSON(f.store, filepath.Join(f.Dir, JoinFile), &j); {
 	case err == nil:
 		f.Joined, f.Members = true, j.list()
 		return ValidateMembers(f.Members)
 	case !errors.Is(err, os.ErrNotExist):
 		return err
 	}
-	f.Members, err = loadOrStoreMembers(filepath.Join(f.Dir, MembersFile), first)
+	f.Members, err = loadOrStoreMembers(f.store, filepath.Join(f.Dir, MembersFile), first)
 	return err
 }
 
@@ -180,8 +178,13 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	for _, path := range reaped {
 		cfg.Logger.Info("removed a snapshot that a crash left unfinished", "file", path)
 	}
-	files, err := guard.NewSnapFiles(f.Dir, snapshotsKept, raftLogger(cfg.Logger))
+	files, err := openSnapshots(f.store, cfg.Logger)
 	if err != nil {
+		return err
+	}
+	if err := f.addChecksums(); errors.Is(err, guard.ErrNoSpace) {
+		cfg.Logger.Warn("some data has no checksums yet", "error", err)
+	} else if err != nil {
 		return err
 	}
 	snaps, err := guard.NewSnaps(files, logs)
@@ -189,21 +192,13 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 		return err
 	}
 	f.Logs, f.Stable, f.Snaps = logs, stable, snaps
-	f.DropOlder, f.Shrink = files.DropOlder, logs.Shrink
+	f.DropOlder, f.Shrink, f.Upgrade = files.DropOlder, logs.Shrink, f.upgrade
 	return nil
 }
 
-// checkEntry validates an entry read from disk.
-func checkEntry(l *raft.Log) error {
-	if l.Type != raft.LogCommand {
-		return nil
-	}
-	return command.CheckEntry(l.Data)
-}
-
 // loadOrStoreMembers reads the member list at path. If the file does not exist, it writes first to it.
-func loadOrStoreMembers(path string, first []Member) (ms []Member, err error) {
-	err = readJSON(path, &ms)
+func loadOrStoreMembers(store *guard.Store, path string, first []Member) (ms []Member, err error) {
+	err = readJSON(store, path, &ms)
 	if errors.Is(err, os.ErrNotExist) {
 		if err := ValidateMembers(first); err != nil {
 			return nil, fmt.Errorf("%s is missing: %w", path, err)
@@ -218,8 +213,9 @@ func loadOrStoreMembers(path string, first []Member) (ms []Member, err error) {
 
 func writeMembers(path string, ms []Member) error { return guard.WriteJSON(path, ms) }
 
-func readJSON(path string, v any) error {
-	b, err := os.ReadFile(path)
+// readJSON verifies and decodes a JSON file in the data directory.
+func readJSON(store *guard.Store, path string, v any) error {
+	b, err := store.ReadJSON(path)
 	if err != nil {
 		return err
 	}
@@ -227,7 +223,7 @@ func readJSON(path string, v any) error {
 		return fmt.Errorf("%s has %d bytes, the limit is %d", path, len(b), maxMembersBytes)
 	}
 	if err := json.Unmarshal(b, v); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return guard.Damaged(path, err, "the file cannot be decoded")
 	}
 	return nil
 }

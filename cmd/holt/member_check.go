@@ -19,8 +19,8 @@ type checkCmd struct {
 	Path string `arg:"" help:"The data directory of a stopped member, or the raft.db file in it." type:"path" completes:"file"`
 }
 
-// Run prints nothing if there is no damage. For a directory it runs the same checks as holt serve. For a file it checks
-// only that file.
+// Run prints nothing if there is no damage. For a directory it verifies every file in it. For a file it checks only the
+// pages of that file.
 func (c *checkCmd) Run() error {
 	info, err := os.Stat(c.Path)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *checkCmd) Run() error {
 	if err := checkInChild(c.Path); err != nil {
 		return err
 	}
-	return guard.CheckFolder(c.Path)
+	return raftfsm.CheckFolder(c.Path)
 }
 
 // checkInChild checks the database in a data directory. It uses a child process, since bbolt may crash on damage.

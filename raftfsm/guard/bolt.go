@@ -38,14 +38,18 @@ func boltOptions() *bbolt.Options {
 // after it has synced the pages that it refers to. raft-boltdb starts with an empty transaction, which copies the
 // contents of that page to the other meta page and syncs it. TestOpeningWritesTheLastTransactionAnew verifies this.
 //
-// A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. Run CheckFile
-// in a child process first to detect such damage.
+// A damaged page can crash the process during the freelist scan, which bbolt runs in its own goroutine. OpenBolt
+// therefore inspects the pages first, and returns a *StoreError for damage.
 func OpenBolt(path string) (*Bolt, error) { return openBolt(osFiles{}, path) }
 
 func openBolt(names files, path string) (*Bolt, error) {
 	lock, err := lockDirectoryOf(path)
 	if err != nil {
 		return nil, err
+	}
+	contents, err := inspectBolt(path)
+	if err != nil {
+		return nil, errors.Join(err, lock.Close())
 	}
 	store, err := openBoltStore(path)
 	if err != nil {
@@ -54,7 +58,11 @@ func openBolt(names files, path string) (*Bolt, error) {
 	if err := removeIfExists(path + replacementSuffix); err != nil { // An interrupted Shrink may have left this file.
 		return nil, errors.Join(fmt.Errorf("open %s: %w", path, err), store.Close(), lock.Close())
 	}
-	return &Bolt{files: names, path: path, lock: lock, store: store}, nil
+	b := &Bolt{files: names, path: path, lock: lock, store: store, gap: contents.gap}
+	for key, hasChecksum := range contents.keys {
+		b.keys.Store(key, hasChecksum)
+	}
+	return b, nil
 }
 
 // openBoltStore opens and locks the file at path. It fails if the file was replaced while it waited for the lock.
@@ -93,6 +101,8 @@ const (
 	metaSize         = 64
 	metaOffVersion   = 4
 	metaOffPageSize  = 8
+	metaOffRoot      = 16
+	metaOffFreelist  = 32
 	metaOffHighWater = 40 // first page that is not in use
 	metaOffTxid      = 48
 	metaOffChecksum  = 56
@@ -100,11 +110,14 @@ const (
 	metaVersion      = 2
 	minPageSize      = 512
 	maxPageSize      = 64 << 10
+	noFreelist       = ^uint64(0)
 )
 
 // meta holds the fields of a meta page that this package uses.
 type meta struct {
 	pageSize  uint32
+	root      uint64 // the page that lists the buckets
+	freelist  uint64 // the page that lists the free pages, or noFreelist
 	highWater uint64
 	txid      uint64
 }
@@ -127,6 +140,8 @@ func readMeta(r io.ReaderAt, at int64) (meta, error) {
 	}
 	m := meta{
 		pageSize:  order.Uint32(b[metaOffPageSize:]),
+		root:      order.Uint64(b[metaOffRoot:]),
+		freelist:  order.Uint64(b[metaOffFreelist:]),
 		highWater: order.Uint64(b[metaOffHighWater:]),
 		txid:      order.Uint64(b[metaOffTxid:]),
 	}
@@ -154,22 +169,28 @@ func highWaterBytes(path string) (int64, error) {
 	return int64(max(first.highWater, second.highWater)) * int64(first.pageSize), nil
 }
 
-// checkMeta verifies that both meta pages are intact and that the file extends to its high-water mark. bbolt itself
-// would continue with only one valid meta page and silently lose the last batch that it acknowledged. A crash cannot
-// tear a meta page, because its fields fit in one sector.
-func checkMeta(path string) error {
+// readCurrentMeta is like currentMeta for the file at path.
+func readCurrentMeta(path string) (meta, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("check %s: %w", path, err)
+		return meta{}, fmt.Errorf("check %s: %w", path, err)
 	}
 	defer f.Close()
+	return currentMeta(f)
+}
+
+// currentMeta returns the newer meta page. It verifies that both are intact and that the file extends to its high-water
+// mark. bbolt itself would continue with only one valid meta page and silently lose the last batch that it acknowledged. A
+// crash cannot tear a meta page, because its fields fit in one sector.
+func currentMeta(f *os.File) (meta, error) {
+	path := f.Name()
 	first, err := readMeta(f, 0)
 	if err != nil {
-		return refuse(ReasonDamaged, path, err, "the first meta page is damaged")
+		return meta{}, refuse(ReasonDamaged, path, err, "the first meta page is damaged")
 	}
 	second, err := readMeta(f, int64(first.pageSize))
 	if err != nil {
-		return refuse(ReasonDamaged, path, err, "the second meta page is damaged")
+		return meta{}, refuse(ReasonDamaged, path, err, "the second meta page is damaged")
 	}
 	current := first
 	if second.txid > first.txid {
@@ -177,12 +198,12 @@ func checkMeta(path string) error {
 	}
 	info, err := f.Stat() // Stat comes after reading the meta pages, because a running process may grow the file.
 	if err != nil {
-		return fmt.Errorf("check %s: %w", path, err)
+		return meta{}, fmt.Errorf("check %s: %w", path, err)
 	}
 	if want := current.highWater * uint64(current.pageSize); uint64(info.Size()) < want {
-		return refuse(ReasonDamaged, path, nil, "the file was cut short: it has %d bytes but should have at least %d", info.Size(), want)
+		return meta{}, refuse(ReasonDamaged, path, nil, "the file was cut short: it has %d bytes but should have at least %d", info.Size(), want)
 	}
-	return nil
+	return current, nil
 }
 
 // hasRaftState reports whether the store contains a log entry, a term or a vote.

@@ -1,7 +1,10 @@
 package guard
 
 import (
+	"encoding/binary"
+	"errors"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/hashicorp/raft"
@@ -12,11 +15,16 @@ import (
 var errKeyNotFound = raftboltdb.ErrKeyNotFound
 
 // Bolt is a Raft log store and stable store. It wraps raft-boltdb so that Shrink can replace the file with a smaller
-// one.
+// one, and it adds checksums to the values of the stable store.
 type Bolt struct {
 	files files
 	path  string
 	lock  *os.File // the locked directory; see lockDirectoryOf
+
+	gap logGap // as of the time when the file was opened
+	// keys maps every key of the stable store to whether its value has a checksum. Keys are never deleted, so one that
+	// is in the map and not in the file was lost to damage.
+	keys sync.Map
 
 	mu    sync.RWMutex // guards store; held for reading during each call, and for writing by Shrink and Close
 	store *raftboltdb.BoltStore
@@ -74,26 +82,78 @@ func (b *Bolt) DeleteRange(lo, hi uint64) error {
 func (b *Bolt) Set(key, val []byte) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return b.store.Set(key, val)
+	return b.set(key, val)
 }
 
-// Get returns the value of key, or errKeyNotFound if the key was never stored.
+func (b *Bolt) set(key, val []byte) error {
+	if err := b.store.Set(key, encodeValue(key, val)); err != nil {
+		return err
+	}
+	b.keys.Store(string(key), true)
+	return nil
+}
+
+// Get returns the value of key, or errKeyNotFound if the key was never stored. Damage causes a *StoreError.
 func (b *Bolt) Get(key []byte) ([]byte, error) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return b.store.Get(key)
+	return b.get(key)
+}
+
+func (b *Bolt) get(key []byte) ([]byte, error) {
+	known, exists := b.keys.Load(string(key)) // This comes first, because set updates the map last.
+	older := exists && !known.(bool)
+	stored, err := b.store.Get(key)
+	if errors.Is(err, errKeyNotFound) && exists {
+		return nil, refuse(ReasonDamaged, b.path, nil, "the value of %q has disappeared", key)
+	}
+	if err != nil {
+		return nil, err
+	}
+	val, err := decodeValue(key, stored)
+	if err == nil || (errors.Is(err, errNoChecksum) && older) {
+		return val, nil
+	}
+	return nil, refuse(ReasonDamaged, b.path, err, "the value of %q is damaged", key)
 }
 
 // SetUint64 stores a number durably.
 func (b *Bolt) SetUint64(key []byte, val uint64) error {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	return b.store.SetUint64(key, val)
+	return b.Set(key, binary.BigEndian.AppendUint64(nil, val))
 }
 
 // GetUint64 returns the number stored under key, or errKeyNotFound if the key was never stored.
 func (b *Bolt) GetUint64(key []byte) (uint64, error) {
-	b.mu.RLock()
-	defer b.mu.RUnlock()
-	return b.store.GetUint64(key)
+	val, err := b.Get(key)
+	if err != nil {
+		return 0, err
+	}
+	return binary.BigEndian.Uint64(val), nil
+}
+
+// keysWithoutChecksum returns the keys whose values an older program has stored, in order.
+func (b *Bolt) keysWithoutChecksum() (keys []string) {
+	for key, hasChecksum := range b.keys.Range {
+		if !hasChecksum.(bool) {
+			keys = append(keys, key.(string))
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
+// addValueChecksums stores the values of older programs again. It excludes other writers, whose values it could undo.
+func (b *Bolt) addValueChecksums() error {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, key := range b.keysWithoutChecksum() {
+		val, err := b.get([]byte(key))
+		if err == nil {
+			err = b.set([]byte(key), val)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

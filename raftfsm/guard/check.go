@@ -18,18 +18,19 @@ const (
 	maxChildOutput = 4 << 10
 )
 
-// CheckFile reads every page of the raft.db at path and returns a *StoreError if it finds damage. Some damage makes
-// bbolt panic in its own goroutine, where the panic cannot be recovered, so run CheckFile in a child process with
-// CheckInChild.
+// CheckFile reads every page of the raft.db at path and returns a *StoreError if it finds damage. A damaged list of free
+// pages makes bbolt panic in its own goroutine, where the panic cannot be recovered, so run CheckFile in a child process
+// with CheckInChild.
 //
 // A missing, empty or locked file passes, because OpenStore reports those cases more precisely. The contents of entries
-// are not checked here; Config.CheckEntry checks them when they are read.
+// are not checked here; they are verified when they are read.
 func CheckFile(path string) error {
 	size, err := fileSize(path)
 	if err != nil || size == 0 {
 		return err
 	}
-	if err := checkMeta(path); err != nil {
+	m, err := readCurrentMeta(path)
+	if err != nil {
 		return err
 	}
 	lock, err := lockDirectoryOf(path)
@@ -39,6 +40,19 @@ func CheckFile(path string) error {
 		return err
 	}
 	defer lock.Close()
+	_, err = inspectBolt(path)
+	if refused, ok := errors.AsType[*StoreError](err); ok && refused.Reason == ReasonLocked {
+		return nil
+	}
+	if err != nil || m.freelist == noFreelist {
+		return err
+	}
+	return checkFreelist(path)
+}
+
+// checkFreelist runs bbolt's own check, which compares the list of free pages with the pages in use. holt does not store
+// that list, but bbolt's tools do.
+func checkFreelist(path string) error {
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: lockTimeout, FreelistType: bbolt.FreelistMapType})
 	if errors.Is(err, bolterrors.ErrTimeout) {
 		return nil
@@ -62,9 +76,10 @@ func CheckFile(path string) error {
 	return nil
 }
 
-// CheckFolder runs the checks of OpenStore on an existing data directory. It does not upgrade the directory, so the
-// version that wrote it can still open it.
-func CheckFolder(dir string) error {
+// CheckFolder runs the checks of OpenStore on an existing data directory, and then calls the functions in more. It does not
+// upgrade the directory, so the version that wrote it can still open it. A directory from before the journal has no Store,
+// so it gets only the checks of OpenStore.
+func CheckFolder(dir string, more ...func(*Store) error) error {
 	have, err := readIdentity(filepath.Join(dir, IdentityFile))
 	if err != nil {
 		return err
@@ -85,6 +100,11 @@ func CheckFolder(dir string) error {
 	store, err := assembleStore(osFiles{}, dir, db, *have)
 	if err != nil {
 		return err
+	}
+	for _, check := range more {
+		if err := check(store); err != nil {
+			return errors.Join(err, store.Close())
+		}
 	}
 	return store.Close()
 }

@@ -16,11 +16,8 @@ import (
 // checkFileEnv names the file that the test binary, started again as a child, is to check.
 const checkFileEnv = "GUARD_TEST_CHECK_FILE"
 
-// Exit codes of a checking child: its own, and that of a Go process that died of a panic.
-const (
-	exitFound = 3
-	exitPanic = 2
-)
+// exitFound is the exit status of a child that has found damage.
+const exitFound = 3
 
 func TestMain(m *testing.M) {
 	path := os.Getenv(checkFileEnv)
@@ -47,7 +44,7 @@ func TestSoundFilePasses(t *testing.T) {
 }
 
 // Every page in turn is lost to zeros. Either the check in a child refuses the file, or the page mattered to nobody and every entry can
-// still be read. Some of these files would have killed the member, not just the child.
+// still be read.
 func TestZeroedPage(t *testing.T) {
 	const pages, last = 16, 400
 	dir := t.TempDir()
@@ -63,7 +60,7 @@ func TestZeroedPage(t *testing.T) {
 	must(t, db.Close())
 
 	page := os.Getpagesize()
-	refused, died := 0, 0
+	refused := 0
 	for n := 2; n < 2+pages; n++ {
 		path := filepath.Join(dir, fmt.Sprintf("zeroed%d.db", n))
 		b, err := os.ReadFile(sound)
@@ -81,17 +78,9 @@ func TestZeroedPage(t *testing.T) {
 			t.Errorf("page %d: %v, want a StoreError for the file", n, err)
 		}
 		refused++
-		var exit *exec.ExitError
-		if errors.As(err, &exit) && exit.ExitCode() == exitPanic {
-			died++
-			if !strings.Contains(bad.Detail, "panic") || strings.Contains(bad.Detail, "goroutine") {
-				t.Errorf("page %d: the message should say what killed the child, without its stack: %s", n, bad.Detail)
-			}
-		}
 	}
-	t.Logf("%d of %d files refused, %d killed the child", refused, pages, died)
-	if refused == pages || died == 0 {
-		t.Errorf("%d files refused, %d killed the child: one side is not tested, or the child is not needed any more", refused, died)
+	if refused == 0 || refused == pages {
+		t.Errorf("%d of %d files were refused: one side is not tested", refused, pages)
 	}
 }
 

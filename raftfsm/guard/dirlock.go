@@ -24,12 +24,20 @@ func lockDirectoryOf(path string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock the data directory: %w", err)
 	}
+	if !tryLock(dir, syscall.LOCK_EX) {
+		return nil, errors.Join(errLocked(path), dir.Close())
+	}
+	return dir, nil
+}
+
+// tryLock locks f until it is closed. It returns false if another process holds a conflicting lock for lockTimeout.
+func tryLock(f *os.File, how int) bool {
 	for deadline := time.Now().Add(lockTimeout); time.Now().Before(deadline); time.Sleep(lockRetryEvery) {
-		if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
-			return dir, nil
+		if err := syscall.Flock(int(f.Fd()), how|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
+			return true
 		}
 	}
-	return nil, errors.Join(errLocked(path), dir.Close())
+	return false
 }
 
 // errLocked is the error for a log file that another process is using.

@@ -31,6 +31,8 @@ type disk struct {
 	check   func(*raft.Log) error // may be nil
 	observe func(time.Duration, int, int)
 
+	checksummed checksummedStore // raw, or nil if it does not implement the interface
+
 	early       earlyAppends
 	failed      atomic.Pointer[error] // the first fatal error, or nil
 	tailDeleted atomic.Bool           // set if Raft has deleted the tail of the log and nothing has been stored since
@@ -106,32 +108,37 @@ func (d *disk) handleWriteError(op string, err error) error {
 	return d.trip(err)
 }
 
-// read runs f unless a fatal error has occurred. It does not treat errors from f as fatal, because "not found" is a
+// read runs f unless a fatal error has occurred. Of the errors from f, only damage is fatal, because "not found" is a
 // normal result.
 func (d *disk) read(f func() error) error {
 	if err := d.fatalError(); err != nil {
 		return err
 	}
-	return catchPanic(f)
+	err := catchPanic(f)
+	if _, damaged := errors.AsType[*StoreError](err); damaged {
+		return d.trip(err)
+	}
+	return err
 }
 
-// GetLog reads one entry. An entry that cannot be decoded or that fails CheckEntry causes a fatal error and is never
+// GetLog reads one entry. An entry that cannot be decoded or verified causes a fatal error and is never
 // returned.
 func (d *disk) GetLog(index uint64, out *raft.Log) error {
+	*out = raft.Log{} // A damaged record may leave fields unset.
 	err := d.read(func() error { return d.raw.GetLog(index, out) })
 	switch {
 	case errors.Is(err, raft.ErrLogNotFound), isClosed(err):
 		return err
 	case err == nil && out.Index != index:
 		err = fmt.Errorf("the stored entry has the wrong index %d", out.Index)
-	case err == nil && d.check != nil:
-		err = d.check(out)
+	case err == nil:
+		err = d.verify(out)
 	}
 	if err == nil {
 		return nil
 	}
 	*out = raft.Log{}
-	return d.trip(fmt.Errorf("log entry %d: %w", index, err))
+	return d.tripDamagedEntry(index, err)
 }
 
 func (d *disk) StoreLog(entry *raft.Log) error { return d.StoreLogs([]*raft.Log{entry}) }
@@ -180,7 +187,7 @@ func (d *disk) observeAppend(start time.Time, entries []*raft.Log) {
 	}
 	bytes := 0
 	for _, e := range entries {
-		bytes += entryBytes(e)
+		bytes += len(e.Data)
 	}
 	d.observe(time.Since(start), len(entries), bytes)
 }

@@ -237,7 +237,7 @@ func TestObserveAndStallSeeAnAppend(t *testing.T) {
 		}
 		close(gate)
 		must(t, <-done)
-		if took != 3*time.Second || count != 2 || bytes != 123 {
+		if took != 3*time.Second || count != 2 || bytes != 120 {
 			t.Errorf("observed %v, %d entries, %d bytes", took, count, bytes)
 		}
 		if stall.Longest() != 0 {

@@ -72,7 +72,7 @@ func syncParent(names files, dir string) error {
 // WriteFile atomically creates or replaces the file at path and returns once it is durable.
 func WriteFile(path string, b []byte) error { return writeFile(osFiles{}, path, b) }
 
-// WriteJSON encodes v as JSON and writes it like WriteFile.
+// WriteJSON encodes v as JSON, adds a checksum and writes the result like WriteFile.
 func WriteJSON(path string, v any) error { return writeJSON(osFiles{}, path, v) }
 
 func writeJSON(names files, path string, v any) error {
@@ -80,7 +80,7 @@ func writeJSON(names files, path string, v any) error {
 	if err != nil {
 		return err
 	}
-	return writeFile(names, path, append(b, '\n'))
+	return writeFile(names, path, appendChecksumLine(append(b, '\n')))
 }
 
 func writeFile(names files, path string, b []byte) error {

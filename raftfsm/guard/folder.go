@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -44,6 +45,8 @@ type Store struct {
 	db    *Bolt
 	dir   string
 	files files
+
+	hasChecksums atomic.Bool // see HasChecksums
 }
 
 // assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.
@@ -52,6 +55,10 @@ func assembleStore(names files, dir string, db *Bolt, id Identity) (*Store, erro
 	var err error
 	if s.Log, err = openJournal(dir, id.Store, db, s.reportFailure); err != nil {
 		return nil, errors.Join(err, db.Close())
+	}
+	s.hasChecksums.Store(id.upgraded || s.Checksummed())
+	if err := s.verifyChecksumsPresent(); err != nil {
+		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
@@ -132,9 +139,6 @@ func openLog(names files, dir string, have Identity) (*Bolt, error) {
 	if size == 0 {
 		return nil, refuse(ReasonAmnesia, dbPath, nil, "the file is missing or empty, but member %q has used this data directory and may have voted", have.Name)
 	}
-	if err := checkMeta(dbPath); err != nil {
-		return nil, err
-	}
 	db, err := openBolt(names, dbPath)
 	if err != nil {
 		return nil, err
@@ -191,7 +195,8 @@ func checkNoLeftovers(dir, dbPath string) error {
 	if err != nil || size == 0 {
 		return err
 	}
-	return checkMeta(dbPath)
+	_, err = readCurrentMeta(dbPath)
+	return err
 }
 
 // initIdentity generates a store ID and creates the journal and the identity file. The caller has opened db, so the

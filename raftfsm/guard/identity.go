@@ -17,6 +17,10 @@ const identityVersion = 1
 // warning that gives the correct advice first.
 const journalField = "DO NOT DELETE: written by a newer holt, start that one"
 
+// upgradedField marks a data directory whose member has reached cluster version 9. It stops older programs in the same way
+// as journalField.
+const upgradedField = "DO NOT DELETE: upgraded to cluster version 9, start a newer holt"
+
 // maxIdentityBytes is the maximum size of a valid identity file.
 const maxIdentityBytes = 64 << 10
 
@@ -29,6 +33,7 @@ type Identity struct {
 	Recovery *Recovery
 
 	journaled bool // whether the directory has a journal
+	upgraded  bool // whether older programs are refused
 }
 
 // identityFile is the on-disk form of Identity.
@@ -39,6 +44,8 @@ type identityFile struct {
 	Store   string `json:"store"`
 
 	Recovery *Recovery `json:"recovery,omitempty"`
+
+	journaled, upgraded bool // whether journalField and upgradedField are present
 }
 
 // readIdentity reads the identity file at path. It returns nil if the file does not exist.
@@ -53,7 +60,7 @@ func readIdentity(path string) (*Identity, error) {
 	if len(b) > maxIdentityBytes {
 		return nil, refuse(ReasonDamaged, path, nil, "the identity file is too large: it has %d bytes, and the limit is %d", len(b), maxIdentityBytes)
 	}
-	f, journaled, err := decodeIdentity(b)
+	f, err := decodeIdentity(b)
 	if err != nil {
 		return nil, refuse(ReasonDamaged, path, err, "the identity file cannot be read")
 	}
@@ -64,22 +71,28 @@ func readIdentity(path string) (*Identity, error) {
 	if r := f.Recovery; r != nil && (r.Cluster == "" || r.Index == 0 || r.Term == 0) {
 		return nil, refuse(ReasonDamaged, path, nil, "the identity file has an incomplete recovery record")
 	}
-	return &Identity{Cluster: f.Cluster, Name: f.Name, Store: f.Store, Recovery: f.Recovery, journaled: journaled}, nil
+	return &Identity{Cluster: f.Cluster, Name: f.Name, Store: f.Store, Recovery: f.Recovery, journaled: f.journaled, upgraded: f.upgraded}, nil
 }
 
-func decodeIdentity(b []byte) (f identityFile, journaled bool, err error) {
+func decodeIdentity(b []byte) (f identityFile, err error) {
+	if err := verifyJSON(b); err != nil && !errors.Is(err, errNoChecksum) {
+		return f, err
+	}
 	var fields map[string]json.RawMessage
 	if err := json.Unmarshal(b, &fields); err != nil {
-		return f, false, err
+		return f, err
 	}
-	_, journaled = fields[journalField]
+	_, f.journaled = fields[journalField]
+	_, f.upgraded = fields[upgradedField]
+	delete(fields, upgradedField)
 	delete(fields, journalField)
 	if b, err = json.Marshal(fields); err != nil {
-		return f, false, err
+		return f, err
 	}
 	dec := json.NewDecoder(bytes.NewReader(b))
 	dec.DisallowUnknownFields()
-	return f, journaled, dec.Decode(&f)
+	err = dec.Decode(&f)
+	return f, err
 }
 
 // writeIdentity atomically writes the identity file at path and returns once it is durable.
@@ -90,6 +103,9 @@ func writeIdentity(names files, path string, id Identity) error {
 	}
 	if id.journaled {
 		fields[journalField] = true // Keys are sorted, so this field comes first in the file.
+	}
+	if id.upgraded {
+		fields[upgradedField] = true
 	}
 	if err := writeJSON(names, path, fields); err != nil {
 		return fmt.Errorf("write the identity file: %w", err)

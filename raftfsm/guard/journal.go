@@ -34,8 +34,10 @@ func openJournal(dir, store string, db *Bolt, failed func(error)) (*journal.Log,
 	switch {
 	case errors.Is(err, journal.ErrForeign):
 		err = refuse(ReasonForeign, path, nil, "the file does not belong to this data directory: its store ID differs from the one in the identity file")
+	case errors.Is(err, journal.ErrStoreDamaged):
+		err = refuse(ReasonDamaged, db.path, err, "the file lacks entries that were moved to it from %s", JournalFile)
 	case errors.Is(err, journal.ErrDamaged):
-		err = refuse(ReasonDamaged, path, err, "the newest log entries cannot be read")
+		err = refuse(ReasonDamaged, path, err, "the newest log entries cannot be read, or do not continue those in %s", BoltFile)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

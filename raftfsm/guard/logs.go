@@ -88,6 +88,9 @@ func (l *Logs) dropThrough(index uint64) error {
 // argument fails for K = 1, so index 1 never gets a synthetic entry.
 func (l *Logs) GetLog(index uint64, out *raft.Log) error {
 	err := l.store.GetLog(index, out)
+	if err == nil {
+		return l.verifyCached(index, out)
+	}
 	if !errors.Is(err, raft.ErrLogNotFound) {
 		return err
 	}
@@ -122,7 +125,7 @@ func (l *Logs) FirstIndex() (uint64, error) { return l.store.FirstIndex() }
 func (l *Logs) LastIndex() (uint64, error) { return l.store.LastIndex() }
 
 // StoreLog is like StoreLogs for a single entry.
-func (l *Logs) StoreLog(entry *raft.Log) error { return l.store.StoreLog(entry) }
+func (l *Logs) StoreLog(entry *raft.Log) error { return l.StoreLogs([]*raft.Log{entry}) }
 
 // StoreEarly lets appends return before they are durable whenever allowed returns true. The function is called on the
 // appending goroutine. It must return true only while this member is the leader and needs other members for a quorum.
@@ -135,9 +138,9 @@ func (l *Logs) Durable(index uint64, stop <-chan struct{}) error {
 	return l.disk.waitDurable(index, stop)
 }
 
-// StoreLogs appends entries atomically. They are durable when it returns, unless StoreEarly applies. In that case, use
+// StoreLogs adds checksums to entries and appends them atomically. They are durable when it returns, unless StoreEarly applies. In that case, use
 // Durable to wait for them.
-func (l *Logs) StoreLogs(entries []*raft.Log) error { return l.store.StoreLogs(entries) }
+func (l *Logs) StoreLogs(entries []*raft.Log) error { return l.store.StoreLogs(withChecksums(entries)) }
 
 // DeleteRange deletes the entries from lo to hi, inclusive, on behalf of Raft. Deletions by Boundary bypass this
 // method.

@@ -3,7 +3,6 @@ package guard
 import (
 	"errors"
 	"fmt"
-
 	"os"
 	"path/filepath"
 
@@ -12,10 +11,14 @@ import (
 )
 
 // SnapFiles wraps raft.FileSnapshotStore and removes the files of failed snapshots. On a full disk, the library leaves
-// partial files behind, which keeps the disk full.
+// partial files behind, which keeps the disk full. It also adds a checksum to the metadata, and verifies everything that it
+// reads.
 type SnapFiles struct {
 	*raft.FileSnapshotStore
-	dir string
+	dir              string
+	retain           int
+	logger           hclog.Logger
+	checksumRequired func() bool // whether metadata without a checksum is damaged
 }
 
 // NewSnapFiles returns a store that keeps up to retain snapshots in the given data directory.
@@ -24,7 +27,10 @@ func NewSnapFiles(folder string, retain int, logger hclog.Logger) (*SnapFiles, e
 	if err != nil {
 		return nil, fmt.Errorf("open the snapshot store: %w", err)
 	}
-	return &SnapFiles{files, filepath.Join(folder, SnapshotDir)}, nil
+	return &SnapFiles{
+		FileSnapshotStore: files, dir: filepath.Join(folder, SnapshotDir), retain: retain, logger: logger,
+		checksumRequired: func() bool { return false },
+	}, nil
 }
 
 // Create starts a new snapshot.
@@ -42,7 +48,14 @@ func (s *SnapFiles) Create(version raft.SnapshotVersion, index, term uint64, con
 	if err != nil {
 		return nil, errors.Join(err, inner.Cancel(), os.RemoveAll(path+tmpSuffix))
 	}
-	return &fileSink{inner, path, state}, nil
+	sink := &fileSink{inner, path, state}
+	if err := os.WriteFile(filepath.Join(path+tmpSuffix, pendingMetaFile), nil, 0o600); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	if err := (osFiles{}).SyncDir(path + tmpSuffix); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
+	}
+	return sink, nil
 }
 
 // DropOlder deletes all snapshots except the newest, which is the only one that a running member needs.
@@ -73,7 +86,16 @@ type fileSink struct {
 }
 
 // Close makes the snapshot durable. If that fails, it removes the snapshot, whose durability is then unknown.
-func (s *fileSink) Close() error { return s.clean(s.SnapshotSink.Close()) }
+func (s *fileSink) Close() error {
+	if err := s.SnapshotSink.Close(); err != nil {
+		return s.clean(err)
+	}
+	err := addFileChecksum(osFiles{}, filepath.Join(s.path, SnapshotMetaFile))
+	if isCleanDiskFull(err) {
+		err = nil // The snapshot is needed to free space. Its checksum stays pending until the next start.
+	}
+	return s.clean(err)
+}
 
 // Cancel discards the snapshot.
 func (s *fileSink) Cancel() error { return s.clean(s.SnapshotSink.Cancel()) }

@@ -39,7 +39,8 @@ type Config struct {
 	// Fatal is called once, with the first error that reveals damage or leaves the state of the disk unknown. It should
 	// exit the process. If it returns, all later calls to the stores fail with that error, which may make Raft panic.
 	Fatal func(error)
-	// CheckEntry, if not nil, validates every entry that is read from Raw before Raft sees it.
+	// CheckEntry, if not nil, validates every entry that is read from Raw, sent or received. It must verify the data
+	// of a command against a checksum in its first eight bytes, because the entry's own checksums cover no more of it.
 	CheckEntry func(*raft.Log) error
 	// Observe, if not nil, is called after every successful append with its duration, its number of entries and the
 	// size of their data.
@@ -75,6 +76,7 @@ func NewStores(c Config) (*Logs, *Stable, error) {
 		c.CacheBytes = DefaultCacheBytes
 	}
 	d := &disk{raw: c.Raw, stall: c.Stall, fatal: c.Fatal, check: c.CheckEntry, observe: c.Observe}
+	d.checksummed, _ = c.Raw.(checksummedStore)
 	if raw, ok := c.Raw.(Reporter); ok {
 		raw.OnFailure(func(err error) { _ = d.trip(err) })
 	}

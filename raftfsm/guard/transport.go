@@ -182,6 +182,10 @@ func (t *Transport) Submit(rpc raft.RPC) error {
 	}
 	rpc.Command = withSenderIdentity(rpc.Command)
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {
+		if err := t.logs.verifyIncoming(req); err != nil {
+			rpc.Respond(&raft.AppendEntriesResponse{}, err)
+			return nil
+		}
 		if err := t.waitDurable(req); err != nil {
 			return err // Raft would acknowledge entries that are not durable.
 		}
@@ -261,6 +265,11 @@ func (t *Transport) AppendEntries(id raft.ServerID, target raft.ServerAddress, r
 		return ErrStalled
 	}
 	limitAppend(req)
+	if t.logs != nil {
+		if err := t.logs.verifyOutgoing(req); err != nil {
+			return err
+		}
+	}
 	if err := t.Underlying.AppendEntries(id, target, req, resp); err != nil {
 		return err
 	}

@@ -27,7 +27,8 @@ func (l *Log) flush() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.filled = batch[len(batch)-1].end // Read this before Delete shifts the elements that batch refers to.
+	newest := batch[len(batch)-1] // Read this before Delete shifts the elements that batch refers to.
+	l.filled, l.stored = newest.end, newest.entries[len(newest.entries)-1].Index
 	l.pending = slices.Delete(l.pending, 0, len(batch))
 	return nil
 }
@@ -91,7 +92,7 @@ func (l *Log) changeBackingStore(change func() error) error {
 	last, err2 := l.cfg.Below.LastIndex()
 	if err1 == nil && err2 == nil {
 		l.mu.Lock()
-		l.first, l.last = first, last
+		l.first, l.last, l.stored = first, last, last
 		l.mu.Unlock()
 	}
 	return l.failIfFatal("change the log store", errors.Join(err, err1, err2))
@@ -105,7 +106,40 @@ func (l *Log) DeleteRange(lo, hi uint64) error {
 	}
 	l.appendMu.lock()
 	defer l.appendMu.unlock()
-	return l.changeBackingStore(func() error { return l.cfg.Below.DeleteRange(lo, hi) })
+	return l.changeBackingStore(func() error {
+		l.mu.Lock()
+		l.stored = 0 // Otherwise the next Open would mistake the deletion for damage.
+		l.mu.Unlock()
+		if err := l.syncMarks(); err != nil {
+			return err
+		}
+		return l.cfg.Below.DeleteRange(lo, hi)
+	})
+}
+
+// Rewrite calls change with the backing store, which then holds the whole log, and blocks all other writes until it
+// returns. change may replace entries, but must not delete any.
+func (l *Log) Rewrite(change func(raft.LogStore) error) error {
+	l.appendMu.lock()
+	defer l.appendMu.unlock()
+	return l.changeBackingStore(func() error { return change(l.cfg.Below) })
+}
+
+// Checksummed reports whether MarkChecksummed has been called, and no program before cluster version 9 has opened the
+// journal since then.
+func (l *Log) Checksummed() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.marked.checksummed
+}
+
+// MarkChecksummed durably records that everything in the data directory has a checksum. The journal keeps this fact,
+// because older programs erase it there before they write anything else.
+func (l *Log) MarkChecksummed() error {
+	l.mu.Lock()
+	l.checksummed = true
+	l.mu.Unlock()
+	return l.syncMarks()
 }
 
 // deleteOld flushes the journal and deletes the range if the backing store has entries after hi. It reports whether it

@@ -61,6 +61,8 @@ type Log struct {
 	tail        position        // end of the last record written
 	durable     position        // end of the last record synced
 	filled      position        // end of the last record in the backing store; pending starts here
+	stored      uint64          // the backing store's last index, or 0 while its end is being deleted
+	checksummed bool            // see Checksummed
 	marked      marks           // the newest durable marks
 	markedAt    time.Time
 	worker      workerState

@@ -304,7 +304,7 @@ func TestWhatDoesNotBelongTogetherIsRefused(t *testing.T) {
 		change func(t *testing.T, d *desk)
 		want   error
 	}{
-		"the store below is older": {func(t *testing.T, d *desk) { must(t, d.below.InmemStore.DeleteRange(3, 10)) }, ErrDamaged},
+		"the store below is older": {func(t *testing.T, d *desk) { must(t, d.below.InmemStore.DeleteRange(3, 10)) }, ErrStoreDamaged},
 		"the store below is newer": {func(t *testing.T, d *desk) {
 			must(t, d.below.InmemStore.StoreLogs(run(11, 50)))
 			must(t, d.below.InmemStore.DeleteRange(1, 30))

@@ -19,6 +19,9 @@ const (
 	slots       = generations * copies
 	ringOffset  = slots * blockBytes
 	marksBytes  = 68
+	// extensionBytes is the size of the fields that follow the checksum of the marks. Programs before cluster version 9
+	// ignore them and write zeros in their place, which they do in every Open before they delete or add an entry.
+	extensionBytes = 8 + 1 + 4
 	// IDBytes is the length of a store ID.
 	IDBytes = 16
 )
@@ -29,7 +32,16 @@ var (
 	// ErrForeign indicates that the journal belongs to another data directory.
 	ErrForeign = errors.New("the journal belongs to another data directory")
 
+	// ErrStoreDamaged indicates that the backing store has lost or damaged entries that the journal had moved to it.
+	ErrStoreDamaged = errors.New("the log store is damaged")
+
 	errInconsistentMarks = errors.New("its header is inconsistent")
+)
+
+// The flags in the extension of the marks.
+const (
+	flagExtended    = 1 << iota // always set, so that an extension is never all zeros
+	flagChecksummed             // see Log.Checksummed
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -47,6 +59,9 @@ type marks struct {
 	id       [IDBytes]byte
 	filled   position // everything before this is durable in the backing store
 	sealed   position // everything before this was durable when the marks were written; at least filled
+
+	stored      uint64 // the backing store's log reaches at least this index
+	checksummed bool   // see Log.Checksummed
 }
 
 // check returns an error if the marks are inconsistent.
@@ -68,6 +83,13 @@ func (m marks) encode() []byte {
 		b = binary.BigEndian.AppendUint32(b, p.sum)
 	}
 	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
+	b = binary.BigEndian.AppendUint64(b, m.stored)
+	flags := byte(flagExtended)
+	if m.checksummed {
+		flags |= flagChecksummed
+	}
+	b = append(b, flags)
+	b = binary.BigEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 	return b[:blockBytes]
 }
 
@@ -82,6 +104,13 @@ func decodeMarks(b []byte) (m marks, ok bool) {
 	copy(m.id[:], b[24:])
 	m.filled = position{binary.BigEndian.Uint64(b[40:]), binary.BigEndian.Uint32(b[48:])}
 	m.sealed = position{binary.BigEndian.Uint64(b[52:]), binary.BigEndian.Uint32(b[60:])}
+	if extension := b[marksBytes:]; [extensionBytes]byte(extension) != [extensionBytes]byte{} {
+		body, sum = b[:len(b)-4], binary.BigEndian.Uint32(b[len(b)-4:])
+		if crc32.Checksum(body, castagnoli) != sum {
+			return marks{}, false
+		}
+		m.stored, m.checksummed = binary.BigEndian.Uint64(extension), extension[8]&flagChecksummed != 0
+	}
 	return m, true
 }
 
@@ -112,7 +141,7 @@ func (m *marks) writeNext(f File) error {
 func readMarks(f File) (newest marks, err error) {
 	found := false
 	for slot := range int64(slots) {
-		b := make([]byte, marksBytes)
+		b := make([]byte, marksBytes+extensionBytes)
 		if _, err := f.ReadAt(b, slot*blockBytes); errors.Is(err, io.EOF) {
 			return marks{}, fmt.Errorf("%w: the file is cut short", ErrDamaged)
 		} else if err != nil {

@@ -11,8 +11,8 @@ import (
 )
 
 // Open recovers the journal's entries into the backing store and returns the combined log. It returns ErrDamaged if
-// acknowledged entries cannot be read, and ErrForeign if the journal belongs to another data directory. In both cases
-// the file is left unchanged and open.
+// acknowledged entries cannot be read, ErrStoreDamaged if the backing store has lost some, and ErrForeign if the journal
+// belongs to another data directory. In these cases the file is left unchanged and open.
 func Open(cfg Config) (*Log, error) {
 	l, err := open(cfg)
 	if err != nil {
@@ -35,6 +35,9 @@ func open(cfg Config) (*Log, error) {
 	if m.id != cfg.ID {
 		return nil, ErrForeign
 	}
+	if err := l.checkStored(m); err != nil {
+		return nil, err
+	}
 	l.ring = ring{cfg.File, m.capacity}
 	f, err := l.readRecords(m)
 	if err != nil {
@@ -47,6 +50,16 @@ func open(cfg Config) (*Log, error) {
 		return l, l.startWithPending(m, f)
 	}
 	return nil, err
+}
+
+// checkStored checks that the backing store still reaches as far as it did when the marks were written. Nothing else would
+// reveal that it has lost its last entries while the journal is empty.
+func (l *Log) checkStored(m marks) error {
+	last, err := l.cfg.Below.LastIndex()
+	if err == nil && last < m.stored {
+		return fmt.Errorf("%w: it ends at entry %d, but entry %d had been stored", ErrStoreDamaged, last, m.stored)
+	}
+	return err
 }
 
 // recovered holds the contents of the journal at startup.
@@ -117,7 +130,7 @@ func (l *Log) checkContinuity(all []*raft.Log) error {
 	}
 	var e raft.Log
 	if err := l.cfg.Below.GetLog(common, &e); err != nil {
-		return fmt.Errorf("compare entry %d: %w", common, err)
+		return fmt.Errorf("%w: compare entry %d: %w", ErrStoreDamaged, common, err)
 	}
 	if want := all[common-from].Term; e.Term != want {
 		return fmt.Errorf("%w: entry %d has term %d in the journal, but term %d in the log store", ErrDamaged, common, want, e.Term)
@@ -153,7 +166,12 @@ func (l *Log) startWithPending(m marks, f *recovered) error {
 
 // start writes this process's first marks as the generation after m. Everything up to end must be durable.
 func (l *Log) start(m marks, end position) error {
-	m.sealed = end
+	stored, err := l.cfg.Below.LastIndex()
+	if err != nil {
+		return err
+	}
+	m.sealed, m.stored = end, stored
+	l.stored, l.checksummed = stored, m.checksummed
 	if err := m.writeNext(l.ring.file); err != nil {
 		return err
 	}

@@ -32,7 +32,8 @@ func (l *Log) sync(wanted bool) error {
 	tail, next, err := l.tail, l.marked, l.failed
 	next.number++
 	next.filled, next.sealed = l.filled, l.durable
-	outdated := next.filled != l.marked.filled || next.sealed != l.marked.sealed
+	next.stored, next.checksummed = l.stored, l.checksummed
+	outdated := next.filled != l.marked.filled || next.sealed != l.marked.sealed || next.stored != l.marked.stored
 	mark := wanted || outdated && time.Since(l.markedAt) >= SealEvery
 	l.mu.Unlock()
 	if err != nil {
@@ -116,7 +117,8 @@ func (l *Log) pause(d time.Duration) bool {
 func (l *Log) maintain() (again time.Duration) {
 	full := l.flushBacklog() != nil
 	l.mu.Lock()
-	sealed, idle := l.marked.sealed == l.durable, l.worker.seen == l.durable.at
+	sealed := l.marked.sealed == l.durable && l.marked.stored == l.stored
+	idle := l.worker.seen == l.durable.at
 	switch {
 	case l.failed != nil:
 	case !sealed:
@@ -160,7 +162,8 @@ func (l *Log) Close() (err error) {
 			defer t.unlock()
 		}
 		for range 2 { // The first pass syncs any unsynced appends, and the second seals them.
-			if l.marked.sealed != l.tail && l.failed == nil && err == nil {
+			outdated := l.marked.sealed != l.tail || l.marked.stored != l.stored
+			if outdated && l.failed == nil && err == nil {
 				err = l.sync(true)
 			}
 		}

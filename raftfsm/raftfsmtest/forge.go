@@ -28,7 +28,7 @@ func (c *Cluster) Forge(i int, old, other string) (entries int) {
 		for k, b := range e.Commands {
 			e.Commands[k] = bytes.ReplaceAll(b, []byte(old), []byte(other))
 		}
-		l.Data = e.Append(nil)
+		l.Data, l.Extensions = e.Append(nil), nil // The extensions hold the checksums of the original.
 		c.hosts[i].disk.forge(l)
 		entries++
 	}

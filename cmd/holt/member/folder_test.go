@@ -13,6 +13,7 @@ import (
 	"holt/cmd/holt/processtest"
 	"holt/httpapi/wire"
 	"holt/raftfsm"
+	"holt/raftfsm/guard"
 )
 
 // asks is a request to a member, which must succeed.
@@ -60,7 +61,7 @@ func TestAnAddressWithoutAHost(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(list, []byte(strings.Replace(string(b), "http://0.0.0.0:0", "http://:7070", 1)), 0o600); err != nil {
+	if err := guard.WriteJSON(list, json.RawMessage(strings.Replace(string(b), "http://0.0.0.0:0", "http://:7070", 1))); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []struct{ given, want string }{

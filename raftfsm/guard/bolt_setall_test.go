@@ -1,0 +1,31 @@
+package guard
+
+import (
+	"encoding/binary"
+	"errors"
+	"path/filepath"
+	"testing"
+)
+
+func TestSetAllUsesOneTransaction(t *testing.T) {
+	path := filepath.Join(t.TempDir(), BoltFile)
+	db, err := OpenBolt(path)
+	must(t, err)
+	before, err := readCurrentMeta(path)
+	must(t, err)
+	must(t, db.SetAll(map[string][]byte{keyCurrentTerm: binary.BigEndian.AppendUint64(nil, 7), "flag": {1}}))
+	after, err := readCurrentMeta(path)
+	must(t, errors.Join(err, db.Close()))
+	if got := after.txid - before.txid; got != 1 {
+		t.Errorf("SetAll used %d transactions, want 1", got)
+	}
+
+	db, err = OpenBolt(path)
+	must(t, err)
+	defer db.Close()
+	term, err1 := db.GetUint64([]byte(keyCurrentTerm))
+	flag, err2 := db.Get([]byte("flag"))
+	if err := errors.Join(err1, err2); err != nil || term != 7 || string(flag) != "\x01" {
+		t.Errorf("after reopening: term %d, flag %q, error %v; want 7 and 1", term, flag, err)
+	}
+}

@@ -1,0 +1,189 @@
+package guard
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc64"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// SnapshotMetaFile is the library's name for the file that describes a snapshot, including its configuration.
+const SnapshotMetaFile = "meta.json"
+
+// The library writes a snapshot's metadata and completes the snapshot in one step, so the checksum of the metadata can only
+// be added afterwards. pendingMetaFile exists from before that step until then. It is the temporary file through which the
+// metadata is replaced, so it disappears at the same moment as the checksum appears.
+const pendingMetaFile = SnapshotMetaFile + tmpSuffix
+
+// snapshotMeta is the contents of a SnapshotMetaFile.
+type snapshotMeta struct {
+	raft.SnapshotMeta
+	CRC []byte // the CRC-64 of the state file
+}
+
+// snapshotIDs returns the names of the complete snapshots in the snapshot directory dir, which need not exist.
+func snapshotIDs(dir string) (ids []string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return nil, fmt.Errorf("list snapshots: %w", err)
+	}
+	for _, e := range entries {
+		if e.IsDir() && !strings.HasSuffix(e.Name(), tmpSuffix) {
+			ids = append(ids, e.Name())
+		}
+	}
+	return ids, nil
+}
+
+// checksumPending reports whether the metadata of the snapshot at path is about to get its checksum.
+func checksumPending(path string) bool {
+	_, err := os.Lstat(filepath.Join(path, pendingMetaFile))
+	return err == nil
+}
+
+// finishedSnapshotMetaFiles returns the paths of the metadata files in the data directory dir that no one is about to replace.
+func finishedSnapshotMetaFiles(dir string) (paths []string, err error) {
+	ids, err := snapshotIDs(filepath.Join(dir, SnapshotDir))
+	for _, id := range ids {
+		if path := filepath.Join(dir, SnapshotDir, id); !checksumPending(path) {
+			paths = append(paths, filepath.Join(path, SnapshotMetaFile))
+		}
+	}
+	return paths, err
+}
+
+// Snapshots returns the directory's snapshot store, which requires checksums whenever the directory does. It adds those that a
+// crash left pending, and returns a *StoreError if the name of a snapshot is damaged.
+func (s *Store) Snapshots(retain int, logger hclog.Logger) (*SnapFiles, error) {
+	snaps, err := NewSnapFiles(s.dir, retain, logger)
+	if err != nil {
+		return nil, err
+	}
+	snaps.checksumRequired = s.HasChecksums
+	ids, err := snapshotIDs(snaps.dir)
+	for _, id := range ids {
+		path := filepath.Join(snaps.dir, id)
+		// The name is the only evidence of how far a snapshot reaches if it cannot be read, so it has to be right.
+		if _, err := snaps.readMeta(id); errors.Is(err, errSnapshotName) {
+			return nil, err
+		}
+		if !checksumPending(path) {
+			continue
+		}
+		if err := addFileChecksum(s.files, filepath.Join(path, SnapshotMetaFile)); err != nil && !isCleanDiskFull(err) {
+			return nil, err
+		}
+	}
+	return snaps, err
+}
+
+var errSnapshotName = errors.New("the name of the snapshot does not match its metadata")
+
+// readMeta returns the verified metadata of a snapshot.
+func (s *SnapFiles) readMeta(id string) (*snapshotMeta, error) {
+	path := filepath.Join(s.dir, id, SnapshotMetaFile)
+	required := s.checksumRequired() && !checksumPending(filepath.Dir(path)) // This must be decided before the file is read.
+	b, err := readJSONFile(path, required)
+	if err != nil {
+		return nil, err
+	}
+	meta := new(snapshotMeta)
+	decoder := json.NewDecoder(bytes.NewReader(b))
+	decoder.DisallowUnknownFields()
+	if err := decoder.Decode(meta); err != nil {
+		return nil, refuse(ReasonDamaged, path, err, "the file is damaged")
+	}
+	if meta.ID != id || !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
+		return nil, refuse(ReasonDamaged, path, errSnapshotName, "it describes snapshot %q with term %d and index %d", meta.ID, meta.Term, meta.Index)
+	}
+	if meta.Version != raft.SnapshotVersionMax || meta.ConfigurationIndex > meta.Index {
+		return nil, refuse(ReasonDamaged, path, nil, "the file has version %d and a configuration from index %d", meta.Version, meta.ConfigurationIndex)
+	}
+	return meta, nil
+}
+
+// List returns the snapshots whose metadata is intact, newest first.
+func (s *SnapFiles) List() ([]*raft.SnapshotMeta, error) {
+	ids, err := snapshotIDs(s.dir)
+	var list []*raft.SnapshotMeta
+	for _, id := range ids {
+		if meta, err := s.readMeta(id); err == nil {
+			list = append(list, &meta.SnapshotMeta)
+		} else if !errors.Is(err, os.ErrNotExist) {
+			s.logger.Warn("failed to read metadata", "name", id, "error", err)
+		}
+	}
+	slices.SortFunc(list, func(a, b *raft.SnapshotMeta) int {
+		return cmp.Or(cmp.Compare(b.Term, a.Term), cmp.Compare(b.Index, a.Index), cmp.Compare(b.ID, a.ID))
+	})
+	return list[:min(len(list), s.retain)], err
+}
+
+// Open verifies a snapshot and returns a reader of its data, which verifies it again. Sending a large snapshot takes long
+// enough for its pages to be read from the disk a second time.
+func (s *SnapFiles) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+	meta, err := s.readMeta(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	path := filepath.Join(s.dir, id, stateFile)
+	if info, err := os.Stat(path); err == nil && info.Size() != meta.Size {
+		return nil, nil, fmt.Errorf("%s has %d bytes, but %s says %d", path, info.Size(), SnapshotMetaFile, meta.Size)
+	}
+	_, state, err := s.FileSnapshotStore.Open(id)
+	if err != nil {
+		return nil, nil, fmt.Errorf("%s cannot be verified against %s: %w", path, SnapshotMetaFile, err)
+	}
+	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
+	return &meta.SnapshotMeta, &verifyingReader{ReadCloser: state, path: path, left: meta.Size, sum: sum, want: meta.CRC}, nil
+}
+
+// verifyingReader reads a snapshot's data, and withholds the last bytes if the checksum does not match. A member that
+// receives the snapshot then discards it as incomplete. Otherwise it would store the snapshot and drop its own log before it
+// found the damage.
+type verifyingReader struct {
+	io.ReadCloser
+	path string
+	left int64
+	sum  hash.Hash64
+	want []byte
+}
+
+func (r *verifyingReader) Read(p []byte) (int, error) {
+	n, err := r.ReadCloser.Read(p)
+	r.sum.Write(p[:n])
+	r.left -= int64(n)
+	if (r.left <= 0 || err == io.EOF) && !bytes.Equal(r.sum.Sum(nil), r.want) {
+		return 0, fmt.Errorf("%s: %w", r.path, errFileChecksum)
+	}
+	return n, err
+}
+
+// Verify reads all snapshots and returns a *StoreError for the first that is damaged.
+func (s *SnapFiles) Verify() error {
+	ids, err := snapshotIDs(s.dir)
+	for _, id := range ids {
+		_, state, err := s.Open(id)
+		if _, refused := errors.AsType[*StoreError](err); refused {
+			return err
+		}
+		if err != nil {
+			return refuse(ReasonDamaged, filepath.Join(s.dir, id), err, "the snapshot is damaged")
+		}
+		if err := state.Close(); err != nil {
+			return err
+		}
+	}
+	return err
+}

@@ -1,0 +1,161 @@
+package raftfsm
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/guard"
+	"holt/raftfsm/znode"
+)
+
+// upgradeRetryEvery is the pause after a failed attempt to upgrade the data directory.
+const upgradeRetryEvery = 10 * time.Second
+
+// checkEntry validates the contents of an entry. It also catches a damaged type in an entry that has no checksums.
+func checkEntry(l *raft.Log) error {
+	switch l.Type {
+	case raft.LogCommand:
+		return command.CheckEntry(l.Data)
+	case raft.LogConfiguration:
+		return checkConfiguration(l.Data)
+	case raft.LogNoop, raft.LogBarrier:
+		if len(l.Data) == 0 {
+			return nil
+		}
+	}
+	return fmt.Errorf("holt writes no entry of type %d with %d bytes of data", l.Type, len(l.Data))
+}
+
+// checkOlderEntry is like checkEntry, and also compares the term of a command with the term in which it was proposed.
+func checkOlderEntry(l *raft.Log) error {
+	if l.Type != raft.LogCommand {
+		return checkEntry(l)
+	}
+	var entry command.Entry
+	if err := entry.Decode(l.Data); err != nil {
+		return err
+	}
+	if entry.Term > l.Term {
+		return fmt.Errorf("it has term %d, but was proposed in term %d", l.Term, entry.Term)
+	}
+	return nil
+}
+
+// checkConfiguration validates the data of a configuration entry. Encoding it again reveals a field with a damaged name,
+// which the decoder skips.
+func checkConfiguration(data []byte) (err error) {
+	defer func() {
+		if p := recover(); p != nil { // The library panics if it cannot decode the data.
+			err = fmt.Errorf("%v", p)
+		}
+	}()
+	conf := raft.DecodeConfiguration(data)
+	if !bytes.Equal(raft.EncodeConfiguration(conf), data) {
+		return errors.New("the configuration has unknown fields")
+	}
+	return nil
+}
+
+// addChecksums adds checksums to whatever an older program has written in the directory.
+func (f *Folder) addChecksums() error {
+	return f.store.AddChecksums(checkOlderEntry, MembersFile, JoinFile)
+}
+
+// upgrade implements Storage.Upgrade. The checksums are normally complete, unless the disk was full at the start.
+func (f *Folder) upgrade() error {
+	err := f.addChecksums()
+	if _, damaged := errors.AsType[*guard.StoreError](err); damaged {
+		f.fatal(err)
+	}
+	if err != nil {
+		return err
+	}
+	return f.store.RefuseOlderPrograms()
+}
+
+// upgradeStorage upgrades the data directory once this member has reached cluster version 9. An older program that opens the
+// directory before then stops at the entry or the snapshot that raised the version.
+func (n *Node) upgradeStorage() {
+	if n.cfg.Storage.Upgrade == nil {
+		return
+	}
+	for v := n.progress.latest.Load(); v.state.Rules < znode.EighthRules; {
+		// The pause keeps a cluster that stays at an older version from waking this goroutine for every write.
+		if !n.sleep(minRulesPause) {
+			return
+		}
+		if v = n.progress.atIndex(n.ctx, v.index+1); v == nil {
+			return
+		}
+	}
+	for {
+		err := n.cfg.Storage.Upgrade()
+		if err == nil {
+			return
+		}
+		n.log.Warn("cannot upgrade the data directory yet", "error", err)
+		if !n.sleep(upgradeRetryEvery) {
+			return
+		}
+	}
+}
+
+// openSnapshots opens the snapshots of a data directory, and checks that the log has no gap after the newest.
+func openSnapshots(store *guard.Store, logger *slog.Logger) (*guard.SnapFiles, error) {
+	snaps, err := store.Snapshots(snapshotsKept, raftLogger(logger))
+	if err != nil {
+		return nil, err
+	}
+	list, err := snaps.List()
+	if err != nil {
+		return nil, err
+	}
+	var covered uint64
+	if len(list) > 0 {
+		covered = list[0].Index
+	}
+	return snaps, store.CheckGaps(covered)
+}
+
+// offlineLog returns the log of a stopped member. It verifies the entries that it reads and adds checksums to those that it
+// stores.
+func offlineLog(store *guard.Store) (*guard.Logs, error) {
+	logs, _, err := guard.NewStores(guard.Config{
+		Raw: store, Stall: &guard.Stall{}, CheckEntry: checkEntry,
+		Fatal: func(error) {}, // The call that failed returns the same error.
+	})
+	return logs, err
+}
+
+// CheckFolder verifies every file in the data directory of a stopped member, including the log entries and snapshots that
+// a start does not read. Damage causes a *guard.StoreError. The program that wrote the directory can still open it
+// afterwards.
+func CheckFolder(dir string) error {
+	return guard.CheckFolder(dir, func(store *guard.Store) error { return verifyFolder(store, dir) })
+}
+
+// verifyFolder runs the checks that opening the store leaves out.
+func verifyFolder(store *guard.Store, dir string) error {
+	for _, name := range []string{MembersFile, JoinFile} {
+		if err := readJSON(store, filepath.Join(dir, name), new(json.RawMessage)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return err
+		}
+	}
+	snaps, err := openSnapshots(store, slog.New(slog.DiscardHandler))
+	if err != nil {
+		return err
+	}
+	if err := snaps.Verify(); err != nil {
+		return err
+	}
+	return store.VerifyLog(checkOlderEntry)
+}
