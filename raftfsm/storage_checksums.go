@@ -109,7 +109,8 @@ func (n *Node) upgradeStorage() {
 	}
 }
 
-// openSnapshots opens the snapshots of a data directory, and checks that the log has no gap after the newest.
+// openSnapshots opens the snapshots of a data directory, and checks that no entry is missing from the middle of the log after
+// the newest.
 func openSnapshots(store *guard.Store, logger *slog.Logger) (*guard.SnapFiles, error) {
 	snaps, err := store.Snapshots(snapshotsKept, raftLogger(logger))
 	if err != nil {
@@ -155,6 +156,12 @@ func verifyFolder(store *guard.Store, dir string) error {
 		return err
 	}
 	if err := snaps.Verify(); err != nil {
+		return err
+	}
+	newest, err1 := newestIndex(nil, dir)
+	first, err2 := store.FirstIndex()
+	last, err3 := store.LastIndex()
+	if err := errors.Join(err1, err2, err3, checkLogGap(dir, newest, first, last)); err != nil {
 		return err
 	}
 	return store.VerifyLog(checkOlderEntry)

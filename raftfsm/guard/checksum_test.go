@@ -1,0 +1,350 @@
+package guard
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"hash/crc32"
+	"io"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
+)
+
+// asOlderProgram changes raft.db in the way that a program before cluster version 9 would. Such a program first writes marks
+// without their extension.
+func asOlderProgram(t *testing.T, dir string, change func(Raw)) {
+	t.Helper()
+	const slots, slotBytes, olderMarksBytes = 16, 4096, 68
+	store, err := OpenStore(dir, here) // This moves the journal to raft.db.
+	must(t, err)
+	must(t, store.Close())
+	damage(t, filepath.Join(dir, JournalFile), func(b []byte) []byte {
+		for slot := range slots {
+			clear(b[slot*slotBytes+olderMarksBytes : (slot+1)*slotBytes])
+		}
+		return b
+	})
+	db, err := openBoltStore(filepath.Join(dir, BoltFile))
+	must(t, err)
+	change(db)
+	must(t, db.Close())
+}
+
+// checksummedDirectory returns a directory with the entries 1 to 200 and term 3, all with checksums.
+func checksummedDirectory(t *testing.T) string {
+	t.Helper()
+	dir := livedIn(t)
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	must(t, errors.Join(store.AddChecksums(nil), store.Close()))
+	return dir
+}
+
+func TestHeaderChecksumIsCRC32C(t *testing.T) {
+	e := &raft.Log{Index: 0x0102030405060708, Term: 0x1112131415161718, Type: raft.LogBarrier}
+	b := append(binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, e.Index), e.Term), byte(e.Type))
+	if got, want := headerChecksum(e), crc32.Checksum(b, castagnoli); got != want {
+		t.Errorf("headerChecksum() = %#x, want %#x", got, want)
+	}
+}
+
+func TestWritesOfAnOlderProgramAreNotMistakenForDamage(t *testing.T) {
+	for name, change := range map[string]func(Raw) error{
+		"append":   func(db Raw) error { return db.StoreLogs(entries(201, 3000, 2)) },
+		"truncate": func(db Raw) error { return db.DeleteRange(150, 200) },
+		"replace":  func(db Raw) error { return errors.Join(db.DeleteRange(150, 200), db.StoreLogs(entries(150, 160, 3))) },
+		"compact":  func(db Raw) error { return db.DeleteRange(1, 190) },
+		"empty":    func(db Raw) error { return db.DeleteRange(1, 200) },
+		"vote": func(db Raw) error {
+			return errors.Join(db.SetUint64([]byte(keyCurrentTerm), 9), db.Set([]byte(keyVote), encodeVote(9, []byte("b"))))
+		},
+		"readdress": func(db Raw) error {
+			e := withChecksums([]*raft.Log{{Index: 201, Term: 1, Type: raft.LogConfiguration, Data: []byte("old address")}})[0]
+			e.Data = []byte("new address")
+			return db.StoreLog(e)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := checksummedDirectory(t)
+			asOlderProgram(t, dir, func(db Raw) {
+				if term, err := db.GetUint64([]byte(keyCurrentTerm)); err != nil || term != 3 {
+					t.Errorf("the older program reads term %d (%v), want 3", term, err)
+				}
+				must(t, change(db))
+			})
+			for _, want := range []bool{false, true} {
+				store, err := OpenStore(dir, here)
+				must(t, err)
+				if store.HasChecksums() != want {
+					t.Errorf("HasChecksums() = %t, want %t", !want, want)
+				}
+				must(t, errors.Join(store.AddChecksums(nil), store.VerifyLog(nil), store.Close()))
+			}
+		})
+	}
+}
+
+func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
+	const last = 3 * rewriteEntries
+	dir := checksummedDirectory(t)
+	asOlderProgram(t, dir, func(db Raw) {
+		must(t, errors.Join(db.StoreLogs(entries(201, last, 1)), db.SetUint64([]byte(keyCurrentTerm), 4)))
+	})
+	must(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
+	reads := 0
+	killedInTheLog := func(*raft.Log) error {
+		if reads++; reads > last+2*rewriteEntries { // The whole log is read once before it is rewritten.
+			return errKilled
+		}
+		return nil
+	}
+	for _, c := range []struct {
+		disk  *fadingNames
+		check func(*raft.Log) error
+	}{{&fadingNames{}, killedInTheLog}, {&fadingNames{early: true}, nil}, {&fadingNames{dies: true, spared: 1}, nil}} {
+		store, err := openStore(c.disk, dir, here)
+		must(t, err)
+		if err := store.AddChecksums(c.check, "list.json"); !errors.Is(err, errKilled) || store.RefuseOlderPrograms() == nil {
+			t.Fatalf("AddChecksums() = %v, want it to be killed and the directory to stay open to older programs", err)
+		}
+		must(t, store.Close())
+		c.disk.losePower(t)
+	}
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	must(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.Close()))
+	must(t, CheckFolder(dir, func(s *Store) error {
+		_, err := s.ReadJSON(filepath.Join(dir, "list.json"))
+		return errors.Join(err, s.VerifyLog(nil))
+	}))
+}
+
+// After the upgrade, nothing is taken for the work of an older program, even if the journal's marks suggest it.
+func TestAnUpgradedDirectoryRequiresChecksums(t *testing.T) {
+	for name, change := range map[string]func(Raw) error{
+		"an entry": func(db Raw) error { return db.StoreLogs(entries(100, 100, 1)) },
+		"the term": func(db Raw) error { return db.SetUint64([]byte(keyCurrentTerm), 3) },
+	} {
+		dir := checksummedDirectory(t)
+		store, err := OpenStore(dir, here)
+		must(t, err)
+		must(t, errors.Join(store.RefuseOlderPrograms(), store.Close()))
+		asOlderProgram(t, dir, func(db Raw) { must(t, change(db)) })
+		if err := CheckFolder(dir, func(s *Store) error { return s.VerifyLog(nil) }); !errors.Is(err, errNoChecksum) {
+			t.Errorf("%s without a checksum: CheckFolder() = %v, want %v", name, err, errNoChecksum)
+		}
+	}
+}
+
+func TestLostEndOfTheLogIsRefused(t *testing.T) {
+	dir := checksummedDirectory(t)
+	db, err := OpenBolt(filepath.Join(dir, BoltFile))
+	must(t, err)
+	must(t, errors.Join(db.DeleteRange(200, 200), db.Close()))
+	_, err = OpenStore(dir, here)
+	if refused, ok := errors.AsType[*StoreError](err); !ok || filepath.Base(refused.Path) != BoltFile {
+		t.Errorf("OpenStore() = %v, want a StoreError for %s", err, BoltFile)
+	}
+}
+
+// Raft reads the vote from the store for every request, so damage while the member runs matters too.
+func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
+	dir := checksummedDirectory(t)
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	defer store.Close()
+	must(t, store.Set([]byte(keyVote), encodeVote(3, []byte("b"))))
+	path := filepath.Join(dir, BoltFile)
+	b, err := os.ReadFile(path)
+	must(t, err)
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	must(t, err)
+	_, err = file.WriteAt([]byte("HoltVotd"), int64(bytes.Index(b, []byte(keyVote))))
+	must(t, errors.Join(err, file.Close()))
+
+	g := guardStores(t, Config{Raw: store})
+	if _, err := g.disk.Get([]byte(keyVote)); errors.Is(err, errKeyNotFound) || len(g.fatal) != 1 {
+		t.Errorf("Get() = %v with the fatal errors %v, want one fatal error", err, g.fatal)
+	}
+}
+
+// inspectBolt relies on details of bbolt's layout. None of them may cause a false alarm, whatever shape the tree has.
+func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
+	seed := rand.Uint64()
+	random := rand.New(rand.NewPCG(seed, 0))
+	dir := t.TempDir()
+	path, copied := filepath.Join(dir, BoltFile), filepath.Join(dir, "copy")
+	db, err := OpenBolt(path)
+	must(t, err)
+	defer db.Close()
+	first, next := uint64(1), uint64(1)
+	for step := range 100 {
+		cut := first + random.Uint64N(next-first+1)
+		switch random.IntN(8) {
+		case 0:
+			must(t, db.DeleteRange(0, cut-1))
+			first = cut
+		case 1:
+			must(t, db.DeleteRange(cut, next))
+			next = cut
+		case 2:
+			must(t, db.Shrink())
+		default:
+			batch := entries(next, next+random.Uint64N(400), 1)
+			for _, e := range batch {
+				e.Data = make([]byte, random.IntN(1<<random.IntN(14)))
+			}
+			must(t, db.StoreLogs(batch))
+			next += uint64(len(batch))
+		}
+		size, err := highWaterBytes(path)
+		must(t, err)
+		b, err := os.ReadFile(path) // The original is locked.
+		must(t, errors.Join(err, os.WriteFile(copied, b[:size], 0o600)))
+		if contents, err := inspectBolt(copied); err != nil || contents.gap != (logGap{}) {
+			t.Fatalf("seed %d, step %d: inspectBolt() found the gap %v and returned %v", seed, step, contents.gap, err)
+		}
+	}
+}
+
+// countingTransport counts the appends that it would send.
+type countingTransport struct {
+	*raft.InmemTransport
+	appends int
+}
+
+func (c *countingTransport) AppendEntries(_ raft.ServerID, _ raft.ServerAddress, _ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	c.appends++
+	resp.Success = true
+	return nil
+}
+
+func transportOver(t *testing.T, logs *Logs) (*Transport, *countingTransport) {
+	_, inmem := raft.NewInmemTransport("a")
+	inner := &countingTransport{InmemTransport: inmem}
+	trans, err := NewTransport(TransportConfig{Inner: inner, Stall: &Stall{}, Logs: logs})
+	must(t, err)
+	t.Cleanup(func() { must(t, trans.Close()) })
+	return trans, inner
+}
+
+// checkValue stands in for the checksum inside a command.
+func checkValue(e *raft.Log) error {
+	if e.Type == raft.LogCommand && string(e.Data) != "an intact value" {
+		return errors.New("the value is damaged")
+	}
+	return nil
+}
+
+func TestAnEntryDamagedInMemoryIsNotSent(t *testing.T) {
+	for name, c := range map[string]struct {
+		cacheBytes    int
+		before, after func(*guarded, *raft.Log) // before and after Raft has read the entry
+	}{
+		"the type in the cache":            {before: func(g *guarded, _ *raft.Log) { g.store.(*cache).at(1).Type = raft.LogNoop }},
+		"the term in the cache":            {before: func(g *guarded, _ *raft.Log) { g.store.(*cache).at(1).Term++ }},
+		"the data in the cache":            {before: func(_ *guarded, e *raft.Log) { e.Data[12] ^= 1 }},
+		"the data in the journal's memory": {cacheBytes: 1, before: func(_ *guarded, e *raft.Log) { e.Data[12] ^= 1 }},
+		"the type in a repeated append":    {after: func(_ *guarded, e *raft.Log) { e.Type = raft.LogNoop }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			store, err := OpenStore(t.TempDir(), here)
+			must(t, err)
+			defer store.Close()
+			must(t, store.AddChecksums(nil))
+			g := guardStores(t, Config{Raw: store, CheckEntry: checkValue, CacheBytes: c.cacheBytes})
+			trans, inner := transportOver(t, g.Logs)
+			stored, read := &raft.Log{Index: 1, Term: 1, Data: []byte("an intact value")}, new(raft.Log)
+			must(t, g.StoreLog(stored))
+			if c.before != nil {
+				c.before(g, stored)
+			}
+			if err = g.GetLog(1, read); err == nil {
+				if c.after != nil {
+					c.after(g, read)
+				}
+				err = trans.AppendEntries("b", "b", &raft.AppendEntriesRequest{Entries: []*raft.Log{read}}, &raft.AppendEntriesResponse{})
+			}
+			if err == nil || inner.appends != 0 || len(g.fatal) != 1 {
+				t.Errorf("got the error %v, %d appends and the fatal errors %v; want no append and one fatal error", err, inner.appends, g.fatal)
+			}
+		})
+	}
+}
+
+// An older leader does not verify what it sends. Its damage must neither be stored nor stop the receiver.
+func TestADamagedEntryFromTheLeaderIsRefused(t *testing.T) {
+	g := guardStores(t, Config{Raw: raft.NewInmemStore(), CheckEntry: checkValue})
+	trans, _ := transportOver(t, g.Logs)
+	wrongType := withChecksums([]*raft.Log{{Index: 1, Term: 1, Data: []byte("an intact value")}})[0]
+	wrongType.Type = raft.LogNoop
+	for _, e := range []*raft.Log{wrongType, {Index: 1, Term: 1, Data: []byte("a damaged value")}} {
+		responses := make(chan raft.RPCResponse, 1)
+		req := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{ID: []byte("b")}, Entries: []*raft.Log{e}}
+		go func() { _ = trans.Submit(raft.RPC{Command: req, RespChan: responses}) }()
+		select {
+		case <-trans.Consumer():
+			t.Errorf("Raft received %+v", e)
+		case r := <-responses:
+			if r.Error == nil || !strings.Contains(r.Error.Error(), `member "b"`) || len(g.fatal) > 0 {
+				t.Errorf("got the response %v and the fatal errors %v, want only an error that names the leader", r.Error, g.fatal)
+			}
+		}
+	}
+}
+
+// storeSnapshot stores a snapshot with the given data in an open directory, and returns its ID.
+func storeSnapshot(t *testing.T, store *Store, data []byte) (*SnapFiles, string) {
+	snaps, err := store.Snapshots(2, hclog.NewNullLogger())
+	must(t, err)
+	_, trans := raft.NewInmemTransport("a")
+	sink, err := snaps.Create(1, 100, 1, raft.Configuration{}, 1, trans)
+	must(t, err)
+	_, err = sink.Write(data)
+	must(t, errors.Join(err, sink.Close()))
+	return snaps, sink.ID()
+}
+
+func TestASnapshotDamagedWhileItIsSentStaysIncomplete(t *testing.T) {
+	dir := checksummedDirectory(t)
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	defer store.Close()
+	data := bytes.Repeat([]byte("snapshot"), 10_000)
+	snaps, id := storeSnapshot(t, store, data)
+	_, r, err := snaps.Open(id)
+	must(t, err)
+	defer r.Close()
+	damage(t, SnapshotFile(dir, id), func(b []byte) []byte { b[len(b)/2] ^= 1; return b })
+	if sent, err := io.Copy(io.Discard, r); !errors.Is(err, errFileChecksum) || sent >= int64(len(data)) {
+		t.Errorf("%d of %d bytes were sent with the error %v, want fewer and %v", sent, len(data), err, errFileChecksum)
+	}
+}
+
+func TestASnapshotGetsItsChecksumAfterACrash(t *testing.T) {
+	dir := checksummedDirectory(t)
+	store, err := OpenStore(dir, here)
+	must(t, err)
+	defer store.Close()
+	snaps, _ := storeSnapshot(t, store, nil)
+	_, trans := raft.NewInmemTransport("a")
+	sink, err := snaps.Create(1, 150, 1, raft.Configuration{}, 1, trans)
+	must(t, err)
+	interrupted := sink.(*fileSink)
+	must(t, errors.Join(interrupted.SnapshotSink.Close(), interrupted.state.Close())) // The process dies after the library's part.
+
+	snaps, err = store.Snapshots(2, hclog.NewNullLogger())
+	must(t, err)
+	list, err := snaps.List()
+	must(t, err)
+	if !slices.ContainsFunc(list, func(m *raft.SnapshotMeta) bool { return m.Index == 150 }) || checksumPending(interrupted.path) {
+		t.Errorf("List() = %v, want it to include the interrupted snapshot, with its checksum", list)
+	}
+}
