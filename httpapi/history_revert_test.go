@@ -97,11 +97,11 @@ type interceptedProposer struct {
 	before func() error
 }
 
-func (p *interceptedProposer) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+func (p *interceptedProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	if err := p.before(); err != nil {
 		return nil, err
 	}
-	return p.Proposer.ProposeAll(ctx, txns)
+	return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 }
 
 func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {

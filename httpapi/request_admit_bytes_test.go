@@ -194,7 +194,7 @@ type slowProposer struct {
 	free time.Time  // when the backlog will have been applied
 }
 
-func (p *slowProposer) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+func (p *slowProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	p.mu.Lock()
 	if p.free.Before(time.Now()) {
 		p.free = time.Now()
@@ -204,10 +204,11 @@ func (p *slowProposer) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*zno
 	p.mu.Unlock()
 	select {
 	case <-applied:
-		return p.Proposer.ProposeAll(ctx, txns)
+		return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 	case <-ctx.Done():
-		return nil, command.ErrUnknown
+	case <-timeUp:
 	}
+	return nil, command.ErrUnknown
 }
 
 // The capacity is so low that a backlog of HOLT_MAX_REQUESTS writes would take longer than HOLT_WRITE_WAIT.

@@ -24,7 +24,9 @@ import (
 // instant is a Proposer that has the result before it is asked.
 type instant []*znode.Result
 
-func (p instant) ProposeAll(context.Context, []znode.Txn) ([]*znode.Result, error) { return p, nil }
+func (p instant) ProposeAllUntil(context.Context, []znode.Txn, <-chan struct{}) ([]*znode.Result, error) {
+	return p, nil
+}
 
 // named is a handler with what to call it.
 type named struct {

@@ -36,6 +36,10 @@ func (s expiringSessions) Keepalive(ctx context.Context, keys []znode.SessionKey
 	return s.shorten(s.Sessions.Keepalive(ctx, keys))
 }
 
+func (s expiringSessions) KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
+	return s.shorten(s.Sessions.KeepaliveWithin(ctx, keys, delay, timeUp))
+}
+
 // The remaining time of a lease is measured after the response has waited for the session's events, and the next
 // keepalive is due before the lease ends.
 func TestSessionRoutesDoNotOverstateALease(t *testing.T) {

@@ -252,11 +252,11 @@ type logRecorder struct {
 	text string
 }
 
-func (r *logRecorder) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+func (r *logRecorder) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	r.mu.Lock()
 	r.text += string((&command.Command{Txns: txns}).Append(nil))
 	r.mu.Unlock()
-	return r.Proposer.ProposeAll(ctx, txns)
+	return r.Proposer.ProposeAllUntil(ctx, txns, timeUp)
 }
 
 // take returns what was proposed since the last call.

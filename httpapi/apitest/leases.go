@@ -3,6 +3,7 @@ package apitest
 import (
 	"context"
 	"math"
+	"time"
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -13,7 +14,13 @@ var _ service.Sessions = (*Node)(nil)
 
 // Keepalive counts a renewal for each live session, and returns the leases. A live session always has its full timeout.
 func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
-	return n.collectLeases(ctx, len(keys), func(i int) command.Lease {
+	return n.KeepaliveWithin(ctx, keys, 0, nil)
+}
+
+// KeepaliveWithin is like Keepalive, but also stops waiting when timeUp is closed. Like an idle member, it does not use
+// the delay.
+func (n *Node) KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, _ time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
+	return n.collectLeases(ctx, timeUp, len(keys), func(i int) command.Lease {
 		l := n.lease(n.state.Sessions.ByKey(keys[i]), n.state.Sessions.EndedByKey(keys[i]))
 		if l.Alive {
 			n.renewed[keys[i]]++
@@ -24,14 +31,14 @@ func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]comman
 
 // Lookup is like Keepalive, but does not count renewals.
 func (n *Node) Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error) {
-	return n.collectLeases(ctx, len(owners), func(i int) command.Lease {
+	return n.collectLeases(ctx, nil, len(owners), func(i int) command.Lease {
 		return n.lease(n.state.Sessions.Get(owners[i]), n.state.Sessions.Ended(owners[i]))
 	})
 }
 
 // collectLeases returns count leases, or the injected failure. It calls leaseAt with n.mu held.
-func (n *Node) collectLeases(ctx context.Context, count int, leaseAt func(i int) command.Lease) ([]command.Lease, error) {
-	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
+func (n *Node) collectLeases(ctx context.Context, timeUp <-chan struct{}, count int, leaseAt func(i int) command.Lease) ([]command.Lease, error) {
+	if !n.wait(ctx, timeUp, func() bool { return !n.faults.Hold }) {
 		return nil, command.ErrNoLeader
 	}
 	n.mu.Lock()

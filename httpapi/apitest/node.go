@@ -105,8 +105,9 @@ func (n *Node) Asked() int {
 	return n.asked
 }
 
-// wait blocks until f returns true, and returns false if ctx is done first. It calls f with n.mu held.
-func (n *Node) wait(ctx context.Context, f func() bool) bool {
+// wait blocks until f returns true, and returns false if ctx ends or timeUp is closed first. It calls f with
+// n.mu held.
+func (n *Node) wait(ctx context.Context, timeUp <-chan struct{}, f func() bool) bool {
 	for {
 		n.mu.Lock()
 		ok, changed := f(), n.changed
@@ -117,6 +118,8 @@ func (n *Node) wait(ctx context.Context, f func() bool) bool {
 		select {
 		case <-changed:
 		case <-ctx.Done():
+			return false
+		case <-timeUp:
 			return false
 		}
 	}
@@ -133,10 +136,15 @@ func (n *Node) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, erro
 
 // ProposeAll applies several transactions consecutively. The intermediate states are never visible.
 func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+	return n.ProposeAllUntil(ctx, txns, nil)
+}
+
+// ProposeAllUntil is like ProposeAll, but also stops waiting when timeUp is closed.
+func (n *Node) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	n.mu.Lock()
 	n.asked++
 	n.mu.Unlock()
-	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
+	if !n.wait(ctx, timeUp, func() bool { return !n.faults.Hold }) {
 		return nil, command.ErrUnknown
 	}
 	n.mu.Lock()
@@ -174,7 +182,7 @@ func (n *Node) State() (*znode.State, error) {
 
 // StateAt waits for a state that includes zxid.
 func (n *Node) StateAt(ctx context.Context, zxid znode.Zxid) (*znode.State, error) {
-	if !n.wait(ctx, func() bool { return n.state.Zxid >= zxid }) {
+	if !n.wait(ctx, nil, func() bool { return n.state.Zxid >= zxid }) {
 		return nil, command.ErrBehind
 	}
 	n.mu.Lock()
@@ -184,7 +192,7 @@ func (n *Node) StateAt(ctx context.Context, zxid znode.Zxid) (*znode.State, erro
 
 // Linearizable returns the current state.
 func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
-	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
+	if !n.wait(ctx, nil, func() bool { return !n.faults.Hold }) {
 		return nil, command.ErrNoLeader
 	}
 	n.mu.Lock()

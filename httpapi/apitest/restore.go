@@ -18,7 +18,7 @@ func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bo
 }
 
 func (n *Node) restore(ctx context.Context, s *znode.State, replace bool, apply func(*znode.Machine, *znode.State) []*znode.Session) (znode.Zxid, error) {
-	if !n.wait(ctx, func() bool { return !n.faults.Hold }) {
+	if !n.wait(ctx, nil, func() bool { return !n.faults.Hold }) {
 		return 0, command.ErrNoLeader
 	}
 	n.mu.Lock()

@@ -34,7 +34,7 @@ func (c *Caller) Client() limits.ClientID {
 func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.Txn, patient bool, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	first := &txns[0].Ops[0]
 	if c.Claim == nil || first.Kind == znode.CloseSession { // Ending a session relieves the member, and happens only once.
-		return s.proposeUntil(ctx, txns, timeUp)
+		return s.proposer.ProposeAllUntil(ctx, txns, timeUp)
 	}
 	if err := s.admitReplicated(c, first); err != nil {
 		return nil, err
@@ -44,19 +44,11 @@ func (s *Service) proposeAdmitted(ctx context.Context, c *Caller, txns []znode.T
 		return nil, err
 	}
 	defer write.Finish()
-	results, err := s.proposeUntil(ctx, txns, timeUp)
+	results, err := s.proposer.ProposeAllUntil(ctx, txns, timeUp)
 	if err == nil && first.Kind == znode.OpenSession && len(results) > 0 {
 		s.noteSessionUser(c, results[0])
 	}
 	return results, err
-}
-
-// proposeUntil hands transactions to the proposer. timeUp must be nil unless that is a timedProposer.
-func (s *Service) proposeUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
-	if timeUp == nil {
-		return s.proposer.ProposeAll(ctx, txns)
-	}
-	return s.proposer.(timedProposer).ProposeAllUntil(ctx, txns, timeUp)
 }
 
 // estimateWork returns the probable cost of applying transactions to the current tree. A transaction that is rejected

@@ -10,15 +10,15 @@ import (
 
 // Proposer applies transactions on the whole cluster.
 type Proposer interface {
-	// ProposeAll applies the transactions in order, with no other transaction between them, and returns their results
-	// once this member's state contains them. Each transaction succeeds or is rejected on its own, but either all of
+	// ProposeAllUntil applies the transactions in order, with no other transaction between them, and returns their
+	// results once this member's state contains them. Each one succeeds or is rejected on its own, but either all of
 	// them enter the log or none does. They must be valid, and within command.MaxBatchTxns, command.MaxBatchOps and
 	// znode.MaxTxnBytes.
 	//
 	// The errors are those of package command. ErrUnknown means that the transactions may still be applied; every other
 	// error means that they were not and will not be. If ctx ends first, the error is ErrUnknown, or ErrNoLeader if they
-	// were never proposed.
-	ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error)
+	// were never proposed. Closing timeUp, which may be nil, has the same effect as ending ctx.
+	ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error)
 }
 
 // Reader returns immutable states. None of its methods blocks a write or another read.
@@ -39,21 +39,11 @@ type Sessions interface {
 	// confirmed leader; any other has ended for good. After an error, no session is known to have been renewed. The
 	// error is command.ErrNoLeader if ctx ends first.
 	Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error)
+	// KeepaliveWithin is like Keepalive, but may wait up to delay for other renewals to join this one. Closing
+	// timeUp has the same effect as ending ctx.
+	KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error)
 	// Lookup returns leases without renewing them.
 	Lookup(ctx context.Context, owners []znode.Owner) ([]command.Lease, error)
 	// Touch renews a session in the background, with best effort. It never waits.
 	Touch(key znode.SessionKey)
-}
-
-// timedProposer is an optional extension of Proposer, which package raftfsm implements.
-type timedProposer interface {
-	// ProposeAllUntil is like ProposeAll. Closing timeUp has the same effect as ending ctx.
-	ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error)
-}
-
-// delayingSessions is an optional extension of Sessions, which package sessions implements.
-type delayingSessions interface {
-	// KeepaliveWithin is like Keepalive, but may wait up to delay for other renewals to join this one. Closing
-	// timeUp has the same effect as ending ctx.
-	KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error)
 }

@@ -14,9 +14,8 @@ const maxRenewalDelay = 200 * time.Millisecond
 // RenewAfterPause is Renew for a keepalive from a client that has sent nothing for the given time. Such a client is not
 // working through a list of requests, so its renewal may wait briefly to share a confirmation with more others.
 func (s *Service) RenewAfterPause(ctx context.Context, c *Caller, pause time.Duration) (command.Lease, error) {
-	sessions, canDelay := s.sessions.(delayingSessions)
 	state, err := s.reader.State()
-	if !canDelay || err != nil || c.Generation != 0 {
+	if err != nil || c.Generation != 0 {
 		return s.Renew(ctx, c)
 	}
 	live := state.Sessions.ByKey(*c.Session)
@@ -25,7 +24,7 @@ func (s *Service) RenewAfterPause(ctx context.Context, c *Caller, pause time.Dur
 	}
 	keys, limit := []znode.SessionKey{*c.Session}, s.settings.LinearWait
 	delay := min(renewalDelay(pause, time.Duration(live.Timeout)*time.Millisecond), limit/4)
-	leases, err := sessions.KeepaliveWithin(ctx, keys, delay, s.keepaliveTimer.after(limit))
+	leases, err := s.sessions.KeepaliveWithin(ctx, keys, delay, s.keepaliveTimer.after(limit))
 	if err == nil {
 		s.leases.record(keys, leases)
 	}

@@ -188,7 +188,7 @@ func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, pati
 	}
 	s.reduceIdentities(txns)
 	var timeUp <-chan struct{}
-	if _, timed := s.proposer.(timedProposer); timed && !patient { // Only a patient write can wait long for admission.
+	if !patient { // Only a patient write can wait long for admission.
 		timeUp = s.writeTimer.after(s.settings.WriteWait)
 	} else {
 		var cancel context.CancelFunc

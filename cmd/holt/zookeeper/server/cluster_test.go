@@ -52,12 +52,12 @@ type testMember struct {
 
 type interceptor func(propose func() ([]*znode.Result, error)) ([]*znode.Result, error)
 
-func (m *testMember) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Result, error) {
+func (m *testMember) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
 	m.proposals.Add(1)
 	if intercept := m.intercept.Swap(nil); intercept != nil {
-		return (*intercept)(func() ([]*znode.Result, error) { return m.node.ProposeAll(ctx, txns) })
+		return (*intercept)(func() ([]*znode.Result, error) { return m.node.ProposeAllUntil(ctx, txns, timeUp) })
 	}
-	return m.node.ProposeAll(ctx, txns)
+	return m.node.ProposeAllUntil(ctx, txns, timeUp)
 }
 
 func (m *testMember) interceptNext(f interceptor) { m.intercept.Store(&f) }
