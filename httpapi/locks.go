@@ -83,7 +83,7 @@ func (req *request) parseAcquisition() (lr *lockRequest, op znode.Op, err error)
 	if err != nil {
 		return nil, op, badPath(name, err)
 	}
-	data, err := req.body(req.api.settings.MaxDataBytes)
+	data, err := req.dataBody()
 	if err != nil {
 		return nil, op, err
 	}

@@ -56,7 +56,7 @@ func (p *pipeline) release(b *service.Batch[inputLine]) {
 	}
 	p.writes.Release(b)
 	p.req.claim.Release(limits.Bytes, int64(reserved))
-	p.req.releaseResponse()
+	p.req.responseMemory.Release(&p.req.caller)
 }
 
 // resultBytes estimates the size of the data and the names that a line has read.

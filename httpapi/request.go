@@ -41,14 +41,14 @@ type request struct {
 	connection  *connection
 	headerLines *[]byte // response headers in the format of HTTP/1, in addition to the header map; see setStat
 
-	conn          *limits.Conn // nil if the listener does not count connections
-	claim         limits.Claim // everything that the request holds
-	pool          limits.Pool  // the pool that counts the request itself
-	leaveLane     func()       // not nil while the request is in the lane for renewals
-	bodyBytes     int          // the units of limits.Bytes that are reserved for the body
-	responseBytes int          // the units of limits.Bytes that are reserved for the response
-	bodyRead      bool         // whether the body has been read to its end
-	bytesExempt   bool         // whether the request's lane covers its body and its response
+	conn           *limits.Conn // nil if the listener does not count connections
+	claim          limits.Claim // everything that the request holds
+	pool           limits.Pool  // the pool that counts the request itself
+	leaveLane      func()       // not nil while the request is in the lane for renewals
+	bodyBytes      int          // the units of limits.Bytes that are reserved for the body
+	responseMemory service.ResponseMemory
+	bodyRead       bool // whether the body has been read to its end
+	bytesExempt    bool // whether the request's lane covers its body and its response
 
 	failure     error  // the error that the handler returned
 	auditTarget string // the member that an administrative action concerns
@@ -233,7 +233,7 @@ func (req *request) writeWhole(status int, contentType []string, body []byte) er
 	delete(h, "X-Content-Type-Options")
 	req.addHeaderLines(wholeResponseHeaders)
 	req.setLength(len(body))
-	req.chargeResponse(len(body))
+	req.responseMemory.Charge(&req.caller, len(body))
 	req.WriteHeader(status)
 	if req.head {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // lane names the reserved capacity that a request may use if its ordinary pool has no room. 0 means none.
@@ -100,7 +101,8 @@ func (req *request) release() {
 		req.leaveLane()
 	}
 	req.claim.Close()
-	req.leaveLane, req.bodyBytes, req.responseBytes, req.bytesExempt, req.bodyRead = nil, 0, 0, false, false
+	req.leaveLane, req.bodyBytes, req.bytesExempt, req.bodyRead = nil, 0, false, false
+	req.responseMemory = service.ResponseMemory{}
 }
 
 // reserveBytes waits briefly for n units of limits.Bytes. If they are not available at once, a request that qualifies
@@ -134,39 +136,18 @@ func (req *request) releaseBody() {
 	}
 }
 
-// reserveResponse makes sure that n bytes are reserved for the response. Once the response has begun, it can no longer
+// reserveResponse makes sure that size bytes are reserved for the response. Once the response has begun, it can no longer
 // be replaced with a rejection, so the wait is longer and an error aborts it. After a write has been applied, use
-// chargeResponse instead, because a rejection would claim that nothing was applied.
-func (req *request) reserveResponse(n int) (err error) {
-	if n <= max(limits.FreeBytes, req.responseBytes) {
-		return nil
-	}
-	if req.status == 0 {
-		err = req.reserveBytes(n - req.responseBytes)
-	} else {
+// ResponseMemory.Charge instead, because a rejection would claim that nothing was applied.
+func (req *request) reserveResponse(size int) error {
+	return req.responseMemory.Reserve(size, func(n int) error {
+		if req.status == 0 {
+			return req.reserveBytes(n)
+		}
 		ctx, cancel := context.WithTimeout(req.r.Context(), req.api.cfg.StreamWriteTimeout)
 		defer cancel()
-		err = req.claim.Block(ctx, limits.Bytes, int64(n-req.responseBytes))
-	}
-	if err == nil {
-		req.responseBytes = n
-	}
-	return err
-}
-
-// chargeResponse accounts for a response that already occupies n bytes, if that is more than was reserved.
-func (req *request) chargeResponse(n int) {
-	if n > max(limits.FreeBytes, req.responseBytes) && req.caller.Claim != nil {
-		req.claim.Force(limits.Bytes, int64(n-req.responseBytes))
-		req.responseBytes = n
-	}
-}
-
-func (req *request) releaseResponse() {
-	if req.responseBytes > 0 {
-		req.claim.Release(limits.Bytes, int64(req.responseBytes))
-		req.responseBytes = 0
-	}
+		return req.claim.Block(ctx, limits.Bytes, int64(n))
+	})
 }
 
 // computeBytes is the size of an input or output above which parsing or encoding it needs a unit of limits.Compute.

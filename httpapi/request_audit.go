@@ -6,7 +6,6 @@ import (
 	"net/http"
 
 	"holt/httpapi/wire"
-	"holt/raftfsm/znode"
 	"holt/sessions/audit"
 	"holt/sessions/login"
 	"holt/sessions/service"
@@ -29,35 +28,34 @@ func (req *request) audit(aborted bool) {
 	if !svc.Auditing() {
 		return
 	}
+	cause := req.failure
+	if p, ok := errors.AsType[*problem](cause); ok {
+		cause = p.cause
+	}
 	op, administrative := administrativeOps[target{req.r.Method, req.endpoint.route}]
-	if req.failure == nil && !administrative {
+	if administrative && !errors.As(cause, new(*login.Error)) {
+		svc.Audit(&req.caller, audit.Record{Op: op, Target: req.auditTarget, Result: req.auditResult(aborted), Zxid: uint64(req.zxid)})
 		return
 	}
-	p := &problem{}
-	if req.failure != nil {
-		p = problemOf(req.failure)
+	if cause == nil {
+		return
 	}
-	access, name := "write", req.r.Method+" "+req.endpoint.route
-	switch {
-	case req.endpoint.route == "":
-		name = "" // The method of an unknown route is arbitrary text.
-	case req.head || req.r.Method == http.MethodGet:
-		access = "read"
+	described := service.Request{Writes: !req.head && req.r.Method != http.MethodGet}
+	if req.endpoint.route != "" { // The method of an unknown route is arbitrary text.
+		described.Name = req.r.Method + " " + req.endpoint.route
 	}
-	switch {
-	case errors.As(req.failure, new(*login.Error)):
-		svc.AuditFailure(&req.caller, access, name, req.failure)
-	case administrative && p.Code != wire.AuthFailed:
-		r := audit.Record{Op: op, Target: req.auditTarget, Result: audit.ResultOK, Zxid: uint64(req.zxid)}
-		if aborted && req.failure == nil || req.failure != nil && req.status == http.StatusOK {
-			r.Result = string(wire.OutcomeUnknown) // The response was cut off, so the client may have a part of it.
-		} else if req.failure != nil {
-			r.Result = string(p.Code)
-		}
-		svc.Audit(&req.caller, r)
-	case !p.audited:
-		svc.AuditFailure(&req.caller, access, name, &service.Error{Code: service.Code(p.Code), Path: p.Path, Zxid: znode.Zxid(p.Zxid)})
+	svc.AuditFailure(&req.caller, described, cause)
+}
+
+// auditResult returns the result of an administrative action.
+func (req *request) auditResult(aborted bool) string {
+	switch failed := req.failure != nil; {
+	case failed && req.status != http.StatusOK:
+		return string(problemOf(req.failure).Code)
+	case failed || aborted:
+		return string(wire.OutcomeUnknown) // The response was cut off, so the client may have a part of it.
 	}
+	return audit.ResultOK
 }
 
 // appendCaller adds the caller's names to a line of the access log.

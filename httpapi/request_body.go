@@ -65,6 +65,9 @@ func (req *request) body(limit int) (string, error) {
 	return unsafe.String(unsafe.SliceData(b), len(b)), nil // There is no other reference to b.
 }
 
+// dataBody reads a body that is the data of a znode. It does not read more than the service would accept.
+func (req *request) dataBody() (string, error) { return req.body(int(req.api.service.DataLimit())) }
+
 var errTooLarge = errors.New("body too large")
 
 // readBody reads a body of size bytes, or of unknown length if size is -1. It returns errTooLarge if the body exceeds

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"strings"
 
-	"holt/httpapi/wire"
 	"holt/sessions/login"
 )
 
@@ -20,9 +19,9 @@ var (
 // authenticate fills in the caller's addresses and identity. It rejects wrong credentials, and anonymous callers if a
 // login is required.
 func (req *request) authenticate() error {
-	logins, caller := req.api.service.Logins(), &req.caller
-	required := logins.LoginRequired() && !req.endpoint.allowAnonymous
-	if !required && (req.endpoint.anyQuery || req.endpoint.uncounted) {
+	caller := &req.caller
+	needsNoIdentity := req.endpoint.anyQuery || req.endpoint.uncounted
+	if needsNoIdentity && (req.endpoint.allowAnonymous || req.api.service.RequireLogin(caller) == nil) {
 		return nil
 	}
 	peer := req.peer()
@@ -35,10 +34,10 @@ func (req *request) authenticate() error {
 	} else if err := req.readCredentials(); err != nil {
 		return err
 	}
-	if required && !caller.Identity.Verified() {
-		return newProblem(wire.AuthFailed, "this member requires a login: send a user and a password (curl -u user:password), a token, or a client certificate")
+	if req.endpoint.allowAnonymous {
+		return nil
 	}
-	return nil
+	return req.api.service.RequireLogin(caller)
 }
 
 func (req *request) readCredentials() error {
@@ -101,5 +100,5 @@ func (req *request) isDiagnostic() bool {
 }
 
 func errAuthorization() error {
-	return newProblem(wire.AuthFailed, "there must be one Authorization header, of the scheme Basic (curl -u user:password) or Bearer")
+	return &login.Error{Detail: "there must be one Authorization header, of the scheme Basic (curl -u user:password) or Bearer"}
 }

@@ -127,7 +127,7 @@ func (w *streamedResponse) write() bool {
 	if w.err != nil {
 		return false
 	}
-	req.chargeResponse(max(len(w.b), minStreamedBytes))
+	req.responseMemory.Charge(&req.caller, max(len(w.b), minStreamedBytes))
 	if req.status == 0 {
 		h := req.Header()
 		h["Content-Type"] = typeJSON

@@ -70,9 +70,9 @@ const minRetryAfter, maxRetryAfter = 1, 3
 // problem is an error in the form in which it is sent to the client.
 type problem struct {
 	wire.Problem
-	hangUp  bool // the rest of the request cannot be read, so an HTTP/1.1 connection must be closed
-	hasZxid bool // whether Zxid has been set, since 0 is a valid zxid
-	audited bool // whether it describes a rejected transaction, which the service has recorded in the audit log
+	hangUp  bool  // the rest of the request cannot be read, so an HTTP/1.1 connection must be closed
+	hasZxid bool  // whether Zxid has been set, since 0 is a valid zxid
+	cause   error // the error of the service that it describes, or nil
 }
 
 func (p *problem) Error() string { return string(p.Code) + ": " + p.Detail }
@@ -145,7 +145,6 @@ func (req *request) rejection(res *znode.Result) *problem {
 	default:
 		p.Detail = p.Title + ": " + path
 	}
-	p.audited = true
 	return p
 }
 
@@ -216,7 +215,10 @@ func problemOf(err error) *problem {
 	e := service.ErrorOf(err)
 	p := newProblem(wire.Code(e.Code), e.Detail)
 	p.Path, p.Zxid, p.hasZxid, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
-	p.Denial = wireDenial(e.Denial)
+	p.Denial, p.cause = wireDenial(e.Denial), err
+	if e.Limit > 0 {
+		p.Limit, p.Size = &e.Limit, &e.Size
+	}
 	if e.Oldest != nil {
 		p.Oldest = &wire.Moment{Zxid: uint64(e.Oldest.Zxid), Time: e.Oldest.Time}
 	}

@@ -72,6 +72,9 @@ func (a *API) putSnapshot(req *request) error {
 	if err := a.service.CheckRestoredAccess(s); err != nil {
 		return err
 	}
+	if err := a.service.CheckRestoredData(s); err != nil {
+		return err
+	}
 	return req.restore(s, replace, withAccess)
 }
 

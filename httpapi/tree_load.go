@@ -159,7 +159,7 @@ func (l *treeLoad) run() error {
 // line adds one line to the batch.
 func (l *treeLoad) line(text []byte) (err error) {
 	var in treeLine
-	l.req.computeIfLarge(len(text), func() { in, err = parseTreeLine(string(text), l.req.api.settings.MaxDataBytes, l.preserve) })
+	l.req.computeIfLarge(len(text), func() { in, err = parseTreeLine(string(text), l.req.api.service.DataLimit(), l.preserve) })
 	if err != nil {
 		return err
 	}

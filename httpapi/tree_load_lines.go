@@ -5,13 +5,13 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"strconv"
 	"time"
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 const (
@@ -121,7 +121,7 @@ func (p *slowBody) ending() bool {
 
 // parseTreeLine converts a line to a Load op for the path in the line. An ephemeral znode gets no op, because sessions
 // are not imported.
-func parseTreeLine(text string, maxData int, preserve bool) (l treeLine, err error) {
+func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeLine, err error) {
 	if err := checkJSONCounts(text); err != nil {
 		return l, err
 	}
@@ -150,8 +150,8 @@ func parseTreeLine(text string, maxData int, preserve bool) (l treeLine, err err
 	if err != nil {
 		return l, err
 	}
-	if len(data) > maxData {
-		return l, tooLargeProblem("the data of "+in.Path+" has more than "+strconv.Itoa(maxData)+" bytes", maxData, int64(len(data)))
+	if err := limit.Check(path, data); err != nil {
+		return l, err
 	}
 	l.path, l.ephemeral, l.created = path, mode.Ephemeral(), in.Created
 	if l.ephemeral {

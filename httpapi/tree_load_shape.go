@@ -8,6 +8,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 // treeShape checks that lines are in preorder: each znode is followed directly by its descendants. Siblings can be in
@@ -92,7 +93,7 @@ func (t *TreeReader) Next() (*TreeZnode, error) {
 	}
 	var in treeLine
 	if err == nil {
-		in, err = parseTreeLine(string(text), t.maxData, t.Preserve)
+		in, err = parseTreeLine(string(text), service.DataLimit(t.maxData), t.Preserve)
 	}
 	var out *TreeZnode
 	if err == nil {

@@ -43,7 +43,7 @@ func (a *API) postTxn(req *request) error {
 		if !w.comma(i) {
 			break
 		}
-		if ops[i].Reads() && req.responseBytes > computeBytes {
+		if ops[i].Reads() && req.responseMemory.Reserved() > computeBytes {
 			w.beginCompute()
 		}
 		w.b = codec.AppendOpResult(w.b, &ops[i], &res.Ops[i])
@@ -135,8 +135,8 @@ func opProblem(i int, err error) *problem {
 
 // checkOpSize enforces the data limits of an op and of its transaction, whose running total is *sum.
 func (a *API) checkOpSize(op *znode.Op, sum *int) error {
-	if n := len(op.Data); n > a.settings.MaxDataBytes {
-		return tooLargeProblem("the data has more than "+strconv.Itoa(a.settings.MaxDataBytes)+" bytes", a.settings.MaxDataBytes, int64(n))
+	if err := a.service.CheckOpData(op); err != nil {
+		return err
 	}
 	if *sum += op.Bytes(); *sum > znode.MaxTxnBytes {
 		return tooLargeProblem("the data of the transaction has more than "+strconv.Itoa(znode.MaxTxnBytes)+" bytes",

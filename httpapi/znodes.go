@@ -87,7 +87,7 @@ func (a *API) putZnode(req *request) error {
 	if err != nil {
 		return err
 	}
-	data, err := req.body(a.settings.MaxDataBytes)
+	data, err := req.dataBody()
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (a *API) postZnode(req *request) error {
 	} else if op.Path, err = req.znodePath(); err != nil {
 		return err
 	}
-	if op.Data, err = req.body(a.settings.MaxDataBytes); err != nil {
+	if op.Data, err = req.dataBody(); err != nil {
 		return err
 	}
 	res, err := req.write(op)

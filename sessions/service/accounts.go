@@ -229,5 +229,6 @@ func (s *Service) changeAccount(ctx context.Context, c *Caller, change *znode.Ac
 	default:
 		rejection = c.notAccountManager("make this change")
 	}
+	rejection.audited = true
 	return nil, rejection.at(res.Zxid)
 }

@@ -28,25 +28,34 @@ func (s *Service) Audit(c *Caller, r audit.Record) {
 	s.audit.Record(r)
 }
 
-// AuditFailure records err if it is a denial or a failed login, and ignores any other error. A protocol calls it once
-// for each error that it sends to a client. op is "read" or "write", and request is the protocol's name for the request.
+// Request describes a request of a client for the audit log.
+type Request struct {
+	// Name is the protocol's name for the request, or "" if the request is not valid.
+	Name string
+	// Writes says whether the request asks for a change.
+	Writes bool
+}
+
+// AuditFailure records err if it is a denial or a failed login, unless it describes a rejected transaction, which has
+// already been recorded. It ignores any other error. A protocol calls it once for each error that ends a request.
 //
 // The protocol makes this call, and not the code that checks permissions, because a check that fails is not always a
 // denial: a list or a search merely omits the znode.
-func (s *Service) AuditFailure(c *Caller, op, request string, err error) {
+func (s *Service) AuditFailure(c *Caller, request Request, err error) {
 	if s.audit == nil || err == nil {
 		return
 	}
 	e := ErrorOf(err)
-	r := audit.Record{Op: op, Request: request, Result: string(e.Code), Zxid: uint64(e.Zxid)}
+	r := audit.Record{Op: "read", Request: request.Name, Result: string(e.Code), Zxid: uint64(e.Zxid)}
+	if request.Writes {
+		r.Op = "write"
+	}
 	switch failed, isLogin := errors.AsType[*login.Error](err); {
 	case isLogin && failed.Transient: // The client is not at fault.
 		return
 	case isLogin:
 		r.Op, r.UnverifiedUser = "login", failed.User
-	case e.Code == AuthFailed:
-		r.Op = "login"
-	case e.Code != NoAuth:
+	case e.Code != NoAuth || e.audited:
 		return
 	case e.Path != "":
 		r.Paths = []string{e.Path}

@@ -6,12 +6,9 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// setAuthor names the caller as the author of its transactions, if previous versions are being kept. They are kept only
-// under SeventhRules, so an author never reaches a member that cannot decode it.
-func (s *Service) setAuthor(c *Caller, txns []znode.Txn) {
-	if state, err := s.reader.State(); err != nil || !state.Versions.Enabled() {
-		return
-	}
+// setAuthor names the caller as the author of its transactions. It must be called only if previous versions are being
+// kept. They are kept only under SeventhRules, so an author never reaches a member that cannot decode it.
+func (c *Caller) setAuthor(txns []znode.Txn) {
 	var author znode.Author
 	for i := range txns {
 		if !slices.ContainsFunc(txns[i].Ops, mayChangePersistentZnodes) {

@@ -40,6 +40,19 @@ func (c *Caller) Permissions(l acl.List) acl.Perms {
 	return l.Granted(c.Identity.Who())
 }
 
+var errLoginRequired = &login.Error{
+	Detail: "this member requires a login: send a user and a password (curl -u user:password), a token, or a client certificate",
+}
+
+// RequireLogin returns an error with the code AuthFailed if this member requires a login and the caller has no verified
+// identity. Reads and writes check this by themselves. A protocol calls it as well, before it handles any request.
+func (s *Service) RequireLogin(c *Caller) error {
+	if s.logins.LoginRequired() && !c.Identity.Verified() {
+		return errLoginRequired
+	}
+	return nil
+}
+
 // RequireSuperuser guards operations on the whole cluster. They are open to everyone as long as no superuser is
 // configured and there is no ACL, policy or account.
 func (s *Service) RequireSuperuser(c *Caller) error {

@@ -20,6 +20,7 @@ const (
 	NoAuth         Code = "no_auth"
 	NoNode         Code = "no_node"
 	SessionExpired Code = "session_expired"
+	TooLarge       Code = "too_large"
 	Throttled      Code = "throttled"
 	Internal       Code = "internal"
 	NoLeader       Code = "no_leader"
@@ -52,6 +53,11 @@ type Error struct {
 	Applied bool
 	// Oldest is a state in which the read would succeed, for the code HistoryExpired. It is nil if no history is kept.
 	Oldest *znode.Moment
+	// Limit is the data limit that was exceeded, and Size is the size of the data. Both are in bytes, or 0.
+	Limit, Size int64
+
+	// audited means that the error describes a rejected transaction, which is already in the audit log.
+	audited bool
 }
 
 func (e *Error) Error() string { return string(e.Code) + ": " + e.Detail }

@@ -44,7 +44,7 @@ func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*
 	if err != nil {
 		return nil, err
 	}
-	p := revertPlanner{RevertRequest: r, now: now, plan: &Revert{Zxid: now.Zxid}}
+	p := revertPlanner{RevertRequest: r, service: s, now: now, plan: &Revert{Zxid: now.Zxid}}
 	scope := znode.Scope{}
 	if r.Recursive {
 		scope.Depth = AnyDepth
@@ -95,6 +95,7 @@ func countChanges(ops []znode.Op) (n int) {
 
 type revertPlanner struct {
 	RevertRequest
+	service   *Service
 	now, past View
 	plan      *Revert
 }
@@ -206,6 +207,9 @@ func (p *revertPlanner) add(ops ...znode.Op) error {
 		return p.conflict(znode.TooLarge, p.Path, fmt.Sprintf("needs more than %d changes; revert its children one by one", MaxRevertChanges))
 	}
 	for i := range ops {
+		if err := p.service.CheckOpData(&ops[i]); err != nil { // The limit may have been lowered since.
+			return ErrorOf(err).at(p.now.Zxid)
+		}
 		bytes += ops[i].Bytes()
 	}
 	last := len(plan.Transactions) - 1

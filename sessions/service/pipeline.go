@@ -163,16 +163,8 @@ func (s *Service) applyInOrder(c *Caller, txns []znode.Txn, stop <-chan struct{}
 	if s.audit != nil {
 		defer func() { s.auditBatch(c, txns, results, err) }()
 	}
-	if err := s.logins.Check(&c.Identity); err != nil {
+	if err := s.prepare(c, txns, false); err != nil { // Proposing a transaction again would break the order.
 		return nil, err
-	}
-	s.setAuthor(c, txns)
-	// Unlike a single write, a rejected transaction cannot be proposed again without breaking the order. So the caller's
-	// identities always enter the log, in case the first ACL arrives while the batch is in flight.
-	if state, err := s.reader.State(); err == nil && state.Rules >= znode.FourthRules {
-		for i := range txns {
-			txns[i].Who = c.Identity.Who()
-		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.settings.WriteWait)
 	defer cancel()

@@ -61,7 +61,11 @@ func (v View) requireACL(n *znode.Znode, p acl.Perms) error {
 }
 
 // Denied returns the error for an op that was rejected with znode.NoAuth.
-func (c *Caller) Denied(r *znode.OpResult) *Error { return c.denied(r.Path, r.Denial) }
+func (c *Caller) Denied(r *znode.OpResult) *Error {
+	e := c.denied(r.Path, r.Denial)
+	e.audited = true
+	return e
+}
 
 // denied describes a denial of an operation on path. It names neither the entries of the ACL nor a password hash.
 func (c *Caller) denied(path znode.Path, d *znode.Denial) *Error {
@@ -178,7 +182,7 @@ func (s *Service) ChangePolicy(ctx context.Context, c *Caller, key string, op zn
 	default:
 		return res, nil
 	}
-	e.Replayed = res.Replayed
+	e.Replayed, e.audited = res.Replayed, true
 	return res, e.at(res.Zxid)
 }
 

@@ -26,6 +26,9 @@ const catchUpWait = 200 * time.Millisecond
 // Read returns the state from which to serve a read: one of the requested consistency that is no older than c.Seen.
 // If the caller has a session, the session must be alive, and it is renewed.
 func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) (View, error) {
+	if err := s.RequireLogin(c); err != nil {
+		return View{}, err
+	}
 	var state *znode.State
 	var err error
 	if consistency == Linearizable {
@@ -36,13 +39,8 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 	} else {
 		state, err = s.awaitZxid(ctx, c.Seen)
 	}
-	if err == nil && c.Session != nil {
-		if consistency == Linearizable || c.Generation != 0 {
-			err = c.requireCurrent(state)
-		}
-		if err == nil && consistency == Local {
-			_, err = s.touch(ctx, state, *c.Session)
-		}
+	if err == nil {
+		err = s.checkSession(ctx, c, state, consistency == Local) // A linearizable read has already renewed it.
 	}
 	return newView(state, c), err
 }
@@ -52,6 +50,19 @@ func (s *Service) Read(ctx context.Context, c *Caller, consistency Consistency) 
 func (s *Service) Current(c *Caller) (View, error) {
 	state, err := s.reader.State()
 	return newView(state, c), err
+}
+
+// Refresh is like Current, for a connection that serves many reads and renews its session separately. It fails if the
+// caller's session has ended or moved, or if the caller's credentials are no longer valid.
+func (s *Service) Refresh(c *Caller) (View, error) {
+	v, err := s.Current(c)
+	if err == nil {
+		err = v.RequireNotEnded()
+	}
+	if err == nil {
+		err = s.logins.Check(&c.Identity)
+	}
+	return v, err
 }
 
 // Latest is like Current, but linearizable.

@@ -54,11 +54,14 @@ func (s *Service) SessionEnded(ref SessionRef, z znode.Zxid) *Error {
 
 // RequireNotEnded returns an error if, according to this view, the caller's session has ended or has been taken over by
 // a newer connection. It does not renew the session.
-func (v View) RequireNotEnded() error {
-	if v.caller.Session == nil {
+func (v View) RequireNotEnded() error { return v.RequireNotEndedFor(v.caller) }
+
+// RequireNotEndedFor is like RequireNotEnded for another caller, so that one view serves to check many connections.
+func (v View) RequireNotEndedFor(c *Caller) error {
+	if c.Session == nil {
 		return nil
 	}
-	return v.caller.requireCurrent(v.state)
+	return c.requireCurrent(v.state)
 }
 
 func requireNotEnded(state *znode.State, key znode.SessionKey) error {
@@ -74,10 +77,22 @@ func (s *Service) RequireAlive(ctx context.Context, c *Caller) error {
 		return nil
 	}
 	state, err := s.reader.State()
-	if err == nil && c.Generation != 0 {
+	if err != nil {
+		return err
+	}
+	return s.checkSession(ctx, c, state, true)
+}
+
+// checkSession is the session check of every read. It returns an error if the caller has a session that has ended or has
+// been taken over. Otherwise it renews the session if renew is set.
+func (s *Service) checkSession(ctx context.Context, c *Caller, state *znode.State, renew bool) (err error) {
+	if c.Session == nil {
+		return nil
+	}
+	if !renew || c.Generation != 0 { // touch detects an ended session, but not a takeover.
 		err = c.requireCurrent(state)
 	}
-	if err == nil {
+	if err == nil && renew {
 		_, err = s.touch(ctx, state, *c.Session)
 	}
 	return err

@@ -48,15 +48,16 @@ func (s *Service) clampSessionTimeout(timeout time.Duration) time.Duration {
 // requireCurrent returns an error if, according to state, the caller's session has ended or has been taken over by a
 // newer connection. The caller must have a session.
 func (c *Caller) requireCurrent(state *znode.State) error {
-	if c.Generation != 0 {
-		if live := state.Sessions.ByKey(*c.Session); live != nil {
-			if live.Generation() > c.Generation {
-				return movedError(state.Zxid)
-			}
-			return nil
-		}
+	if c.Generation == 0 {
+		return requireNotEnded(state, *c.Session)
 	}
-	return requireNotEnded(state, *c.Session)
+	switch live := state.Sessions.ByKey(*c.Session); {
+	case live == nil: // The connection got its generation from this member, so the session cannot be too new to be known.
+		return cmp.Or(requireNotEnded(state, *c.Session), error(EndedError(0).at(state.Zxid)))
+	case live.Generation() > c.Generation:
+		return movedError(state.Zxid)
+	}
+	return nil
 }
 
 func movedError(z znode.Zxid) *Error {

@@ -40,24 +40,18 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 	if err := s.AwaitSeen(ctx, c); err != nil {
 		return nil, err
 	}
-	if err := s.logins.Check(&c.Identity); err != nil { // A request can take long to arrive, or consist of many writes.
-		return nil, err
-	}
 	txns := newTxn(ops)
 	txn := &txns[0]
+	c.bind(txn, key, request)
+	if err := s.prepare(c, txns, true); err != nil {
+		return nil, err
+	}
 	if err := s.checkSessionBeforeWrite(ctx, c, &txn.Ops[0], key != ""); err != nil {
 		return nil, err
 	}
-	c.bind(txn, key, request)
-	s.setAuthor(c, txns)
-	// The caller's identities enter the log only if there is an ACL or a policy. If the first one arrives while the write
-	// is in flight, the write is rejected and proposed again with them.
-	if state, err := s.reader.State(); err == nil && state.Guarded() {
-		txn.Who = c.Identity.Who()
-	}
 	results, err := s.proposeWithRetries(ctx, c, txns, retry)
 	if err == nil && results[0].Code == znode.NoAuth && txn.Who != s.loggableWho(c.Identity.Who()) {
-		txn.Who = c.Identity.Who()
+		txn.Who = c.Identity.Who() // The first ACL or policy arrived while the write was in flight.
 		results, err = s.proposeWithRetries(ctx, c, txns, retry)
 	}
 	if err == nil {

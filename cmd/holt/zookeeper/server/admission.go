@@ -57,35 +57,15 @@ func needsAdmission(frames []byte) bool {
 
 // reserveOutput reserves memory for a response of about the given size until it has been sent.
 func (x *executor) reserveOutput(size int) error {
-	if size <= limits.FreeBytes {
-		return nil
-	}
-	if !x.c.claim.TryAcquire(limits.Bytes, int64(size)) {
+	return x.memory.Add(size, func(n int) error {
+		if x.c.claim.TryAcquire(limits.Bytes, int64(n)) {
+			return nil
+		}
 		if err := x.flush(); err != nil { // This releases the earlier reservations.
 			return err
 		}
-		if err := x.c.acquire(limits.Bytes, int64(size)); err != nil {
-			return err
-		}
-	}
-	x.reserved += size
-	return nil
-}
-
-// chargeOutput accounts for the output that no reservation covers, because it may stay in memory for long if the client
-// does not read. releaseOutput undoes it and all reservations.
-func (x *executor) chargeOutput() {
-	if extra := len(x.out) - x.reserved; extra > limits.FreeBytes {
-		x.c.claim.Force(limits.Bytes, int64(extra))
-		x.reserved += extra
-	}
-}
-
-func (x *executor) releaseOutput() {
-	if x.reserved > 0 {
-		x.c.claim.Release(limits.Bytes, int64(x.reserved))
-		x.reserved = 0
-	}
+		return x.c.acquire(limits.Bytes, int64(n))
+	})
 }
 
 // responseBytes estimates the size of the response to a read.

@@ -199,12 +199,6 @@ func (c *conn) wake() {
 	c.startExecutorLocked()
 }
 
-// holdsSession reports whether, in the given state, the session is alive and belongs to this connection.
-func (c *conn) holdsSession(view service.View) bool {
-	live := view.Session(c.session.Owner)
-	return live != nil && live.Generation() == c.session.Generation()
-}
-
 // sessionLost stops all output because the session has ended or moved. It leaves closing the connection to the executor,
 // which may still have to answer the closeSession that ended the session.
 func (c *conn) sessionLost() {

@@ -34,12 +34,12 @@ type executor struct {
 	batch *service.Sequence[pendingWrite]
 	ops   []znode.Op // the ops of the write that is being added to batch
 
-	out       []byte // frames that have not been sent yet
-	start     int    // the offset in out of the response that is being built
-	zxid      int64  // the zxid of the latest response
-	responses int    // the number of responses in out
-	events    int    // the number of events in out
-	reserved  int    // the units of limits.Bytes that are held for out
+	out       []byte                 // frames that have not been sent yet
+	start     int                    // the offset in out of the response that is being built
+	zxid      int64                  // the zxid of the latest response
+	responses int                    // the number of responses in out
+	events    int                    // the number of events in out
+	memory    service.ResponseMemory // accounts for out
 }
 
 var executors = sync.Pool{New: func() any { return &executor{batch: new(service.Sequence[pendingWrite])} }}
@@ -110,23 +110,22 @@ func bytesAfterLastWrite(frames []byte) int {
 
 // refresh moves the view to this member's current state. It fails if the connection may no longer act as its session.
 func (x *executor) refresh() error {
-	c := x.c
-	view, err := x.service.Current(&c.caller)
+	view, err := x.service.Refresh(&x.c.caller)
 	switch {
 	case err != nil:
 		return err
-	case c.lost.Load() || !c.holdsSession(view):
+	case x.c.lost.Load():
 		return errSessionLost
 	}
 	x.view = view
-	return x.service.Logins().Check(&c.caller.Identity)
+	return nil
 }
 
 // handle handles one request, or adds it to the batch. writeFollows means that one of the later frames is a write.
 func (x *executor) handle(frame []byte, writeFollows bool) error {
 	r := decodeRequest(frame[prefixBytes:])
-	allowed := x.c.caller.Identity.Verified() || !x.service.Logins().LoginRequired() ||
-		r.opcode == opAuth || r.opcode == opSASL || r.opcode == opCloseSession
+	loginErr := x.service.RequireLogin(&x.c.caller)
+	allowed := loginErr == nil || r.opcode == opAuth || r.opcode == opSASL || r.opcode == opCloseSession
 	if allowed && !r.malformed && (r.opcode.writes() || writeFollows && x.canJoinBatch(&r)) {
 		return x.addToBatch(&r, frame)
 	}
@@ -135,7 +134,7 @@ func (x *executor) handle(frame []byte, writeFollows bool) error {
 	}
 	switch {
 	case !allowed:
-		return x.rejectAnonymous(&r)
+		return x.rejectAnonymous(&r, loginErr)
 	case r.malformed:
 		return x.respond(r.xid, codeMarshallingError)
 	}
@@ -278,14 +277,14 @@ func (x *executor) flushIfFull() error {
 }
 
 func (x *executor) flush() error {
-	x.chargeOutput()
+	x.memory.Charge(&x.c.caller, len(x.out)) // The output stays in memory for long if the client does not read.
 	var err error
 	if x.sessionClosed {
 		err = x.c.write(x.out, x.responses, x.events)
 	} else {
 		err = x.c.send(x.out, x.responses, x.events)
 	}
-	x.releaseOutput()
+	x.memory.Release(&x.c.caller)
 	x.c.lastZxid.Store(x.zxid)
 	x.out, x.responses, x.events = x.out[:0], 0, 0
 	return err

@@ -62,8 +62,7 @@ func (c *conn) closeOnRevocation() {
 }
 
 // rejectAnonymous answers a request that needed a login first.
-func (x *executor) rejectAnonymous(r *request) error {
-	err := &login.Error{Detail: "this member requires a digest login or a client certificate"}
+func (x *executor) rejectAnonymous(r *request, err error) error {
 	x.recordFailure(r, err)
 	x.c.warn("rejected a ZooKeeper client that did not log in, because HOLT_REQUIRE_LOGIN is set")
 	return x.respondAndClose(r.xid, codeLoginRequired)
@@ -72,11 +71,7 @@ func (x *executor) rejectAnonymous(r *request) error {
 // recordFailure records a denial or a failed login.
 func (x *executor) recordFailure(r *request, err error) {
 	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", err)
-	access := "read"
-	if r.opcode.writes() {
-		access = "write"
-	}
-	x.service.AuditFailure(&x.c.caller, access, r.opcode.String(), err)
+	x.service.AuditFailure(&x.c.caller, service.Request{Name: r.opcode.String(), Writes: r.opcode.writes()}, err)
 }
 
 // whoAmI lists the identities of the connection, without password hashes.

@@ -293,7 +293,7 @@ func (s *Server) sweep() {
 		if now-time.Duration(c.lastHeard.Load()) > c.timeout {
 			s.log.Debug("closed a silent ZooKeeper connection", "remote", c.remote.String(), "session", c.session.Owner)
 			c.close()
-		} else if err == nil && !c.holdsSession(view) {
+		} else if err == nil && view.RequireNotEndedFor(&c.caller) != nil {
 			c.sessionLost()
 		}
 	}

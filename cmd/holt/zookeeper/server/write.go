@@ -74,11 +74,11 @@ func (x *executor) translateMulti(r *request, w *pendingWrite) {
 // translate appends the op for a request to x.ops, or returns the code with which the request is rejected.
 func (x *executor) translate(r *request) code {
 	op, result := x.newOp(r)
-	switch limit := x.service.Settings().MaxDataBytes; {
+	switch {
 	case result != codeOK:
 		return result
-	case len(op.Data) > limit:
-		return x.exceeded(r, "HOLT_MAX_DATA_BYTES", limit)
+	case x.service.CheckOpData(&op) != nil:
+		return x.exceeded(r, "HOLT_MAX_DATA_BYTES", x.service.Settings().MaxDataBytes)
 	case op.Validate() != nil:
 		return codeBadArguments
 	case inSystemTree(op.Path) && (!op.Mode.Sequential() || inSystemTree(op.Path.Parent())):
