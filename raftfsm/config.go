@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,15 +70,17 @@ type Config struct {
 	DiskReserve uint64
 	// Capacity is what this member can hold. If it is zero, the member proposes no settings when it leads.
 	Capacity Capacity
-	// DigestEvery is the interval at which the leader compares the members' state digests. Zero disables the
-	// comparison.
+	// DigestEvery is the interval at which the leader compares the members' state digests, and the shortest interval at
+	// which each member verifies its state in memory. Zero disables both.
 	DigestEvery time.Duration
+	// HoldUpgrade keeps an existing cluster at its version until Node.Upgrade raises it.
+	HoldUpgrade bool
 	// LogVersion is the newest log version that this member reads and writes. The default is command.LogVersion. A
 	// lower value emulates an older program.
 	LogVersion uint8
-	// Fatal is called once if the member must stop, with an error that wraps ErrDiverged or ErrTooOld. It should exit
-	// the process, because the member no longer applies entries or completes proposals. If it is nil, the member
-	// panics.
+	// Fatal is called once if the member must stop, with an error that wraps ErrDiverged, ErrTooOld or
+	// znode.ErrDamagedState. It should exit the process, because the member's state must not be used any more. If it is
+	// nil, the member panics.
 	Fatal func(error)
 	// Now returns the wall-clock time. The default is time.Now.
 	Now func() time.Time
@@ -143,6 +146,10 @@ func (c Config) withDefaults() Config {
 	}
 	if c.Now == nil {
 		c.Now = time.Now
+	}
+	if fatal := c.Fatal; fatal != nil {
+		var once sync.Once
+		c.Fatal = func(err error) { once.Do(func() { fatal(err) }) }
 	}
 	return c
 }

@@ -88,6 +88,7 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.await(logs[len(logs)-1].Index)
 	begun, before, fired := time.Now(), f.machine.Zxid(), f.machine.Fired()
+	versionFaults := f.machine.VersionFaults()
 	for _, l := range logs {
 		switch {
 		case l.Type == raft.LogConfiguration:
@@ -98,6 +99,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	}
 	if f.halted {
 		return make([]any, len(logs))
+	}
+	if f.machine.VersionFaults() > versionFaults {
+		f.log.Error("the previous versions of znodes were inconsistent and have been discarded; please report this bug", "zxid", f.machine.Zxid())
 	}
 	last, old := logs[len(logs)-1], f.progress.latest.Load()
 	v := &view{index: last.Index, term: last.Term, state: old.state}
@@ -249,11 +253,7 @@ func (f *fsm) noteSession(r *znode.Result) {
 // that may be wrong.
 func (f *fsm) halt(err error) {
 	f.halted = true
-	if f.fatal == nil {
-		panic("raftfsm: " + err.Error())
-	}
-	f.log.Error("stopping this member after a fatal error", "error", err)
-	f.fatal(err)
+	stopMember(f.log, f.fatal, err)
 }
 
 // Snapshot takes constant time. The state is immutable, so it can be written while further entries are applied.
@@ -265,7 +265,7 @@ func (f *fsm) Snapshot() (raft.FSMSnapshot, error) {
 		return nil, errHalted
 	}
 	v := f.progress.latest.Load()
-	return &snapshot{view: v, log: f.log, progress: f.progress, overdue: &f.size.overdue}, nil
+	return &snapshot{view: v, log: f.log, fatal: f.fatal, progress: f.progress, overdue: &f.size.overdue}, nil
 }
 
 // Restore replaces the state with a snapshot, at startup or when this member has fallen too far behind. It rejects a

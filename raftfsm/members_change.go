@@ -37,12 +37,13 @@ const (
 	changeAdd      changeKind = "add"
 	changeRemove   changeKind = "remove"
 	changeTransfer changeKind = "transfer"
+	changeUpgrade  changeKind = "upgrade"
 )
 
 // change is a request to the leader. It is encoded as JSON, because other versions may have different fields.
 type change struct {
 	Kind   changeKind
-	Member command.MemberSpec // only Name is set for a removal or a transfer
+	Member command.MemberSpec // only Name is set for a removal or a transfer, and nothing for an upgrade
 }
 
 // changeResponse is the response to a change. The change succeeded if all fields except Index are zero.

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -44,6 +45,7 @@ type digests struct {
 	agreed     atomic.Pointer[stateDigest] // from the latest verdict that matched this member's state, or nil
 	disputed   atomic.Bool                 // set on the leader if its last comparison found no majority
 	logVersion atomic.Uint32               // the highest log version of any command applied since startup
+	scans      atomic.Uint64               // how often scanState has verified the state
 
 	mu     sync.Mutex    // guards recent
 	recent []stateDigest // in log order, at most MaxNotes
@@ -98,10 +100,13 @@ func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) 
 	}
 	var m command.Mark
 	err := m.Decode(b)
-	if err == nil && !stale && m.Version == znode.DigestVersion {
-		f.digests.add(stateDigest{index, m.Version, f.machine.Zxid(), f.machine.Digest()})
+	if err != nil || stale {
+		return err
 	}
-	return err
+	if digest, ok := f.machine.State().ComparableDigest(m.Version); ok {
+		f.digests.add(stateDigest{index, m.Version, f.machine.Zxid(), digest})
+	}
+	return nil
 }
 
 // applyVerdict halts the member if its digest differs from the majority's. It does nothing if the member has no digest
@@ -149,7 +154,11 @@ func (n *Node) compareOnce(term uint64) error {
 	if err := n.checkReadByAll(n.ctx, digestLogVersion); err != nil {
 		return err
 	}
-	index, err := n.proposeLogCommand(term, command.Mark{Version: znode.DigestVersion}.Append(nil))
+	mark := command.Mark{Version: znode.DigestVersion}
+	if n.progress.latest.Load().state.HistoryMayDiffer() {
+		mark.Version = znode.DigestWithoutHistory
+	}
+	index, err := n.proposeLogCommand(term, mark.Append(nil))
 	if err != nil {
 		return err
 	}
@@ -261,7 +270,7 @@ func (n *Node) askDigest(ctx context.Context, s server, index uint64) (stateDige
 		return stateDigest{}, err
 	}
 	nums, rest, ok := uvarints(b, 3)
-	if !ok || len(rest) != 0 || nums[0] != znode.DigestVersion {
+	if !ok || len(rest) != 0 || nums[0] > math.MaxUint8 {
 		return stateDigest{}, errors.New("malformed digest response")
 	}
 	return stateDigest{index, uint8(nums[0]), znode.Zxid(nums[1]), znode.Digest(nums[2])}, nil

@@ -47,8 +47,8 @@ func TestANoteIsOfThePlaceOfTheMark(t *testing.T) {
 func TestWhatIsNotNoted(t *testing.T) {
 	f, _, why := stoppable()
 	f.ApplyBatch([]*raft.Log{
-		entryOf(1, 2, 1, 10, markBody(znode.DigestVersion)),   // stale
-		entryOf(2, 2, 2, 10, markBody(znode.DigestVersion+1)), // a digest of another version
+		entryOf(1, 2, 1, 10, markBody(znode.DigestVersion)), // stale
+		entryOf(2, 2, 2, 10, markBody(99)),                  // a digest of another version
 	})
 	for index := range uint64(3) {
 		if n, ok := f.digests.at(index); ok {
@@ -58,7 +58,7 @@ func TestWhatIsNotNoted(t *testing.T) {
 	// Nor is anybody held to what was not noted.
 	f.ApplyBatch([]*raft.Log{
 		entryOf(3, 2, 2, 10, verdictBody(stateDigest{1, znode.DigestVersion, 7, 7})),
-		entryOf(4, 2, 2, 10, verdictBody(stateDigest{2, znode.DigestVersion + 1, 7, 7})),
+		entryOf(4, 2, 2, 10, verdictBody(stateDigest{2, 99, 7, 7})),
 		entryOf(5, 2, 2, 10, verdictBody(stateDigest{99, znode.DigestVersion, 7, 7})),
 	})
 	if *why != nil || f.digests.lastAgreed() != (stateDigest{}) {

@@ -51,6 +51,9 @@ func (n *Node) makeChange(ctx context.Context, ch change) (index uint64, err err
 	if ch.Kind == changeTransfer {
 		return 0, n.handOver(ctx, ch.Member.Name)
 	}
+	if ch.Kind == changeUpgrade {
+		return n.upgradeAsLeader(ctx)
+	}
 	e, err := n.edit(ctx)
 	if err != nil {
 		return 0, err

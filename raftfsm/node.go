@@ -42,6 +42,8 @@ type Node struct {
 	counts       counts
 	lostConns    atomic.Uint64 // the number of write connections that have closed; see onLost
 
+	createdSinceVersion9 bool // see keyCreatedSinceVersion9
+
 	fsm       *fsm       // runs on Raft's apply goroutine
 	restoring sync.Mutex // held while this member proposes a restore
 
@@ -103,6 +105,9 @@ func newNode(cfg Config) *Node {
 }
 
 func (n *Node) open() error {
+	if err := n.noteDirectoryAge(); err != nil {
+		return err
+	}
 	if err := n.bootstrap(); err != nil {
 		return err
 	}
@@ -119,7 +124,7 @@ func (n *Node) open() error {
 		return errors.Join(err, n.raft.Shutdown().Error(), n.trans.Close())
 	}
 	for _, run := range []func(){
-		n.outbox.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders,
+		n.outbox.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders, n.scanState,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
 		n.upgradeStorage,
 	} {
@@ -194,7 +199,7 @@ func (n *Node) routes() map[byte]peer.Route {
 		kindChange:    {Handler: n.onChange},
 		kindMember:    {Handler: n.onMember},
 	}
-	if n.cfg.LogVersion == command.LogVersion { // An emulated older program gets its appends from the library's transport.
+	if n.cfg.LogVersion >= command.VersionOf(znode.SeventhRules) { // An emulated older program gets its appends from the library's transport.
 		routes[kindAppend] = peer.Route{Handler: n.onAppend, Ordered: true}
 		routes[kindCommitted] = peer.Route{Handler: n.onCommitted, Ordered: true}
 	}
@@ -321,7 +326,7 @@ func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 // ProposeAllUntil is like ProposeAll, but also stops waiting when timeUp is closed. Many writes can share that channel,
 // which is much cheaper than a context with a timeout for each.
 func (n *Node) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
-	results, err := n.propose(ctx, &command.Command{Txns: txns}, timeUp)
+	results, err := n.propose(ctx, &command.Command{Txns: n.withKeyedErasures(txns)}, timeUp)
 	n.counts.wrote(results, err, len(txns))
 	return results, err
 }

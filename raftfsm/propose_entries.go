@@ -91,7 +91,7 @@ func (o *outbox) openTerm(term uint64) {
 	case <-n.stop:
 		return
 	}
-	entry := command.Entry{Term: term, Time: n.cfg.Now().UnixMilli(), Commands: append(n.initialRules(), n.initialSettings()...)}
+	entry := command.Entry{Term: term, Time: n.cfg.Now().UnixMilli(), Commands: n.initialCommands()}
 	o.openedTerm.Store(term)
 	o.whenDone(n.raft.Apply(entry.Append(nil), enqueueTimeout), func(err error) {
 		if err != nil {

@@ -62,26 +62,6 @@ func (n *Node) replicatesSettings(rules znode.Rules) bool {
 	return rules >= znode.SeventhRules && n.cfg.Capacity != Capacity{}
 }
 
-// initialSettings returns the settings command for the first entry of a term, if this member has no others to ask. It
-// is written even if the settings seem unchanged, because the member may not have replayed its log yet.
-func (n *Node) initialSettings() [][]byte {
-	if len(n.servers()) > 1 || !n.replicatesSettings(command.RulesOf(n.cfg.LogVersion)) {
-		return nil
-	}
-	s := deriveSettings(znode.Settings{}, []Capacity{n.cfg.Capacity}, true)
-	return [][]byte{command.NewSettings{Settings: s}.Append(nil)}
-}
-
-// rulesCommands returns the commands that switch to the rules r. The first settings share the entry, so that no
-// transaction is applied under rules that support settings but without them.
-func (n *Node) rulesCommands(r znode.Rules) [][]byte {
-	commands := [][]byte{command.NewRules{Rules: r}.Append(nil)}
-	if n.replicatesSettings(r) {
-		commands = append(commands, command.NewSettings{Settings: n.wantedSettings()}.Append(nil))
-	}
-	return commands
-}
-
 // replicateSettings keeps the settings in line with the members' capacities while this member is the leader.
 func (n *Node) replicateSettings() {
 	if !n.replicatesSettings(command.RulesOf(n.cfg.LogVersion)) {
@@ -95,10 +75,9 @@ func (n *Node) replicateSettings() {
 		case <-n.stop:
 			return
 		}
-		// The state has the current settings only once an entry of this term has been applied.
-		term, leads := n.LeaderTerm()
+		term, leads := n.leadsWithCurrentState()
 		v := n.progress.latest.Load()
-		if !leads || v.term != term || !n.replicatesSettings(v.state.Rules) {
+		if !leads || !n.replicatesSettings(v.state.Rules) {
 			continue
 		}
 		if s := n.wantedSettings(); s != v.state.Settings {

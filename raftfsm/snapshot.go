@@ -30,6 +30,7 @@ const (
 type snapshot struct {
 	view     *view
 	log      *slog.Logger
+	fatal    func(error) // see Config.Fatal
 	progress *progress
 	overdue  *atomic.Bool // the next snapshot is already due
 }
@@ -40,6 +41,9 @@ func (s *snapshot) Persist(sink raft.SnapshotSink) error {
 	defer space.written.Store(0)
 	pace := &pacer{progress: s.progress, overdue: s.overdue, index: s.view.index, resumed: start}
 	if err := writePacedSnapshot(countingWriter{sink, &space.written}, s.view, pace); err != nil {
+		if errors.Is(err, znode.ErrDamagedState) {
+			stopMember(s.log, s.fatal, err)
+		}
 		return errors.Join(fmt.Errorf("writing a snapshot: %w", err), sink.Cancel())
 	}
 	s.log.Info("wrote a snapshot", "zxid", s.view.state.Zxid, "znodes", s.view.state.Tree.Len(), "took", time.Since(start).String())

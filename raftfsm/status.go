@@ -8,12 +8,13 @@ import (
 
 // Status is this member's view of the cluster. The members and their roles come from a committed configuration.
 type Status struct {
-	Name    string
-	Cluster string // the cluster ID, in hex
-	Leader  string // "" if there is no leader
-	Term    uint64
-	Zxid    znode.Zxid
-	Members []MemberStatus
+	Name           string
+	Cluster        string // the cluster ID, in hex
+	Leader         string // "" if there is no leader
+	Term           uint64
+	Zxid           znode.Zxid
+	Members        []MemberStatus
+	ClusterVersion uint8
 }
 
 // MemberStatus describes a member and its role.
@@ -28,6 +29,7 @@ type MemberStatus struct {
 func (n *Node) Status() Status {
 	r := n.role()
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
+	s.ClusterVersion = n.ClusterVersion()
 	for _, m := range n.committedServers() {
 		if m.URL == "" {
 			m.URL = n.initialURL(m.Name)
@@ -55,6 +57,8 @@ type Stats struct {
 	DigestIndex    uint64
 	DigestZxid     znode.Zxid
 	DigestDisputed bool
+	StateScans     uint64 // how often the member has verified its state in memory
+	ClusterVersion uint8
 	Members        int           // members in the cluster
 	Voters         int           // voting members
 	PeersUp        int           // other members to which this one is connected
@@ -77,6 +81,7 @@ func (n *Node) Stats() Stats {
 			s.Voters++
 		}
 	}
+	s.StateScans, s.ClusterVersion = n.digests.scans.Load(), n.ClusterVersion()
 	agreed := n.digests.lastAgreed()
 	s.DigestIndex, s.DigestZxid, s.DigestDisputed = agreed.index, agreed.zxid, n.digests.disputed.Load()
 	return s

@@ -36,10 +36,12 @@ type reports struct {
 	versions map[string]memberVersion // for current members, by name
 }
 
-// memberVersion is the log version that a member last reported.
+// memberVersion is the part of a member's last report that concerns upgrades.
 type memberVersion struct {
-	version uint8
-	at      time.Time
+	version              uint8 // the newest log version that the member reads
+	holdsUpgrade         bool
+	createdSinceVersion9 bool
+	at                   time.Time
 }
 
 // versionTTL is how long a reported version is trusted. The member may since have restarted with a different program.
@@ -86,7 +88,7 @@ func (n *Node) recordVersions(of map[string]Report) {
 	versions := make(map[string]memberVersion)
 	for _, s := range n.servers() {
 		if r, ok := of[s.Name]; ok {
-			versions[s.Name] = memberVersion{max(r.LogVersion, 1), time.Now()}
+			versions[s.Name] = memberVersion{max(r.LogVersion, 1), r.HoldsUpgrade, r.CreatedSinceVersion9, time.Now()}
 		} else if v, ok := n.reports.versions[s.Name]; ok && (time.Since(v.at) <= versionTTL || uint32(v.version) >= n.digests.logVersion.Load()) {
 			versions[s.Name] = v // an expired version below the log's is dropped: that member was upgraded or will stop
 		}
@@ -168,6 +170,7 @@ func (n *Node) report() Report {
 		DiskFree: n.disk.free.Load(), DiskFull: n.disk.full.Load(), Sessions: uint64(v.state.Sessions.Len()), Version: n.cfg.Version,
 		UptimeMs: uint64(time.Since(n.started).Milliseconds()), Capacity: n.cfg.Capacity,
 	}
+	r.HoldsUpgrade, r.CreatedSinceVersion9 = n.cfg.HoldUpgrade, n.createdSinceVersion9
 	if n.cfg.LogVersion > 1 { // version 1 did not have this field
 		r.LogVersion = n.cfg.LogVersion
 	}

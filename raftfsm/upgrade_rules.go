@@ -1,7 +1,13 @@
 package raftfsm
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
 	"time"
+
+	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -11,33 +17,82 @@ import (
 // Members that start together are usually up within the first delay.
 const minRulesPause, maxRulesPause = 25 * time.Millisecond, 8 * time.Second
 
+// firstEntryIndex is the index of the first entry that holt writes in a new cluster. The initial configuration and the
+// first leader's no-op precede it.
+const firstEntryIndex = emptyLogIndex + 2
+
+// keyCreatedSinceVersion9 is set in a data directory that a program of cluster version 9 or later created. A cluster
+// that has never changed its rules is new if most of its directories have the key. Otherwise it predates the rules.
+var keyCreatedSinceVersion9 = []byte("HoltCreatedSinceVersion9")
+
+// errUpgradeHeld means that only Upgrade may raise the cluster version.
+var errUpgradeHeld = errors.New("a member holds the cluster at its version")
+
+// noteDirectoryAge sets keyCreatedSinceVersion9 in a new data directory, and loads it from any other.
+func (n *Node) noteDirectoryAge() error {
+	s := n.cfg.Storage
+	existed, err := raft.HasExistingState(s.Logs, s.Stable, s.Snaps)
+	if err != nil {
+		return err
+	}
+	if existed || command.RulesOf(n.cfg.LogVersion) < znode.EighthRules {
+		n.createdSinceVersion9, err = hasKey(s.Stable, keyCreatedSinceVersion9)
+		return err
+	}
+	n.createdSinceVersion9 = true
+	return s.Stable.Set(keyCreatedSinceVersion9, []byte{1})
+}
+
+// ClusterVersion returns the version that this member's state is at. It stands for the rules, the log version and the
+// state format in use.
+func (n *Node) ClusterVersion() uint8 {
+	return command.VersionOf(n.progress.latest.Load().state.Rules)
+}
+
 // newerRules returns the newest rules that this member supports, and whether they are newer than the active rules.
 func (n *Node) newerRules() (newest znode.Rules, newer bool) {
 	newest = command.RulesOf(n.cfg.LogVersion)
 	return newest, n.progress.latest.Load().state.Rules < newest
 }
 
-// initialRules returns the commands for the first entry of a term. A leader without other members need not check for
-// compatibility, so it enables the newest rules immediately.
-func (n *Node) initialRules() [][]byte {
-	newest, newer := n.newerRules()
-	if len(n.servers()) > 1 || !newer {
+// initialCommands returns the commands for the first entry of a term. A leader without other members need not check for
+// compatibility, so it enables the newest rules and its settings immediately. It may not have replayed its log yet, so
+// its state can have older rules than the log.
+func (n *Node) initialCommands() (commands [][]byte) {
+	if len(n.servers()) > 1 {
 		return nil
 	}
-	return [][]byte{command.NewRules{Rules: newest}.Append(nil)}
+	rules := n.progress.latest.Load().state.Rules
+	newest, newer := n.newerRules()
+	isNew := n.raft.LastIndex() < firstEntryIndex
+	if newer && (isNew || !n.cfg.HoldUpgrade) {
+		rules = newest
+		commands = append(commands, command.NewRules{Rules: rules}.Append(nil))
+	}
+	if n.replicatesSettings(rules) {
+		settings := deriveSettings(znode.Settings{}, []Capacity{n.cfg.Capacity}, true)
+		commands = append(commands, command.NewSettings{Settings: settings}.Append(nil))
+	}
+	return commands
 }
 
-// upgradeRules enables the newest rules once this member is the leader and all members support them. It returns when
-// any leader has enabled them.
+// upgradeRules enables the newest rules once this member is the leader, all members support them and none holds the
+// upgrade. It returns when any leader has enabled them.
 func (n *Node) upgradeRules() {
+	announced := false
 	for pause := minRulesPause; ; pause = min(2*pause, maxRulesPause) {
 		newest, newer := n.newerRules()
 		if !newer {
 			return
 		}
-		if term, leads := n.LeaderTerm(); leads {
-			if err := n.proposeRules(term, newest); err != nil {
-				n.log.Debug("cannot enable newer rules yet", "error", err)
+		if term, leads := n.leadsWithCurrentState(); leads {
+			switch err := n.proposeSupportedRules(term); {
+			case errors.Is(err, errUpgradeHeld) && !announced:
+				announced = true
+				n.log.Info("the cluster stays at its version until 'holt cluster upgrade' raises it",
+					"version", n.ClusterVersion(), "newest", command.VersionOf(newest))
+			case err != nil:
+				n.log.Debug("cannot raise the cluster version yet", "error", err)
 			}
 		}
 		again := time.NewTimer(pause)
@@ -54,24 +109,128 @@ func (n *Node) upgradeRules() {
 	}
 }
 
-// proposeRules proposes the newest rules that all members support, if they are newer than the active rules.
-func (n *Node) proposeRules(term uint64, newest znode.Rules) error {
-	var err error
+// leadsWithCurrentState reports whether this member is the leader and has applied an entry of its term. Only then does
+// its state have the cluster's rules and settings.
+func (n *Node) leadsWithCurrentState() (term uint64, leads bool) {
+	term, leads = n.LeaderTerm()
+	return term, leads && n.progress.latest.Load().term == term
+}
+
+// proposeSupportedRules proposes the newest rules that all members support, if they are newer than the active rules and
+// the upgrade is not held.
+func (n *Node) proposeSupportedRules(term uint64) (err error) {
+	newest, _ := n.newerRules()
 	for r := newest; r > n.progress.latest.Load().state.Rules; r-- {
-		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err == nil {
-			_, err = n.proposeLogCommand(term, n.rulesCommands(r)...)
-			return err
+		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err != nil {
+			continue
 		}
+		if n.upgradeIsHeld() {
+			return errUpgradeHeld
+		}
+		_, err = n.proposeRules(term, r)
+		return err
 	}
 	return err
+}
+
+// upgradeIsHeld reports whether a member holds the upgrade of an existing cluster, according to the latest reports. A
+// member without a recent report may do so.
+func (n *Node) upgradeIsHeld() bool {
+	n.reports.mu.Lock()
+	defer n.reports.mu.Unlock()
+	servers := n.servers()
+	held, created := false, 0
+	for _, s := range servers {
+		reported, known := n.reports.versions[s.Name]
+		held = held || !known || reported.holdsUpgrade
+		if reported.createdSinceVersion9 {
+			created++
+		}
+	}
+	isNew := n.progress.latest.Load().state.Rules == znode.FirstRules && created > len(servers)/2
+	return held && !isNew
+}
+
+// proposeRules switches the cluster to the rules r, which all members must support. It returns the index of the entry.
+func (n *Node) proposeRules(term uint64, r znode.Rules) (index uint64, err error) {
+	repair, err := n.repairHistories(term)
+	if err != nil {
+		return 0, err
+	}
+	commands := append([][]byte{command.NewRules{Rules: r}.Append(nil)}, repair...)
+	// The first settings share the entry, so that no transaction is applied under rules that support settings but
+	// without them.
+	if n.replicatesSettings(r) {
+		commands = append(commands, command.NewSettings{Settings: n.wantedSettings()}.Append(nil))
+	}
+	return n.proposeLogCommand(term, commands...)
+}
+
+// Upgrade raises the cluster to the newest version that this member supports, even if members hold the upgrade. It can
+// be called on any member, and succeeds if the cluster is already at that version. If a member is too old or does not
+// respond, a *command.ChangeError names it. The other errors are those of AddMember.
+func (n *Node) Upgrade(ctx context.Context) error {
+	if _, newer := n.newerRules(); !newer {
+		return nil
+	}
+	// The leader checks again, but an old leader could not name the members.
+	if err := n.checkUpgradable(ctx); err != nil {
+		return err
+	}
+	return n.change(ctx, change{Kind: changeUpgrade})
+}
+
+// upgradeAsLeader implements Upgrade on the leader. Its results are those of makeChange.
+func (n *Node) upgradeAsLeader(ctx context.Context) (index uint64, err error) {
+	term, leads := n.leadsWithCurrentState()
+	if !leads {
+		return 0, errNotReady
+	}
+	newest, newer := n.newerRules()
+	if !newer {
+		return n.progress.latest.Load().index, nil
+	}
+	if err := n.checkUpgradable(ctx); err != nil {
+		return 0, err
+	}
+	index, err = n.proposeRules(term, newest)
+	switch {
+	case errors.Is(err, errHistoriesUnknown):
+		return 0, command.Refuse(command.ChangeUpgradeBlocked, "cannot raise the cluster version: %v; try again when 'holt status' shows no lag", err)
+	case errors.Is(err, errNotReady):
+		return 0, err
+	case err != nil:
+		return 0, command.ErrUnknown
+	}
+	return index, nil
+}
+
+// checkUpgradable returns a *command.ChangeError unless every member reports now that it supports this member's newest
+// version. An earlier report does not count, because the member may since have gone back to an older program.
+func (n *Node) checkUpgradable(ctx context.Context) error {
+	reports := n.Reports(ctx)
+	var obstacles []string
+	for _, s := range n.servers() {
+		switch r, reported := reports[s.Name]; {
+		case !reported:
+			obstacles = append(obstacles, fmt.Sprintf("member %s does not respond", s.Name))
+		case r.LogVersion < n.cfg.LogVersion:
+			obstacles = append(obstacles, fmt.Sprintf("member %s supports only version %d", s.Name, max(r.LogVersion, 1)))
+		}
+	}
+	if obstacles == nil {
+		return nil
+	}
+	return command.Refuse(command.ChangeUpgradeBlocked, "cannot raise the cluster version to %d: %s", n.cfg.LogVersion, strings.Join(obstacles, "; "))
 }
 
 // applyRules applies a change of rules. A stale command is ignored.
 func (f *fsm) applyRules(b []byte, stale bool) error {
 	var r command.NewRules
 	err := r.Decode(b)
-	if err == nil && !stale {
+	if err == nil && !stale && r.Rules > f.machine.Rules() {
 		f.machine.SetRules(r.Rules)
+		f.log.Info("the cluster version was raised", "version", command.VersionOf(r.Rules))
 	}
 	return err
 }

@@ -25,6 +25,8 @@ const (
 	ChangeInProgress
 	// ChangeUnsafe means that too few voters are reachable to form a quorum before or after the change.
 	ChangeUnsafe
+	// ChangeUpgradeBlocked means that the cluster version cannot be raised, because a member is too old or unreachable.
+	ChangeUpgradeBlocked
 )
 
 // ChangeError is a rejected membership change. A change can also fail with the other errors of this package: after

@@ -19,6 +19,9 @@ type Report struct {
 	UptimeMs     uint64
 	LogVersion   uint8    `json:",omitempty"` // newest log version that the member reads; omitted by version 1
 	Capacity     Capacity `json:",omitzero"`
+
+	HoldsUpgrade         bool `json:",omitempty"` // the member keeps an existing cluster at its version
+	CreatedSinceVersion9 bool `json:",omitempty"` // a program of cluster version 9 or later created the data directory
 }
 
 // SnapshotMark describes the newest snapshot on a member's disk. The zero value means that there is none.

@@ -35,8 +35,9 @@ type Attachment struct {
 	Streams func() int
 	// LogVersion is passed to raftfsm.Config. Zero selects the newest version.
 	LogVersion uint8
-	// Capacity is passed to raftfsm.Config.
-	Capacity raftfsm.Capacity
+	// Capacity and HoldUpgrade are passed to raftfsm.Config.
+	Capacity    raftfsm.Capacity
+	HoldUpgrade bool
 	// Now is the member's wall clock. The default is the clock of the synctest bubble.
 	Now func() time.Time
 	// Opened is called after the Node has been opened. Closed is called before the Node is closed, including in a

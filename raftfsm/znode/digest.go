@@ -7,27 +7,56 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// DigestVersion identifies how a Digest is computed. Increase it whenever the computation changes: members only compare
-// digests of the same version.
-const DigestVersion = 1
+// A digest version identifies how a Digest is computed. Members only compare digests of the same version, so a change of
+// the computation needs a new one.
+const (
+	// DigestVersion is the version of the Digest methods.
+	DigestVersion = 1
+	// DigestWithoutHistory omits the previous versions of znodes.
+	DigestWithoutHistory = 2
+	// DigestOfHistory covers only the previous versions of znodes.
+	DigestOfHistory = 3
+)
 
 // Digest is a hash of a state. Members that applied the same transactions have the same digest, and different states
 // collide with a probability of 2^-64. It detects accidental divergence and is not cryptographically secure.
 //
 // The digest covers the zxid, the time, every znode (path, data, stat and ACL), live and ended sessions, their
-// watches, the policies and the accounts. It excludes the history and the stored outcomes, which can differ between healthy members after an upgrade.
+// watches, the settings, the quotas, the policies, the accounts and the previous versions. It excludes the recent events
+// and the stored outcomes, which can differ between healthy members after an upgrade.
 //
 // Each znode and session is hashed separately and the hashes are added up, so a change costs two hashes regardless of
-// the size of the tree. Snapshots do not store the sums; the decoder recomputes them.
+// the size of the tree. State.Verify, Encode and the decoder recompute the sums from the data.
 type Digest uint64
 
 // String returns the digest as 16 hexadecimal digits.
 func (d Digest) String() string { return fmt.Sprintf("%016x", uint64(d)) }
 
 // Digest returns the digest of s in O(1) time.
-func (s *State) Digest() Digest {
-	optional := s.Settings.hash(s.overage) + s.Quotas.sum + s.Versions.hash() + s.Policies.digestSum() + s.Accounts.digestSum()
+func (s *State) Digest() Digest { return s.digestWith(s.Versions.hash()) }
+
+// digestWith returns the digest of s, given the hash of its previous versions.
+func (s *State) digestWith(versions uint64) Digest {
+	optional := s.Settings.hash(s.overage) + s.Quotas.sum + versions + s.Policies.digestSum() + s.Accounts.digestSum()
 	return digest(s.Zxid, s.Time, s.Tree, s.Sessions, optional)
+}
+
+// HistoryMayDiffer reports whether healthy members can have different previous versions in this state. The program that
+// introduced SeventhRules recorded them incorrectly after it had loaded a snapshot.
+func (s *State) HistoryMayDiffer() bool { return s.Rules == SeventhRules && s.Versions.Enabled() }
+
+// ComparableDigest returns the digest of s in the given version. ok is false if the version is unknown, or if the digest
+// could stop a member only because its history differs.
+func (s *State) ComparableDigest(version uint8) (d Digest, ok bool) {
+	switch version {
+	case DigestVersion:
+		return s.Digest(), !s.HistoryMayDiffer()
+	case DigestWithoutHistory:
+		return s.digestWith(0), true
+	case DigestOfHistory:
+		return Digest(s.Versions.hash()), true
+	}
+	return 0, false
 }
 
 // Digest returns the digest of the current state without creating a State.

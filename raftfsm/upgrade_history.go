@@ -1,0 +1,63 @@
+package raftfsm
+
+import (
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// A program of cluster version 8 recorded previous versions of znodes incorrectly after it had loaded a snapshot. While a
+// cluster is at that version, its healthy members can therefore have different histories. This file
+// keeps the difference from spreading to the rest of the state, and removes it when the version is raised.
+
+// errHistoriesUnknown means that the members' histories could not be compared.
+var errHistoriesUnknown = errors.New("the members' histories could not be compared")
+
+// repairHistories compares the members' histories. If they differ, it returns the commands that discard them all. Every
+// member must run a program without the fault, so that histories that are equal now stay equal.
+func (n *Node) repairHistories(term uint64) (commands [][]byte, err error) {
+	state := n.progress.latest.Load().state
+	if !state.HistoryMayDiffer() {
+		return nil, nil
+	}
+	index, err := n.proposeLogCommand(term, command.Mark{Version: znode.DigestOfHistory}.Append(nil))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", errNotReady, err)
+	}
+	digests := n.askDigests(index)
+	differ := false
+	for _, s := range n.servers() {
+		theirs, ok := digests[s.Name]
+		if !ok {
+			return nil, fmt.Errorf("%w, because member %s has not caught up", errHistoriesUnknown, s.Name)
+		}
+		differ = differ || theirs.digest != digests[n.cfg.Name].digest
+	}
+	if !differ {
+		return nil, nil
+	}
+	n.log.Warn("the members have different previous versions of znodes; raising the cluster version discards them, and keeps all current data")
+	// Turning the history off and on again starts an empty one.
+	settings := n.progress.latest.Load().state.Settings
+	off := command.NewSettings{Settings: znode.Settings{QuotaBytes: settings.QuotaBytes}}
+	return [][]byte{off.Append(nil), command.NewSettings{Settings: settings}.Append(nil)}, nil
+}
+
+// withKeyedErasures returns txns with a random idempotency key on each erasure that has none, if the histories may
+// differ. An erasure uses a zxid only if it finds old values, whereas a transaction with a key always does. Members with
+// different histories thus keep the same zxids.
+func (n *Node) withKeyedErasures(txns []znode.Txn) []znode.Txn {
+	for i := range txns {
+		txn := &txns[i]
+		isErasure := len(txn.Ops) == 1 && txn.Ops[0].Kind == znode.EraseHistory
+		if isErasure && txn.Once == nil && n.progress.latest.Load().state.HistoryMayDiffer() {
+			txns = slices.Clone(txns)
+			txns[i].Once = znode.NewOnce(rand.Text(), txn)
+		}
+	}
+	return txns
+}

@@ -1,0 +1,162 @@
+package raftfsm_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// previousVersion is the cluster version of the last release.
+const previousVersion = 8
+
+// upgradePlan holds the program and the setting with which each member starts next. Every member keeps a history.
+type upgradePlan struct {
+	versions []uint8
+	holds    []bool
+}
+
+func newUpgradePlan(members int, version uint8) *upgradePlan {
+	return &upgradePlan{slices.Repeat([]uint8{version}, members), make([]bool, members)}
+}
+
+func (p *upgradePlan) config() raftfsmtest.Config {
+	return raftfsmtest.Config{Members: len(p.versions), DigestEvery: round, Attach: func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{LogVersion: p.versions[i], HoldUpgrade: p.holds[i], Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}}
+	}}
+}
+
+func (p *upgradePlan) restart(c *raftfsmtest.Cluster, i int, version uint8, hold bool) {
+	p.versions[i], p.holds[i] = version, hold
+	c.Restart(i)
+	c.WaitReady()
+}
+
+func awaitClusterVersion(c *raftfsmtest.Cluster, want uint8) {
+	c.Eventually("all running members are at the expected cluster version", func() bool {
+		return !slices.ContainsFunc(c.States(), func(s *znode.State) bool { return s != nil && command.VersionOf(s.Rules) != want })
+	})
+}
+
+// wantHeld checks that the cluster stays at a version for longer than any report or retry lasts.
+func wantHeld(t *testing.T, c *raftfsmtest.Cluster, version uint8) {
+	t.Helper()
+	time.Sleep(90 * time.Second)
+	wantLogVersion(t, c, version)
+}
+
+func wantUpgradeRefused(t *testing.T, n *raftfsm.Node, reason string) {
+	t.Helper()
+	refusal, ok := errors.AsType[*command.ChangeError](n.Upgrade(t.Context()))
+	if !ok || !strings.Contains(refusal.Detail, reason) {
+		t.Errorf("Upgrade() = %v, want a refusal that contains %q", refusal, reason)
+	}
+}
+
+//holt:slow
+func TestOneMemberHoldsTheUpgradeUntilItIsRequested(t *testing.T) {
+	plan := newUpgradePlan(3, previousVersion)
+	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitClusterVersion(c, previousVersion)
+		plan.restart(c, 0, command.LogVersion, true)
+		plan.restart(c, 1, command.LogVersion, false)
+		wantUpgradeRefused(t, c.Node(0), "member "+c.Name(2)+" supports only version 8")
+		plan.restart(c, 2, command.LogVersion, false)
+		if err := c.Node(1).Transfer(t.Context(), c.Name(1)); err != nil {
+			t.Fatal(err)
+		}
+		wantHeld(t, c, previousVersion)
+
+		c.Stop(0)
+		wantUpgradeRefused(t, c.Node(2), "member "+c.Name(0)+" does not respond")
+		wantHeld(t, c, previousVersion)
+		c.Start(0)
+		c.WaitReady()
+
+		for range 2 { // The second request finds the version already raised.
+			follower := c.Node(c.Followers()[0])
+			if err := follower.Upgrade(t.Context()); err != nil || follower.ClusterVersion() != command.LogVersion {
+				t.Fatalf("Upgrade() = %v, and the member is at version %d", err, follower.ClusterVersion())
+			}
+		}
+		awaitClusterVersion(c, command.LogVersion)
+		wantCompared(t, c, 0, 1, 2)
+	})
+}
+
+func TestASingleMemberHoldsTheUpgrade(t *testing.T) {
+	for _, version := range []uint8{2, 7, previousVersion} {
+		plan := newUpgradePlan(1, version)
+		story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+			must(t, c, 0, znode.PutOp(path("/a"), "x"))
+			for range 2 {
+				plan.restart(c, 0, command.LogVersion, true)
+				wantHeld(t, c, version)
+			}
+			if err := c.Node(0).Upgrade(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			if s := c.States()[0]; s.Rules != znode.NewestRules || s.Settings.QuotaBytes == 0 {
+				t.Errorf("after an upgrade from version %d, the rules are %d and the settings %+v", version, s.Rules, s.Settings)
+			}
+		})
+	}
+}
+
+func TestANewClusterStartsAtTheNewestVersionDespiteAHold(t *testing.T) {
+	for _, members := range []int{1, 3} {
+		plan := newUpgradePlan(members, command.LogVersion)
+		plan.holds = slices.Repeat([]bool{true}, members)
+		story(t, plan.config(), func(_ *testing.T, c *raftfsmtest.Cluster) { awaitClusterVersion(c, command.LogVersion) })
+	}
+}
+
+func TestTheHistorySurvivesTheUpgradeOnlyIfAllMembersAgreeOnIt(t *testing.T) {
+	for _, diverged := range []bool{false, true} {
+		plan := newUpgradePlan(3, previousVersion)
+		story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+			awaitClusterVersion(c, previousVersion)
+			first := must(t, c, 0, znode.PutOp(path("/config"), "right")).Zxid
+			must(t, c, 0, znode.PutOp(path("/config"), "final"))
+			c.Converge()
+			if diverged {
+				c.Crash(2)
+				c.Forge(2, "right", "wrong")
+				c.Start(2)
+				c.WaitReady()
+			}
+			for i := range c.Len() {
+				wantCompared(t, c, 0, 1, 2)
+				plan.restart(c, i, command.LogVersion, false)
+			}
+			awaitClusterVersion(c, command.LogVersion)
+			wantCompared(t, c, 0, 1, 2)
+			s := c.Converge()
+			_, err := s.Past(path("/config"), znode.AtZxid(first), znode.Scope{})
+			if kept := err == nil; kept == diverged || !s.Versions.Enabled() || data(s, "/config") != "final" {
+				t.Errorf("with diverged histories (%t), reading the past gives %v, and /config holds %q", diverged, err, data(s, "/config"))
+			}
+		})
+	}
+}
+
+// An erasure uses a zxid only if it finds old values, so it could turn different histories into different trees.
+func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
+	plan := newUpgradePlan(3, previousVersion)
+	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitClusterVersion(c, previousVersion)
+		must(t, c, 0, znode.CreateOp(path("/a"), "secret", znode.Persistent))
+		must(t, c, 0, znode.SetOp(path("/a"), ""))
+		must(t, c, 0, znode.EraseHistoryOp(path("/a"), false))
+		before := c.Converge().Zxid
+		if got := must(t, c, 0, znode.EraseHistoryOp(path("/a"), false)).Zxid; got != before+1 {
+			t.Errorf("an erasure that found nothing has the zxid %d, want %d", got, before+1)
+		}
+	})
+}
