@@ -3317,6 +3317,40 @@ paths:
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/ChangeUnknown"}
+  /v1/cluster/upgrade:
+    post:
+      operationId: postUpgrade
+      tags: [operating]
+      summary: Raise the cluster version
+      description: |
+        Raises the cluster to the newest version that the responding member supports. The request is needed only if a member runs
+        with `HOLT_UPGRADE=manual`. Every member must be reachable and support that version. Afterwards, no member can go back to an
+        older release. The request is safe to repeat.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The cluster version was raised, or was already the newest.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Cluster"}
+              example: {name: n1, cluster_id: 5f0c62ea81b7449d93d1c0a7e2b84f61, leader: n1, term: 3, zxid: 42, cluster_version: 9, members: [{id: n1, raft_addr: "n1:7071", url: "http://n1:7070", voter: true, observer: false, leader: true}, {id: n2, raft_addr: "n2:7071", url: "http://n2:7070", voter: false, observer: false, leader: false}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "404": {$ref: "#/components/responses/NoMember"}
+        "409": {$ref: "#/components/responses/ReconfigConflict"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+        "504": {$ref: "#/components/responses/ChangeUnknown"}
   /v1/clients:
     get:
       operationId: getClients
@@ -4321,8 +4355,9 @@ components:
           example: {type: "urn:holt:problem:outcome_unknown", title: The outcome is unknown, status: 504, detail: "the change may or may not have been applied", code: outcome_unknown, path: "", zxid: 42, retryable: false}
     ReconfigConflict:
       description: |
-        The membership was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
+        The cluster was not changed. With `reconfig_in_progress`, another change is in progress, and the request can
         be retried. With `reconfig_unsafe`, too few voters are reachable to form a quorum before or after the change.
+        With `upgrade_blocked`, a member is too old for the new cluster version or is unreachable.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
@@ -5338,6 +5373,7 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
+        cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         members:
           type: array
           items:
@@ -5460,6 +5496,7 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
+        cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
     MemberReport:
       description: |
@@ -5490,6 +5527,8 @@ components:
         streams: {type: integer, minimum: 0, description: "The number of event streams and long polls that are open on the member."}
         version: {type: string, description: "The version of holt that the member runs."}
         uptime_ms: {type: integer, minimum: 0}
+        max_cluster_version: {type: integer, minimum: 1, description: "The newest cluster version that the member supports. It is absent while the member is unreachable."}
+        manual_upgrade: {type: boolean, description: "Whether the member runs with `HOLT_UPGRADE=manual`. It is absent if it does not."}
     Limits:
       description: The member's limits. Sizes are in bytes, and times are in milliseconds.
       type: object
@@ -5585,6 +5624,7 @@ components:
         - no_children_for_ephemerals
         - reconfig_in_progress
         - reconfig_unsafe
+        - upgrade_blocked
         - session_expired
         - history_expired
         - bad_version

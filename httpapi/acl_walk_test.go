@@ -70,6 +70,7 @@ var walks = map[string][]string{
 	"GET /v1/snapshot":              {"/v1/snapshot"},
 	"GET /v1/cluster":               {"/v1/cluster", "/v1/cluster?verbose=true"},
 	"POST /v1/cluster/leader":       {"/v1/cluster/leader\n\n{}"},
+	"POST /v1/cluster/upgrade":      {"/v1/cluster/upgrade"},
 	"POST /v1/cluster/members":      {"/v1/cluster/members\n\n" + `{"id":"x","raft_addr":"127.0.0.1:1","url":"http://127.0.0.1:1"}`},
 	"GET /v1/limits":                {"/v1/limits"},
 	"GET /livez":                    {"/livez?verbose=true"},

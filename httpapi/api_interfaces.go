@@ -20,7 +20,7 @@ type Cluster interface {
 	// AddMember adds a member, or changes the address, URL or role of an existing one. It returns once the change is
 	// committed; a new voter may not have its vote yet.
 	//
-	// For this method and the next two, a rejected change is a *command.ChangeError. Other errors are those of package
+	// For this method and the following ones, a rejected change is a *command.ChangeError. Other errors are those of package
 	// command, where ErrUnknown means that the change may still be made. If ctx ends first, the error is ErrUnknown or
 	// ErrNoLeader.
 	AddMember(ctx context.Context, m command.MemberSpec) error
@@ -29,6 +29,8 @@ type Cluster interface {
 	// Transfer transfers leadership to a voter, or to the most up-to-date voter if to is "". It returns once that
 	// member is the leader.
 	Transfer(ctx context.Context, to string) error
+	// Upgrade raises the cluster to the newest version, unless it is already there.
+	Upgrade(ctx context.Context) error
 }
 
 // Status describes the cluster as this member knows it.
@@ -39,6 +41,8 @@ type Status struct {
 	Term    uint64
 	Zxid    znode.Zxid
 	Members []Member
+
+	ClusterVersion int // 0 until the member has caught up
 }
 
 // Member is one server of the cluster.

@@ -27,6 +27,7 @@ func (a *API) getCluster(req *request) error {
 func (req *request) writeCluster(status int) error {
 	s := req.api.cfg.Cluster.Status()
 	out := wire.Cluster{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
+	out.ClusterVersion = s.ClusterVersion
 	out.Members = make([]wire.Member, 0, len(s.Members))
 	for _, m := range s.Members {
 		out.Members = append(out.Members, m.of(&s))
@@ -49,6 +50,7 @@ func (a *API) reportCluster(req *request) error {
 		newest = max(newest, r.Zxid)
 	}
 	out := wire.ClusterReport{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
+	out.ClusterVersion = s.ClusterVersion
 	out.Members = make([]wire.MemberReport, 0, len(s.Members))
 	for _, m := range s.Members {
 		row := wire.MemberReport{Member: m.of(&s)}
@@ -68,6 +70,7 @@ func fillReport(row *wire.MemberReport, r *Report, newest znode.Zxid) {
 	row.SnapshotZxid, row.SnapshotTime = uint64(r.Snapshot.Zxid), r.Snapshot.Time
 	row.Znodes, row.DataBytes, row.DiskFreeBytes, row.DiskFull = r.Znodes, r.DataBytes, r.DiskFree, r.DiskFull
 	row.Sessions, row.Streams, row.Version, row.UptimeMs = r.Sessions, r.Streams, r.Version, r.UptimeMs
+	row.MaxClusterVersion, row.ManualUpgrade = int(r.LogVersion), r.HoldsUpgrade
 }
 
 // postSync handles POST /v1/sync. It responds once this member has applied everything that was committed when the

@@ -103,6 +103,17 @@ func (a *API) postLeader(req *request) error {
 	return req.writeCluster(http.StatusOK)
 }
 
+// postUpgrade handles POST /v1/cluster/upgrade.
+func (a *API) postUpgrade(req *request) error {
+	if err := req.requireAlive(); err != nil {
+		return err
+	}
+	if err := req.changeMembership(a.cfg.Cluster.Upgrade); err != nil {
+		return err
+	}
+	return req.writeCluster(http.StatusOK)
+}
+
 // changeMembership runs a membership change with the timeout of a write.
 func (req *request) changeMembership(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.settings.WriteWait)
@@ -110,7 +121,7 @@ func (req *request) changeMembership(f func(context.Context) error) error {
 	err := f(ctx)
 	if errors.Is(err, command.ErrUnknown) {
 		// Membership changes are idempotent, so the usual advice about idempotency keys does not apply.
-		return newProblem(wire.OutcomeUnknown, "the outcome of the membership change is unknown; check GET /v1/cluster, or repeat the request, which is safe")
+		return newProblem(wire.OutcomeUnknown, "the outcome of the change to the cluster is unknown; check GET /v1/cluster, or repeat the request, which is safe")
 	}
 	return err
 }
@@ -121,6 +132,8 @@ var changeCodes = map[command.ChangeReason]wire.Code{
 	command.ChangeNoMember:   wire.NoMember,
 	command.ChangeInProgress: wire.ReconfigInProgress,
 	command.ChangeUnsafe:     wire.ReconfigUnsafe,
+
+	command.ChangeUpgradeBlocked: wire.UpgradeBlocked,
 }
 
 // memberSpec validates the description of a member. A member is a voter by default.

@@ -51,7 +51,7 @@ func TestMembersComeAndGo(t *testing.T) {
 func TestARefusedChangeOfTheMembersSaysWhy(t *testing.T) {
 	requests := []string{
 		"POST /v1/cluster/members\n" + asJSON + `{"id":"n2","raft_addr":"n2:7071","url":"http://n2:7070"}`,
-		"DELETE /v1/cluster/members/n2", "POST /v1/cluster/leader",
+		"DELETE /v1/cluster/members/n2", "POST /v1/cluster/leader", "POST /v1/cluster/upgrade",
 	}
 	for _, c := range []struct {
 		err       error

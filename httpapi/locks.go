@@ -9,6 +9,7 @@ import (
 	"holt/httpapi/queue"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -125,8 +126,7 @@ func (req *request) parseLockRequest() (lr *lockRequest, s service.View, err err
 		}
 	}
 	if s.Rules() < znode.ThirdRules {
-		return nil, s, newProblem(wire.Behind,
-			"locks are unavailable until every member is known to support them, which takes a moment after a start or an upgrade")
+		return nil, s, newProblem(wire.Behind, "a lock "+command.NeedsVersion(znode.ThirdRules, s.Rules()))
 	}
 	return lr, s, nil
 }

@@ -19,6 +19,7 @@ var administrativeOps = map[target]string{
 	{"POST", "/v1/cluster/members"}:        "add_member",
 	{"DELETE", "/v1/cluster/members/{id}"}: "remove_member",
 	{"POST", "/v1/cluster/leader"}:         "transfer_leadership",
+	{"POST", "/v1/cluster/upgrade"}:        "upgrade_cluster",
 }
 
 // audit records a finished request if it was a failed login, an administrative action or a denial. aborted means that

@@ -45,6 +45,7 @@ var problemKinds = map[wire.Code]problemKind{
 	wire.NoChildrenEphemerals: {409, "Ephemeral znodes cannot have children", false},
 	wire.ReconfigInProgress:   {409, "Another membership change is in progress", true},
 	wire.ReconfigUnsafe:       {409, "The membership change could cost the cluster its quorum", false},
+	wire.UpgradeBlocked:       {409, "The cluster version cannot be raised yet", false},
 	wire.SessionExpired:       {410, "The session has ended", false},
 	wire.HistoryExpired:       {410, "The past state is no longer known", false},
 	wire.BadVersion:           {412, "The version does not match", false},

@@ -73,6 +73,7 @@ func (a *API) route() {
 	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, lane: operatorLane, takesBody: true})
 	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember, lane: operatorLane})
 	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, lane: operatorLane, takesBody: true})
+	a.on("POST", "/v1/cluster/upgrade", endpoint{superOnly: true, handle: a.postUpgrade, lane: operatorLane})
 	a.on("GET", "/v1/clients", endpoint{superOnly: true, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
 	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits, lane: operatorLane})
 

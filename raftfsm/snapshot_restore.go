@@ -43,8 +43,8 @@ func (n *Node) Restore(ctx context.Context, s *znode.State, replace bool) (znode
 
 // RestoreWithAccess is like Restore, but also replaces the policies, accounts and quotas with those in s.
 func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
-	if n.progress.latest.Load().state.Rules < znode.SeventhRules { // An older member could not decode the last step.
-		return 0, fmt.Errorf("%w: not every member is known to support policies, accounts and quotas", command.ErrOldMember)
+	if rules := n.progress.latest.Load().state.Rules; rules < znode.SeventhRules { // An older member could not decode the last step.
+		return 0, fmt.Errorf("%w: restoring policies, accounts and quotas %s", command.ErrOldMember, command.NeedsVersion(znode.SeventhRules, rules))
 	}
 	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, WithAccess: true})
 }
@@ -61,12 +61,13 @@ func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.Res
 	if err := n.checkRestoreSupported(ctx); err != nil {
 		return 0, err
 	}
-	if s.Tree.Guarded() && n.progress.latest.Load().state.Rules < znode.FourthRules {
-		return 0, fmt.Errorf("%w: the backup has ACLs, and not every member is known to support them", command.ErrOldMember)
+	rules := n.progress.latest.Load().state.Rules
+	if s.Tree.Guarded() && rules < znode.FourthRules {
+		return 0, fmt.Errorf("%w: a backup with ACLs %s", command.ErrOldMember, command.NeedsVersion(znode.FourthRules, rules))
 	}
 	s = s.Plain() // some members may read only the plain format
-	if s.Rules > n.progress.latest.Load().state.Rules {
-		return 0, fmt.Errorf("%w: the backup uses features that not every member is known to support", command.ErrOldMember)
+	if s.Rules > rules {
+		return 0, fmt.Errorf("%w: the backup %s", command.ErrOldMember, command.NeedsVersion(s.Rules, rules))
 	}
 	for try := 1; ; try++ {
 		r := &restore{node: n, ctx: ctx}

@@ -8,13 +8,14 @@ import (
 
 // Status is this member's view of the cluster. The members and their roles come from a committed configuration.
 type Status struct {
-	Name           string
-	Cluster        string // the cluster ID, in hex
-	Leader         string // "" if there is no leader
-	Term           uint64
-	Zxid           znode.Zxid
-	Members        []MemberStatus
-	ClusterVersion uint8
+	Name    string
+	Cluster string // the cluster ID, in hex
+	Leader  string // "" if there is no leader
+	Term    uint64
+	Zxid    znode.Zxid
+	Members []MemberStatus
+
+	ClusterVersion uint8 // 0 until the member has caught up
 }
 
 // MemberStatus describes a member and its role.
@@ -29,7 +30,9 @@ type MemberStatus struct {
 func (n *Node) Status() Status {
 	r := n.role()
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
-	s.ClusterVersion = n.ClusterVersion()
+	if n.Ready() {
+		s.ClusterVersion = n.ClusterVersion()
+	}
 	for _, m := range n.committedServers() {
 		if m.URL == "" {
 			m.URL = n.initialURL(m.Name)

@@ -26,6 +26,7 @@ type clusterCmd struct {
 	Promote  clusterPromoteCmd  `cmd:"" help:"Make an observer a voter once it has caught up."`
 	Demote   clusterDemoteCmd   `cmd:"" help:"Make a voter a non-voting observer."`
 	Transfer clusterTransferCmd `cmd:"" help:"Transfer leadership to another voter."`
+	Upgrade  clusterUpgradeCmd  `cmd:"" help:"Raise the cluster version after all members have been upgraded."`
 }
 
 type clusterStatusCmd struct{ clientFlags }

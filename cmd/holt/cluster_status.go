@@ -85,10 +85,14 @@ func (con *console) writeStatus(r *wire.ClusterReport, now time.Time) error {
 			return err
 		}
 	}
-	if r.QuotaBytes == 0 {
-		return nil
+	var footer string
+	if r.QuotaBytes != 0 {
+		footer += stateSizeLine(r.StateSize) + "\n"
 	}
-	_, err := fmt.Fprintln(con.out, stateSizeLine(r.StateSize))
+	if r.ClusterVersion != 0 {
+		footer += clusterVersionLine(r) + "\n"
+	}
+	_, err := fmt.Fprint(con.out, footer)
 	return err
 }
 

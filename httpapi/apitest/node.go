@@ -208,6 +208,7 @@ func (n *Node) Status() httpapi.Status {
 		{ID: "n1", RaftAddr: "127.0.0.1:7071", URL: "http://127.0.0.1:7070", Voter: true},
 	}}
 	s.Members = append(s.Members, n.faults.Others...)
+	s.ClusterVersion = int(command.VersionOf(n.state.Rules))
 	if n.faults.NoLeader {
 		s.Leader = ""
 	}
@@ -271,6 +272,13 @@ func (n *Node) RemoveMember(_ context.Context, name string) error {
 		return command.Refuse(command.ChangeNoMember, "there is no member %q", name)
 	}
 	return nil
+}
+
+// Upgrade changes nothing, because a Node starts at the newest version.
+func (n *Node) Upgrade(context.Context) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.faults.Change
 }
 
 // Transfer changes the leader that Status reports.

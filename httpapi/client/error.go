@@ -35,6 +35,7 @@ const (
 	NoChildrenEphemerals = Code(wire.NoChildrenEphemerals)
 	ReconfigInProgress   = Code(wire.ReconfigInProgress)
 	ReconfigUnsafe       = Code(wire.ReconfigUnsafe)
+	UpgradeBlocked       = Code(wire.UpgradeBlocked)
 	SessionExpired       = Code(wire.SessionExpired)
 	HistoryExpired       = Code(wire.HistoryExpired)
 	BadVersion           = Code(wire.BadVersion)

@@ -50,6 +50,14 @@ func (c *Client) Transfer(ctx context.Context, to string) (*wire.Cluster, error)
 	return doJSON[wire.Cluster](ctx, c, q)
 }
 
+// Upgrade raises the cluster to the newest version that its members support, and returns the resulting cluster. It is
+// needed only if a member runs with HOLT_UPGRADE=manual, and it cannot be undone. The call is idempotent. An
+// UpgradeBlocked error names the members that are too old or unreachable.
+func (c *Client) Upgrade(ctx context.Context) (*wire.Cluster, error) {
+	q := &call{method: http.MethodPost, prefix: "/v1/cluster/upgrade", write: true, idempotent: true, allowStale: true, limit: MaxJSONAnswer}
+	return doJSON[wire.Cluster](ctx, c, q)
+}
+
 // changeCall returns an idempotent POST request that changes the cluster's configuration.
 func changeCall(prefix string, v any) (*call, error) {
 	body, err := json.Marshal(v)

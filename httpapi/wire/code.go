@@ -24,6 +24,7 @@ const (
 	NoChildrenEphemerals Code = "no_children_for_ephemerals"
 	ReconfigInProgress   Code = "reconfig_in_progress"
 	ReconfigUnsafe       Code = "reconfig_unsafe"
+	UpgradeBlocked       Code = "upgrade_blocked"
 	SessionExpired       Code = "session_expired"
 	HistoryExpired       Code = "history_expired"
 	BadVersion           Code = "bad_version"

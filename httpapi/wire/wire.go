@@ -117,6 +117,8 @@ type Cluster struct {
 	Zxid      uint64   `json:"zxid"`
 	Members   []Member `json:"members"`
 	StateSize
+	// ClusterVersion is the version of the rules and formats in use. It is 0 until the member has caught up.
+	ClusterVersion int `json:"cluster_version,omitempty"`
 }
 
 // NewMember is the body of POST /v1/cluster/members. A nil Voter means true.
@@ -141,6 +143,7 @@ type ClusterReport struct {
 	Zxid      uint64         `json:"zxid"`
 	Members   []MemberReport `json:"members"`
 	StateSize
+	ClusterVersion int `json:"cluster_version,omitempty"`
 }
 
 // MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.
@@ -163,6 +166,9 @@ type MemberReport struct {
 	Streams       uint64 `json:"streams"`
 	Version       string `json:"version"`
 	UptimeMs      uint64 `json:"uptime_ms"`
+
+	MaxClusterVersion int  `json:"max_cluster_version,omitempty"` // the newest cluster version that the member supports
+	ManualUpgrade     bool `json:"manual_upgrade,omitempty"`      // whether the member runs with HOLT_UPGRADE=manual
 }
 
 // Problem is the body of every error response (application/problem+json, RFC 9457). The fields after Retryable are set

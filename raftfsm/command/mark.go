@@ -27,6 +27,13 @@ func RulesOf(version uint8) znode.Rules {
 // VersionOf returns the log version that introduced the rules r.
 func VersionOf(r znode.Rules) uint8 { return beforeRules + uint8(r) }
 
+// NeedsVersion returns the predicate of a sentence that explains why a feature with the rules since is not available under
+// the current rules.
+func NeedsVersion(since, current znode.Rules) string {
+	return fmt.Sprintf("needs cluster version %d, but the cluster is at version %d; the version rises once every member has been upgraded "+
+		"and has started, or with HOLT_UPGRADE=manual after 'holt cluster upgrade'", VersionOf(since), VersionOf(current))
+}
+
 // Kinds of command that concern the log itself rather than the tree. The kind is the first byte of a command.
 const (
 	KindMark    = 4

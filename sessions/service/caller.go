@@ -4,6 +4,7 @@ import (
 	"net/netip"
 
 	"holt/raftfsm/acl"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/login"
@@ -68,12 +69,12 @@ func (s *Service) RequireSuperuser(c *Caller) error {
 	return &Error{Code: NoAuth, Detail: "permission denied for " + c.Identity.String() + ": only the superuser (HOLT_SUPER) may do this"}
 }
 
-// RequireRules rejects a feature until every member runs a version that can apply it. That is the case a few seconds
-// after the cluster starts or its last member is upgraded.
+// RequireRules rejects a feature until the cluster version includes it. That is the case a few seconds after the cluster
+// starts or its last member is upgraded, unless the upgrade is manual.
 func (s *Service) RequireRules(feature string, since znode.Rules) error {
 	state, err := s.reader.State()
 	if err == nil && state.Rules < since {
-		return &Error{Code: Behind, Detail: feature + " is not available until every member has been upgraded to a version that supports it"}
+		return &Error{Code: Behind, Detail: feature + " " + command.NeedsVersion(since, state.Rules)}
 	}
 	return err
 }

@@ -15,7 +15,7 @@ type clusterAdapter struct {
 // Status returns the node's current view of the cluster.
 func (a clusterAdapter) Status() httpapi.Status {
 	s := a.Node.Status()
-	out := httpapi.Status{Name: s.Name, Cluster: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: s.Zxid}
+	out := httpapi.Status{Name: s.Name, Cluster: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: s.Zxid, ClusterVersion: int(s.ClusterVersion)}
 	for _, m := range s.Members {
 		out.Members = append(out.Members, httpapi.Member{ID: m.Name, RaftAddr: m.RaftAddr, URL: m.URL, Voter: m.Voter, Observer: m.Observer})
 	}

@@ -72,7 +72,8 @@ type Config struct {
 	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
 	SnapshotBytes int64         `help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
-	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state. 0 disables the comparison. [1m]" placeholder:"DURATION"`
+	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
+	Upgrade       string        `help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with 'holt cluster upgrade'. [auto]" placeholder:"MODE"`
 
 	BackupDir   string        `reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
 	BackupEvery time.Duration `help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
@@ -98,7 +99,7 @@ func defaults() Config {
 		MaxRequests: limits.DefaultMaxRequests, MaxStreams: limits.DefaultMaxStreams, SessionTimeoutMin: service.DefaultMinSessionTimeout,
 		SessionTimeoutMax: service.DefaultMaxSessionTimeout, WriteWait: service.DefaultWriteWait, Heartbeat: raftfsm.DefaultHeartbeat,
 		SnapshotBytes: raftfsm.SnapshotBytes, DiskReserve: raftfsm.DefaultDiskReserve, DigestEvery: raftfsm.DefaultDigestEvery, LogLevel: "info", LogFormat: "text",
-		BackupKeep: defaultBackupKeep,
+		BackupKeep: defaultBackupKeep, Upgrade: autoUpgrade,
 	}
 }
 

@@ -19,6 +19,9 @@ import (
 // minHeartbeat is the shortest time to wait for a leader. Ordinary pauses of a busy machine or disk are already longer.
 const minHeartbeat = 20 * time.Millisecond
 
+// The values of HOLT_UPGRADE.
+const autoUpgrade, manualUpgrade = "auto", "manual"
+
 // minDigestEvery is the shortest interval between state comparisons. A comparison may wait twice for other members, for
 // a second each time.
 const minDigestEvery = time.Second
@@ -117,6 +120,8 @@ func (c Config) checkMembers() error {
 		return fmt.Errorf("HOLT_NAME: %q contains a space or a control character", c.Name)
 	case len(c.Name) > peer.MaxName:
 		return fmt.Errorf("HOLT_NAME has %d characters, but the limit is %d", len(c.Name), peer.MaxName)
+	case c.Upgrade != autoUpgrade && c.Upgrade != manualUpgrade:
+		return fmt.Errorf("HOLT_UPGRADE: %q is neither auto nor manual", c.Upgrade)
 	}
 	_, err := c.members(c.Name)
 	return err

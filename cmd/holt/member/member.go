@@ -25,6 +25,7 @@ import (
 	"holt/raftfsm"
 	"holt/raftfsm/reaper"
 	"holt/raftfsm/watch"
+	"holt/raftfsm/znode"
 	"holt/sessions"
 	"holt/sessions/audit"
 )
@@ -116,11 +117,16 @@ func (m *member) onDiskFailure(err error) {
 	m.process.Fatal(fmt.Errorf("this member's disk can no longer be trusted; if this persists after a restart, replace the member: %w", err))
 }
 
-// onDiverged exits the process immediately. A member whose state differs from the other members', or that cannot read
-// their entries, must not serve another request. The node has already logged the error.
+// onDiverged exits the process immediately. A member whose state is damaged or differs from the other members', or that
+// cannot read their entries, must not serve another request. The node has already logged the error.
 func (m *member) onDiverged(err error) {
-	if errors.Is(err, raftfsm.ErrDiverged) {
-		err = fmt.Errorf("%w; if it stops again after a restart, replace the member: run 'holt cluster remove', then rejoin with an empty data directory", err)
+	switch {
+	case errors.Is(err, raftfsm.ErrDiverged):
+		err = fmt.Errorf("%w; keep a copy of the data directory %s as evidence, because the majority may be the one that is wrong; "+
+			"if the member stops again after a restart, replace it: run 'holt cluster remove', move the directory aside, and rejoin with an empty one",
+			err, m.folder.Dir)
+	case errors.Is(err, znode.ErrDamagedState):
+		err = fmt.Errorf("%w; a restart rebuilds the state from the data directory; test this machine's memory, and report a bug if it is sound", err)
 	}
 	m.process.Fatal(err)
 }

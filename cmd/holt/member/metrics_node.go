@@ -79,6 +79,7 @@ var nodeGauges = []nodeMetric{
 		func(r *reading) float64 { return float64(r.logBytes) }),
 	gauge("holt_disk_free_bytes", "Free space on the disk of the data directory, in bytes.", func(r *reading) float64 { return float64(r.DiskFree) }),
 	gauge("holt_disk_full", "1 while the disk is nearly full and only deletes are accepted, otherwise 0.", func(r *reading) float64 { return oneIf(r.DiskFull) }),
+	gauge("holt_cluster_version", "Version of the rules and formats that the cluster uses.", func(r *reading) float64 { return float64(r.ClusterVersion) }),
 	gauge("holt_digest_index", "Log index of the latest state comparison that this member passed, or 0 if there is none.",
 		func(r *reading) float64 { return float64(r.DigestIndex) }),
 	gauge("holt_digest_zxid", "Zxid of the latest state comparison that this member passed.", func(r *reading) float64 { return float64(r.DigestZxid) }),
@@ -90,6 +91,8 @@ var nodeGauges = []nodeMetric{
 var nodeCounters = []nodeMetric{
 	counter("holt_transactions_applied_total", "Number of transactions applied since this member became ready, including rejected ones.",
 		func(r *reading) float64 { return float64(r.Counts.Transactions) }),
+	counter("holt_state_scans_total", "Number of times that this member has verified its whole state in memory.",
+		func(r *reading) float64 { return float64(r.StateScans) }),
 	counter("holt_session_watches_fired_total", "Number of session watches that fired since this member became ready.",
 		func(r *reading) float64 { return float64(r.Counts.WatchesFired) }),
 	counter("holt_sessions_opened_total", "Number of sessions opened in the cluster since this member became ready.",

@@ -43,7 +43,7 @@ func (m *member) openNode() error {
 		Watchers: m.hub, Sessions: m.leases, Meter: m.metrics,
 		Name: m.folder.Name, Members: m.folder.Members, Joined: m.folder.Joined, RaftAdvertise: self.RaftAddr, Storage: &m.folder.Storage, Mux: mux,
 		Logger: m.log, Heartbeat: m.cfg.Heartbeat, SnapshotBytes: m.cfg.SnapshotBytes, FreeBytes: free, DiskReserve: m.cfg.DiskReserve,
-		Capacity: m.cfg.capacity(), DigestEvery: m.cfg.DigestEvery, Fatal: m.onDiverged,
+		Capacity: m.cfg.capacity(), DigestEvery: m.cfg.DigestEvery, HoldUpgrade: m.cfg.Upgrade == manualUpgrade, Fatal: m.onDiverged,
 		Version: m.process.Version, Streams: func() int { n, _ := m.hub.Streams(); return n },
 	})
 	if err != nil {
