@@ -36,10 +36,12 @@ const (
 
 // Data directories written by released binaries, named after their commits. Each member was killed with a stored vote,
 // a snapshot, and sessions, watches and idempotency keys both in the snapshot and in the log after it. That of e026988
-// also has ACLs, locks, and entries that exist only in the journal.
+// also has ACLs, locks, and entries that exist only in the journal. That of 4e91114 also has accounts, policies, quotas,
+// previous versions and ZooKeeper sessions.
 const (
 	folder83e1a06 = "testdata/folder-83e1a06.tar.gz"
 	folderE026988 = "testdata/folder-e026988.tar.gz"
+	folder4e91114 = "testdata/folder-4e91114.tar.gz"
 )
 
 // unpacked returns a data directory written by an older program, and its last state. The directory has a snapshot
@@ -87,11 +89,30 @@ func openFixture(t *testing.T, dir string) *raftfsm.Folder {
 	return f
 }
 
+// startFixture starts the only member of a data directory. It completes cfg with the required fields.
+func startFixture(t *testing.T, dir string, cfg raftfsm.Config) (*raftfsm.Node, *raftfsm.Folder) {
+	t.Helper()
+	f := openFixture(t, dir)
+	cfg.Logger = slog.New(slog.DiscardHandler)
+	mux, err := peer.Listen(peer.Config{Name: f.Name, Cluster: f.Cluster, LoopbackOnly: true, BindAddr: "127.0.0.1:0", Logger: cfg.Logger})
+	if err != nil {
+		t.Fatal(err)
+	}
+	cfg.Name, cfg.Members, cfg.RaftAdvertise, cfg.Storage, cfg.Mux = f.Name, f.Members, f.Members[0].RaftAddr, &f.Storage, mux
+	cfg.DigestEvery, cfg.Fatal = 20*time.Millisecond, func(err error) { t.Error(err) }
+	n, err := raftfsm.Open(cfg)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n, f
+}
+
 // After an upgrade, an older data directory opens with its contents intact. The member accepts writes, compares
 // digests, and keeps its state across another restart.
 func TestAFolderOfAnOlderProgramIsTakenOver(t *testing.T) {
 	for folder, zxid := range map[string]znode.Zxid{
 		folderV1: 294, folderV2: 256, folderV5: 162, folderV6: 64, folderV7: 56, folder83e1a06: 63, folderE026988: 69,
+		folder4e91114: 53,
 	} {
 		t.Run(filepath.Base(folder), func(t *testing.T) { takeOver(t, folder, zxid) })
 	}
@@ -104,20 +125,7 @@ func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
 		t.Fatal(err)
 	}
 	for start := range 2 {
-		f := openFixture(t, dir)
-		mux, err := peer.Listen(peer.Config{
-			Name: f.Name, Cluster: f.Cluster, LoopbackOnly: true, BindAddr: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		n, err := raftfsm.Open(raftfsm.Config{
-			Name: f.Name, Members: f.Members, RaftAdvertise: f.Members[0].RaftAddr, Storage: &f.Storage, Mux: mux, Logger: slog.New(slog.DiscardHandler),
-			DigestEvery: 20 * time.Millisecond, Fatal: func(err error) { t.Error(err) },
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		n, f := startFixture(t, dir, raftfsm.Config{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		s, err := n.Linearizable(ctx)
 		if err != nil {

@@ -8,13 +8,22 @@ import (
 	"path/filepath"
 )
 
-// ReleasedCommit is the commit of the oldest release from which a cluster can be upgraded one member at a time.
-const ReleasedCommit = "e026988"
+const (
+	// ReleasedCommit is the commit of the oldest release from which a cluster can be upgraded one member at a time.
+	ReleasedCommit = "e026988"
+	// PreviousCommit is the commit of the latest release, to which a cluster can go back until its version is raised.
+	PreviousCommit = "4e91114"
+)
 
 // BuildReleased compiles holt as of ReleasedCommit into a new temporary directory, which Close removes. It needs git,
 // tar and the repository's history. If HOLT_TEST_RELEASED names an executable of that commit, it is used instead.
-func BuildReleased() (*Binary, error) {
-	if path := os.Getenv("HOLT_TEST_RELEASED"); path != "" {
+func BuildReleased() (*Binary, error) { return buildCommit(ReleasedCommit, "HOLT_TEST_RELEASED") }
+
+// BuildPrevious is like BuildReleased for PreviousCommit and the variable HOLT_TEST_PREVIOUS.
+func BuildPrevious() (*Binary, error) { return buildCommit(PreviousCommit, "HOLT_TEST_PREVIOUS") }
+
+func buildCommit(commit, variable string) (*Binary, error) {
+	if path := os.Getenv(variable); path != "" {
 		return Installed(path), nil
 	}
 	root, err := FindRoot()
@@ -28,14 +37,14 @@ func BuildReleased() (*Binary, error) {
 	b := Installed(filepath.Join(dir, "holt"))
 	b.dir = dir
 	for _, args := range [][]string{
-		{"git", "-C", root, "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), ReleasedCommit},
+		{"git", "-C", root, "archive", "--prefix=source/", "-o", filepath.Join(dir, "source.tar"), commit},
 		{"tar", "-xf", "source.tar"},
 		{"go", "build", "-C", "source", "-ldflags=-s -w", "-o", b.Path, "./cmd/holt"},
 	} {
 		step := exec.Command(args[0], args[1:]...)
 		step.Dir, step.Env = dir, append(os.Environ(), GoEnv()...)
 		if out, err := step.CombinedOutput(); err != nil {
-			return nil, errors.Join(fmt.Errorf("building holt %s: %s: %w\n%s", ReleasedCommit, args[0], err, out), b.Close())
+			return nil, errors.Join(fmt.Errorf("building holt %s: %s: %w\n%s", commit, args[0], err, out), b.Close())
 		}
 	}
 	return b, nil

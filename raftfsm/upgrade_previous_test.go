@@ -1,0 +1,86 @@
+package raftfsm_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/znode"
+)
+
+// folder4e91114Hung is a data directory on which 4e91114 loops for ever. It has a snapshot of an import with preserved
+// times, and a log of writes to the imported znodes. In place of a state, it comes with the last value of each of those.
+const folder4e91114Hung = "testdata/folder-4e91114-hung.tar.gz"
+
+func TestADirectoryThatHungThePreviousReleaseWorks(t *testing.T) {
+	dir, written := unpacked(t, folder4e91114Hung)
+	var want map[string]string
+	if err := json.Unmarshal(written, &want); err != nil || len(want) != 20 {
+		t.Fatalf("the fixture has %d values: %v", len(want), err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for _, hold := range []bool{true, false, false} {
+		n, f := startFixture(t, dir, raftfsm.Config{HoldUpgrade: hold, SnapshotBytes: 256 << 10})
+		s, err := n.Linearizable(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if s.Versions.Since().Zxid != 0 || s.Versions.Bytes() == 0 {
+			t.Errorf("the history starts at zxid %d and has %d bytes, want it kept", s.Versions.Since().Zxid, s.Versions.Bytes())
+		}
+		for p, value := range want {
+			if got := data(s, p); got != value {
+				t.Errorf("%s holds %.20q, want %.20q", p, got, value)
+			}
+			want[p] += "."
+			if _, err := n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.SetOp(path(p), want[p])}}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := errors.Join(n.Close(), f.Close()); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// This test needs no old binary. TestAClusterGoesBackToThePreviousRelease in package tests shows the same with one.
+func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
+	dir, _ := unpacked(t, folder4e91114)
+	describe := func() (names []string, identity []byte) {
+		names, err := filepath.Glob(filepath.Join(dir, "*"))
+		identity, readErr := os.ReadFile(filepath.Join(dir, "identity.json"))
+		if err := errors.Join(err, readErr); err != nil {
+			t.Fatal(err)
+		}
+		return names, bytes.TrimSpace(identity) // The previous release ignores the white space that holds the checksum.
+	}
+	namesBefore, identityBefore := describe()
+	n, f := startFixture(t, dir, raftfsm.Config{HoldUpgrade: true, SnapshotBytes: 64 << 10, Capacity: raftfsm.Capacity{QuotaBytes: 64 << 20}})
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	s, err := n.Linearizable(ctx)
+	for err == nil && n.Stats().Snapshot.Zxid <= s.Zxid {
+		_, err = n.Propose(ctx, &znode.Txn{Ops: []znode.Op{znode.PutOp(path("/filler"), strings.Repeat("x", 16<<10))}})
+	}
+	if err == nil {
+		s, err = n.State()
+	}
+	if err := errors.Join(err, n.Close(), f.Close()); err != nil {
+		t.Fatal(err)
+	}
+	if n.ClusterVersion() != previousVersion || s.Format() != previousVersion {
+		t.Errorf("the cluster version is %d and the state format %d, want %d", n.ClusterVersion(), s.Format(), previousVersion)
+	}
+	if names, identity := describe(); !slices.Equal(names, namesBefore) || !bytes.Equal(identity, identityBefore) {
+		t.Errorf("the directory has the files %q and the identity %s; want %q and %s", names, identity, namesBefore, identityBefore)
+	}
+}
