@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -30,11 +31,21 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // Raft stores the term of a vote and then its candidate in two transactions. A crash in between pairs the new term with
 // the candidate of an older vote. Raft would then grant that candidate a "duplicate" vote without checking its log.
 // Stable keeps the term in memory until the candidate arrives, and stores both in one record.
+//
+// Raft also stores a new term and the vote in that term in separate transactions, each of which costs two syncs.
+// SetTermAndVote lets the caller combine them.
 type Stable struct {
 	disk *disk
 
-	mu      sync.Mutex // guards pending
+	mu      sync.Mutex // guards the fields below
 	pending *uint64    // term of a vote whose candidate has not arrived yet
+	advance []byte     // the record that SetTermAndVote stored, or nil if Raft has stored a vote since then
+	cast    []byte     // while advance is set, the last record that Raft stored, or nil if there is none
+}
+
+// batchSetter is implemented by a Raw store that can store several values in one transaction.
+type batchSetter interface {
+	SetAll(values map[string][]byte) error
 }
 
 var _ raft.StableStore = (*Stable)(nil)
@@ -68,11 +79,44 @@ func (s *Stable) setCurrentTerm(term uint64) error {
 	if stored, err := s.disk.GetUint64(key); err == nil && stored == term && term > 0 {
 		return nil
 	}
-	err := s.disk.SetUint64(key, term)
+	return s.tripIfFull(term, s.disk.SetUint64(key, term))
+}
+
+// tripIfFull returns the result of storing a term, and makes it fatal if the disk was full.
+func (s *Stable) tripIfFull(term uint64, err error) error {
 	if isCleanDiskFull(err) {
 		return s.disk.trip(fmt.Errorf("the disk is too full to store Raft term %d; free some space and start the member again: %w", term, err))
 	}
 	return err
+}
+
+// SetTermAndVote durably stores a new term, as SetUint64 does. In the same transaction, it stores the vote that Raft is
+// expected to cast in that term, so that storing the vote later needs no write. The keys and values are the same as
+// after two transactions. If the term is not new, or the raw store cannot do this atomically, only the term is stored.
+//
+// Raft does not see the vote until it casts it, so it still makes its own decision, and a different vote replaces this
+// one. After a restart, however, the vote counts as cast, and Raft grants it without comparing logs. The caller must
+// therefore have verified that the candidate's log is at least as up to date as the local one.
+//
+// Like all of Raft's writes to the stable store, calls must come from its main loop.
+func (s *Stable) SetTermAndVote(term uint64, candidate []byte) error {
+	raw, ok := s.disk.raw.(batchSetter)
+	if stored, err := s.disk.GetUint64([]byte(keyCurrentTerm)); !ok || err != nil || stored >= term {
+		return s.setCurrentTerm(term)
+	}
+	cast, err := s.castRecord()
+	if err != nil && err.Error() != errKeyNotFound.Error() {
+		return err
+	}
+	record := encodeVote(term, candidate)
+	values := map[string][]byte{keyCurrentTerm: binary.BigEndian.AppendUint64(nil, term), keyVote: record}
+	if err := s.disk.write("store the term and the vote", func() error { return raw.SetAll(values) }); err != nil {
+		return s.tripIfFull(term, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.advance, s.cast = record, cast
+	return nil
 }
 
 // Set durably stores val under key. The candidate of a vote is stored in one record with the pending term.
@@ -81,13 +125,21 @@ func (s *Stable) Set(key, val []byte) error {
 		return s.disk.Set(key, val)
 	}
 	s.mu.Lock()
-	term := s.pending
+	term, advance := s.pending, s.advance
 	s.pending = nil
 	s.mu.Unlock()
 	if term == nil {
 		return errors.New("store vote: the candidate was set before the term")
 	}
-	return s.disk.Set([]byte(keyVote), encodeVote(*term, val))
+	if record := encodeVote(*term, val); !bytes.Equal(record, advance) {
+		if err := s.disk.Set([]byte(keyVote), record); err != nil {
+			return err
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.advance, s.cast = nil, nil
+	return nil
 }
 
 // GetUint64 returns the number stored under key. If the key was never stored, the error's text is "not found", as Raft
@@ -109,10 +161,24 @@ func (s *Stable) Get(key []byte) ([]byte, error) {
 	return candidate, err
 }
 
-// vote reads the last durable vote. A damaged record is fatal, because a member that has lost its vote could vote
-// twice.
+// castRecord returns the record of the last vote that Raft has cast.
+func (s *Stable) castRecord() ([]byte, error) {
+	s.mu.Lock()
+	hidden, cast := s.advance != nil, s.cast
+	s.mu.Unlock()
+	switch {
+	case !hidden:
+		return s.disk.Get([]byte(keyVote))
+	case cast == nil:
+		return nil, errKeyNotFound
+	}
+	return cast, nil
+}
+
+// vote reads the last vote that Raft has cast. A damaged record is fatal, because a member that has lost its vote could
+// vote twice.
 func (s *Stable) vote() (term uint64, candidate []byte, err error) {
-	b, err := s.disk.Get([]byte(keyVote))
+	b, err := s.castRecord()
 	if err != nil {
 		return 0, nil, err
 	}
