@@ -29,7 +29,7 @@ func happenings() []happening {
 		{"a partition", func(d *day) { d.Partition(d.rng.Perm(d.Len())[:2+d.rng.IntN(2)]) }},
 		{"a link is cut", func(d *day) { d.Cut(d.two()) }},
 		{"connections end", func(d *day) { d.HangUp(d.two()) }},
-		{"a slow disk", func(d *day) { d.Disk(d.anybody()).Slow(time.Duration(d.rng.IntN(200)) * time.Millisecond) }},
+		{"a slow disk", func(d *day) { d.Disk(d.anybody()).Slow(time.Duration(d.rng.IntN(400)) * time.Millisecond) }},
 		{"a disk hangs", func(d *day) { d.Disk(d.anybody()).Slow(2 * time.Second) }},
 		{"a clock jumps", (*day).jump},
 		{"a join", (*day).grow},

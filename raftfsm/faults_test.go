@@ -38,7 +38,7 @@ func injectFaults(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand, b
 		case 4:
 			c.HangUp(i, j)
 		case 5:
-			c.Disk(i).Slow(time.Duration(rng.IntN(150)) * time.Millisecond)
+			c.Disk(i).Slow(time.Duration(rng.IntN(300)) * time.Millisecond)
 		case 6: // The member may be up, or may have been killed earlier.
 			c.LosePower(i)
 		case 7:

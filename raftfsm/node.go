@@ -175,7 +175,7 @@ func (n *Node) startRaft() error {
 	}
 	conf := n.raftConfig()
 	conf.NoSnapshotRestoreOnStart = true // restoreOnStart has already restored it
-	stable := voteStore{n.cfg.Storage.Stable, &n.voting}
+	stable := voteStore{n.cfg.Storage.Stable, n}
 	r, err := raft.NewRaft(conf, f, n.cfg.Storage.Logs, stable, snaps, retryingTransport{n.trans, n, conf.Logger.Error})
 	if err != nil {
 		return fmt.Errorf("starting raft: %w", err)

@@ -7,6 +7,7 @@ import (
 	"log"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -72,7 +73,7 @@ func connectionEnded(err error) bool {
 // Log implements hclog.Logger.
 func (h *hclogger) Log(level hclog.Level, msg string, args ...any) {
 	switch {
-	case expected[msg], disconnecting[msg] && disconnected(args):
+	case expected[msg], disconnecting[msg] && disconnected(args), slices.Contains(args, any(errWithdrawn)):
 		level = hclog.Debug
 	case unreachable[msg]:
 		if level = hclog.Warn; !h.throttle.due(msg) {

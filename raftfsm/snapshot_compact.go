@@ -116,11 +116,7 @@ func (n *Node) takeSnapshot(trailing uint64) {
 	case <-n.stop:
 		return
 	}
-	conf := n.raft.ReloadableConfig()
-	conf.TrailingLogs = trailing
-	if err := n.raft.ReloadConfig(conf); err != nil {
-		n.log.Warn("failed to set the number of trailing log entries", "error", err)
-	}
+	n.reloadConfig(func(conf *raft.ReloadableConfig) { conf.TrailingLogs = trailing })
 	begun := time.Now()
 	err := n.raft.Snapshot().Error()
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) || errors.Is(err, raft.ErrRaftShutdown) {

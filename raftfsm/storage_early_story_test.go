@@ -110,7 +110,7 @@ func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 func losePowerOfLeader(c *raftfsmtest.Cluster, rng *rand.Rand) {
 	l := c.WaitReady()
 	for i := range c.Len() {
-		c.Disk(i).Slow(time.Duration(rng.IntN(2)*rng.IntN(150)) * time.Millisecond)
+		c.Disk(i).Slow(time.Duration(rng.IntN(2)*rng.IntN(300)) * time.Millisecond)
 	}
 	time.Sleep(time.Duration(200+rng.IntN(300)) * time.Millisecond)
 	dies := (l + 1 + rng.IntN(2)) % 3

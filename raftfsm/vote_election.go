@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// electionStep is the delay between the voters' turns to start an election after the leader's process has died. An
-	// election takes two round trips and several syncs on two members, which can be slow on a busy disk.
+	// electionStep is the delay between the voters' turns to start an election after the leader's process has died. On a
+	// slow disk, an election takes longer, and the later candidates withdraw; see voteStore.
 	electionStep = 120 * time.Millisecond
 	// logWriteTime is how long a voter waits before comparing log lengths, because the dead leader's last entries may
 	// still be being written.
@@ -26,7 +26,9 @@ func (n *Node) observe() {
 	ch := make(chan raft.Observation, 16)
 	o := raft.NewObserver(ch, false, func(o *raft.Observation) bool {
 		n.counts.observed(o)
-		switch o.Data.(type) {
+		switch data := o.Data.(type) {
+		case raft.RequestVoteRequest:
+			n.predictVote(&data)
 		case raft.LeaderObservation, raft.RaftState:
 			return true
 		}
@@ -107,26 +109,32 @@ func (n *Node) electOnlyVoter() {
 // timeout.
 func (n *Node) replaceDeadLeader(t peer.Target) {
 	n.wg.Go(func() {
-		before := n.role()
+		before, lost := n.role(), time.Now()
 		if before.leads || before.leader != t.Name {
 			return
 		}
 		if !n.processGone(t.Addr) || !n.sleep(logWriteTime) {
 			return
 		}
-		mine, voters := n.electionTurn(t.Name)
+		// Voters that are syncing the same append would otherwise all start their elections when it ends.
+		n.awaitMainLoop()
+		mine, voters, canWin := n.electionTurn(t.Name)
 		if mine < 0 || !n.voting.granted.Load() {
 			return
 		}
 		// Voters take turns, because concurrent elections split the vote. Each gets two turns, because the order is
 		// only a heuristic.
+		deadTerm := before.term
 		for turn := range 2 * voters {
 			if turn%voters == mine {
 				r := n.role()
 				if r.leads || r.leader != "" && r.leader != t.Name {
 					return
 				}
-				if r.term == before.term {
+				// A voter whose log seems too short runs only after an election has failed.
+				eligible := canWin || r.term > deadTerm
+				busy := n.voting.election.activeWithin(min(electionStep, time.Since(lost)))
+				if eligible && !busy && r.term == before.term {
 					n.log.Info("the leader's process is gone: starting an election", "leader", t.Name)
 					if err := n.trans.ElectNow(); err != nil {
 						n.log.Debug("could not start an election", "error", err)
@@ -142,6 +150,10 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 		}
 	})
 }
+
+// awaitMainLoop returns once Raft's main loop has finished its current work, or has shut down. The library rejects the
+// empty configuration, so the call has no other effect.
+func (n *Node) awaitMainLoop() { _ = n.raft.BootstrapCluster(raft.Configuration{}).Error() }
 
 // processGone reports whether addr refuses connections. It probes several times, because the connections of a killed
 // process can close just before its listening port does.
@@ -159,13 +171,15 @@ func (n *Node) processGone(addr string) bool {
 
 // electionTurn returns this member's turn among the surviving voters, or -1 if it is not a voter, and the number of
 // those voters. The longest log goes first, because no member votes for a log shorter than its own. Ties are broken by
-// name. An unreachable voter's log is assumed to be as long as this member's.
-func (n *Node) electionTurn(dead string) (turn, of int) {
+// name. An unreachable voter's log is assumed to be as long as this member's. canWin is false if so many logs are
+// longer that the remaining voters are not a quorum.
+func (n *Node) electionTurn(dead string) (turn, of int, canWin bool) {
 	ctx, cancel := context.WithTimeout(n.ctx, electionStep/2)
 	defer cancel()
-	turn, mine := -1, n.raft.LastIndex()
+	turn, mine := -1, n.lastWrittenIndex()
+	voters := n.voters()
 	var others []server
-	for _, s := range n.voters() {
+	for _, s := range voters {
 		switch s.Name {
 		case dead:
 		case n.cfg.Name:
@@ -175,9 +189,9 @@ func (n *Node) electionTurn(dead string) (turn, of int) {
 		}
 	}
 	if turn < 0 {
-		return -1, 0
+		return -1, 0, false
 	}
-	before := make(chan bool, len(others))
+	polled := make(chan polledStatus, len(others))
 	for _, s := range others {
 		go func() {
 			last := mine
@@ -186,13 +200,18 @@ func (n *Node) electionTurn(dead string) (turn, of int) {
 					last = status.lastIndex
 				}
 			}
-			before <- last > mine || last == mine && s.Name < n.cfg.Name
+			polled <- polledStatus{s.Name, voterStatus{lastIndex: last}}
 		}()
 	}
+	votes := 1
 	for range others {
-		if <-before {
+		p := <-polled
+		if p.lastIndex > mine || (p.lastIndex == mine && p.name < n.cfg.Name) {
 			turn++
 		}
+		if p.lastIndex <= mine {
+			votes++
+		}
 	}
-	return turn, len(others) + 1
+	return turn, len(others) + 1, votes > len(voters)/2
 }

@@ -74,7 +74,7 @@ func TestADeadLeaderIsReplacedBeforeItsHeartbeatIsMissed(t *testing.T) {
 // election.
 func TestASlowElectionIsNotUndoneByTheNextSurvivor(t *testing.T) {
 	const heartbeat = 20 * time.Second
-	for _, sync := range []time.Duration{10 * time.Millisecond, 20 * time.Millisecond} {
+	for _, sync := range []time.Duration{20 * time.Millisecond, 40 * time.Millisecond} {
 		t.Run(sync.String(), func(t *testing.T) {
 			story(t, raftfsmtest.Config{Heartbeat: heartbeat}, func(t *testing.T, c *raftfsmtest.Cluster) {
 				must(t, c, c.Followers()[0], znode.PutOp(path("/a"), "x"))

@@ -35,6 +35,9 @@ type votingRight struct {
 
 	contending atomic.Bool // the member is taking part in replacing a silent leader; see vote_timeout.go
 	preVotes   latch       // closed while a contending member waits for its turn
+
+	election election
+	timer    electionTimer
 }
 
 var (
@@ -105,26 +108,17 @@ func (v *votingRight) grant(cfg *Config, voted uint64) error {
 	return nil
 }
 
-// voteStore wraps Raft's stable store and refuses to record a vote that this member must not cast, even for itself.
-type voteStore struct {
-	raft.StableStore
-	voting *votingRight
-}
-
-// SetUint64 stores val unless it records a forbidden vote.
-func (b voteStore) SetUint64(key []byte, val uint64) error {
-	if string(key) == "LastVoteTerm" && (!b.voting.granted.Load() || val <= b.voting.votedTerm.Load()) {
-		return errNoVote
-	}
-	return b.StableStore.SetUint64(key, val)
+// mayVoteIn reports whether this member may cast a vote in term, even for itself.
+func (v *votingRight) mayVoteIn(term uint64) bool {
+	return v.granted.Load() && term > v.votedTerm.Load()
 }
 
 // filterRPCs passes incoming RPCs to Raft, except those that Raft would handle incorrectly while this member may not
-// vote.
+// vote, and pre-votes that would disrupt an election.
+//
+// Each RPC waits for Raft in a goroutine of its own, so that a vote request is noticed even while Raft is busy. A
+// connection carries one RPC at a time, which limits the number of these goroutines.
 func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
-	if n.voting.granted.Load() {
-		return from
-	}
 	to := make(chan raft.RPC)
 	n.wg.Go(func() {
 		for {
@@ -133,11 +127,18 @@ func (n *Node) filterRPCs(from <-chan raft.RPC) <-chan raft.RPC {
 				if !n.voting.granted.Load() && (n.refuseVote(rpc) || n.refuseLeader(rpc)) {
 					continue
 				}
-				select {
-				case to <- rpc:
-				case <-n.stop:
-					return
+				if n.refusePreVote(rpc) {
+					continue
 				}
+				if req, ok := rpc.Command.(*raft.RequestVoteRequest); ok {
+					n.voting.election.noteRequest(req)
+				}
+				n.wg.Go(func() {
+					select {
+					case to <- rpc:
+					case <-n.stop:
+					}
+				})
 			case <-n.stop:
 				return
 			}

@@ -21,7 +21,7 @@ const (
 // voterStatus is a member's response to a request for its term.
 type voterStatus struct {
 	term       uint64 // 0 if the member has not confirmed a term yet; see votingRight
-	lastIndex  uint64 // the index of its last log entry
+	lastIndex  uint64 // the index of its last log entry, which it may still be syncing
 	neverVoted bool   // it is an initial member that has not yet been allowed to vote
 	flags      electionFlags
 }
@@ -32,9 +32,16 @@ func (n *Node) voterStatus() (s voterStatus) {
 	if granted || n.voting.confirmed.Load() {
 		s.term = n.raft.CurrentTerm()
 	}
-	s.lastIndex, s.neverVoted = n.raft.LastIndex(), !granted && !n.cfg.Joined
+	s.lastIndex, s.neverVoted = n.lastWrittenIndex(), !granted && !n.cfg.Joined
 	s.flags = n.electionFlags()
 	return s
+}
+
+// lastWrittenIndex returns the index of the last log entry. Unlike Raft's own, it includes an append that is waiting for
+// its sync.
+func (n *Node) lastWrittenIndex() uint64 {
+	written, _ := n.cfg.Storage.Logs.LastIndex() // After a disk error, Raft's index is the best available.
+	return max(written, n.raft.LastIndex())
 }
 
 // onTerm handles another member's askVoter request. The term is read after the request arrives.

@@ -180,20 +180,10 @@ func outranked(name string, statuses map[string]voterStatus) bool {
 
 // checkHeartbeatTimeout makes the library check its heartbeat timeout now, which it does whenever the timeout is
 // lowered. The check runs on the library's main loop, so it follows any append that is still waiting for the disk.
-//
-// A concurrent takeSnapshot may lose its update of TrailingLogs. That snapshot then keeps as many entries as the last.
-func (n *Node) checkHeartbeatTimeout() {
-	for _, timeout := range []time.Duration{n.cfg.Heartbeat - time.Nanosecond, n.cfg.Heartbeat} {
-		conf := n.raft.ReloadableConfig()
-		conf.HeartbeatTimeout = timeout
-		if err := n.raft.ReloadConfig(conf); err != nil {
-			n.log.Warn("failed to check the heartbeat timeout", "error", err)
-		}
-	}
-}
+func (n *Node) checkHeartbeatTimeout() { n.reloadTimers(func(*raft.ReloadableConfig) {}) }
 
 // RequestPreVote asks a member whether it would grant its vote, once it is this member's turn. If the candidacy has
-// ended by then, the request is not sent and counts as denied.
+// ended by then, or an election is in progress, the request is not sent and counts as denied.
 func (t retryingTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress, req *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	n := t.node
 	if n.voting.contending.Load() {
@@ -202,5 +192,12 @@ func (t retryingTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddres
 			return nil
 		}
 	}
-	return t.Transport.RequestPreVote(id, at, req, resp)
+	if n.electionInProgress() {
+		return nil
+	}
+	err := t.Transport.RequestPreVote(id, at, req, resp)
+	if err == nil && resp.Granted {
+		n.holdTimerForElection()
+	}
+	return err
 }

@@ -1,0 +1,257 @@
+package raftfsm_test
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/raftfsmtest"
+)
+
+// leaderFaults are the two ways to lose a leader. Only the first is noticed before the heartbeat timeout.
+var leaderFaults = []struct {
+	name   string
+	inject func(c *raftfsmtest.Cluster, leader int)
+}{
+	{"killed", (*raftfsmtest.Cluster).Crash},
+	{"frozen", (*raftfsmtest.Cluster).Freeze},
+}
+
+func slowDown(c *raftfsmtest.Cluster, sync time.Duration) {
+	for i := range c.Len() {
+		c.Disk(i).Slow(sync)
+	}
+}
+
+// keepsLeader checks that the members serve requests for a while without another election.
+func keepsLeader(t *testing.T, c *raftfsmtest.Cluster, members []int) {
+	t.Helper()
+	term := c.Node(members[0]).Stats().Term
+	for range 3 {
+		time.Sleep(raftfsm.DefaultHeartbeat)
+		awaitRequests(t, c, members)
+	}
+	for _, i := range members {
+		if got := c.Node(i).Stats().Term; got != term {
+			t.Errorf("%s is in term %d, want %d\n%s", c.Name(i), got, term, c.Describe())
+		}
+	}
+}
+
+// An election takes four syncs in sequence, and the requests that were sent to the old leader up to six more. The disks
+// become slow at the moment of the fault, so the members cannot know in advance how long they will have to wait.
+func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
+	for _, fault := range leaderFaults {
+		for _, voters := range []int{3, 5} {
+			for _, sync := range []time.Duration{60 * time.Millisecond, 250 * time.Millisecond, time.Second} {
+				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
+					story(t, raftfsmtest.Config{Members: voters, MaxStall: time.Minute}, func(t *testing.T, c *raftfsmtest.Cluster) {
+						old, survivors := c.Leader(), c.Followers()
+						awaitRequests(t, c, survivors)
+						term := c.Node(old).Stats().Term
+						slowDown(c, sync)
+						fault.inject(c, old)
+						took, limit := awaitRequests(t, c, survivors), 2*raftfsm.DefaultHeartbeat+10*sync
+						terms := c.Node(survivors[0]).Stats().Term - term
+						t.Logf("the failover took %v", took)
+						if terms != 1 || took > limit {
+							t.Errorf("the failover took %d terms and %v, want one term and at most %v", terms, took, limit)
+						}
+						keepsLeader(t, c, survivors)
+					})
+				})
+			}
+		}
+	}
+}
+
+// Under load, the voters are syncing different appends when the leader is lost, and their logs differ.
+func TestFailoverUnderLoadOnSlowDisks(t *testing.T) {
+	const sync = 250 * time.Millisecond
+	for _, fault := range leaderFaults {
+		for _, voters := range []int{3, 5} {
+			for _, seed := range seeds(t, 1) {
+				t.Run(fmt.Sprintf("%s, %d voters, seed %d", fault.name, voters, seed), func(t *testing.T) {
+					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
+						random := rand.New(rand.NewPCG(seed, 0))
+						old, survivors := c.Leader(), c.Followers()
+						for i := range c.Len() {
+							c.Disk(i).Slow(sync - time.Duration(random.Int64N(int64(sync/5))))
+						}
+						w := write(c, survivors, 2, time.Minute)
+						time.Sleep(time.Second + time.Duration(random.Int64N(int64(time.Second))))
+						term := c.Node(old).Stats().Term
+						fault.inject(c, old)
+						start := time.Now()
+						leader := c.WaitLeader(old)
+						took, terms := time.Since(start), c.Node(leader).Stats().Term-term
+						t.Logf("the election took %d terms and %v", terms, took)
+						// Two candidates can finish their writes at the same moment, which costs a second term.
+						if terms > 2 {
+							t.Errorf("the election took %d terms, want at most 2", terms)
+						}
+						w.halt()
+						slowDown(c, 0)
+						c.Heal()
+						w.check(t, c.Converge())
+					})
+				})
+			}
+		}
+	}
+}
+
+// Three voters need the slow one for a quorum, and so wait for its disk. Five voters do not, even if it is the first to
+// run for election or its disk has hung.
+func TestFailoverWithOneSlowVoter(t *testing.T) {
+	tests := []struct {
+		voters      int
+		sync, limit time.Duration
+	}{
+		{voters: 3, sync: time.Second, limit: 9 * time.Second},
+		{voters: 5, sync: time.Second, limit: 4 * raftfsm.DefaultHeartbeat},
+		{voters: 5, sync: time.Minute, limit: 4 * raftfsm.DefaultHeartbeat},
+	}
+	for _, fault := range leaderFaults {
+		for _, tt := range tests {
+			for turn := range 2 {
+				t.Run(fmt.Sprintf("%s, %d voters, %v, turn %d", fault.name, tt.voters, tt.sync, turn), func(t *testing.T) {
+					story(t, raftfsmtest.Config{Members: tt.voters, MaxStall: time.Minute}, func(t *testing.T, c *raftfsmtest.Cluster) {
+						old, survivors := c.Leader(), c.Followers()
+						awaitRequests(t, c, survivors)
+						term, slow := c.Node(old).Stats().Term, survivors[turn]
+						fast := slices.Delete(survivors, turn, turn+1)
+						c.Disk(slow).Slow(tt.sync)
+						fault.inject(c, old)
+						took := awaitRequests(t, c, fast)
+						terms := c.Node(fast[0]).Stats().Term - term
+						t.Logf("the failover took %v", took)
+						if terms > 2 || took > tt.limit {
+							t.Errorf("the failover took %d terms and %v, want at most 2 terms and %v", terms, took, tt.limit)
+						}
+						keepsLeader(t, c, fast)
+						c.Disk(slow).Slow(0)
+					})
+				})
+			}
+		}
+	}
+}
+
+func TestFirstStartOnSlowDisks(t *testing.T) {
+	for _, voters := range []int{1, 3, 5} {
+		t.Run(fmt.Sprint(voters), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Members: voters, MaxStall: time.Minute})
+				slowDown(c, time.Second)
+				for i := range c.Len() {
+					c.Start(i)
+				}
+				leader := c.WaitReady()
+				keepsLeader(t, c, append(c.Followers(), leader))
+			})
+		})
+	}
+}
+
+func TestAnElectionTakesOneTransactionOnEachVoter(t *testing.T) {
+	for _, fault := range leaderFaults {
+		t.Run(fault.name, func(t *testing.T) {
+			story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+				time.Sleep(2 * time.Second) // The journals seal their last appends.
+				old, survivors := c.Leader(), c.Followers()
+				before := make(map[int]int)
+				for _, i := range survivors {
+					before[i] = c.Disk(i).Syncs()
+					c.Disk(i).SlowAppends(time.Second) // This keeps the new leader's first entry out of the count.
+				}
+				fault.inject(c, old)
+				c.WaitLeader(old)
+				for _, i := range survivors {
+					if got := c.Disk(i).Syncs() - before[i]; got != 2 {
+						t.Errorf("%s synced %d times, want 2", c.Name(i), got)
+					}
+					c.Disk(i).SlowAppends(0)
+				}
+			})
+		})
+	}
+}
+
+// storedVote is the election state on a disk.
+type storedVote struct {
+	term, voteTerm uint64
+	candidate      string // the member's name
+}
+
+// readVote reads the keys that every version of holt uses for the term and the vote.
+func readVote(t *testing.T, d *raftfsmtest.Disk) (v storedVote) {
+	t.Helper()
+	var err error
+	if v.term, err = d.GetUint64([]byte("CurrentTerm")); err != nil {
+		t.Fatalf("reading the term: %v", err)
+	}
+	if record, err := d.Get([]byte("HoltVote")); err == nil {
+		v.voteTerm = binary.BigEndian.Uint64(record[1:])
+		v.candidate, _, _ = strings.Cut(string(record[9:len(record)-4]), ":")
+	}
+	return v
+}
+
+// All members lose power at each stage of an election in which the second candidate withdraws. Everything that a member
+// has revealed by then must be on its disk.
+func TestPowerLossDuringAnElectionKeepsTermsAndVotes(t *testing.T) {
+	const sync = 100 * time.Millisecond
+	sawVote, sawLeader := false, false
+	for after := sync / 2; after < 7*sync; after += sync / 2 {
+		story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+			old, survivors := c.Leader(), c.Followers()
+			awaitRequests(t, c, survivors)
+			oldTerm := c.Node(old).Stats().Term
+			slowDown(c, sync)
+			c.Crash(old)
+			time.Sleep(after)
+			revealed := make(map[int]raftfsm.Stats)
+			for _, i := range survivors {
+				revealed[i] = c.Node(i).Stats()
+			}
+			c.LosePowerTogether(survivors...)
+			stored := make(map[string]storedVote)
+			for _, i := range survivors {
+				stored[c.Name(i)] = readVote(t, c.Disk(i))
+			}
+			for i, stats := range revealed {
+				v := stored[c.Name(i)]
+				if v.term < stats.Term || v.term < v.voteTerm {
+					t.Errorf("after %v: %s was in term %d, but stored %+v", after, c.Name(i), stats.Term, v)
+				}
+				if v.voteTerm > oldTerm && v.candidate != c.Name(i) {
+					sawVote = true
+					if stored[v.candidate] != v {
+						t.Errorf("after %v: %s requested a vote before its own was durable: %+v", after, v.candidate, stored)
+					}
+				}
+				sawLeader = sawLeader || stats.Leader
+				for name, v := range stored {
+					if stats.Leader && v != (storedVote{stats.Term, stats.Term, c.Name(i)}) {
+						t.Errorf("after %v: %s led term %d, but %s stored %+v", after, c.Name(i), stats.Term, name, v)
+					}
+				}
+			}
+			slowDown(c, 0)
+			for _, i := range survivors {
+				c.Start(i)
+			}
+			awaitRequests(t, c, survivors)
+		})
+	}
+	if !sawVote || !sawLeader {
+		t.Errorf("saw a vote: %t, saw a leader: %t; want the power losses to cover the whole election", sawVote, sawLeader)
+	}
+}

@@ -1,0 +1,116 @@
+package raftfsm
+
+import (
+	"errors"
+	"strconv"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/guard"
+)
+
+// keyLastVoteTerm is the library's key for the term of the last vote.
+const keyLastVoteTerm = "LastVoteTerm"
+
+// errWithdrawn rejects a candidate's vote for itself after it has withdrawn.
+var errWithdrawn = errors.New("another candidate was faster, so this member withdrew")
+
+// voteStore wraps Raft's stable store. All of its writes run on Raft's main loop, and each is durable when it returns.
+//
+// It stores a new term together with the vote that follows, so that an election takes one transaction on the candidate
+// and one on each voter.
+//
+// It also withdraws a candidacy. On a slow disk, other voters become candidates while the first one is still storing
+// its term, which would split the vote. If a rival's request has arrived by the time that this member has stored its own
+// term, it requests no votes and refuses to record its vote for itself. The library then cannot win that term, and is
+// free to vote for the rival. The fastest disk therefore wins, and no voter waits for a candidate whose disk has hung.
+type voteStore struct {
+	raft.StableStore
+	node *Node
+}
+
+// SetUint64 stores val unless it records a vote that this member must not cast.
+func (s voteStore) SetUint64(key []byte, val uint64) error {
+	v := &s.node.voting
+	switch string(key) {
+	case keyCurrentTerm:
+		if s.node.currentTerm() > 0 {
+			return s.setTerm(val)
+		}
+	case keyLastVoteTerm:
+		if !v.mayVoteIn(val) {
+			return errNoVote
+		}
+		if v.election.refuseOwnVote {
+			v.election.refuseOwnVote = false
+			return errWithdrawn
+		}
+	}
+	return s.StableStore.SetUint64(key, val)
+}
+
+// Set stores the candidate of a vote.
+func (s voteStore) Set(key, val []byte) error {
+	defer s.node.voting.election.begin()()
+	return s.StableStore.Set(key, val)
+}
+
+// setTerm stores a term, and the vote in that term if it is predictable.
+func (s voteStore) setTerm(term uint64) error {
+	n, e := s.node, &s.node.voting.election
+	request := e.predicted
+	e.predicted, e.refuseOwnVote = nil, false
+	if term == n.raft.CurrentTerm() {
+		return s.StableStore.SetUint64([]byte(keyCurrentTerm), term)
+	}
+	defer e.begin()()
+	var candidate []byte
+	// The library becomes a follower before it adopts another member's term.
+	if n.raft.State() == raft.Candidate {
+		candidate = n.trans.EncodePeer(raft.ServerID(n.cfg.Name), n.trans.LocalAddr())
+		defer n.holdElectionTimer()()
+		defer n.withdrawIfOvertaken(term)
+	} else if request != nil && request.Term == term {
+		candidate = request.Addr
+	}
+	if stable, ok := s.StableStore.(*guard.Stable); ok && len(candidate) > 0 && n.voting.mayVoteIn(term) {
+		return stable.SetTermAndVote(term, candidate)
+	}
+	return s.StableStore.SetUint64([]byte(keyCurrentTerm), term)
+}
+
+// withdrawIfOvertaken withdraws this member's candidacy in term if a request that it can grant is waiting.
+func (n *Node) withdrawIfOvertaken(term uint64) {
+	e := &n.voting.election
+	if rival := e.firstRequest(); rival != nil && rival.Term >= term && n.voting.mayVoteIn(term) && n.deservesVote(rival) {
+		e.withdrawn.Store(term)
+		e.refuseOwnVote = true
+	}
+}
+
+// predictVote runs on Raft's main loop just before the library handles req. It records the request if the library is
+// about to adopt its term and grant it.
+func (n *Node) predictVote(req *raft.RequestVoteRequest) {
+	e := &n.voting.election
+	e.predicted = nil
+	leader, _ := n.raft.LeaderWithID()
+	heeded := leader == "" || req.LeadershipTransfer
+	if heeded && req.Term > n.raft.CurrentTerm() && n.deservesVote(req) {
+		e.predicted = req
+	}
+}
+
+// deservesVote reports whether the candidate is a voter whose log is at least as up to date as this member's. It must
+// run on Raft's main loop, where the log does not change.
+func (n *Node) deservesVote(req *raft.RequestVoteRequest) bool {
+	stats := n.raft.Stats()
+	for _, last := range []string{"last_log", "last_snapshot"} {
+		term, termErr := strconv.ParseUint(stats[last+"_term"], 10, 64)
+		index, indexErr := strconv.ParseUint(stats[last+"_index"], 10, 64)
+		behind := req.LastLogTerm < term || (req.LastLogTerm == term && req.LastLogIndex < index)
+		if termErr != nil || indexErr != nil || behind {
+			return false
+		}
+	}
+	return indexOf(n.voters(), string(req.ID)) >= 0
+}
