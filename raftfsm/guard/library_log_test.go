@@ -1,0 +1,212 @@
+package guard
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/guard/guardtest"
+)
+
+// skipBoundaryCheck and skipCompacted clear the previous entry of an append that is known to match.
+func TestLibrarySkipsTheConsistencyCheckWithoutAPreviousEntry(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 3, 2)})
+		req := raft.AppendEntriesRequest{Term: 4, PrevLogEntry: 3, PrevLogTerm: 3, Entries: entries(4, 5, 4), LeaderCommitIndex: 4}
+		if v.appendEntries(req).Success {
+			t.Error("an append with the wrong previous term succeeded")
+		}
+		req.PrevLogEntry, req.PrevLogTerm = 0, 0
+		if !v.appendEntries(req).Success || v.LastIndex() != 5 || v.CommitIndex() != 4 {
+			t.Errorf("without a previous entry, the log ends at %d and is committed up to %d, want 5 and 4", v.LastIndex(), v.CommitIndex())
+		}
+		var kept raft.Log
+		must(t, v.store.GetLog(2, &kept))
+	})
+}
+
+// limitAppend caps the commit index because of this. Commit notices rely on an append without entries committing.
+func TestLibraryCommitsEntriesThatAnAppendHasNotMatched(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 2, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 3, 2)})
+		v.appendEntries(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, LeaderCommitIndex: 3})
+		if got := v.CommitIndex(); got != 3 {
+			t.Errorf("CommitIndex() = %d, want 3", got)
+		}
+	})
+}
+
+// Transport.AppendEntries returns ErrNotStored for a rejection without NoRetryBackoff.
+func TestLibrarySetsNoRetryBackoffOnlyForAMismatch(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.store.intercept(func(string) error { return errors.New("disk full") })
+		for _, tt := range []struct {
+			name           string
+			prev, prevTerm uint64
+			want           bool
+		}{{"missing entry", 5, 1, true}, {"wrong term", 1, 7, true}, {"failed write", 1, 1, false}} {
+			resp := v.appendEntries(raft.AppendEntriesRequest{
+				Term: 1, PrevLogEntry: tt.prev, PrevLogTerm: tt.prevTerm, Entries: entries(tt.prev+1, tt.prev+1, 1),
+			})
+			if resp.Success || resp.NoRetryBackoff != tt.want {
+				t.Errorf("%s: the response is %+v, want a rejection with NoRetryBackoff = %t", tt.name, resp, tt.want)
+			}
+		}
+	})
+}
+
+// disk.StoreLogs makes even a full disk fatal after the end of the log was deleted.
+func TestLibraryKeepsItsLastIndexAfterAFailedReplacement(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 4, 2)})
+		v.store.intercept(func(string) error { return errors.New("disk full") })
+		v.appendEntries(raft.AppendEntriesRequest{Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 2, 3)})
+		stored, err := v.store.LastIndex()
+		must(t, err)
+		if stored != 1 || v.LastIndex() != 4 {
+			t.Errorf("the store ends at %d and the library's log at %d, want 1 and 4", stored, v.LastIndex())
+		}
+	})
+}
+
+// limitAppend and raftfsm's retries shorten a request in place, and early appends delay the response until the leader's
+// own copy is durable. The leader must count exactly the entries that are left in the request, and only then.
+func TestLibraryCountsTheEntriesLeftInARequestOnceItReturns(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1})
+		v.elect()
+		for range 3 {
+			v.Apply(nil, 0)
+		}
+		shortened, next := false, uint64(2)
+		for next <= 5 {
+			req, rpc := receive[raft.AppendEntriesRequest](v)
+			synctest.Wait()
+			if len(req.Entries) > 0 {
+				if req.Entries[0].Index != next || v.CommitIndex() >= next {
+					t.Fatalf("the append starts at %d with %d committed, want it to start at the uncommitted entry %d", req.Entries[0].Index, v.CommitIndex(), next)
+				}
+				shortened = shortened || len(req.Entries) > 1
+				req.Entries = req.Entries[:1]
+				next++
+			}
+			rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+		}
+		synctest.Wait()
+		if !shortened || v.CommitIndex() != 5 {
+			t.Errorf("shortened = %t and CommitIndex() = %d, want true and 5", shortened, v.CommitIndex())
+		}
+	})
+}
+
+// Transport.canAcknowledge and raftfsm's isHeartbeat recognize heartbeats by their empty fields. A response that has only
+// the term must renew the lease, even while an append is still waiting.
+func TestLibraryRenewsItsLeaseWithEmptyHeartbeats(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.elect()
+		for start := time.Now(); time.Since(start) < 4*testLease; {
+			req, rpc := receive[raft.AppendEntriesRequest](v)
+			if req.PrevLogEntry == 0 && len(req.Entries) == 0 && req.LeaderCommitIndex == 0 {
+				rpc.Respond(&raft.AppendEntriesResponse{Term: req.Term, Success: true}, nil)
+			}
+		}
+		v.wantState(raft.Leader)
+		if got := v.CommitIndex(); got != 0 {
+			t.Errorf("heartbeats alone committed the entries up to %d", got)
+		}
+	})
+}
+
+// raftfsm's notInLog proposes a write again after these errors.
+func TestLibraryStoresNoEntryThatItRefusedToEnqueue(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		refused := func(want error) {
+			t.Helper()
+			if err := v.Apply([]byte("refused"), time.Millisecond).Error(); !errors.Is(err, want) {
+				t.Errorf("Apply() = %v, want %v", err, want)
+			}
+		}
+		refused(raft.ErrNotLeader)
+		v.elect()
+		unblock := v.blockWrites()
+		defer unblock()
+		v.Apply([]byte("accepted"), 0)
+		synctest.Wait()
+		refused(raft.ErrEnqueueTimeout)
+		unblock()
+		v.LeadershipTransferToServer("b", "b")
+		synctest.Wait()
+		refused(raft.ErrLeadershipTransferInProgress)
+		time.Sleep(4 * testHeartbeat)
+		if got := v.LastIndex(); got != 3 {
+			t.Errorf("LastIndex() = %d, want 3: the configuration, the leader's first entry and the accepted one", got)
+		}
+	})
+}
+
+// Snaps and acknowledgeApplied keep such a snapshot from the library.
+func TestLibraryInstallsASnapshotThatIsOlderThanItsState(t *testing.T) {
+	withBareVoter(t, func(t *testing.T, v *bareVoter) {
+		v.appendEntries(raft.AppendEntriesRequest{Term: 1, PrevLogEntry: 1, PrevLogTerm: 1, Entries: entries(2, 5, 1), LeaderCommitIndex: 5})
+		req := &raft.InstallSnapshotRequest{
+			RPCHeader: bareHeader("b", "b"), SnapshotVersion: 1, Term: 1, LastLogIndex: 2, LastLogTerm: 1,
+			Configuration: raft.EncodeConfiguration(bareServers), ConfigurationIndex: 1,
+		}
+		must(t, v.b.InstallSnapshot("a", "a", req, &raft.InstallSnapshotResponse{}, &bytes.Buffer{}))
+		if _, restores := v.fsm.seen(); restores != 1 || v.AppliedIndex() != 2 {
+			t.Errorf("%d restores and AppliedIndex() = %d, want 1 and 2", restores, v.AppliedIndex())
+		}
+	})
+}
+
+// raftfsm restores a snapshot itself, and hides newer ones that it could not read.
+func TestLibraryStartsFromTheFirstListedSnapshotWithoutReadingIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, snaps, conf := raft.NewInmemStore(), &guardtest.Snapshots{}, bareConfig()
+		_, a := raft.NewInmemTransport("a")
+		for _, index := range []uint64{5, 9} {
+			sink, err := snaps.Create(1, index, 1, bareServers, 1, a)
+			must(t, err)
+			must(t, sink.Close())
+		}
+		conf.NoSnapshotRestoreOnStart = true
+		r, err := raft.NewRaft(conf, &tally{}, store, store, snaps, a)
+		must(t, err)
+		defer func() { must(t, r.Shutdown().Error()) }()
+		if r.AppliedIndex() != 9 || snaps.Reads() != 0 {
+			t.Errorf("AppliedIndex() = %d after %d reads, want 9 and no read", r.AppliedIndex(), snaps.Reads())
+		}
+	})
+}
+
+// SnapFiles, ReapTmp and the offline subcommands work on the files of the library's snapshot store.
+func TestLibraryLaysOutSnapshotFilesAsExpected(t *testing.T) {
+	dir := t.TempDir()
+	files, err := raft.NewFileSnapshotStore(dir, 1, io.Discard)
+	must(t, err)
+	_, a := raft.NewInmemTransport("a")
+	sink, err := files.Create(1, 9, 3, bareServers, 1, a)
+	must(t, err)
+	if !strings.HasPrefix(sink.ID(), "3-9-") {
+		t.Errorf("ID() = %q, want it to start with the term and the index", sink.ID())
+	}
+	_, err = os.Stat(filepath.Join(dir, SnapshotDir, sink.ID()+tmpSuffix, stateFile))
+	must(t, err)
+	_, err = io.WriteString(sink, "state")
+	must(t, errors.Join(err, sink.Close()))
+	state, err := os.ReadFile(SnapshotFile(dir, sink.ID()))
+	must(t, err)
+	meta, err := os.ReadFile(filepath.Join(dir, SnapshotDir, sink.ID(), "meta.json"))
+	must(t, err)
+	if string(state) != "state" || !bytes.Contains(meta, []byte(`"Configuration":{"Servers":[`)) {
+		t.Errorf("the snapshot has the data %q and the metadata %s, want the data as written and the configuration as JSON", state, meta)
+	}
+}
