@@ -21,19 +21,20 @@ const (
 // benchmark holds the state of one run.
 type benchmark struct {
 	*options
-	report         *report.Report
-	dataDir        string
-	launcher, slow *launcher // slow is nil until slowLauncher creates it
-	lastPort       int
-	targets        map[targetKey]*target // the targets whose clusters are running
+	report   *report.Report
+	dataDir  string
+	launcher *launcher
+	slow     map[time.Duration]*launcher // the launchers that slowLauncher has created, by delay
+	lastPort int
+	targets  map[targetKey]*target // the targets whose clusters are running
 }
 
 // setup describes the clusters of a workload. Workloads with equal setups share their clusters.
 type setup struct {
 	// name separates the clusters of workloads that must not affect each other.
 	name      string
-	single    bool // one member instead of clusterSize
-	slowSyncs bool
+	single    bool          // one member instead of clusterSize
+	syncDelay time.Duration // the time that is added to each sync
 }
 
 type targetKey struct {
@@ -93,8 +94,8 @@ func (b *benchmark) startTarget(t *target, s setup) (err error) {
 	if s.single {
 		size = 1
 	}
-	if s.slowSyncs {
-		if l, err = b.slowLauncher(); err != nil {
+	if s.syncDelay > 0 {
+		if l, err = b.slowLauncher(s.syncDelay); err != nil {
 			return err
 		}
 	}
@@ -133,7 +134,10 @@ func (b *benchmark) warmUp(probes []probe) {
 
 // alternate runs every probe once per round. It reverses the order after each round, so that a steady drift in the
 // machine's speed favors no service. A probe is not repeated after it has failed or has used up cellTime.
-func (b *benchmark) alternate(probes []probe, rounds int) {
+func (b *benchmark) alternate(probes []probe, rounds int) { b.alternateFor(probes, rounds, b.cellTime) }
+
+// alternateFor is like alternate, with the given limit in place of cellTime.
+func (b *benchmark) alternateFor(probes []probe, rounds int, cellTime time.Duration) {
 	for _, p := range probes {
 		_ = p.target.ready() // No cluster may still be starting during a measurement. The probe reports any error.
 	}
@@ -144,7 +148,7 @@ func (b *benchmark) alternate(probes []probe, rounds int) {
 			order = slices.Backward(probes)
 		}
 		for i, p := range order {
-			if spent[i] < b.cellTime && !p.workload.Failed(p.target.name) {
+			if spent[i] < cellTime && !p.workload.Failed(p.target.name) {
 				start := time.Now()
 				m, err := p.run()
 				spent[i] += time.Since(start)

@@ -44,6 +44,7 @@ var suites = []struct {
 	{[]string{"tree"}, (*benchmark).treeSuite},
 	{[]string{"tree-write"}, (*benchmark).treeWriteSuite},
 	{[]string{"failover"}, (*benchmark).failoverSuite},
+	{[]string{"slow-failover"}, (*benchmark).slowFailoverSuite},
 }
 
 func main() {

@@ -17,12 +17,12 @@ import (
 // system calls. It needs Linux 5.19 or later, but no privileges.
 
 // maxDelayedSyncs is the number of syncs that can be delayed at the same time. Further syncs wait for their turn.
-const maxDelayedSyncs = 16
+const maxDelayedSyncs = 32
 
-// slowLauncher returns a launcher whose thread and processes have slow syncs.
-func (b *benchmark) slowLauncher() (*launcher, error) {
-	if b.slow != nil {
-		return b.slow, nil
+// slowLauncher returns a launcher whose thread and processes have their syncs delayed.
+func (b *benchmark) slowLauncher(delay time.Duration) (*launcher, error) {
+	if slow := b.slow[delay]; slow != nil {
+		return slow, nil
 	}
 	slow := newLauncher(b.launcher.ctx)
 	var listener *os.File
@@ -32,11 +32,14 @@ func (b *benchmark) slowLauncher() (*launcher, error) {
 	defer listener.Close()
 	// Each goroutine of the helper blocks in system calls. With spare scheduler slots, none of them waits for another.
 	env := []string{"GOMAXPROCS=" + strconv.Itoa(2*maxDelayedSyncs)}
-	args := []string{ownExecutable, delaySyncsCommand, b.syncDelay.String()}
-	if _, err := b.launcher.start(args, env, filepath.Join(b.dataDir, "delay-syncs.log"), listener); err != nil {
+	args := []string{ownExecutable, delaySyncsCommand, delay.String()}
+	if _, err := b.launcher.start(args, env, filepath.Join(b.dataDir, "delay-syncs-"+delay.String()+".log"), listener); err != nil {
 		return nil, err
 	}
-	b.slow = slow
+	if b.slow == nil {
+		b.slow = map[time.Duration]*launcher{}
+	}
+	b.slow[delay] = slow
 	return slow, nil
 }
 

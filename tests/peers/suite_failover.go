@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"sync"
 	"syscall"
@@ -17,17 +18,17 @@ const (
 	attemptInterval = 5 * time.Millisecond
 	// The load runs for between one and two times loadBeforeFault, so that the fault is not aligned with any timer.
 	loadBeforeFault = 300 * time.Millisecond
+	// failoverSyncDelay is the time that the suite slow-failover adds to each sync.
+	failoverSyncDelay = 250 * time.Millisecond
+	// slowCellTimes is how many times -cell-time that suite may use, because restarting a member takes many syncs.
+	slowCellTimes = 8
 )
 
 var failoverLoad = load{operation: write, clients: 16, options: pollOptions}
 
 // failoverSuite measures how long a cluster accepts no writes after it loses its leader.
 func (b *benchmark) failoverSuite() {
-	table := b.report.AddTable("Loss of the leader")
-	const metric = "time to the first acknowledged write (ms)"
-	probes := append(
-		b.probes(table.AddWorkload("leader killed (SIGKILL)", metric), setup{}, coordinationServices, failoverAfter(syscall.SIGKILL)),
-		b.probes(table.AddWorkload("leader frozen (SIGSTOP)", metric), setup{}, coordinationServices, failoverAfter(syscall.SIGSTOP))...)
+	probes := b.failoverProbes("Loss of the leader", setup{})
 	// A failover restarts a JVM, so the warm-up consists only of the writes.
 	var writers []probe
 	for _, p := range probes {
@@ -35,6 +36,21 @@ func (b *benchmark) failoverSuite() {
 	}
 	b.warmUp(writers)
 	b.alternate(probes, b.repeats)
+}
+
+// slowFailoverSuite is like failoverSuite on a simulated slow disk. The syncs dominate, so the JVM needs no warm-up.
+func (b *benchmark) slowFailoverSuite() {
+	title := fmt.Sprintf("Loss of the leader with syncs %v slower", failoverSyncDelay)
+	b.alternateFor(b.failoverProbes(title, setup{syncDelay: failoverSyncDelay}), b.repeats, slowCellTimes*b.cellTime)
+}
+
+// failoverProbes adds a table to the report, and returns the probes for a killed and for a frozen leader.
+func (b *benchmark) failoverProbes(title string, s setup) []probe {
+	table := b.report.AddTable(title)
+	const metric = "time to the first acknowledged write (ms)"
+	return append(
+		b.probes(table.AddWorkload("leader killed (SIGKILL)", metric), s, coordinationServices, failoverAfter(syscall.SIGKILL)),
+		b.probes(table.AddWorkload("leader frozen (SIGSTOP)", metric), s, coordinationServices, failoverAfter(syscall.SIGSTOP))...)
 }
 
 // failoverAfter returns the function that sends a signal to the leader under load, measures the outage, and restarts the

@@ -24,7 +24,7 @@ func (b *benchmark) readAndWriteSuites() {
 // slowWriteSuite measures writes on a simulated slow disk. The fixed delay makes the results vary less, so half the
 // rounds are enough.
 func (b *benchmark) slowWriteSuite() {
-	probes := b.writeProbes(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{slowSyncs: true})
+	probes := b.writeProbes(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{syncDelay: b.syncDelay})
 	b.warmUp(probes)
 	b.alternate(probes, (b.rounds+1)/2)
 }

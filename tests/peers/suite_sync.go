@@ -26,7 +26,7 @@ func (b *benchmark) syncSuite() {
 	for range b.rounds {
 		m, err := b.measureSyncs(b.launcher)
 		b.record(normal, diskColumn, m, err)
-		slow, err := b.slowLauncher()
+		slow, err := b.slowLauncher(b.syncDelay)
 		if err == nil {
 			m, err = b.measureSyncs(slow)
 		}
