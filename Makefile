@@ -1,4 +1,5 @@
-# "make test" runs everything that must pass. .ci/run calls it.
+# There are three tiers of tests. "make check" is the quick one. "make test" runs everything that must pass, and .ci/run
+# calls it. "make test-long" runs all tests at full size. tests/tier explains how a test chooses its tier.
 
 MODULE := $(shell go list -m)
 PACKAGES = $(shell go list ./... | grep -v '^$(MODULE)/tests')
@@ -13,7 +14,7 @@ SEEDS = 50
 # which are large, only the most concurrent tests do.
 CONCURRENT = $(addprefix $(MODULE)/,cmd/holt/bench httpapi/client httpapi/client/recipes raftfsm/guard raftfsm/journal raftfsm/peer raftfsm/peer/peertest raftfsm/reaper raftfsm/watch sessions)
 # Tests of large inputs or of files in those packages. The race detector would make them several times slower.
-UNRACED = HundredThousandSessions|FolderIsRefused|ZeroedPage|MayEndAnywhere|RoomOfDeletedLog
+UNRACED = FolderIsRefused|ZeroedPage|MayEndAnywhere|RoomOfDeletedLog
 RAFTFSM_RACES = HistoriesWith(Faults|Changes)|UnderFaults|UnderLoad|ADayInTheLife|Interrupted|SentAgain
 HTTPAPI_RACES = Stream|Pipeline|Watch|Held|Polls|Room|LineReader
 HTTPAPI_IDLE = Idle|TooLong|NoMemory|ItsTransactions
@@ -29,10 +30,13 @@ RACE = -race -gcflags=all=-dwarf=false
 ROOMY = GOGC=400
 
 .PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
-.PHONY: compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
+.PHONY: check compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build:
 	go build -o holt ./cmd/holt
+
+check:
+	@$(ALIKE) $(ROOMY) ./tests/check $(PACKAGES) ./tests/smoke
 
 # CPU-bound targets run in parallel with those that mostly wait. Each prints its output when it finishes.
 test:
@@ -40,8 +44,9 @@ test:
 	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page format
 
 # Compiles everything in one command first. Parallel commands that start with an empty cache would duplicate the work.
+# The tests of CONCURRENT are left out, because they run only with the race detector, which compiles them again.
 compile:
-	$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' ./...
+	@$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' $(filter-out $(CONCURRENT),$(shell go list ./...))
 
 # Runs the tests matching RUN in package IN, TIMES times, with enough parallelism to keep every CPU busy. Packages outside
 # tests use the race detector, because a race may also appear in only one of many runs.
@@ -49,7 +54,7 @@ steady:
 	$(if $(filter ./tests%,$(IN)),$(TEST),go test -vet=off $(RACE)) -c -o .cache/steady.test $(IN)
 	cd $(IN) && seq $(TIMES) | xargs -P $$((2 * $$(nproc))) -I{} $(CURDIR)/.cache/steady.test -test.run='$(RUN)'
 
-# Runs the same tests at full size. Each part prints what it adds and can be run separately.
+# Runs every test, including those marked //holt:long, at full size. Each part prints what it adds and can be run separately.
 test-long: install
 	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-packages long-race long-seeds long-day long-page long-dist long-clients
 	$(MAKE) long-zookeeper
@@ -111,23 +116,24 @@ page:
 	node --test --test-reporter=spec $(wildcard web/tests/*.test.js)
 	node web/codemirror/build.js --check
 
+# Most package tests wait for timers, so more packages run at once than there are CPUs.
 unit:
-	$(ROOMY) $(GATE) -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
-	$(ROOMY) $(GATE) -run='$(UNRACED)' ./sessions ./raftfsm/guard
+	$(ROOMY) $(GATE) -p=4 -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
+	$(ROOMY) $(GATE) -run='$(UNRACED)' ./raftfsm/guard
 	cd tests/peers && $(TEST) ./...
 
 race:
-	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -skip='$(UNRACED)' $(CONCURRENT)
-	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m $(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(RAFTFSM_RACES)' ./raftfsm
-	$(ROOMY) go test -vet=off $(RACE) -timeout=30m -run='$(HTTPAPI_RACES)' -skip='$(HTTPAPI_IDLE)' ./httpapi
+	SKIP='$(UNRACED)' $(ROOMY) ./tests/tier test $(RACE) -p=4 -timeout=30m $(CONCURRENT)
+	HOLT_TEST_SEEDS=1 HOLT_TEST_DAY=5m $(ROOMY) ./tests/tier test $(RACE) -timeout=30m -run='$(RAFTFSM_RACES)' ./raftfsm
+	SKIP='$(HTTPAPI_IDLE)' $(ROOMY) ./tests/tier test $(RACE) -timeout=30m -run='$(HTTPAPI_RACES)' ./httpapi
 
 # Tests the built binary as processes, in containers and in a browser.
 blackbox:
 	$(GATE) -count=1 -p=2 -timeout=40m ./tests/...
 
-# Runs only the container tests of blackbox, which use a private Docker engine. Requires root.
+# Runs all container tests, which use a private Docker engine. Requires root.
 docker:
-	go test -count=1 -v ./tests/docker
+	$(TEST) -count=1 -timeout=40m -v ./tests/docker
 
 # Measures read and write throughput as observers are added, with a quarter of a CPU per member. Requires root and an
 # idle machine.
