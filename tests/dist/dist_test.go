@@ -34,18 +34,22 @@ func run(t *testing.T, env []string, name string, args ...string) string {
 	return string(out)
 }
 
-// build builds the archive and packages for this machine. It compiles nfpm with the shared build cache.
-func build(t *testing.T) (dir string) {
+// repository returns the path of a file or directory of the repository.
+func repository(t *testing.T, path string) string {
 	t.Helper()
 	root, err := harness.FindRoot()
 	if err != nil {
 		t.Fatal(err)
 	}
-	nfpm := filepath.Join(t.TempDir(), "nfpm")
-	run(t, append(harness.GoEnv(), "GOGC=400"), "go", "build", "-C", filepath.Join(root, "tests", "tools"), "-ldflags=-w", "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
+	return filepath.Join(root, path)
+}
+
+// build builds the archive for this machine, and the packages with the given nfpm program.
+func build(t *testing.T, nfpm string) (dir string) {
+	t.Helper()
 	dir = t.TempDir()
 	env := append(harness.GoEnv(), "NFPM="+nfpm, "VERSION="+version, "TARGETS=linux/"+runtime.GOARCH)
-	run(t, env, filepath.Join(root, "cmd", "holt", "dist", "build"), dir)
+	run(t, env, repository(t, "cmd/holt/dist/build"), dir)
 	run(t, nil, "sh", "-c", `cd "$0" && sha256sum --strict -c SHA256SUMS`, dir)
 	return dir
 }
@@ -60,15 +64,20 @@ func one(t *testing.T, pattern ...string) string {
 	return found[0]
 }
 
-func TestInstalled(t *testing.T) {
-	dist := build(t)
-	t.Run("from the archive", func(t *testing.T) {
-		to := t.TempDir()
-		run(t, nil, "tar", "-C", to, "--strip-components=1", "-xzf", one(t, dist, "*.tar.gz"))
-		checkLinks(t, to)
-		use(t, filepath.Join(to, "holt"), filepath.Join(to, "completion", "holt.bash"), filepath.Join(to, "completion", "holt.zsh"),
-			filepath.Join(to, "completion", "holt.fish"))
-	})
+func TestInstalledFromTheArchive(t *testing.T) {
+	dist := build(t, "true") // The archive does not need nfpm, which takes a minute to compile.
+	to := t.TempDir()
+	run(t, nil, "tar", "-C", to, "--strip-components=1", "-xzf", one(t, dist, "*.tar.gz"))
+	checkLinks(t, to)
+	use(t, filepath.Join(to, "holt"), filepath.Join(to, "completion", "holt.bash"), filepath.Join(to, "completion", "holt.zsh"),
+		filepath.Join(to, "completion", "holt.fish"))
+}
+
+//holt:long
+func TestInstalledFromThePackage(t *testing.T) {
+	nfpm := filepath.Join(t.TempDir(), "nfpm")
+	run(t, append(harness.GoEnv(), "GOGC=400"), "go", "build", "-C", repository(t, "tests/tools"), "-o", nfpm, "github.com/goreleaser/nfpm/v2/cmd/nfpm")
+	dist := build(t, nfpm)
 	t.Run("manual in the package", func(t *testing.T) {
 		needs.Program(t, "dpkg-deb")
 		root := t.TempDir() // dpkg itself may be configured to leave out /usr/share/doc

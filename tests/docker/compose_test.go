@@ -14,26 +14,40 @@ import (
 	"holt/tests/harness"
 )
 
-// One cluster, brought up as in a fresh clone, and what becomes of it. Each story finds it whole, with whatever those before it wrote.
+// scenario is one step of a test on the cluster of the compose file.
+type scenario struct {
+	name string
+	run  func(*testing.T, *harness.Cluster)
+}
+
+// runScenarios starts the cluster as in a fresh clone and runs the scenarios in order. Each must leave all members
+// running. The cluster's name and ports are fixed, so only one caller may be a parallel test.
+func runScenarios(t *testing.T, scenarios []scenario) {
+	up(t)
+	for _, s := range scenarios {
+		if !t.Run(s.name, func(t *testing.T) { s.run(t, cluster(t)) }) {
+			break // A failed scenario may have left the cluster broken.
+		}
+	}
+}
+
 func TestTheClusterOfTheComposeFile(t *testing.T) {
 	t.Parallel()
-	up(t)
-	for _, story := range []struct {
-		name string
-		tell func(*testing.T, *harness.Cluster)
-	}{
+	runScenarios(t, []scenario{
 		{"its members are where it says", membersAreWhereItSays},
 		{"each member serves ZooKeeper clients", membersServeZooKeeperClients},
+		{"a script goes on whatever happens to a member", aScriptGoesOn},
+		{"down and up keeps the data", downAndUpKeepsTheData},
+	})
+}
+
+//holt:long
+func TestComposeProfilesAndLossOfQuorum(t *testing.T) {
+	runScenarios(t, []scenario{
 		{"an observer joins by profile", anObserverJoins},
 		{"others speak TLS by profile", othersSpeakTLS},
 		{"members are taken away one by one", membersAreTakenAway},
-		{"a script goes on whatever happens to a member", aScriptGoesOn},
-		{"down and up keeps the data", downAndUpKeepsTheData},
-	} {
-		if !t.Run(story.name, func(t *testing.T) { story.tell(t, cluster(t)) }) {
-			break // the next would not find it whole
-		}
-	}
+	})
 }
 
 // Each port is that of the member it is said to be, under the URL that all members tell clients.

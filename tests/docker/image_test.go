@@ -1,7 +1,6 @@
 package docker
 
 import (
-	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -46,17 +45,17 @@ func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	}
 }
 
+//holt:long
 func TestTheSameSourcesGiveTheSameBytes(t *testing.T) {
 	t.Parallel()
 	build(t)
 	first := inspect(t, "holt")
-	// The copy has another path and other modification times, and lacks all files that the build must not depend on. A short
-	// run lets Docker reuse the layers whose inputs are unchanged. A long run builds every layer again.
+	// The copy has another path and other modification times, and lacks all files that the build must not depend on.
 	sources := t.TempDir()
 	for _, part := range []string{"Dockerfile", ".dockerignore", "go.mod", "go.sum", "cmd", "httpapi", "raftfsm", "sessions", "web"} {
 		copyAll(t, filepath.Join(docker.Root, part), filepath.Join(sources, part))
 	}
-	must(t, "build", fmt.Sprint("--no-cache=", harness.Long()), "--build-arg=VERSION="+version, "--tag", "holt:again", sources)
+	must(t, "build", "--no-cache", "--build-arg=VERSION="+version, "--tag", "holt:again", sources)
 	second := inspect(t, "holt:again")
 	if !slices.Equal(first.RootFS.Layers, second.RootFS.Layers) {
 		t.Errorf("the layers of the same sources: %v and %v", first.RootFS.Layers, second.RootFS.Layers)
