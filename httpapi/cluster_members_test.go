@@ -124,6 +124,8 @@ func TestWhatCannotBeAMemberIsRefused(t *testing.T) {
 }
 
 // Clients may call a member by the name in its URL as soon as it is one, and not once it is none any more.
+//
+//holt:slow
 func TestTheNamesOfMembersAreHosts(t *testing.T) {
 	s := start(t)
 	s.do("GET /v1/cluster\nHost: n2.example:7070").fails(421, wire.WrongHost)

@@ -63,6 +63,8 @@ func TestPipelineEndsWhereTheOutcomeIsUnknown(t *testing.T) {
 }
 
 // What was certainly not done is tried again for as long as a write waits; then its lines say so, and the pipeline ends.
+//
+//holt:slow
 func TestPipelineEndsWhereNothingCanBeDone(t *testing.T) {
 	for _, tt := range []struct {
 		err    error
@@ -179,6 +181,8 @@ func TestPipelineWhoseClientGoesAway(t *testing.T) {
 }
 
 // A client that sends nothing, or not the rest of a line, for too long is told so.
+//
+//holt:slow
 func TestPipelineWaitsOnlySoLong(t *testing.T) {
 	for _, protocol := range protocols {
 		for what, begun := range map[string]string{"no line arrived": "", "the rest of line 2 did not arrive": `{"id":2,`} {
@@ -209,6 +213,8 @@ func TestPipelineWaitsOnlySoLong(t *testing.T) {
 }
 
 // What the server itself takes its time for is not the client's to pay for: while it does not read, no deadline runs.
+//
+//holt:slow
 func TestPipelineThatWaitsForTheServerIsNotIdle(t *testing.T) {
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {
@@ -271,6 +277,8 @@ func TestPipelineThatBreaksOffInALine(t *testing.T) {
 }
 
 // A client that does not read is not read either, however much it has to say; when it reads, all is there.
+//
+//holt:slow
 func TestPipelineHoldsBackWhoDoesNotRead(t *testing.T) {
 	s := start(t)
 	s.do("PUT /v1/znodes/a")
@@ -364,6 +372,8 @@ func TestPipelinesAreCounted(t *testing.T) {
 }
 
 // A pipeline that is refused is told so at once, though its request has no end.
+//
+//holt:slow
 func TestPipelineRefusedWhileItIsOpen(t *testing.T) {
 	s := start(t)
 	for _, protocol := range protocols {
@@ -378,6 +388,8 @@ func TestPipelineRefusedWhileItIsOpen(t *testing.T) {
 }
 
 // An answer that has nothing to say for long is not one that is not taken.
+//
+//holt:slow
 func TestPipelineOutlastsTheAnswerTimeout(t *testing.T) {
 	for _, protocol := range protocols {
 		t.Run(protocol, func(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 
 // A pipeline whose answers must wait for a stream that takes nothing is cut off, and leaves nothing behind: not the batches that
 // were carried out meanwhile either.
+//
+//holt:slow
 func TestPipelineBehindAStuckStreamEnds(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout, c.Limits.MaxStreams = time.Millisecond, 1 })
 	o := s.open()

@@ -162,6 +162,8 @@ func (m *policyModel) exported(user, p string) (n int) {
 
 // Every operation gets the status that a naive model predicts, for random policies, ACLs and callers. Before half of the
 // writes, a policy changes while the member that receives the write still has the earlier state.
+//
+//holt:slow
 func TestPermissionsMatchANaiveModel(t *testing.T) {
 	random := rand.New(rand.NewPCG(37, 1))
 	paths, users := []string{"/a", "/ab", "/a/b", "/a/c", "/a/b/c"}, []string{"", "ann", "bob", "root"}

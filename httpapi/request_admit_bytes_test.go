@@ -212,6 +212,8 @@ func (p *slowProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, ti
 }
 
 // The capacity is so low that a backlog of HOLT_MAX_REQUESTS writes would take longer than HOLT_WRITE_WAIT.
+//
+//holt:slow
 func TestFourTimesTheCapacityIsShedEarly(t *testing.T) {
 	const capacity, seconds = 300, 10
 	slow := func(c *apitest.Config) {
@@ -259,6 +261,8 @@ func processCPU(t testing.TB) time.Duration {
 
 // All allocations are counted, so the peak is lower. The CPU time is only logged, because it depends on the machine;
 // BenchmarkOversizedInput reports it.
+//
+//holt:slow
 func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 	for _, in := range oversizedInputs {
 		t.Run(in.name, func(t *testing.T) {

@@ -14,6 +14,8 @@ import (
 
 // While a stream of a session cannot send an event, no route may respond to that session: the response is aborted when
 // the wait ends. The requests are those of walks, which another test checks against openapi.yaml.
+//
+//holt:slow
 func TestNoRouteOvertakesTheEventsOfItsSession(t *testing.T) {
 	showNoState := []string{
 		"POST /v1/keepalive", "POST /v1/sessions/{id}/keepalive",

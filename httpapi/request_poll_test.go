@@ -213,6 +213,7 @@ func TestAHeldAnswerWaitsForNoLeader(t *testing.T) {
 	s.got(held).is(200).says("x")
 }
 
+//holt:slow
 func TestAHeldAnswerOverHTTP2(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.AnswerTimeout = time.Second })
 	protocols := new(http.Protocols)

@@ -175,6 +175,7 @@ func (r *revocationTest) checkEnded(ended map[string]chan string, want wire.Code
 	}
 }
 
+//holt:slow
 func TestAStreamEndsWhenItsCertificateExpires(t *testing.T) {
 	t.Parallel()
 	s := startSecured(t, false)

@@ -144,6 +144,8 @@ func TestACertificateIsAnIdentity(t *testing.T) {
 }
 
 // A wrong certificate never passes for none: there is no connection, both sides are told why, and the log has a line.
+//
+//holt:slow
 func TestAWrongClientCertificateIsRefused(t *testing.T) {
 	s := startSecured(t, false)
 	elm := newCA(t)

@@ -32,6 +32,8 @@ func (w *world) story(n int, seed uint64) {
 
 // TestResume: whoever loses the stream again and again, wherever in a block, and takes it up where it was, is told the
 // same as whoever kept it.
+//
+//holt:slow
 func TestResume(t *testing.T) {
 	w := newWorld(t, nil)
 	w.do("create /t")

@@ -112,6 +112,8 @@ func TestSessionOfAStreamThatIsNotKnownHere(t *testing.T) {
 }
 
 // TestSessionStreamAndHistory: where the history was overtaken the session is told so, and of its end all the same.
+//
+//holt:slow
 func TestSessionStreamAndHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })

@@ -193,6 +193,8 @@ func TestWatchData(t *testing.T) {
 }
 
 // TestLargeData: data that counts against the room for it comes whole, to all who share it.
+//
+//holt:slow
 func TestLargeData(t *testing.T) {
 	w := newWorld(t, nil)
 	data := strings.Repeat("\x01\"x", 100_000)

@@ -175,6 +175,8 @@ func readUntil(t *testing.T, r io.Reader, what string) string {
 }
 
 // TestLagged: who is slower than the history is told that something is missing, what stats prove, and goes on from there.
+//
+//holt:slow
 func TestLagged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t, newPipes(), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
@@ -284,6 +286,8 @@ func TestDumpTurns(t *testing.T) {
 }
 
 // TestManyIdleStreams: ten thousand clients that only wait cost little, and leave nothing behind.
+//
+//holt:slow
 func TestManyIdleStreams(t *testing.T) {
 	const many = 10_000
 	w := newWorld(t, newPipes(), func(c *apitest.Config) { c.Heartbeat = time.Hour })
@@ -325,6 +329,8 @@ func TestManyIdleStreams(t *testing.T) {
 }
 
 // TestHTTP2: many streams on one connection, one of which is not read.
+//
+//holt:slow
 func TestHTTP2(t *testing.T) {
 	w := newWorld(t, nil, func(c *apitest.Config) {
 		c.Heartbeat = 2500 * time.Millisecond // give or take a tenth, which is more than the next

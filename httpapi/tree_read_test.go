@@ -200,6 +200,8 @@ func orchard(s *server, n, bytes int) {
 }
 
 // A tree is of the state in which it was asked for, whatever is written while it is sent, and says at its end how much it was.
+//
+//holt:slow
 func TestATreeIsOfOneStateWhileOthersWrite(t *testing.T) {
 	s := start(t)
 	orchard(s, 20_000, 100)
@@ -237,6 +239,8 @@ func TestATreeIsOfOneStateWhileOthersWrite(t *testing.T) {
 }
 
 // Who does not read is cut off, and what he got is not to be taken for whole.
+//
+//holt:slow
 func TestWhoDoesNotReadATreeIsCutOff(t *testing.T) {
 	var s *server
 	var c net.Conn

@@ -103,6 +103,8 @@ func (s *server) told(size int) (znodes int, m *measured) {
 }
 
 // A large tree comes and goes and takes no memory but what the state takes.
+//
+//holt:slow
 func TestMemoryIsFlatWhileTreesPass(t *testing.T) {
 	const n, bytes, room = 40_000, 1000, 12 << 20
 	s := start(t)

@@ -75,6 +75,7 @@ func TestAccessSurvivesAPasswordChange(t *testing.T) {
 	s.do("GET /v1/znodes/team"+says("ann", "new")).fails(403, wire.NoAuth)
 }
 
+//holt:slow
 func TestWhichNamesCanLogIn(t *testing.T) {
 	const account, fileUser, unverified, rejected = "user:ann digest ip world", "digest user:fay ip world", "digest ip world", ""
 	for name, c := range map[string]struct {
@@ -122,6 +123,7 @@ func TestUserEntriesMatchOnlyVerifiedLogins(t *testing.T) {
 	}
 }
 
+//holt:slow
 func TestWhoMayManageAccounts(t *testing.T) {
 	const password, groups = "\nContent-Type: application/json\n\n" + `{"password":"ann"}`, "\nContent-Type: application/json\n\n" + `{"groups":["superusers"]}`
 	for _, c := range []struct{ target, body, allowed string }{

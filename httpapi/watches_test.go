@@ -107,6 +107,7 @@ func (s *server) fill(key znode.SessionKey, n int, op func(i int) znode.Op) {
 	}
 }
 
+//holt:slow
 func TestASessionHasItsLimits(t *testing.T) {
 	s := start(t)
 	o := s.open()
@@ -295,6 +296,7 @@ func (s *server) overtakes(answered <-chan answer, request string) bool {
 	}
 }
 
+//holt:slow
 func TestAnAnswerThatWouldOvertakeIsCutOff(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.StreamWriteTimeout = time.Millisecond })
 	o := s.open()

@@ -57,6 +57,7 @@ type day struct {
 	judged   znode.Zxid     // the newest zxid at which the members' states were compared
 }
 
+//holt:slow
 func TestADayInTheLifeOfACluster(t *testing.T) {
 	length := dayLength
 	if s := os.Getenv("HOLT_TEST_DAY"); s != "" {

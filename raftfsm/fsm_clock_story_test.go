@@ -72,6 +72,8 @@ func TestTheLeadersClockJumps(t *testing.T) {
 }
 
 // All members restart with their clocks two minutes behind the time in the log.
+//
+//holt:slow
 func TestAllClocksAreSetBackOverARestart(t *testing.T) {
 	const timeout, back = 10 * time.Second, 2 * time.Minute
 	reapStory(t, func(t *testing.T, c *reaped) {

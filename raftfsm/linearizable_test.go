@@ -292,6 +292,7 @@ func (h *history) during(c *raftfsmtest.Cluster, seed uint64, length time.Durati
 	}
 }
 
+//holt:slow
 func TestHistoriesWithFaultsAreLinearizable(t *testing.T) {
 	for _, seed := range seeds(t, historySeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -335,6 +336,8 @@ func explain(ops []porcupine.Operation) string {
 }
 
 // The checker must detect violations: reads without a read index are eventually stale.
+//
+//holt:slow
 func TestStaleReadsAreFound(t *testing.T) {
 	const most = 50
 	for seed := uint64(1); seed <= most; seed++ {

@@ -181,6 +181,7 @@ func TestStaleConnectionsDoNotDelayAnElection(t *testing.T) {
 	})
 }
 
+//holt:slow
 func TestManySmallEntriesTriggerASnapshot(t *testing.T) {
 	// The entries add up to less than a quarter of SnapshotBytes.
 	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 4 << 20, JournalBytes: 1 << 20}, func(t *testing.T, c *raftfsmtest.Cluster) {

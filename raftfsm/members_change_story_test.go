@@ -150,6 +150,8 @@ func TestAMemberRemovedWhileItIsAwayDisturbsNobodyAndLearnsIt(t *testing.T) {
 }
 
 // Concurrent membership changes are applied one at a time.
+//
+//holt:slow
 func TestManyChangesAtOnceAreMadeOneByOne(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)
@@ -254,6 +256,7 @@ func TestAChangeWhoseLeaderDiesIsNotToldWrongly(t *testing.T) {
 	})
 }
 
+//holt:slow
 func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 	story(t, raftfsmtest.Config{NonVoters: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 5*time.Millisecond, []int{0, 1, 2, 3}, 3, 3*time.Second)
@@ -301,6 +304,8 @@ func TestLeadershipGoesWhereItIsSent(t *testing.T) {
 }
 
 // Leadership is not transferred to a lagging member, because all clients would have to wait for it to catch up.
+//
+//holt:slow
 func TestLeadershipIsNotSentToAMemberThatLags(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		leader, lags := c.Leader(), c.Followers()[0]

@@ -206,6 +206,8 @@ func TestAMemberAloneIsHeldToWhatItWas(t *testing.T) {
 // In a cluster without corruption, members are killed, partitioned and sent snapshots, leaders change, and sessions and
 // subtrees are created and deleted. No member is ever reported as diverged, and comparisons continue. The test has also
 // been run with 120 turns of one minute each, which mostly simulates idle Raft time.
+//
+//holt:slow
 func TestNobodyStopsInAnHonestCluster(t *testing.T) {
 	const turns, turn = 48, 10 * time.Second
 	cfg := raftfsmtest.Config{Members: 3, NonVoters: 1, DigestEvery: turn, SnapshotBytes: 48 << 10, Heartbeat: 2 * time.Second}

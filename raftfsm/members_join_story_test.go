@@ -61,6 +61,7 @@ func waitVoter(c *raftfsmtest.Cluster, i int) {
 	})
 }
 
+//holt:slow
 func TestAClusterOfOneGrowsToThreeUnderLoad(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1, SnapshotBytes: 8192}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		// No write takes longer than an election, whatever the members do: none of the three seconds is a luxury.
@@ -145,6 +146,8 @@ func TestAMemberJoinsThroughAFollowerWhichShowsItAtOnce(t *testing.T) {
 }
 
 // The cluster stays available whenever a joining member fails, and promotes that member when it returns.
+//
+//holt:slow
 func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 	stages := []struct {
 		name string
@@ -215,6 +218,8 @@ func TestAMemberThatJoinsFailsAtEachStage(t *testing.T) {
 }
 
 // A member that cannot keep up is not promoted, because writes would have to wait for it.
+//
+//holt:slow
 func TestPromotionWaitsUntilAMemberHasCaughtUp(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 3*time.Millisecond, []int{0}, 2, 3*time.Second)

@@ -80,6 +80,8 @@ func comeAndGo(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (cha
 }
 
 // Histories stay linearizable while members are added, removed, demoted and promoted, transfer leadership, and fail.
+//
+//holt:slow
 func TestHistoriesWithChangesOfMembersAreLinearizable(t *testing.T) {
 	all := seeds(t, churnSeeds)
 	allOps, allChanges := 0, 0

@@ -11,6 +11,7 @@ import (
 	"holt/raftfsm/znode"
 )
 
+//holt:slow
 func TestObserversServeAndNeverVote(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		observers := []int{join(t, c, 0, false), join(t, c, 1, false)}
@@ -94,6 +95,8 @@ func TestObserversDoNotMakeAQuorum(t *testing.T) {
 }
 
 // A voter, which may be the leader, is demoted and promoted again.
+//
+//holt:slow
 func TestAVoterBecomesAnObserverAndAVoterAgain(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := writeEvery(c, 20*time.Millisecond, []int{0, 1, 2}, 2, 3*time.Second)

@@ -180,6 +180,8 @@ func treeOf(s *znode.State) string {
 
 // After a crash at any step, the directory is either unchanged or rejected until the recovery is repeated. No data is
 // lost.
+//
+//holt:slow
 func TestARecoveryThatIsCutShortIsFinishedByTheNext(t *testing.T) {
 	steps := len((&Recovery{}).steps())
 	for _, p := range []past{{entries: 50}, {entries: 300, snapshot: 100, second: 200, dropped: 150}, {entries: 60, snapshot: 61, dropped: 61}} {

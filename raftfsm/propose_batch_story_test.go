@@ -98,6 +98,8 @@ func (l *lines) check(t *testing.T, s *znode.State) {
 
 // Leaders crash, are partitioned and transfer leadership while batches are abandoned and resent. Each line is applied
 // once and in order, and every member returns the result of its first application.
+//
+//holt:slow
 func TestLinesThatAreSentAgainAreCarriedOutOnceAndInOrder(t *testing.T) {
 	for _, seed := range seeds(t, 4) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

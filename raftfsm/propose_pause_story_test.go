@@ -12,6 +12,8 @@ import (
 // Raft immediately rejects the proposals of a leader that starts a transfer before it has proposed anything. The leader
 // must pause before retrying, even with forwarded writes waiting. A busy loop would waste CPU, flood the log and, in
 // this test, stop virtual time.
+//
+//holt:slow
 func TestALeaderThatIsRefusedWaitsBeforeItTriesAgain(t *testing.T) {
 	const most = 100 // looks at a clock in one moment: each entry takes one
 	synctest.Test(t, func(t *testing.T) {

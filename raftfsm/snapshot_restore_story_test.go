@@ -200,6 +200,8 @@ func TestWritersGoOnThroughARestore(t *testing.T) {
 
 // After any interruption of a restore, all members have the old tree or all have the new one, consistent with the
 // result that the caller received.
+//
+//holt:slow
 func TestARestoreThatIsInterruptedIsDoneOrNot(t *testing.T) {
 	faults := map[string]func(c *raftfsmtest.Cluster, leader, through int){
 		"the leader crashes":            func(c *raftfsmtest.Cluster, l, _ int) { c.Restart(l) },

@@ -17,6 +17,8 @@ var full = &fs.PathError{Op: "write", Path: "raft.db", Err: syscall.ENOSPC}
 
 // A partitioned leader has entries that no other member has. When it returns, a full disk keeps it from truncating them
 // for a long time. Meanwhile, the new leader must not backtrack through its log and make it commit those entries.
+//
+//holt:slow
 func TestADeposedLeaderWithAFullDiskDoesNotCommitWhatWasReplaced(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		old := c.Leader()

@@ -82,6 +82,8 @@ const earlySeeds = 4
 
 // Disks have random latencies. Repeatedly, the leader loses power and another member dies, so every acknowledged write
 // must be on the third member or on the leader's disk.
+//
+//holt:slow
 func TestPowerLossesOfLeadersTakeNothingThatWasAcknowledged(t *testing.T) {
 	all := seeds(t, earlySeeds)
 	for _, seed := range all {

@@ -48,6 +48,8 @@ func TestAPowerLossTakesNothingThatAStartCountedOn(t *testing.T) {
 }
 
 // All members repeatedly lose power at once under a write load, while their journals are reused many times.
+//
+//holt:slow
 func TestAPowerCutOfAllMembersTakesNothingThatWasAcknowledged(t *testing.T) {
 	story(t, raftfsmtest.Config{SnapshotBytes: historySnapshot}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		w := write(c, []int{0, 1, 2}, 5, time.Second)

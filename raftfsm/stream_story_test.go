@@ -25,6 +25,8 @@ const (
 
 // Streams of every kind and session watches keep their guarantees while members crash, restart, are partitioned and
 // receive snapshots.
+//
+//holt:slow
 func TestStreamsUnderFaultsKeepEveryPromise(t *testing.T) {
 	for _, seed := range seeds(t, streamSeeds) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -136,6 +138,8 @@ func (s *expectedResets) check() {
 
 // A stream that stalls until its events are evicted, or that is resumed too late, receives one reset and continues.
 // Streams that keep up receive none. The same holds on a member that received a snapshot.
+//
+//holt:slow
 func TestAStreamBehindTheHistoryIsReset(t *testing.T) {
 	servedStory(t, raftfsmtest.Config{SnapshotBytes: 64 << 10}, func(t *testing.T, c *served) {
 		leader, f := c.Leader(), c.Followers()

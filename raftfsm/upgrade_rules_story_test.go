@@ -22,6 +22,8 @@ func awaitRules(c *raftfsmtest.Cluster) {
 // A cluster is upgraded member by member, under a write load and with any leader. It keeps the old rules until the last
 // member is upgraded. Soon afterwards, all members switch to the new rules at the same log position, including on
 // replay.
+//
+//holt:slow
 func TestTheRulesAreRenewedOnceAllMembersKnowThem(t *testing.T) {
 	versions := programs{2, 2, 2}
 	story(t, versions.cluster(round), func(t *testing.T, c *raftfsmtest.Cluster) {

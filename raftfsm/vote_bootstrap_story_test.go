@@ -179,6 +179,8 @@ func loseFolders(ctx context.Context, c *raftfsmtest.Cluster, rng *rand.Rand) (l
 
 // Histories stay linearizable while members lose their data directories one after another and restart with unchanged
 // configurations.
+//
+//holt:slow
 func TestHistoriesWithLostFoldersAreLinearizable(t *testing.T) {
 	all := seeds(t, lostSeeds)
 	for _, seed := range all {

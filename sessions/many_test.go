@@ -64,6 +64,8 @@ func (c *crowd) renew(m int, sessions []int) {
 }
 
 // Nobody who is heard of ends, and everybody else does, in time; and the leader is asked a few times a second.
+//
+//holt:long
 func TestHundredThousandSessions(t *testing.T) {
 	const sessions, period = 100_000, 20 * time.Second
 	story(t, func(t *testing.T) {

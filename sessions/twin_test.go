@@ -294,6 +294,8 @@ func (c *chaos) heal() {
 
 // Whatever goes wrong: nobody ends before the timeout after a renewal that was acknowledged, what is acknowledged is true, and
 // once all is well those who are silent end in time.
+//
+//holt:slow
 func TestRandomTroubleAgainstTwin(t *testing.T) {
 	acks, ends := 0, 0
 	for seed := range uint64(60) {

@@ -109,6 +109,8 @@ func (p *page) connections() int {
 }
 
 // A browser knows one URL and nothing of holt: what it makes of the stream, it makes by the standard.
+//
+//holt:long
 func TestABrowsersEventSourceMissesNothing(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()
@@ -156,6 +158,8 @@ func TestABrowsersEventSourceMissesNothing(t *testing.T) {
 }
 
 // What the manual warns of: over HTTP/1.1 a browser has so many connections to one host, for all its tabs.
+//
+//holt:long
 func TestABrowserHasSixConnectionsToAHost(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

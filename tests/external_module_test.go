@@ -63,6 +63,8 @@ func (e *elsewhere) publish(dir string) {
 }
 
 // The lines of the manual make a program in a module of its own that uses the client, wherever the repository lies.
+//
+//holt:long
 func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 	t.Parallel()
 	e := newElsewhere(t)
@@ -90,6 +92,8 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 
 // A copy under a name that is an address is installed from there. A short run leaves out compiling it once more: go fetches it, finds every
 // import, and tells what it would build.
+//
+//holt:long
 func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	t.Parallel()
 	e := newElsewhere(t)

@@ -171,6 +171,7 @@ func (s slowReader) Read(p []byte) (int, error) {
 	return s.c.Read(p)
 }
 
+//holt:long
 func TestHostileClientsDisturbNobodyAndLeaveNothing(t *testing.T) {
 	t.Parallel()
 	harness.Apart(t, hostileClients)

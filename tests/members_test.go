@@ -267,6 +267,8 @@ func TestAChangeThatWouldEndTheClusterIsRefused(t *testing.T) {
 }
 
 // The leader dies just when it adds a member, and just when it removes one. What was asked for is done in the end, once.
+//
+//holt:long
 func TestTheLeaderDiesWhileMembersComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -304,6 +306,8 @@ func TestTheLeaderDiesWhileMembersComeAndGo(t *testing.T) {
 }
 
 // A member that joins is killed whenever, and joins nevertheless.
+//
+//holt:long
 func TestOneThatJoinsIsKilledAgainAndAgain(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "65536"}).Start()

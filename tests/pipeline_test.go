@@ -230,6 +230,8 @@ const (
 )
 
 // However many lines pass through, the member that carries them out needs no more memory than before.
+//
+//holt:long
 func TestManyLinesTakeNoMemory(t *testing.T) {
 	t.Parallel()
 	lines := fewLines

@@ -163,6 +163,8 @@ func TestTheMemberThatIsLeftIsRecovered(t *testing.T) {
 }
 
 // Killed at any moment, a recovery leaves a folder that serves as before, or is refused and can be recovered.
+//
+//holt:long
 func TestARecoveryIsKilled(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "1048576"}).Start()

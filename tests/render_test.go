@@ -66,6 +66,8 @@ func TestTheNginxHowTo(t *testing.T) {
 
 // A real nginx, configured as in the how-to, follows servers that come and go while clients send requests without a pause.
 // One holt member is killed along the way. No request may fail.
+//
+//holt:long
 func TestNginxFollowsRegisteredServersUnderLoad(t *testing.T) {
 	t.Parallel()
 	section, path := nginxHowTo(t)

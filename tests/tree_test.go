@@ -270,6 +270,8 @@ func (h halfway) Read(p []byte) (int, error) {
 
 // An import that breaks off has loaded whole lines from the beginning, or none; sent again, it goes on. An export that breaks off
 // is no export.
+//
+//holt:long
 func TestATreeThatBreaksOffIsGoneOnWith(t *testing.T) {
 	t.Parallel()
 	m := bin.NewMember(t, "a").Start().Ready()

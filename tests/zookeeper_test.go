@@ -79,6 +79,8 @@ func znodeOf(t *testing.T, c *client.Client, path string) *wire.Znode {
 }
 
 // Who moves keeps data, modes and the numbers of queues, wherever the tree is read from.
+//
+//holt:long
 func TestAZookeeperTreeMovesOver(t *testing.T) {
 	t.Parallel()
 	server := ensemble.Start(t)
@@ -144,6 +146,8 @@ func TestAZookeeperTreeMovesOver(t *testing.T) {
 }
 
 // ACLs come along, with the passwords that people have, or are dropped if that is asked for.
+//
+//holt:long
 func TestAZookeeperTreeMovesWithItsACLs(t *testing.T) {
 	t.Parallel()
 	server := ensemble.Start(t)

@@ -52,6 +52,8 @@ func TestCertsCanBeRunAgainAndAgain(t *testing.T) {
 }
 
 // What is wrong with a certificate is said with its name, and what to do.
+//
+//holt:slow
 func TestVerbsSayWhatIsWrongWithACertificate(t *testing.T) {
 	dir, foreign := t.TempDir(), t.TempDir()
 	made(t, dir, "m1", "--client", "bob")

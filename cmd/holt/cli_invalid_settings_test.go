@@ -108,6 +108,8 @@ func nonsenses() map[string][]nonsense {
 }
 
 // Every variable set to what it cannot be: exit code 2 and one sentence that names it, before there is a folder.
+//
+//holt:slow
 func TestAConfigurationThatCannotWorkIsRefusedByName(t *testing.T) {
 	all := nonsenses()
 	for f := range reflect.TypeFor[member.Config]().Fields() {

@@ -79,6 +79,8 @@ func TestArgumentsAreBytes(t *testing.T) {
 }
 
 // What a command of --exec leaves running can go on printing when the command has ended, and when holt has.
+//
+//holt:slow
 func TestWhatExecLeavesRunningKeepsItsOutput(t *testing.T) {
 	serve(t)
 	dir := t.TempDir()

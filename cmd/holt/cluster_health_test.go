@@ -53,6 +53,8 @@ func TestHealth(t *testing.T) {
 }
 
 // A member that takes the connection and says nothing is as bad as none.
+//
+//holt:slow
 func TestHealthWaitsThreeSeconds(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

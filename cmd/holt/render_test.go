@@ -105,6 +105,7 @@ func (l *renderLog) String() string {
 	return l.text.String()
 }
 
+//holt:slow
 func TestRenderWatch(t *testing.T) {
 	s := serve(t)
 	renderDir(t, `{{get "/app/v"}};`)

@@ -28,6 +28,8 @@ func startVerb(t *testing.T, s *clienttest.Server, nohup bool, args ...string) *
 }
 
 // A terminal that is closed ends what a TERM ends, in the same order; what was started by nohup goes on.
+//
+//holt:slow
 func TestAClosedTerminal(t *testing.T) {
 	const command = `trap "echo ended; exit" TERM; sleep 60 & echo "begun $HOLT_DATA"; wait`
 	t.Run("ends the session of an ephemeral", func(t *testing.T) {

@@ -90,6 +90,8 @@ func TestSignalsArePassedOn(t *testing.T) {
 }
 
 // A lock is lost when its session ends, and when somebody deletes the place in the queue.
+//
+//holt:slow
 func TestACommandEndsWhenItsLockIsLost(t *testing.T) {
 	for what, lose := range map[string]func(s *clienttest.Server, place znode.Path){
 		"the session was ended": func(s *clienttest.Server, place znode.Path) { s.Node.Expire(s.State().Tree.Get(place).Owner()) },

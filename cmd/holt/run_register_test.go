@@ -70,6 +70,7 @@ func TestOldInstanceLeavesItsSuccessorAlone(t *testing.T) {
 	}
 }
 
+//holt:slow
 func TestRegisterToleratesFewerFailuresThanTheLimit(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)
@@ -92,6 +93,7 @@ func TestHealthCheckDoesNotOutliveHolt(t *testing.T) {
 	awaitDeath(t, pid)
 }
 
+//holt:slow
 func TestOnlyKeepRunningSurvivesAnOutage(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, serverProgram)

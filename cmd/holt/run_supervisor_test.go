@@ -180,6 +180,8 @@ func runConcurrently(t *testing.T, test func(*testing.T, supervisingCommand)) {
 }
 
 // Every subcommand that runs a program supervises it in the same way.
+//
+//holt:slow
 func TestSupervisor(t *testing.T) {
 	t.Parallel()
 	for _, scenario := range []struct {

@@ -111,6 +111,8 @@ func TestCreateEphemeralIsLost(t *testing.T) {
 }
 
 // Without an answer for the whole timeout the session is lost, too.
+//
+//holt:slow
 func TestCreateEphemeralWithoutServers(t *testing.T) {
 	s := serve(t)
 	c := start(t, "create", "--ephemeral", "/app/e", "--session-timeout", "2s", "--json")

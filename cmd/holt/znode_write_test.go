@@ -73,6 +73,8 @@ func openedBy(t *testing.T) string {
 }
 
 // An outcome that stays unknown has its exit code, and a key to ask for it, which gives what was done.
+//
+//holt:slow
 func TestUnknownOutcomesCanBeAskedFor(t *testing.T) {
 	for _, c := range []struct{ args, out string }{
 		{"create --sequential /app/x/job-", "/app/x/job-0000000000\n"},

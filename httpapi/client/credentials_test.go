@@ -66,6 +66,7 @@ func (r *tlsRig) issue(name string) *x509.Certificate {
 	return must(certs.Parse(cert, key, nil)).Cert.Leaf
 }
 
+//holt:slow
 func TestWaitersSurviveATLSRotation(t *testing.T) {
 	for _, call := range waitingCalls() {
 		t.Run(call.name, func(t *testing.T) {

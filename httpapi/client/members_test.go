@@ -40,6 +40,8 @@ func TestMembersAreAddedAndRemoved(t *testing.T) {
 }
 
 // Another change of the members is waited for; one that is not safe, is not.
+//
+//holt:slow
 func TestAChangeWaitsForTheOneBeforeIt(t *testing.T) {
 	s, c := serve(t)
 	n2 := []httpapi.Member{{ID: "n2"}}

@@ -67,6 +67,8 @@ func says(code string, status int) func(http.ResponseWriter, *bufio.Scanner) {
 
 // What was sent over a connection that broke stays in doubt, whatever is said over the next: that it carried nothing out, that it
 // would not.
+//
+//holt:slow
 func TestWhatWasSentBeforeStaysInDoubt(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {

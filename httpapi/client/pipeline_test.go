@@ -273,6 +273,8 @@ func TestPipelineGoesOnElsewhere(t *testing.T) {
 }
 
 // Whom nobody answers is told what is known of the lines.
+//
+//holt:slow
 func TestPipelineGivesUp(t *testing.T) {
 	t.Parallel()
 	s := clienttest.New()

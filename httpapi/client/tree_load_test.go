@@ -10,6 +10,8 @@ import (
 )
 
 // A load of which an attempt may have been carried out is not told to have failed because the members refuse the next.
+//
+//holt:slow
 func TestALoadInDoubtStaysSo(t *testing.T) {
 	t.Parallel()
 	s := clienttest.New()

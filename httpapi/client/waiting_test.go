@@ -280,6 +280,7 @@ func TestWaitersLeaveAnIsolatedMemberOnlyForAReadyOne(t *testing.T) {
 	})
 }
 
+//holt:slow
 func TestWaitersShareTheirHealthChecks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newWaitRig(t, 0, "a", "b")

@@ -70,6 +70,7 @@ func divergedFollower(t *testing.T, guarded, exact bool) (got outcome) {
 	return got
 }
 
+//holt:slow
 func TestDivergedFollowerCatchesUpWithOneSnapshot(t *testing.T) {
 	for _, exact := range []bool{false, true} {
 		stock := divergedFollower(t, false, exact)

@@ -45,6 +45,8 @@ func TestSoundFilePasses(t *testing.T) {
 
 // Every page in turn is lost to zeros. Either the check in a child refuses the file, or the page mattered to nobody and every entry can
 // still be read.
+//
+//holt:slow
 func TestZeroedPage(t *testing.T) {
 	const pages, last = 16, 400
 	dir := t.TempDir()

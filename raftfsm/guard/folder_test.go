@@ -81,6 +81,7 @@ func TestNewFolderNeedsAName(t *testing.T) {
 	}
 }
 
+//holt:slow
 func TestFolderIsRefused(t *testing.T) {
 	remove := func(name string) func(*testing.T, string) {
 		return func(t *testing.T, dir string) { must(t, os.Remove(filepath.Join(dir, name))) }

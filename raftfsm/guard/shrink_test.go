@@ -84,6 +84,8 @@ func TestTheRoomOfDeletedLogIsGivenBack(t *testing.T) {
 }
 
 // Each step of the exchange may be the last, by a kill or by a power loss.
+//
+//holt:slow
 func TestTheExchangeOfTheLogsFileMayEndAnywhere(t *testing.T) {
 	for name, names := range map[string]*fadingNames{
 		"before the new file has the name": {early: true},

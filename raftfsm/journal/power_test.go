@@ -407,6 +407,7 @@ func TestAStartOnAFullDiskDoesNotCountOnMarksThatItHasRead(t *testing.T) {
 	})
 }
 
+//holt:slow
 func TestWhatWasAcknowledgedSurvivesKillsAndPowerLosses(t *testing.T) {
 	for _, seed := range simulated(t) {
 		simulate(t, seed)

@@ -158,6 +158,8 @@ func TestARefusalOfWhatIsDueIsNotRepeatedInHaste(t *testing.T) {
 }
 
 // Thousands are refused for whatever reason, again and again. Those behind them go nonetheless, and those before them.
+//
+//holt:slow
 func TestWhatIsRefusedStarvesNobody(t *testing.T) {
 	const n = 15 * MaxPerSecond
 	tell(t, func(f *fake) {

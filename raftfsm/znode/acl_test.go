@@ -211,6 +211,8 @@ func goldenACLs(t testing.TB) *rig {
 }
 
 // ACLs are in the state once, however many znodes have them, and in the history behind the events that they are of.
+//
+//holt:slow
 func TestACLsAreInTheState(t *testing.T) {
 	r := newRigByNewRules(t)
 	long := guard(acl.ID{Scheme: acl.X509, Name: "CN=" + strings.Repeat("x", 500)}, acl.All)

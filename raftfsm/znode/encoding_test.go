@@ -201,6 +201,7 @@ func refusesBytes(t *testing.T, b []byte, what string, args ...any) {
 	}
 }
 
+//holt:slow
 func TestDamagedStateIsRefused(t *testing.T) {
 	damage(t, golden(t, "testdata/state-v1.hex"))
 	damage(t, golden(t, "testdata/state-v2.hex"))

@@ -73,6 +73,8 @@ func reread(t *rapid.T, m *Machine) *Machine {
 
 // The machine and its twin agree on every result and every state, and a state given out never changes. Beside them goes a
 // second machine, which now and then begins anew from the other's bytes: the two never differ by one.
+//
+//holt:slow
 func TestMachineAgreesWithTwin(t *testing.T) {
 	met := tally{}
 	property := func(t *rapid.T) {

@@ -192,6 +192,7 @@ func TestForgettingIsPaced(t *testing.T) {
 	}
 }
 
+//holt:slow
 func TestOutcomesAreFewEnough(t *testing.T) {
 	r := newRig(t)
 	open := OpenSessionOp(key("ann"), 10_000)

@@ -230,6 +230,7 @@ func restartAndCleanUp(t *testing.T, m *harness.Member, s scale) {
 	}
 }
 
+//holt:slow
 func TestInputPastALimitIsRejectedCheaply(t *testing.T) {
 	m := bin.NewMember(t, "a").Start().Ready()
 	peak := watchMemory(t, m)

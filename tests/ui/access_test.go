@@ -154,6 +154,8 @@ func TestManageUsersTokensAndPolicies(t *testing.T) {
 }
 
 // A user who may read only their team's subtree signs in with a token, finds the subtree from the root, and works in it.
+//
+//holt:long
 func TestATeamMemberInAClosedCluster(t *testing.T) {
 	t.Parallel()
 	m := serveWithAccounts(t, nil)

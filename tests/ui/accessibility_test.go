@@ -136,6 +136,8 @@ func TestANarrowScreen(t *testing.T) {
 }
 
 // At 400 % zoom (WCAG 1.4.10), a window of 1280 px is 320 px wide.
+//
+//holt:long
 func TestZoomedIn(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -147,6 +149,8 @@ func TestZoomedIn(t *testing.T) {
 }
 
 // Changes are announced to screen readers.
+//
+//holt:long
 func TestChangesAreAnnounced(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -161,6 +165,8 @@ func TestChangesAreAnnounced(t *testing.T) {
 }
 
 // The user can turn on read-only mode, and the choice is remembered.
+//
+//holt:long
 func TestReadOnlyByChoice(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

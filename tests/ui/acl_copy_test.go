@@ -140,6 +140,7 @@ func TestMoveDuplicateAndUndoKeepACLs(t *testing.T) {
 	v.expect(http.StatusForbidden, "/late")
 }
 
+//holt:long
 func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
@@ -174,6 +175,7 @@ func TestRecreatingADeletedZnodeKeepsItsACL(t *testing.T) {
 	v.expect(http.StatusNotFound, "/team/key")
 }
 
+//holt:long
 func TestExportAndImportKeepACLs(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)
@@ -204,6 +206,7 @@ func TestExportAndImportKeepACLs(t *testing.T) {
 	d.See("The file has no ACL for 1 new znode. Everyone will be able to read and change it.")
 }
 
+//holt:long
 func TestACLsThatCannotBeCopiedAreReported(t *testing.T) {
 	t.Parallel()
 	v := newVault(t)

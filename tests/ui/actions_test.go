@@ -127,6 +127,8 @@ func TestADeleteOfWhatChanged(t *testing.T) {
 }
 
 // Marked znodes are exported to one file and deleted in one transaction.
+//
+//holt:long
 func TestSeveralAreMarked(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -152,6 +154,8 @@ func TestSeveralAreMarked(t *testing.T) {
 }
 
 // A subtree is moved in one transaction, and duplicated.
+//
+//holt:long
 func TestATreeIsMovedAndCopied(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -220,6 +224,8 @@ func TestAnExportIsImported(t *testing.T) {
 }
 
 // A read-only UI offers no action that writes.
+//
+//holt:long
 func TestReadOnly(t *testing.T) {
 	t.Parallel()
 	m := serve(t, map[string]string{"HOLT_UI_READ_ONLY": "true"})

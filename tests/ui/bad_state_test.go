@@ -49,6 +49,8 @@ func TestInvalidURLFragments(t *testing.T) {
 }
 
 // A view that updates the URL does not cancel a pending navigation.
+//
+//holt:long
 func TestAPendingNavigationIsKept(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -61,6 +63,8 @@ func TestAPendingNavigationIsKept(t *testing.T) {
 }
 
 // The UI starts with any values in the browser's storage.
+//
+//holt:long
 func TestSettingsThatAreGarbage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -46,6 +46,8 @@ func TestClientsAndQuotas(t *testing.T) {
 }
 
 // The Sessions view shows a ZooKeeper client's watches, and recognises the lock entries of Curator and kazoo.
+//
+//holt:long
 func TestAZooKeeperSession(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_ZOOKEEPER_ADDR": zktest.FreeAddrs(t, 1)[0]})

@@ -31,6 +31,8 @@ func TestTheClusterIsSeen(t *testing.T) {
 }
 
 // The Cluster view links to the other members.
+//
+//holt:long
 func TestAnotherMemberIsALink(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -41,6 +43,8 @@ func TestAnotherMemberIsALink(t *testing.T) {
 }
 
 // The event log can be followed, filtered, paused and exported.
+//
+//holt:long
 func TestTheEventLog(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -90,6 +94,8 @@ func TestTheEventLog(t *testing.T) {
 }
 
 // Without a leader, the UI still reads and says that it is read-only.
+//
+//holt:long
 func TestWithoutALeaderThePageReads(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

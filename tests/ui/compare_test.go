@@ -81,6 +81,8 @@ func TestThePageComparesAsTheCommand(t *testing.T) {
 }
 
 // A comparison is started from a znode's menu. One or all differences are copied, unless they changed in the meantime.
+//
+//holt:long
 func TestDifferencesAreCopied(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -157,6 +159,8 @@ func TestDifferencesAreCopied(t *testing.T) {
 }
 
 // A subtree is compared with its export, and the comparison of a large subtree can be stopped.
+//
+//holt:long
 func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 	t.Parallel()
 	most := harness.Size(5000, 30_000)
@@ -205,6 +209,8 @@ func TestExportsAndLargeBranchesAreCompared(t *testing.T) {
 }
 
 // A copied difference can be edited, on any screen.
+//
+//holt:long
 func TestADifferenceIsCopiedAndEdited(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

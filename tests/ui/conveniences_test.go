@@ -17,6 +17,7 @@ func drop(t *testing.T, m *harness.Member, path string) {
 	}
 }
 
+//holt:long
 func TestBookmarksAndNotifications(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)
@@ -47,6 +48,8 @@ func TestBookmarksAndNotifications(t *testing.T) {
 }
 
 // Letters only search for names, rows show their sort key, and images are displayed.
+//
+//holt:long
 func TestLettersValuesAndImages(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

@@ -107,6 +107,8 @@ func TestCurlCommandsOfViews(t *testing.T) {
 }
 
 // The curl commands of the dialogs work too.
+//
+//holt:long
 func TestCurlCommandsOfDialogs(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)

@@ -74,6 +74,8 @@ func copied(p *Page, element string) string {
 }
 
 // Copying yields the stored text, whether by the button, without the Clipboard API, or from a selection.
+//
+//holt:long
 func TestWhatIsCopiedIsTrue(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -107,6 +109,8 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 }
 
 // Invalid JSON is shown together with the position of the error.
+//
+//holt:long
 func TestDamagedDataSaysWhere(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -117,6 +121,8 @@ func TestDamagedDataSaysWhere(t *testing.T) {
 }
 
 // Large data is loaded only on request, and raw data can be downloaded.
+//
+//holt:long
 func TestLargeAndRawData(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -133,6 +139,8 @@ func TestLargeAndRawData(t *testing.T) {
 }
 
 // The Stat and Watches tabs describe a znode.
+//
+//holt:long
 func TestStatAndWatchersOfAZnode(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -159,6 +167,8 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 }
 
 // A znode that is deleted while it is shown keeps its last value and can be recreated.
+//
+//holt:long
 func TestAZnodeIsDeletedUnderThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

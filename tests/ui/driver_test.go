@@ -74,6 +74,7 @@ func TestFaultsOfAPageFailItsTest(t *testing.T) {
 	}
 }
 
+//holt:long
 func TestExpectedFaultsDoNot(t *testing.T) {
 	t.Parallel()
 	l := &listener{TB: t}
@@ -90,6 +91,7 @@ func TestExpectedFaultsDoNot(t *testing.T) {
 	}
 }
 
+//holt:long
 func TestInputHelpers(t *testing.T) {
 	t.Parallel()
 	p := chromium.Open(t, show(t, `
@@ -140,6 +142,7 @@ func TestAxeFindsWhatIsWrong(t *testing.T) {
 	}
 }
 
+//holt:long
 func TestPersonsShareNothingAndTabsDo(t *testing.T) {
 	t.Parallel()
 	url := show(t, "")
@@ -153,6 +156,7 @@ func TestPersonsShareNothingAndTabsDo(t *testing.T) {
 	}
 }
 
+//holt:long
 func TestSchemeSizeAndScripts(t *testing.T) {
 	t.Parallel()
 	body := `<noscript>No script here</noscript><script nonce="a">document.querySelector("h1").textContent = "Script"</script>`

@@ -41,6 +41,8 @@ func TestDataIsEdited(t *testing.T) {
 }
 
 // Unsaved changes are not discarded without confirmation.
+//
+//holt:long
 func TestUnsavedChangesAreGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -98,6 +100,8 @@ func TestTwoPeopleEditTheSame(t *testing.T) {
 }
 
 // When both change the same line, the server rejects the second save and the conflict is resolved line by line.
+//
+//holt:long
 func TestAConflictIsDecided(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -137,6 +141,8 @@ func TestAConflictIsDecided(t *testing.T) {
 }
 
 // A znode that is deleted during editing can be recreated with the edited text.
+//
+//holt:long
 func TestDeletedWhileEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -157,6 +163,8 @@ func TestDeletedWhileEdited(t *testing.T) {
 }
 
 // A znode is recreated with its TTL, and text typed during the request is kept.
+//
+//holt:long
 func TestMadeAgainAsItWas(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -186,6 +194,8 @@ func TestMadeAgainAsItWas(t *testing.T) {
 }
 
 // The editor preserves line endings, a byte order mark and invisible characters.
+//
+//holt:long
 func TestBytesStayAsTheyAre(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -69,6 +69,8 @@ func TestAnEditorForCode(t *testing.T) {
 }
 
 // If the code editor cannot be loaded, a plain text area is used.
+//
+//holt:long
 func TestTheEditorIsNotLoaded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

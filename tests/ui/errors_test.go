@@ -32,6 +32,8 @@ func endRetries(p *Page, every int) {
 }
 
 // A UI that cannot start shows an error instead of a blank page.
+//
+//holt:long
 func TestThePageIsNeverBlank(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -61,6 +63,8 @@ func TestThePageIsNeverBlank(t *testing.T) {
 }
 
 // An error in one view is shown as a message, and the other views keep working.
+//
+//holt:long
 func TestProblemsAreSentences(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -91,6 +95,8 @@ func TestProblemsAreSentences(t *testing.T) {
 }
 
 // A write that fails with a transient error is retried and applied once.
+//
+//holt:long
 func TestAWriteWithoutALeaderIsSentAgain(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, harness.Env{}).Start()

@@ -82,6 +82,8 @@ func TestRestoreADeletedSubtree(t *testing.T) {
 }
 
 // The History tab shows diffs, and a revert does not overwrite a change that was made after its preview.
+//
+//holt:long
 func TestRevertAValue(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -123,6 +125,7 @@ func TestRevertAValue(t *testing.T) {
 	p.See("it has been erased from the history")
 }
 
+//holt:long
 func TestTheHistoryIsOff(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_HISTORY_BYTES": "0"})

@@ -24,6 +24,8 @@ func openPlain(t *testing.T, m *harness.Member, place string, o Options) *Page {
 }
 
 // Copying works without HTTPS. If the other members reject the UI's origin, it links to them instead of failing over.
+//
+//holt:long
 func TestThePageByAnotherName(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		const data = "{\"a\":1,\r\n\t\"b\":2.50}"

@@ -5,6 +5,8 @@ import (
 )
 
 // When the focused button disappears, the focus moves to the content that replaces it.
+//
+//holt:long
 func TestTheFocusAfterActing(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -30,6 +32,8 @@ func TestTheFocusAfterActing(t *testing.T) {
 }
 
 // Going to a path and marking a row also work with the mouse.
+//
+//holt:long
 func TestAllByMouse(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -55,6 +59,8 @@ func TestAllByMouse(t *testing.T) {
 }
 
 // Toasts do not cover the curl commands.
+//
+//holt:long
 func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -73,6 +79,8 @@ func TestMessagesLeaveTheCurlLineFree(t *testing.T) {
 }
 
 // An export that is imported from inside its own subtree goes to its original path, not below itself.
+//
+//holt:long
 func TestAnImportFromWithin(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -84,6 +92,8 @@ func TestAnImportFromWithin(t *testing.T) {
 }
 
 // The status is conveyed by a shape and a word, not only by a colour.
+//
+//holt:long
 func TestTheStateLightHasAShape(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -106,6 +116,8 @@ func TestTheStateLightHasAShape(t *testing.T) {
 }
 
 // The length of the status text does not move the content below it, so clicks do not miss their targets.
+//
+//holt:long
 func TestTheStateMovesNothing(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -137,6 +149,8 @@ func TestTheStateMovesNothing(t *testing.T) {
 }
 
 // A phone shows one pane. On an empty tree, that is the tour.
+//
+//holt:long
 func TestTheFirstStepsOnAPhone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -150,6 +164,8 @@ func TestTheFirstStepsOnAPhone(t *testing.T) {
 }
 
 // An ephemeral can be created for another program's session by its ID, which the UI does not keep.
+//
+//holt:long
 func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -45,6 +45,8 @@ func TestChangesOfOthersAreSeen(t *testing.T) {
 }
 
 // While paused, the view does not change and events are counted. Resuming applies them in order.
+//
+//holt:long
 func TestTheLiveViewIsPaused(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -67,6 +69,8 @@ func TestTheLiveViewIsPaused(t *testing.T) {
 }
 
 // All tabs of a browser share one stream, and closing one tab does not affect the others.
+//
+//holt:long
 func TestTabsShareOneStream(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -141,6 +145,8 @@ func anotherMemberTakesOver(t *testing.T, o Options) {
 }
 
 // When its only member stays down, the UI shows since when, and that writes fail.
+//
+//holt:long
 func TestTheMemberIsGone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -160,6 +166,8 @@ func TestTheMemberIsGone(t *testing.T) {
 }
 
 // If the server's event history does not go back far enough, the UI reads everything again.
+//
+//holt:long
 func TestMoreHappenedThanIsRemembered(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -204,6 +212,8 @@ func count(t *testing.T, m *harness.Member, path string, n int) {
 }
 
 // The UI keeps up with hundreds of changes per second and ends in the right state.
+//
+//holt:long
 func TestManyChanges(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -230,6 +240,8 @@ func TestManyChanges(t *testing.T) {
 }
 
 // When a different cluster appears at the same address, the UI discards the old state.
+//
+//holt:long
 func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -252,6 +264,8 @@ func TestAnotherClusterAtTheSameAddress(t *testing.T) {
 }
 
 // Leaving or reloading the page with unsaved changes asks for confirmation.
+//
+//holt:long
 func TestAReloadIsGuarded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -271,6 +285,8 @@ func TestAReloadIsGuarded(t *testing.T) {
 }
 
 // The UI's own session holds ephemeral znodes while the page is open, and can be inspected and closed.
+//
+//holt:long
 func TestThePagesOwnSession(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -24,6 +24,8 @@ func held(p *Page) (nodes, listeners, heap float64) {
 }
 
 // The memory of a long-lived page does not grow with navigation, dialogs or other clients' changes.
+//
+//holt:long
 func TestThePageDoesNotGrow(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -62,6 +64,8 @@ func TestThePageDoesNotGrow(t *testing.T) {
 }
 
 // Scrolling through a large directory releases the rows that were passed.
+//
+//holt:long
 func TestScrollingDoesNotFillThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -82,6 +86,8 @@ func TestScrollingDoesNotFillThePage(t *testing.T) {
 }
 
 // gzip data is edited decompressed and saved compressed, and a file can replace the data.
+//
+//holt:long
 func TestPackedDataAndFiles(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -122,6 +128,8 @@ func TestPackedDataAndFiles(t *testing.T) {
 }
 
 // If a subtree is too large for an action, the UI says so and names the alternative.
+//
+//holt:long
 func TestWhatIsTooMuchForThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -16,6 +16,8 @@ import (
 )
 
 // A hung member is not mistaken for an idle one, and the UI fails over.
+//
+//holt:long
 func TestAMemberThatHangs(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -32,6 +34,8 @@ func TestAMemberThatHangs(t *testing.T) {
 }
 
 // Without a quorum, the UI says that it is read-only and still shows earlier writes.
+//
+//holt:long
 func TestAQuorumIsLost(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -52,6 +56,8 @@ func TestAQuorumIsLost(t *testing.T) {
 }
 
 // A large directory is emptied, deleted and recreated while it is expanded and scrolled.
+//
+//holt:long
 func TestALargeDirectoryIsRecreated(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -93,6 +99,8 @@ func TestALargeDirectoryIsRecreated(t *testing.T) {
 
 // With a thousand changes per second in expanded directories, the UI stays responsive and bounded, and ends in the
 // right state.
+//
+//holt:long
 func TestAThousandChangesPerSecond(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -161,6 +169,8 @@ func TestAThousandChangesPerSecond(t *testing.T) {
 }
 
 // When the shared worker dies, no tab keeps claiming to be live, and each continues with its own stream.
+//
+//holt:long
 func TestTheWorkerDies(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -35,6 +35,7 @@ func TestADirectoryShowsItsChildren(t *testing.T) {
 	})
 }
 
+//holt:long
 func TestUncommonActionsAreInAMenu(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)
@@ -61,6 +62,7 @@ func TestUncommonActionsAreInAMenu(t *testing.T) {
 	})
 }
 
+//holt:long
 func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -80,6 +82,7 @@ func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	p.NotSee("Degraded")
 }
 
+//holt:long
 func TestSessionsSeparateHeldLocksFromWaits(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

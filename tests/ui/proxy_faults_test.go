@@ -134,6 +134,8 @@ func packed(text string) string {
 }
 
 // A save whose responses are lost or replaced by a proxy's is retried and applied once.
+//
+//holt:long
 func TestASaveWhoseAnswersAreLost(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -198,6 +200,8 @@ func TestASaveWhoseOutcomeIsUnknown(t *testing.T) {
 }
 
 // If the outcome of a delete is unknown, the undo copy is kept and can be restored.
+//
+//holt:long
 func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -223,6 +227,8 @@ func TestADeleteWhoseOutcomeIsUnknown(t *testing.T) {
 }
 
 // A user who closes a dialog during its request is still shown the result.
+//
+//holt:long
 func TestADialogThatIsClosedTooEarly(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -243,6 +249,8 @@ func TestADialogThatIsClosedTooEarly(t *testing.T) {
 }
 
 // A proxy's response is not mistaken for the server's. web/tests/api.test.js covers other statuses.
+//
+//holt:long
 func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -269,6 +277,8 @@ func TestAProxyAnswersInPlaceOfTheServer(t *testing.T) {
 }
 
 // If a proxy buffers the stream, the UI does not claim to be live.
+//
+//holt:long
 func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -291,6 +301,8 @@ func TestAProxyThatHoldsTheStreamBack(t *testing.T) {
 }
 
 // An ETag identifies one znode. A znode that is recreated with the same path and version is a different one.
+//
+//holt:long
 func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -313,6 +325,8 @@ func TestAZnodeIsMadeAgainWhileItIsEdited(t *testing.T) {
 }
 
 // A failed read is retried periodically, not after every unrelated change.
+//
+//holt:long
 func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -346,6 +360,8 @@ func TestWhatCannotBeReadIsTriedNowAndThen(t *testing.T) {
 }
 
 // A user who cancels a running import is shown its known progress, and that it may be incomplete.
+//
+//holt:long
 func TestAnImportIsLeft(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -55,6 +55,8 @@ func TestAMoveOfWhatChanged(t *testing.T) {
 }
 
 // An undo does not overwrite a new znode at the same path, and the undo copy is kept.
+//
+//holt:long
 func TestAnUndoWhereAnotherIs(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -48,6 +48,7 @@ func TestASearchIsStopped(t *testing.T) {
 	})
 }
 
+//holt:long
 func TestPathsAsPeopleHaveThem(t *testing.T) {
 	eachWay(t, func(t *testing.T, o Options) {
 		m := serve(t, nil)

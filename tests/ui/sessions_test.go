@@ -68,6 +68,8 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 }
 
 // A session ends while it is shown.
+//
+//holt:long
 func TestASessionEndsUnderThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -83,6 +85,8 @@ func TestASessionEndsUnderThePage(t *testing.T) {
 }
 
 // Data that could not be refreshed is not presented as current.
+//
+//holt:long
 func TestSessionsOfAMemberThatIsGone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

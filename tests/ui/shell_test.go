@@ -11,6 +11,8 @@ import (
 const maxDownload = 140 << 10
 
 // The shell shows the member, the banner, the navigation and the keyboard help.
+//
+//holt:long
 func TestTheShell(t *testing.T) {
 	t.Parallel()
 	m := serve(t, harness.Env{"HOLT_UI_BANNER": "orange:Staging, Europe"})
@@ -44,6 +46,8 @@ func TestTheShell(t *testing.T) {
 }
 
 // The colour scheme follows the system until the user chooses one, and the choice is remembered.
+//
+//holt:long
 func TestTheColoursCanBeChosen(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -61,6 +65,8 @@ func TestTheColoursCanBeChosen(t *testing.T) {
 }
 
 // The initial download is small and comes only from the member.
+//
+//holt:long
 func TestWhatIsDownloaded(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -87,6 +93,7 @@ func TestWhatIsDownloaded(t *testing.T) {
 	t.Logf("%d bytes in %d files", total, len(files))
 }
 
+//holt:long
 func TestWithoutScripts(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -95,6 +95,8 @@ func TestTheTreeByKeyboard(t *testing.T) {
 }
 
 // The URL contains the expanded directories and the selected znode, so every view has a link.
+//
+//holt:long
 func TestAViewOfTheTreeIsALink(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -121,6 +123,8 @@ func TestAViewOfTheTreeIsALink(t *testing.T) {
 }
 
 // Badges describe a znode in words, not only by colour.
+//
+//holt:long
 func TestBadgesSayWhatAZnodeIs(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -141,6 +145,7 @@ func TestBadgesSayWhatAZnodeIs(t *testing.T) {
 	p.Find("treeitem", "candidate-0000000000")
 }
 
+//holt:long
 func TestTheTreeIsSorted(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -177,6 +182,8 @@ func TestTheTreeIsSorted(t *testing.T) {
 }
 
 // Ctrl+K goes to any path and completes names.
+//
+//holt:long
 func TestAPathIsTyped(t *testing.T) {
 	t.Parallel()
 	m := full(t, nil)
@@ -226,6 +233,8 @@ func TestAPathIsTyped(t *testing.T) {
 }
 
 // An empty tree shows the tour. A step is complete when its event arrives, regardless of the client that caused it.
+//
+//holt:long
 func TestTheFirstRun(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -249,6 +258,8 @@ func TestTheFirstRun(t *testing.T) {
 }
 
 // A directory of 100,000 children is as usable as one of ten.
+//
+//holt:long
 func TestALargeDirectory(t *testing.T) {
 	t.Parallel()
 	const n = 100_000
@@ -318,6 +329,8 @@ func firstView(t *testing.T, large, small string) *Page {
 }
 
 // A change to one znode updates only its own row.
+//
+//holt:long
 func TestAChangeTouchesItsRowAlone(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -116,6 +116,8 @@ func short40(s string) string {
 }
 
 // Any data is shown as text within limits, and the UI stays responsive.
+//
+//holt:long
 func TestHostileData(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -166,6 +168,8 @@ func TestHostileData(t *testing.T) {
 }
 
 // A line of 1 MiB is shown in parts and can be edited.
+//
+//holt:long
 func TestALongLine(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)
@@ -200,6 +204,8 @@ func TestRawBytesAreNoPage(t *testing.T) {
 }
 
 // Tens of thousands of events take little memory in the page.
+//
+//holt:long
 func TestAFloodDoesNotFillThePage(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

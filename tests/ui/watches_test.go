@@ -49,6 +49,8 @@ func TestWatchesAreSeen(t *testing.T) {
 }
 
 // Streams, such as that of holt watch, are listed while they are open.
+//
+//holt:long
 func TestOpenStreamsAreListed(t *testing.T) {
 	t.Parallel()
 	m := serve(t, nil)

@@ -199,6 +199,7 @@ func grow(t testing.TB, c *zk.Conn) (restricted string) {
 	return "/app/empty"
 }
 
+//holt:slow
 func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
 	server := ensemble.Start(t)
 	c := server.Client()
@@ -302,6 +303,8 @@ func TestACLsOfAFolderAndOfALiveServer(t *testing.T) {
 }
 
 // Snapshots of a server that is being written to are fuzzy: only with the log are they one state.
+//
+//holt:slow
 func TestAFuzzySnapshotAndItsLogGiveTheStateAtTheEnd(t *testing.T) {
 	server := ensemble.Start(t, "zookeeper.snapCount=300", "zookeeper.snapshot.compression.method=gz")
 	c := server.Client()
@@ -400,6 +403,7 @@ func empty(c *zk.Conn, dir string) error {
 	return c.Delete(dir, -1)
 }
 
+//holt:slow
 func TestALiveTreeThatChangesIsSaidToBeNoOneState(t *testing.T) {
 	server := ensemble.Start(t)
 	c := server.Client()
