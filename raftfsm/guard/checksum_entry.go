@@ -106,6 +106,8 @@ func verifyEntry(e *raft.Log, maybeOlder bool, check func(*raft.Log) error) erro
 type checksummedStore interface {
 	// HasChecksums reports whether an entry without valid checksums is certainly damaged.
 	HasChecksums() bool
+	// isUpgraded reports whether the cluster has reached version 9, so that no member runs an older program.
+	isUpgraded() bool
 	// damagedEntry returns the error for a stored entry that is damaged.
 	damagedEntry(index uint64, cause error) error
 }
@@ -151,10 +153,15 @@ func (l *Logs) verifyOutgoing(req *raft.AppendEntriesRequest) error {
 }
 
 // verifyIncoming verifies the entries of an append before they are stored. The leader may run an older program, which
-// sends entries unverified.
+// sends entries unverified. Once that is impossible, the data of commands is not read again: the leader has just verified it,
+// and doing so would add 1 % to the cost of a large write.
 func (l *Logs) verifyIncoming(req *raft.AppendEntriesRequest) error {
+	check := l.disk.check
+	if store := l.disk.checksummed; store != nil && store.isUpgraded() {
+		check = nil
+	}
 	for _, e := range req.Entries {
-		if err := verifyEntry(e, true, l.disk.check); err != nil {
+		if err := verifyEntry(e, true, check); err != nil {
 			return fmt.Errorf("log entry %d from member %q is damaged and was refused; stop that member and run 'holt check' on its data directory: %w",
 				e.Index, req.ID, err)
 		}

@@ -20,6 +20,8 @@ const (
 // RefuseOlderPrograms.
 func (s *Store) HasChecksums() bool { return s.hasChecksums.Load() }
 
+func (s *Store) isUpgraded() bool { return s.upgraded.Load() }
+
 func (s *Store) damagedEntry(index uint64, cause error) error {
 	return refuse(ReasonDamaged, s.db.path, cause, "log entry %d is damaged", index)
 }
@@ -197,10 +199,12 @@ func (s *Store) RefuseOlderPrograms() error {
 	if !s.HasChecksums() {
 		return errors.New("the data directory does not have checksums yet")
 	}
-	if s.Identity.upgraded {
+	if s.isUpgraded() {
 		return nil
 	}
 	id := s.Identity
 	id.upgraded = true
-	return s.replaceIdentity(id)
+	err := s.replaceIdentity(id)
+	s.upgraded.Store(err == nil)
+	return err
 }

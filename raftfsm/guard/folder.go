@@ -47,6 +47,7 @@ type Store struct {
 	files files
 
 	hasChecksums atomic.Bool // see HasChecksums
+	upgraded     atomic.Bool // Identity.upgraded, for concurrent readers
 }
 
 // assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.
@@ -56,6 +57,7 @@ func assembleStore(names files, dir string, db *Bolt, id Identity) (*Store, erro
 	if s.Log, err = openJournal(dir, id.Store, db, s.reportFailure); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
+	s.upgraded.Store(id.upgraded)
 	s.hasChecksums.Store(id.upgraded || s.Checksummed())
 	if err := s.verifyChecksumsPresent(); err != nil {
 		return nil, errors.Join(err, s.Close())
