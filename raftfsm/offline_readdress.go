@@ -32,7 +32,7 @@ func Readdress(dir string, moved []Member) (all []Readdressed, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, store.Close()) }()
-	if _, err := openSnapshots(store, slog.New(slog.DiscardHandler)); err != nil { // This completes their checksums.
+	if _, err := openSnapshots(store, dir, slog.New(slog.DiscardHandler)); err != nil { // This completes their checksums.
 		return nil, err
 	}
 	logs, err := offlineLog(store)

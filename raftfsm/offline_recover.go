@@ -102,7 +102,7 @@ func (r *Recovery) Close() error { return r.store.Close() }
 func (r *Recovery) open() error {
 	quiet := slog.New(slog.DiscardHandler) // discards the library's progress messages
 	var err error
-	if r.snaps, err = openSnapshots(r.store, quiet); err != nil {
+	if r.snaps, err = openSnapshots(r.store, r.cfg.Dir, quiet); err != nil {
 		return err
 	}
 	logs, err := offlineLog(r.store)
@@ -252,6 +252,9 @@ func (r *Recovery) writeState() error {
 }
 
 func (r *Recovery) dropLog() error {
+	if err := r.store.RequireSnapshot(r.index); err != nil {
+		return err
+	}
 	for {
 		first, err := r.store.FirstIndex()
 		if err != nil || first == 0 {

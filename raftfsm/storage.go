@@ -178,7 +178,7 @@ func (f *Folder) open(cfg FolderConfig) (err error) {
 	for _, path := range reaped {
 		cfg.Logger.Info("removed a snapshot that a crash left unfinished", "file", path)
 	}
-	files, err := openSnapshots(f.store, cfg.Logger)
+	files, err := openSnapshots(f.store, f.Dir, cfg.Logger)
 	if err != nil {
 		return err
 	}

@@ -109,22 +109,17 @@ func (n *Node) upgradeStorage() {
 	}
 }
 
-// openSnapshots opens the snapshots of a data directory, and checks that no entry is missing from the middle of the log after
-// the newest.
-func openSnapshots(store *guard.Store, logger *slog.Logger) (*guard.SnapFiles, error) {
+// openSnapshots opens the snapshots of the data directory dir, and checks that the newest covers what the log lacks.
+func openSnapshots(store *guard.Store, dir string, logger *slog.Logger) (*guard.SnapFiles, error) {
 	snaps, err := store.Snapshots(snapshotsKept, raftLogger(logger))
 	if err != nil {
 		return nil, err
 	}
-	list, err := snaps.List()
+	newest, err := newestIndex(nil, dir) // If that snapshot cannot be read, restoreNewest explains why.
 	if err != nil {
 		return nil, err
 	}
-	var covered uint64
-	if len(list) > 0 {
-		covered = list[0].Index
-	}
-	return snaps, store.CheckGaps(covered)
+	return snaps, store.CheckNewestSnapshot(newest)
 }
 
 // offlineLog returns the log of a stopped member. It verifies the entries that it reads and adds checksums to those that it
@@ -151,7 +146,7 @@ func verifyFolder(store *guard.Store, dir string) error {
 			return err
 		}
 	}
-	snaps, err := openSnapshots(store, slog.New(slog.DiscardHandler))
+	snaps, err := openSnapshots(store, dir, slog.New(slog.DiscardHandler))
 	if err != nil {
 		return err
 	}

@@ -155,7 +155,7 @@ func describeDirectory(t *testing.T, dir string) (string, error) {
 // start of each page, where the counts and offsets are.
 func bitsToFlip(data []byte, random *rand.Rand) (bits []int) {
 	const window, sample, smallFile = 16, 60, 2048
-	const pageBytes, pageStart = 4096, 256
+	const pageBytes, pageStart = 4096, 128
 	long := os.Getenv("HOLT_TEST_LONG") != ""
 	for at := range data {
 		around := data[max(0, at-window):min(len(data), at+window)]
@@ -241,6 +241,29 @@ func TestAFlippedBitInTheNameOfASnapshotIsRefused(t *testing.T) {
 			must(t, os.Rename(filepath.Join(snapshots, n.name), filepath.Join(snapshots, string(damaged))))
 			expectRefusedOrIntact(t, dir, string(damaged), string(damaged), "a refusal")
 			must(t, os.Rename(filepath.Join(snapshots, string(damaged)), filepath.Join(snapshots, n.name)))
+		}
+	}
+}
+
+// Without a log, nothing else shows that the member ever had a state.
+func TestALostSnapshotThatReplacedTheLogIsRefused(t *testing.T) {
+	for name, replaceLog := range map[string]func(dir string){
+		"recovered": func(dir string) { recovered(t, dir) },
+		"received": func(dir string) {
+			f, err := open(t, FolderConfig{Dir: dir})
+			must(t, err)
+			_, trans := raft.NewInmemTransport("c:7")
+			sink, err := f.Snaps.Create(1, 100, oldTerm, raft.Configuration{}, 1, trans)
+			must(t, err)
+			must(t, errors.Join(sink.Close(), f.Close()))
+		},
+	} {
+		dir, _ := left(t, past{entries: 5})
+		replaceLog(dir)
+		snapshots := filepath.Join(dir, guard.SnapshotDir)
+		must(t, os.Rename(snapshots, filepath.Join(dir, "snapshotr")))
+		if _, err := open(t, FolderConfig{Dir: dir}); err == nil || !strings.Contains(err.Error(), snapshots) {
+			t.Errorf("%s: OpenFolder() = %v, want an error that names %s", name, err, snapshots)
 		}
 	}
 }

@@ -102,10 +102,12 @@ func verifyEntry(e *raft.Log, maybeOlder bool, check func(*raft.Log) error) erro
 	return check(e)
 }
 
-// checksummedStore is implemented by a Raw store that knows whether all of its entries have checksums, such as Store.
+// checksummedStore is implemented by a Raw store that can tell damage from the work of older programs, such as Store.
 type checksummedStore interface {
 	// HasChecksums reports whether an entry without valid checksums is certainly damaged.
 	HasChecksums() bool
+	// RequireSnapshot records that a snapshot is about to replace the log.
+	RequireSnapshot(index uint64) error
 	// isUpgraded reports whether the cluster has reached version 9, so that no member runs an older program.
 	isUpgraded() bool
 	// damagedEntry returns the error for a stored entry that is damaged.

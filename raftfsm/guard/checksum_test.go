@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -124,6 +125,33 @@ func TestAddChecksumsResumesAfterAnInterruption(t *testing.T) {
 		_, err := s.ReadJSON(filepath.Join(dir, "list.json"))
 		return errors.Join(err, s.VerifyLog(nil))
 	}))
+}
+
+// fullNames is a disk that has no space for a new name while full is set.
+type fullNames struct {
+	osFiles
+	full bool
+}
+
+func (f *fullNames) Rename(from, to string) error {
+	if f.full {
+		return &os.PathError{Op: "write", Path: from, Err: syscall.ENOSPC}
+	}
+	return os.Rename(from, to)
+}
+
+func TestAFullDiskOnlyDelaysTheChecksums(t *testing.T) {
+	dir, disk := livedIn(t), &fullNames{full: true}
+	must(t, os.WriteFile(filepath.Join(dir, "list.json"), []byte("[]\n"), 0o600))
+	store, err := openStore(disk, dir, here)
+	must(t, err)
+	defer store.Close()
+	if err := store.AddChecksums(nil, "list.json"); !errors.Is(err, ErrNoSpace) || store.HasChecksums() {
+		t.Fatalf("AddChecksums() = %v, want %v", err, ErrNoSpace)
+	}
+	must(t, guardStores(t, Config{Raw: store}).StoreLogs(entries(201, 210, 1)))
+	disk.full = false
+	must(t, errors.Join(store.AddChecksums(nil, "list.json"), store.RefuseOlderPrograms(), store.VerifyLog(nil)))
 }
 
 // After the upgrade, nothing is taken for the work of an older program, even if the journal's marks suggest it.

@@ -43,8 +43,8 @@ func (s *Store) verifyChecksumsPresent() error {
 // AddChecksums adds checksums to everything that an older program has written in the directory, in a form that such a
 // program ignores. jsonFiles names the caller's files, which need not exist. check validates the contents of an entry.
 //
-// Each record is replaced atomically, and completion is recorded last, so AddChecksums may be interrupted at any point. It
-// may run while the store is in use. If it returns ErrNoSpace, the store remains usable.
+// Each record is replaced atomically, and completion is recorded last, so AddChecksums may be interrupted at any point. The
+// first call must precede any other use of the store. If it returns ErrNoSpace, it may be repeated while the store is in use.
 func (s *Store) AddChecksums(check func(*raft.Log) error, jsonFiles ...string) error {
 	if s.HasChecksums() {
 		return nil
@@ -62,8 +62,12 @@ var ErrNoSpace = errors.New("the disk is too full to add checksums to the data d
 
 func (s *Store) addChecksums(check func(*raft.Log) error, jsonFiles []string) error {
 	// The whole log is verified first, because an entry's term may only turn out to be wrong when its successor is read.
-	if err := s.VerifyLog(check); err != nil {
-		return err
+	// A later attempt skips this, because it would compare entries from before and after a concurrent truncation.
+	if !s.logVerified {
+		if err := s.VerifyLog(check); err != nil {
+			return err
+		}
+		s.logVerified = true
 	}
 	for next, more := uint64(0), true; more; {
 		err := s.Rewrite(func(log raft.LogStore) (err error) {
@@ -139,7 +143,7 @@ func (s *Store) readVerified(log raft.LogStore, index uint64, check func(*raft.L
 }
 
 // VerifyLog reads the whole log and returns a *StoreError if an entry is damaged. check validates the contents of an entry.
-// Gaps are left to CheckGaps.
+// Gaps are left to CheckNewestSnapshot.
 //
 // Nothing covers the term of an entry without checksums, so it is compared with its neighbors and with the current term.
 func (s *Store) VerifyLog(check func(*raft.Log) error) error {
@@ -180,15 +184,6 @@ func (s *Store) verifyCurrentTerm(lastEntry *raft.Log) error {
 	}
 	if term < needed {
 		return refuse(ReasonDamaged, s.db.path, nil, "the current term is %d, but the last log entry or the vote has term %d", term, needed)
-	}
-	return nil
-}
-
-// CheckGaps returns a *StoreError if entries are missing from the middle of the log that the snapshot ending at index does
-// not cover.
-func (s *Store) CheckGaps(index uint64) error {
-	if gap := s.db.gap; gap.last > index {
-		return refuse(ReasonDamaged, s.db.path, nil, "the log has a gap from entry %d to entry %d", gap.first, gap.last)
 	}
 	return nil
 }

@@ -13,7 +13,8 @@
 //
 //	CheckInChild                 reads all of raft.db in a child process, because damage can crash the reader
 //	OpenStore → Store            verifies that the identity file, raft.db and the journal belong together
-//	NewStores → Logs, Stable     Logs: snapshot boundary (#697) → cache → disk (errors, stalls, checks) → raw store
+//	Store.AddChecksums           covers what an older program has written; RefuseOlderPrograms follows at cluster version 9
+//	NewStores → Logs, Stable     Logs: checksums, snapshot boundary (#697) → cache → disk (errors, stalls, checks) → raw store
 //	                             Stable: atomic vote record (#661) → disk → raw store
 //	ReapTmp, NewSnaps → Snaps    reports each durable snapshot to Logs
 //	NewTransport → Transport     serializes heartbeats (#695), withholds appends during a disk stall (#503), injects RPCs

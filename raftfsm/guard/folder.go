@@ -48,6 +48,7 @@ type Store struct {
 
 	hasChecksums atomic.Bool // see HasChecksums
 	upgraded     atomic.Bool // Identity.upgraded, for concurrent readers
+	logVerified  bool        // AddChecksums has verified the log
 }
 
 // assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.

@@ -45,6 +45,11 @@ func (l *Logs) Boundary(index, term uint64) error {
 	if err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return fmt.Errorf("compare log with snapshot at %d: %w", index, err)
 	}
+	if store := l.disk.checksummed; store != nil {
+		if err := l.disk.write("record the snapshot", func() error { return store.RequireSnapshot(index) }); err != nil {
+			return err
+		}
+	}
 	if err := l.dropThrough(index); err != nil {
 		return fmt.Errorf("drop log up to snapshot at %d: %w", index, err)
 	}
