@@ -1,12 +1,8 @@
 package member
 
 import (
-	"fmt"
 	"reflect"
-	"strings"
 	"time"
-
-	"github.com/kelseyhightower/envconfig"
 
 	"holt/cmd/holt/setting"
 	"holt/raftfsm"
@@ -20,77 +16,80 @@ const DefaultDataDir = "./holt-data"
 
 // Config holds the settings of holt serve. Each has a flag and an environment variable of the same name. Load applies
 // the defaults, so that an empty variable counts as unset, like an absent flag.
+//
+// The envconfig tags hold whole names, because with a prefix envconfig would also read the unprefixed variables, such
+// as NAME and URL. There are no default tags, because kong would apply them to the flags as well.
 type Config struct {
-	Name          string `reads:"name" help:"Name of this member. It is stored in the data directory and cannot be changed. [host name]" placeholder:"NAME"`
-	HTTPAddr      string `name:"http-addr" help:"Address to listen on for clients. :PORT listens on all interfaces. [127.0.0.1:7070]" placeholder:"HOST:PORT"`
-	URL           string `name:"url" help:"URL at which clients and other members reach this member. [from the cluster list, otherwise from the listen address]" placeholder:"URL"`
-	RaftAddr      string `help:"Address to listen on for other members. [127.0.0.1:7071]" placeholder:"HOST:PORT"`
-	RaftAdvertise string `help:"Address at which other members reach this member. A host name is resolved for each connection. [from the cluster list, otherwise the listen address]" placeholder:"HOST:PORT"`
-	DataDir       string `reads:"path" help:"Directory for the log, the snapshots and the member's identity. [./holt-data]" placeholder:"DIR" completes:"file"`
-	Cluster       string `reads:"list" help:"Initial members of the cluster. Use the same list on each member. Applies only to the first start. [this member only]" placeholder:"NAME=RAFT_ADDR=URL,…"`
+	Name          string `envconfig:"HOLT_NAME" reads:"name" help:"Name of this member. It is stored in the data directory and cannot be changed. [host name]" placeholder:"NAME"`
+	HTTPAddr      string `envconfig:"HOLT_HTTP_ADDR" name:"http-addr" help:"Address to listen on for clients. :PORT listens on all interfaces. [127.0.0.1:7070]" placeholder:"HOST:PORT"`
+	URL           string `envconfig:"HOLT_URL" name:"url" help:"URL at which clients and other members reach this member. [from the cluster list, otherwise from the listen address]" placeholder:"URL"`
+	RaftAddr      string `envconfig:"HOLT_RAFT_ADDR" help:"Address to listen on for other members. [127.0.0.1:7071]" placeholder:"HOST:PORT"`
+	RaftAdvertise string `envconfig:"HOLT_RAFT_ADVERTISE" help:"Address at which other members reach this member. A host name is resolved for each connection. [from the cluster list, otherwise the listen address]" placeholder:"HOST:PORT"`
+	DataDir       string `envconfig:"HOLT_DATA_DIR" reads:"path" help:"Directory for the log, the snapshots and the member's identity. [./holt-data]" placeholder:"DIR" completes:"file"`
+	Cluster       string `envconfig:"HOLT_CLUSTER" reads:"list" help:"Initial members of the cluster. Use the same list on each member. Applies only to the first start. [this member only]" placeholder:"NAME=RAFT_ADDR=URL,…"`
 
-	Join  []string `help:"URLs of members of an existing cluster to join. Without it, a new cluster is bootstrapped. Applies only to the first start." placeholder:"URL"`
-	Voter bool     `help:"Whether a joining member becomes a voter once it has caught up. If false, it stays an observer, which serves reads and streams and forwards writes. [true]"`
+	Join  []string `envconfig:"HOLT_JOIN" help:"URLs of members of an existing cluster to join. Without it, a new cluster is bootstrapped. Applies only to the first start." placeholder:"URL"`
+	Voter bool     `envconfig:"HOLT_VOTER" help:"Whether a joining member becomes a voter once it has caught up. If false, it stays an observer, which serves reads and streams and forwards writes. [true]"`
 
-	PeerSecret     secret `reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
-	PeerSecretFile string `reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
+	PeerSecret     secret `envconfig:"HOLT_PEER_SECRET" reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
+	PeerSecretFile string `envconfig:"HOLT_PEER_SECRET_FILE" reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
 
-	TLSCert     string `reads:"path" name:"tls-cert" help:"PEM certificate for serving clients over HTTPS. The certificate, key and CA are reloaded when their files change." placeholder:"FILE" completes:"file"`
-	TLSKey      string `reads:"path" name:"tls-key" help:"Private key for HOLT_TLS_CERT." placeholder:"FILE" completes:"file"`
-	TLSClientCA string `reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs." placeholder:"FILE" completes:"file"`
-	TLSOptional bool   `name:"tls-optional" help:"Also accept plaintext HTTP on the same port. Use it while clients migrate to HTTPS."`
+	TLSCert     string `envconfig:"HOLT_TLS_CERT" reads:"path" name:"tls-cert" help:"PEM certificate for serving clients over HTTPS. The certificate, key and CA are reloaded when their files change." placeholder:"FILE" completes:"file"`
+	TLSKey      string `envconfig:"HOLT_TLS_KEY" reads:"path" name:"tls-key" help:"Private key for HOLT_TLS_CERT." placeholder:"FILE" completes:"file"`
+	TLSClientCA string `envconfig:"HOLT_TLS_CLIENT_CA" reads:"path" name:"tls-client-ca" help:"CA that signs client certificates. A certificate's subject identifies the client in ACLs." placeholder:"FILE" completes:"file"`
+	TLSOptional bool   `envconfig:"HOLT_TLS_OPTIONAL" name:"tls-optional" help:"Also accept plaintext HTTP on the same port. Use it while clients migrate to HTTPS."`
 
-	PeerTLSCert     string `reads:"path" name:"peer-tls-cert" help:"PEM certificate that identifies this member to the others. Setting it enables TLS between members." placeholder:"FILE" completes:"file"`
-	PeerTLSKey      string `reads:"path" name:"peer-tls-key" help:"Private key for HOLT_PEER_TLS_CERT." placeholder:"FILE" completes:"file"`
-	PeerTLSCA       string `reads:"path" name:"peer-tls-ca" help:"CA that signs the certificates of all members." placeholder:"FILE" completes:"file"`
-	PeerTLSOptional bool   `name:"peer-tls-optional" help:"Also allow plaintext connections with members that have no certificate. Use it while a cluster migrates to TLS."`
+	PeerTLSCert     string `envconfig:"HOLT_PEER_TLS_CERT" reads:"path" name:"peer-tls-cert" help:"PEM certificate that identifies this member to the others. Setting it enables TLS between members." placeholder:"FILE" completes:"file"`
+	PeerTLSKey      string `envconfig:"HOLT_PEER_TLS_KEY" reads:"path" name:"peer-tls-key" help:"Private key for HOLT_PEER_TLS_CERT." placeholder:"FILE" completes:"file"`
+	PeerTLSCA       string `envconfig:"HOLT_PEER_TLS_CA" reads:"path" name:"peer-tls-ca" help:"CA that signs the certificates of all members." placeholder:"FILE" completes:"file"`
+	PeerTLSOptional bool   `envconfig:"HOLT_PEER_TLS_OPTIONAL" name:"peer-tls-optional" help:"Also allow plaintext connections with members that have no certificate. Use it while a cluster migrates to TLS."`
 
-	CA string `reads:"path" name:"ca" help:"CA for verifying the HTTPS URLs of other members, in addition to the system CAs and HOLT_PEER_TLS_CA." placeholder:"FILE" completes:"file"`
+	CA string `envconfig:"HOLT_CA" reads:"path" name:"ca" help:"CA for verifying the HTTPS URLs of other members, in addition to the system CAs and HOLT_PEER_TLS_CA." placeholder:"FILE" completes:"file"`
 
-	ZooKeeperAddr      string   `name:"zookeeper-addr" help:"Address to listen on for clients of ZooKeeper's protocol, such as 127.0.0.1:2181. [disabled]" placeholder:"HOST:PORT"`
-	ZooKeeperWords     []string `name:"zookeeper-words" help:"Four-letter words that the ZooKeeper port answers without a login. * allows all. [ruok, isro, srvr, mntr, conf and envi; only ruok and isro with HOLT_REQUIRE_LOGIN]" placeholder:"WORD"`
-	ZooKeeperPlaintext bool     `name:"zookeeper-plaintext" help:"Also accept clients without TLS on the ZooKeeper port when HOLT_TLS_CERT is set."`
+	ZooKeeperAddr      string   `envconfig:"HOLT_ZOOKEEPER_ADDR" name:"zookeeper-addr" help:"Address to listen on for clients of ZooKeeper's protocol, such as 127.0.0.1:2181. [disabled]" placeholder:"HOST:PORT"`
+	ZooKeeperWords     []string `envconfig:"HOLT_ZOOKEEPER_WORDS" name:"zookeeper-words" help:"Four-letter words that the ZooKeeper port answers without a login. * allows all. [ruok, isro, srvr, mntr, conf and envi; only ruok and isro with HOLT_REQUIRE_LOGIN]" placeholder:"WORD"`
+	ZooKeeperPlaintext bool     `envconfig:"HOLT_ZOOKEEPER_PLAINTEXT" name:"zookeeper-plaintext" help:"Also accept clients without TLS on the ZooKeeper port when HOLT_TLS_CERT is set."`
 
-	Super string `help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
+	Super string `envconfig:"HOLT_SUPER" help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
-	UsersFile    string `reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
-	RequireLogin bool   `help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
+	UsersFile    string `envconfig:"HOLT_USERS_FILE" reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
+	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
 
-	MaxDataBytes        int           `help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
-	MaxRequests         int           `help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
-	MaxBytesInFlight    int64         `help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
-	AllowedHosts        []string      `help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
-	RequirePrecondition precondition  `help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
-	MaxStreams          int           `help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
-	SessionTimeoutMin   time.Duration `help:"Minimum session timeout. A shorter requested timeout is raised to this value. [2s]" placeholder:"DURATION"`
-	SessionTimeoutMax   time.Duration `help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
-	WriteWait           time.Duration `help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
+	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
+	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
+	MaxBytesInFlight    int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
+	AllowedHosts        []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
+	RequirePrecondition precondition  `envconfig:"HOLT_REQUIRE_PRECONDITION" help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
+	MaxStreams          int           `envconfig:"HOLT_MAX_STREAMS" help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
+	SessionTimeoutMin   time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MIN" help:"Minimum session timeout. A shorter requested timeout is raised to this value. [2s]" placeholder:"DURATION"`
+	SessionTimeoutMax   time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MAX" help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
+	WriteWait           time.Duration `envconfig:"HOLT_WRITE_WAIT" help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
-	QuotaBytes   setting.Size `help:"Maximum size of the state, such as 512MiB. Writes that would exceed it are rejected. The smallest value of any member applies. [up to a quarter of the memory]" placeholder:"SIZE"`
-	HistoryBytes setting.Size `help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [32MiB, or an eighth of the quota if that is less]" placeholder:"SIZE"`
+	QuotaBytes   setting.Size `envconfig:"HOLT_QUOTA_BYTES" help:"Maximum size of the state, such as 512MiB. Writes that would exceed it are rejected. The smallest value of any member applies. [up to a quarter of the memory]" placeholder:"SIZE"`
+	HistoryBytes setting.Size `envconfig:"HOLT_HISTORY_BYTES" help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [32MiB, or an eighth of the quota if that is less]" placeholder:"SIZE"`
 
-	Heartbeat     time.Duration `help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
-	SnapshotBytes int64         `help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
-	DiskReserve   uint64        `help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
-	DigestEvery   time.Duration `help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
-	Upgrade       string        `help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with 'holt cluster upgrade'. [auto]" placeholder:"MODE"`
+	Heartbeat     time.Duration `envconfig:"HOLT_HEARTBEAT" help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
+	SnapshotBytes int64         `envconfig:"HOLT_SNAPSHOT_BYTES" help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
+	DiskReserve   uint64        `envconfig:"HOLT_DISK_RESERVE" help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
+	DigestEvery   time.Duration `envconfig:"HOLT_DIGEST_EVERY" help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
+	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with 'holt cluster upgrade'. [auto]" placeholder:"MODE"`
 
-	BackupDir   string        `reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
-	BackupEvery time.Duration `help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
-	BackupKeep  int           `help:"Number of scheduled backups to keep. [24]" placeholder:"N"`
+	BackupDir   string        `envconfig:"HOLT_BACKUP_DIR" reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
+	BackupEvery time.Duration `envconfig:"HOLT_BACKUP_EVERY" help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
+	BackupKeep  int           `envconfig:"HOLT_BACKUP_KEEP" help:"Number of scheduled backups to keep. [24]" placeholder:"N"`
 
-	UIBanner   string `reads:"line" name:"ui-banner" help:"Banner at the top of the web UI, as text or colour:text. The colours are red (the default), orange, green, blue, purple and grey." placeholder:"TEXT"`
-	UIReadOnly bool   `name:"ui-read-only" help:"Make the web UI read-only. The API still accepts writes."`
+	UIBanner   string `envconfig:"HOLT_UI_BANNER" reads:"line" name:"ui-banner" help:"Banner at the top of the web UI, as text or colour:text. The colours are red (the default), orange, green, blue, purple and grey." placeholder:"TEXT"`
+	UIReadOnly bool   `envconfig:"HOLT_UI_READ_ONLY" name:"ui-read-only" help:"Make the web UI read-only. The API still accepts writes."`
 
-	LogLevel  string `help:"Log level: debug, info, warn or error. At debug, every request is logged. [info]" placeholder:"LEVEL"`
-	LogFormat string `help:"Log format: text or json. [text]" placeholder:"FORMAT"`
+	LogLevel  string `envconfig:"HOLT_LOG_LEVEL" help:"Log level: debug, info, warn or error. At debug, every request is logged. [info]" placeholder:"LEVEL"`
+	LogFormat string `envconfig:"HOLT_LOG_FORMAT" help:"Log format: text or json. [text]" placeholder:"FORMAT"`
 
-	PprofAddr string `help:"Address that serves Go profiles at /debug/pprof/. It must be a loopback address, because profiles can reveal data. [disabled]" placeholder:"HOST:PORT"`
-	AccessLog bool   `help:"Log one line for each request, at level info."`
-	AuditLog  string `reads:"path" help:"File to which a JSON line is appended for each write, denial, failed login and administrative action. - means standard output. [disabled]" placeholder:"FILE" completes:"file"`
+	PprofAddr string `envconfig:"HOLT_PPROF_ADDR" help:"Address that serves Go profiles at /debug/pprof/. It must be a loopback address, because profiles can reveal data. [disabled]" placeholder:"HOST:PORT"`
+	AccessLog bool   `envconfig:"HOLT_ACCESS_LOG" help:"Log one line for each request, at level info."`
+	AuditLog  string `envconfig:"HOLT_AUDIT_LOG" reads:"path" help:"File to which a JSON line is appended for each write, denial, failed login and administrative action. - means standard output. [disabled]" placeholder:"FILE" completes:"file"`
 
-	CORSOrigins    []string `name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
-	TrustedProxies []string `help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access and audit logs, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
+	CORSOrigins    []string `envconfig:"HOLT_CORS_ORIGINS" name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
+	TrustedProxies []string `envconfig:"HOLT_TRUSTED_PROXIES" help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access and audit logs, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
 }
 
 func defaults() Config {
@@ -104,60 +103,24 @@ func defaults() Config {
 }
 
 // Load merges the given flags, the environment and the defaults, in that order of precedence, and validates the result.
+// It may rewrite the variables of Config while it runs, so no other goroutine may use them until it returns.
 func Load(flags Config, given func(flag string) bool) (Config, error) {
 	cfg := defaults()
-	texts, err := settingTexts()
-	if err != nil {
+	if err := cfg.readEnvironment(given); err != nil {
 		return Config{}, configError{err}
 	}
-	into, from := reflect.ValueOf(&cfg).Elem(), reflect.ValueOf(flags)
-	for i, text := range texts {
-		f := into.Type().Field(i)
-		switch {
-		case given(setting.Flag(f)): // an explicit zero or false also overrides the environment
-			into.Field(i).Set(from.Field(i))
-		case strings.TrimSpace(text) != "": // empty means unset, because Compose passes unset variables as ""
-			value := reflect.New(f.Type).Elem()
-			if err := setting.Read(text, f.Tag.Get("reads"), value); err != nil {
-				return Config{}, configError{fmt.Errorf("%s %w", setting.Variable(f), err)}
-			}
-			into.Field(i).Set(value)
+	into := reflect.ValueOf(&cfg).Elem()
+	for f, value := range reflect.ValueOf(flags).Fields() {
+		if given(setting.Flag(f)) { // An explicit zero or false also overrides the default.
+			into.FieldByIndex(f.Index).Set(value)
 		}
 	}
-	if cfg, err = cfg.withSecret(); err == nil {
+	cfg, err := cfg.withSecret()
+	if err == nil {
 		err = cfg.check()
 	}
 	if err != nil {
 		return Config{}, configError{err}
 	}
 	return cfg, nil
-}
-
-// settingText is the raw text of an environment variable. setting.Read parses it.
-type settingText string
-
-// Decode implements envconfig.Decoder.
-func (t *settingText) Decode(text string) error {
-	*t = settingText(text)
-	return nil
-}
-
-// settingTexts returns the environment variable of each Config field, in field order, or "" if it is unset.
-func settingTexts() ([]string, error) {
-	config := reflect.TypeFor[Config]()
-	fields := make([]reflect.StructField, config.NumField())
-	for i := range fields {
-		f := config.Field(i)
-		tag := reflect.StructTag(fmt.Sprintf("envconfig:%q", setting.Variable(f)))
-		fields[i] = reflect.StructField{Name: f.Name, Type: reflect.TypeFor[settingText](), Tag: tag}
-	}
-	found := reflect.New(reflect.StructOf(fields))
-	if err := envconfig.Process("", found.Interface()); err != nil {
-		return nil, err
-	}
-	texts := make([]string, len(fields))
-	for i := range texts {
-		texts[i] = found.Elem().Field(i).String()
-	}
-	return texts, nil
 }

@@ -25,48 +25,79 @@ const (
 // ByteOrderMark is the prefix that some editors add to UTF-8 files.
 const ByteOrderMark = "\uFEFF"
 
+// setter is implemented by the types that parse their own values.
+type setter interface{ Set(text string) error }
+
 // Read parses text and stores the value in field. reads is the field's "reads" tag.
 func Read(text, reads string, field reflect.Value) error {
-	if reads == readsPath || reads == readsSecret {
-		field.SetString(text)
-		return nil
-	}
 	if field.Kind() == reflect.Slice {
-		for _, item := range List(text) {
-			item, err := clean(item, reads)
-			if err != nil {
-				return err
-			}
+		items, err := cleanList(text, reads)
+		for _, item := range items {
 			field.Set(reflect.Append(field, reflect.ValueOf(item)))
 		}
-		return nil
+		return err
 	}
-	text, err := clean(text, reads)
+	text, err := Normalize(text, reads, field.Type())
 	if err != nil {
 		return err
 	}
+	if err := parse(text, field); err != nil {
+		return Explain(err, field.Type())
+	}
+	return nil
+}
+
+// Normalize rewrites the text of a value of type t so that the parsers of the standard library, which envconfig uses,
+// give it the documented meaning: " 010" becomes "10", "yes" becomes "true", and "a, b," becomes "a,b". It rejects
+// control characters and misplaced quotes, but does not check that the result can be parsed.
+func Normalize(text, reads string, t reflect.Type) (string, error) {
+	if reads == readsPath || reads == readsSecret {
+		return text, nil
+	}
+	if t.Kind() == reflect.Slice {
+		items, err := cleanList(text, reads)
+		return strings.Join(items, ","), err
+	}
+	text, err := clean(text, reads)
+	if err != nil {
+		return "", err
+	}
+	value := reflect.New(t)
+	switch value.Interface().(type) {
+	case setter, *time.Duration:
+		return text, nil
+	case *bool:
+		return boolean(text), nil
+	}
+	if value.Elem().CanInt() || value.Elem().CanUint() {
+		return decimal(text), nil
+	}
+	return text, nil
+}
+
+// parse stores normalized text in field.
+func parse(text string, field reflect.Value) (err error) {
 	switch v := field.Addr().Interface().(type) {
-	case interface{ Set(text string) error }:
+	case setter:
 		return v.Set(text)
 	case *time.Duration:
-		if *v, err = time.ParseDuration(text); err != nil {
-			return errors.New("is not a duration such as 500ms or 10s")
-		}
-		return nil
+		*v, err = time.ParseDuration(text)
+		return err
 	case *bool:
-		return readBool(text, v)
+		*v, err = strconv.ParseBool(text)
+		return err
 	}
 	switch {
 	case field.CanInt():
-		n, err := strconv.ParseInt(decimal(text), 0, field.Type().Bits())
+		n, err := strconv.ParseInt(text, 0, field.Type().Bits())
 		if err != nil {
-			return errNotANumber
+			return err
 		}
 		field.SetInt(n)
 	case field.CanUint():
-		n, err := strconv.ParseUint(decimal(text), 0, field.Type().Bits())
+		n, err := strconv.ParseUint(text, 0, field.Type().Bits())
 		if err != nil {
-			return errNotANumber
+			return err
 		}
 		field.SetUint(n)
 	default:
@@ -75,7 +106,18 @@ func Read(text, reads string, field reflect.Value) error {
 	return nil
 }
 
-var errNotANumber = errors.New("is not a whole number in range")
+// Explain replaces the error from parsing a value of type t with one that says what is expected and omits the value.
+func Explain(err error, t reflect.Type) error {
+	switch reflect.New(t).Interface().(type) {
+	case setter:
+		return err
+	case *time.Duration:
+		return errors.New("is not a duration such as 500ms or 10s")
+	case *bool:
+		return errors.New("is not true or false")
+	}
+	return errors.New("is not a whole number in range")
+}
 
 // Word cleans up a single-word value, such as an address.
 func Word(text string) (string, error) { return clean(text, "") }
@@ -124,6 +166,18 @@ func List(text string) (items []string) {
 	return items
 }
 
+// cleanList splits a list and cleans each item.
+func cleanList(text, reads string) ([]string, error) {
+	items := List(text)
+	for i := range items {
+		var err error
+		if items[i], err = clean(items[i], reads); err != nil {
+			return nil, err
+		}
+	}
+	return items, nil
+}
+
 // decimal strips leading zeros, so that 010 is ten rather than an octal eight. A prefix such as 0x is kept.
 func decimal(s string) string {
 	sign := ""
@@ -136,16 +190,13 @@ func decimal(s string) string {
 	return sign + s
 }
 
-func readBool(text string, v *bool) (err error) {
+// boolean translates yes and no, which strconv.ParseBool does not accept.
+func boolean(text string) string {
 	switch strings.ToLower(text) {
 	case "yes":
-		*v = true
+		return "true"
 	case "no":
-		*v = false
-	default:
-		if *v, err = strconv.ParseBool(text); err != nil {
-			return errors.New("is not true or false")
-		}
+		return "false"
 	}
-	return nil
+	return text
 }
