@@ -177,6 +177,9 @@ func invalidACL(err error) *problem { return newProblem(wire.InvalidACL, err.Err
 
 // getWhoAmI handles GET /v1/whoami.
 func (a *API) getWhoAmI(req *request) error {
+	if err := req.requireAlive(); err != nil {
+		return err
+	}
 	access, err := req.accessParameter()
 	if err != nil {
 		return err

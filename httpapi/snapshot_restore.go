@@ -50,6 +50,9 @@ func (a *API) putSnapshot(req *request) error {
 	if req.r.ContentLength > MaxRestoreBytes {
 		return hangUp(tooLargeProblem("a backup to restore can have at most "+strconv.Itoa(MaxRestoreBytes)+" bytes", MaxRestoreBytes, req.r.ContentLength))
 	}
+	if err := req.requireAlive(); err != nil {
+		return err
+	}
 	if err := req.countAsStream(); err != nil {
 		return err
 	}
@@ -69,10 +72,7 @@ func (a *API) putSnapshot(req *request) error {
 	if err != nil {
 		return err
 	}
-	if err := a.service.CheckRestoredAccess(s); err != nil {
-		return err
-	}
-	if err := a.service.CheckRestoredData(s); err != nil {
+	if err := a.service.CheckRestore(req.r.Context(), &req.caller, s); err != nil {
 		return err
 	}
 	return req.restore(s, replace, withAccess)

@@ -78,18 +78,3 @@ func (limit DataLimit) Check(path znode.Path, data string) error {
 		Detail: "the data of " + path.String() + " has more than " + strconv.Itoa(int(limit)) + " bytes",
 	}
 }
-
-// CheckRestoredData returns an error with the code TooLarge if restoring a backup would exceed Settings.MaxDataBytes.
-func (s *Service) CheckRestoredData(backup *znode.State) error {
-	if s.settings.MaxDataBytes == znode.MaxDataBytes {
-		return nil // No state holds more.
-	}
-	for n := range backup.Tree.Within(znode.Root, "") {
-		if err := s.DataLimit().Check(n.Path(), n.Data()); err != nil && n.Owner() == 0 { // Ephemeral znodes are not restored.
-			e := ErrorOf(err)
-			e.Detail += ", so nothing was changed; raise HOLT_MAX_DATA_BYTES to restore this backup"
-			return e
-		}
-	}
-	return nil
-}
