@@ -262,7 +262,7 @@ linters:
           allow: [$gostd, holt/tests/peers, golang.org/x/net/http2/hpack, golang.org/x/sys/unix]
         black-box: # these tests reach real processes only over HTTP; they may use znode's types to describe results
           list-mode: strict
-          files: ["**/tests/**/*.go", "**/tests/*.go", "!**/tests/peers/**"]
+          files: ["**/tests/**/*.go", "**/tests/*.go", "!**/tests/peers/**", "!**/tests/conformance/**"]
           allow:
             - $gostd
             - holt/httpapi/client

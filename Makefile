@@ -36,7 +36,7 @@ build:
 	go build -o holt ./cmd/holt
 
 check:
-	@$(ALIKE) $(ROOMY) ./tests/check $(PACKAGES) ./tests/smoke
+	@$(ALIKE) $(ROOMY) ./tests/check $(PACKAGES) ./tests/smoke ./tests/conformance
 
 # CPU-bound targets run in parallel with those that mostly wait. Each prints its output when it finishes.
 test:
