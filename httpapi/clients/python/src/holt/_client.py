@@ -1,0 +1,134 @@
+"""The entry point of the package."""
+
+import math
+import os
+import ssl
+import threading
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from ._cluster import Cluster
+from ._credentials import Credentials
+from ._errors import Closed
+from ._http import Endpoint
+from ._lease import Lease
+from ._lifetime import Closing, Lifetime
+from ._live import Leader, Live, group_members, leaders, parsed_values
+from ._lock import Lock
+from ._registration import Registration
+from ._session import Session
+from ._watch import Watch
+from ._znodes import Data, Znodes, to_bytes
+
+T = TypeVar("T")
+
+
+class Client(Znodes, Closing):
+    """A client of one cluster. It connects when it is first used.
+
+    Args:
+        endpoints: The URLs of all members, as a list or separated by commas. The default is the variable
+            HOLT_ENDPOINTS, or else http://127.0.0.1:7070.
+        user, password: A login.
+        token: A token, instead of a login.
+        token_file: A file whose first line is a token. It is read again when a member rejects the token.
+        tls: The CAs to trust and the client certificate. The default trusts the system's CAs.
+        timeout: The time limit of a call, including its retries.
+        session_timeout: How long the locks and registrations of a dead process outlive it.
+        name: A label for this client's sessions, which operators see.
+    """
+
+    def __init__(
+        self,
+        endpoints: str | Sequence[str] | None = None,
+        *,
+        user: str | None = None,
+        password: str | None = None,
+        token: str | None = None,
+        token_file: str | os.PathLike[str] | None = None,
+        tls: ssl.SSLContext | None = None,
+        timeout: float = 15,
+        session_timeout: float = 30,
+        name: str | None = None,
+    ) -> None:
+        if endpoints is None:
+            endpoints = os.environ.get("HOLT_ENDPOINTS") or "127.0.0.1:7070"
+        urls = endpoints.split(",") if isinstance(endpoints, str) else endpoints
+        members = [Endpoint(url.strip(), tls) for url in urls if url.strip()]
+        if not members:
+            raise ValueError("at least one endpoint is required")
+        if not (0 < timeout < math.inf and 0 < session_timeout < math.inf):
+            raise ValueError("timeout and session_timeout must be positive numbers of seconds")
+        super().__init__(Cluster(members, Credentials(user, password, token, token_file), timeout), Lifetime())
+        self._session_timeout, self._name = session_timeout, name
+        self._mutex = threading.Lock()  # Guards _leases.
+        self._leases: list[Lease] = []
+        self._background = Lifetime()  # Ends before the sessions do, so that no registration opens a new one.
+
+    def session(self, timeout: float | None = None) -> Session:
+        """Opens a session. The server adjusts the timeout to its limits."""
+        self._background.check()
+        lease = Lease(self._cluster, self._lifetime, self._session_timeout if timeout is None else timeout, self._name)
+        with self._mutex:
+            self._leases = [other for other in self._leases if not other.ended.is_set()] + [lease]
+        if self._background.reason():
+            lease.close()
+        self._background.check()
+        return Session(lease)
+
+    def lock(
+        self,
+        path: str,
+        data: Data = b"",
+        *,
+        timeout: float | None = None,
+        shared: bool = False,
+        limit: int | None = None,
+        acl: str | Sequence[str] = (),
+    ) -> Lock:
+        """Waits for a lock, in a session of its own. Waiters are served in order, and keep their place in a failover.
+
+        It raises LockTimeout if the lock is still busy after `timeout`, which may be 0. A `shared` lock admits other
+        shared holders, and `limit` makes it a semaphore. Other clients can read `data`.
+        """
+        lease = self.session()._lease
+        return Lock(lease, path, data, timeout=timeout, shared=shared, limit=limit, acl=acl, owns_lease=True)
+
+    def elect(self, path: str, data: Data, *, timeout: float | None = None, acl: str | Sequence[str] = ()) -> Lock:
+        """Waits until this client is the leader. It leads while it holds the returned lock. Observers see `data`."""
+        return self.lock(path, data, timeout=timeout, acl=acl)
+
+    def leader(self, path: str) -> Live[Leader | None]:
+        """Follows the leader of an election."""
+        return Live(self._background, lambda lifetime: leaders(self._cluster, lifetime, path))
+
+    def register(self, path: str, data: Data = b"", *, acl: str | Sequence[str] = ()) -> Registration:
+        """Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there."""
+        return Registration(self.session, self._background, path, to_bytes(data), acl)
+
+    def members(self, path: str) -> Live[dict[str, bytes]]:
+        """Follows the names and data of a znode's children, such as registrations. The znode need not exist."""
+        return Live(self._background, lambda lifetime: group_members(self._cluster, lifetime, path))
+
+    def live(self, path: str, parse: Callable[[bytes], T]) -> Live[T]:
+        """Follows the parsed data of an existing znode. The value stays if the znode is deleted or `parse` raises."""
+        return Live(self._background, lambda lifetime: parsed_values(self._cluster, lifetime, path, parse))
+
+    def watch(self, path: str, *, recursive: bool = False, initial: bool = False, since: int | None = None) -> Watch:
+        """Watches a znode, which need not exist. It reports every change after this call, or after the zxid `since`.
+
+        With `initial`, the first event is a reset, and every reset contains the watched znodes.
+        """
+        return Watch(self._cluster, self._background, path, recursive=recursive, initial=initial, since=since)
+
+    def close(self) -> None:
+        """Closes the client's sessions, locks, registrations, watches and connections."""
+        closed = Closed("the client is closed")
+        self._background.end(closed)
+        with self._mutex:
+            leases, self._leases = self._leases, []
+        for lease in leases:
+            lease.close()
+        self._lifetime.end(closed)
+        for endpoint in self._cluster.endpoints:
+            endpoint.close()

@@ -1,0 +1,295 @@
+"""Failover: sends a request to one member after another until its outcome is known."""
+
+import contextlib
+import http.client
+import itertools
+import json
+import math
+import re
+import secrets
+import ssl
+import threading
+import time
+import urllib.parse
+from dataclasses import dataclass, field
+from typing import Any
+
+from ._credentials import Credentials
+from ._errors import BadArguments, HoltError, OutcomeUnknown, Unavailable, rejection
+from ._http import NETWORK_ERRORS, Connection, Endpoint, Monitor
+from ._lifetime import Lifetime, Stopwatch, backoff, log
+
+MAX_RESPONSE = 64 << 20
+MAX_WRITE_RETRIES = 300.0
+"""How long a write may be retried. It is half of the time for which the servers store its outcome."""
+PATIENCE = 2.0
+"""How long a member may be silent before it gets a health check, and how long that check may take."""
+
+# These rejections come from the replicated state, which would have replayed the outcome of an earlier attempt.
+_SETTLING_CODES = {
+    "no_node",
+    "node_exists",
+    "not_empty",
+    "no_children_for_ephemerals",
+    "bad_version",
+    "too_large",
+    "session_expired",
+    "idempotency_mismatch",
+}
+
+
+@dataclass
+class Request:
+    method: str
+    route: str
+    path: str | None = None
+    query: dict[str, Any] = field(default_factory=dict)
+    headers: dict[str, str] = field(default_factory=dict)
+    body: bytes = b""
+    write: bool = False  # Only the idempotency key makes a repeat harmless.
+    key: str | None = None
+    lifetime: Lifetime = field(default_factory=Lifetime)  # Cancels the request, except a write that has been sent.
+    timeout: float | None = None  # Includes all retries. None selects the client's timeout.
+    renewal_timeout: float | None = None  # Marks a keepalive, and limits each of its attempts.
+    patience: float = PATIENCE
+    wait: float | None = None  # How long members may hold the request, in addition to the timeout.
+    stream: bool = False
+
+
+@dataclass
+class Response:
+    json: Any
+    sent: Stopwatch
+    replayed: bool
+    endpoint: Endpoint
+    connection: Connection  # The caller of a stream must close it.
+    stream: http.client.HTTPResponse
+
+
+@dataclass
+class _Failure(Exception):
+    """An attempt that did not succeed."""
+
+    error: HoltError
+    elsewhere: bool = True  # Another member may succeed.
+    later: bool = True  # The same member may succeed after a pause.
+    maybe_applied: bool = False
+    settles: bool = False  # The error also proves that no earlier attempt was applied.
+    retry_after: float = 0
+
+
+def check_path(path: str) -> str:
+    if not path.startswith("/") or {".", ".."} & set(path.split("/")):
+        raise BadArguments(f"invalid path {path!r}: it must begin with / and must not contain . or .. as a name")
+    return path
+
+
+class Cluster:
+    def __init__(self, endpoints: list[Endpoint], credentials: Credentials, timeout: float) -> None:
+        self.timeout = timeout
+        self.endpoints = endpoints
+        self._credentials = credentials
+        self._preferred = endpoints[0]
+        self._mutex = threading.Lock()  # Guards _zxid.
+        self._zxid = 0
+
+    def saw(self, zxid: int, restored: bool = False) -> None:
+        """Makes later reads at least as recent as zxid. After a restore, the old value may never be reached again."""
+        with self._mutex:
+            self._zxid = zxid if restored else max(self._zxid, zxid)
+
+    def avoid(self, endpoint: Endpoint) -> None:
+        """Makes later requests start at another member."""
+        if self._preferred is endpoint:
+            self._preferred = self._starting_at(endpoint)[1 % len(self.endpoints)]
+
+    def _starting_at(self, endpoint: Endpoint) -> list[Endpoint]:
+        first = self.endpoints.index(endpoint)
+        return self.endpoints[first:] + self.endpoints[:first]
+
+    def call(self, request: Request) -> Response:
+        """Sends a request until it succeeds, is rejected, or runs out of time."""
+        limit = (request.wait or 0) + (self.timeout if request.timeout is None else request.timeout)
+        if request.write:
+            limit = min(limit, MAX_WRITE_RETRIES)
+            request.key = secrets.token_urlsafe() if request.key is None else request.key
+            if not re.fullmatch(r"[!#-~]{1,128}", request.key):
+                raise BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters")
+        began, slowest = Stopwatch(), 0.0
+        error: HoltError = Unavailable("no time was left for the request")
+        unknown: HoltError | None = None
+        for rounds in itertools.count():
+            pauses = []
+            for endpoint in self._starting_at(self._preferred):
+                if not unknown:  # An unknown outcome is worth learning even after the session has ended.
+                    request.lifetime.check()
+                # A write that is cut short would only turn a definite failure into an unknown outcome.
+                if limit - began.elapsed() <= (slowest if request.write and not unknown else 0):
+                    raise _outcome(request, error, unknown)
+                attempt = Stopwatch()
+                try:
+                    response = self._attempt_with_login(request, endpoint, began, limit)
+                except _Failure as caught:
+                    failure = caught
+                else:
+                    self._preferred = endpoint
+                    return response
+                error, slowest = failure.error, max(slowest, attempt.elapsed())
+                if request.write and failure.maybe_applied:
+                    unknown = error
+                if not failure.elsewhere:
+                    raise _outcome(request, error, None if failure.settles else unknown)
+                log.debug("trying another member: %s", error)
+                self.avoid(endpoint)
+                if failure.later:
+                    pauses.append(failure.retry_after)
+            pause = max(backoff(rounds), min(pauses, default=math.inf))
+            if pauses and request.renewal_timeout:
+                pause = min(pause, request.renewal_timeout / 4)  # Retry-After can exceed the rest of the lease.
+            if began.elapsed() + pause >= limit:
+                break
+            (Lifetime() if unknown else request.lifetime).sleep(pause)
+        raise _outcome(request, error, unknown)
+
+    def _attempt_with_login(self, request: Request, endpoint: Endpoint, began: Stopwatch, limit: float) -> Response:
+        login = self._credentials.header
+        try:
+            return self._attempt(request, endpoint, began, limit)
+        except _Failure as failure:
+            if failure.maybe_applied or self._credentials.header == login:
+                raise
+        return self._attempt(request, endpoint, began, limit)
+
+    def _attempt(self, request: Request, endpoint: Endpoint, began: Stopwatch, limit: float) -> Response:
+        # A write waits longer than the 10 s for which a member waits for a leader, given the default timeout.
+        allowed = request.renewal_timeout or self.timeout * (0.75 if request.write else 0.5)
+        query = {name: "true" if value is True else value for name, value in request.query.items() if value}
+        if request.wait and (wait := request.wait - began.elapsed()) > 0:
+            query["wait"], allowed = f"{math.ceil(wait * 1000)}ms", allowed + wait
+        allowed = min(allowed, limit - began.elapsed())
+        target = request.route + ("" if request.path is None else urllib.parse.quote(check_path(request.path)))
+        if query:
+            target += "?" + urllib.parse.urlencode(query, doseq=True)
+
+        sent = Stopwatch()
+        try:
+            connection = endpoint.connect(allowed)
+        except NETWORK_ERRORS as cause:
+            error = _caused(Unavailable(f"cannot connect to {endpoint.url}: {cause}"), cause)
+            raise _Failure(error, later=not isinstance(cause, ssl.SSLCertVerificationError)) from None
+        lifetime = Lifetime() if request.write else request.lifetime
+        patience = math.inf if request.renewal_timeout else min(request.patience, self.timeout / 6)
+        connection.monitor = self.monitor(endpoint, lifetime, patience, allowed - sent.elapsed())
+        try:
+            raw = connection.request(request.method, target, self._headers(request), request.body)
+            streaming = request.stream and raw.status == 200 and "Holt-Zxid" in raw.headers
+            body = b"" if streaming else raw.read(MAX_RESPONSE)
+        except BaseException as cause:
+            connection.close()
+            if isinstance(cause, HoltError) or not isinstance(cause, NETWORK_ERRORS):
+                raise
+            error = _caused(Unavailable(f"no response from {endpoint.url}: {cause}"), cause)
+            raise _Failure(error, maybe_applied=True) from None
+        if not streaming:
+            endpoint.recycle(connection, raw)
+        replayed = raw.headers["Idempotent-Replayed"] == "true"
+        return Response(self._decode(request, endpoint, raw, body), sent, replayed, endpoint, connection, raw)
+
+    def _headers(self, request: Request) -> dict[str, str]:
+        headers = dict(request.headers)
+        if self._zxid and not request.renewal_timeout and "Last-Event-ID" not in headers:
+            headers["Holt-Zxid"] = str(self._zxid)
+        if request.key:
+            headers["Idempotency-Key"] = request.key
+        if self._credentials.header:
+            headers["Authorization"] = self._credentials.header
+        return headers
+
+    def _decode(self, request: Request, endpoint: Endpoint, raw: http.client.HTTPResponse, body: bytes) -> Any:
+        """Returns the JSON of a successful response, and raises _Failure for any other."""
+        status, zxid = raw.status, raw.headers.get("Holt-Zxid", "")
+        document: dict[str, Any] = {}
+        if zxid.isdecimal():  # Every response of a member has this header, but a proxy's own response does not.
+            endpoint.heard_at = time.monotonic()
+            self.saw(int(zxid))
+            self._credentials.observe(status)
+            with contextlib.suppress(ValueError, TypeError):
+                document = dict(json.loads(body))
+            if status // 100 == 2 and (document or status == 204 or request.stream):
+                return document
+        if "code" not in document:
+            message = f"{endpoint.url} responded with status {status}, but not with a complete response from holt"
+            if status >= 500 or status // 100 == 2 or status == 429 or zxid:
+                raise _Failure(Unavailable(message), maybe_applied=True)
+            raise _Failure(HoltError(message), later=False)
+
+        message = f"{document.get('detail')} ({document['code']})"
+        waiting = request.stream or request.wait is not None
+        rotating = status == 401 and waiting and self._credentials.may_be_rotating()
+        if rotating or status == 429 or (status >= 500 and status not in (501, 507)):
+            retry_after = raw.headers.get("Retry-After", "")
+            raise _Failure(
+                Unavailable(f"{endpoint.url}: {message}", document),
+                maybe_applied=status >= 500 and status != 503,
+                retry_after=int(retry_after) if retry_after.isdecimal() else 0,
+            )
+        settles = document["code"] in _SETTLING_CODES or "Idempotent-Replayed" in raw.headers
+        raise _Failure(rejection(message, document), elsewhere=status == 421, later=False, settles=settles)
+
+    def monitor(self, endpoint: Endpoint, lifetime: Lifetime, patience: float, limit: float = math.inf) -> Monitor:
+        """Returns a monitor that ends a wait after `limit` seconds, or when the member should be left.
+
+        A member that is frozen or cut off is as silent as one that has nothing to report, so it gets health checks.
+        """
+        began = checked = time.monotonic()
+
+        def check(silence: float) -> None:
+            nonlocal checked
+            lifetime.check()
+            now = time.monotonic()
+            if now - began >= limit:
+                raise TimeoutError(f"timed out after {limit:.1f} s")
+            if min(silence, now - checked, now - endpoint.ready_at) < patience:
+                return
+            ready = self._probe(endpoint, lifetime, min(patience, limit - (now - began)))
+            if ready is None and endpoint.heard_at < now:  # A member that serves other requests is only busy.
+                raise ConnectionError("the member does not respond to health checks")
+            # During an election no member is ready, and moving would gain nothing.
+            for other in self._starting_at(endpoint)[1:] if ready is False else []:
+                if self._probe(other, lifetime, patience):
+                    self._preferred = other
+                    raise ConnectionError("the member is not ready, but another member is")
+            checked = time.monotonic()
+
+        return check
+
+    def _probe(self, endpoint: Endpoint, lifetime: Lifetime, timeout: float) -> bool | None:
+        """Reports whether a member is ready, or returns None if it does not respond in time."""
+        try:
+            with contextlib.ExitStack() as cleanup:
+                connection = endpoint.connect(timeout)
+                cleanup.callback(connection.close)
+                connection.monitor = self.monitor(endpoint, lifetime, math.inf, timeout)
+                response = connection.request("GET", "/readyz", {}, b"")
+                response.read(MAX_RESPONSE)
+                cleanup.pop_all()
+        except NETWORK_ERRORS:
+            return None
+        endpoint.recycle(connection, response)
+        if response.status < 500:  # A proxy may not forward this route.
+            endpoint.ready_at = time.monotonic()
+        return response.status < 500
+
+
+def _caused(error: HoltError, cause: BaseException) -> HoltError:
+    error.__cause__ = cause
+    return error
+
+
+def _outcome(request: Request, error: HoltError, unknown: HoltError | None) -> HoltError:
+    """Returns the error of a call. An attempt that may have been applied outweighs any later failure."""
+    if not unknown:
+        return error
+    outcome = OutcomeUnknown(f"the write may or may not have been applied: {unknown}")
+    outcome.key = request.key
+    return _caused(outcome, error)

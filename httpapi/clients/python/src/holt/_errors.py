@@ -1,0 +1,109 @@
+"""The exceptions of the package."""
+
+from typing import Any
+
+
+class HoltError(Exception):
+    """A call failed. A write was not applied, unless this is OutcomeUnknown or SessionExpired with `applied` set."""
+
+    code = "unexpected_response"
+    """The error code of the HTTP API. A newer server may send codes that have no exception of their own."""
+
+    def __init__(self, message: str, problem: dict[str, Any] | None = None) -> None:
+        super().__init__(message)
+        self.problem = problem or {}
+        """The server's error response, with fields such as `path`, `current_version` and `failed`. It may be empty."""
+        self.code = self.problem.get("code", self.code)
+
+
+class BadArguments(HoltError, ValueError):
+    """A path or another argument is invalid."""
+
+    code = "bad_arguments"
+
+
+class AuthFailed(HoltError):
+    """The password or the token is wrong, or the cluster requires a login."""
+
+    code = "auth_failed"
+
+
+class NoAuth(HoltError):
+    """An ACL or a policy denies the request."""
+
+    code = "no_auth"
+
+
+class NoNode(HoltError):
+    """The znode, or the parent of a new znode, does not exist."""
+
+    code = "no_node"
+
+
+class NodeExists(HoltError):
+    """The znode already exists."""
+
+    code = "node_exists"
+
+
+class NotEmpty(HoltError):
+    """The znode has children."""
+
+    code = "not_empty"
+
+
+class BadVersion(HoltError):
+    """The znode has changed since the version in `if_match`."""
+
+    code = "bad_version"
+
+
+class SessionExpired(HoltError):
+    """The session has ended, or could not be renewed in time."""
+
+    code = "session_expired"
+
+    @property
+    def applied(self) -> bool:
+        """Whether the write was applied before the session ended. Its ephemeral znodes have been deleted since."""
+        return bool(self.problem.get("done"))
+
+
+class Unavailable(HoltError):
+    """No member could serve the call in time. Nothing was changed, and the call may succeed later."""
+
+    code = "unreachable"
+
+
+class OutcomeUnknown(HoltError):
+    """The write may have been applied, may still be applied, or may never be."""
+
+    code = "outcome_unknown"
+    key: str | None = None
+    """The idempotency key. Repeat the call with `key=` within five minutes to learn the outcome."""
+
+
+class LockTimeout(HoltError, TimeoutError):
+    """The lock was not free within the timeout."""
+
+    code = "locked"
+
+
+class LockLost(HoltError):
+    """The lock is no longer held, and another client may hold it."""
+
+    code = "lock_lost"
+
+
+class Closed(HoltError):
+    """The client, or the object that the call belongs to, has been closed."""
+
+    code = "closed"
+
+
+_REJECTIONS = (BadArguments, AuthFailed, NoAuth, NoNode, NodeExists, NotEmpty, BadVersion, SessionExpired)
+
+
+def rejection(message: str, problem: dict[str, Any]) -> HoltError:
+    """Returns the exception for an error response."""
+    return next((kind for kind in _REJECTIONS if kind.code == problem.get("code")), HoltError)(message, problem)

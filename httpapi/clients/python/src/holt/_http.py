@@ -1,0 +1,137 @@
+"""HTTP/1.1 connections whose waits can be interrupted."""
+
+import contextlib
+import http.client
+import io
+import os
+import socket
+import ssl
+import threading
+import time
+import urllib.parse
+from collections.abc import Callable
+from typing import Any, cast
+
+from ._lifetime import TICK
+
+CONNECT_TIMEOUT = 2.0
+HANDSHAKE_TIMEOUT = 5.0
+MAX_IDLE_CONNECTIONS = 8
+MAX_IDLE_TIME = 60.0
+
+NETWORK_ERRORS = (OSError, http.client.HTTPException)
+
+Monitor = Callable[[float], None]
+"""Receives the seconds for which a connection has been silent, at least once per TICK. It raises to end the wait."""
+
+
+class Connection:
+    """One connection. http.client parses its responses, but could not continue to read after a socket timeout."""
+
+    def __init__(self, sock: socket.socket, host: str) -> None:
+        self._socket, self._host = sock, host
+        self.monitor: Monitor = lambda silence: None
+
+    def request(self, method: str, target: str, headers: dict[str, str], body: bytes) -> http.client.HTTPResponse:
+        headers = {"Host": self._host, "Content-Length": str(len(body)), **headers}
+        head = "".join(f"{name}: {value}\r\n" for name, value in headers.items())
+        unsent = memoryview(f"{method} {target} HTTP/1.1\r\n{head}\r\n".encode() + body)
+        self._socket.settimeout(TICK)
+        with contextlib.suppress(BrokenPipeError):  # The server may have rejected the request without reading it all.
+            while unsent:
+                unsent = unsent[self._when_ready(self._socket.send, unsent) :]
+        response = http.client.HTTPResponse(cast(socket.socket, self), method=method)
+        response.begin()
+        return response
+
+    def makefile(self, mode: str) -> io.BufferedReader:
+        """Returns the file from which HTTPResponse reads."""
+        return io.BufferedReader(_Reader(lambda buffer: self._when_ready(self._socket.recv_into, buffer)))
+
+    def _when_ready(self, transfer: Callable[[Any], int], buffer: Any) -> int:
+        began = time.monotonic()
+        self.monitor(0)
+        while True:
+            try:
+                return transfer(buffer)
+            except TimeoutError as error:
+                if error.errno is not None:  # The kernel has given up on the connection.
+                    raise
+            self.monitor(time.monotonic() - began)
+
+    def is_open(self) -> bool:
+        """Reports whether an idle connection can be reused. A write on a closed one would have an unknown outcome."""
+        try:
+            self._socket.setblocking(False)
+            self._socket.recv(1)
+        except OSError as error:
+            return isinstance(error, BlockingIOError | ssl.SSLWantReadError)
+        return False
+
+    def close(self) -> None:
+        self._socket.close()
+
+
+class _Reader(io.RawIOBase):
+    def __init__(self, receive: Callable[[Any], int]) -> None:
+        self._receive = receive
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        return self._receive(buffer)
+
+
+class Endpoint:
+    """The address of one member, with its idle connections."""
+
+    def __init__(self, text: str, tls: ssl.SSLContext | None) -> None:
+        url = urllib.parse.urlsplit(text if "://" in text else ("https://" if tls else "http://") + text)
+        if "@" in url.netloc:
+            raise ValueError("an endpoint must not contain a login; pass user and password instead")
+        if url.scheme not in ("http", "https") or not url.hostname or url.path.strip("/") or url.query or url.fragment:
+            raise ValueError(f"invalid endpoint {text!r}: expected a URL such as http://10.0.0.1:7070")
+        if tls and url.scheme == "http":
+            raise ValueError(f"endpoint {text!r} must use https, because tls is given")
+        self.url = f"{url.scheme}://{url.netloc}"
+        self.heard_at = self.ready_at = float("-inf")  # The latest response, and the latest successful health check.
+        self._host = url.netloc
+        self._address = (url.hostname, url.port or (443 if url.scheme == "https" else 80))
+        self._tls = (tls or ssl.create_default_context()) if url.scheme == "https" else None
+        self._mutex = threading.Lock()  # Guards the two fields below.
+        self._idle: list[tuple[Connection, int, float]] = []  # With the process that owns each, and its last use.
+        self._closed = False
+
+    def connect(self, timeout: float) -> Connection:
+        """Returns an idle connection or a new one. If it raises, the member has received no request."""
+        while True:
+            with self._mutex:
+                if not self._idle:
+                    break
+                connection, process, used = self._idle.pop()
+            if process == os.getpid() and time.monotonic() - used < MAX_IDLE_TIME and connection.is_open():
+                return connection
+            connection.close()
+        timeout = max(timeout, 0.001)
+        sock = socket.create_connection(self._address, min(timeout, CONNECT_TIMEOUT))
+        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if self._tls:
+            sock.settimeout(min(timeout, HANDSHAKE_TIMEOUT))
+            sock = self._tls.wrap_socket(sock, server_hostname=self._address[0])
+        return Connection(sock, self._host)
+
+    def recycle(self, connection: Connection, response: http.client.HTTPResponse) -> None:
+        """Keeps a connection for another request if its response has been read completely, and closes it otherwise."""
+        with self._mutex:
+            reusable = response.isclosed() and not response.will_close
+            if reusable and not self._closed and len(self._idle) < MAX_IDLE_CONNECTIONS:
+                self._idle.append((connection, os.getpid(), time.monotonic()))
+                return
+        connection.close()
+
+    def close(self) -> None:
+        with self._mutex:
+            idle, self._idle, self._closed = self._idle, [], True
+        for connection, _, _ in idle:
+            connection.close()

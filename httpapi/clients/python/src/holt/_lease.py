@@ -1,0 +1,100 @@
+"""Opens a session, renews it, and decides when it must be considered lost."""
+
+import contextlib
+import math
+
+from ._cluster import PATIENCE, Cluster, Request, Response
+from ._errors import HoltError, OutcomeUnknown, SessionExpired, Unavailable
+from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn
+
+USABLE_SHARE = 0.95
+"""The share of the timeout that the client relies on. The rest allows for clock drift and late timers."""
+
+
+class Lease(Lifetime):
+    """The lifetime of a session. It ends before the servers can expire the session."""
+
+    def __init__(self, cluster: Cluster, parent: Lifetime, timeout: float, name: str | None) -> None:
+        self.cluster = cluster
+        self._renewal_error: HoltError | None = None
+        began = Stopwatch()
+        while True:
+            try:
+                self._open(parent, timeout, name)
+                break
+            except SessionExpired:  # The response took longer than the session's timeout.
+                if began.elapsed() >= cluster.timeout:
+                    raise
+        super().__init__(parent)
+        spawn("keepalive", self._keep_alive)
+        spawn("lease", self._expire_in_time)
+
+    def _open(self, parent: Lifetime, timeout: float, name: str | None) -> None:
+        query = {"timeout": f"{math.ceil(timeout * 1000)}ms", "name": name}
+        patience = min(PATIENCE, max(timeout / 6, TICK))
+        request = Request("POST", "/v1/sessions", query=query, write=True, lifetime=parent, patience=patience)
+        try:
+            response = self.cluster.call(request)
+        except OutcomeUnknown as error:  # An unused session expires by itself, and its key is as secret as its ID.
+            raise Unavailable(f"cannot open a session: {error.__cause__}") from None
+        self._id: str = response.json["id"]
+        self.owner: str = response.json["owner"]
+        self.timeout: float = response.json["timeout_ms"] / 1000
+        self._renewed = response.sent
+        # A replayed response says nothing about when the session was opened.
+        if response.replayed or self._renewed.elapsed() > self.timeout / 3:
+            self._renewed = self._renew(parent, self.cluster.timeout)
+
+    def _renew(self, lifetime: Lifetime, timeout: float) -> Stopwatch:
+        route = f"/v1/sessions/{self._id}/keepalive"
+        request = Request("POST", route, lifetime=lifetime, timeout=timeout, renewal_timeout=self.timeout / 4)
+        return self.cluster.call(request).sent
+
+    def left(self) -> float:
+        return self.timeout * USABLE_SHARE - self._renewed.elapsed()
+
+    def reason(self) -> HoltError | None:
+        if not self._reason and self.left() <= 0:
+            error = SessionExpired(f"session {self.owner} is lost: no renewal was acknowledged within its timeout")
+            error.__cause__ = self._renewal_error
+            self._lose(error)
+        return super().reason()
+
+    def _lose(self, error: SessionExpired) -> None:
+        if self.end(error):
+            log.warning("%s", error)
+
+    def _expire_in_time(self) -> None:
+        """Ends the lease at its deadline, even while the other thread is stuck in a name lookup."""
+        while not self.reason():
+            self.ended.wait(min(self.left(), TICK))
+
+    def _keep_alive(self) -> None:
+        pause = 0.0
+        while not self.ended.wait(max(pause, self.timeout / 3 - self._renewed.elapsed())):
+            try:
+                sent = self._renew(self, self.left())
+                self.check()  # A late acknowledgement must not hide that the deadline has passed.
+                self._renewed, self._renewal_error, pause = sent, None, 0.0
+            except SessionExpired as error:
+                self._lose(error)
+            except HoltError as error:
+                self._renewal_error, pause = error, self.timeout / 20
+
+    def send(self, request: Request) -> Response:
+        """Sends a request that belongs to the session."""
+        request.headers["Holt-Session"] = self._id
+        request.lifetime, request.patience = self, min(PATIENCE, self.timeout / 6)
+        try:
+            return self.cluster.call(request)
+        except SessionExpired as error:
+            self._lose(SessionExpired(str(error), {**error.problem, "done": False}))
+            raise
+
+    def close(self) -> None:
+        """Ends the session. If no member can be reached, the session expires by itself."""
+        if self.reason() or not self.end(SessionExpired(f"session {self.owner} is closed", {"reason": "closed"})):
+            return
+        timeout, patience = min(self.cluster.timeout, self.timeout), min(PATIENCE, self.timeout / 6)
+        with contextlib.suppress(HoltError):
+            self.cluster.call(Request("DELETE", f"/v1/sessions/{self._id}", timeout=timeout, patience=patience))

@@ -1,0 +1,174 @@
+"""Locks, which also serve as leader elections."""
+
+import contextlib
+import math
+import secrets
+from collections.abc import Sequence
+from typing import Any
+
+from ._cluster import Request
+from ._errors import BadArguments, HoltError, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable
+from ._lease import Lease
+from ._lifetime import MAX_BACKOFF, MIN_BACKOFF, Lifetime, Stopwatch, log, spawn
+from ._watch import follow
+from ._znodes import Data, Transaction, acl_entries, to_bytes
+
+MAX_WAIT = 30.0
+"""The longest that a member is asked to hold one request. A longer wait takes several requests."""
+ENTRY_WATCH_DELAY = 1.0
+"""How long a lock is held before its queue entry is watched. Most locks are released sooner."""
+
+
+class Lock:
+    """A lock that has been acquired. As a context manager, it is released on exit.
+
+    Python cannot interrupt the code that runs under a lock. That code must look at `held`, `check` or `lost`, and
+    pass `token` to the resource that the lock protects.
+    """
+
+    path: str
+    """The holder's entry in the lock queue."""
+    token: int
+    """The fencing token. For an exclusive lock, it is greater than that of every earlier holder."""
+
+    def __init__(
+        self,
+        lease: Lease,
+        path: str,
+        data: Data,
+        *,
+        timeout: float | None,
+        shared: bool,
+        limit: int | None,
+        acl: str | Sequence[str],
+        owns_lease: bool,
+    ) -> None:
+        self._lease, self._lock_path, self._owns_lease, self._released = lease, path, owns_lease, False
+        # With a holder name and a key for each acquisition, a delayed request cannot affect a later one.
+        self._holder, self._key = secrets.token_hex(12), secrets.token_urlsafe()
+        self._query = {"holder": self._holder, "mode": shared and "shared", "limit": limit, "acl": acl_entries(acl)}
+        self._data, self._in_doubt = b"", False
+        try:
+            if limit is not None and limit < 1:
+                raise BadArguments("limit must be at least 1")
+            self._data = to_bytes(data)
+            turn = self._acquire(math.inf if timeout is None else timeout)
+        except BaseException:
+            self._abandon()
+            raise
+        self.path, self.token = turn["path"], turn["fencing_token"]
+        self._lifetime = Lifetime(lease)
+        self.lost = self._lifetime.ended
+        """An Event that is set when the lock is lost or released."""
+        spawn("lock", self._watch_entry)
+
+    def _enqueue(self, wait: float) -> Any:
+        headers = {"Content-Type": "application/octet-stream"}
+        request = Request("POST", "/v1/locks", self._lock_path, self._query, headers, self._data, key=self._key)
+        request.wait, self._in_doubt = wait, True
+        turn = self._lease.send(request).json
+        self._in_doubt = False
+        return turn
+
+    def _acquire(self, timeout: float) -> Any:
+        began = Stopwatch()
+        while True:
+            try:
+                turn = self._enqueue(max(0, min(timeout - began.elapsed(), MAX_WAIT, self._lease.timeout)))
+            except Unavailable:
+                if began.elapsed() >= timeout:
+                    raise
+                self._lease.sleep(MIN_BACKOFF)
+                continue
+            self._lease.check()  # The response may have arrived after the session was lost.
+            if turn["held"]:
+                return turn
+            if began.elapsed() >= timeout:
+                raise LockTimeout(f"lock {self._lock_path} is not free (holders and waiters ahead: {turn['position']})")
+
+    def _dequeue(self) -> None:
+        self._lease.send(Request("DELETE", "/v1/locks", self._lock_path, {"holder": self._holder}, write=True))
+
+    def _abandon(self) -> None:
+        if self._owns_lease:
+            self._lease.close()
+        else:
+            spawn("unlock", self._remove_entry)
+
+    def _remove_entry(self) -> None:
+        """Removes the queue entry, however long that takes. It would block the lock for as long as the session."""
+        while not self._lease.reason():
+            try:
+                # A request without a response could still create the entry. Once its key has an outcome, it cannot.
+                if self._in_doubt:
+                    with contextlib.suppress(NoNode):
+                        self._enqueue(0)
+                self._dequeue()
+                return
+            except (Unavailable, OutcomeUnknown):
+                self._lease.ended.wait(MAX_BACKOFF)
+            except (NoNode, BadArguments, SessionExpired):
+                return
+            except HoltError as error:
+                if error.code != "auth_failed" and not self._in_doubt:
+                    log.warning("lock %r stays queued until its session ends: %s", self._lock_path, error)
+                    return
+                self._in_doubt = self._in_doubt and error.code == "auth_failed"
+                self._lease.ended.wait(MAX_BACKOFF)
+
+    def _watch_entry(self) -> None:
+        """Ends the hold if another client deletes the queue entry or kills the session."""
+        pause = ENTRY_WATCH_DELAY
+        while not self.lost.wait(pause):
+            batches = follow(self._lease.cluster, self._lifetime, self.path, recursive=False, initial=True)
+            try:
+                for event in (event for batch in batches for event in batch):
+                    missing = event.type == "reset" and all(z.stat.czxid != self.token for z in event.znodes)
+                    if missing or event.type == "deleted":
+                        self._lifetime.end(NoNode("its queue entry was deleted"))
+            except HoltError as error:
+                pause = MAX_BACKOFF if isinstance(error, Unavailable) else self._lease.timeout
+
+    @property
+    def held(self) -> bool:
+        """Whether the lock is still held. It reads the clocks, so it is accurate even right after a suspension."""
+        return self._lifetime.reason() is None
+
+    def check(self) -> None:
+        """Raises LockLost unless the lock is still held."""
+        if reason := self._lifetime.reason():
+            raise LockLost(f"lock {self._lock_path} is no longer held: {reason}") from reason
+
+    def transaction(self) -> Transaction:
+        """Returns a transaction whose first op checks, on the servers, that this lock is still held."""
+        return Transaction(self._lease.send, [{"op": "check", "path": self.path, "czxid": self.token}])
+
+    def release(self) -> None:
+        """Releases the lock, and raises LockLost if it had been lost. A second call does nothing.
+
+        If no member can be reached, the lock is released later, at the latest when its session ends.
+        """
+        if self._released:
+            return
+        self._released, removed = True, False
+        try:
+            self.check()
+            self._lifetime.end(LockLost("it was released"))
+            self._dequeue()
+            removed = True
+        except NoNode as error:
+            raise LockLost(f"lock {self._lock_path} is no longer held: its queue entry was deleted") from error
+        except (Unavailable, OutcomeUnknown, SessionExpired) as error:
+            if isinstance(error, SessionExpired) and error.problem.get("reason") == "killed":
+                raise LockLost(f"lock {self._lock_path} is no longer held: {error}") from error
+            log.warning("lock %r will be released later: %s", self._lock_path, error)
+        finally:
+            if self._owns_lease or not removed:
+                self._abandon()
+
+    def __enter__(self) -> "Lock":
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, *exception: object) -> None:
+        with contextlib.suppress(HoltError) if kind else contextlib.nullcontext():  # Do not hide the block's exception.
+            self.release()

@@ -1,0 +1,74 @@
+"""Service registration that returns after a session has expired."""
+
+import contextlib
+from collections import deque
+from collections.abc import Callable, Sequence
+
+from ._errors import BadVersion, Closed, HoltError, NodeExists, NoNode
+from ._lifetime import MAX_BACKOFF, Closing, Lifetime, log, spawn
+from ._session import Session
+from ._watch import follow
+
+REMEMBERED_SESSIONS = 16
+MAX_CONFLICTS = 8
+
+
+class Registration(Closing):
+    """An ephemeral znode that is created again whenever it disappears, until the registration is closed."""
+
+    def __init__(
+        self, open_session: Callable[[], Session], parent: Lifetime, path: str, data: bytes, acl: str | Sequence[str]
+    ) -> None:
+        self.path = path
+        self._open_session, self._data, self._acl = open_session, data, acl
+        self._session = open_session()
+        self._previous_owners: deque[str] = deque(maxlen=REMEMBERED_SESSIONS)
+        self._lifetime = Lifetime(parent)
+        try:
+            self._claim(take_over=True)
+        except BaseException:
+            self.close()
+            raise
+        spawn("registration", self._maintain)
+
+    def _claim(self, take_over: bool) -> None:
+        """Creates the znode. It replaces that of an earlier session in one transaction, so observers see no gap."""
+        for conflicts in range(MAX_CONFLICTS + 1):
+            transaction = self._session.transaction()
+            if old := self._session.exists(self.path):
+                if not old.ephemeral_owner:
+                    raise NodeExists(f"cannot register at {self.path}, because that znode is not ephemeral")
+                # Only the first claim displaces another process. Otherwise, two with the same name would take turns.
+                if not take_over and old.ephemeral_owner not in self._previous_owners:
+                    return
+                transaction.delete(self.path, if_match=old)
+            try:
+                transaction.create(self.path, self._data, ephemeral=True, parents=True, acl=self._acl).commit()
+                return
+            except (NodeExists, NoNode, BadVersion):
+                if conflicts == MAX_CONFLICTS:
+                    raise
+
+    def _maintain(self) -> None:
+        while not self._lifetime.reason():
+            try:
+                if not self._session.alive:
+                    lost, self._session = self._session, self._open_session()
+                    self._previous_owners.append(lost.owner)
+                    self._lifetime.check()
+                lease = self._session._lease
+                batches = follow(lease.cluster, lease, self.path, recursive=False, initial=True)
+                with contextlib.closing(batches):
+                    for batch in batches:
+                        if any(event.type in ("reset", "deleted") for event in batch):
+                            self._claim(take_over=False)
+            except HoltError as error:
+                if not self._lifetime.reason():
+                    log.warning("registering %r again: %s", self.path, error)
+                self._lifetime.ended.wait(MAX_BACKOFF)
+        self._session.close()
+
+    def close(self) -> None:
+        """Removes the znode."""
+        self._lifetime.end(Closed("the registration is closed"))
+        self._session.close()

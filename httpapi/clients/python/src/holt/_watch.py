@@ -1,0 +1,145 @@
+"""Watches that resume on any member."""
+
+import contextlib
+import json
+from collections import deque
+from collections.abc import Generator, Iterator
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from ._cluster import MAX_RESPONSE, PATIENCE, Cluster, Request, Response, check_path
+from ._errors import Closed, HoltError, Unavailable
+from ._http import NETWORK_ERRORS
+from ._lifetime import MAX_BACKOFF, Closing, Lifetime, Stopwatch, backoff, log
+from ._znodes import Znode, parse_data, parse_znode
+
+MAX_SILENCE = 45.0
+"""A member writes to an idle stream every 15 s, so a connection that is silent for this long is dead."""
+
+EventType = Literal["created", "changed", "deleted", "children", "reset"]
+_EVENT_TYPES: dict[str, EventType] = {
+    "NodeCreated": "created",
+    "NodeDataChanged": "changed",
+    "NodeDeleted": "deleted",
+    "NodeChildrenChanged": "children",
+}
+
+
+@dataclass(frozen=True)
+class Event:
+    """A change to a znode. The type "reset" means that changes may have been missed, so the state must be reread."""
+
+    type: EventType
+    path: str
+    zxid: int
+    """The transaction that made the change. Several events can share it."""
+    data: bytes | None = None
+    """The new data of a created or changed znode. It is None if a later event has already superseded it."""
+    znodes: tuple[Znode, ...] = ()
+    """For a reset of a watch with `initial`, all watched znodes as of `zxid`."""
+
+
+def follow(
+    cluster: Cluster, lifetime: Lifetime, path: str, *, recursive: bool, initial: bool, since: int | None = None
+) -> Generator[list[Event], None, None]:
+    """Yields the events of each transaction. The first list, which may be empty, means that the watch has started."""
+    query = {"path": check_path(path), "recursive": recursive, "initial": initial, "include": "data"}
+    position, started, failures, began = since, False, 0, Stopwatch()
+    while True:
+        headers = {} if position is None else {"Last-Event-ID": f"{position:d}"}
+        connected = Stopwatch()
+        try:
+            response = cluster.call(Request("GET", "/v1/watch", None, query, headers, lifetime=lifetime, stream=True))
+        except Unavailable as error:
+            if not started:
+                raise
+            log.warning("the watch of %r cannot reach a member and keeps trying: %s", path, error)
+            lifetime.sleep(MAX_BACKOFF)
+            continue
+        # A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
+        reset, restored = initial and position is None, False
+        znodes: list[Znode] = []
+        with contextlib.closing(response.connection):
+            for kind, message in _messages(cluster, lifetime, response):
+                if kind == "reset":
+                    reset, restored, znodes = True, message["reason"] == "restored", []
+                elif kind == "state":
+                    znodes.append(parse_znode(message))
+                elif kind == "open":
+                    position, started = message["zxid"], True
+                    cluster.saw(position, restored)
+                    yield [Event("reset", path, position, znodes=tuple(znodes))] if reset else []
+                    reset, restored, znodes = False, False, []
+                elif kind in ("", "bookmark") and position is not None and message["zxid"] > position:
+                    position = message["zxid"]
+                    cluster.saw(position)
+                    yield [
+                        Event(_EVENT_TYPES[event["type"]], event["path"], position, parse_data(event))
+                        for event in message.get("events", ())
+                        if event["type"] in _EVENT_TYPES
+                    ]
+        if not started and began.elapsed() >= cluster.timeout:
+            raise Unavailable(f"no member started the watch of {path!r} in time")
+        cluster.avoid(response.endpoint)
+        failures = 0 if connected.elapsed() > MAX_BACKOFF else failures + 1
+        lifetime.sleep(backoff(failures))
+
+
+def _messages(cluster: Cluster, lifetime: Lifetime, response: Response) -> Iterator[tuple[str, Any]]:
+    """Yields the complete server-sent events of one connection, until it ends for any reason."""
+    check_member = cluster.monitor(response.endpoint, lifetime, min(2 * PATIENCE, cluster.timeout / 3))
+
+    def monitor(silence: float) -> None:
+        if silence > MAX_SILENCE:
+            raise TimeoutError("the stream is silent")
+        check_member(silence)
+
+    response.connection.monitor = monitor
+    block: dict[bytes, bytes] = {}
+    try:
+        while (line := response.stream.readline(MAX_RESPONSE)).endswith(b"\n"):
+            if line.strip():
+                name, _, value = line.partition(b":")
+                block[name] = value.strip()
+                continue
+            if b"data" in block:
+                yield block.get(b"event", b"").decode(), json.loads(block[b"data"])
+            block = {}
+    except HoltError:
+        raise
+    except (*NETWORK_ERRORS, ValueError) as error:
+        log.debug("the stream from %s ended: %s", response.endpoint.url, error)
+
+
+class Watch(Closing):
+    """An iterator over changes, in order and without gaps or duplicates. It outlasts any outage."""
+
+    def __init__(
+        self, cluster: Cluster, parent: Lifetime, path: str, *, recursive: bool, initial: bool, since: int | None
+    ) -> None:
+        self._lifetime = Lifetime(parent)
+        self._batches = follow(cluster, self._lifetime, path, recursive=recursive, initial=initial, since=since)
+        try:
+            self._pending = deque(next(self._batches))
+        except BaseException:
+            self.close()
+            raise
+
+    def __iter__(self) -> "Watch":
+        return self
+
+    def __next__(self) -> Event:
+        try:
+            self._lifetime.check()
+            while not self._pending:
+                self._pending.extend(next(self._batches))
+        except Closed:
+            self.close()
+            raise StopIteration from None
+        return self._pending.popleft()
+
+    def close(self) -> None:
+        """Ends the iteration. It may be called from another thread."""
+        self._lifetime.end(Closed("the watch is closed"))
+        with contextlib.suppress(ValueError):  # Another thread is reading, and will close the connection itself.
+            self._batches.close()

@@ -1,0 +1,266 @@
+"""Reads, writes and transactions."""
+
+import base64
+import json
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, fields
+from typing import Any
+
+from ._cluster import Cluster, Request, Response
+from ._errors import BadArguments, BadVersion, NoNode
+from ._lifetime import Lifetime, Stopwatch, backoff
+
+Data = bytes | str
+"""Data to write. A string is stored as UTF-8."""
+
+
+@dataclass(frozen=True)
+class Stat:
+    """The metadata of a znode. Times are in milliseconds since the Unix epoch."""
+
+    version: int
+    cversion: int
+    aversion: int
+    czxid: int
+    mzxid: int
+    pzxid: int
+    ctime: int
+    mtime: int
+    ephemeral_owner: str
+    data_length: int
+    num_children: int
+
+
+@dataclass(frozen=True)
+class Znode:
+    """A znode as it was read."""
+
+    path: str
+    data: bytes
+    stat: Stat
+
+    @property
+    def text(self) -> str:
+        """The data, decoded as UTF-8."""
+        return self.data.decode()
+
+
+@dataclass(frozen=True)
+class Result:
+    """The result of one op of a transaction. `path` includes the number of a sequential znode."""
+
+    path: str
+    stat: Stat | None
+    data: bytes | None
+
+
+def to_bytes(data: Data) -> bytes:
+    if not isinstance(data, str | bytes | bytearray | memoryview):
+        raise TypeError(f"data must be bytes or str, not {type(data).__name__}")
+    return data.encode() if isinstance(data, str) else bytes(data)
+
+
+def parse_data(document: dict[str, Any]) -> bytes | None:
+    if "data" not in document:
+        return None
+    return base64.b64decode(document["data"]) if document["encoding"] == "base64" else to_bytes(document["data"])
+
+
+def parse_znode(document: dict[str, Any]) -> Znode:
+    return Znode(document["path"], parse_data(document) or b"", _parse_stat(document["stat"]))
+
+
+def _parse_stat(document: dict[str, Any]) -> Stat:
+    return Stat(*(document[field.name] for field in fields(Stat)))
+
+
+def acl_entries(acl: str | Sequence[str]) -> list[str]:
+    return [acl] if isinstance(acl, str) else list(acl)
+
+
+def _parse_acl_entry(text: str) -> dict[str, str]:
+    scheme, _, rest = text.partition(":")
+    identity, colon, permissions = rest.rpartition(":")
+    if not colon:
+        raise BadArguments("an ACL entry must have the form scheme:id:permissions, such as user:ann:cdrwa")
+    return {"scheme": scheme, "id": identity, "perms": permissions}
+
+
+def _data_fields(data: Data) -> dict[str, str]:
+    return {"data": base64.b64encode(to_bytes(data)).decode(), "encoding": "base64"}
+
+
+def _match_fields(if_match: Stat | int | None) -> dict[str, int]:
+    if isinstance(if_match, Stat):
+        return {"version": if_match.version, "czxid": if_match.czxid}
+    return {} if if_match is None else {"version": if_match}
+
+
+def _match_header(if_match: Stat | int | None) -> dict[str, str]:
+    if isinstance(if_match, Stat):
+        return {"If-Match": f'"{if_match.version}.{if_match.czxid}"'}
+    return {} if if_match is None else {"If-Match": f"{if_match:d}"}
+
+
+class Transaction:
+    """A list of ops that `commit` applies atomically. Each op sees the effects of the ops before it."""
+
+    def __init__(self, send: Callable[[Request], Response], ops: Sequence[dict[str, Any]] = ()) -> None:
+        self._send, self._ops = send, list(ops)
+
+    def _add(self, op: str, path: str, **arguments: Any) -> "Transaction":
+        self._ops.append({"op": op, "path": path, **arguments})
+        return self
+
+    def create(
+        self,
+        path: str,
+        data: Data = b"",
+        *,
+        ephemeral: bool = False,
+        sequential: bool = False,
+        ttl: float | None = None,
+        parents: bool = False,
+        acl: str | Sequence[str] = (),
+    ) -> "Transaction":
+        """Creates a znode. The arguments are those of Client.create."""
+        mode = ("ephemeral" if ephemeral else "persistent") + ("_sequential" if sequential else "")
+        arguments: dict[str, Any] = {"mode": mode, "parents": parents, **_data_fields(data)}
+        if ttl is not None:
+            if ephemeral:
+                raise BadArguments("an ephemeral znode cannot have a TTL")
+            arguments.update(mode=mode + "_with_ttl", ttl_ms=round(ttl * 1000))
+        if acl:
+            arguments["acl"] = [_parse_acl_entry(entry) for entry in acl_entries(acl)]
+        return self._add("create", path, **arguments)
+
+    def set(self, path: str, data: Data, *, if_match: Stat | int | None = None) -> "Transaction":
+        """Replaces the data of an existing znode."""
+        return self._add("set", path, **_data_fields(data), **_match_fields(if_match))
+
+    def delete(self, path: str, *, if_match: Stat | int | None = None, recursive: bool = False) -> "Transaction":
+        """Deletes a znode."""
+        return self._add("delete", path, recursive=recursive, **_match_fields(if_match))
+
+    def check(self, path: str, *, if_match: Stat | int | None = None) -> "Transaction":
+        """Fails the transaction unless the znode exists and matches."""
+        return self._add("check", path, **_match_fields(if_match))
+
+    def check_absent(self, path: str) -> "Transaction":
+        """Fails the transaction if the znode exists."""
+        return self._add("check", path, absent=True)
+
+    def get(self, path: str) -> "Transaction":
+        """Reads a znode. One transaction can read 64 KiB."""
+        return self._add("get", path)
+
+    def commit(self, *, key: str | None = None) -> list[Result]:
+        """Applies all ops, or none. If an op fails, `problem["failed"]` of the exception is its index."""
+        body, headers = json.dumps({"ops": self._ops}).encode(), {"Content-Type": "application/json"}
+        response = self._send(Request("POST", "/v1/txn", headers=headers, body=body, write=True, key=key))
+        return [
+            Result(result["path"], _parse_stat(result["stat"]) if result["stat"] else None, parse_data(result))
+            for result in response.json["results"]
+        ]
+
+
+class Znodes:
+    """The calls that Client and Session have in common.
+
+    A read sees everything that the client has seen before. With `linearizable`, it also sees every write that any
+    client has completed. A write with `if_match` is a compare-and-swap against a Stat or a version number. `key`
+    replaces the random idempotency key of a write; see OutcomeUnknown.
+    """
+
+    def __init__(self, cluster: Cluster, lifetime: Lifetime) -> None:
+        self._cluster, self._lifetime = cluster, lifetime
+
+    def _send(self, request: Request) -> Response:
+        request.lifetime = self._lifetime
+        return self._cluster.call(request)
+
+    def _read(self, route: str, path: str, linearizable: bool, **query: str) -> Any:
+        return self._send(Request("GET", route, path, {"consistency": linearizable and "linearizable", **query})).json
+
+    def get(self, path: str, *, linearizable: bool = False) -> Znode:
+        """Returns a znode, or raises NoNode."""
+        return parse_znode(self._read("/v1/znodes", path, linearizable, format="json"))
+
+    def exists(self, path: str, *, linearizable: bool = False) -> Stat | None:
+        """Returns the stat of a znode, or None if it does not exist."""
+        try:
+            return self.get(path, linearizable=linearizable).stat
+        except NoNode:
+            return None
+
+    def children(self, path: str, *, linearizable: bool = False) -> list[str]:
+        """Returns the sorted names of a znode's children. A long list is read in pages, which is not atomic."""
+        page = self._read("/v1/children", path, linearizable)
+        names = list(page["children"])
+        while page["next"]:
+            page = self._read("/v1/children", path, False, after=page["next"])
+            names += page["children"]
+        return names
+
+    def create(
+        self,
+        path: str,
+        data: Data = b"",
+        *,
+        ephemeral: bool = False,
+        sequential: bool = False,
+        ttl: float | None = None,
+        parents: bool = False,
+        acl: str | Sequence[str] = (),
+        key: str | None = None,
+    ) -> str:
+        """Creates a znode and returns its path, or raises NodeExists.
+
+        Only a Session can create an `ephemeral` znode. `sequential` appends a number to the name, and `parents`
+        creates missing ancestors. `acl` has entries such as "user:ann:cdrwa".
+        """
+        transaction = self.transaction()
+        transaction.create(path, data, ephemeral=ephemeral, sequential=sequential, ttl=ttl, parents=parents, acl=acl)
+        return transaction.commit(key=key)[0].path
+
+    def put(
+        self,
+        path: str,
+        data: Data,
+        *,
+        if_match: Stat | int | None = None,
+        parents: bool = False,
+        key: str | None = None,
+    ) -> Stat:
+        """Creates a znode or replaces its data, and returns its new stat."""
+        headers = {"Content-Type": "application/octet-stream", **_match_header(if_match)}
+        request = Request("PUT", "/v1/znodes", path, {"parents": parents}, headers, to_bytes(data), write=True, key=key)
+        return _parse_stat(self._send(request).json["stat"])
+
+    def update(self, path: str, change: Callable[[Znode], Data]) -> Znode:
+        """Replaces a znode's data with `change(znode)`, and starts again if another client writes in between.
+
+        It raises BadVersion if it loses that race for the whole of the client's timeout.
+        """
+        began, conflicts = Stopwatch(), 0
+        while True:
+            old = self.get(path)
+            data = to_bytes(change(old))
+            try:
+                return Znode(path, data, self.put(path, data, if_match=old.stat))
+            except BadVersion:
+                if began.elapsed() >= self._cluster.timeout:
+                    raise
+            self._lifetime.sleep(backoff(conflicts) / 10)
+            conflicts += 1
+
+    def delete(
+        self, path: str, *, if_match: Stat | int | None = None, recursive: bool = False, key: str | None = None
+    ) -> None:
+        """Deletes a znode, or with `recursive` a subtree."""
+        query, headers = {"recursive": recursive}, _match_header(if_match)
+        self._send(Request("DELETE", "/v1/znodes", path, query, headers, write=True, key=key))
+
+    def transaction(self) -> Transaction:
+        """Returns an empty transaction."""
+        return Transaction(self._send)
