@@ -1,0 +1,137 @@
+import { Cluster, type Request } from "./cluster.js";
+import { Credentials, type Login } from "./credentials.js";
+import { type Data, toBytes } from "./encoding.js";
+import { Endpoints } from "./endpoints.js";
+import { Closed } from "./errors.js";
+import { Lease } from "./lease.js";
+import { Lifetime } from "./lifetime.js";
+import { groupMembers, type Leader, leaders, Live, parsedValues, type Parser, type Updates } from "./live.js";
+import { type Lock, type LockOptions, QueueEntry, runLocked } from "./lock.js";
+import { type Platform, webPlatform } from "./platform.js";
+import { Registration } from "./registration.js";
+import { Session } from "./session.js";
+import { follow, Watch, type WatchOptions } from "./watch.js";
+import { type Abortable, type AclOptions, Znodes } from "./znodes.js";
+
+const MAX_TIMEOUT = 24 * 60 * 60 * 1000;
+export const DEFAULT_ENDPOINT = "127.0.0.1:7070";
+
+/** Times are in milliseconds. */
+export interface ClientOptions extends Login {
+  /** The URLs of all members, as a list or separated by commas. The default is http://127.0.0.1:7070. */
+  endpoints?: string | readonly string[] | undefined;
+  /** The time limit of a call, including its retries. The default is 15 s. */
+  timeout?: number;
+  /** How long the locks and registrations of a dead process outlive it. The default is 30 s. */
+  sessionTimeout?: number;
+  /** A label for this client's sessions, which operators see. */
+  name?: string;
+  /** Receives problems that the client handles in the background. The default is console.warn. */
+  onWarning?: (message: string) => void;
+}
+
+/** A client of one cluster. It connects when it is first used, and fails over between the endpoints. */
+export class Client extends Znodes implements AsyncDisposable {
+  readonly #cluster: Cluster;
+  readonly #lifetime: Lifetime;
+  readonly #sessionTimeout: number;
+  readonly #name: string | undefined;
+  readonly #leases = new Set<Lease>();
+
+  constructor(options: ClientOptions = {}, platform: Platform = webPlatform) {
+    if (typeof options !== "object" || Array.isArray(options)) throw new TypeError("expected options such as { endpoints }");
+    const { timeout = 15_000, sessionTimeout = 30_000, onWarning = (message) => console.warn(`holt: ${message}`) } = options;
+    if (![timeout, sessionTimeout].every((ms) => ms > 0 && ms <= MAX_TIMEOUT)) {
+      throw new RangeError("timeout and sessionTimeout must be positive numbers of milliseconds, and at most one day");
+    }
+    if (platform === webPlatform && ("tls" in options || "tokenFile" in options)) {
+      throw new TypeError('tls and tokenFile require the client from "holt-client/node"');
+    }
+    const endpoints = new Endpoints(options.endpoints ?? DEFAULT_ENDPOINT, platform);
+    const cluster = new Cluster(endpoints, new Credentials(options), platform, timeout, onWarning);
+    const lifetime = new Lifetime();
+    super(cluster, async <T>(request: Request) => (await cluster.call<T>({ ...request, lifetime })).json);
+    this.#cluster = cluster;
+    this.#lifetime = lifetime;
+    this.#sessionTimeout = sessionTimeout;
+    this.#name = options.name;
+  }
+
+  async #openLease(signal?: AbortSignal, timeout = this.#sessionTimeout): Promise<Lease> {
+    const lease = await Lease.open(this.#cluster, timeout, this.#name, { lifetime: this.#lifetime, signal });
+    if (this.#lifetime.hasEnded()) await lease.close();
+    this.#lifetime.check();
+    this.#leases.add(lease);
+    lease.signal.addEventListener("abort", () => this.#leases.delete(lease));
+    return lease;
+  }
+
+  #startLive<T>(signal: AbortSignal | undefined, source: (lifetime: Lifetime) => Updates<T>): Promise<Live<T>> {
+    const lifetime = new Lifetime(this.#lifetime, signal);
+    return Live.start(this.#cluster, lifetime, source(lifetime));
+  }
+
+  /** Opens a session. The server adjusts the timeout to its limits. */
+  async session(options: Abortable & { timeout?: number } = {}): Promise<Session> {
+    return new Session(await this.#openLease(options.signal, options.timeout));
+  }
+
+  /** Waits for a lock, in a session of its own. Waiters are served in order, and keep their place in a failover. */
+  async lock(path: string, options: LockOptions = {}): Promise<Lock> {
+    return new QueueEntry(await this.#openLease(options.signal), true, path, options).acquire();
+  }
+
+  /** Runs `work` under a lock and releases it. It fails with LockLost if the lock was lost in the meantime. */
+  async withLock<T>(path: string, work: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
+    return runLocked(await this.lock(path, options), work);
+  }
+
+  /** Waits until this client is the leader. It leads while it holds the returned lock. Observers see `data`. */
+  elect(path: string, data: Data, options: Pick<LockOptions, "timeout" | "signal" | "acl"> = {}): Promise<Lock> {
+    return this.lock(path, { ...options, data });
+  }
+
+  /** Follows the leader of an election. */
+  leader(path: string, { signal }: Abortable = {}): Promise<Live<Leader | undefined>> {
+    return this.#startLive(signal, (lifetime) => leaders(this.#cluster, lifetime, path));
+  }
+
+  /** Keeps an ephemeral znode at `path`, replacing one that an earlier process has left there. */
+  async register(path: string, data: Data = "", options: AclOptions = {}): Promise<Registration> {
+    const [bytes, lease] = [toBytes(data), await this.#openLease()];
+    return new Registration(lease, new Lifetime(this.#lifetime), path, bytes, options).start(() => this.#openLease());
+  }
+
+  /** Follows the names and text of a znode's children, such as registrations. The znode need not exist. */
+  members(path: string, { signal }: Abortable = {}): Promise<Live<ReadonlyMap<string, string>>> {
+    return this.#startLive(signal, (lifetime) => groupMembers(this.#cluster, lifetime, path));
+  }
+
+  /** Follows the parsed text of an existing znode. The value stays if the znode is deleted or `parse` throws. */
+  live<T>(path: string, parse: Parser<T>, { signal }: Abortable = {}): Promise<Live<T>> {
+    return this.#startLive(signal, (lifetime) => parsedValues(this.#cluster, lifetime, path, parse));
+  }
+
+  /** Watches a znode, which need not exist. The watch reports every change from when the promise resolves. */
+  async watch(path: string, options: WatchOptions = {}): Promise<Watch> {
+    const lifetime = new Lifetime(this.#lifetime, options.signal);
+    const batches = follow(this.#cluster, lifetime, path, options);
+    try {
+      return new Watch(lifetime, (await batches.next()).value ?? [], batches);
+    } catch (error) {
+      lifetime.end(error);
+      throw error;
+    }
+  }
+
+  /** Closes the client's sessions, locks, registrations, watches and connections. */
+  async close(): Promise<void> {
+    this.#lifetime.end(new Closed("the client is closed"));
+    await Promise.all([...this.#leases].map((lease) => lease.close()));
+    this.#cluster.platform.close?.();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}

@@ -1,0 +1,238 @@
+import type { Credentials } from "./credentials.js";
+import type { Endpoint, Endpoints } from "./endpoints.js";
+import * as errors from "./errors.js";
+import { BadArguments, HoltError, OutcomeUnknown, type Problem, Unavailable } from "./errors.js";
+import { backoff, Lifetime, randomName, Stopwatch } from "./lifetime.js";
+import { type HttpResponse, NotSent, type Platform } from "./platform.js";
+
+export const MAX_RESPONSE = 64 << 20;
+/** How long a write may be retried. It is half of the time for which the servers store its outcome. */
+const MAX_WRITE_RETRIES = 300_000;
+/** How long a member may be silent before it gets a health check, and how long that check may take. */
+export const PATIENCE = 2000;
+
+/** These rejections come from the replicated state, which would have replayed the outcome of an earlier attempt. */
+const SETTLING_CODES = new Set([
+  "no_node",
+  "node_exists",
+  "not_empty",
+  "no_children_for_ephemerals",
+  "bad_version",
+  "too_large",
+  "session_expired",
+  "idempotency_mismatch",
+]);
+
+export interface Request {
+  method: string;
+  route: string;
+  path?: string;
+  query?: Record<string, string | number | boolean | readonly string[] | undefined>;
+  headers?: Record<string, string>;
+  body?: Uint8Array;
+  /** Only the idempotency key makes a repeat harmless. */
+  write?: boolean;
+  key?: string | undefined;
+  /** Cancels the request, except a write that has been sent. */
+  lifetime?: Lifetime;
+  /** Cancels any request. */
+  signal?: AbortSignal | undefined;
+  /** Includes all retries. The default is the client's timeout. */
+  timeout?: number;
+  /** Marks a keepalive, and limits each of its attempts. */
+  renewalTimeout?: number;
+  patience?: number;
+  /** How long members may hold the request, in addition to the timeout. */
+  wait?: number;
+  stream?: boolean;
+}
+
+export interface Response<T> {
+  json: T;
+  sent: Stopwatch;
+  endpoint: Endpoint;
+  http: HttpResponse;
+  /** The caller of a stream must end it. */
+  connection: Lifetime;
+}
+
+/** An attempt that did not succeed. */
+interface Failure {
+  error: HoltError;
+  /** Whether to give up, to try only the other members, or to try this one again too. */
+  retry: "never" | "elsewhere" | "later";
+  maybeApplied?: boolean;
+  /** The error also proves that no earlier attempt was applied. */
+  settles?: boolean;
+  retryAfter?: number;
+}
+
+export function checkPath(path: string): string {
+  if (!path.startsWith("/") || /\/\.\.?(\/|$)/.test(path) || /\p{Surrogate}/u.test(path)) {
+    throw new BadArguments(`invalid path ${JSON.stringify(path)}: it must be text that begins with / and has no name . or ..`);
+  }
+  return path;
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}
+
+/** Failover: sends a request to one member after another until its outcome is known. */
+export class Cluster {
+  #zxid = 0;
+
+  constructor(
+    readonly endpoints: Endpoints,
+    readonly credentials: Credentials,
+    readonly platform: Platform,
+    readonly timeout: number,
+    readonly warn: (message: string) => void,
+  ) {}
+
+  /** Makes later reads at least as recent as zxid. After a restore, the old value may never be reached again. */
+  saw(zxid: number, restored = false): void {
+    this.#zxid = restored ? zxid : Math.max(this.#zxid, zxid);
+  }
+
+  /** Sends a request until it succeeds, is rejected, or runs out of time. */
+  async call<T>(request: Request): Promise<Response<T>> {
+    const key = request.key ?? (request.write ? randomName() : undefined);
+    if (key !== undefined && !/^[!#-~]{1,128}$/.test(key)) {
+      throw new BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters");
+    }
+    const limit = Math.min((request.wait ?? 0) + (request.timeout ?? this.timeout), request.write ? MAX_WRITE_RETRIES : Infinity);
+    const began = new Stopwatch();
+    // An unknown outcome is worth learning even after the session has ended.
+    const [beforeSending, afterSending] = [new Lifetime(request.lifetime, request.signal), new Lifetime(request.signal)];
+    let last: HoltError = new Unavailable("no time was left for the request");
+    let unknown: HoltError | undefined;
+    let slowest = 0;
+    try {
+      for (let round = 0; ; round++) {
+        let pause = Infinity;
+        for (const endpoint of this.endpoints.startingAt(this.endpoints.preferred)) {
+          (unknown ? afterSending : beforeSending).check();
+          // A write that is cut short would only turn a definite failure into an unknown outcome.
+          if (limit - began.elapsed <= (request.write && !unknown ? slowest : 0)) throw last;
+          const attempt = new Stopwatch();
+          const result = await this.#attemptWithLogin<T>({ ...request, key }, endpoint, began, limit);
+          if (!("error" in result)) {
+            this.endpoints.preferred = endpoint;
+            return result;
+          }
+          [last, slowest] = [result.error, Math.max(slowest, attempt.elapsed)];
+          if (request.write && result.maybeApplied) unknown = last;
+          if (result.settles) unknown = undefined;
+          if (result.retry === "never") throw last;
+          (unknown ? afterSending : beforeSending).check();
+          this.endpoints.avoid(endpoint);
+          if (result.retry === "later") pause = Math.min(pause, Math.max(backoff(round), result.retryAfter ?? 0));
+        }
+        // Retry-After can exceed the rest of a lease.
+        if (request.renewalTimeout && pause < Infinity) pause = Math.min(pause, request.renewalTimeout / 4);
+        if (began.elapsed + pause >= limit) throw last;
+        await (unknown ? afterSending : beforeSending).sleep(pause);
+      }
+    } catch (cause) {
+      if (!unknown) throw cause;
+      const outcome = new OutcomeUnknown(`the write may or may not have been applied: ${unknown.message}`, { cause });
+      throw Object.assign(outcome, { key });
+    } finally {
+      beforeSending.end();
+      afterSending.end();
+    }
+  }
+
+  async #attemptWithLogin<T>(request: Request, endpoint: Endpoint, began: Stopwatch, limit: number) {
+    const login = await this.credentials.header();
+    const result = await this.#attempt<T>(request, login, endpoint, began, limit);
+    if (!("error" in result) || result.maybeApplied) return result;
+    const newLogin = await this.credentials.header();
+    return newLogin === login ? result : this.#attempt<T>(request, newLogin, endpoint, began, limit);
+  }
+
+  async #attempt<T>(request: Request, login: string | undefined, endpoint: Endpoint, began: Stopwatch, limit: number) {
+    const wait = Math.ceil(Math.max(0, (request.wait ?? 0) - began.elapsed));
+    // A write waits longer than the 10 s for which a member waits for a leader, given the default timeout.
+    const allowed = Math.min(wait + (request.renewalTimeout ?? this.timeout * (request.write ? 0.75 : 0.5)), limit - began.elapsed);
+    const patience = request.renewalTimeout ? Infinity : Math.min(request.patience ?? PATIENCE, this.timeout / 6);
+    const url = endpoint.url + target(request, wait);
+    const headers = { ...request.headers };
+    if (this.#zxid && !request.renewalTimeout && !headers["Last-Event-ID"]) headers["Holt-Zxid"] = String(this.#zxid);
+    if (request.key) headers["Idempotency-Key"] = request.key;
+    if (login) headers.Authorization = login;
+
+    const connection = new Lifetime(request.write ? undefined : request.lifetime, request.signal);
+    const sent = new Stopwatch();
+    let streaming = false;
+    const exchange = async (): Promise<Response<T> | Failure> => {
+      const http = await this.platform.send(url, { method: request.method, headers, body: request.body, signal: connection.signal });
+      const zxid = Number(http.header("holt-zxid"));
+      const fromHolt = Number.isInteger(zxid); // A proxy's own response lacks this header.
+      if (fromHolt) {
+        endpoint.heardAt = performance.now();
+        this.saw(zxid);
+        this.credentials.observe(http.status);
+      }
+      streaming = fromHolt && request.stream === true && http.status === 200;
+      const json = streaming ? {} : await readJson(http);
+      const complete = fromHolt && Math.floor(http.status / 100) === 2 && (json !== undefined || http.status === 204);
+      return complete ? { json: json as T, sent, endpoint, http, connection } : this.#classify(request, endpoint, http, fromHolt && json);
+    };
+    try {
+      return await this.endpoints.monitor(exchange(), endpoint, connection, patience, allowed);
+    } catch (thrown) {
+      const cause: unknown = connection.signal.reason ?? thrown;
+      const notSent = thrown instanceof NotSent;
+      const error = new Unavailable(`${notSent ? "cannot connect to" : "no response from"} ${endpoint.url}: ${messageOf(cause)}`, { cause });
+      return { error, retry: notSent && thrown.permanent ? "elsewhere" : "later", maybeApplied: !notSent } satisfies Failure as Failure;
+    } finally {
+      if (!streaming) connection.end();
+    }
+  }
+
+  #classify(request: Request, endpoint: Endpoint, http: HttpResponse, problem: Problem | false | undefined): Failure {
+    const { status } = http;
+    if (!problem || !problem.code) {
+      const message = `${endpoint.url} responded with status ${status}, but not with a complete response from holt`;
+      const rejected = problem === false && status >= 300 && status < 500 && status !== 429;
+      if (rejected) return { error: new HoltError(message), retry: "elsewhere" };
+      return { error: new Unavailable(message), retry: "later", maybeApplied: true };
+    }
+    const message = `${problem.detail} (${problem.code})`;
+    const waiting = request.stream === true || request.wait !== undefined;
+    const rotating = status === 401 && waiting && this.credentials.mayBeRotating();
+    if (rotating || status === 429 || (status >= 500 && status !== 501 && status !== 507)) {
+      const error = new Unavailable(`${endpoint.url}: ${message}`, { problem });
+      const retryAfter = 1000 * (Number(http.header("retry-after")) || 0);
+      return { error, retry: "later", maybeApplied: status >= 500 && status !== 503, retryAfter };
+    }
+    const Rejection = Object.values(errors).find((kind) => kind.code === problem.code) ?? HoltError;
+    const settles = SETTLING_CODES.has(problem.code) || http.header("idempotent-replayed") === "true";
+    return { error: new Rejection(message, { problem }), retry: status === 421 ? "elsewhere" : "never", settles };
+  }
+}
+
+function target(request: Request, wait: number): string {
+  const query = new URLSearchParams(wait ? { wait: `${wait}ms` } : {});
+  for (const [name, values] of Object.entries(request.query ?? {})) {
+    for (const value of [values].flat()) if (value) query.append(name, String(value));
+  }
+  const path = request.path === undefined ? "" : checkPath(request.path).split("/").map(encodeURIComponent).join("/");
+  return `${request.route}${path}?${query.toString()}`.replace(/\?$/, "");
+}
+
+/** Resolves to the JSON object in the body, or to undefined if there is none. */
+async function readJson(http: HttpResponse): Promise<Problem | undefined> {
+  const decoder = new TextDecoder();
+  let text = "";
+  for (let part = await http.read(); part && text.length <= MAX_RESPONSE; part = await http.read()) {
+    text += decoder.decode(part, { stream: true });
+  }
+  try {
+    return (JSON.parse(text) as Problem | null) ?? undefined;
+  } catch {
+    return undefined;
+  }
+}

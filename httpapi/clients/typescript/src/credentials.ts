@@ -1,0 +1,60 @@
+import { toBase64 } from "./encoding.js";
+
+/** How long watches and lock waits outlast a rejected token, because it may be about to be replaced. */
+const ROTATION_GRACE = 60_000;
+
+export interface Login {
+  user?: string | undefined;
+  password?: string | undefined;
+  /** A token, or a function that returns the current one. It is called again when a member rejects the token. */
+  token?: string | (() => string | Promise<string>) | undefined;
+}
+
+export function bearer(token: string, source = "the token"): string {
+  if (!/^[!-~]+$/.test(token.trim())) throw new TypeError(`${source} must contain only the output of 'holt token create'`);
+  return `Bearer ${token.trim()}`;
+}
+
+/** The Authorization header, and the rotation of tokens. */
+export class Credentials {
+  readonly #readToken: (() => string | Promise<string>) | undefined;
+  #header: string | undefined;
+  #stale = false;
+  #accepted = false;
+  #rejectedAt: number | undefined;
+
+  constructor({ user, password, token }: Login) {
+    if ((user === undefined) !== (password === undefined) || user?.includes(":")) {
+      throw new TypeError("user and password must be given together, and the user must not contain a colon");
+    }
+    if (user !== undefined && token !== undefined) throw new TypeError("a token cannot be combined with a user");
+    if (user !== undefined) this.#header = `Basic ${toBase64(`${user}:${password}`)}`;
+    if (typeof token === "string") this.#header = bearer(token);
+    if (typeof token === "function") this.#readToken = token;
+  }
+
+  /** A token that works is kept, because the members may not know a new one yet. */
+  async header(): Promise<string | undefined> {
+    if (this.#readToken && (this.#stale || !this.#header)) {
+      try {
+        this.#header = bearer(await this.#readToken());
+      } catch (error) {
+        if (!this.#header) throw error; // Otherwise the file may be in the middle of being replaced.
+      }
+      this.#stale = false;
+    }
+    return this.#header;
+  }
+
+  observe(status: number): void {
+    if (status === 401) this.#rejectedAt ??= performance.now();
+    if (status < 300) [this.#accepted, this.#rejectedAt] = [true, undefined];
+    if ([401, 403, 429].includes(status)) this.#stale = true; // Failed logins are rate-limited with 429.
+  }
+
+  /** Reports whether a rejected token is worth retrying. */
+  mayBeRotating(): boolean {
+    const recent = performance.now() - (this.#rejectedAt ?? Infinity) < ROTATION_GRACE;
+    return this.#readToken !== undefined && this.#accepted && recent;
+  }
+}

@@ -1,0 +1,100 @@
+import { Lifetime } from "./lifetime.js";
+import type { Platform } from "./platform.js";
+
+export interface Endpoint {
+  readonly url: string;
+  /** The times of the latest response and of the latest successful health check. */
+  heardAt: number;
+  readyAt: number;
+  /** The health check in flight, which all waiting requests share. */
+  probe?: Promise<boolean | undefined> | undefined;
+}
+
+function parseEndpoint(text: string): Endpoint {
+  if (text.includes("@")) throw new TypeError("an endpoint must not contain a login; pass user and password instead");
+  if (!/^(https?:\/\/)?[^/?#\s]+\/?$/i.test(text)) {
+    throw new TypeError(`invalid endpoint ${JSON.stringify(text)}: expected a URL such as http://10.0.0.1:7070`);
+  }
+  return { url: new URL(text.includes("://") ? text : `http://${text}`).origin, heardAt: -Infinity, readyAt: -Infinity };
+}
+
+export function splitEndpoints(endpoints: string | readonly string[]): string[] {
+  return (typeof endpoints === "string" ? endpoints.split(",") : endpoints).map((url) => url.trim()).filter(Boolean);
+}
+
+/** The members, the one that requests try first, and their health. */
+export class Endpoints {
+  readonly #all: Endpoint[];
+  readonly #platform: Platform;
+  preferred: Endpoint;
+
+  constructor(endpoints: string | readonly string[], platform: Platform) {
+    this.#all = splitEndpoints(endpoints).map(parseEndpoint);
+    this.#platform = platform;
+    if (!this.#all[0]) throw new TypeError("at least one endpoint is required");
+    this.preferred = this.#all[0];
+  }
+
+  startingAt(endpoint: Endpoint): Endpoint[] {
+    const first = this.#all.indexOf(endpoint);
+    return [...this.#all.slice(first), ...this.#all.slice(0, first)];
+  }
+
+  /** Makes later requests start at another member. */
+  avoid(endpoint: Endpoint): void {
+    if (this.preferred === endpoint) this.preferred = this.startingAt(endpoint)[1] ?? endpoint;
+  }
+
+  /**
+   * Waits for `pending`, and ends `connection` after `limit` ms or when the member should be left. A member that is
+   * frozen or cut off is as silent as one that has nothing to report, so it gets a health check every `patience` ms.
+   */
+  async monitor<T>(pending: Promise<T>, endpoint: Endpoint, connection: Lifetime, patience: number, limit: number) {
+    const waiting = new Lifetime(connection);
+    const timer = setTimeout(() => connection.end(new Error(`timed out after ${Math.round(limit)} ms`)), limit);
+    const checkHealth = async () => {
+      while (patience < limit && (await waiting.sleep(patience))) {
+        const reason = await this.#reasonToLeave(endpoint, patience);
+        if (reason && !waiting.hasEnded()) connection.end(new Error(reason));
+      }
+    };
+    void checkHealth();
+    try {
+      return await pending;
+    } finally {
+      clearTimeout(timer);
+      waiting.end();
+    }
+  }
+
+  async #reasonToLeave(endpoint: Endpoint, patience: number): Promise<string | undefined> {
+    const began = performance.now();
+    if (began - endpoint.readyAt < patience / 2) return undefined;
+    const ready = await this.#probe(endpoint, patience);
+    // A member that serves other requests is only busy.
+    if (ready === undefined && endpoint.heardAt < began) return "the member does not respond to health checks";
+    // During an election no member is ready, and moving would gain nothing.
+    for (const other of ready === false ? this.startingAt(endpoint).slice(1) : []) {
+      if (await this.#probe(other, patience)) {
+        this.preferred = other;
+        return "the member is not ready, but another member is";
+      }
+    }
+    return undefined;
+  }
+
+  /** Reports whether a member is ready, or resolves to undefined if it does not respond in time. */
+  #probe(endpoint: Endpoint, timeout: number): Promise<boolean | undefined> {
+    const send = async () => {
+      const request = { method: "GET", headers: {}, signal: AbortSignal.timeout(Math.ceil(timeout)) };
+      const response = await this.#platform.send(`${endpoint.url}/readyz`, request);
+      while (await response.read());
+      if (response.status >= 500) return false; // Any other error may come from a proxy that lacks this route.
+      endpoint.readyAt = performance.now();
+      return true;
+    };
+    return (endpoint.probe ??= send()
+      .catch(() => undefined)
+      .finally(() => (endpoint.probe = undefined)));
+  }
+}

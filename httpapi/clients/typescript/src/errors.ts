@@ -1,0 +1,94 @@
+/** The server's error response. Apart from `code` and `detail`, its fields depend on the error. */
+export interface Problem {
+  code?: string;
+  detail?: string;
+  path?: string;
+  /** For a transaction, the index of the op that failed. */
+  failed?: number;
+  [field: string]: unknown;
+}
+
+/** A call failed. A write was not applied, unless this is OutcomeUnknown or SessionExpired with `applied` set. */
+export class HoltError extends Error {
+  static readonly code: string = "unexpected_response";
+  /** The error code of the HTTP API. A newer server may send codes that have no class of their own. */
+  readonly code: string;
+  /** The server's error response. It is empty if there was none. */
+  readonly problem: Problem;
+
+  constructor(message: string, options: { problem?: Problem; cause?: unknown } = {}) {
+    super(message, options.cause === undefined ? {} : { cause: options.cause });
+    this.name = new.target.name;
+    this.problem = options.problem ?? {};
+    this.code = this.problem.code ?? new.target.code;
+  }
+}
+
+/** A path or another argument is invalid. */
+export class BadArguments extends HoltError {
+  static override readonly code = "bad_arguments";
+}
+
+/** The password or the token is wrong, or the cluster requires a login. */
+export class AuthFailed extends HoltError {
+  static override readonly code = "auth_failed";
+}
+
+/** An ACL or a policy denies the request. */
+export class NoAuth extends HoltError {
+  static override readonly code = "no_auth";
+}
+
+/** The znode, or the parent of a new znode, does not exist. */
+export class NoNode extends HoltError {
+  static override readonly code = "no_node";
+}
+
+/** The znode already exists. */
+export class NodeExists extends HoltError {
+  static override readonly code = "node_exists";
+}
+
+/** The znode has children. */
+export class NotEmpty extends HoltError {
+  static override readonly code = "not_empty";
+}
+
+/** The znode has changed since the version in `ifMatch`. */
+export class BadVersion extends HoltError {
+  static override readonly code = "bad_version";
+}
+
+/** The session has ended, or could not be renewed in time. */
+export class SessionExpired extends HoltError {
+  static override readonly code = "session_expired";
+  /** Whether the write was applied before the session ended. Its ephemeral znodes have been deleted since. */
+  readonly applied = this.problem.done === true;
+}
+
+/** No member could serve the call in time. Nothing was changed, and the call may succeed later. */
+export class Unavailable extends HoltError {
+  static override readonly code = "unreachable";
+}
+
+/** The write may have been applied, may still be applied, or may never be. */
+export class OutcomeUnknown extends HoltError {
+  static override readonly code = "outcome_unknown";
+  /** The idempotency key. Repeat the call with the option `key` within five minutes to learn the outcome. */
+  key = "";
+}
+
+/** The lock was not free within the timeout. */
+export class LockTimeout extends HoltError {
+  static override readonly code = "locked";
+}
+
+/** The lock is no longer held, and another client may hold it. */
+export class LockLost extends HoltError {
+  static override readonly code = "lock_lost";
+}
+
+/** The client, or the object that the call belongs to, has been closed. */
+export class Closed extends HoltError {
+  static override readonly code = "closed";
+}

@@ -1,0 +1,11 @@
+/// <reference lib="esnext.disposable" preserve="true" />
+
+export { Client, type ClientOptions } from "./client.js";
+export type { Data } from "./encoding.js";
+export * from "./errors.js";
+export type { Leader, Live } from "./live.js";
+export type { Lock, LockOptions } from "./lock.js";
+export type { Registration } from "./registration.js";
+export type { Session } from "./session.js";
+export type { Watch, WatchEvent, WatchOptions } from "./watch.js";
+export type { CreateOptions, ReadOptions, Result, Stat, Transaction, WriteOptions, Znode } from "./znodes.js";

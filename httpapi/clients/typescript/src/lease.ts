@@ -1,0 +1,115 @@
+import { type Cluster, PATIENCE, type Request } from "./cluster.js";
+import { OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
+import { Lifetime, Stopwatch } from "./lifetime.js";
+
+/** The share of the timeout that the client relies on. The rest allows for clock drift and late timers. */
+const USABLE_SHARE = 0.95;
+/** The longest time between two looks at the clocks. Timers do not notice that the machine has slept. */
+const TICK = 250;
+
+interface Opened {
+  id: string;
+  owner: string;
+  timeout_ms: number;
+}
+
+async function renew(cluster: Cluster, session: Opened, limits: Partial<Request>): Promise<Stopwatch> {
+  const route = `/v1/sessions/${session.id}/keepalive`;
+  return (await cluster.call({ method: "POST", route, renewalTimeout: session.timeout_ms / 4, ...limits })).sent;
+}
+
+/** The lifetime of a session. It renews the session, and ends before the servers can expire it. */
+export class Lease extends Lifetime {
+  readonly cluster: Cluster;
+  readonly owner: string;
+  readonly timeout: number;
+  readonly #session: Opened;
+  #renewed: Stopwatch;
+  #renewalError: unknown;
+
+  static async open(cluster: Cluster, timeout: number, name: string | undefined, limits: Partial<Request>): Promise<Lease> {
+    const query = { timeout: `${Math.ceil(timeout)}ms`, name };
+    const patience = Math.min(PATIENCE, Math.max(timeout / 6, TICK));
+    for (const began = new Stopwatch(); ; ) {
+      try {
+        const request = { method: "POST", route: "/v1/sessions", query, write: true, patience, ...limits };
+        const { json, sent, http } = await cluster.call<Opened>(request);
+        // A replayed response says nothing about when the session was opened.
+        const fresh = !http.header("idempotent-replayed") && sent.elapsed <= json.timeout_ms / 3;
+        return new Lease(cluster, json, fresh ? sent : await renew(cluster, json, limits));
+      } catch (error) {
+        limits.signal?.throwIfAborted();
+        // An unused session expires by itself, and its key is as secret as its ID.
+        if (error instanceof OutcomeUnknown) throw new Unavailable("cannot open a session", { cause: error.cause });
+        // The session has expired if the response took longer than its timeout.
+        if (!(error instanceof SessionExpired) || began.elapsed >= cluster.timeout) throw error;
+      }
+    }
+  }
+
+  private constructor(cluster: Cluster, session: Opened, renewed: Stopwatch) {
+    super();
+    this.cluster = cluster;
+    this.owner = session.owner;
+    this.timeout = session.timeout_ms;
+    this.#session = session;
+    this.#renewed = renewed;
+    void this.#keepAlive();
+    void this.#expireInTime();
+  }
+
+  #left(): number {
+    return this.timeout * USABLE_SHARE - this.#renewed.elapsed;
+  }
+
+  override hasEnded(): boolean {
+    if (!this.signal.aborted && this.#left() <= 0) {
+      const message = `session ${this.owner} is lost: no renewal was acknowledged within its timeout`;
+      this.#lose(new SessionExpired(message, { cause: this.#renewalError }));
+    }
+    return this.signal.aborted;
+  }
+
+  #lose(error: SessionExpired): void {
+    if (this.signal.aborted) return;
+    this.end(error);
+    this.cluster.warn(error.message);
+  }
+
+  async #expireInTime(): Promise<void> {
+    while (await this.sleep(Math.min(this.#left(), TICK)));
+  }
+
+  async #keepAlive(): Promise<void> {
+    for (let pause = 0; await this.sleep(Math.max(pause, this.timeout / 3 - this.#renewed.elapsed)); ) {
+      try {
+        const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout: this.#left() });
+        this.check(); // A late acknowledgement must not hide that the deadline has passed.
+        [this.#renewed, this.#renewalError, pause] = [sent, undefined, 0];
+      } catch (error) {
+        if (error instanceof SessionExpired) this.#lose(error);
+        [this.#renewalError, pause] = [error, this.timeout / 20];
+      }
+    }
+  }
+
+  /** Sends a request that belongs to the session. */
+  readonly send = async <T>(request: Request): Promise<T> => {
+    const headers = { ...request.headers, "Holt-Session": this.#session.id };
+    const patience = Math.min(PATIENCE, this.timeout / 6);
+    try {
+      return (await this.cluster.call<T>({ ...request, headers, lifetime: this, patience })).json;
+    } catch (error) {
+      if (error instanceof SessionExpired) this.#lose(new SessionExpired(error.message, { problem: { ...error.problem, done: false } }));
+      throw error;
+    }
+  };
+
+  /** Ends the session. If no member can be reached, the session expires by itself. */
+  async close(): Promise<void> {
+    if (this.hasEnded()) return;
+    this.end(new SessionExpired(`session ${this.owner} is closed`, { problem: { reason: "closed" } }));
+    const limits = { timeout: Math.min(this.cluster.timeout, this.timeout), patience: Math.min(PATIENCE, this.timeout / 6) };
+    await this.cluster.call({ method: "DELETE", route: `/v1/sessions/${this.#session.id}`, ...limits }).catch(() => undefined);
+  }
+}

@@ -1,0 +1,88 @@
+import { Closed } from "./errors.js";
+
+const MIN_BACKOFF = 50;
+export const MAX_BACKOFF = 1000;
+
+/**
+ * Measures time by the monotonic clock or the wall clock, whichever has advanced more. The monotonic clock stops while
+ * the machine sleeps, and the wall clock can be set back. The servers' time does neither.
+ */
+export class Stopwatch {
+  readonly #monotonic = performance.now();
+  readonly #wall = Date.now();
+
+  get elapsed(): number {
+    return Math.max(performance.now() - this.#monotonic, Date.now() - this.#wall);
+  }
+}
+
+/** One lifetime for each signal, so that any number of calls can share a signal without adding listeners to it. */
+const lifetimes = new WeakMap<AbortSignal, Lifetime>();
+
+function lifetimeOf(signal: AbortSignal): Lifetime {
+  const known = lifetimes.get(signal);
+  if (known) return known;
+  const lifetime = new Lifetime();
+  lifetimes.set(signal, lifetime);
+  if (signal.aborted) lifetime.end(signal.reason);
+  signal.addEventListener("abort", () => lifetime.end(signal.reason));
+  return lifetime;
+}
+
+const finished = new Closed("the operation has finished");
+
+/** Ends once, with a reason, and at the latest when one of its parents does. Until then, its parents refer to it. */
+export class Lifetime {
+  readonly #controller = new AbortController();
+  readonly #parents: Lifetime[];
+  readonly #children = new Set<Lifetime>();
+  readonly signal = this.#controller.signal;
+  /** Converts the reason of a parent to the reason of this lifetime. */
+  inherit = (reason: unknown): unknown => reason;
+
+  constructor(...parents: (Lifetime | AbortSignal | undefined)[]) {
+    lifetimes.set(this.signal, this);
+    this.#parents = parents.flatMap((parent) => (parent instanceof Lifetime ? parent : parent ? lifetimeOf(parent) : []));
+    for (const parent of this.#parents) parent.#children.add(this);
+    const ended = this.#parents.find((parent) => parent.hasEnded());
+    if (ended) this.end(ended.signal.reason);
+  }
+
+  hasEnded(): boolean {
+    for (const parent of this.#parents) parent.hasEnded(); // A lease checks its clocks here.
+    return this.signal.aborted;
+  }
+
+  /** Throws the reason if the lifetime has ended. */
+  check(): void {
+    if (this.hasEnded()) throw this.signal.reason;
+  }
+
+  end(reason: unknown = finished): void {
+    for (const parent of this.#parents) parent.#children.delete(this);
+    if (this.signal.aborted) return;
+    this.#controller.abort(reason);
+    for (const child of this.#children) child.end(child.inherit(reason));
+  }
+
+  /** Waits for the given time, or until the lifetime ends. Resolves to whether it still lasts. */
+  async sleep(ms: number): Promise<boolean> {
+    const pause = new Lifetime(this);
+    if (!pause.hasEnded()) {
+      const timer = setTimeout(() => pause.end(), Math.max(0, ms));
+      await new Promise((resolve) => pause.signal.addEventListener("abort", resolve));
+      clearTimeout(timer);
+    }
+    return !this.hasEnded();
+  }
+}
+
+/** Returns the pause before the next attempt. It is random, because all clients of a failed member retry at once. */
+export function backoff(failures: number): number {
+  return Math.min(MIN_BACKOFF * 2 ** failures, MAX_BACKOFF) * (0.5 + Math.random() / 2);
+}
+
+/** Returns 128 random bits in hexadecimal. */
+export function randomName(): string {
+  return Array.from(crypto.getRandomValues(new Uint8Array(16)), (byte) => byte.toString(16).padStart(2, "0")).join("");
+}

@@ -1,0 +1,200 @@
+import { messageOf } from "./cluster.js";
+import { type Data, toBytes } from "./encoding.js";
+import { AuthFailed, BadArguments, LockLost, LockTimeout, NoNode, OutcomeUnknown, SessionExpired, Unavailable } from "./errors.js";
+import type { Lease } from "./lease.js";
+import { backoff, Lifetime, MAX_BACKOFF, randomName, Stopwatch } from "./lifetime.js";
+import { follow } from "./watch.js";
+import { type Abortable, type AclOptions, Transaction } from "./znodes.js";
+
+/** The longest that a member is asked to hold one request. A longer wait takes several requests. */
+const MAX_WAIT = 30_000;
+/** How long a lock is held before its queue entry is watched. Most locks are released sooner. */
+const ENTRY_WATCH_DELAY = 1000;
+
+/** `signal` ends only the wait. It has no effect once the lock is held. */
+export interface LockOptions extends Abortable, AclOptions {
+  /** Data that other clients can read, such as the holder's address. */
+  data?: Data;
+  /** Fails with LockTimeout if the lock is still busy after this many milliseconds, which may be 0. */
+  timeout?: number;
+  /** Admits other shared holders at the same time. */
+  shared?: boolean;
+  /** Makes the lock a semaphore with this many holders. */
+  limit?: number;
+}
+
+interface Turn {
+  path: string;
+  held: boolean;
+  position: number;
+  fencing_token: number;
+}
+
+/** One entry in a lock's queue. Its holder name and key are unique, so a delayed request cannot affect a later one. */
+export class QueueEntry {
+  readonly #holder = randomName();
+  readonly #key = randomName();
+  #inDoubt = false;
+
+  constructor(
+    readonly lease: Lease,
+    readonly ownsLease: boolean,
+    readonly lockPath: string,
+    readonly options: LockOptions,
+  ) {}
+
+  async acquire(): Promise<Lock> {
+    const { timeout = Infinity, limit, signal } = this.options;
+    const began = new Stopwatch();
+    try {
+      if (limit !== undefined && !(limit >= 1)) throw new BadArguments("limit must be at least 1");
+      for (;;) {
+        const wait = Math.max(0, Math.min(timeout - began.elapsed, MAX_WAIT, this.lease.timeout));
+        const turn = await this.#enqueue(wait, signal).catch(async (error: unknown) => {
+          if (!(error instanceof Unavailable) || began.elapsed >= timeout) throw error;
+          await this.lease.sleep(backoff(0));
+        });
+        this.lease.check(); // The response may have arrived after the session was lost.
+        if (turn?.held) return new Lock(this, turn.path, turn.fencing_token);
+        if (turn && !(began.elapsed < timeout)) {
+          throw new LockTimeout(`lock ${this.lockPath} is not free (holders and waiters ahead: ${turn.position})`);
+        }
+      }
+    } catch (error) {
+      await this.abandon();
+      throw error;
+    }
+  }
+
+  async #enqueue(wait: number, signal?: AbortSignal): Promise<Turn> {
+    const { data = "", shared, limit, acl } = this.options;
+    const query = { holder: this.#holder, mode: shared && "shared", limit, acl };
+    const [headers, body] = [{ "Content-Type": "application/octet-stream" }, toBytes(data)];
+    this.#inDoubt = true;
+    const request = { method: "POST", route: "/v1/locks", path: this.lockPath, query, headers, body };
+    const turn = await this.lease.send<Turn>({ ...request, key: this.#key, wait, signal });
+    this.#inDoubt = false;
+    return turn;
+  }
+
+  async dequeue(): Promise<void> {
+    await this.lease.send({ method: "DELETE", route: "/v1/locks", path: this.lockPath, query: { holder: this.#holder }, write: true });
+  }
+
+  async abandon(): Promise<void> {
+    if (this.ownsLease) await this.lease.close();
+    else void this.#remove();
+  }
+
+  /** Removes the entry, however long that takes. It would block the lock for as long as the session. */
+  async #remove(): Promise<void> {
+    while (!this.lease.hasEnded()) {
+      try {
+        // A request without a response could still create the entry. Once its key has an outcome, it cannot.
+        if (this.#inDoubt) await this.#enqueue(0);
+        return await this.dequeue();
+      } catch (error) {
+        if ([NoNode, BadArguments, SessionExpired].some((kind) => error instanceof kind)) return;
+        if ([Unavailable, OutcomeUnknown, AuthFailed].some((kind) => error instanceof kind)) await this.lease.sleep(MAX_BACKOFF);
+        else if (this.#inDoubt) this.#inDoubt = false;
+        else return this.lease.cluster.warn(`lock ${this.lockPath} stays queued until its session ends: ${messageOf(error)}`);
+      }
+    }
+  }
+}
+
+/** A lock that has been acquired. Work under it must stop when `signal` aborts, and should pass `token` on. */
+export class Lock implements AsyncDisposable {
+  /** The holder's entry in the lock queue. */
+  readonly path: string;
+  /** The fencing token. For an exclusive lock, it is greater than that of every earlier holder. */
+  readonly token: number;
+  /** Aborts with LockLost when the lock is lost or released. */
+  readonly signal: AbortSignal;
+  readonly #entry: QueueEntry;
+  readonly #lifetime: Lifetime;
+  #released = false;
+
+  /** @internal */
+  constructor(entry: QueueEntry, path: string, token: number) {
+    this.path = path;
+    this.token = token;
+    this.#entry = entry;
+    this.#lifetime = new Lifetime(entry.lease);
+    this.#lifetime.inherit = (cause) => this.#lost(messageOf(cause), cause);
+    this.signal = this.#lifetime.signal;
+    void this.#watchEntry();
+  }
+
+  #lost(why: string, cause?: unknown): LockLost {
+    return new LockLost(`lock ${this.#entry.lockPath} is no longer held: ${why}`, { cause });
+  }
+
+  /** Ends the hold if another client deletes the queue entry or kills the session. */
+  async #watchEntry(): Promise<void> {
+    for (let pause = ENTRY_WATCH_DELAY; await this.#lifetime.sleep(pause); ) {
+      try {
+        for await (const batch of follow(this.#entry.lease.cluster, this.#lifetime, this.path, { initial: true })) {
+          const gone = batch.some(({ type, znodes }) => type === "deleted" || (type === "reset" && znodes?.[0]?.stat.czxid !== this.token));
+          if (gone) this.#lifetime.end(this.#lost("its queue entry was deleted"));
+        }
+      } catch (error) {
+        pause = error instanceof Unavailable ? MAX_BACKOFF : this.#entry.lease.timeout;
+      }
+    }
+  }
+
+  /** Whether the lock is still held. It reads the clocks, so it is accurate even if timers have not run yet. */
+  get held(): boolean {
+    return !this.#lifetime.hasEnded();
+  }
+
+  /** Throws LockLost unless the lock is still held. */
+  check(): void {
+    this.#lifetime.check();
+  }
+
+  /** Returns a transaction whose first op checks, on the servers, that this lock is still held. */
+  transaction(): Transaction {
+    return new Transaction(this.#entry.lease.send, [{ op: "check", path: this.path, czxid: this.token }]);
+  }
+
+  /**
+   * Releases the lock, and fails with LockLost if it had been lost. A second call does nothing. If no member can be
+   * reached, the lock is released later, at the latest when its session ends.
+   */
+  async release(): Promise<void> {
+    if (this.#released) return;
+    this.#released = true;
+    let removed = false;
+    try {
+      this.check();
+      this.#lifetime.end(this.#lost("it was released"));
+      await this.#entry.dequeue();
+      removed = true;
+    } catch (error) {
+      if (error instanceof NoNode) throw this.#lost("its queue entry was deleted", error);
+      if (error instanceof SessionExpired && error.problem.reason === "killed") throw this.#lost(error.message, error);
+      if (![Unavailable, OutcomeUnknown, SessionExpired].some((kind) => error instanceof kind)) throw error;
+      this.#entry.lease.cluster.warn(`lock ${this.#entry.lockPath} will be released later: ${messageOf(error)}`);
+    } finally {
+      if (this.#entry.ownsLease || !removed) await this.#entry.abandon();
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.release();
+  }
+}
+
+export async function runLocked<T>(lock: Lock, work: (lock: Lock) => T | Promise<T>): Promise<T> {
+  let result: T;
+  try {
+    result = await work(lock);
+  } catch (error) {
+    await lock.release().catch(() => undefined); // Do not hide the error of the work.
+    throw error;
+  }
+  await lock.release();
+  return result;
+}

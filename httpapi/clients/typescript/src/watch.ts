@@ -1,0 +1,157 @@
+import { checkPath, type Cluster, MAX_RESPONSE, PATIENCE, type Response } from "./cluster.js";
+import { type EncodedData, parseData, toText } from "./encoding.js";
+import { Closed, Unavailable } from "./errors.js";
+import { backoff, type Lifetime, MAX_BACKOFF, Stopwatch } from "./lifetime.js";
+import { type Abortable, type EncodedZnode, parseZnode, type Znode } from "./znodes.js";
+
+/** A member writes to an idle stream every 15 s, so a connection that is silent for this long is dead. */
+const MAX_SILENCE = 45_000;
+
+/** A change to a znode. The type "reset" means that changes may have been missed, so the state must be reread. */
+export interface WatchEvent {
+  type: "created" | "changed" | "deleted" | "children" | "reset";
+  path: string;
+  /** The transaction that made the change. Several events can share it. */
+  zxid: number;
+  /** The new data of a created or changed znode. It is absent if a later event has already superseded it. */
+  data?: Uint8Array;
+  text?: string;
+  /** For a reset of a watch with `initial`, all watched znodes as of `zxid`. */
+  znodes?: Znode[];
+}
+
+export interface WatchOptions extends Abortable {
+  /** Also watches all descendants. */
+  recursive?: boolean;
+  /** Starts with a reset, and includes the watched znodes in every reset. */
+  initial?: boolean;
+  /** Reports the changes after this zxid, instead of those after the call. */
+  since?: number;
+}
+
+const EVENT_TYPES: Record<string, WatchEvent["type"]> = {
+  NodeCreated: "created",
+  NodeDataChanged: "changed",
+  NodeDeleted: "deleted",
+  NodeChildrenChanged: "children",
+};
+
+interface Message extends EncodedZnode {
+  zxid: number;
+  reason?: string;
+  events?: (EncodedData & { type: string; path: string })[];
+}
+
+/** Yields the events of each transaction. The first list, which may be empty, means that the watch has started. */
+export async function* follow(cluster: Cluster, lifetime: Lifetime, path: string, options: WatchOptions) {
+  const query = { path: checkPath(path), recursive: options.recursive, initial: options.initial, include: "data" };
+  const began = new Stopwatch();
+  let position = options.since;
+  let started = false;
+  for (let failures = 0; ; ) {
+    const headers: Record<string, string> = position === undefined ? {} : { "Last-Event-ID": String(position) };
+    const connected = new Stopwatch();
+    let response: Response<unknown>;
+    try {
+      response = await cluster.call({ method: "GET", route: "/v1/watch", query, headers, lifetime, stream: true });
+    } catch (error) {
+      if (!started || !(error instanceof Unavailable)) throw error;
+      cluster.warn(`the watch of ${JSON.stringify(path)} cannot reach a member and keeps trying: ${error.message}`);
+      if (!(await lifetime.sleep(MAX_BACKOFF))) lifetime.check();
+      continue;
+    }
+    // A reset and its znodes count only once the next "open" has arrived. Until then the position stays.
+    let reset = options.initial && position === undefined ? { restored: false, znodes: [] as Znode[] } : undefined;
+    for await (const [kind, message] of messages(cluster, response)) {
+      lifetime.check();
+      if (kind === "reset") {
+        reset = { restored: message.reason === "restored", znodes: [] };
+      } else if (kind === "state") {
+        reset?.znodes.push(parseZnode(message));
+      } else if (kind === "open") {
+        [position, started] = [message.zxid, true];
+        cluster.saw(position, reset?.restored);
+        yield (reset ? [{ type: "reset", path, zxid: position, znodes: reset.znodes }] : []) satisfies WatchEvent[] as WatchEvent[];
+        reset = undefined;
+      } else if ((kind === "" || kind === "bookmark") && position !== undefined && message.zxid > position) {
+        position = message.zxid;
+        cluster.saw(position);
+        yield parseEvents(message);
+      }
+    }
+    lifetime.check();
+    if (!started && began.elapsed >= cluster.timeout) throw new Unavailable(`no member started the watch of ${path} in time`);
+    cluster.endpoints.avoid(response.endpoint);
+    failures = connected.elapsed > MAX_BACKOFF ? 0 : failures + 1;
+    await lifetime.sleep(backoff(failures));
+  }
+}
+
+function parseEvents({ zxid, events = [] }: Message): WatchEvent[] {
+  return events.flatMap((event) => {
+    const [type, data] = [EVENT_TYPES[event.type], parseData(event)];
+    return type ? { type, path: event.path, zxid, ...(data && { data, text: toText(data) }) } : [];
+  });
+}
+
+/** Yields the complete server-sent events of one connection, until it ends for any reason. */
+async function* messages(cluster: Cluster, { endpoint, http, connection }: Response<unknown>): AsyncGenerator<[string, Message]> {
+  const patience = Math.min(2 * PATIENCE, cluster.timeout / 3);
+  const read = () => cluster.endpoints.monitor(http.read(), endpoint, connection, patience, MAX_SILENCE);
+  const decoder = new TextDecoder();
+  let [unfinished, kind, data] = ["", "", ""];
+  try {
+    for (let part = await read(); part && unfinished.length <= MAX_RESPONSE; part = await read()) {
+      const lines = decoder.decode(part, { stream: true }).split("\n");
+      lines[0] = unfinished + lines[0];
+      unfinished = lines.pop() ?? "";
+      for (const line of lines) {
+        if (line.startsWith("event:")) kind = line.slice("event:".length).trim();
+        if (line.startsWith("data:")) data = line.slice("data:".length);
+        if (line.trim()) continue;
+        if (data) yield [kind, JSON.parse(data) as Message];
+        [kind, data] = ["", ""];
+      }
+    }
+  } catch {
+    // The caller resumes from its position.
+  } finally {
+    connection.end();
+  }
+}
+
+/** The changes of a watch, in order and without gaps or duplicates. It outlasts any outage. Leaving the loop closes it. */
+export class Watch implements AsyncIterable<WatchEvent>, Disposable {
+  readonly #lifetime: Lifetime;
+  readonly #events: AsyncGenerator<WatchEvent>;
+
+  /** @internal */
+  constructor(lifetime: Lifetime, first: WatchEvent[], batches: AsyncIterable<WatchEvent[]>) {
+    this.#lifetime = lifetime;
+    this.#events = this.#flatten(first, batches);
+  }
+
+  async *#flatten(first: WatchEvent[], batches: AsyncIterable<WatchEvent[]>): AsyncGenerator<WatchEvent> {
+    try {
+      yield* first;
+      for await (const batch of batches) yield* batch;
+    } catch (error) {
+      if (!(error instanceof Closed)) throw error;
+    } finally {
+      this.close();
+    }
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<WatchEvent> {
+    return this.#events;
+  }
+
+  /** Ends the iteration. */
+  close(): void {
+    this.#lifetime.end(new Closed("the watch is closed"));
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}

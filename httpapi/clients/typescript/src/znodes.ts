@@ -1,0 +1,240 @@
+import type { Cluster, Request } from "./cluster.js";
+import { type Data, type EncodedData, parseData, toBase64, toBytes, toText } from "./encoding.js";
+import { BadArguments, BadVersion, NoNode } from "./errors.js";
+import { backoff, Lifetime, Stopwatch } from "./lifetime.js";
+
+/** The metadata of a znode. Times are in milliseconds since the Unix epoch. */
+export interface Stat {
+  version: number;
+  cversion: number;
+  aversion: number;
+  czxid: number;
+  mzxid: number;
+  pzxid: number;
+  ctime: number;
+  mtime: number;
+  ephemeralOwner: string;
+  dataLength: number;
+  numChildren: number;
+}
+
+/** A znode as it was read. */
+export interface Znode {
+  path: string;
+  data: Uint8Array;
+  /** The data, decoded as UTF-8. */
+  text: string;
+  stat: Stat;
+}
+
+/** The result of one op of a transaction. `path` includes the number of a sequential znode. */
+export type Result = Pick<Znode, "path"> & Partial<Znode>;
+
+export interface Abortable {
+  signal?: AbortSignal | undefined;
+}
+
+export interface ReadOptions extends Abortable {
+  /** Also sees every write that any other client has completed. */
+  linearizable?: boolean;
+}
+
+/** A write that is aborted after it was sent fails with OutcomeUnknown. */
+export interface WriteOptions extends Abortable {
+  /** Replaces the random idempotency key; see OutcomeUnknown. */
+  key?: string;
+}
+
+export interface Condition {
+  /** Makes the write a compare-and-swap against a stat or a version number. */
+  ifMatch?: Stat | number;
+}
+
+export interface AclOptions {
+  /** Entries such as "user:ann:cdrwa" that protect the new znodes. */
+  acl?: readonly string[] | undefined;
+}
+
+export interface CreateOptions extends AclOptions {
+  /** Deletes the znode when the session ends. It requires a Session. */
+  ephemeral?: boolean;
+  /** Appends a number to the name. */
+  sequential?: boolean;
+  /** Deletes the znode once it has not been written for this many milliseconds. */
+  ttl?: number;
+  /** Creates missing ancestors. */
+  parents?: boolean;
+}
+
+export interface EncodedZnode extends EncodedData {
+  path: string;
+  stat: Record<string, unknown>;
+}
+
+export function parseZnode(znode: EncodedZnode): Znode {
+  const data = parseData(znode) ?? new Uint8Array();
+  const camelCase = (name: string) => name.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase());
+  const stat = Object.fromEntries(Object.entries(znode.stat).map(([name, value]) => [camelCase(name), value]));
+  return { path: znode.path, data, text: toText(data), stat: stat as unknown as Stat };
+}
+
+function parseAclEntry(text: string): object {
+  const [, scheme, id, perms] = /^([^:]*):(.*):([^:]*)$/.exec(text) ?? [];
+  if (!scheme) throw new BadArguments("an ACL entry must have the form scheme:id:permissions, such as user:ann:cdrwa");
+  return { scheme, id, perms };
+}
+
+function matchFields({ ifMatch }: Condition): object {
+  return typeof ifMatch === "object" ? { version: ifMatch.version, czxid: ifMatch.czxid } : { version: ifMatch };
+}
+
+function matchHeader({ ifMatch }: Condition): Record<string, string> {
+  if (ifMatch === undefined) return {};
+  return { "If-Match": typeof ifMatch === "object" ? `"${ifMatch.version}.${ifMatch.czxid}"` : String(ifMatch) };
+}
+
+export type Send = <T>(request: Request) => Promise<T>;
+
+/** A list of ops that `commit` applies atomically. Each op sees the effects of the ops before it. */
+export class Transaction {
+  readonly #send: Send;
+  readonly #ops: object[];
+
+  /** @internal */
+  constructor(send: Send, ops: object[] = []) {
+    this.#send = send;
+    this.#ops = ops;
+  }
+
+  #add(op: string, path: string, fields: object = {}): this {
+    this.#ops.push({ op, path, ...fields });
+    return this;
+  }
+
+  /** Creates a znode. */
+  create(path: string, data: Data = "", { ephemeral, sequential, ttl, parents, acl }: CreateOptions = {}): this {
+    if (ephemeral && ttl !== undefined) throw new BadArguments("an ephemeral znode cannot have a TTL");
+    const mode = (ephemeral ? "ephemeral" : "persistent") + (sequential ? "_sequential" : "") + (ttl === undefined ? "" : "_with_ttl");
+    const entries = acl?.length ? acl.map(parseAclEntry) : undefined;
+    return this.#add("create", path, { data: toBase64(data), encoding: "base64", mode, ttl_ms: ttl, parents, acl: entries });
+  }
+
+  /** Replaces the data of an existing znode. */
+  set(path: string, data: Data, options: Condition = {}): this {
+    return this.#add("set", path, { data: toBase64(data), encoding: "base64", ...matchFields(options) });
+  }
+
+  /** Deletes a znode. */
+  delete(path: string, options: Condition & { recursive?: boolean } = {}): this {
+    return this.#add("delete", path, { recursive: options.recursive, ...matchFields(options) });
+  }
+
+  /** Fails the transaction unless the znode exists and matches. */
+  check(path: string, options: Condition = {}): this {
+    return this.#add("check", path, matchFields(options));
+  }
+
+  /** Fails the transaction if the znode exists. */
+  checkAbsent(path: string): this {
+    return this.#add("check", path, { absent: true });
+  }
+
+  /** Reads a znode. One transaction can read 64 KiB. */
+  get(path: string): this {
+    return this.#add("get", path);
+  }
+
+  /** Applies all ops, or none. If an op fails, `problem.failed` of the error is its index. */
+  async commit({ key, signal }: WriteOptions = {}): Promise<Result[]> {
+    const [body, headers] = [toBytes(JSON.stringify({ ops: this.#ops })), { "Content-Type": "application/json" }];
+    const request = { method: "POST", route: "/v1/txn", headers, body, write: true, key, signal };
+    const { results } = await this.#send<{ results: EncodedZnode[] }>(request);
+    return results.map((result) => {
+      if (result.data !== undefined) return parseZnode(result);
+      return result.stat ? { path: result.path, stat: parseZnode(result).stat } : { path: result.path };
+    });
+  }
+}
+
+/** The calls that Client and Session have in common. A read sees everything that the client has seen before. */
+export class Znodes {
+  readonly #cluster: Cluster;
+  readonly #send: Send;
+
+  /** @internal */
+  constructor(cluster: Cluster, send: Send) {
+    this.#cluster = cluster;
+    this.#send = send;
+  }
+
+  #read<T>(route: string, path: string, { linearizable, signal }: ReadOptions, query: object): Promise<T> {
+    return this.#send({ method: "GET", route, path, query: { consistency: linearizable && "linearizable", ...query }, signal });
+  }
+
+  /** Returns a znode, or fails with NoNode. */
+  async get(path: string, options: ReadOptions = {}): Promise<Znode> {
+    return parseZnode(await this.#read("/v1/znodes", path, options, { format: "json" }));
+  }
+
+  /** Returns the stat of a znode, or undefined if it does not exist. */
+  async exists(path: string, options: ReadOptions = {}): Promise<Stat | undefined> {
+    return (await this.get(path, options).catch(ignoreNoNode))?.stat;
+  }
+
+  /** Returns the sorted names of a znode's children. A long list is read in pages, which is not atomic. */
+  async children(path: string, options: ReadOptions = {}): Promise<string[]> {
+    const pages: { children: string[]; next: string }[] = [];
+    do pages.push(await this.#read("/v1/children", path, options, { after: pages.at(-1)?.next }));
+    while (pages.at(-1)?.next);
+    return pages.flatMap((page) => page.children);
+  }
+
+  /** Creates a znode and returns its path, or fails with NodeExists. */
+  async create(path: string, data: Data = "", options: CreateOptions & WriteOptions = {}): Promise<string> {
+    const [created] = await this.transaction().create(path, data, options).commit(options);
+    return created?.path ?? path;
+  }
+
+  /** Creates a znode or replaces its data, and returns its new stat. */
+  async put(path: string, data: Data, options: Condition & WriteOptions & { parents?: boolean } = {}): Promise<Stat> {
+    const { parents, key, signal } = options;
+    const headers = { "Content-Type": "application/octet-stream", ...matchHeader(options) };
+    const request = { method: "PUT", route: "/v1/znodes", path, query: { parents }, headers, body: toBytes(data) };
+    return parseZnode(await this.#send({ ...request, write: true, key, signal })).stat;
+  }
+
+  /**
+   * Replaces a znode's data with `change(znode)`, and starts again if another client writes in between. It fails with
+   * BadVersion if it loses that race for the whole of the client's timeout.
+   */
+  async update(path: string, change: (znode: Znode) => Data | Promise<Data>, { signal }: Abortable = {}): Promise<Znode> {
+    const began = new Stopwatch();
+    for (let conflicts = 0; ; conflicts++) {
+      const old = await this.get(path, { signal });
+      const data = toBytes(await change(old));
+      try {
+        return { path, data, text: toText(data), stat: await this.put(path, data, { ifMatch: old.stat, signal }) };
+      } catch (error) {
+        if (!(error instanceof BadVersion) || began.elapsed >= this.#cluster.timeout) throw error;
+      }
+      await new Lifetime().sleep(backoff(conflicts) / 10);
+    }
+  }
+
+  /** Deletes a znode, or with `recursive` a subtree. */
+  async delete(path: string, options: Condition & WriteOptions & { recursive?: boolean } = {}): Promise<void> {
+    const { recursive, key, signal } = options;
+    const request = { method: "DELETE", route: "/v1/znodes", path, query: { recursive }, headers: matchHeader(options) };
+    await this.#send({ ...request, write: true, key, signal });
+  }
+
+  /** Returns an empty transaction. */
+  transaction(): Transaction {
+    return new Transaction(this.#send);
+  }
+}
+
+export function ignoreNoNode(error: unknown): undefined {
+  if (error instanceof NoNode) return undefined;
+  throw error;
+}
