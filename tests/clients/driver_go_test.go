@@ -1,0 +1,175 @@
+package clients
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"holt/httpapi/client"
+)
+
+// goDriverVariable is the environment variable that turns the test binary into the driver of the Go client.
+const goDriverVariable = "HOLT_TEST_DRIVER"
+
+// goDriverPause is the time between two writes, and the time for which a contender holds the lock.
+const goDriverPause = 50 * time.Millisecond
+
+// goDriver implements the commands that are described at driver.
+type goDriver struct {
+	*client.Client
+	sessionTimeout time.Duration
+	stopped        atomic.Bool
+	holding        atomic.Pointer[func() bool]
+}
+
+func runGoDriver() {
+	timeout, err1 := time.ParseDuration(os.Args[2] + "ms")
+	sessionTimeout, err2 := time.ParseDuration(os.Args[3] + "ms")
+	c, err3 := client.New(client.Config{Endpoints: strings.Split(os.Args[1], ","), Timeout: timeout, SilenceTimeout: timeout * 2 / 3})
+	if err := errors.Join(err1, err2, err3); err != nil {
+		panic(err)
+	}
+	d := &goDriver{Client: c, sessionTimeout: sessionTimeout}
+	commands := map[string]func(context.Context, string) error{
+		"session": d.session, "watch": d.watch, "append": d.appendChild, "get": d.get, "write": d.write,
+		"lock": d.lock, "held": d.held, "contend": d.contend, "stop": d.stop,
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		name, path, _ := strings.Cut(lines.Text(), " ")
+		go func() {
+			if err := commands[name](context.Background(), path); err != nil {
+				fmt.Fprintln(os.Stderr, err)
+				say("failed", name, string(client.CodeOf(err)))
+			}
+		}()
+	}
+}
+
+func say(words ...any) { fmt.Fprintln(os.Stdout, words...) }
+
+func (d *goDriver) session(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	if _, err := s.Client().Create(ctx, path, nil, client.Ephemeral); err != nil {
+		return err
+	}
+	say("session")
+	<-s.Lost()
+	say("expired")
+	return nil
+}
+
+func (d *goDriver) watch(ctx context.Context, path string) error {
+	for m, err := range d.Watch(ctx, client.WatchOptions{Paths: []string{path}, Recursive: true}) {
+		switch {
+		case err != nil:
+			return err
+		case m.Kind == client.Open:
+			say("watching")
+		case m.Kind == client.Reset:
+			say("reset")
+		}
+		for _, e := range m.Events {
+			if e.Type == "NodeCreated" {
+				say("created", e.Path)
+			}
+		}
+	}
+	return nil
+}
+
+func (d *goDriver) appendChild(ctx context.Context, path string) error {
+	created, err := d.Create(ctx, path+"/n-", nil, client.PersistentSequential)
+	if err == nil {
+		say("appended", created.Path)
+	}
+	return err
+}
+
+func (d *goDriver) get(ctx context.Context, path string) error {
+	z, err := d.Get(ctx, path, client.Local)
+	if err == nil {
+		say("got", string(z.Data))
+	}
+	return err
+}
+
+func (d *goDriver) write(ctx context.Context, path string) error {
+	for n := 0; !d.stopped.Load(); n++ {
+		time.Sleep(goDriverPause)
+		created, err := d.Create(ctx, path+"/n-", []byte(strconv.Itoa(n)), client.PersistentSequential)
+		if errors.Is(err, client.OutcomeUnknown) {
+			say("unknown", n)
+		}
+		if err != nil {
+			continue
+		}
+		say("wrote", n, created.Path)
+		if _, err := d.Get(ctx, created.Path, client.Local); errors.Is(err, client.NoNode) {
+			say("stale", n)
+		}
+	}
+	say("stopped")
+	return nil
+}
+
+func (d *goDriver) lock(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	lock, err := s.Lock(ctx, path, client.LockOptions{})
+	if err != nil {
+		return err
+	}
+	d.holding.Store(new(func() bool { return s.Err() == nil && lock.Context().Err() == nil }))
+	say("held", lock.Token)
+	<-lock.Context().Done()
+	say("lost", time.Now().UnixMicro())
+	return nil
+}
+
+func (d *goDriver) held(context.Context, string) error {
+	say("holding", (*d.holding.Load())())
+	return nil
+}
+
+func (d *goDriver) contend(ctx context.Context, path string) error {
+	s, err := d.OpenSession(ctx, d.sessionTimeout)
+	if err != nil {
+		return err
+	}
+	for !d.stopped.Load() {
+		lock, err := s.Lock(ctx, path, client.LockOptions{})
+		if err != nil {
+			return err
+		}
+		start := time.Now().UnixMicro()
+		time.Sleep(goDriverPause)
+		end := time.Now().UnixMicro()
+		if err := s.Err(); err != nil {
+			return err
+		}
+		say("hold", lock.Token, start, end)
+		for s.Err() == nil {
+			if err := lock.Unlock(ctx); err == nil || errors.Is(err, client.NoNode) {
+				break
+			}
+		}
+	}
+	say("stopped")
+	return nil
+}
+
+func (d *goDriver) stop(context.Context, string) error {
+	d.stopped.Store(true)
+	return nil
+}

@@ -1,0 +1,131 @@
+package clients
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+)
+
+// A driver is a process that uses one client. Its arguments are the endpoints, the timeout of calls and the timeout of
+// sessions, in milliseconds. It runs each line of its input concurrently, as one of these commands:
+//
+//	session PATH   creates an ephemeral znode. Prints "session", and "expired" if the session is lost.
+//	watch PATH     watches a subtree. Prints "watching", "created PATH" for each new znode, and "reset".
+//	append PATH    creates a sequential child. Prints "appended PATH".
+//	get PATH       prints "got DATA".
+//	write PATH     appends children with the data 0, 1, 2 and so on until "stop", and reads each one back. Prints
+//	               "wrote N PATH" or "unknown N" for each, "stale N" if the read misses it, and finally "stopped".
+//	lock PATH      acquires a lock. Prints "held TOKEN", and "lost TIME" when it learns that the lock is lost.
+//	held           prints "holding true" or "holding false" for that lock.
+//	contend PATH   acquires and releases a lock until "stop". Prints "hold TOKEN START END" for each time in which it
+//	               believed that it held the lock, and finally "stopped".
+//	stop           ends write and contend.
+//
+// A command that fails prints "failed COMMAND CODE". Times are microseconds since the Unix epoch.
+type driver struct {
+	language string
+	proxies  proxies // one for each member; the driver tries them in this order
+
+	t     *testing.T
+	cmd   *exec.Cmd
+	stdin io.Writer
+	mu    sync.Mutex // guards lines
+	lines [][]string
+}
+
+var languages = []string{"go", "python", "typescript"}
+
+// startDrivers starts a driver for each language.
+func startDrivers(t *testing.T, members []*harness.Member, timeout, sessionTimeout time.Duration) (drivers []*driver) {
+	t.Helper()
+	for _, language := range languages {
+		drivers = append(drivers, startDriver(t, language, members, timeout, sessionTimeout))
+	}
+	return drivers
+}
+
+func startDriver(t *testing.T, language string, members []*harness.Member, timeout, sessionTimeout time.Duration) *driver {
+	t.Helper()
+	d := &driver{language: language, t: t}
+	var urls []string
+	for _, m := range members {
+		p := newProxy(t, m)
+		d.proxies, urls = append(d.proxies, p), append(urls, p.url)
+	}
+	self, err := os.Executable()
+	check(t, err)
+	args := map[string][]string{"go": {self}, "python": {python(), "driver.py"}, "typescript": {"node", "driver.js"}}[language]
+	args = append(args, strings.Join(urls, ","), strconv.FormatInt(timeout.Milliseconds(), 10), strconv.FormatInt(sessionTimeout.Milliseconds(), 10))
+	d.cmd = command(t, []string{goDriverVariable + "=1"}, args[0], args[1:]...)
+	log := harness.NewLog(t, language)
+	d.cmd.Stderr = log
+	d.stdin, err = d.cmd.StdinPipe() // The driver exits at the end of its input, even if this process is killed.
+	check(t, err)
+	stdout, err := d.cmd.StdoutPipe()
+	check(t, err)
+	check(t, d.cmd.Start())
+	var reader sync.WaitGroup
+	reader.Go(func() {
+		for lines := bufio.NewScanner(io.TeeReader(stdout, log)); lines.Scan(); {
+			d.mu.Lock()
+			d.lines = append(d.lines, strings.Split(lines.Text(), " "))
+			d.mu.Unlock()
+		}
+		_ = d.cmd.Wait() // It reports that the driver was killed.
+	})
+	t.Cleanup(reader.Wait)
+	return d
+}
+
+func (d *driver) send(words ...string) {
+	d.t.Helper()
+	_, err := fmt.Fprintln(d.stdin, strings.Join(words, " "))
+	check(d.t, err)
+}
+
+func (d *driver) signal(s syscall.Signal) {
+	d.t.Helper()
+	check(d.t, d.cmd.Process.Signal(s))
+}
+
+// printed returns the remaining words of each line that begins with the given word.
+func (d *driver) printed(first string) (lines [][]string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	for _, line := range d.lines {
+		if line[0] == first {
+			lines = append(lines, line[1:])
+		}
+	}
+	return lines
+}
+
+// await waits for the nth line that begins with the given word and returns its remaining words. It fails the test as
+// soon as a command fails, unless that is what it waits for.
+func (d *driver) await(first string, n int) []string {
+	d.t.Helper()
+	harness.Eventually(d.t, time.Minute, fmt.Sprintf("%s has printed %q %d times", d.language, first, n), func() bool {
+		if failed := d.printed("failed"); first != "failed" && len(failed) > 0 {
+			d.t.Fatalf("%s: a command failed while the test waited for %q: %v", d.language, first, failed)
+		}
+		return len(d.printed(first)) >= n
+	})
+	return d.printed(first)[n-1]
+}
+
+func number(t *testing.T, word string) int64 {
+	t.Helper()
+	n, err := strconv.ParseInt(word, 10, 64)
+	check(t, err)
+	return n
+}

@@ -1,0 +1,212 @@
+package clients
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+)
+
+const (
+	// callTimeout is shorter than the default, so that the Go client leaves a frozen member sooner.
+	callTimeout = 6 * time.Second
+	// steadySession is the timeout of sessions that must survive every fault, also on a busy machine.
+	steadySession = 12 * time.Second
+)
+
+// A disruption takes one member out of service until the returned function is called.
+type disruption struct {
+	name  string
+	begin func(*harness.Split, *harness.Member) (end func())
+}
+
+var (
+	kill = disruption{"killed", func(s *harness.Split, m *harness.Member) func() {
+		m.Kill()
+		return func() { s.StartMember(m).Ready() }
+	}}
+	freeze = disruption{"frozen", func(_ *harness.Split, m *harness.Member) func() {
+		m.Signal(syscall.SIGSTOP)
+		return func() { m.Signal(syscall.SIGCONT); m.Ready() }
+	}}
+	cutOff = disruption{"cut off", func(s *harness.Split, m *harness.Member) func() {
+		s.Isolate(m)
+		return func() { s.Heal(); m.Ready() }
+	}}
+)
+
+func create(t *testing.T, c *client.Client, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		_, err := c.Create(t.Context(), path, nil, client.Persistent)
+		check(t, err)
+	}
+}
+
+// All three clients write, watch, keep a session and contend for one lock through proxies that drop responses, while
+// the leader is killed, frozen and cut off. The long version then does the same to followers, for longer than a
+// session's timeout.
+func TestClientsKeepTheirGuaranteesUnderFaults(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	cluster := bin.NewSplit(t, 3, nil).Start()
+	create(t, cluster.Client(0), "/log", "/log/go", "/log/python", "/log/typescript")
+	drivers := startDrivers(t, cluster.Members, callTimeout, steadySession)
+	for _, d := range drivers {
+		d.send("session", "/"+d.language)
+		d.send("watch", "/log")
+		d.await("session", 1)
+		d.await("watching", 1)
+	}
+	for _, d := range drivers {
+		d.send("write", "/log/"+d.language)
+		d.send("contend", "/lock")
+		d.await("hold", 1)
+		d.proxies.set(lossy)
+	}
+	awaitProgress(drivers, 20)
+	for round := range harness.Size(1, 4) {
+		for _, disrupt := range []disruption{kill, freeze, cutOff} {
+			victim := cluster.Leader()
+			if round%2 == 1 {
+				victim = cluster.Followers()[0]
+			}
+			t.Logf("%s: member %s is %s", time.Now().Format(time.TimeOnly), victim.Name, disrupt.name)
+			end := disrupt.begin(cluster, victim)
+			time.Sleep(harness.Size(0, steadySession+2*time.Second))
+			awaitProgress(drivers, 2)
+			end()
+		}
+	}
+	for _, d := range drivers {
+		d.send("stop")
+		d.proxies.set(healthy)
+	}
+	for _, d := range drivers {
+		d.await("stopped", 2)
+	}
+
+	c := cluster.Client(0)
+	checkOneHolder(t, drivers)
+	log := readLog(t, c)
+	for _, d := range drivers {
+		checkWrites(t, d, log)
+		checkEvents(t, d, log)
+		if _, err := c.Stat(t.Context(), "/"+d.language, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
+			t.Errorf("%s lost its session although a quorum was reachable: %v", d.language, err)
+		}
+		dropped := d.proxies[0].dropped.Load() + d.proxies[1].dropped.Load() + d.proxies[2].dropped.Load()
+		if dropped == 0 {
+			t.Errorf("no response to %s was dropped", d.language)
+		}
+		t.Logf("%s: %d writes, %d unknown outcomes, %d holds, %d events, %d dropped responses",
+			d.language, len(d.printed("wrote")), len(d.printed("unknown")), len(d.printed("hold")), len(d.printed("created")), dropped)
+	}
+}
+
+// awaitProgress waits until every driver has made n more writes, held the lock n more times and seen n more events.
+func awaitProgress(drivers []*driver, n int) {
+	var waits []func()
+	for _, d := range drivers {
+		for _, word := range []string{"wrote", "hold", "created"} {
+			want := len(d.printed(word)) + n
+			waits = append(waits, func() { d.await(word, want) })
+		}
+	}
+	for _, wait := range waits {
+		wait()
+	}
+}
+
+// checkOneHolder verifies that the holds follow each other in the order of their fencing tokens.
+func checkOneHolder(t *testing.T, drivers []*driver) {
+	t.Helper()
+	type hold struct {
+		language          string
+		token, start, end int64
+	}
+	var holds []hold
+	for _, d := range drivers {
+		for _, words := range d.printed("hold") {
+			holds = append(holds, hold{d.language, number(t, words[0]), number(t, words[1]), number(t, words[2])})
+		}
+	}
+	slices.SortFunc(holds, func(a, b hold) int { return cmp.Compare(a.token, b.token) })
+	for i, next := range holds[1:] {
+		if previous := holds[i]; next.token == previous.token || next.start < previous.end {
+			t.Errorf("two holders: %+v and %+v", previous, next)
+		}
+	}
+}
+
+// logEntry is a znode that the command "write" has created.
+type logEntry struct {
+	language, path, data string
+	czxid                uint64
+}
+
+// readLog returns the entries of all drivers in the order of their creation.
+func readLog(t *testing.T, c *client.Client) (log []logEntry) {
+	t.Helper()
+	_, err := c.Stat(t.Context(), "/log", client.Linearizable)
+	check(t, err)
+	for _, language := range languages {
+		for child, err := range c.AllChildren(t.Context(), "/log/"+language, client.ChildrenQuery{}) {
+			check(t, err)
+			z, err := c.Get(t.Context(), "/log/"+language+"/"+child.Name, client.Local)
+			check(t, err)
+			log = append(log, logEntry{language, "/log/" + language + "/" + child.Name, string(z.Data), z.Stat.Czxid})
+		}
+	}
+	slices.SortFunc(log, func(a, b logEntry) int { return cmp.Compare(a.czxid, b.czxid) })
+	return log
+}
+
+// checkWrites verifies that an acknowledged write was applied once, an unknown one at most once, and no other at all.
+func checkWrites(t *testing.T, d *driver, log []logEntry) {
+	t.Helper()
+	applied := map[string][]string{}
+	for _, e := range log {
+		if e.language == d.language {
+			applied[e.data] = append(applied[e.data], e.path)
+		}
+	}
+	for _, words := range d.printed("wrote") {
+		if n, path := words[0], words[1]; !slices.Equal(applied[n], []string{path}) {
+			t.Errorf("%s: write %s created %v, want only %s", d.language, n, applied[n], path)
+		}
+		delete(applied, words[0])
+	}
+	for _, words := range d.printed("unknown") {
+		if len(applied[words[0]]) <= 1 {
+			delete(applied, words[0])
+		}
+	}
+	if len(applied) > 0 {
+		t.Errorf("%s: writes were applied twice, or applied and reported as failed: %v", d.language, applied)
+	}
+	if stale := d.printed("stale"); len(stale) > 0 {
+		t.Errorf("%s: a read missed the client's own writes %v", d.language, stale)
+	}
+}
+
+// checkEvents verifies that the watch has reported every entry once and in order.
+func checkEvents(t *testing.T, d *driver, log []logEntry) {
+	t.Helper()
+	harness.Eventually(t, time.Minute, fmt.Sprintf("%s has seen the last entry", d.language), func() bool {
+		return slices.ContainsFunc(d.printed("created"), func(words []string) bool { return words[0] == log[len(log)-1].path })
+	})
+	for i, words := range d.printed("created") {
+		if i >= len(log) || words[0] != log[i].path {
+			t.Fatalf("%s: event %d is for %s, which is not entry %d of %d", d.language, i, words[0], i, len(log))
+		}
+	}
+	if len(d.printed("reset")) > 0 {
+		t.Errorf("%s: the watch was reset although the history reaches back to its start", d.language)
+	}
+}

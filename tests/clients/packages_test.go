@@ -1,0 +1,83 @@
+package clients
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"holt/raftfsm/acl"
+	"holt/tests/harness"
+)
+
+// suiteEnvironment starts a plain member and one that requires TLS and a login, and describes them to a test suite.
+func suiteEnvironment(t *testing.T) []string {
+	t.Helper()
+	plain := bin.NewMember(t, "plain").Start()
+	secure, certs := bin.NewMember(t, "secure"), t.TempDir()
+	host, _, _ := net.SplitHostPort(secure.HTTPAddr)
+	if out, err := exec.Command(bin.Path, "certs", certs, "secure="+host, "--client", "ann").CombinedOutput(); err != nil {
+		t.Fatalf("holt certs: %v\n%s", err, out)
+	}
+	ca, err := os.ReadFile(filepath.Join(certs, "ca.crt"))
+	check(t, err)
+	secure.URL, secure.TLS = "https://"+secure.HTTPAddr, &tls.Config{RootCAs: x509.NewCertPool()}
+	secure.TLS.RootCAs.AppendCertsFromPEM(ca)
+	secure.Env["HOLT_TLS_CERT"] = filepath.Join(certs, "secure.crt")
+	secure.Env["HOLT_TLS_KEY"] = filepath.Join(certs, "secure.key")
+	secure.Env["HOLT_TLS_CLIENT_CA"] = filepath.Join(certs, "ca.crt")
+	secure.Env["HOLT_SUPER"] = acl.DigestOf("root", "pässword").Name
+	secure.Env["HOLT_REQUIRE_LOGIN"] = "true"
+	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte("pässword"), 0o600))
+	secure.Start().Ready()
+	plain.Ready()
+	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + bin.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs}
+}
+
+func runSuite(t *testing.T, name string, args ...string) {
+	t.Helper()
+	requirePackages(t)
+	cmd := command(t, suiteEnvironment(t), name, args...)
+	log := harness.NewLog(t, args[len(args)-1])
+	cmd.Stdout, cmd.Stderr = log, log
+	check(t, cmd.Run())
+}
+
+func TestPythonPackage(t *testing.T) {
+	t.Parallel()
+	runSuite(t, python(), "-X", "dev", "test_client.py")
+}
+
+func TestTypeScriptPackage(t *testing.T) {
+	t.Parallel()
+	runSuite(t, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "client.test.js")
+}
+
+// The packages install from a git URL, for which npm downloads the compiler.
+//
+//holt:long
+func TestPackagesInstallFromAGitURL(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	m := bin.NewMember(t, "a").Start().Ready()
+	// The repository is a copy of the working tree, so that the test sees changes that are not committed.
+	check(t, shell(t.TempDir(), `
+		git init --quiet repository
+		git -C "$ROOT" ls-files --cached --others --exclude-standard package.json .gitignore LICENSE httpapi/clients |
+			tar -C "$ROOT" -c --files-from - | tar -x -C repository
+		git -C repository add .
+		git -C repository -c user.name=test -c user.email=test@example.com commit --quiet --message copy
+		url=git+file://$PWD/repository
+		export HOLT_ENDPOINTS=`+m.URL+`
+
+		"$PYTHON" -m pip install --quiet --no-index --no-build-isolation --target site "$url#subdirectory=httpapi/clients/python"
+		PYTHONPATH=site "$PYTHON" -c 'import holt; holt.Client().put("/greeting", "hello")'
+
+		echo '{}' >package.json
+		npm install --prefer-offline --no-audit --no-fund "$url"
+		script='import { Client } from "holt-client"; console.log((await new Client().get("/greeting")).text)'
+		[ "$(node --input-type=module --eval "$script")" = hello ]`))
+}

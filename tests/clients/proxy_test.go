@@ -1,0 +1,148 @@
+package clients
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log"
+	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"holt/tests/harness"
+)
+
+// fault is what a proxy does to the requests that pass it.
+type fault int
+
+const (
+	healthy    fault = iota
+	lossy            // drops some responses after the member has sent them, and cuts streams at any byte
+	dropping         // drops every response after the member has sent it
+	swallowing       // forwards every request, but never responds
+	silent           // neither forwards nor responds
+	sick             // responds with 503, as a member does that cannot make progress
+)
+
+const (
+	// lossRate is the number of responses of which a lossy proxy drops one.
+	lossRate = 8
+	// meanStreamBytes is the average length at which a lossy proxy cuts a stream.
+	meanStreamBytes = 2000
+)
+
+// proxy stands between one client and one member.
+type proxy struct {
+	url     string
+	dropped atomic.Int64 // responses that were dropped or cut
+
+	forwarder *httputil.ReverseProxy
+	mu        sync.Mutex // guards the fields below
+	fault     fault
+	current   context.Context // canceled when the fault changes
+	cancel    context.CancelFunc
+}
+
+type proxies []*proxy
+
+func (all proxies) set(f fault) {
+	for _, p := range all {
+		p.set(f)
+	}
+}
+
+func newProxy(t *testing.T, m *harness.Member) *proxy {
+	t.Helper()
+	target, err := url.Parse(m.URL)
+	check(t, err)
+	transport := &http.Transport{MaxIdleConnsPerHost: 16}
+	p := &proxy{}
+	p.current, p.cancel = context.WithCancel(context.Background())
+	p.forwarder = &httputil.ReverseProxy{
+		Rewrite:        func(r *httputil.ProxyRequest) { r.SetURL(target) },
+		Transport:      transport,
+		FlushInterval:  -1,
+		ModifyResponse: p.disturb,
+		ErrorHandler:   func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
+		ErrorLog:       log.New(io.Discard, "", 0),
+	}
+	server := httptest.NewServer(p)
+	p.url = server.URL
+	t.Cleanup(func() {
+		p.set(sick)
+		server.Close()
+		transport.CloseIdleConnections()
+	})
+	return p
+}
+
+// set changes the fault, and closes the connections of all requests in flight.
+func (p *proxy) set(f fault) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.cancel()
+	p.fault = f
+	p.current, p.cancel = context.WithCancel(context.Background())
+}
+
+func (p *proxy) state() (fault, context.Context) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.fault, p.current
+}
+
+func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	f, current := p.state()
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	defer context.AfterFunc(current, cancel)()
+	switch f {
+	case silent:
+		<-ctx.Done()
+		panic(http.ErrAbortHandler)
+	case sick:
+		w.Header().Set("Holt-Zxid", "0")
+		w.Header().Set("Retry-After", "1")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		io.WriteString(w, `{"status":503,"code":"behind","detail":"this member is sick","retryable":true}`)
+	default:
+		p.forwarder.ServeHTTP(w, r.WithContext(ctx))
+	}
+}
+
+var errDropped = errors.New("the proxy dropped the response")
+
+// disturb applies the fault to a member's response.
+func (p *proxy) disturb(res *http.Response) error {
+	switch f, _ := p.state(); {
+	case f == swallowing:
+		<-res.Request.Context().Done()
+		return errDropped
+	case f == dropping, f == lossy && rand.N(lossRate) == 0:
+		p.dropped.Add(1)
+		return errDropped
+	case f == lossy && res.Header.Get("Content-Type") == "text/event-stream":
+		res.Body = &cutBody{res.Body, rand.N(2 * meanStreamBytes)}
+	}
+	return nil
+}
+
+// cutBody fails after a number of bytes.
+type cutBody struct {
+	io.ReadCloser
+	left int
+}
+
+func (b *cutBody) Read(p []byte) (int, error) {
+	if b.left == 0 {
+		return 0, errDropped
+	}
+	n, err := b.ReadCloser.Read(p[:min(len(p), b.left)])
+	b.left -= n
+	return n, err
+}

@@ -1,0 +1,322 @@
+// Tests the installed TypeScript package in Node. packages_test.go provides the members.
+
+import assert from "node:assert/strict";
+import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import { buffer } from "node:stream/consumers";
+import { test as nodeTest } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { promisify } from "node:util";
+
+import * as holt from "holt-client";
+
+const { HOLT_ENDPOINTS: ENDPOINT, TEST_SECURE_ENDPOINT: SECURE_ENDPOINT, TEST_CERTS: CERTS, TEST_HOLT } = process.env;
+const AS_ROOT = `--endpoints ${SECURE_ENDPOINT} --ca ${CERTS}/ca.crt --user root --password-file ${CERTS}/root.pw`.split(" ");
+const ca = readFileSync(`${CERTS}/ca.crt`);
+
+const run = async (program, ...args) => (await promisify(execFile)(program, args)).stdout;
+const runHolt = (...args) => run(TEST_HOLT, ...args);
+const next = async (iterable) => (await iterable[Symbol.asyncIterator]().next()).value;
+
+async function eventually(condition) {
+  for (let tries = 0; !(await condition()); tries++) {
+    assert.ok(tries < 3000, "the condition did not become true");
+    await sleep(20);
+  }
+}
+
+async function forward({ method, url, headers, body }) {
+  const kept = Object.entries(headers).filter(([name]) => /^(holt-|idempotency|content-type)/.test(name));
+  const response = await fetch(ENDPOINT + url, { method, headers: kept, body: body.length ? body : undefined });
+  return { status: response.status, headers: Object.fromEntries(response.headers), body: await response.text() };
+}
+
+/** Defines a test that gets a client, a path of its own, and functions whose results are closed when it ends. */
+function test(name, body) {
+  nodeTest(name, async (t) => {
+    const cleanups = [];
+    const connect = (options) => {
+      const client = new holt.Client({ onWarning() {}, ...options });
+      cleanups.unshift(() => client.close());
+      return client;
+    };
+    // Returns the URL of a server that passes each request to `respond`. Without a result, it drops the connection.
+    const relay = async (respond) => {
+      const server = createServer(async (request, out) => {
+        const { method, url, headers } = request;
+        const sent = await buffer(request).catch(() => undefined);
+        const response = sent && (await respond({ method, url, headers, body: sent }));
+        if (response) out.writeHead(response.status, response.headers).end(response.body);
+        else out.destroy();
+      });
+      cleanups.unshift(() => server.close().closeAllConnections());
+      await once(server.listen(0, "127.0.0.1"), "listening");
+      return `127.0.0.1:${server.address().port}`;
+    };
+    try {
+      await body({ t, client: connect(), path: `/${name}`, connect, relay });
+    } finally {
+      for (const cleanup of cleanups) await cleanup();
+    }
+  });
+}
+
+test("data and names survive unchanged", async ({ client, path }) => {
+  const cases = { "a b?c#d%2F+&\\": new Uint8Array([255, 0]), empty: new Uint8Array(), größe: new TextEncoder().encode("\ufeffgröße") };
+  for (const [name, data] of Object.entries(cases)) {
+    assert.equal(await client.create(`${path}/${name}`, data, { parents: true }), `${path}/${name}`);
+    assert.deepEqual((await client.get(`${path}/${name}`, { linearizable: true })).data, data);
+  }
+  assert.deepEqual(await client.children(path), Object.keys(cases));
+  await assert.rejects(client.delete(path), holt.NotEmpty);
+  await client.delete(path, { recursive: true });
+  assert.equal(await client.exists(path), undefined);
+});
+
+test("compare-and-swap detects a recreated znode", async ({ client, path }) => {
+  const first = await client.put(path, "a");
+  await client.delete(path, { ifMatch: first });
+  await client.create(path);
+  await assert.rejects(client.put(path, "b", { ifMatch: first }), holt.BadVersion);
+  assert.equal((await client.put(path, "b", { ifMatch: 0 })).version, 1);
+  await assert.rejects(client.delete(path, { ifMatch: 0 }), holt.BadVersion);
+});
+
+test("concurrent updates are not lost", async ({ client, path }) => {
+  await client.create(path, "0");
+  await Promise.all(Array.from({ length: 8 }, () => client.update(path, ({ text }) => String(Number(text) + 1))));
+  assert.equal((await client.get(path)).text, "8");
+});
+
+test("a transaction is atomic", async ({ client, path }) => {
+  await assert.rejects(client.transaction().create(path).check("/missing").commit(), (error) => error.problem.failed === 1);
+  const transaction = client.transaction().checkAbsent(path).create(path, "", { ttl: 600_000 });
+  const results = await transaction.set(path, "x", { ifMatch: 0 }).get(path).delete(path).commit();
+  assert.deepEqual(results.map(({ text }) => text), [undefined, undefined, undefined, "x", undefined]);
+});
+
+test("children span several pages", async ({ client, path, connect, relay }) => {
+  const endpoints = await relay((r) => forward({ ...r, url: `${r.url}${r.url.includes("?") ? "&" : "?"}limit=2` }));
+  for (const name of "abcde") await client.create(`${path}/${name}`, "", { parents: true });
+  assert.equal((await connect({ endpoints }).children(path)).join(""), "abcde");
+});
+
+test("bad input changes nothing", async ({ client, path }) => {
+  for (const bad of ["", "relative", "/a/../b", "/a//b", "/a\n", "/\ud800"]) await assert.rejects(client.put(bad, "x"), holt.BadArguments);
+  await assert.rejects(client.put(path, "x", { key: "a\r\nb" }), holt.BadArguments);
+  await assert.rejects(client.put(path, { json: true }), TypeError);
+  await assert.rejects(client.put(path, new Uint8Array(2 << 20)), { code: "too_large" });
+  assert.equal(await client.exists(path), undefined);
+  for (const endpoints of ["", "ftp://a", "http://a/v1", "http://ann:secret@a"]) assert.throws(() => new holt.Client({ endpoints }), TypeError);
+  assert.throws(() => new holt.Client(ENDPOINT), TypeError);
+});
+
+test("a write that was never sent is not unknown", async ({ client, path, connect }) => {
+  const server = createServer();
+  await once(server.listen(0, new URL(ENDPOINT).hostname), "listening");
+  const { address, port } = server.address();
+  await once(server.close(), "close");
+  await assert.rejects(connect({ endpoints: `${address}:${port}`, timeout: 500 }).put(path, "x"), holt.Unavailable);
+  await assert.rejects(client.put(path, "x", { signal: AbortSignal.abort() }), { name: "AbortError" });
+  assert.equal(await client.exists(path), undefined);
+});
+
+test("the key settles the outcome of an aborted write", async ({ client, path, connect, relay }) => {
+  const controller = new AbortController();
+  const endpoints = await relay((request) => forward(request).then(() => controller.abort()));
+  const options = { sequential: true, parents: true };
+  const error = await connect({ endpoints }).create(`${path}/n-`, "", { ...options, signal: controller.signal }).catch((e) => e);
+  assert.ok(error instanceof holt.OutcomeUnknown);
+  await client.create(`${path}/n-`, "", { ...options, key: error.key });
+  assert.equal((await client.children(path)).length, 1);
+});
+
+test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
+  for (const status of [200, 502, 503]) {
+    const endpoints = await relay(() => ({ status, body: '{"stat":{}}' }));
+    await assert.rejects(connect({ endpoints, timeout: 1000 }).put(path, "x"), holt.OutcomeUnknown);
+  }
+});
+
+test("an unknown error code is passed on", async ({ path, connect, relay }) => {
+  const endpoints = await relay(() => ({ status: 409, headers: { "Holt-Zxid": "1" }, body: '{"code":"novel","detail":"new"}' }));
+  await assert.rejects(connect({ endpoints }).put(path, "x"), { name: "HoltError", code: "novel" });
+});
+
+test("closing the client ends everything", async ({ client, path, connect }) => {
+  const other = connect();
+  const [session, lock, watch] = [await other.session(), await other.lock(path), await other.watch("/nothing")];
+  await session.create(`${path}/mine`, "", { ephemeral: true });
+  await other.register(`${path}/registered`);
+  await other.close();
+  assert.deepEqual(await client.children(path), []);
+  assert.deepEqual([session.alive, lock.held, await next(watch)], [false, false, undefined]);
+  await assert.rejects(session.put(path, "late"), holt.SessionExpired);
+  await assert.rejects(other.get(path), holt.Closed);
+});
+
+test("a program exits without closing an idle client", async ({ path }) => {
+  const script = `import { Client } from "holt-client"; console.log(await new Client().withLock("${path}", () => "done"))`;
+  assert.equal(await run(process.execPath, "--input-type=module", "--eval", script), "done\n");
+});
+
+test("either clock ends the lease", async ({ t, client, path }) => {
+  for (const [name, clock] of Object.entries({ Date, performance })) {
+    const [lock, real] = [await client.lock(`${path}/${name}`), clock.now.bind(clock)];
+    const jump = t.mock.method(clock, "now", () => real() + 30_000);
+    assert.equal(lock.held, false);
+    jump.mock.restore();
+    assert.ok(lock.signal.reason instanceof holt.LockLost);
+    await assert.rejects(lock.release(), holt.LockLost);
+  }
+});
+
+test("the lease counts from sending", async ({ t, connect, relay }) => {
+  const real = Date.now;
+  let skew = 0;
+  t.mock.method(Date, "now", () => real() + skew);
+  const endpoints = await relay((request) => forward(request).finally(() => (skew ||= 100_000)));
+  const session = await connect({ endpoints, timeout: 1_000_000 }).session({ timeout: 600_000 });
+  assert.equal(session.alive, true);
+  skew = 600_000;
+  assert.equal(session.alive, false);
+});
+
+test("lock modes", async ({ client, path }) => {
+  const first = await client.withLock(path, async (lock) => {
+    await assert.rejects(client.lock(path, { timeout: 0 }), holt.LockTimeout);
+    await assert.rejects(client.lock(path, { timeout: 100, shared: true }), holt.LockTimeout);
+    await assert.rejects(client.lock(path, { signal: AbortSignal.timeout(500) }), { name: "TimeoutError" });
+    await lock.transaction().create(`${path}-fenced`).commit();
+    return lock;
+  });
+  assert.throws(() => first.check(), holt.LockLost);
+  const holders = [await client.lock(path, { limit: 2 }), await client.lock(path, { limit: 2 })];
+  assert.ok(holders[0].token > first.token);
+  await assert.rejects(client.lock(path, { limit: 2, timeout: 0 }), holt.LockTimeout);
+  for (const holder of holders) await holder[Symbol.asyncDispose]();
+  assert.deepEqual(await client.children(path), []);
+});
+
+test("a deleted entry is a loss and fences writes", async ({ client, path }) => {
+  const work = async (lock) => {
+    await client.delete(lock.path);
+    await assert.rejects(lock.transaction().create(`${path}-fenced`).commit(), holt.NoNode);
+    await eventually(() => lock.signal.aborted);
+  };
+  await assert.rejects((await client.session()).withLock(path, work), holt.LockLost);
+});
+
+test("a delayed request cannot take an abandoned lock", async ({ client, path, connect, relay }) => {
+  const controller = new AbortController();
+  let [delayed, released] = [undefined, false];
+  const endpoints = await relay(async (request) => {
+    if (request.url.startsWith("/v1/locks") && !delayed) {
+      delayed = request;
+      return controller.abort();
+    }
+    return forward(request).finally(() => (released ||= request.method === "DELETE"));
+  });
+  const session = await connect({ endpoints }).session();
+  await assert.rejects(session.lock(path, { signal: controller.signal }), { name: "AbortError" });
+  await eventually(() => released);
+  assert.equal((await forward(delayed)).status, 404);
+  await client.lock(path, { timeout: 0 });
+});
+
+test("an observer follows the leader", async ({ client, path }) => {
+  const leader = await client.leader(path);
+  assert.equal(leader.value, undefined);
+  const [term, successor] = [await client.elect(path, "a"), client.elect(path, "b")];
+  await eventually(() => leader.value?.text === "a" && leader.value.token === term.token);
+  await term.release();
+  await successor;
+  await eventually(() => leader.value?.text === "b");
+});
+
+test("a watch reports events until it is aborted", async ({ client, path }) => {
+  const [{ czxid }, controller] = [await client.put(path, "a"), new AbortController()];
+  const watch = await client.watch(path, { initial: true, signal: controller.signal });
+  await client.put(path, "b");
+  assert.equal((await next(watch)).znodes[0].text, "a");
+  assert.equal((await next(watch)).text, "b");
+  setTimeout(() => controller.abort(), 50);
+  await assert.rejects(next(watch), { name: "AbortError" });
+  const past = await client.watch(path, { since: czxid - 1 });
+  assert.deepEqual([(await next(past)).type, (await next(past)).type], ["created", "changed"]);
+  assert.equal((await next(await client.watch(path, { since: 2 ** 40 }))).type, "reset");
+});
+
+test("an interrupted state is discarded", async ({ connect, relay }) => {
+  const state = (name) => `event: state\ndata: {"path":"/g/${name}","data":"","encoding":"utf8","stat":{}}\n\n`;
+  const streams = [`${state("old")}event: open\ndata: {"zxid":1}\n`, `${state("new")}event: novel\ndata: {}\n\nevent: open\ndata: {"zxid":2}\n\n`];
+  const endpoints = await relay(() => streams.length > 0 && { status: 200, headers: { "Holt-Zxid": "1" }, body: streams.shift() });
+  assert.deepEqual([...(await connect({ endpoints }).members("/g")).value.keys()], ["new"]);
+});
+
+test("a live value keeps the last good state", async ({ client, path }) => {
+  await assert.rejects(client.live(path, JSON.parse), holt.NoNode);
+  await client.put(path, "1");
+  const live = await client.live(path, JSON.parse);
+  const values = live[Symbol.asyncIterator]();
+  assert.equal((await values.next()).value, 1);
+  await client.put(path, "{");
+  await eventually(() => live.error instanceof SyntaxError);
+  await client.delete(path);
+  await eventually(() => live.error instanceof holt.NoNode);
+  assert.equal(live.value, 1);
+  await client.put(path, "2");
+  assert.deepEqual([(await values.next()).value, live.error], [2, undefined]);
+  setTimeout(() => live.close(), 10);
+  assert.equal((await values.next()).done, true);
+});
+
+test("a registration returns after its session has ended", async ({ client, path }) => {
+  const [members, registration] = [await client.members(path), await client.register(`${path}/a`, "here")];
+  await eventually(() => members.value.get("a") === "here");
+  const first = await client.exists(registration.path);
+  await runHolt("session", "kill", first.ephemeralOwner);
+  await eventually(async () => (await client.exists(registration.path))?.czxid > first.czxid);
+  await registration.close();
+  await eventually(() => members.value.size === 0);
+});
+
+test("a newer registration takes over until it leaves", async ({ client, path }) => {
+  const [old, watch, newer] = [await client.register(path, "old"), await client.watch(path), await client.register(path, "new")];
+  await sleep(500);
+  await newer.close();
+  const events = [await next(watch), await next(watch), await next(watch), await next(watch)];
+  assert.deepEqual(events.map(({ type }) => type), ["deleted", "created", "deleted", "created"]);
+  assert.equal(events[0].zxid, events[1].zxid);
+  assert.equal((await client.get(path)).text, "old");
+  await old.close();
+  await client.create(path);
+  await assert.rejects(client.register(path), holt.NodeExists);
+});
+
+test("password and certificate", async ({ path, connect }) => {
+  const endpoints = SECURE_ENDPOINT;
+  await assert.rejects(connect({ endpoints, timeout: 3_600_000 }).put(path, "x"), holt.Unavailable);
+  await assert.rejects(connect({ endpoints, tls: { ca } }).get("/"), holt.AuthFailed);
+  await connect({ endpoints, tls: { ca }, user: "root", password: "pässword" }).create(path, "", { acl: ["x509:CN=ann:r"] });
+  const ann = connect({ endpoints, tls: { ca, cert: readFileSync(`${CERTS}/ann.crt`), key: readFileSync(`${CERTS}/ann.key`) } });
+  assert.equal((await ann.get(path)).text, "");
+  await assert.rejects(ann.put(path, "x"), holt.NoAuth);
+});
+
+test("a session and a watch survive the rotation of a token", async ({ path, connect }) => {
+  const [options, tokenFile] = [{ endpoints: SECURE_ENDPOINT, tls: { ca } }, `${CERTS}/billing.token`];
+  await runHolt("user", "add", "billing", "--no-password", ...AS_ROOT);
+  const old = await runHolt("token", "create", "billing", ...AS_ROOT);
+  const [oldId] = (await runHolt("token", "ls", "billing", ...AS_ROOT)).trim().split("\n").at(-1).split(" ");
+  writeFileSync(tokenFile, old);
+  const client = connect({ ...options, tokenFile });
+  const [session, watch] = [await client.session(), await client.watch(path)];
+  writeFileSync(tokenFile, `\ufeff${(await runHolt("token", "create", "billing", ...AS_ROOT)).trim()}\r\n`, "utf16le");
+  await runHolt("token", "revoke", "billing", oldId, ...AS_ROOT);
+  await session.put(path, "x");
+  assert.equal((await next(watch)).text, "x");
+  await assert.rejects(connect({ ...options, token: old }).get("/"), holt.AuthFailed);
+});

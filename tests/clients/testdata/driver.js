@@ -1,0 +1,93 @@
+// Drives the TypeScript client. driver_test.go describes the commands.
+
+import { once } from "node:events";
+import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { Client, OutcomeUnknown, Unavailable } from "holt-client";
+
+const PAUSE = 50;
+
+const [endpoints, timeout, sessionTimeout] = process.argv.slice(2);
+const client = new Client({ endpoints, timeout: Number(timeout), sessionTimeout: Number(sessionTimeout) });
+const say = (...words) => console.log(words.join(" "));
+const now = () => Date.now() * 1000;
+let stopped = false;
+let latestLock;
+
+const commands = {
+  async session(path) {
+    const session = await client.session();
+    await session.create(path, "", { ephemeral: true });
+    say("session");
+    await once(session.signal, "abort");
+    say("expired");
+  },
+
+  async watch(path) {
+    const events = await client.watch(path, { recursive: true });
+    say("watching");
+    for await (const event of events) say(event.type, event.path);
+  },
+
+  async append(path) {
+    say("appended", await client.create(`${path}/n-`, "", { sequential: true }));
+  },
+
+  async get(path) {
+    say("got", (await client.get(path)).text);
+  },
+
+  async write(path) {
+    for (let n = 0; !stopped; n++) {
+      await sleep(PAUSE);
+      try {
+        const created = await client.create(`${path}/n-`, String(n), { sequential: true });
+        say("wrote", n, created);
+        if (!(await client.exists(created))) say("stale", n);
+      } catch (error) {
+        if (error instanceof OutcomeUnknown) say("unknown", n);
+        else if (!(error instanceof Unavailable)) throw error;
+      }
+    }
+    say("stopped");
+  },
+
+  async lock(path) {
+    latestLock = await client.lock(path);
+    say("held", latestLock.token);
+    await once(latestLock.signal, "abort");
+    say("lost", now());
+  },
+
+  async held() {
+    say("holding", latestLock.held);
+  },
+
+  async contend(path) {
+    const session = await client.session();
+    while (!stopped) {
+      await session.withLock(path, async (lock) => {
+        const start = now() + 999; // The clock has a resolution of one millisecond.
+        await sleep(PAUSE);
+        const end = now();
+        lock.check();
+        say("hold", lock.token, start, end);
+      });
+    }
+    say("stopped");
+  },
+
+  async stop() {
+    stopped = true;
+  },
+};
+
+for await (const line of createInterface({ input: process.stdin })) {
+  const [name, path] = line.split(" ");
+  commands[name](path).catch((error) => {
+    console.error(error);
+    say("failed", name, error.code);
+  });
+}
+process.exit();

@@ -1,0 +1,103 @@
+"""Drives the Python client. driver_test.go describes the commands."""
+
+import itertools
+import logging
+import sys
+import threading
+import time
+import traceback
+
+import holt
+
+PAUSE = 0.05
+
+logging.basicConfig(level=logging.DEBUG, format="%(asctime)s %(message)s")
+client = holt.Client(sys.argv[1], timeout=int(sys.argv[2]) / 1000, session_timeout=int(sys.argv[3]) / 1000)
+stopped = threading.Event()
+locks = []
+
+
+def say(*words):
+    sys.stdout.write(" ".join(map(str, words)) + "\n")
+
+
+def now():
+    return time.time_ns() // 1000
+
+
+def session(path):
+    with client.session() as opened:
+        opened.create(path, ephemeral=True)
+        say("session")
+        opened.lost.wait()
+        say("expired")
+
+
+def watch(path):
+    with client.watch(path, recursive=True) as events:
+        say("watching")
+        for event in events:
+            say(event.type, event.path)
+
+
+def append(path):
+    say("appended", client.create(path + "/n-", sequential=True))
+
+
+def get(path):
+    say("got", client.get(path).text)
+
+
+def write(path):
+    for n in itertools.count():
+        if stopped.wait(PAUSE):
+            break
+        try:
+            created = client.create(path + "/n-", str(n), sequential=True)
+            say("wrote", n, created)
+            if not client.exists(created):
+                say("stale", n)
+        except holt.OutcomeUnknown:
+            say("unknown", n)
+        except holt.Unavailable:
+            pass
+    say("stopped")
+
+
+def lock(path):
+    locks.append(client.lock(path))
+    say("held", locks[-1].token)
+    locks[-1].lost.wait()
+    say("lost", now())
+
+
+def held():
+    say("holding", str(locks[-1].held).lower())
+
+
+def contend(path):
+    with client.session() as opened:
+        while not stopped.is_set():
+            with opened.lock(path) as acquired:
+                start = now()
+                time.sleep(PAUSE)
+                end = now()
+                acquired.check()
+                say("hold", acquired.token, start, end)
+    say("stopped")
+
+
+def stop():
+    stopped.set()
+
+
+def run(name, *arguments):
+    try:
+        globals()[name](*arguments)
+    except holt.HoltError as error:
+        traceback.print_exc()
+        say("failed", name, error.code)
+
+
+for line in sys.stdin:
+    threading.Thread(target=run, args=line.split(), daemon=True).start()

@@ -1,0 +1,348 @@
+"""Tests the installed Python package. packages_test.go provides the members."""
+
+import contextlib
+import faulthandler
+import http.client
+import http.server
+import json
+import os
+import pathlib
+import pickle
+import socket
+import ssl
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+from unittest import mock
+
+import holt
+
+ENDPOINT = os.environ["HOLT_ENDPOINTS"]
+SECURE_ENDPOINT = os.environ["TEST_SECURE_ENDPOINT"]
+CERTS = pathlib.Path(os.environ["TEST_CERTS"])
+AS_ROOT = f"--endpoints {SECURE_ENDPOINT} --ca {CERTS}/ca.crt --user root --password-file {CERTS}/root.pw".split()
+
+faulthandler.dump_traceback_later(240, exit=True)
+
+
+def run_holt(*arguments):
+    return subprocess.run([os.environ["TEST_HOLT"], *arguments], check=True, capture_output=True, text=True).stdout
+
+
+def trusting():
+    return ssl.create_default_context(cafile=CERTS / "ca.crt")
+
+
+def eventually(condition):
+    deadline = time.monotonic() + 60
+    while not condition():
+        if time.monotonic() > deadline:
+            raise AssertionError("the condition did not become true")
+        time.sleep(0.02)
+
+
+def forward(method, target, headers, body):
+    with contextlib.closing(http.client.HTTPConnection(ENDPOINT.removeprefix("http://"))) as connection:
+        connection.request(method, target, body, {name: value for name, value in headers.items() if name != "Host"})
+        response = connection.getresponse()
+        return response.status, dict(response.headers), response.read()
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.client = self.connect()
+        self.path = "/" + self.id()
+
+    def connect(self, *arguments, **options):
+        client = holt.Client(*arguments, **options)
+        self.addCleanup(client.close)
+        return client
+
+    def relay(self, respond):
+        """Returns the URL of a server that passes each request to `respond`. A result of None drops the connection."""
+
+        class Handler(http.server.BaseHTTPRequestHandler):
+            def do_GET(self):
+                body = self.rfile.read(int(self.headers["Content-Length"]))
+                response = respond(self.command, self.path, dict(self.headers), body)
+                with contextlib.suppress(ConnectionError):
+                    if response:
+                        self.send_response_only(response[0])
+                        for name, value in response[1].items():
+                            self.send_header(name, value)
+                        self.end_headers()
+                        self.wfile.write(response[2])
+
+            def do_POST(self):
+                self.do_GET()
+
+            def do_PUT(self):
+                self.do_GET()
+
+            def do_DELETE(self):
+                self.do_GET()
+
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return f"127.0.0.1:{server.server_port}"
+
+
+class Znodes(Case):
+    def test_data_and_names_survive_unchanged(self):
+        for name, data in [("a b?c#d%2F+&", b"\xff\x00"), ("größe", "größe".encode()), ("empty", b"")]:
+            path = f"{self.path}/{name}"
+            self.assertEqual(self.client.create(path, data, parents=True), path)
+            self.assertEqual(self.client.get(path, linearizable=True).data, data)
+        self.assertEqual(self.client.children(self.path), ["a b?c#d%2F+&", "empty", "größe"])
+        self.assertRaises(holt.NotEmpty, self.client.delete, self.path)
+        self.client.delete(self.path, recursive=True)
+        self.assertIsNone(self.client.exists(self.path))
+
+    def test_compare_and_swap_detects_a_recreated_znode(self):
+        first = self.client.put(self.path, "a")
+        self.client.delete(self.path, if_match=first)
+        self.client.create(self.path)
+        self.assertRaises(holt.BadVersion, self.client.put, self.path, "b", if_match=first)
+        self.assertEqual(self.client.put(self.path, "b", if_match=0).version, 1)
+        self.assertRaises(holt.BadVersion, self.client.delete, self.path, if_match=0)
+
+    def test_concurrent_updates_are_not_lost(self):
+        self.client.create(self.path, "0")
+        arguments = (self.path, lambda znode: str(int(znode.data) + 1))
+        threads = [threading.Thread(target=self.client.update, args=arguments) for _ in range(8)]
+        for thread in threads:
+            thread.start()
+        for thread in threads:
+            thread.join()
+        self.assertEqual(self.client.get(self.path).text, "8")
+
+    def test_transaction_is_atomic(self):
+        with self.assertRaises(holt.NoNode) as caught:
+            self.client.transaction().create(self.path).check("/missing").commit()
+        self.assertEqual(pickle.loads(pickle.dumps(caught.exception)).problem["failed"], 1)
+        transaction = self.client.transaction().check_absent(self.path).create(self.path, ttl=600)
+        results = transaction.set(self.path, "x", if_match=0).get(self.path).delete(self.path).commit()
+        self.assertEqual([result.data for result in results], [None, None, None, b"x", None])
+
+    def test_children_span_several_pages(self):
+        url = self.relay(lambda method, target, *rest: forward(method, target + "?&"["?" in target] + "limit=2", *rest))
+        for name in "abcde":
+            self.client.create(f"{self.path}/{name}", parents=True)
+        self.assertEqual(self.connect(url).children(self.path), list("abcde"))
+
+    def test_bad_input_changes_nothing(self):
+        for path in ["", "relative", "/a/../b", "/a//b", "/a\n"]:
+            self.assertRaises(holt.BadArguments, self.client.put, path, "x")
+        self.assertRaises(holt.BadArguments, self.client.put, self.path, "x", key="a\r\nb")
+        self.assertRaises(holt.BadArguments, self.client.create, self.path, ephemeral=True)
+        self.assertRaises(TypeError, self.client.put, self.path, 5)
+        with self.assertRaises(holt.HoltError) as caught:
+            self.client.put(self.path, bytes(2 << 20))
+        self.assertEqual(caught.exception.code, "too_large")
+        self.assertIsNone(self.client.exists(self.path))
+        for endpoints in ["", "ftp://a", "http://a/v1", "http://ann:secret@a"]:
+            self.assertRaises(ValueError, holt.Client, endpoints)
+
+
+class Outcomes(Case):
+    def test_write_that_was_never_sent_is_not_unknown(self):
+        with socket.socket() as unused:
+            unused.bind(("127.0.0.1", 0))
+            client = self.connect(f"127.0.0.1:{unused.getsockname()[1]}", timeout=0.5)
+            self.assertRaises(holt.Unavailable, client.put, self.path, "x")
+
+    def test_key_settles_an_unknown_outcome(self):
+        client = self.connect(self.relay(lambda *request: forward(*request) and None), timeout=1)
+        with self.assertRaises(holt.OutcomeUnknown) as caught:
+            client.create(self.path + "/n-", sequential=True, parents=True)
+        self.client.create(self.path + "/n-", sequential=True, parents=True, key=caught.exception.key)
+        self.assertEqual(len(self.client.children(self.path)), 1)
+
+    def test_only_a_member_can_confirm_or_deny_a_write(self):
+        for status in (200, 502, 503):
+            client = self.connect(self.relay(lambda *_, status=status: (status, {}, b'{"stat":{}}')), timeout=1)
+            self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
+
+    def test_unknown_error_code_is_passed_on(self):
+        url = self.relay(lambda *_: (409, {"Holt-Zxid": "1"}, b'{"code":"novel","detail":"new"}'))
+        with self.assertRaises(holt.HoltError) as caught:
+            self.connect(url).put(self.path, "x")
+        self.assertEqual(caught.exception.code, "novel")
+
+
+class Sessions(Case):
+    def test_closing_the_client_ends_everything(self):
+        client = self.connect()
+        session, lock, watch = client.session(), client.lock(self.path), client.watch("/nothing")
+        session.create(self.path + "/mine", ephemeral=True)
+        client.register(self.path + "/registered")
+        client.close()
+        self.assertEqual(self.client.children(self.path), [])
+        self.assertEqual((session.alive, lock.held, list(watch)), (False, False, []))
+        self.assertRaises(holt.SessionExpired, session.put, self.path, "late")
+        self.assertRaises(holt.Closed, client.get, self.path)
+
+    def test_either_clock_ends_the_lease(self):
+        for clock in ("time", "monotonic"):
+            lock, real = self.client.lock(f"{self.path}/{clock}"), getattr(time, clock)
+            with mock.patch(f"time.{clock}", lambda real=real: real() + 30):
+                self.assertFalse(lock.held)
+            self.assertTrue(lock.lost.wait(30))
+            self.assertRaises(holt.LockLost, lock.release)
+
+    def test_lease_counts_from_sending(self):
+        real, skew = time.time, [0]
+
+        def respond(method, target, *rest):
+            response = forward(method, target, *rest)
+            if target.startswith("/v1/sessions?"):
+                skew[0] = 100  # The response takes this long to arrive.
+            return response
+
+        with mock.patch("time.time", lambda: real() + skew[0]):
+            session = self.connect(self.relay(respond), timeout=1000).session(600)
+            self.assertTrue(session.alive)
+            skew[0] = 600
+            self.assertFalse(session.alive)
+
+
+class Locks(Case):
+    def test_modes(self):
+        with self.client.lock(self.path) as first:
+            self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0)
+            self.assertRaises(holt.LockTimeout, self.client.lock, self.path, timeout=0.1, shared=True)
+            first.transaction().create(self.path + "-fenced").commit()
+        self.assertRaises(holt.LockLost, first.check)
+        with self.client.lock(self.path, limit=2) as second, self.client.lock(self.path, limit=2):
+            self.assertGreater(second.token, first.token)
+            self.assertRaises(holt.LockTimeout, self.client.lock, self.path, limit=2, timeout=0)
+        self.assertEqual(self.client.children(self.path), [])
+
+    def test_deleted_entry_is_a_loss_and_fences_writes(self):
+        with self.assertRaises(holt.LockLost), self.client.session().lock(self.path) as lock:
+            self.client.delete(lock.path)
+            self.assertRaises(holt.NoNode, lock.transaction().create(self.path + "-fenced").commit)
+            self.assertTrue(lock.lost.wait(60))
+
+    def test_delayed_request_cannot_take_an_abandoned_lock(self):
+        delayed, released, deliver = [], threading.Event(), threading.Event()
+
+        def respond(*request):
+            if request[1].startswith("/v1/locks") and not deliver.is_set():
+                return delayed.append(request)
+            response = forward(*request)
+            if request[0] == "DELETE":
+                released.set()
+            return response
+
+        session = self.connect(self.relay(respond), timeout=3).session()
+        self.assertRaises(holt.Unavailable, session.lock, self.path, timeout=0)
+        deliver.set()
+        self.assertTrue(released.wait(60))
+        self.assertEqual(forward(*delayed[0])[0], 404)
+        self.client.lock(self.path, timeout=0).release()
+
+    def test_observer_follows_the_leader(self):
+        with self.client.leader(self.path) as leader:
+            self.assertIsNone(leader.value)
+            with self.client.elect(self.path, "a") as term:
+                eventually(lambda: leader.value == holt.Leader(term.path, b"a", term.token))
+                threading.Thread(target=self.client.elect, args=(self.path, "b")).start()
+            eventually(lambda: leader.value and leader.value.data == b"b")
+
+
+class Watches(Case):
+    def test_events_and_close_from_another_thread(self):
+        created = self.client.put(self.path, "a").czxid
+        watch = self.client.watch(self.path, initial=True)
+        self.client.put(self.path, b"\xff")
+        self.assertEqual([znode.data for znode in next(watch).znodes], [b"a"])
+        self.assertEqual(next(watch).data, b"\xff")
+        threading.Timer(0.1, watch.close).start()
+        self.assertEqual(list(watch), [])
+        with self.client.watch(self.path, since=created - 1) as past:
+            self.assertEqual([next(past).type, next(past).type], ["created", "changed"])
+        with self.client.watch(self.path, since=1 << 40) as future:
+            self.assertEqual(next(future).type, "reset")
+
+    def test_interrupted_state_is_discarded(self):
+        stat = json.dumps(vars(self.client.put(self.path, "")))
+        state = 'event: state\ndata: {"path":"/g/%s","data":"","encoding":"utf8","stat":%s}\n\n'
+        streams = [state % ("old", stat) + 'event: open\ndata: {"zxid":1}\n']
+        streams.append(state % ("new", stat) + 'event: novel\ndata: {}\n\nevent: open\ndata: {"zxid":2}\n\n')
+        url = self.relay(lambda *_: (200, {"Holt-Zxid": "1"}, streams.pop(0).encode()) if streams else None)
+        self.assertEqual(self.connect(url).members("/g").value, {"new": b""})
+
+    def test_live_value_keeps_the_last_good_state(self):
+        self.assertRaises(holt.NoNode, self.client.live, self.path, json.loads)
+        self.client.put(self.path, "1")
+        with self.client.live(self.path, json.loads) as live:
+            values = iter(live)
+            self.assertEqual(next(values), 1)
+            self.client.put(self.path, "{")
+            eventually(lambda: isinstance(live.error, json.JSONDecodeError))
+            self.client.delete(self.path)
+            eventually(lambda: isinstance(live.error, holt.NoNode))
+            self.assertEqual(live.value, 1)
+            self.client.put(self.path, "2")
+            self.assertEqual((next(values), live.error), (2, None))
+        self.assertEqual(list(values), [])
+
+
+class Registrations(Case):
+    def test_returns_after_its_session_has_ended(self):
+        path = self.path + "/a"
+        with self.client.members(self.path) as members, self.client.register(path, "here"):
+            eventually(lambda: members.value == {"a": b"here"})
+            first = self.client.get(path).stat
+            run_holt("session", "kill", first.ephemeral_owner)
+            eventually(lambda: (stat := self.client.exists(path)) and stat.czxid != first.czxid)
+        self.assertIsNone(self.client.exists(path))
+
+    def test_newer_process_takes_over_until_it_leaves(self):
+        with self.client.register(self.path, "old"), self.client.watch(self.path) as watch:
+            with self.client.register(self.path, "new"):
+                time.sleep(0.5)
+            events = [next(watch) for _ in range(4)]
+            self.assertEqual([event.type for event in events], ["deleted", "created"] * 2)
+            self.assertEqual(events[0].zxid, events[1].zxid)
+            self.assertEqual(self.client.get(self.path).text, "old")
+        self.client.create(self.path)
+        self.assertRaises(holt.NodeExists, self.client.register, self.path)
+
+
+class Security(Case):
+    def test_password_and_certificate(self):
+        self.assertRaises(holt.Unavailable, self.connect(SECURE_ENDPOINT, timeout=3600).put, self.path, "x")
+        self.assertRaises(holt.AuthFailed, self.connect(SECURE_ENDPOINT, tls=trusting()).get, "/")
+        root = self.connect(SECURE_ENDPOINT, tls=trusting(), user="root", password="pässword")
+        root.create(self.path, acl="x509:CN=ann:r")
+        tls = trusting()
+        tls.load_cert_chain(CERTS / "ann.crt", CERTS / "ann.key")
+        ann = self.connect(SECURE_ENDPOINT, tls=tls)
+        self.assertEqual(ann.get(self.path).data, b"")
+        self.assertRaises(holt.NoAuth, ann.put, self.path, "x")
+
+    def test_session_and_watch_survive_the_rotation_of_a_token(self):
+        run_holt("user", "add", "billing", "--no-password", *AS_ROOT)
+        old = run_holt("token", "create", "billing", *AS_ROOT)
+        old_id = run_holt("token", "ls", "billing", *AS_ROOT).splitlines()[-1].split()[0]
+        new = run_holt("token", "create", "billing", *AS_ROOT)
+        with tempfile.TemporaryDirectory() as directory:
+            file = pathlib.Path(directory, "token")
+            file.write_text(old)
+            client = self.connect(SECURE_ENDPOINT, tls=trusting(), token_file=file)
+            session, watch = client.session(), client.watch(self.path)
+            file.write_text(new.strip() + "\r\n", encoding="utf-16")
+            run_holt("token", "revoke", "billing", old_id, *AS_ROOT)
+            session.put(self.path, "x")
+            self.assertEqual(next(watch).data, b"x")
+        self.assertRaises(holt.AuthFailed, self.connect(SECURE_ENDPOINT, tls=trusting(), token=old).get, "/")
+
+
+if __name__ == "__main__":
+    unittest.main()
