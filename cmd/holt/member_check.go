@@ -19,6 +19,13 @@ type checkCmd struct {
 	Path string `arg:"" help:"The data directory of a stopped member, or the raft.db file in it." type:"path" completes:"file"`
 }
 
+// Help returns the detailed description for --help.
+func (checkCmd) Help() string {
+	return `For a directory, this verifies the checksums of the log, the vote, the snapshots and all other files. For raft.db
+alone, it checks the structure of the file and the vote, but not the contents of log entries. It prints nothing if there
+is no damage.`
+}
+
 // Run prints nothing if there is no damage. For a directory it verifies every file in it. For a file it checks only the
 // pages of that file.
 func (c *checkCmd) Run() error {

@@ -43,6 +43,8 @@
 // append looks after a power loss. Marks older than SealEvery are rewritten with the next append's sync, or with their
 // own sync when appends pause. An acknowledged append is therefore sealed within 2 × SealEvery plus one sync.
 //
+// The marks also record the backing store's last index, so that Open notices if that store has lost the end of its log.
+//
 // New marks overwrite the oldest generation, and only after the previous marks are durable, so a power loss always
 // leaves a valid generation. Each generation has two copies in case one is corrupted. The space before filled is reused
 // only after the marks that release it are durable.
