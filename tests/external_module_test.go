@@ -90,8 +90,7 @@ func TestAGoProgramElsewhereUsesTheClient(t *testing.T) {
 	}
 }
 
-// A copy under a name that is an address is installed from there. A short run leaves out compiling it once more: go fetches it, finds every
-// import, and tells what it would build.
+// After make module has renamed the module to a repository URL, go install builds holt from that URL.
 //
 //holt:long
 func TestHoltIsInstalledFromAnAddress(t *testing.T) {
@@ -102,12 +101,6 @@ func TestHoltIsInstalledFromAnAddress(t *testing.T) {
 	e.run("sources", "make", "module", "NAME="+gitHost+"holt.git", "TO=../holt")
 	e.publish("holt")
 	const program = gitHost + "holt.git/cmd/holt@v1.2.3"
-	if !harness.Long() {
-		if plan := e.run(".", "go", "install", "-n", program); !strings.Contains(plan, `mod\t`+gitHost+`holt.git\tv1.2.3`) {
-			t.Errorf("the program would not know its version:\n%s", plan[max(0, len(plan)-5000):])
-		}
-		return
-	}
 	e.run(".", "go", "install", program)
 	if out := e.run(".", filepath.Join("bin", "holt"), "version"); !strings.HasPrefix(out, "holt v1.2.3 ") {
 		t.Errorf("holt version: %q", out)
