@@ -35,7 +35,7 @@ ROOMY = GOGC=400
 build:
 	go build -o holt ./cmd/holt
 
-check:
+check: compile
 	@$(ALIKE) $(ROOMY) ./tests/check $(PACKAGES) ./tests/smoke ./tests/conformance
 
 # CPU-bound targets run in parallel with those that mostly wait. Each prints its output when it finishes.
@@ -44,9 +44,8 @@ test:
 	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page format
 
 # Compiles everything in one command first. Parallel commands that start with an empty cache would duplicate the work.
-# The tests of CONCURRENT are left out, because they run only with the race detector, which compiles them again.
 compile:
-	@$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' $(filter-out $(CONCURRENT),$(shell go list ./...))
+	$(ALIKE) $(ROOMY) go list -export -test -deps -f '{{""}}' ./...
 
 # Runs the tests matching RUN in package IN, TIMES times, with enough parallelism to keep every CPU busy. Packages outside
 # tests use the race detector, because a race may also appear in only one of many runs.

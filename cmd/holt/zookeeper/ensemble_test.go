@@ -277,6 +277,8 @@ func TestTheSameTreeIsReadFromALiveServerItsFolderAndASnapshot(t *testing.T) {
 }
 
 // A folder has the hashes of passwords, a live server shows them only to who may change the ACL.
+//
+//holt:slow
 func TestACLsOfAFolderAndOfALiveServer(t *testing.T) {
 	server := ensemble.Start(t)
 	c := server.Client()
@@ -439,6 +441,7 @@ type writerFunc func([]byte) (int, error)
 
 func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
 
+//holt:slow
 func TestReadingEndsWithItsContext(t *testing.T) {
 	server := ensemble.Start(t)
 	c := server.Client()
