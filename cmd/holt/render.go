@@ -1,18 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"strconv"
+	"syscall"
 	"time"
 
-	"holt/cmd/holt/atomicfile"
 	"holt/cmd/holt/render"
 	"holt/httpapi/client"
 )
@@ -47,16 +46,26 @@ func (*renderCmd) Help() string {
   ls PATH              its children, each with .Name, .Path and .Data
   tree PATH            all its descendants, with the same fields
   json TEXT            the parsed value: {{(get "/db" | json).port}}
+  default X VALUE      X if VALUE is missing or null: {{index . "tls" | default true}}
+  env NAME             an environment variable, which is missing if it is not set
   toJSON VALUE         the value encoded as JSON
-  trim TEXT            the text without surrounding whitespace
   match REGEXP TEXT    whether the whole text matches
 
+These take the text last, as in {{get "/hosts" | split ","}}: trim, trimPrefix, trimSuffix, hasPrefix, hasSuffix, contains,
+toUpper, toLower, replaceAll, regexReplaceAll, split, join, indent, base, dir, parseInt, parseFloat, parseBool, toJSONPretty,
+base64Encode, base64Decode, base64URLEncode, base64URLDecode and sha256Hex. For numbers, there are add, sub and mul.
+
 The output file keeps its last good contents if holt is unreachable, a required znode is missing or unreadable, or --check
-fails. With --watch, holt reports such a failure and keeps trying.`
+fails. With --watch, holt reports such a failure and keeps trying, and SIGHUP makes it read the template and render again.`
 }
 
 // Run renders the template once or, with --watch, until it is interrupted.
 func (cmd *renderCmd) Run(ctx context.Context, con *console) error {
+	hangups := make(chan os.Signal, 1)
+	if cmd.Watch {
+		takeOverHangups(hangups)
+		defer signal.Stop(hangups)
+	}
 	file, err := cmd.outputFile()
 	if err != nil {
 		return err
@@ -89,8 +98,57 @@ func (cmd *renderCmd) Run(ctx context.Context, con *console) error {
 		}
 		return err
 	}
-	cmd.keepUpdating(ctx, con, update, func(options render.WaitOptions) error { return tmpl.Wait(ctx, c, options) })
+	cmd.keepUpdating(ctx, con, update, func(options render.WaitOptions) error {
+		hungUp, err := untilSignal(ctx, hangups, func(ctx context.Context) error { return tmpl.Wait(ctx, c, options) })
+		if hungUp {
+			tmpl = cmd.rereadTemplate(con, tmpl)
+		}
+		return err
+	})
 	return nil
+}
+
+// takeOverHangups sends SIGHUP to the channel instead of letting it stop the subcommand. It still ends holt shell, whose
+// terminal has been closed.
+func takeOverHangups(hangups chan<- os.Signal) {
+	if len(os.Args) < 2 || os.Args[1] != "shell" {
+		signal.Ignore(syscall.SIGHUP) // cancels main's subscription, without a moment in which the signal is fatal
+	}
+	signal.Notify(hangups, syscall.SIGHUP)
+}
+
+// untilSignal calls wait, and cancels it if a signal arrives. A signal that is not reported stays in the channel.
+func untilSignal(ctx context.Context, signals <-chan os.Signal, wait func(context.Context) error) (signalled bool, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	done := make(chan error, 1)
+	go func() { done <- wait(ctx) }()
+	select {
+	case err := <-done:
+		return false, err
+	case <-signals:
+		cancel()
+		<-done
+		return true, nil
+	}
+}
+
+// rereadTemplate returns the template as it is now. It returns the current one if the file has become invalid, or if it is
+// a stream, which cannot be read twice.
+func (cmd *renderCmd) rereadTemplate(con *console, current *render.Template) *render.Template {
+	if info, err := os.Stat(cmd.Template); cmd.Template == stdio || err == nil && !info.Mode().IsRegular() {
+		return current
+	}
+	reread, err := cmd.parseTemplate(con)
+	switch {
+	case err == nil:
+		return reread
+	case cmd.JSON:
+		_ = writeJSON(con.err, problemOf(err))
+	default:
+		fmt.Fprintln(con.err, sentence("render", err), "(keeping the previous template)")
+	}
+	return current
 }
 
 // outputFile validates the flags and returns the file to maintain, or nil for standard output.
@@ -209,68 +267,4 @@ func (cmd *renderCmd) keepUpdating(ctx context.Context, con *console, update fun
 			}
 		}
 	}
-}
-
-// renderedFile is the output file of holt render, together with its check and reload commands.
-type renderedFile struct {
-	path          string      // absolute
-	mode          fs.FileMode // 0 keeps the existing mode
-	check, reload string      // shell commands; "" for none
-	timeout       time.Duration
-	shell         *shellRunner
-
-	reloadDue bool // the file has been replaced since the last successful reload
-}
-
-// replace makes text the contents of the file, unless the file already has these contents or the check rejects them.
-func (f *renderedFile) replace(ctx context.Context, text []byte) (changed bool, err error) {
-	if info, err := os.Stat(f.path); err == nil && info.Size() == int64(len(text)) {
-		if current, err := os.ReadFile(f.path); err == nil && bytes.Equal(current, text) {
-			return false, f.setMode(f.path)
-		}
-	}
-	write := func(w io.Writer) error { _, err := w.Write(text); return err }
-	err = atomicfile.WriteChecked(f.path, write, func(temporary string) error {
-		if err := f.setMode(temporary); err != nil {
-			return err
-		}
-		if err := f.run(ctx, f.check, temporary); err != nil {
-			return fmt.Errorf("--check failed, so %s was not replaced: %w", f.path, err)
-		}
-		return nil
-	})
-	f.reloadDue = f.reloadDue || err == nil
-	return err == nil, err
-}
-
-func (f *renderedFile) setMode(path string) error {
-	if f.mode == 0 {
-		return nil
-	}
-	return os.Chmod(path, f.mode)
-}
-
-func (f *renderedFile) reloadIfDue(ctx context.Context) error {
-	if !f.reloadDue {
-		return nil
-	}
-	if err := f.run(ctx, f.reload, f.path); err != nil {
-		return fmt.Errorf("%s was replaced, but --reload failed: %w", f.path, err)
-	}
-	f.reloadDue = false
-	return nil
-}
-
-// run runs a shell command, if there is one, with path in HOLT_FILE.
-func (f *renderedFile) run(ctx context.Context, line, path string) error {
-	if line == "" {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
-	err := f.shell.run(ctx, line, "HOLT_FILE="+path)
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("the command did not finish within %v (--command-timeout)", f.timeout)
-	}
-	return err
 }

@@ -21,7 +21,12 @@ func Write(name string, write func(io.Writer) error) error { return WriteChecked
 
 // WriteChecked is like Write, but it calls check with the absolute path of the finished temporary file just before the
 // rename. An error from check leaves the existing file in place. check may be nil, and is not called for a pipe or device.
-func WriteChecked(name string, write func(io.Writer) error, check func(temporary string) error) (err error) {
+func WriteChecked(name string, write func(io.Writer) error, check func(temporary string) error) error {
+	return WriteCheckedAs(name, "", write, check)
+}
+
+// WriteCheckedAs is like WriteChecked, but the name of the temporary file ends with the given extension, such as ".yaml".
+func WriteCheckedAs(name, extension string, write func(io.Writer) error, check func(temporary string) error) (err error) {
 	if name, err = filepath.Abs(name); err != nil {
 		return err
 	}
@@ -32,7 +37,7 @@ func WriteChecked(name string, write func(io.Writer) error, check func(temporary
 	case existing != nil && !existing.Mode().IsRegular():
 		return writeInto(name, write)
 	}
-	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*")
+	f, err := os.CreateTemp(filepath.Dir(name), "."+filepath.Base(name)+".*"+extension)
 	if err != nil {
 		return err
 	}

@@ -2,12 +2,9 @@ package render
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"path"
-	"regexp"
 	"strings"
 	"text/template"
 
@@ -56,10 +53,6 @@ func (e *execution) functions() template.FuncMap {
 		"exists": func(p string) (bool, error) { return e.lookUp(p, znodeOnly) },
 		"ls":     func(p string) ([]Entry, error) { return e.list(p, withChildren) },
 		"tree":   func(p string) ([]Entry, error) { return e.list(p, withDescendants) },
-		"json":   parseJSON,
-		"toJSON": formatJSON,
-		"trim":   strings.TrimSpace,
-		"match":  matchWhole,
 	}
 }
 
@@ -133,59 +126,4 @@ func (e *execution) list(root string, at depth) ([]Entry, error) {
 	}
 	err := visit(root)
 	return entries, err
-}
-
-// jsonNull is the JSON value null. Like nil it is false in a condition, but it prints as null instead of "<no value>".
-type jsonNull []struct{}
-
-func (jsonNull) String() string { return "null" }
-
-// parseJSON parses one JSON value into maps, slices, strings, booleans and numbers.
-func parseJSON(text string) (value any, err error) {
-	decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
-	decoder.UseNumber()
-	if err := decoder.Decode(&value); err != nil {
-		return nil, fmt.Errorf("invalid JSON: %w", err)
-	}
-	if _, err := decoder.Token(); err != io.EOF {
-		return nil, errors.New("invalid JSON: unexpected text after the value")
-	}
-	return forTemplate(value), nil
-}
-
-// forTemplate adapts a decoded JSON value in place. Integers become int64, so that templates can compare them. Other
-// numbers keep their original text, because a float64 would print in exponent form or lose digits.
-func forTemplate(value any) any {
-	switch value := value.(type) {
-	case nil:
-		return jsonNull(nil)
-	case json.Number:
-		if n, err := value.Int64(); err == nil {
-			return n
-		}
-	case map[string]any:
-		for key, item := range value {
-			value[key] = forTemplate(item)
-		}
-	case []any:
-		for i, item := range value {
-			value[i] = forTemplate(item)
-		}
-	}
-	return value
-}
-
-// formatJSON encodes a value as JSON on one line.
-func formatJSON(value any) (string, error) {
-	var text strings.Builder
-	encoder := json.NewEncoder(&text)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(value)
-	return strings.TrimSuffix(text.String(), "\n"), err
-}
-
-// matchWhole reports whether all of text matches a regular expression. The pattern is anchored because its purpose is to
-// validate data, for which a partial match proves nothing.
-func matchWhole(pattern, text string) (bool, error) {
-	return regexp.MatchString(`\A(?:`+pattern+`)\z`, text)
 }

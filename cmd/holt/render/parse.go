@@ -32,9 +32,14 @@ func Parse(name string, r io.Reader) (*Template, error) {
 	if len(bytes.TrimSpace(source)) == 0 {
 		return nil, fmt.Errorf("the template %s is empty", name)
 	}
-	parsed, err := template.New(name).Option("missingkey=error").Funcs(new(execution).functions()).Parse(string(source))
-	if err != nil {
-		return nil, err
+	parsed := template.New(name).Option("missingkey=error").Funcs(strictBuiltins()).Funcs(textFunctions()).Funcs(new(execution).functions())
+	if _, err := parsed.Parse(string(source)); err != nil {
+		return nil, withEquivalent(err)
+	}
+	for _, defined := range parsed.Templates() {
+		if err := rewriteTree(defined.Tree, defined.Root); err != nil {
+			return nil, err
+		}
 	}
 	return &Template{parsed: parsed}, nil
 }

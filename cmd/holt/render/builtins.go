@@ -1,0 +1,151 @@
+package render
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+)
+
+// strictBuiltins replaces the built-in functions of text/template that would give a wrong result without an error, or
+// that cannot compare JSON numbers. It also holds the functions that rewriteTree inserts.
+func strictBuiltins() template.FuncMap {
+	return template.FuncMap{
+		"print":    rejectingMissing(fmt.Sprint),
+		"println":  rejectingMissing(fmt.Sprintln),
+		"html":     rejectingMissing(template.HTMLEscaper),
+		"js":       rejectingMissing(template.JSEscaper),
+		"urlquery": rejectingMissing(template.URLQueryEscaper),
+		"printf":   printf,
+
+		"eq": equalsAny,
+		"ne": func(a, b any) (bool, error) { same, err := equal(a, b); return !same, err },
+		"lt": func(a, b any) (bool, error) { order, err := compare(a, b); return order < 0, err },
+		"le": func(a, b any) (bool, error) { order, err := compare(a, b); return order <= 0, err },
+		"gt": func(a, b any) (bool, error) { order, err := compare(a, b); return order > 0, err },
+		"ge": func(a, b any) (bool, error) { order, err := compare(a, b); return order >= 0, err },
+
+		outputFunction:   func(value any) (any, error) { return value, checkPresent(value) },
+		optionalFunction: optionalField,
+	}
+}
+
+func checkPresent(values ...any) error {
+	if slices.ContainsFunc(values, func(value any) bool { return value == nil }) {
+		return errMissingValue
+	}
+	return nil
+}
+
+func rejectingMissing(format func(...any) string) func(...any) (string, error) {
+	return func(values ...any) (string, error) {
+		if err := checkPresent(values...); err != nil {
+			return "", err
+		}
+		return format(values...), nil
+	}
+}
+
+// formatComplaint matches the start of the text that fmt writes in place of an operand that it cannot format.
+var formatComplaint = regexp.MustCompile(`%!.?\([\w.*<\[\]]*`)
+
+// printf is fmt.Sprintf, except that a format that does not fit its operands is an error.
+func printf(format string, values ...any) (string, error) {
+	if err := checkPresent(values...); err != nil {
+		return "", err
+	}
+	operands := slices.Clone(values)
+	for i, value := range values {
+		// JSON does not distinguish 1 from 1.0, so an integer must accept %f too. A * width needs a plain integer.
+		if n, ok := value.(int64); ok && !strings.Contains(format, "*") {
+			operands[i] = number(strconv.FormatInt(n, 10))
+		}
+	}
+	text := fmt.Sprintf(format, operands...)
+	for _, complaint := range formatComplaint.FindAllString(text, -1) {
+		if !strings.Contains(format+fmt.Sprint(values...), complaint) { // The data itself may contain such text.
+			return "", fmt.Errorf("the format %q does not fit the number or the types of its values; convert text with parseInt or parseFloat", format)
+		}
+	}
+	return text, nil
+}
+
+// optionalField is `or (index …) FALLBACK` with a constant boolean or number. A stored false or 0 is not replaced by a
+// fallback of its own type.
+func optionalField(value, fallback any) any {
+	_, valueIsNumber := exactValue(value)
+	_, fallbackIsNumber := exactValue(fallback)
+	sameType := valueIsNumber && fallbackIsNumber || reflect.TypeOf(value) == reflect.TypeOf(fallback)
+	if isTrue, _ := template.IsTrue(value); isTrue || sameType {
+		return value
+	}
+	return fallback
+}
+
+// equalsAny reports whether a equals one of the candidates.
+func equalsAny(a any, candidates ...any) (bool, error) {
+	if len(candidates) == 0 {
+		return false, errors.New("missing argument for comparison")
+	}
+	for _, b := range candidates {
+		if same, err := equal(a, b); same || err != nil {
+			return same, err
+		}
+	}
+	return false, nil
+}
+
+func equal(a, b any) (bool, error) {
+	if isAbsent(a) || isAbsent(b) {
+		return isAbsent(a) && isAbsent(b), nil
+	}
+	switch a.(type) {
+	case bool, Entry:
+		if reflect.TypeOf(a) == reflect.TypeOf(b) {
+			return a == b, nil
+		}
+	}
+	if isSpelledNumber(a) && isText(b) || isText(a) && isSpelledNumber(b) {
+		return fmt.Sprint(a) == fmt.Sprint(b), nil // Version 1.10 is not "1.1".
+	}
+	order, err := compare(a, b)
+	return order == 0, err
+}
+
+// compare orders two strings, or two numbers of any types. A number that is not an int64 may also be compared with a
+// quoted number, which is the only way to write a constant of that size or precision.
+func compare(a, b any) (int, error) {
+	textA, aIsText := a.(string)
+	textB, bIsText := b.(string)
+	switch {
+	case aIsText && bIsText:
+		return strings.Compare(textA, textB), nil
+	case aIsText && isSpelledNumber(b):
+		a = number(textA)
+	case bIsText && isSpelledNumber(a):
+		b = number(textB)
+	}
+	x, aIsNumber := exactValue(a)
+	y, bIsNumber := exactValue(b)
+	if !aIsNumber || !bIsNumber {
+		return 0, errors.New("incompatible types for comparison; convert text with parseInt, parseFloat or parseBool")
+	}
+	return x.Cmp(y), nil
+}
+
+func isText(value any) bool {
+	_, ok := value.(string)
+	return ok
+}
+
+func isSpelledNumber(value any) bool {
+	switch value.(type) {
+	case number, zeroNumber:
+		return true
+	}
+	return false
+}

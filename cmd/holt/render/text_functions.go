@@ -1,0 +1,169 @@
+package render
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/big"
+	"os"
+	"path"
+	"reflect"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"text/template"
+)
+
+// textFunctions returns the functions that read no znodes. They have the names and the argument order of consul-template,
+// in which the text comes last so that it can be piped in.
+//
+// Sprig does not fit here: its conversions return 0 or an error message as their result, its default replaces false, and
+// its get is a different function.
+func textFunctions() template.FuncMap {
+	return template.FuncMap{
+		"default": defaultValue,
+		"env":     lookUpEnv,
+
+		"json":         parseJSON,
+		"toJSON":       func(value any) (string, error) { return formatJSON(value, "") },
+		"toJSONPretty": func(value any) (string, error) { return formatJSON(value, "  ") },
+		"parseInt":     parseInt,
+		"parseFloat":   parseNumber,
+		"parseBool":    func(text string) (bool, error) { return strconv.ParseBool(strings.TrimSpace(text)) },
+
+		"trim":       strings.TrimSpace,
+		"trimPrefix": textLast(strings.TrimPrefix),
+		"trimSuffix": textLast(strings.TrimSuffix),
+		"hasPrefix":  textLast(strings.HasPrefix),
+		"hasSuffix":  textLast(strings.HasSuffix),
+		"toUpper":    strings.ToUpper,
+		"toLower":    strings.ToLower,
+		"replaceAll": func(old, replacement, text string) string { return strings.ReplaceAll(text, old, replacement) },
+		"contains":   contains,
+		"split":      split,
+		"join":       join,
+		"indent":     indent,
+
+		"match":           matchWhole,
+		"regexReplaceAll": regexReplaceAll,
+
+		"base": path.Base,
+		"dir":  path.Dir,
+
+		"base64Encode":    func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) },
+		"base64Decode":    decoderOf(base64.StdEncoding),
+		"base64URLEncode": func(text string) string { return base64.URLEncoding.EncodeToString([]byte(text)) },
+		"base64URLDecode": decoderOf(base64.URLEncoding),
+		"sha256Hex":       func(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) },
+
+		"add": arithmetic((*big.Rat).Add),
+		"sub": arithmetic((*big.Rat).Sub),
+		"mul": arithmetic((*big.Rat).Mul),
+	}
+}
+
+func textLast[T any](f func(text, part string) T) func(part, text string) T {
+	return func(part, text string) T { return f(text, part) }
+}
+
+func decoderOf(encoding *base64.Encoding) func(string) (string, error) {
+	return func(text string) (string, error) {
+		data, err := encoding.DecodeString(text)
+		return string(data), err
+	}
+}
+
+// lookUpEnv returns the value of an environment variable, or a missing value if it is not set.
+func lookUpEnv(name string) any {
+	if value, ok := os.LookupEnv(name); ok {
+		return value
+	}
+	return nil
+}
+
+// split is strings.Split, except that an empty text has no parts.
+func split(separator, text string) []string {
+	if text == "" {
+		return []string{}
+	}
+	return strings.Split(text, separator)
+}
+
+// itemsAsText returns the printed form of each item of a list.
+func itemsAsText(list any) ([]string, error) {
+	switch list.(type) {
+	case []any, []string, []Entry:
+	default:
+		return nil, errors.New("the last argument is not a list")
+	}
+	var items []string
+	for _, item := range reflect.ValueOf(list).Seq2() {
+		items = append(items, fmt.Sprint(item.Interface()))
+	}
+	return items, nil
+}
+
+func join(separator string, list any) (string, error) {
+	items, err := itemsAsText(list)
+	return strings.Join(items, separator), err
+}
+
+// contains reports whether part is a substring of a text, or an item of a list.
+func contains(part, whole any) (bool, error) {
+	if err := checkPresent(part, whole); err != nil {
+		return false, err
+	}
+	if text, ok := whole.(string); ok {
+		return strings.Contains(text, fmt.Sprint(part)), nil
+	}
+	items, err := itemsAsText(whole)
+	return slices.Contains(items, fmt.Sprint(part)), err
+}
+
+// maxIndent limits the number of spaces that indent adds to a line.
+const maxIndent = 256
+
+// indent puts spaces before each line that is not empty.
+func indent(spaces int, text string) (string, error) {
+	if spaces < 0 || spaces > maxIndent {
+		return "", fmt.Errorf("the number of spaces must be between 0 and %d", maxIndent)
+	}
+	var indented strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.TrimRight(line, "\r\n") != "" {
+			indented.WriteString(strings.Repeat(" ", spaces))
+		}
+		indented.WriteString(line)
+	}
+	return indented.String(), nil
+}
+
+// matchWhole reports whether all of text matches a regular expression. The pattern is anchored because its purpose is to
+// validate data, for which a partial match proves nothing.
+func matchWhole(pattern, text string) (bool, error) {
+	return regexp.MatchString(`\A(?:`+pattern+`)\z`, text)
+}
+
+func regexReplaceAll(pattern, replacement, text string) (string, error) {
+	compiled, err := regexp.Compile(pattern)
+	if err != nil {
+		return "", err
+	}
+	return compiled.ReplaceAllString(text, replacement), nil
+}
+
+// arithmetic turns an operation into a template function with an exact result.
+func arithmetic(operation func(result, x, y *big.Rat) *big.Rat) func(a, b any) (any, error) {
+	return func(a, b any) (any, error) {
+		x, aIsNumber := exactValue(a)
+		y, bIsNumber := exactValue(b)
+		if !aIsNumber || !bIsNumber {
+			return nil, errors.New("expected two numbers; convert text with parseInt or parseFloat")
+		}
+		result := operation(x, x, y)
+		digits, _ := result.FloatPrec() // The sums and products of decimal fractions are decimal fractions.
+		return parseNumber(result.FloatString(digits))
+	}
+}

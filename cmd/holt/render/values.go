@@ -1,0 +1,172 @@
+package render
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"math/big"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// A template sees a JSON value as a map, a slice, a string, a bool, an int64 or one of the types in this file. nil stands
+// for a missing value, such as the result of index for an absent field.
+
+// errMissingValue is the error for an attempt to write a missing value.
+var errMissingValue = errors.New(`the value is missing; for an optional value, add "| default VALUE"`)
+
+// jsonNull is the JSON value null. It is false in a condition, and prints as null.
+type jsonNull []struct{}
+
+// Format implements fmt.Formatter.
+func (jsonNull) Format(f fmt.State, verb rune) {
+	if verb == 'v' {
+		verb = 's'
+	}
+	fmt.Fprintf(f, fmt.FormatString(f, verb), nullText("null"))
+}
+
+// nullText names the type in fmt's complaint about a verb that does not apply to null.
+type nullText string
+
+// number is a JSON number in its original spelling. A float64 would print in exponent form or lose digits.
+type number string
+
+// MarshalJSON implements json.Marshaler.
+func (n number) MarshalJSON() ([]byte, error) { return []byte(n), nil }
+
+// Format implements fmt.Formatter. Verbs for text print the original spelling, and verbs for numbers the exact value.
+func (n number) Format(f fmt.State, verb rune) {
+	var operand any = string(n)
+	exact, ok := new(big.Rat).SetString(string(n))
+	switch {
+	case !ok:
+	case strings.ContainsRune("eEfFgG", verb):
+		operand, _ = exact.Float64()
+		if rounded, ok := exactValue(operand); !ok || rounded.Cmp(exact) != 0 {
+			const fractionBits = 256
+			operand = new(big.Float).SetPrec(uint(exact.Num().BitLen()) + fractionBits).SetRat(exact)
+		}
+	case verb == 's' || verb == 'q' || verb == 'v' && exact.RatString() != string(n):
+	case !exact.IsInt():
+		operand, verb = string(n), 'd' // makes fmt report the verb as wrong, which it would not do for %x
+	case exact.Num().IsInt64():
+		operand = exact.Num().Int64()
+	default:
+		operand = exact.Num()
+	}
+	fmt.Fprintf(f, fmt.FormatString(f, verb), operand)
+}
+
+// zeroNumber is a number such as 0.0. text/template treats a slice as false only if its length is 0, so the spelling is
+// kept in the slice's spare capacity.
+type zeroNumber []byte
+
+func (z zeroNumber) spelling() number { return number(z[:cap(z)]) }
+
+// MarshalJSON implements json.Marshaler.
+func (z zeroNumber) MarshalJSON() ([]byte, error) { return z.spelling().MarshalJSON() }
+
+// Format implements fmt.Formatter.
+func (z zeroNumber) Format(f fmt.State, verb rune) { z.spelling().Format(f, verb) }
+
+// exactValue returns the value of a number of any type. A float64 stands for its shortest decimal form, so that the
+// constant 0.1 in a template equals 0.1 in JSON.
+func exactValue(value any) (exact *big.Rat, ok bool) {
+	switch value.(type) {
+	case int, int64, uint8, float64:
+		return new(big.Rat).SetString(fmt.Sprint(value))
+	case number:
+		return new(big.Rat).SetString(fmt.Sprintf("%s", value))
+	case zeroNumber:
+		return new(big.Rat), true
+	}
+	return nil, false
+}
+
+// parseJSON parses one JSON value.
+func parseJSON(text string) (value any, err error) {
+	if !utf8.ValidString(text) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8")
+	}
+	decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
+	decoder.UseNumber()
+	if err := decoder.Decode(&value); err != nil {
+		return nil, fmt.Errorf("invalid JSON: %w", err)
+	}
+	if _, err := decoder.Token(); err != io.EOF {
+		return nil, errors.New("invalid JSON: unexpected text after the value")
+	}
+	return forTemplate(value), nil
+}
+
+// forTemplate adapts a decoded JSON value in place.
+func forTemplate(value any) any {
+	switch value := value.(type) {
+	case nil:
+		return jsonNull(nil)
+	case json.Number:
+		if n, err := value.Int64(); err == nil {
+			return n
+		}
+		if mantissa, _, _ := strings.Cut(strings.ToLower(string(value)), "e"); strings.Trim(mantissa, "-0.") == "" {
+			return zeroNumber(value)[:0:len(value)]
+		}
+		return number(value)
+	case map[string]any:
+		for key, item := range value {
+			value[key] = forTemplate(item)
+		}
+	case []any:
+		for i, item := range value {
+			value[i] = forTemplate(item)
+		}
+	}
+	return value
+}
+
+// formatJSON encodes a value as JSON. With an empty indent, the result is one line.
+func formatJSON(value any, indent string) (string, error) {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	encoder.SetIndent("", indent)
+	if err := encoder.Encode(value); err != nil {
+		return "", err
+	}
+	// The encoder writes this escape only in place of invalid bytes.
+	if strings.Contains(strings.ReplaceAll(text.String(), `\\`, ""), `\ufffd`) {
+		return "", errors.New("JSON cannot hold text that is not UTF-8; encode it with base64Encode")
+	}
+	return strings.TrimSuffix(text.String(), "\n"), nil
+}
+
+// parseNumber parses text as a JSON number.
+func parseNumber(text string) (any, error) {
+	if n, err := parseInt(text); err == nil {
+		return n, nil
+	}
+	value, _ := parseJSON(text) // nil after an error, and therefore not a number
+	if _, ok := exactValue(value); !ok {
+		return nil, errors.New("the text is not a number")
+	}
+	return value, nil
+}
+
+func parseInt(text string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(text), 10, 64) }
+
+// isAbsent reports whether a value is missing or null.
+func isAbsent(value any) bool {
+	_, isNull := value.(jsonNull)
+	return value == nil || isNull
+}
+
+// defaultValue returns value, or fallback if value is missing or null.
+func defaultValue(fallback, value any) any {
+	if isAbsent(value) {
+		return fallback
+	}
+	return value
+}

@@ -1,0 +1,86 @@
+package render
+
+import (
+	"strings"
+	"testing"
+)
+
+const settingsJSON = `/app={"off":false,"zero":0,"empty":"","none":null,"port":8080,"ratio":0.25,"tenth":0.10,"weight":0.00,` +
+	`"whole":2.0,"big":12345678901234567891,"odd":9007199254740993,"hosts":["a",1.50],"text":"100%!d(x)"}`
+
+func withSettings(source string) string { return `{{with get "/app" | json}}` + source + `{{end}}` }
+
+func TestTemplatesWriteTheRightValue(t *testing.T) {
+	t.Setenv("RENDER_TEST_SET", "x")
+	_, c := newServer(t, settingsJSON)
+	for _, test := range [][2]string{
+		{`{{index . "off" | default true}} {{index . "zero" | default 3}} [{{.empty | default "x"}}]`, "false 0 []"},
+		{`{{index . "absent" | default true}} {{.none | default 3}} {{.weight | default 1}}`, "true 3 0.00"},
+		{`{{or (index . "absent") 80}} {{or (index . "port") 80}} {{or (index . "none") 80}}`, "80 8080 80"},
+		{`{{or (index . "off") true}} {{or (index . "zero") 3}} {{or (index . "weight") 1}}`, "false 0 0.00"},
+		{`{{or .off true}} {{or (index . "off") "no"}} {{or (index . "empty") "x"}} {{or (index . "off") 1}}`, "true no x 1"},
+		{`{{if .weight}}on{{else}}off{{end}} {{not .weight}} {{with .ratio}}{{.}}{{end}} {{not (json "-0e5")}}`, "off true 0.25 true"},
+		{`{{printf "%.2f %.1f %.1f %d %05d %x" .ratio .port .weight .whole .port .port}}`, "0.25 8080.0 0.0 2 08080 1f90"},
+		{`{{printf "%d %.0f %.0f %v %s %q" .big .big .odd .tenth .tenth .port}}`,
+			`12345678901234567891 12345678901234567891 9007199254740993 0.10 0.10 "8080"`},
+		{`{{printf "%s %v %*d 5%%!" .text .none 3 .zero}}`, "100%!d(x) null   0 5%!"},
+		{`{{gt .ratio 0.1}} {{gt .ratio 0}} {{lt .port 8080.5}} {{eq .tenth 0.1}} {{eq .whole 1 2}} {{le .weight .zero}}`, "true true true true true true"},
+		{`{{gt .big .odd}} {{lt (json "9.5") (json "10.5")}} {{eq .tenth "0.10"}} {{gt .big "9"}} {{ne .odd 9007199254740992}}`, "true true true true true"},
+		{`{{eq (index . "absent") "x"}} {{eq .none nil}} {{eq .off false}} {{lt "a" "b"}}`, "false true true true"},
+		{`{{toJSON .weight}} {{toJSON .hosts}} {{toJSON .big}} {{toJSON "\\ufffd"}}`, `0.00 ["a",1.50] 12345678901234567891 "\\ufffd"`},
+		{`{{$x := index . "absent"}}{{if $x}}set{{end}}{{range $x}}item{{end}}`, ""},
+		{`{{env "RENDER_TEST_SET"}} {{env "RENDER_TEST_UNSET" | default "y"}}`, "x y"},
+		{`{{"a,b" | split "," | join "+" | toUpper}} {{join "," .hosts}} {{len (split "," "")}}`, "A+B a,1.50 0"},
+		{`{{contains "a" .hosts}} {{contains "b" "abc"}} {{"a.c" | trimSuffix ".c"}} {{hasPrefix "a" "ab"}}`, "true true a true"},
+		{`{{base "/a/b"}} {{dir "/a/b"}} {{replaceAll "." "-" "a.b"}} {{regexReplaceAll "(a)+" "$1" "aab"}}`, "b /a a-b ab"},
+		{`{{base64Encode "é?"}} {{base64Decode "w6k/"}} {{base64URLEncode "é?"}} {{indent 2 "a\n\nb"}}`, "w6k/ é? w6k_   a\n\n  b"},
+		{`{{parseInt "010\n"}} {{parseBool "false"}} {{add .tenth 0.2}} {{sub .port 1}} {{mul .big (parseFloat "2")}}`, "10 false 0.3 8079 24691357802469135782"},
+	} {
+		if got := textOf(t, c, mustParse(t, withSettings(test[0]))); got != test[1] {
+			t.Errorf("%s gives %q, want %q", test[0], got, test[1])
+		}
+	}
+}
+
+func TestTemplatesFailInsteadOfWritingAWrongValue(t *testing.T) {
+	_, c := newServer(t, settingsJSON, "/binary=\"\xff\"")
+	for want, sources := range map[string][]string{
+		"the value is missing": {
+			`{{index . "absent"}}`, `{{$x := index . "absent"}}{{$x}}`, `{{if .off}}{{else}}{{range 1}}{{$}}{{end}}{{end}}`,
+			`{{index . "absent" | print}}`, `{{index . "absent" | printf "%v"}}`, `{{index . "absent" | urlquery}}`,
+			`{{block "b" .}}{{index . "absent"}}{{end}}`, `{{env "RENDER_TEST_UNSET"}}`,
+		},
+		"does not fit": {
+			`{{printf "%d" .ratio}}`, `{{printf "%x" .ratio}}`, `{{printf "%d" "1"}}`, `{{printf "%d" .none}}`, `{{printf "%s %s" "a"}}`,
+			`{{printf "a" 1}}`, `{{printf "%s" .off}}`, `{{printf "%s %d" .text "1"}}`,
+		},
+		"incompatible types": {`{{gt "10" 9}}`, `{{eq .off "false"}}`, `{{lt (index . "absent") 1}}`},
+		"not UTF-8":          {`{{get "/binary" | toJSON}}`, `{{get "/binary" | json}}`},
+		"error calling":      {`{{parseInt "1x"}}`, `{{parseFloat "[]"}}`, `{{base64Decode "!"}}`, `{{join "," .weight}}`, `{{add "1" 1}}`},
+	} {
+		for _, source := range sources {
+			if got := textOf(t, c, mustParse(t, withSettings(source))); !strings.Contains(got, "template: t:1:") || !strings.Contains(got, want) {
+				t.Errorf("%s gives %q, want an error with its position and %q", source, got, want)
+			}
+		}
+	}
+}
+
+func TestTemplatesOfOtherToolsGetAdvice(t *testing.T) {
+	for source, want := range map[string]string{
+		`{{getv "/a"}}`:                         "use get PATH",
+		`{{range service "web"}}{{end}}`:        "holt register",
+		`{{range split (get "/a") ","}}{{end}}`: `write get "/a" | split ","`,
+	} {
+		if _, err := Parse("t", strings.NewReader(source)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Parse(%s) = %v, want an error with %q", source, err, want)
+		}
+	}
+	for _, e := range equivalents {
+		for name := range strings.FieldsSeq(e.names) {
+			if _, err := Parse("t", strings.NewReader("{{"+name+"}}")); err == nil || !strings.HasSuffix(err.Error(), e.advice) {
+				t.Errorf("Parse({{%s}}) = %v, want the advice %q", name, err, e.advice)
+			}
+		}
+	}
+}

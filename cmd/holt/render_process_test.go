@@ -1,0 +1,62 @@
+package main
+
+import (
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"holt/cmd/holt/processtest"
+)
+
+func TestRenderWatchRereadsTheTemplateOnHangup(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	put(e.server, "/port", "80")
+	e.write("t", `old {{get "/port"}}`)
+	p := e.start("holt render t -o out --watch --debounce 0s")
+	awaitOutput := func(want string) {
+		t.Helper()
+		processtest.Eventually(t, "the output is "+want, func() bool { return fileText(filepath.Join(e.dir, "out")) == want })
+	}
+	awaitOutput("old 80")
+
+	e.write("t", `new {{get "/port"}}`)
+	p.Signal(syscall.SIGHUP)
+	awaitOutput("new 80")
+
+	e.write("t", `{{broken`)
+	e.remove("out")
+	p.Signal(syscall.SIGHUP)
+	p.Await("keeping the previous template")
+	awaitOutput("new 80")
+	put(e.server, "/port", "81")
+	awaitOutput("new 81")
+
+	p.Signal(syscall.SIGTERM)
+	if status, _ := p.Exit(); status != exitDone {
+		t.Errorf("exit status %d after SIGTERM, want 0", status)
+	}
+}
+
+func TestRenderCheckSeesTheOutputsExtension(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, "")
+	e.write("t", "text")
+	if status, out := e.run(`holt render t -o out.yaml --check 'test "${HOLT_FILE##*.}" = yaml'`); status != exitDone {
+		t.Errorf("exit status %d, %q", status, out)
+	}
+}
+
+func TestRenderWritesAMountPointInPlaceAfterTheCheck(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, `set -e
+mkdir etc; touch etc/out.conf
+mount --bind etc etc; mount -o remount,bind,ro etc; mount --bind mounted etc/out.conf
+holt render t -o etc/out.conf --check false 2>/dev/null || cat mounted
+holt render t -o etc/out.conf --check 'grep -q new "${HOLT_FILE%.conf}.conf"' --reload 'cat mounted'`)
+	e.write("t", "new")
+	e.write("mounted", "old and longer,")
+	if status, out := e.run("unshare --map-root-user --mount sh program"); status != exitDone || out != "old and longer,new" {
+		t.Errorf("exit status %d and output %q, want 0 and the old contents followed by the new ones", status, out)
+	}
+}
