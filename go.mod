@@ -28,6 +28,7 @@ require (
 	github.com/chromedp/cdproto v0.159.0
 	github.com/chromedp/chromedp v0.23.0
 	github.com/kelseyhightower/envconfig v1.4.0
+	github.com/netresearch/go-cron v0.19.0
 	github.com/oasdiff/yaml v0.1.1
 	github.com/r3labs/sse/v2 v2.10.0
 	golang.org/x/crypto v0.57.0

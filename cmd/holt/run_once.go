@@ -8,9 +8,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
+	"os/exec"
 	"time"
 
+	"holt/cmd/holt/leash"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -22,24 +25,32 @@ const (
 	earlyStartDivisor = 10
 	// maxOnceConflicts bounds how often the record is read again because another host changed it first.
 	maxOnceConflicts = 10
+
+	exitNotExecutable = 126
+	exitNoSuchProgram = 127
 )
 
 type onceCmd struct {
 	clientFlags
 	aclFlags
 	runFlags
-	Every            time.Duration `required:"" placeholder:"TIME" help:"The period of the job, such as 1h or 24h."`
-	ConflictExitCode int           `placeholder:"N" help:"The exit status when the run is skipped (default 0)."`
-	Verbose          bool          `help:"Print the reason to standard error when the run is skipped."`
-	Path             string        `arg:"" help:"The znode that records the last run. It does not have to exist." completes:"znode"`
-	Command          []string      `arg:"" name:"cmd" passthrough:"" help:"The command to run, after --."`
+	Every            *time.Duration `xor:"when" placeholder:"TIME" help:"The least time between two runs, such as 1h or 7d."`
+	Schedule         schedule       `xor:"when" placeholder:"CRON" help:"The job's cron schedule, such as '0 2 * * *'. CMD runs once for each scheduled time, however late the call is."`
+	ConflictExitCode int            `placeholder:"N" help:"The exit status when the run is skipped (default 0)."`
+	Verbose          bool           `help:"Print the reason to standard error when the run is skipped."`
+	Path             string         `arg:"" help:"The znode that records the last run. It does not have to exist." completes:"znode"`
+	Command          []string       `arg:"" name:"cmd" passthrough:"" help:"The command to run, after --."`
 }
 
 // Help returns the detailed help text.
 func (cmd *onceCmd) Help() string {
-	return `Put the same line in the crontab of several hosts, and only one of them runs CMD in each period. A call is skipped, with
-exit status 0, if the last run is still in progress or started less than 90% of a period ago. Time is measured by the
-clock of the cluster's leader, so the hosts' clocks do not have to agree. A failed run is not retried.
+	return `Put the same line in the crontab of several hosts, and only one of them runs CMD. A call is skipped, with exit status 0,
+if the last run is still in progress, if the latest time of --schedule has had its run, or if the last run started less
+than 90% of --every ago. Time is measured by the clock of the cluster's leader. A failed run is not retried, but a host
+that cannot start CMD leaves the turn to the others.
+
+A schedule has five fields, or six with seconds first. It is in this host's time zone unless it starts with CRON_TZ=ZONE.
+A call that is early by at most a tenth of the interval, and at most 5 minutes, counts for the coming time.
 
 The znode records the host, start time and exit status of the last run as JSON. Delete it to allow a run at once.
 ` + runHelp
@@ -51,6 +62,11 @@ type runRecord struct {
 	Start time.Time `json:"start"`
 	// ExitStatus is nil while the job runs, and stays nil if its host dies.
 	ExitStatus *int `json:"exit_status"`
+	// Scheduled is the time of --schedule that the run was for.
+	Scheduled time.Time `json:"scheduled,omitzero"`
+	// Restored is set if a host wrote the record back after failing to start the job. The znode's modification time is
+	// then not the start of the run.
+	Restored bool `json:"restored,omitempty"`
 }
 
 func (r runRecord) encode() []byte {
@@ -63,16 +79,52 @@ func (cmd *onceCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
-	if cmd.Every <= 0 {
+	switch {
+	case cmd.Every == nil && !cmd.Schedule.isSet():
+		return usagef("either --schedule or --every is required")
+	case cmd.Every != nil && *cmd.Every <= 0:
 		return usagef("--every must be more than 0")
 	}
 	if err := checkConflictExitCode(cmd.ConflictExitCode); err != nil {
+		return err
+	}
+	if err := checkStartable(cmd.Command); err != nil {
 		return err
 	}
 	claim := func(ctx context.Context, c *client.Client, s *client.Session) (*lease, error) {
 		return cmd.claimPeriod(ctx, c, s, con)
 	}
 	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: claim})
+}
+
+// checkStartable fails if the program is missing or not executable. Giving the turn back afterwards is not enough, because
+// the other hosts call at the same moment and would already have skipped the job.
+func checkStartable(command []string) error {
+	args, err := programArgs(command)
+	if err != nil {
+		return err
+	}
+	switch _, err := exec.LookPath(args[0]); {
+	case err == nil || errors.Is(err, exec.ErrDot):
+		return nil
+	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
+		return advisedStatus{err, exitNoSuchProgram}
+	default:
+		return advisedStatus{err, exitNotExecutable}
+	}
+}
+
+// isDue reports whether a run may follow the last one, which is nil if there was none.
+func (cmd *onceCmd) isDue(run runRecord, last *runRecord) bool {
+	switch {
+	case last == nil:
+		return true
+	case cmd.Every != nil:
+		return run.Start.Sub(last.Start) >= *cmd.Every-*cmd.Every/earlyStartDivisor
+	case last.Scheduled.IsZero(): // The last run used --every.
+		return run.Scheduled.After(cmd.Schedule.timeOf(last.Start))
+	}
+	return run.Scheduled.After(last.Scheduled)
 }
 
 // claimPeriod records the start of a run, or returns the exit status for a skipped run as its error. One transaction
@@ -91,12 +143,15 @@ func (cmd *onceCmd) claimPeriod(ctx context.Context, c *client.Client, s *client
 	}
 	host, _ := os.Hostname() // the name is only informational
 	record := runRecord{Host: host, Start: time.UnixMilli(info.Opened).UTC()}
+	if cmd.Schedule.isSet() {
+		record.Scheduled = cmd.Schedule.timeOf(record.Start)
+	}
 	for range maxOnceConflicts {
 		last, tag, err := cmd.readRecord(ctx, s.Client())
 		if err != nil {
 			return nil, err
 		}
-		if last != nil && record.Start.Sub(last.Start) < cmd.Every-cmd.Every/earlyStartDivisor {
+		if !cmd.isDue(record, last) {
 			return nil, skip(fmt.Sprintf("the last run started at %s on %s", last.Start.Format(time.RFC3339), last.Host))
 		}
 		write := client.SetOp(cmd.Path, record.encode(), client.Tag(tag))
@@ -110,7 +165,7 @@ func (cmd *onceCmd) claimPeriod(ctx context.Context, c *client.Client, s *client
 		var failed *client.Error
 		switch {
 		case err == nil:
-			return cmd.runLease(c, s, record, done.Results[0].Stat, con), nil
+			return cmd.runLease(c, s, record, last, done.Results[0].Stat, con), nil
 		case errors.As(err, &failed) && failed.Code() == client.NodeExists && failed.Problem.Path == cmd.Path+runningChild:
 			return nil, skip("the last run is still in progress")
 		case !errors.Is(err, client.BadVersion) && !errors.Is(err, client.NodeExists) && !errors.Is(err, client.NoNode):
@@ -132,27 +187,42 @@ func (cmd *onceCmd) readRecord(ctx context.Context, c *client.Client) (last *run
 		return nil, z.Tag, nil
 	case json.Unmarshal(z.Data, &last) != nil || last == nil || last.Start.IsZero():
 		return nil, "", fmt.Errorf("%s contains data that holt once did not write; use a different path", cmd.Path)
-	case last.ExitStatus == nil:
+	case last.ExitStatus == nil && !last.Restored:
 		// The record was composed before its transaction, so the exact start is the znode's modification time.
 		last.Start = time.UnixMilli(z.Stat.Mtime).UTC()
 	}
 	return last, z.Tag, nil
 }
 
-// runLease returns the lease for a run whose start has been recorded with the given stat.
-func (cmd *onceCmd) runLease(c *client.Client, s *client.Session, record runRecord, stat *wire.Stat, con *console) *lease {
+// runLease returns the lease for a run whose start has been recorded with the given stat. If the program never
+// starts, the lease puts the last record back.
+func (cmd *onceCmd) runLease(c *client.Client, s *client.Session, record runRecord, last *runRecord, stat *wire.Stat, con *console) *lease {
 	return &lease{left: s.Left, finish: func(ctx context.Context, runErr error) error {
 		status := exitCode(runErr)
 		if child := childStatus(0); errors.As(runErr, &child) {
 			status = int(child)
 		}
 		record.Start, record.ExitStatus = time.UnixMilli(stat.Mtime).UTC(), &status
+		data, action := record.encode(), "recording the exit status"
+		if neverStarted(runErr) {
+			data, action = nil, "giving the turn back"
+			if last != nil {
+				last.Restored = last.ExitStatus == nil
+				data = last.encode()
+			}
+		}
 		// The session may have been lost. The precondition alone protects the record of a later run.
 		unchanged := client.Tag(fmt.Sprintf("%d.%d", stat.Version, stat.Czxid))
-		_, err := c.Put(context.WithoutCancel(ctx), cmd.Path, record.encode(), unchanged)
+		_, err := c.Put(context.WithoutCancel(ctx), cmd.Path, data, unchanged)
 		if err != nil && !errors.Is(err, client.BadVersion) && !errors.Is(err, client.NoNode) {
-			fmt.Fprintln(con.err, sentence("once", fmt.Errorf("recording the exit status: %w", err)))
+			fmt.Fprintln(con.err, sentence("once", fmt.Errorf("%s: %w", action, err)))
 		}
 		return runErr
 	}}
+}
+
+// neverStarted reports whether an error of runProgram proves that the program did not run: it could not be executed, or
+// an interrupt came first. A program's own exit status of 126 or 127 proves nothing.
+func neverStarted(runErr error) bool {
+	return errors.As(runErr, new(*leash.NotRun)) || errors.Is(runErr, context.Canceled)
 }
