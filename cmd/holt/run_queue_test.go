@@ -111,7 +111,7 @@ func TestCommandsRunTogether(t *testing.T) {
 func TestWatchRestartsAService(t *testing.T) {
 	s := serve(t)
 	p := startVerb(t, s, false, "watch", "/app", "--data", "--restart", "--exec", `trap "echo ended; exit" TERM; echo "begins: $HOLT_EVENT $HOLT_DATA."; while :; do sleep 0.05; done`)
-	p.Await(`(begins: open \.\n)`)
+	p.Await(`(begins: open one\.\n)`)
 	put(s, "/app", "two")
 	p.Await(`ended\n(begins: NodeDataChanged two\.\n)`)
 	p.Signal(syscall.SIGTERM)

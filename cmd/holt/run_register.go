@@ -126,16 +126,28 @@ func (cmd *registerCmd) maintain(ctx context.Context, r *registration) (stop fun
 
 // checkHealth runs the health check periodically and passes its verdict to the registration.
 func (cmd *registerCmd) checkHealth(ctx context.Context, r *registration) {
-	for failures := 0; ; {
+	failures := 0
+	reported := false // whether the current series of failures has been reported
+	for {
 		began := time.Now()
 		switch err := cmd.runCheck(ctx); {
 		case ctx.Err() != nil:
 			return
 		case err == nil:
-			failures = 0
+			if reported {
+				r.log(fmt.Errorf("registering %s because the check succeeded", cmd.Path))
+			}
+			failures, reported = 0, false
 			r.setHealthy(true)
+		case reported:
+		case !r.healthy.Load():
+			reported = true
+			r.log(fmt.Errorf("not registering %s yet because the check failed: %w", cmd.Path, err))
 		default:
-			if failures++; failures >= cmd.CheckFailures && r.setHealthy(false) {
+			failures++
+			if failures >= cmd.CheckFailures {
+				reported = true
+				r.setHealthy(false)
 				r.log(fmt.Errorf("deregistering %s because the check failed: %w", cmd.Path, err))
 			}
 		}

@@ -119,3 +119,13 @@ func TestOnlyKeepRunningSurvivesAnOutage(t *testing.T) {
 		t.Error("the server was stopped despite --keep-running")
 	}
 }
+
+func TestRegisterReportsACheckThatHasNeverSucceeded(t *testing.T) {
+	t.Parallel()
+	e := newScriptEnv(t, serverProgram)
+	p := e.start("holt register /web/a --data up --check '[ -e healthy ]' --check-every 200ms --check-failures 99 -- sh program")
+	p.Await("not registering /web/a yet because the check failed")
+	e.write("healthy", "")
+	p.Await("registering /web/a because the check succeeded")
+	e.awaitData("/web/a", "up")
+}

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -28,7 +29,7 @@ func (cmd *watchCmd) execOnChange(ctx context.Context, c *client.Client, con *co
 		defer changes.close()
 		watchErr <- cmd.follow(watching, c, func(m client.Message) error {
 			if env := cmd.changeEnv(m); env != nil {
-				changes.set(env, m.Kind == client.Open)
+				changes.set(append(env, cmd.currentData(watching, c, con, m)...), m.Kind == client.Open)
 			}
 			return nil
 		})
@@ -85,6 +86,30 @@ func (cmd *watchCmd) changeEnv(m client.Message) []string {
 		return append(env, "HOLT_EVENT="+e.Type, "HOLT_PATH="+e.Path)
 	case m.Kind == client.Reset, m.Kind == client.Open && (cmd.Initial || cmd.isService()):
 		return append(env, "HOLT_EVENT="+string(m.Kind), "HOLT_PATH="+cmd.Paths[0])
+	}
+	return nil
+}
+
+// currentData returns the entry for HOLT_DATA if CMD needs it and the message carries no data. That is the case when the
+// watch opens or is reset, and when a service is restarted for an event such as NodeChildrenChanged.
+func (cmd *watchCmd) currentData(ctx context.Context, c *client.Client, con *console, m client.Message) []string {
+	if !cmd.Data {
+		return nil
+	}
+	path := cmd.Paths[0]
+	if len(m.Events) > 0 {
+		e := m.Events[len(m.Events)-1]
+		if e.Data != nil || e.Type == "NodeDeleted" || !cmd.Restart {
+			return nil
+		}
+		path = e.Path
+	}
+	z, err := c.Get(ctx, path, client.Local) // at least as recent as the message
+	if err == nil {
+		return dataVariable(z.Data)
+	}
+	if !errors.Is(err, client.NoNode) && ctx.Err() == nil {
+		fmt.Fprintln(con.err, sentence("watch", err), "(HOLT_DATA is not set)")
 	}
 	return nil
 }

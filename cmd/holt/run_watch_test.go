@@ -191,7 +191,7 @@ func TestWatchExec(t *testing.T) {
 	s := serve(t)
 	t.Setenv("HOLT_DATA", "another's")
 	w := start(t, "watch", "/app", "--initial", "--data", "--exec", `echo "$HOLT_EVENT $HOLT_PATH $HOLT_ZXID ${HOLT_DATA-none}."; exit 3`)
-	w.until("open /app 3 none.\n")
+	w.until("open /app 3 one.\n")
 	put(s, "/app", "c; echo $(id)")
 	w.until("NodeDataChanged /app 4 c; echo $(id).\n")
 	if exit := w.interrupt(); exit != exitDone {
@@ -311,5 +311,19 @@ func TestWatchExecInterrupted(t *testing.T) {
 	w.until("begun")
 	if exit := w.interrupt(); exit != exitDone || w.out.String() != "begun\nended\n" || w.err.String() != "" {
 		t.Errorf("exit %d, %q, %q", exit, w.out.String(), w.err.String())
+	}
+}
+
+func TestWatchPassesTheDataToEveryStart(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"--initial", "--restart --initial", "--signal HUP", "--restart"} {
+		e := newScriptEnv(t, `echo "$HOLT_EVENT=${HOLT_DATA-unset}."; exec sleep 300`)
+		put(e.server, "/config", "v1")
+		p := e.start("holt watch /config --data " + flags + " --exec 'sh program'")
+		p.Await(`open=v1\.`)
+		if flags == "--restart" {
+			put(e.server, "/config/child", "")
+			p.Await(`NodeChildrenChanged=v1\.`)
+		}
 	}
 }
