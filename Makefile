@@ -30,7 +30,7 @@ RACE = -race -gcflags=all=-dwarf=false
 ROOMY = GOGC=400
 
 .PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
-.PHONY: check compile race steady build test test-long install format lint page unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
+.PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build:
 	go build -o holt ./cmd/holt
@@ -41,7 +41,7 @@ check: compile
 # CPU-bound targets run in parallel with those that mostly wait. Each prints its output when it finishes.
 test:
 	$(MAKE) --jobs=2 --output-sync=target install compile
-	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page format
+	$(MAKE) --jobs=2 --keep-going --output-sync=target blackbox race unit lint page clients format
 
 # Compiles everything in one command first. Parallel commands that start with an empty cache would duplicate the work.
 compile:
@@ -115,6 +115,10 @@ page:
 	node --test --test-reporter=spec $(wildcard web/tests/*.test.js)
 	node web/codemirror/build.js --check
 
+# Lints and type-checks the Python and TypeScript clients. Their tests are part of blackbox.
+clients:
+	./tests/clients/lint
+
 # Most package tests wait for timers, so more packages run at once than there are CPUs.
 unit:
 	$(ROOMY) $(GATE) -p=4 -timeout=30m $(filter-out $(CONCURRENT),$(PACKAGES))
@@ -168,7 +172,7 @@ fuzz:
 		done; \
 	done
 
-# Builds release archives, packages and checksums in the directory dist.
+# Builds release archives, packages, the Python and TypeScript clients, and checksums in the directory dist.
 dist:
 	rm -rf dist
 	./cmd/holt/dist/build dist

@@ -54,8 +54,7 @@ func writeProgram(t *testing.T, page, dir string) {
 // copySources copies the working tree, except .git and the files that git ignores.
 func copySources(t *testing.T, from, to string) {
 	t.Helper()
-	skip := map[string]bool{".git": true, ".cache": true, "holt-data": true, "bin": true, "dist": true, "holt": true, "holt.log": true,
-		"tests/npm/node_modules": true, "web/codemirror/node_modules": true}
+	skip := map[string]bool{".git": true, ".cache": true, "holt-data": true, "bin": true, "dist": true, "holt": true, "holt.log": true}
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -65,7 +64,7 @@ func copySources(t *testing.T, from, to string) {
 			return err
 		}
 		switch {
-		case skip[rel] && d.IsDir():
+		case (skip[rel] || d.Name() == "node_modules") && d.IsDir():
 			return filepath.SkipDir
 		case skip[rel]:
 			return nil
