@@ -5,14 +5,11 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
-	"holt/tests/needs"
 )
 
 // codeBlock returns the first code block of a language on a page of the manual.
@@ -72,34 +69,5 @@ func TestTheBrowserHowTo(t *testing.T) {
 	shows("sent")
 	if _, err := m.Client().Get(t.Context(), "/forged", client.Linearizable); !errors.Is(err, client.NoNode) {
 		t.Errorf("a foreign page created a znode: %v", err)
-	}
-}
-
-func TestThePythonHowTo(t *testing.T) {
-	t.Parallel()
-	needs.Program(t, "python3")
-	m := bin.NewMember(t, "a").Start()
-	m.Ready()
-	c, log := m.Client(), harness.NewLog(t, "worker.py")
-	script := exec.CommandContext(t.Context(), "python3", "-I", "-c", codeBlock(t, "docs/python.md", "python"), "w 1")
-	script.Env, script.Stdout, script.Stderr = append(os.Environ(), "HOLT_ENDPOINTS="+m.URL, "no_proxy=*"), log, log
-	if err := script.Start(); err != nil {
-		t.Fatal(err)
-	}
-	harness.Eventually(t, harness.SettleTime, "the script has the lock", func() bool { return log.Has("fencing token") })
-	if _, err := c.Get(t.Context(), "/workers/w 1", client.Linearizable); err != nil {
-		t.Errorf("the script is not registered: %v", err)
-	}
-	for _, value := range []string{"blue", "stop"} {
-		if _, err := c.Put(t.Context(), "/config", []byte(value), client.Any()); err != nil {
-			t.Fatal(err)
-		}
-		harness.Eventually(t, harness.SettleTime, "the script sees "+value, func() bool { return log.Has("config is " + value) })
-	}
-	if err := script.Wait(); err != nil {
-		t.Errorf("the script failed: %v", err)
-	}
-	if _, err := c.Get(t.Context(), "/workers/w 1", client.Linearizable); !errors.Is(err, client.NoNode) {
-		t.Errorf("the script is still registered: %v", err)
 	}
 }

@@ -1,0 +1,142 @@
+package clients
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"holt/httpapi/client"
+	"holt/tests/needs"
+	"holt/tests/ui"
+)
+
+// maxRecipeLines is the length that no everyday recipe may exceed.
+const maxRecipeLines = 5
+
+func readPage(t *testing.T, name string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(bin.Root, "docs", name))
+	check(t, err)
+	return string(text)
+}
+
+// codeBlocks returns the code blocks of a language in Markdown text.
+func codeBlocks(text, language string) (blocks []string) {
+	for _, match := range regexp.MustCompile("(?s)\n```"+language+"\n(.*?\n)```").FindAllStringSubmatch(text, -1) {
+		blocks = append(blocks, match[1])
+	}
+	return blocks
+}
+
+// writeExamples joins the examples of a page into one program in project, after the functions that they leave to the reader.
+func writeExamples(t *testing.T, page, language, file, functions string) {
+	t.Helper()
+	requirePackages(t)
+	text := readPage(t, page)
+	_, recipes, _ := strings.Cut(text, "\n## Recipes\n")
+	recipes, _, _ = strings.Cut(recipes, "\n## ")
+	blocks := codeBlocks(recipes, language)
+	if len(blocks) != 4 {
+		t.Errorf("%s has %d recipes, want 4", page, len(blocks))
+	}
+	for _, block := range blocks {
+		if strings.Count(block, "\n") > maxRecipeLines {
+			t.Errorf("this recipe has more than %d lines:\n%s", maxRecipeLines, block)
+		}
+	}
+	check(t, os.WriteFile(filepath.Join(project, file), []byte(functions+strings.Join(codeBlocks(text, language), "")), 0o644))
+}
+
+// runExamples runs the program from writeExamples. Both pages have the same examples, which print the same.
+func runExamples(t *testing.T, name string, args ...string) {
+	t.Helper()
+	m := bin.NewMember(t, "a").Start().Ready()
+	out, err := command(t, []string{"HOLT_ENDPOINTS=" + m.URL}, name, args...).CombinedOutput()
+	const want = `printing true
+leader 10.0.0.1:80
+registered 10.0.0.1:80
+colour blue
+changed /app/counter
+changed /app/counter
+created /app/job-0000000001
+deleted /app/counter
+`
+	if err != nil || string(out) != want {
+		t.Errorf("the examples ended with %v and printed:\n%s\nwant:\n%s", err, out, want)
+	}
+	_, err = m.Client().Get(t.Context(), "/app/printed", client.Linearizable)
+	check(t, err)
+}
+
+func TestExamplesOfThePythonPage(t *testing.T) {
+	t.Parallel()
+	writeExamples(t, "python.md", "python", "examples.py", `
+def print_page(fencing_token): print("printing", str(fencing_token > 0).lower())
+def run_next_job(): print("leader", client.leader("/scheduler").value.data.decode())
+def serve(): print("registered", client.members("/services/api").value["host-1"].decode())
+`)
+	runExamples(t, python(), "examples.py")
+}
+
+// The examples are compiled against the package's declarations, without Node's.
+func TestExamplesOfTheTypeScriptPage(t *testing.T) {
+	t.Parallel()
+	writeExamples(t, "typescript.md", "ts", "examples.ts", `
+async function printPage(job: { fencingToken: number; signal: AbortSignal }) { console.log("printing", job.fencingToken > 0); }
+async function runJobs(_: AbortSignal) { console.log("leader", (await holt.leader("/scheduler")).value?.text); }
+async function serve() { console.log("registered", (await holt.members("/services/api")).value.get("host-1")); }
+`)
+	check(t, shell(project, `"$ROOT/httpapi/clients/typescript/node_modules/.bin/tsc" --strict --target es2022 --module nodenext examples.ts`))
+	runExamples(t, "node", "examples.js")
+}
+
+// The page of the manual follows a value from another origin, also when its member is killed. The rest of the client
+// works there too.
+func TestTypeScriptClientInABrowser(t *testing.T) {
+	t.Parallel()
+	requirePackages(t)
+	if ui.Program() == nil {
+		needs.Program(t, "chromium")
+	}
+	site := httptest.NewServer(http.FileServer(http.Dir(project)))
+	t.Cleanup(site.Close)
+	cluster := bin.NewCluster(t, 3, map[string]string{"HOLT_CORS_ORIGINS": site.URL}).Start()
+	endpoints := strings.Join(cluster.URLs(0), ",")
+	html := strings.ReplaceAll(codeBlocks(readPage(t, "typescript.md"), "html")[0], "http://127.0.0.1:7070", endpoints)
+	check(t, os.WriteFile(filepath.Join(project, "page.html"), []byte(html), 0o644))
+	setColour := func(colour string) {
+		t.Helper()
+		_, err := cluster.Client(1).Put(t.Context(), "/config", []byte(`{"colour": "`+colour+`"}`), client.Any())
+		check(t, err)
+	}
+	setColour("blue")
+
+	browser, err := ui.Start()
+	check(t, err)
+	t.Cleanup(browser.Close)
+	page := browser.Open(t, site.URL+"/page.html", ui.Options{})
+	page.See("blue")
+	ui.Eval[bool](page, `(async () => {
+		const { Client } = await import("./node_modules/holt-client/dist/index.js");
+		window.holt = new Client({ endpoints: "`+endpoints+`" });
+		window.lock = await holt.lock("/lock");
+		return true;
+	})()`)
+	cluster.Members[0].Kill()
+	setColour("green")
+	page.See("green")
+	got := ui.Eval[string](page, `(async () => {
+		await holt.register("/services/tab", "größe");
+		await lock.transaction().create("/bytes", new Uint8Array([255, 0])).commit();
+		const busy = await holt.lock("/lock", { timeout: 0 }).catch((error) => error.code);
+		await lock.release();
+		return [busy, (await holt.get("/bytes")).data, (await holt.members("/services")).value.get("tab")].join(" ");
+	})()`)
+	if want := "locked 255,0 größe"; got != want {
+		t.Errorf("the script returned %q, want %q", got, want)
+	}
+}
