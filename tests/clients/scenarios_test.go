@@ -185,7 +185,7 @@ func TestWaitersLeaveAMemberThatIsCutOff(t *testing.T) {
 }
 
 //holt:long
-func TestWaitersLeaveAFrozenMember(t *testing.T) {
+func TestClientLibrariesLeaveAFrozenMember(t *testing.T) {
 	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { freeze.begin(s, m) })
 }
 
