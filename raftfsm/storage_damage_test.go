@@ -132,7 +132,7 @@ func describeDirectory(t *testing.T, dir string) (string, error) {
 	fmt.Fprintln(&out, f.Name, f.Cluster, f.Members, f.Joined, f.store.HasChecksums())
 	for _, key := range []string{keyCurrentTerm, "LastVoteCand", string(keyNewFolder), string(keyCaughtUp), string(keyVoted)} {
 		value, err := f.Stable.Get([]byte(key))
-		fmt.Fprintln(&out, key, value, err)
+		fmt.Fprintln(&out, key, hex.EncodeToString(value), err)
 	}
 	votedTerm, err := f.Stable.GetUint64([]byte("LastVoteTerm"))
 	fmt.Fprintln(&out, votedTerm, err)
