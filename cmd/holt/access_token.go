@@ -4,11 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strconv"
-	"strings"
 	"text/tabwriter"
 	"time"
 
+	"holt/cmd/holt/setting"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -47,18 +46,12 @@ func (cmd *tokenCreateCmd) Run(ctx context.Context, con *console) error {
 	})
 }
 
-// lifetime is a positive duration that may also be given in whole days.
+// lifetime is a positive duration.
 type lifetime time.Duration
 
 // UnmarshalText implements encoding.TextUnmarshaler.
 func (l *lifetime) UnmarshalText(text []byte) error {
-	value := string(text)
-	if days, ok := strings.CutSuffix(value, "d"); ok {
-		if n, err := strconv.ParseUint(days, 10, 32); err == nil {
-			value = strconv.FormatUint(24*n, 10) + "h"
-		}
-	}
-	d, err := time.ParseDuration(value)
+	d, err := setting.ParseDuration(string(text))
 	if err != nil || d <= 0 {
 		return fmt.Errorf("expected a positive duration, such as 12h or 90d, not %q", text)
 	}

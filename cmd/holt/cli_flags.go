@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/alecthomas/kong"
 
@@ -12,7 +13,7 @@ import (
 )
 
 // withoutVariables lists the subcommands that read no environment variables, and so ignore misspelled ones.
-var withoutVariables = []string{"", "version", "check", "bench-bare", "completion", "complete", "man"}
+var withoutVariables = []string{"", "version", "check", "bench-bare", "completion", "complete", "man", "help"}
 
 // subcommandFirst moves common flags that precede the subcommand to after it, so that "holt --endpoints URL ls /"
 // works. A lone --version becomes the version subcommand.
@@ -74,7 +75,7 @@ func (settingMapper) IsBoolFromValue(target reflect.Value) bool {
 	return target.Kind() == reflect.Bool || ok && own.IsBool()
 }
 
-// settingMappers applies settingMapper to all the flags of holt serve, and to the integer flags of every subcommand.
+// settingMappers applies settingMapper to all the flags of holt serve, and to the integers and durations of every subcommand.
 func settingMappers() []kong.Option {
 	options := []kong.Option{kong.PostBuild(func(k *kong.Kong) error {
 		for _, subcommand := range k.Model.Children {
@@ -85,12 +86,31 @@ func settingMappers() []kong.Option {
 			}
 		}
 		return nil
-	})}
+	}), kong.TypeMapper(reflect.TypeFor[time.Duration](), settingMapper{})}
 	for _, kind := range []reflect.Kind{reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64,
 		reflect.Uint, reflect.Uint8, reflect.Uint16, reflect.Uint32, reflect.Uint64} {
 		options = append(options, kong.KindMapper(kind, settingMapper{}))
 	}
 	return options
+}
+
+// addRecursiveShorts makes both -r and -R stand for every --recursive flag. kong allows one letter for a flag, so the other
+// letter is a hidden flag that shares its value.
+func addRecursiveShorts(k *kong.Kong) error {
+	for _, subcommand := range k.Model.Leaves(false) {
+		i := slices.IndexFunc(subcommand.Flags, func(f *kong.Flag) bool { return f.Name == "recursive" })
+		if i < 0 {
+			continue
+		}
+		recursive, other := subcommand.Flags[i], 'r'
+		if recursive.Short == 'r' {
+			other = 'R'
+		} else {
+			recursive.Short = 'R'
+		}
+		subcommand.Flags = append(subcommand.Flags, &kong.Flag{Value: recursive.Value, Short: other, Hidden: true})
+	}
+	return nil
 }
 
 // rawText copies an argument into a string byte for byte. kong's own mapper goes through JSON, which replaces invalid

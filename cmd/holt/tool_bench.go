@@ -25,7 +25,7 @@ type benchCmd struct {
 	Clients      []int         `default:"1,16,64,256" help:"The numbers of concurrent clients to test. Each client has one connection."`
 	Duration     time.Duration `default:"2s" help:"The length of each measurement, and of its baseline."`
 	Warmup       time.Duration `default:"500ms" help:"The warm-up time before each measurement."`
-	Size         int           `default:"256" help:"The size of each znode's data, in bytes."`
+	Size         int           `default:"256" reads:"size" help:"The size of each znode's data, in bytes."`
 	Keys         int           `default:"1024" help:"The number of znodes to read and write."`
 	Mix          int           `default:"90" help:"The percentage of reads in the mixed workload."`
 	Keyed        bool          `help:"Send an idempotency key with each pipeline line."`
@@ -112,7 +112,7 @@ func startBare(ctx context.Context, size int) (*bench.Bare, error) {
 }
 
 type benchBareCmd struct {
-	Size int `default:"256" help:"The size of the response body, in bytes."`
+	Size int `default:"256" reads:"size" help:"The size of the response body, in bytes."`
 }
 
 // Run serves until standard input ends.

@@ -19,6 +19,7 @@ const (
 	readsName   = "name"   // the consumer decides whether quotes are valid
 	readsLine   = "line"   // free text, in which quotes are kept
 	readsPath   = "path"   // taken verbatim; see OddPath
+	readsSize   = "size"   // an integer that counts bytes; see ParseSize
 	readsSecret = "secret" // taken verbatim
 )
 
@@ -48,8 +49,8 @@ func Read(text, reads string, field reflect.Value) error {
 }
 
 // Normalize rewrites the text of a value of type t so that the parsers of the standard library, which envconfig uses,
-// give it the documented meaning: " 010" becomes "10", "yes" becomes "true", and "a, b," becomes "a,b". It rejects
-// control characters and misplaced quotes, but does not check that the result can be parsed.
+// give it the documented meaning: " 010" becomes "10", "yes" becomes "true", "1d" becomes "24h0m0s", and "a, b,"
+// becomes "a,b". It rejects control characters and misplaced quotes, but not every value that cannot be parsed.
 func Normalize(text, reads string, t reflect.Type) (string, error) {
 	if reads == readsPath || reads == readsSecret {
 		return text, nil
@@ -64,10 +65,17 @@ func Normalize(text, reads string, t reflect.Type) (string, error) {
 	}
 	value := reflect.New(t)
 	switch value.Interface().(type) {
-	case setter, *time.Duration:
+	case setter:
 		return text, nil
+	case *time.Duration:
+		d, err := ParseDuration(text)
+		return d.String(), err
 	case *bool:
 		return boolean(text), nil
+	}
+	if reads == readsSize {
+		n, err := ParseSize(text)
+		return strconv.FormatInt(n, 10), err
 	}
 	if value.Elem().CanInt() || value.Elem().CanUint() {
 		return decimal(text), nil
@@ -112,7 +120,7 @@ func Explain(err error, t reflect.Type) error {
 	case setter:
 		return err
 	case *time.Duration:
-		return errors.New("is not a duration such as 500ms or 10s")
+		return errNotDuration
 	case *bool:
 		return errors.New("is not true or false")
 	}
@@ -130,7 +138,7 @@ func clean(text, reads string) (string, error) {
 			return "", fmt.Errorf("contains %s", controlName(r))
 		}
 	}
-	if reads == "" && Quoted(text) {
+	if (reads == "" || reads == readsSize) && Quoted(text) {
 		return "", errors.New("has quotes around it: remove them, because an env file makes them part of the value")
 	}
 	return text, nil

@@ -2,37 +2,56 @@ package setting
 
 import (
 	"errors"
-	"math"
-	"strconv"
+	"math/big"
+	"regexp"
 	"strings"
 )
 
-// Size is an optional number of bytes. It is written as a whole number, with or without a binary unit: 1048576 or 1MiB.
+var errNotSize = errors.New("is not a size such as 1048576, 64MiB or 2GiB")
+
+// Size is an optional number of bytes, in any spelling that ParseSize accepts.
 type Size struct {
 	Bytes int64
 	IsSet bool
 }
 
-var sizeUnits = []struct {
-	suffix string
-	shift  int
-}{{"KiB", 10}, {"MiB", 20}, {"GiB", 30}, {"TiB", 40}}
+// sizeUnits maps lower-case units to bytes. A single letter is binary, as it is for the JVM, Docker, systemd and du.
+var sizeUnits = map[string]int64{
+	"": 1, "b": 1, "byte": 1, "bytes": 1,
+	"k": 1 << 10, "ki": 1 << 10, "kib": 1 << 10, "kb": 1e3,
+	"m": 1 << 20, "mi": 1 << 20, "mib": 1 << 20, "mb": 1e6,
+	"g": 1 << 30, "gi": 1 << 30, "gib": 1 << 30, "gb": 1e9,
+	"t": 1 << 40, "ti": 1 << 40, "tib": 1 << 40, "tb": 1e12,
+}
+
+// sizeForm matches a number and its unit. The exponent is for the values of Prometheus, such as 2.68435456e+08.
+var sizeForm = regexp.MustCompile(`^\+?(0x[\da-f_]+|0o[0-7_]+|0b[01_]+|\d[\d_]*(?:\.\d+)?(?:e\+?\d\d?)?) *([a-z]*)$`)
+
+// ParseSize parses the value of any flag or variable that takes a number of bytes: 1048576, 64MiB, 64Mi, 64m or "1.5 GB".
+func ParseSize(text string) (int64, error) {
+	parts := sizeForm.FindStringSubmatch(strings.ToLower(strings.TrimSpace(text)))
+	if parts == nil {
+		return 0, errNotSize
+	}
+	number, unit := parts[1], sizeUnits[parts[2]]
+	n, ok := scale(number, unit)
+	if !ok {
+		return 0, errNotSize
+	}
+	// A fraction of a byte, as in 1.5, has probably lost its unit.
+	if exact, _ := new(big.Rat).SetString(number); unit == 1 && !exact.IsInt() {
+		return 0, errNotSize
+	}
+	return n, nil
+}
 
 // Set parses the value of a flag or variable.
 func (s *Size) Set(text string) error {
-	shift := 0
-	for _, unit := range sizeUnits {
-		if number, ok := strings.CutSuffix(text, unit.suffix); ok {
-			text, shift = strings.TrimSpace(number), unit.shift
-			break
-		}
+	n, err := ParseSize(text)
+	if err == nil {
+		*s = Size{n, true}
 	}
-	n, err := strconv.ParseInt(decimal(text), 0, 64)
-	if err != nil || n < 0 || n > math.MaxInt64>>shift {
-		return errors.New("is not a size such as 1048576, 64MiB or 2GiB")
-	}
-	*s = Size{n << shift, true}
-	return nil
+	return err
 }
 
 // UnmarshalText implements encoding.TextUnmarshaler, which lets a Size be the type of a flag.
