@@ -19,6 +19,7 @@ import (
 	"sync"
 	"syscall"
 
+	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
 	zookeeper "holt/cmd/holt/zookeeper/server"
 	"holt/httpapi"
@@ -146,7 +147,7 @@ func (m *member) serve() error {
 	m.wg.Go(func() { m.registration.run(m.ctx) })
 	m.wg.Go(func() { m.backups.run(m.ctx) })
 	m.log.Info("serving", "name", m.folder.Name, "http", m.listener.Addr().String(), "raft", m.cfg.RaftAddr, "data", m.cfg.DataDir,
-		"version", m.process.Version)
+		"version", m.process.Version, "ui", m.uiURL())
 	m.warnIfUnauthenticated()
 	select {
 	case s := <-signals:
@@ -157,4 +158,13 @@ func (m *member) serve() error {
 	case err := <-served:
 		return errors.Join(err, m.close())
 	}
+}
+
+// uiURL returns the address of the web UI for a browser on this machine.
+func (m *member) uiURL() string {
+	scheme := "http"
+	if m.certificates.clients != nil {
+		scheme = "https"
+	}
+	return scheme + "://" + setting.Dialable(m.listener.Addr().String()) + "/ui/"
 }
