@@ -18,10 +18,10 @@ func readFile(t *testing.T, name string) string {
 	return string(b)
 }
 
-// helpOf returns the output of holt with the given arguments and --help.
+// helpOf returns the output of holt help with the given arguments.
 func helpOf(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := exec.Command(bin.Path, append(args, "--help")...).Output()
+	out, err := exec.Command(bin.Path, append([]string{"help"}, args...)...).Output()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +88,7 @@ func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
 func TestTheExitStatusesInTheManualAreThePrograms(t *testing.T) {
 	_, help, ok := strings.Cut(helpOf(t), "\nExit status:\n")
 	if !ok {
-		t.Fatal("holt --help lists no exit statuses")
+		t.Fatal("holt help lists no exit statuses")
 	}
 	says := map[string]string{}
 	for _, m := range regexp.MustCompile(`(?m)^  (\d+) +(.*(?:\n   .*)*)`).FindAllStringSubmatch(help, -1) {
@@ -127,7 +127,7 @@ func TestTheSubcommandsInTheManualAreThePrograms(t *testing.T) {
 	for _, row := range subcommandRows(t) {
 		for _, m := range regexp.MustCompile(`\bholt ([a-z]+(?: [a-z][a-z-]+)?)`).FindAllStringSubmatch(row[0], -1) {
 			if !says[m[1]] {
-				t.Errorf("holt --help does not list %s, or the manual lists it twice", m[1])
+				t.Errorf("holt help does not list %s, or the manual lists it twice", m[1])
 			}
 			delete(says, m[1])
 		}

@@ -21,6 +21,7 @@ import (
 type clientCommands struct {
 	Get    getCmd    `cmd:"" group:"znodes" exits:"3,6,7" help:"Print a znode's data exactly as it is stored."`
 	Set    setCmd    `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Set a znode's data, creating the znode if necessary."`
+	Edit   editCmd   `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Edit a znode's data in your editor."`
 	Create createCmd `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Create a znode and print its path."`
 	Ls     lsCmd     `cmd:"" group:"znodes" exits:"3,6,7,10" help:"List a znode's children in sorted order."`
 	Rm     rmCmd     `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Delete a znode or a subtree."`
@@ -62,6 +63,7 @@ type clientCommands struct {
 	Bench      benchCmd      `cmd:"" group:"tools" help:"Measure a cluster's throughput and latency."`
 	Completion completionCmd `cmd:"" group:"tools" help:"Print a completion script for bash, zsh or fish."`
 	Man        manCmd        `cmd:"" group:"tools" help:"Print the manual page (holt man | man -l -)."`
+	ShowHelp   helpCmd       `cmd:"" name:"help" group:"tools" help:"List all commands and exit statuses, or describe one command."`
 	Version    versionCmd    `cmd:"" group:"tools" help:"Print the version."`
 
 	Delete    rmCmd        `cmd:"" hidden:"" exits:"3,4,5,6,7" help:"Delete a znode or a subtree. This is an alias of rm."`
@@ -125,6 +127,7 @@ func newParser(cli any, con *console, more ...kong.Option) (*kong.Kong, error) {
 		kong.Writers(con.out, con.err),
 		kong.Vars{"endpoint": defaultEndpoint},
 		kong.KindMapper(reflect.String, kong.MapperFunc(rawText)),
+		kong.PostBuild(addRecursiveShorts),
 		kong.Bind(con),
 	})...)
 }
@@ -139,13 +142,14 @@ func parseAndRun(ctx context.Context, cli any, args []string, con *console) (nam
 	if len(args) == 0 {
 		args = []string{"--help"}
 	}
-	parsed, err := parser.Parse(subcommandFirst(parser.Model.Node, args))
+	args = subcommandFirst(parser.Model.Node, args)
+	parsed, err := parser.Parse(args)
 	var wrong *kong.ParseError
 	switch {
 	case helped:
 		return "", nil // kong keeps parsing after it prints the help, and would report missing arguments
 	case errors.As(err, &wrong):
-		return subcommandName(wrong.Context), err
+		return subcommandName(wrong.Context), withSuggestion(err, parser.Model, args[0])
 	case err != nil:
 		return "", err
 	}
@@ -158,7 +162,7 @@ func parseAndRun(ctx context.Context, cli any, args []string, con *console) (nam
 }
 
 // aboutAll lists the subcommands that need to know all the other subcommands.
-var aboutAll = []string{"complete", "man"}
+var aboutAll = []string{"complete", "man", "help"}
 
 // narrowed returns cli reduced to the subcommand that args start with, or all of cli if there is no such subcommand.
 // Building kong's model of every subcommand takes longer than running most of them.

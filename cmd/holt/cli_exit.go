@@ -38,7 +38,7 @@ type exitStatus struct {
 	meaning string
 }
 
-// exitStatuses is the list in holt --help and in the manual page.
+// exitStatuses is the list in holt help and in the manual page.
 var exitStatuses = []exitStatus{
 	{exitDone, "Success."},
 	{exitFailed, "Any other error, such as an unreadable file, an interrupt or an endpoint that is not holt."},

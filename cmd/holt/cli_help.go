@@ -17,15 +17,15 @@ import (
 
 // A subcommand describes its help with two tags on its field, which its own subcommands inherit:
 //
-//	group:"znodes"   its section in holt --help, one of the keys in helpGroups
+//	group:"znodes"   its section in holt help, one of the keys in helpGroups
 //	exits:"3,6,7"    the exit statuses that it can return besides 0, 1 and 2
 
-// helpGroups are the sections of holt --help, in the order in which they are printed.
+// helpGroups are the sections of holt help, in the order in which they are printed.
 var helpGroups = []kong.Group{
+	{Key: "cluster", Title: "Run a cluster:"},
 	{Key: "znodes", Title: "Read and write znodes:"},
 	{Key: "coordination", Title: "Coordinate programs:"},
 	{Key: "trees", Title: "Work with many znodes:"},
-	{Key: "cluster", Title: "Run a cluster:"},
 	{Key: "access", Title: "Control access:"},
 	{Key: "repair", Title: "Repair a stopped member:"},
 	{Key: "tools", Title: "Other tools:"},
@@ -65,17 +65,17 @@ func embedsClientFlags(node *kong.Node) bool {
 	return ok
 }
 
-// printHelp prints kong's help followed by the exit statuses: all of them for holt itself, and only its own for a
-// subcommand.
+// printHelp prints the overview for holt itself. For a subcommand it prints kong's help and the subcommand's exit statuses.
 func printHelp(options kong.HelpOptions, k *kong.Context) error {
-	sortByGroup(k.Model.Children)
+	if k.Selected() == nil {
+		printOverview(k.Stdout, k.Model)
+		return nil
+	}
 	if err := kong.DefaultHelpPrinter(options, k); err != nil {
 		return err
 	}
-	if k.Selected() == nil {
-		printExitStatuses(k.Stdout, "Exit status:", exitStatuses)
-	} else if own := ownExitStatuses(k.Selected()); len(own) > 0 {
-		printExitStatuses(k.Stdout, "Exit status (see 'holt --help' for 0, 1 and 2):", own)
+	if own := ownExitStatuses(k.Selected()); len(own) > 0 {
+		printExitStatuses(k.Stdout, "Exit status (see 'holt help' for 0, 1 and 2):", own)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ func helpText(t *testing.T, args string) string {
 func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
 	const all = "0 1 2 3 4 5 6 7 8 9 10 124 125 126 127"
 	for args, want := range map[string]string{
-		"": all, "--help": all, "get --help": "3 6 7", "serve --help": "8 9", "version --help": "",
+		"": "", "--help": "", "help": all, "get --help": "3 6 7", "serve --help": "8 9", "version --help": "",
 		"session ls --help": "6 7", "session open --help": "5 6 7", "snapshot verify --help": "",
 	} {
 		var listed []string
@@ -36,11 +36,11 @@ func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
 }
 
 func TestHelpStartsWithTheEverydaySubcommands(t *testing.T) {
-	rest := helpText(t, "--help")
+	rest := helpText(t, "help")
 	if strings.Contains(rest, "bench-bare") {
 		t.Error("a hidden subcommand is listed")
 	}
-	for _, next := range []string{"\nRead and write znodes:\n  get ", "\n  lock ", "\nRun a cluster:\n  serve ", "\n  recover ", "\n  version "} {
+	for _, next := range []string{"\nRun a cluster:\n  serve ", "\nRead and write znodes:\n  get ", "\n  lock ", "\n  recover ", "\n  version "} {
 		var found bool
 		if _, rest, found = strings.Cut(rest, next); !found {
 			t.Fatalf("%q is missing or out of order", next)

@@ -113,8 +113,6 @@ func runLine(ctx context.Context, con *console, words []string) int {
 	}
 	switch {
 	case len(words) == 0:
-	case words[0] == "help":
-		words = append(words[1:], "--help")
 	case words[0] == "shell":
 		fmt.Fprintln(con.err, "holt shell: shells cannot be nested")
 		return exitUsage
