@@ -83,8 +83,8 @@ func TestADamagedBackupIsRefused(t *testing.T) {
 	refused("with more behind it", backup+"x")
 	refused("something else", "{}")
 	newer := []byte(backup)
-	newer[len("holtstate")] = 9
-	if p := s.put("?replace=true", string(newer)).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "version 9") {
+	newer[len("holtstate")] = 99
+	if p := s.put("?replace=true", string(newer)).fails(400, wire.BadArguments); !strings.Contains(p.Detail, "version 99") {
 		t.Errorf("a backup of a later version: %s", p.Detail)
 	}
 	s.do("PUT /v1/snapshot?replace=true\nContent-Encoding: gzip\n\nx").fails(400, wire.BadArguments)
