@@ -21,15 +21,16 @@ type API struct {
 	limits        *limits.Table
 	log           *slog.Logger
 	meter         StreamMetrics
-	mux           *chi.Mux
-	endpoints     map[target]*endpoint
-	unrouted      RouteMetrics
 	origins       *http.CrossOriginProtection
 	corsOrigins   map[string]bool // Config.CORSOrigins, normalized
 	hosts         hostList
 	requests      sync.Pool // of *request
 	streamBudgets streamBudgets
 	locks         lockTable
+
+	mux               chi.Router
+	readEndpoint      *endpoint // see shortcut
+	keepaliveEndpoint *endpoint
 
 	ending   chan struct{} // closed when streams and long polls must end
 	endsOnce sync.Once     // closes ending
@@ -53,8 +54,8 @@ func New(cfg Config) (*API, error) {
 		a.corsOrigins[origin] = true
 	}
 	a.hosts.fill(cfg.AllowedHosts, cfg.Cluster)
-	a.requests.New = func() any { return &request{api: a, routeContext: chi.NewRouteContext()} }
-	a.unrouted, a.meter = a.cfg.Metrics.Route("", ""), a.cfg.Metrics.Streams()
+	a.requests.New = func() any { return new(request) }
+	a.meter = a.cfg.Metrics.Streams()
 	a.accessLevel = a.cfg.accessLevel()
 	a.route()
 	return a, nil
@@ -66,7 +67,13 @@ func (a *API) Handler() http.Handler { return handler{a} }
 // handler is a type of its own so that NewServer can recognize it.
 type handler struct{ api *API }
 
-func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.api.serve(w, r) }
+func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if e := h.api.shortcut(r); e != nil {
+		e.ServeHTTP(w, r)
+		return
+	}
+	h.api.mux.ServeHTTP(w, r)
+}
 
 // EndStreams ends all streams, long polls and pipelines, which would otherwise keep the server from shutting down.
 // Streams that are requested later end at once. It may be called more than once.

@@ -7,9 +7,9 @@
 //
 // # The path of a request
 //
-// API.serve looks up the endpoint in the table in routes.go. It checks the host, the origin, the query and the headers
-// against that entry, fills in a service.Caller, and calls the endpoint's handler. The handler either writes the
-// response or returns an error, which becomes a problem.
+// A chi router passes the request to its endpoint from the table in routes.go. API.serve then checks the host, the
+// origin, the query and the headers against that entry, fills in a service.Caller, and calls the endpoint's handler. The
+// handler either writes the response or returns an error, which becomes a problem.
 //
 // # The files
 //

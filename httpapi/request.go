@@ -9,8 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/go-chi/chi/v5"
-
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -52,8 +50,6 @@ type request struct {
 
 	failure     error  // the error that the handler returned
 	auditTarget string // the member that an administrative action concerns
-
-	routeContext *chi.Context // scratch space for the route lookup
 }
 
 // deadliner is implemented by the HTTP/1.1 and HTTP/2 ResponseWriters of net/http.
@@ -62,16 +58,17 @@ type deadliner interface {
 	SetWriteDeadline(time.Time) error
 }
 
-// serve handles every request. It is one function instead of a chain of middleware, because each layer would add a
-// wrapper and an allocation to a path that must stay nearly as fast as a bare handler.
-func (a *API) serve(w http.ResponseWriter, r *http.Request) {
+// serve handles a request for any endpoint. It is one function instead of a chain of middleware, because each layer
+// would add a wrapper and an allocation to a path that must stay nearly as fast as a bare handler.
+func (a *API) serve(e *endpoint, w http.ResponseWriter, r *http.Request) {
 	connection := connectionOf(r)
 	if !connection.counted.Busy() {
 		panic(http.ErrAbortHandler) // The connection has just been closed to make room, so no response could be sent.
 	}
 	req := a.requests.Get().(*request)
+	req.api, req.endpoint, req.path = a, e, r.URL.EscapedPath()[len(e.prefix):]
 	req.connection, req.conn = connection, connection.counted
-	req.ResponseWriter, req.r, req.status, req.head = w, r, 0, r.Method == http.MethodHead
+	req.ResponseWriter, req.r, req.head = w, r, r.Method == http.MethodHead
 	begun := time.Now()
 	req.assignRequestID()
 	req.setWriteDeadline(begun.Add(a.cfg.AnswerTimeout))
@@ -80,7 +77,6 @@ func (a *API) serve(w http.ResponseWriter, r *http.Request) {
 		// deadline once the body has arrived, so it does not cut short the wait for an outcome.
 		req.setReadDeadline(begun.Add(a.cfg.BodyTimeout))
 	}
-	req.endpoint = a.find(req)
 	req.endpoint.metrics.Begin()
 	defer a.finish(req, begun)
 	req.caller.Protocol = "http"
@@ -140,15 +136,18 @@ func (a *API) finish(req *request, begun time.Time) {
 	}
 	req.release()
 	req.conn.Idle(begun.Add(took))
-	req.connection, req.conn, req.headerLines = nil, nil, nil
-	req.ResponseWriter, req.r, req.endpoint, req.path, req.key, req.zxid = nil, nil, nil, "", "", 0
-	req.id, req.sent, req.caller, req.waited = "", countingWriter{}, service.Caller{}, 0
-	req.failure, req.auditTarget = nil, ""
-	req.query.reset()
 	if trouble != nil {
 		panic(http.ErrAbortHandler) // Abort the response, so that the client cannot mistake it for a complete one.
 	}
+	req.reset()
 	a.requests.Put(req)
+}
+
+// reset zeroes the request as one value, so that no field can reach the next client. Only the emptied buffers of the
+// query are kept.
+func (req *request) reset() {
+	req.query.reset()
+	*req = request{query: req.query}
 }
 
 // sessionIDPattern matches anything that might be a session ID.

@@ -8,7 +8,6 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
-	"holt/sessions/service"
 )
 
 // lane names the reserved capacity that a request may use if its ordinary pool has no room. 0 means none.
@@ -101,8 +100,6 @@ func (req *request) release() {
 		req.leaveLane()
 	}
 	req.claim.Close()
-	req.leaveLane, req.bodyBytes, req.bytesExempt, req.bodyRead = nil, 0, false, false
-	req.responseMemory = service.ResponseMemory{}
 }
 
 // reserveBytes waits briefly for n units of limits.Bytes. If they are not available at once, a request that qualifies

@@ -1,14 +1,25 @@
 package httpapi
 
-import "holt/sessions/limits"
+import (
+	"net/http"
+
+	"github.com/go-chi/chi/v5"
+
+	"holt/sessions/limits"
+)
 
 // LimitsOf returns the pools of an API.
 func LimitsOf(a *API) *limits.Table { return a.limits }
 
 // ExemptFromAdmission makes all routes skip admission control, and nothing else.
 func ExemptFromAdmission(a *API) {
-	for key, e := range a.endpoints {
-		exempt := *e
+	endpoints := map[*endpoint]bool{} // An endpoint may have two patterns.
+	_ = chi.Walk(a.mux, func(_, _ string, h http.Handler, _ ...func(http.Handler) http.Handler) error {
+		endpoints[h.(*endpoint)] = true
+		return nil
+	})
+	for exempt := range endpoints {
+		e := new(*exempt)
 		exempt.uncounted = true // This also skips the steps that the handler below makes up for.
 		exempt.handle = func(req *request) error {
 			req.endpoint = e
@@ -20,6 +31,5 @@ func ExemptFromAdmission(a *API) {
 			}
 			return e.handle(req)
 		}
-		a.endpoints[key] = &exempt
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// The routes of most requests, which findFrequent recognizes without the router.
+// The routes of the most frequent requests; see shortcut.
 const (
 	znodeRoute     = "/v1/znodes/*"
 	keepaliveRoute = "/v1/sessions/{id}/keepalive"
@@ -17,8 +17,11 @@ const (
 
 // route registers all endpoints.
 func (a *API) route() {
+	unrouted := &endpoint{api: a, handle: a.unroutable, anyQuery: true, allowAnonymous: true, metrics: a.cfg.Metrics.Route("", "")}
 	a.mux = chi.NewRouter()
-	a.endpoints = map[target]*endpoint{}
+	a.mux.Use(routeByEscapedPath(unrouted))
+	a.mux.NotFound(unrouted.ServeHTTP)
+	a.mux.MethodNotAllowed(unrouted.ServeHTTP)
 
 	a.on("GET", znodeRoute, endpoint{handle: a.getZnode, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "format", "wait", "at"}})
 	a.on("PUT", znodeRoute, endpoint{handle: a.putZnode, preconditions: preconditionHeaders, takesBody: true, keyed: true, params: []string{"mode", "ttl", "parents", "acl"}, repeats: "acl"})
@@ -105,24 +108,22 @@ type endpoint struct {
 	superOnly      bool   // guarded by Service.RequireSuperuser
 	revealsNoState bool   // the response reveals nothing about the tree, so it need not wait for events
 
+	api     *API
 	route   string // the chi pattern
 	prefix  string // the part of the URL path before the znode or session
 	metrics RouteMetrics
 }
 
-// target is the key of API.endpoints.
+// target identifies an endpoint by its method and its route.
 type target struct{ method, pattern string }
 
-// ServeHTTP exists only so that chi accepts an endpoint. serve looks the endpoint up and calls it directly, which saves
-// two copies of the request.
-func (e *endpoint) ServeHTTP(http.ResponseWriter, *http.Request) {
-	panic("httpapi: an endpoint was called through chi")
-}
+// ServeHTTP serves a request that was routed to the endpoint.
+func (e *endpoint) ServeHTTP(w http.ResponseWriter, r *http.Request) { e.api.serve(e, w, r) }
 
 // on registers an endpoint. A GET endpoint also serves HEAD, and a route that ends in "/*" also matches without that
 // suffix.
 func (a *API) on(method, route string, e endpoint) {
-	e.route, e.prefix = route, strings.TrimSuffix(route, "/*")
+	e.api, e.route, e.prefix = a, route, strings.TrimSuffix(route, "/*")
 	if i := strings.IndexByte(route, '{'); i >= 0 {
 		e.prefix = route[:i]
 	}
@@ -133,45 +134,50 @@ func (a *API) on(method, route string, e endpoint) {
 	for _, m := range methods {
 		e := e
 		e.metrics = a.cfg.Metrics.Route(route, m)
-		a.add(m, route, &e)
+		a.mux.Method(m, route, &e)
 		if strings.HasSuffix(route, "/*") && !e.belowRoot {
-			a.add(m, e.prefix, &e)
+			a.mux.Method(m, e.prefix, &e)
+		}
+		switch (target{m, route}) {
+		case target{http.MethodGet, znodeRoute}:
+			a.readEndpoint = &e
+		case target{http.MethodPost, keepaliveRoute}:
+			a.keepaliveEndpoint = &e
 		}
 	}
 }
 
-func (a *API) add(method, pattern string, e *endpoint) {
-	a.mux.Method(method, pattern, e)
-	a.endpoints[target{method, pattern}] = e
+// routeByEscapedPath returns middleware that makes chi match the path in its escaped form, which is the form that the
+// handlers parse. It passes a request without a path to unrouted, because chi would treat it as one for "/".
+func routeByEscapedPath(unrouted http.Handler) func(http.Handler) http.Handler {
+	return func(next http.Handler) http.Handler {
+		return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			path := r.URL.EscapedPath()
+			if path == "" {
+				unrouted.ServeHTTP(w, r)
+				return
+			}
+			chi.RouteContext(r.Context()).RoutePath = path
+			next.ServeHTTP(w, r)
+		})
+	}
 }
 
-// find returns the endpoint for a request. If none matches, it returns one that explains why.
-func (a *API) find(req *request) *endpoint {
-	path := req.r.URL.EscapedPath()
-	pattern := findFrequent(path)
-	if pattern == "" {
-		req.routeContext.Reset()
-		pattern = a.mux.Find(req.routeContext, req.r.Method, path)
-	}
-	if e := a.endpoints[target{req.r.Method, pattern}]; e != nil {
-		req.path = path[len(e.prefix):]
-		return e
-	}
-	req.path = path
-	return &endpoint{handle: a.unroutable, anyQuery: true, allowAnonymous: true, metrics: a.unrouted}
-}
-
-// findFrequent returns the pattern that the router would find for a path, if it is one of the most frequent, or else "".
-func findFrequent(path string) string {
-	if strings.HasPrefix(path, "/v1/znodes/") {
-		return znodeRoute
-	}
-	if rest, ok := strings.CutPrefix(path, "/v1/sessions/"); ok {
-		if id, action, _ := strings.Cut(rest, "/"); id != "" && action == "keepalive" {
-			return keepaliveRoute
+// shortcut returns the endpoint that the router would choose for a read of a znode or a keepalive, and nil for any other
+// request. These requests are so cheap that passing through chi adds 4 to 5 percent to their CPU time.
+func (a *API) shortcut(r *http.Request) *endpoint {
+	switch r.Method {
+	case http.MethodGet:
+		if strings.HasPrefix(r.URL.EscapedPath(), "/v1/znodes/") {
+			return a.readEndpoint
+		}
+	case http.MethodPost:
+		rest, ok := strings.CutPrefix(r.URL.EscapedPath(), "/v1/sessions/")
+		if id, action, _ := strings.Cut(rest, "/"); ok && id != "" && action == "keepalive" {
+			return a.keepaliveEndpoint
 		}
 	}
-	return ""
+	return nil
 }
 
 // unroutable responds with 404, or with 405 if the path exists for other methods.
