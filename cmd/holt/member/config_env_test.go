@@ -36,7 +36,7 @@ func TestUnprefixedVariablesAreIgnored(t *testing.T) {
 func TestVariablesAreParsedLikeFlags(t *testing.T) {
 	texts := []string{
 		"010", "-010", "+010", "00", "09", "0x10", "0o10", "0b10", "1_000", "0_10", "1e3", "1.5", "-1", "01", "18446744073709551616",
-		" 10\r\n", "\ufeff10", "\ufeff", "1\t0", `"10"`, "'a'", "010s", "1h30m", "010MiB", "1 GiB", "yes", "No", "TRUE", "tRue", "on", "all",
+		" 10\r\n", "\ufeff10", "\ufeff", "1\t0", `"10"`, "'a'", "010s", "1h30m", "7d", "010MiB", "1 GiB", "yes", "No", "TRUE", "tRue", "on", "all",
 		"a, b,,c ,", ",", " , ", `a,"b"`, "a,\ufeffb", "a:b", "~/a ", "\xff",
 	}
 	for f := range reflect.TypeFor[Config]().Fields() {
@@ -71,7 +71,7 @@ func TestLoadReportsTheFirstInvalidVariableAndRestoresTheEnvironment(t *testing.
 		{"flag overrides an invalid number", []string{"HOLT_MAX_REQUESTS=many"}, "max-requests", ""},
 		{"flag overrides quotes", []string{`HOLT_LOG_LEVEL="info"`}, "log-level", ""},
 		{"error after an overridden one", []string{"HOLT_MAX_REQUESTS=many", "HOLT_HEARTBEAT=1"}, "max-requests",
-			"HOLT_HEARTBEAT is not a duration such as 500ms or 10s"},
+			"HOLT_HEARTBEAT is not a duration with a unit, such as 500ms, 10s, 1h30m or 7d"},
 		{"invalid value before a tab", []string{"HOLT_VOTER=maybe", "HOLT_LOG_LEVEL=in\tfo"}, "", "HOLT_VOTER is not true or false"},
 		{"tab before an invalid value", []string{"HOLT_NAME=a\tb", "HOLT_VOTER=maybe", "HOLT_LOG_LEVEL=a\rb"}, "", "HOLT_NAME contains a tab"},
 	} {
