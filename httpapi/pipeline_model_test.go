@@ -16,6 +16,8 @@ import (
 
 // TestAPipelineIsItsTransactions: the same transactions, as requests one by one and in pipelines, are answered the same and leave the
 // same state, which is also what a machine of its own makes of them.
+//
+//holt:slow
 func TestAPipelineIsItsTransactions(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		c := drawCourse(rt)

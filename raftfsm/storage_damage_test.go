@@ -197,6 +197,8 @@ func expectRefusedOrIntact(t *testing.T, dir, damage, name, want string) (refuse
 
 // The protection must not depend on the cluster version. The directory at version 8 also differs in that its member has
 // joined, its journal is empty, and no older snapshot can replace the newest.
+//
+//holt:slow
 func TestAFlippedBitIsRefusedOrHarmless(t *testing.T) {
 	for _, version := range []uint8{8, 9} {
 		t.Run(fmt.Sprint("version ", version), func(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 )
 
 // serve has /app with x and y.
+//
+//holt:slow
 func TestAWordIsCompleted(t *testing.T) {
 	s := serve(t)
 	for _, name := range []string{"/app/x/deep", "/other", "/odd $(name)"} {

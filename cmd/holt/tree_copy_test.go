@@ -129,6 +129,7 @@ func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
 	}
 }
 
+//holt:slow
 func TestCopyIsAtomicUpToTheLimitsOfATransaction(t *testing.T) {
 	s := serve(t)
 	_, id, _ := holt(t.Context(), "", "session", "open")

@@ -204,6 +204,8 @@ func TestAVoteThatDisappearsWhileTheMemberRunsIsFatal(t *testing.T) {
 }
 
 // inspectBolt relies on details of bbolt's layout. None of them may cause a false alarm, whatever shape the tree has.
+//
+//holt:slow
 func TestInspectionAcceptsEveryFileThatBoltWrites(t *testing.T) {
 	seed := rand.Uint64()
 	random := rand.New(rand.NewPCG(seed, 0))

@@ -26,6 +26,8 @@ func aged(bytes bool) *State {
 
 // A machine, one that now and then begins anew from its bytes, and their twin, over the place where the oldest records
 // are forgotten: they forget the same at the same time.
+//
+//holt:slow
 func TestMachinesForgetAlike(t *testing.T) {
 	states := map[bool]*State{true: aged(true), false: aged(false)}
 	met := tally{}

@@ -53,6 +53,7 @@ func TestAPanicEndsOnlyItsConnection(t *testing.T) {
 	})
 }
 
+//holt:slow
 func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
 	withCluster(t, setup{service: func(c *service.Config) { c.MaxDataBytes = 100_000 }}, func(t *testing.T, cluster *testCluster) {
 		c := cluster.connect(0)
