@@ -140,6 +140,12 @@ test("only a member can confirm or deny a write", async ({ path, connect, relay 
   }
 });
 
+test("an outage is transient despite a wrong endpoint", async ({ connect, relay }) => {
+  const down = await relay(() => ({ status: 503, headers: { "Holt-Zxid": "1", "Retry-After": "60" }, body: '{"code":"no_leader"}' }));
+  const wrong = await relay(() => ({ status: 404 }));
+  for (const endpoints of [[down, wrong], [wrong, down]]) await assert.rejects(connect({ endpoints }).get("/"), holt.Unavailable);
+});
+
 test("an unknown error code is passed on", async ({ path, connect, relay }) => {
   const endpoints = await relay(() => ({ status: 409, headers: { "Holt-Zxid": "1" }, body: '{"code":"novel","detail":"new"}' }));
   await assert.rejects(connect({ endpoints }).put(path, "x"), { name: "HoltError", code: "novel" });

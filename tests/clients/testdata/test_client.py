@@ -167,6 +167,12 @@ class Outcomes(Case):
             client = self.connect(self.relay(lambda *_, status=status: (status, {}, b'{"stat":{}}')), timeout=1)
             self.assertRaises(holt.OutcomeUnknown, client.put, self.path, "x")
 
+    def test_outage_is_transient_despite_a_wrong_endpoint(self):
+        down = self.relay(lambda *_: (503, {"Holt-Zxid": "1", "Retry-After": "60"}, b'{"code":"no_leader"}'))
+        wrong = self.relay(lambda *_: (404, {}, b""))
+        for endpoints in ([down, wrong], [wrong, down]):
+            self.assertRaises(holt.Unavailable, self.connect(endpoints).get, "/")
+
     def test_unknown_error_code_is_passed_on(self):
         url = self.relay(lambda *_: (409, {"Holt-Zxid": "1"}, b'{"code":"novel","detail":"new"}'))
         with self.assertRaises(holt.HoltError) as caught:

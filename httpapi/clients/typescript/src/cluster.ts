@@ -121,10 +121,12 @@ export class Cluster {
             this.endpoints.preferred = endpoint;
             return result;
           }
-          [last, slowest] = [result.error, Math.max(slowest, attempt.elapsed)];
-          if (request.write && result.maybeApplied) unknown = last;
+          slowest = Math.max(slowest, attempt.elapsed);
+          if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
-          if (result.retry === "never") throw last;
+          if (result.retry === "never") throw result.error;
+          // One misconfigured endpoint must not make an outage look permanent.
+          if (result.retry === "later" || pause === Infinity) last = result.error;
           (unknown ? afterSending : beforeSending).check();
           this.endpoints.avoid(endpoint);
           if (result.retry === "later") pause = Math.min(pause, Math.max(backoff(round), result.retryAfter ?? 0));

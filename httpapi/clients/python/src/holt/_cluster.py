@@ -134,12 +134,14 @@ class Cluster:
                 else:
                     self._preferred = endpoint
                     return response
-                error, slowest = failure.error, max(slowest, attempt.elapsed())
+                slowest = max(slowest, attempt.elapsed())
                 if request.write and failure.maybe_applied:
-                    unknown = error
+                    unknown = failure.error
                 if not failure.elsewhere:
-                    raise _outcome(request, error, None if failure.settles else unknown)
-                log.debug("trying another member: %s", error)
+                    raise _outcome(request, failure.error, None if failure.settles else unknown)
+                if failure.later or not pauses:  # One misconfigured endpoint must not make an outage look permanent.
+                    error = failure.error
+                log.debug("trying another member: %s", failure.error)
                 self.avoid(endpoint)
                 if failure.later:
                     pauses.append(failure.retry_after)
