@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"net/http"
 	"net/textproto"
 	"strconv"
 )
@@ -11,8 +12,9 @@ const MaxIdempotencyKeyBytes = 128
 // replayed is the value of the header Idempotent-Replayed.
 var replayed = []string{"true"}
 
-// readKey parses the Idempotency-Key header. An endpoint that does not support it rejects it, because a client would
-// otherwise rely on a guarantee that it does not have.
+// readKey parses the Idempotency-Key header. An endpoint that is harmless to repeat ignores a valid key, so that a
+// client can send one with every request. Any other endpoint that does not support keys rejects it, because a client
+// would otherwise rely on a guarantee that it does not have.
 func (req *request) readKey() error {
 	values, ok := req.r.Header["Idempotency-Key"]
 	switch {
@@ -20,14 +22,27 @@ func (req *request) readKey() error {
 		return nil
 	case req.endpoint.duplex:
 		return badArguments("a pipeline does not accept Idempotency-Key; set idempotency_key on each line instead")
-	case !req.endpoint.keyed:
+	case !req.endpoint.keyed && !req.isHarmlessToRepeat():
 		return badArguments("Idempotency-Key is not supported for " + req.r.Method + " on this route")
 	case len(values) > 1:
 		return badArguments("header Idempotency-Key is given more than once")
 	}
-	var err error
-	req.key, err = parseKey(values[0])
+	key, err := parseKey(values[0])
+	if req.endpoint.keyed {
+		req.key = key
+	}
 	return err
+}
+
+// isHarmlessToRepeat reports whether a second delivery of the request does no damage, although it is executed again.
+func (req *request) isHarmlessToRepeat() bool {
+	switch req.endpoint.route {
+	case "/v1/sessions/{id}/keepalive", "/v1/keepalive", "/v1/sync", "/v1/cluster/upgrade":
+		return true
+	case "/v1/sessions/{id}/watches":
+		return req.r.Method != http.MethodDelete // A late duplicate would remove a newer watch.
+	}
+	return req.r.Method == http.MethodGet || req.r.Method == http.MethodHead
 }
 
 // parseKey validates an idempotency key and removes its optional quotes.

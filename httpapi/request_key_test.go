@@ -263,6 +263,25 @@ func TestTheEndOfASessionIsToldAgain(t *testing.T) {
 	s.do("GET /v1/znodes").is(200).has("Znode-Num-Children", "0")
 }
 
+// A request that is harmless to repeat accepts a key, and neither stores nor replays an outcome for it.
+func TestHarmlessRequestsIgnoreAnIdempotencyKey(t *testing.T) {
+	s := start(t)
+	o := s.open()
+	for _, request := range []string{
+		"GET /v1/znodes", "HEAD /v1/znodes", "GET /v1/children", "GET /v1/sessions/" + o.ID, "GET /v1/limits", "POST /v1/sync",
+		"POST /v1/sessions/" + o.ID + "/keepalive", "POST /v1/keepalive\nContent-Type: application/json\n\n[\"" + o.ID + "\"]",
+	} {
+		for range 2 {
+			s.do(keyed(request, "k")).is(200).has("Idempotent-Replayed", "")
+		}
+		s.do(keyed(request, "not valid")).is(400)
+	}
+	s.do(keyed(setWatch(o, "/a", "exists"), "k")).is(201)
+	s.do(keyed("PUT /v1/znodes/a", "k")).is(201)
+	s.do("DELETE /v1/sessions/" + o.ID).is(204)
+	s.do(keyed("POST /v1/sessions/"+o.ID+"/keepalive", "k")).fails(410, wire.SessionExpired)
+}
+
 // TestKeysWhereThereIsNothingToKeep are refused: a key that is ignored would be a promise that is broken.
 func TestKeysWhereThereIsNothingToKeep(t *testing.T) {
 	s := start(t)
@@ -272,12 +291,10 @@ func TestKeysWhereThereIsNothingToKeep(t *testing.T) {
 		t.Errorf("a pipeline: %q", p.Detail)
 	}
 	for _, request := range []string{
-		"GET /v1/znodes", "HEAD /v1/znodes", "GET /v1/children", "GET /v1/sessions", "GET /v1/sessions/" + o.ID, "GET /v1/cluster",
-		"GET /v1/limits", "GET /v1/watches", "GET /v1/watch", "POST /v1/sync", "POST /v1/sessions/" + o.ID + "/keepalive",
-		setWatch(o, "/a", "exists"), "DELETE /v1/sessions/" + o.ID + "/watches?path=/a", "POST /v1/keepalive\n\n[]",
+		"DELETE /v1/sessions/" + o.ID + "/watches?path=/a", "DELETE /v1/sessions?name=a", "POST /v1/revert/a?to=1",
 	} {
 		a := s.do(keyed(request, "k")).is(400)
-		if !strings.HasPrefix(request, "HEAD") && !strings.Contains(a.fails(400, wire.BadArguments).Detail, "Idempotency-Key") {
+		if !strings.Contains(a.fails(400, wire.BadArguments).Detail, "Idempotency-Key") {
 			t.Errorf("%s: %s", request, a.body)
 		}
 	}
