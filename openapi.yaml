@@ -11,10 +11,17 @@ info:
     that it read. Send the value back as a request header to ensure that the next response is at least as recent,
     whichever member serves it.
 
-    Every error is `application/problem+json` with a `code` from a closed set. A write has one of three outcomes:
+    Every error is `application/problem+json` with a machine-readable `code`. A write has one of three outcomes:
     applied (2xx), not applied (any 4xx, or any 5xx except 504; it is safe to send again), or unknown (504
     `outcome_unknown`). After an unknown outcome, repeat the request with the same `Idempotency-Key`: the write is
     applied at most once, and the response reports its outcome.
+
+    Requests that are harmless to repeat also accept an `Idempotency-Key`, and ignore it: all reads, keepalives,
+    `POST /v1/sync`, `POST /v1/cluster/upgrade` and setting a session watch. Other routes reject the header unless they
+    list it.
+
+    A later version may add fields to responses, and values to every enum that is marked `x-extensible-enum`. Clients
+    must accept both.
 
     A request with a `Holt-Session` header belongs to that session. The request renews the session and can create
     ephemeral znodes. Once the session has ended, the response is 410.
@@ -4575,7 +4582,7 @@ components:
         zxid: {$ref: "#/components/schemas/Zxid"}
         time: {type: integer, description: "The time of the change, in milliseconds since the Unix epoch."}
         path: {type: string}
-        op: {type: string, enum: [create, set, delete, set_acl, erase]}
+        op: {$ref: "#/components/schemas/ChangeOp"}
         version: {type: integer, minimum: 0, description: "The data version after the change. For a delete, it is the last version."}
         user: {type: string, description: "The author's user name or certificate subject. It is empty if the author was anonymous or is unknown."}
         address: {type: string, description: "The author's IP address, or empty if it is unknown."}
@@ -4624,7 +4631,7 @@ components:
             additionalProperties: false
             required: [op, path]
             properties:
-              op: {type: string, enum: [create, set, set_acl, delete]}
+              op: {$ref: "#/components/schemas/RevertedChangesOp"}
               path: {type: string}
     Encoding:
       description: "The encoding of `data`: `utf8` if the bytes are valid UTF-8, and `base64` otherwise."
@@ -4644,7 +4651,8 @@ components:
     Mode:
       description: The kind of znode. holt does not record whether a znode was created with a sequential name.
       type: string
-      enum: [persistent, ephemeral, container, persistent_with_ttl]
+      enum: &Mode [persistent, ephemeral, container, persistent_with_ttl]
+      x-extensible-enum: *Mode
     CreateMode:
       type: string
       enum: [persistent, ephemeral, persistent_sequential, ephemeral_sequential, container, persistent_with_ttl, persistent_sequential_with_ttl]
@@ -4670,7 +4678,7 @@ components:
       required: [path, mode]
       properties:
         path: {type: string}
-        mode: {type: string, enum: [persistent, ephemeral, container, persistent_with_ttl]}
+        mode: {$ref: "#/components/schemas/Mode"}
         ttl_ms: {type: integer, minimum: 0, description: "The znode's time to live in milliseconds, or 0 if it has none."}
         created: {type: integer, minimum: 0, description: "The number of children ever created under the znode, which determines the next sequence number."}
         stat: {$ref: "#/components/schemas/Stat"}
@@ -4686,7 +4694,7 @@ components:
       required: [path, in]
       properties:
         path: {type: string}
-        in: {type: string, enum: [name, data]}
+        in: {$ref: "#/components/schemas/FoundIn"}
         offset: {type: integer, minimum: 0, description: "The byte offset of the match in the data."}
         excerpt: {type: string, description: "The data around the match, as text."}
     FindEnd:
@@ -4794,7 +4802,7 @@ components:
       additionalProperties: false
       required: [scheme, id, perms]
       properties:
-        scheme: {type: string, enum: [world, auth, user, group, digest, ip, x509], description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
+        scheme: {$ref: "#/components/schemas/ACLEntryScheme", description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
         id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `user` and `group` it is the name of a verified user or of a group. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
         perms: {type: string, pattern: "^[cdrwa]*$", description: "The permissions: `c` (create children), `d` (delete children), `r` (read), `w` (write) and `a` (administer the ACL)."}
     ACL:
@@ -4854,7 +4862,7 @@ components:
       required: [missing, by, path]
       properties:
         missing: {type: string, pattern: "^c?d?r?w?a?$", description: "The permissions that the caller lacks."}
-        by: {type: string, enum: [policy, acl]}
+        by: {$ref: "#/components/schemas/DenialBy"}
         path: {type: string, description: "The path of the policy or ACL."}
     WhoAmI:
       type: object
@@ -4870,7 +4878,7 @@ components:
             additionalProperties: false
             required: [scheme, id]
             properties:
-              scheme: {type: string, enum: [super, user, group, digest, ip, x509, world]}
+              scheme: {$ref: "#/components/schemas/WhoAmIIdentitiesScheme"}
               id: {type: string}
     TxnDone:
       type: object
@@ -4967,7 +4975,7 @@ components:
         path: {type: string}
         retryable: {type: boolean}
         current_version: {type: integer, minimum: 0}
-        reason: {type: string, enum: [expired, closed, killed, unknown]}
+        reason: {$ref: "#/components/schemas/ProblemReason"}
         done: {type: boolean, enum: [true]}
         limit: {type: integer, minimum: 0}
         size: {type: integer, minimum: 0}
@@ -4983,7 +4991,7 @@ components:
         code: {$ref: "#/components/schemas/Code"}
         status: {type: integer}
         detail: {type: string, description: "A human-readable explanation."}
-        reason: {type: string, enum: [gap, cut], description: "Present if a line was lost or corrupted in transit (`gap`), or ended in the middle of a JSON value (`cut`)."}
+        reason: {$ref: "#/components/schemas/PipelineEndReason", description: "Present if a line was lost or corrupted in transit (`gap`), or ended in the middle of a JSON value (`cut`)."}
     StatOrNull:
       description: The znode's stat, or null if the znode does not exist.
       oneOf:
@@ -5009,7 +5017,8 @@ components:
       type: string
     WatchMode:
       type: string
-      enum: [data, exists, children, persistent, persistent_recursive]
+      enum: &WatchMode [data, exists, children, persistent, persistent_recursive]
+      x-extensible-enum: *WatchMode
     ExpiresIn:
       description: |
         The time in milliseconds for which the session is certain to stay alive without a renewal, or null if no leader
@@ -5049,7 +5058,7 @@ components:
           properties:
             id: {$ref: "#/components/schemas/SessionID"}
             code: {type: string, enum: [session_expired]}
-            reason: {type: string, enum: [expired, closed, killed, unknown]}
+            reason: {$ref: "#/components/schemas/KeepaliveResult1Reason"}
     Session:
       type: object
       additionalProperties: false
@@ -5145,7 +5154,7 @@ components:
         holder: {type: string}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
-        mode: {type: string, enum: [exclusive, shared]}
+        mode: {$ref: "#/components/schemas/LockPlaceMode"}
         limit: {type: integer, minimum: 1}
         fencing_token: {$ref: "#/components/schemas/Zxid"}
         since: {type: integer, description: "When the entry was created, in milliseconds since the Unix epoch."}
@@ -5287,10 +5296,10 @@ components:
       additionalProperties: false
       required: [type, path]
       properties:
-        type: {type: string, enum: [NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged]}
+        type: {$ref: "#/components/schemas/EventType"}
         path: {type: string}
-        cause: {type: string, enum: [session_expired, session_closed, session_killed], description: "For a NodeDeleted event that was caused by the end of a session, how the session ended."}
-        watch: {type: string, enum: [data, exists, children], description: "In a `reset` on a session's stream, the one-time watch that this event fired and thereby removed."}
+        cause: {$ref: "#/components/schemas/EventCause", description: "For a NodeDeleted event that was caused by the end of a session, how the session ended."}
+        watch: {$ref: "#/components/schemas/EventWatch", description: "In a `reset` on a session's stream, the one-time watch that this event fired and thereby removed."}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
         version: {type: integer, minimum: 0}
@@ -5332,7 +5341,7 @@ components:
       required: [zxid, reason, events]
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
-        reason: {type: string, enum: [history, lagged, restored]}
+        reason: {$ref: "#/components/schemas/StreamResetReason"}
         events: {type: array, items: {$ref: "#/components/schemas/Event"}}
         more: {type: boolean, const: true, description: "Present if more of the session's watches fired than `events` lists."}
     StreamSession:
@@ -5344,7 +5353,7 @@ components:
       properties:
         zxid: {$ref: "#/components/schemas/Zxid"}
         owner: {$ref: "#/components/schemas/Owner"}
-        state: {type: string, enum: [expired, closed, killed]}
+        state: {$ref: "#/components/schemas/StreamSessionState"}
     Sync:
       type: object
       additionalProperties: false
@@ -5359,7 +5368,7 @@ components:
         member: {type: string, description: "The name of the member that served the web UI."}
         version: {type: string, description: "The version of holt that the member runs."}
         banner: {type: string, maxLength: 200, description: "A line of text shown above every view, or empty for none."}
-        banner_colour: {type: string, enum: ["", red, orange, green, blue, purple, grey]}
+        banner_colour: {$ref: "#/components/schemas/PageConfigBannerColour"}
         read_only: {type: boolean, description: "Whether the web UI hides its controls for making changes."}
     Cluster:
       type: object
@@ -5577,7 +5586,7 @@ components:
         retryable: {type: boolean, description: "Whether nothing was applied and the same request is likely to succeed a little later."}
         denial: {$ref: "#/components/schemas/Denial"}
         current_version: {type: integer, minimum: 0, description: "For `bad_version`, the znode's current version."}
-        reason: {type: string, enum: [expired, closed, killed, unknown], description: "For `session_expired`, why the session ended. The value is `unknown` if the session ended long ago or never existed."}
+        reason: {$ref: "#/components/schemas/ProblemReason", description: "For `session_expired`, why the session ended. The value is `unknown` if the session ended long ago or never existed."}
         done: {type: boolean, enum: [true], description: "For `session_expired` in response to a write that was repeated with its idempotency key: the write was applied at `zxid`, and its effects were removed when the session ended."}
         ephemeral_owner: {type: string, description: "For `node_exists` in response to a PUT of an ephemeral znode: the session that owns the existing znode, or empty if that znode is not ephemeral."}
         limit: {type: integer, minimum: 0, description: "For `too_large`, the limit that was exceeded."}
@@ -5601,10 +5610,91 @@ components:
           description: For `history_expired`, a later state in which the same read succeeds. It is absent if the cluster keeps no history.
         applied: {type: integer, minimum: 0, description: "For a revert, the number of changes that were applied before the error."}
         checks: {type: array, items: {$ref: "#/components/schemas/Check"}, description: "For /livez and /readyz, the results of the individual checks."}
-    Code:
-      description: The closed set of error codes.
+    # Extensible enums are named schemas, because generators validate inline enums. Generated code uses these names.
+    ChangeOp:
+      description: The kind of a change in the history.
       type: string
-      enum:
+      enum: &ChangeOp [create, set, delete, set_acl, erase]
+      x-extensible-enum: *ChangeOp
+    RevertedChangesOp:
+      description: The kind of a write that a revert makes.
+      type: string
+      enum: &RevertedChangesOp [create, set, set_acl, delete]
+      x-extensible-enum: *RevertedChangesOp
+    FoundIn:
+      description: The part of a znode that matches a search.
+      type: string
+      enum: &FoundIn [name, data]
+      x-extensible-enum: *FoundIn
+    ACLEntryScheme:
+      description: The scheme of an identity in an ACL.
+      type: string
+      enum: &ACLEntryScheme [world, auth, user, group, digest, ip, x509]
+      x-extensible-enum: *ACLEntryScheme
+    DenialBy:
+      description: The kind of rule that denied a request.
+      type: string
+      enum: &DenialBy [policy, acl]
+      x-extensible-enum: *DenialBy
+    WhoAmIIdentitiesScheme:
+      description: The scheme of one of the caller's identities.
+      type: string
+      enum: &WhoAmIIdentitiesScheme [super, user, group, digest, ip, x509, world]
+      x-extensible-enum: *WhoAmIIdentitiesScheme
+    ProblemReason:
+      description: Why a session ended.
+      type: string
+      enum: &ProblemReason [expired, closed, killed, unknown]
+      x-extensible-enum: *ProblemReason
+    PipelineEndReason:
+      description: Why the input of a pipeline could not be read.
+      type: string
+      enum: &PipelineEndReason [gap, cut]
+      x-extensible-enum: *PipelineEndReason
+    KeepaliveResult1Reason:
+      description: Why a session that could not be renewed had ended.
+      type: string
+      enum: &KeepaliveResult1Reason [expired, closed, killed, unknown]
+      x-extensible-enum: *KeepaliveResult1Reason
+    LockPlaceMode:
+      description: The mode in which a queue entry holds its lock.
+      type: string
+      enum: &LockPlaceMode [exclusive, shared]
+      x-extensible-enum: *LockPlaceMode
+    EventType:
+      description: The kind of change that an event reports.
+      type: string
+      enum: &EventType [NodeCreated, NodeDeleted, NodeDataChanged, NodeChildrenChanged]
+      x-extensible-enum: *EventType
+    EventCause:
+      description: How the session ended whose ephemeral znode was deleted.
+      type: string
+      enum: &EventCause [session_expired, session_closed, session_killed]
+      x-extensible-enum: *EventCause
+    EventWatch:
+      description: The mode of a one-time watch.
+      type: string
+      enum: &EventWatch [data, exists, children]
+      x-extensible-enum: *EventWatch
+    StreamResetReason:
+      description: Why a stream was reset.
+      type: string
+      enum: &StreamResetReason [history, lagged, restored]
+      x-extensible-enum: *StreamResetReason
+    StreamSessionState:
+      description: How the session of a stream ended.
+      type: string
+      enum: &StreamSessionState [expired, closed, killed]
+      x-extensible-enum: *StreamSessionState
+    PageConfigBannerColour:
+      description: The colour of the web UI's banner.
+      type: string
+      enum: &PageConfigBannerColour ["", red, orange, green, blue, purple, grey]
+      x-extensible-enum: *PageConfigBannerColour
+    Code:
+      description: The error code. Handle a code that you do not know by the response's status.
+      type: string
+      enum: &Code
         - bad_arguments
         - invalid_acl
         - auth_failed
@@ -5642,3 +5732,4 @@ components:
         - outcome_unknown
         - quota_exceeded
         - disk_full
+      x-extensible-enum: *Code

@@ -1,6 +1,7 @@
 """Uses a client that was generated from openapi.yaml against a member, whose URL is the argument."""
 import json
 import sys
+import types
 
 import holt_client
 from holt_client.rest import ApiException
@@ -43,4 +44,10 @@ refused(410, sessions.post_session_keepalive, session.id)
 
 znodes.delete_znode("python", recursive="true")
 refused(404, znodes.get_znode, "python/greeting")
+
+# A later version may send values that this client does not know.
+future = {"type": "", "title": "", "status": 410, "detail": "", "path": "", "zxid": 1, "retryable": False}
+response = types.SimpleNamespace(data=json.dumps({**future, "code": "new_code", "reason": "new_reason"}))
+problem = api.deserialize(response, "Problem")
+assert (problem.code, problem.reason) == ("new_code", "new_reason"), problem
 print("python: as the contract says")
