@@ -42,8 +42,8 @@ func nonsenses() map[string][]nonsense {
 	long := strings.Repeat("n", 256)
 	notAddresses := []string{"127.0.0.1", "7070", "127.0.0.1:99999", "127.0.0.1:-1", "127.0.0.1:no-such-port", "a b:70", "http://127.0.0.1:7070"}
 	notURLs := []string{"host:7070", "ftp://host", "http://", "://", "http://a b", "/path", "http://:7070"}
-	notNumbers := []string{"many", "1.5", "1e3", "0x", "99999999999999999999"}
-	notTimes := []string{"500", "soon", "1 hour", "10000000h", "-1s"}
+	notNumbers := []string{"many", "1.5", "1e-3", "0x", "99999999999999999999"}
+	notTimes := []string{"500", "soon", "1 month", "10000000h", "-1s"}
 	notBools := []string{"perhaps", "2", "ja"}
 	return map[string][]nonsense{
 		"HOLT_NAME":           append(values(long, "two words", "line\nline", `"m1"`), nonsense{"m9", []string{"HOLT_CLUSTER=" + aList}, "HOLT_CLUSTER"}),
@@ -83,7 +83,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_SESSION_TIMEOUT_MAX":  values(append(notTimes, "1ms")...),
 		"HOLT_WRITE_WAIT":           values(append(notTimes, "0")...),
 		"HOLT_HEARTBEAT":            values(append(notTimes, "0", "1ns")...),
-		"HOLT_QUOTA_BYTES":          values(append(notNumbers, "0", "-1", "1MB", "2000TiB")...),
+		"HOLT_QUOTA_BYTES":          values(append(notNumbers, "0", "-1", "1XB", "2000TiB")...),
 		"HOLT_HISTORY_BYTES":        values(append(notNumbers, "-1", "MiB", "2000TiB")...),
 		"HOLT_SNAPSHOT_BYTES":       values(append(notNumbers, "0", "-1")...),
 		"HOLT_DISK_RESERVE":         values(append(notNumbers, "-1", "9223372036854775808")...),
