@@ -126,8 +126,9 @@ func contains(part, whole any) (bool, error) {
 const maxIndent = 256
 
 // indent puts spaces before each line that is not empty.
-func indent(spaces int, text string) (string, error) {
-	if spaces < 0 || spaces > maxIndent {
+func indent(width any, text string) (string, error) {
+	spaces, err := strconv.Atoi(fmt.Sprint(width)) // A constant is an int, but a number from JSON is an int64.
+	if err != nil || spaces < 0 || spaces > maxIndent {
 		return "", fmt.Errorf("the number of spaces must be between 0 and %d", maxIndent)
 	}
 	var indented strings.Builder

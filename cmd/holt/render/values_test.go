@@ -33,7 +33,7 @@ func TestTemplatesWriteTheRightValue(t *testing.T) {
 		{`{{"a,b" | split "," | join "+" | toUpper}} {{join "," .hosts}} {{len (split "," "")}}`, "A+B a,1.50 0"},
 		{`{{contains "a" .hosts}} {{contains "b" "abc"}} {{"a.c" | trimSuffix ".c"}} {{hasPrefix "a" "ab"}}`, "true true a true"},
 		{`{{base "/a/b"}} {{dir "/a/b"}} {{replaceAll "." "-" "a.b"}} {{regexReplaceAll "(a)+" "$1" "aab"}}`, "b /a a-b ab"},
-		{`{{base64Encode "é?"}} {{base64Decode "w6k/"}} {{base64URLEncode "é?"}} {{indent 2 "a\n\nb"}}`, "w6k/ é? w6k_   a\n\n  b"},
+		{`{{base64Encode "é?"}} {{base64Decode "w6k/"}} {{base64URLEncode "é?"}} {{indent (add 1 1) "a\n\nb"}}`, "w6k/ é? w6k_   a\n\n  b"},
 		{`{{parseInt "010\n"}} {{parseBool "false"}} {{add .tenth 0.2}} {{sub .port 1}} {{mul .big (parseFloat "2")}}`, "10 false 0.3 8079 24691357802469135782"},
 	} {
 		if got := textOf(t, c, mustParse(t, withSettings(test[0]))); got != test[1] {
