@@ -229,6 +229,7 @@ linters:
             - holt/cmd/holt/complete
             - holt/cmd/holt/demo
             - holt/cmd/holt/leash
+            - holt/cmd/holt/plural
             - holt/cmd/holt/prompt
             - holt/cmd/holt/render
             - holt/cmd/holt/shellwords
@@ -242,6 +243,8 @@ linters:
             - holt/raftfsm/certs
             - holt/raftfsm/znode
             - github.com/alecthomas/kong
+            - github.com/netresearch/go-cron
+            - golang.org/x/sys/unix
             - github.com/aymanbagabas/go-udiff
             - golang.org/x/term
         cmd-member: # subcommands that run a member or work on its data directory, and code that needs its errors or variables
@@ -250,6 +253,7 @@ linters:
           allow:
             - $gostd
             - holt/cmd/holt/member
+            - holt/cmd/holt/plural
             - holt/cmd/holt/setting
             - holt/httpapi/client
             - holt/httpapi/wire

@@ -95,7 +95,7 @@ func TestABackupOfABusyClusterIsRestoredIntoAFreshOne(t *testing.T) {
 			t.Error(out)
 		}
 		out := snapshotVerb(t, 0, "inspect", file)
-		for _, says := range []string{fmt.Sprintf("zxid         %d\n", s.Zxid), "1, with 1 ephemerals", "/before\n"} {
+		for _, says := range []string{fmt.Sprintf("zxid         %d\n", s.Zxid), "1, with 1 ephemeral", "/before\n"} {
 			if !strings.Contains(out, says) {
 				t.Errorf("inspect does not say %q:\n%s", says, out)
 			}

@@ -106,7 +106,7 @@ func TestAZookeeperTreeMovesOver(t *testing.T) {
 		t.Fatalf("import of the snapshot: %d\n%s", code, said)
 	}
 	// Done again, nothing happens.
-	if said, code = importFrom(t, m, folder, "/folder"); code != 0 || !strings.Contains(said, "0 made, 0 changed") {
+	if said, code = importFrom(t, m, folder, "/folder"); code != 0 || !strings.Contains(said, "0 created, 0 updated") {
 		t.Errorf("the same import again: %d\n%s", code, said)
 	}
 

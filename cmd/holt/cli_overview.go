@@ -12,7 +12,7 @@ import (
 
 // printOverview prints the first screen of help, which has one line for each group of subcommands.
 func printOverview(w io.Writer, program *kong.Application) {
-	fmt.Fprint(w, "Usage: holt <command> [flags]\n\nholt is a coordination service for configuration, locks, elections and discovery.\n\n")
+	fmt.Fprint(w, "Usage: holt <command> [flags]\n\nholt coordinates programs: configuration, locks, elections and discovery.\n\n")
 	for _, group := range helpGroups {
 		var names []string
 		for _, subcommand := range program.Children {
@@ -85,5 +85,5 @@ func withSuggestion(err error, program *kong.Application, word string) error {
 	if meant == nil {
 		return err
 	}
-	return usagef("unknown command %s, did you mean 'holt %s'?", word, strings.Join(meant, "' or 'holt "))
+	return usagef("unknown command %s (did you mean 'holt %s'?)", word, strings.Join(meant, "' or 'holt "))
 }

@@ -12,6 +12,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
 )
@@ -125,7 +126,7 @@ func (cmd *snapshotVerifyCmd) Run(con *console) error {
 	case cmd.JSON:
 		return writeJSON(con.out, backupReport{File: cmd.File, Zxid: uint64(s.Zxid), Bytes: bytes})
 	}
-	_, err = fmt.Fprintf(con.out, "%s is intact: %d bytes, %d znodes at zxid %d\n", cmd.File, bytes, s.Tree.Len(), s.Zxid)
+	_, err = fmt.Fprintf(con.out, "%s is intact: %s, %s at zxid %d\n", cmd.File, plural.Count(bytes, "byte"), plural.Count(s.Tree.Len(), "znode"), s.Zxid)
 	return err
 }
 
@@ -170,8 +171,8 @@ func (cmd *snapshotInspectCmd) Run(con *console) error {
 	fmt.Fprintf(t, "file\t%s, %d bytes, format %d\n", in.File, in.Bytes, in.Format)
 	fmt.Fprintf(t, "zxid\t%d\n", in.Zxid)
 	fmt.Fprintf(t, "last change\t%s\n", time.UnixMilli(in.Time).UTC().Format(time.RFC3339))
-	fmt.Fprintf(t, "znodes\t%d, %d bytes of data\n", in.Znodes, in.DataBytes)
-	fmt.Fprintf(t, "sessions\t%d, with %d ephemerals and %d watches: not restored\n", in.Sessions, in.Ephemerals, in.Watches)
+	fmt.Fprintf(t, "znodes\t%d, %s of data\n", in.Znodes, plural.Count(in.DataBytes, "byte"))
+	fmt.Fprintf(t, "sessions\t%d, with %s and %s: not restored\n", in.Sessions, plural.Count(in.Ephemerals, "ephemeral"), plural.Count(in.Watches, "watch"))
 	if err := t.Flush(); err != nil {
 		return err
 	}
@@ -234,7 +235,7 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 	if done.KeptAccess != "" {
 		fmt.Fprintf(con.err, "kept the cluster's %s; use --with-access to restore the backup's\n", oneLine(strings.ReplaceAll(done.KeptAccess, ",", ", ")))
 	}
-	_, err = fmt.Fprintf(con.out, "%d znodes, from zxid %d; the cluster is at zxid %d\n", done.Znodes, done.From, done.Zxid)
+	_, err = fmt.Fprintf(con.out, "%s, from zxid %d; the cluster is at zxid %d\n", plural.Count(done.Znodes, "znode"), done.From, done.Zxid)
 	return err
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/aymanbagabas/go-udiff"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -87,7 +88,7 @@ func dataLines(change *wire.Change) string {
 	}
 	data, err := client.Decode(*change.Data, change.Encoding)
 	if err != nil || !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
-		return fmt.Sprintf("(%d bytes of binary data, version %d)\n", len(data), change.Version)
+		return fmt.Sprintf("(%s of binary data, version %d)\n", plural.Count(len(data), "byte"), change.Version)
 	}
 	return strings.TrimSuffix(string(data), "\n") + "\n"
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -80,7 +81,7 @@ func (cmd *historyListCmd) Run(ctx context.Context, con *console) error {
 func (cmd *historyListCmd) noteMore(con *console) error {
 	err := con.flush()
 	if !cmd.JSON {
-		fmt.Fprintf(con.err, "holt history: only the newest %d changes are shown; --limit 0 lists all\n", cmd.Limit)
+		fmt.Fprintf(con.err, "holt history: showing only the newest %s; --limit 0 lists all\n", plural.Count(cmd.Limit, "change"))
 	}
 	return err
 }

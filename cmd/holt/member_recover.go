@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/member"
+	"holt/cmd/holt/plural"
 	"holt/cmd/holt/setting"
 	"holt/raftfsm"
 	"holt/raftfsm/guard"
@@ -145,12 +146,12 @@ func (cmd *recoverCmd) printPlan(w io.Writer, p raftfsm.RecoveryPlan) error {
 	fmt.Fprintf(&b, "member          %s (raft %s, %s)\n", p.Self.Name, p.Self.RaftAddr, cmp.Or(p.Self.URL, "no URL"))
 	fmt.Fprintf(&b, "old cluster     %s, with %s\n", p.Cluster, cmp.Or(others, "no other members"))
 	fmt.Fprintf(&b, "last entry      index %d of term %d\n", p.LastIndex, p.LastTerm)
-	fmt.Fprintf(&b, "holds           zxid %d, %d znodes, %d sessions; last change %s\n", p.Zxid, p.Znodes, p.Sessions, last)
+	fmt.Fprintf(&b, "holds           zxid %d, %s, %s; last change %s\n", p.Zxid, plural.Count(p.Znodes, "znode"), plural.Count(p.Sessions, "session"), last)
 	if !p.Voter && others != "" {
 		fmt.Fprintf(&b, "warning         this member was not a voter, so its data may be older than any voter's\n")
 	}
 	if p.Stale > 0 {
-		fmt.Fprintf(&b, "left out        %d uncommitted entries after a snapshot\n", p.Stale)
+		fmt.Fprintf(&b, "left out        %s after a snapshot\n", plural.Count(p.Stale, "uncommitted entry"))
 	}
 	if p.Resumed {
 		fmt.Fprintf(&b, "resumed         an earlier recovery of this directory was interrupted; the state above comes from it\n")

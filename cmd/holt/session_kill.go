@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -37,7 +38,7 @@ func (cmd *sessionKillCmd) Run(ctx context.Context, con *console) error {
 	killed, err := c.KillSessions(ctx, filter)
 	switch {
 	case err != nil && killed > 0:
-		return fmt.Errorf("after killing %d sessions: %w", killed, err)
+		return fmt.Errorf("after killing %s: %w", plural.Count(killed, "session"), err)
 	case err != nil:
 		return err
 	case cmd.JSON:

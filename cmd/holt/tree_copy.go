@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strings"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
@@ -90,7 +91,7 @@ func (f *copyFlags) run(ctx context.Context, con *console, move bool) error {
 	case report.Atomic:
 		report.Zxid, err = plan.applyAtomically(ctx, f.as(c), all[0])
 	case f.Atomic:
-		return advised{error: localProblem(wire.TooLarge, f.Src, "%s has %d znodes and does not fit in one transaction", f.Src, len(plan.znodes)),
+		return advised{error: localProblem(wire.TooLarge, f.Src, "%s has %s and does not fit in one transaction", f.Src, plural.Count(len(plan.znodes), "znode")),
 			advice: "omit --atomic to use several transactions"}
 	default:
 		if !f.JSON {

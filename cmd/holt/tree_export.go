@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 )
 
@@ -72,9 +73,9 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	case cmd.JSON:
 		err = writeJSON(con.err, done)
 	case at != "":
-		_, err = fmt.Fprintf(con.err, "%d znodes of %s as of %s, %d bytes\n", done.Znodes, done.Path, at, done.Bytes)
+		_, err = fmt.Fprintf(con.err, "%s of %s as of %s, %s\n", plural.Count(done.Znodes, "znode"), done.Path, at, plural.Count(done.Bytes, "byte"))
 	default:
-		_, err = fmt.Fprintf(con.err, "%d znodes of %s at zxid %d, %d bytes\n", done.Znodes, done.Path, done.Zxid, done.Bytes)
+		_, err = fmt.Fprintf(con.err, "%s of %s at zxid %d, %s\n", plural.Count(done.Znodes, "znode"), done.Path, done.Zxid, plural.Count(done.Bytes, "byte"))
 	}
 	switch {
 	case err != nil:

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 
+	"holt/cmd/holt/plural"
 	"holt/cmd/holt/zookeeper"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
@@ -199,19 +200,19 @@ func printZookeeperReport(w io.Writer, r *zookeeper.Report) {
 	if r == nil {
 		return
 	}
-	fmt.Fprintf(w, "ZooKeeper: %d znodes, %d bytes of data, zxid 0x%x; %d ephemerals, %d containers, %d with a ttl, %d without data\n",
-		r.Znodes, r.Bytes, r.Zxid, r.Ephemerals, r.Containers, r.TTLs, r.NullData)
+	fmt.Fprintf(w, "ZooKeeper: %s, %s of data, zxid 0x%x; %s, %s, %d with a TTL, %d without data\n",
+		plural.Count(r.Znodes, "znode"), plural.Count(r.Bytes, "byte"), r.Zxid, plural.Count(r.Ephemerals, "ephemeral"), plural.Count(r.Containers, "container"), r.TTLs, r.NullData)
 	for _, list := range []struct {
 		count int64
 		what  string
 		lines []string
 	}{
-		{r.ACLsDropped, "ACLs were dropped", r.DroppedACLs}, {r.ACLsNarrowed, "ACLs lost some of their entries", r.NarrowedACLs},
-		{r.SkippedRoots, "znodes were left out, with their descendants", r.Skipped},
-		{int64(len(r.Notes)), "notes", r.Notes},
+		{r.ACLsDropped, "Dropped ACLs", r.DroppedACLs}, {r.ACLsNarrowed, "ACLs that lost some of their entries", r.NarrowedACLs},
+		{r.SkippedRoots, "Znodes left out, with their descendants", r.Skipped},
+		{int64(len(r.Notes)), "Notes", r.Notes},
 	} {
 		if list.count > 0 {
-			fmt.Fprintf(w, "%d %s:\n", list.count, list.what)
+			fmt.Fprintf(w, "%s (%d):\n", list.what, list.count)
 		}
 		for _, line := range list.lines {
 			fmt.Fprintln(w, "  "+oneLine(line))
@@ -258,7 +259,7 @@ func summarizeZookeeper(r *zookeeper.Report) *zookeeperSummary {
 }
 
 func importSummary(made, changed, same, kept, skipped int64) string {
-	return fmt.Sprintf("%d made, %d changed, %d the same, %d kept, %d skipped", made, changed, same, kept, skipped)
+	return fmt.Sprintf("%d created, %d updated, %d unchanged, %d kept, %d skipped", made, changed, same, kept, skipped)
 }
 
 // explainFailure prints how far a failed import got, and adds a suggested next step to the error.
@@ -269,7 +270,7 @@ func (cmd *importCmd) explainFailure(con *console, err error) error {
 	}
 	d := failed.Problem.Loaded
 	if d != nil && d.Lines > 0 && !cmd.JSON {
-		fmt.Fprintf(con.err, "after %d lines: %s\n", d.Lines, importSummary(d.Made, d.Changed, d.Same, d.Kept, d.Skipped))
+		fmt.Fprintf(con.err, "after %s: %s\n", plural.Count(d.Lines, "line"), importSummary(d.Made, d.Changed, d.Same, d.Kept, d.Skipped))
 	}
 	switch {
 	case failed.Code() == client.OutcomeUnknown, d != nil && failed.Problem.Retryable:

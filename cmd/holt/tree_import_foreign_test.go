@@ -38,7 +38,7 @@ func TestExportsOfOthers(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t)
 			said := asPrinted(t, name, is.export)
-			if !strings.HasPrefix(said, fmt.Sprintf("%d made, ", len(is.want))) {
+			if !strings.HasPrefix(said, fmt.Sprintf("%d created, ", len(is.want))) {
 				t.Errorf("it said %s", said)
 			}
 			for _, znode := range is.want {

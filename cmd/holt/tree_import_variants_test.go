@@ -91,7 +91,7 @@ func TestWhatAZooKeeperTreeLeavesBehindIsTold(t *testing.T) {
 	serve(t)
 	source := filepath.Join("testdata", "zookeeper-large") // /big has a byte more than a znode may have, and a child
 	out, said := ends(t, exitLeftOut, "", "import", "/new", "--from-zookeeper", source)
-	if !strings.Contains(out, "3 made") || !strings.Contains(said, `"/big": `) || !strings.Contains(said, "--allow-missing") {
+	if !strings.Contains(out, "3 created") || !strings.Contains(said, `"/big": `) || !strings.Contains(said, "--allow-missing") {
 		t.Errorf("printed %q, said %q", out, said)
 	}
 	out, _ = ends(t, exitLeftOut, "", "import", "/new", "--from-zookeeper", source, "--json")

@@ -60,7 +60,7 @@ func TestExportImportDiff(t *testing.T) {
 		t.Errorf("%v, %v", info, err)
 	}
 	out, _ := ends(t, exitDone, "", "import", "/copy", "-i", file)
-	if want := "skipped /copy/e\n6 made, 0 changed, 0 the same, 0 kept, 1 skipped\n"; out != want {
+	if want := "skipped /copy/e\n6 created, 0 updated, 0 unchanged, 0 kept, 1 skipped\n"; out != want {
 		t.Errorf("printed %q, want %q", out, want)
 	}
 	ends(t, exitDone, "", "diff", "/app", "/copy", "--no-ephemerals", "--counters")
@@ -91,18 +91,18 @@ func TestExportToImport(t *testing.T) {
 		t.Errorf("said %q", said)
 	}
 	out, _ := ends(t, exitDone, lines, "import", "/", "--dry-run")
-	want := "= /app (data)\n+ /app/box\n+ /app/ttl\n+ /app/x/n-0000000000\n3 made, 0 changed, 3 the same, 1 kept, 1 skipped\n"
+	want := "= /app (data)\n+ /app/box\n+ /app/ttl\n+ /app/x/n-0000000000\n3 created, 0 updated, 3 unchanged, 1 kept, 1 skipped\n"
 	if out != want {
 		t.Errorf("printed %q, want %q", out, want)
 	}
 	out, _ = ends(t, exitDone, lines, "import", "/", "--dry-run", "--replace")
-	if want = strings.NewReplacer("=", "~", "0 changed", "1 changed", "1 kept", "0 kept").Replace(want); out != want {
+	if want = strings.NewReplacer("=", "~", "0 updated", "1 updated", "1 kept", "0 kept").Replace(want); out != want {
 		t.Errorf("printed %q, want %q", out, want)
 	}
 	if got := dataAt(to, "/app/box"); got != "(none)" {
 		t.Error("a dry run made something")
 	}
-	if out, _ = ends(t, exitDone, lines, "import", "/", "--replace"); out != "skipped /app/e\n3 made, 1 changed, 3 the same, 0 kept, 1 skipped\n" {
+	if out, _ = ends(t, exitDone, lines, "import", "/", "--replace"); out != "skipped /app/e\n3 created, 1 updated, 3 unchanged, 0 kept, 1 skipped\n" {
 		t.Errorf("printed %q", out)
 	}
 	ends(t, exitDone, "", "diff", from.URL+"/", to.URL, "--no-ephemerals", "--counters")
@@ -138,16 +138,16 @@ func TestTreeVerbsThatFail(t *testing.T) {
 		{args: "import /new -i " + empty, exit: exitUsage, err: "the body has no lines"},
 		{args: "import /new -i " + bare, exit: exitUsage, err: "line 1: the field data is missing"},
 		{args: "import /no/parent -i " + whole, exit: exitNotFound, err: "(no_node); use --parents", at: "/no=(none)"},
-		{args: "import /no/parent --parents -i " + whole, out: "2 made.*\n", at: "/no/parent/b=two"},
+		{args: "import /no/parent --parents -i " + whole, out: "2 created.*\n", at: "/no/parent/b=two"},
 		{args: "import /new --drop-acls -i " + whole, exit: exitUsage, err: "--from-zookeeper"},
 		{args: "import /new --from-zookeeper x -i " + whole, exit: exitUsage, err: "from-zookeeper"},
 		{args: "import /new --from-zookeeper " + whole, exit: exitFailed, err: "ZooKeeper"},
-		{args: "import /new --dry-run -i " + unsorted, out: `\+ /new\n\+ /new/c\n\+ /new/b\n3 made.*\n`, at: "/new=(none)"},
+		{args: "import /new --dry-run -i " + unsorted, out: `\+ /new\n\+ /new/c\n\+ /new/b\n3 created.*\n`, at: "/new=(none)"},
 		{args: "import /new --dry-run -i " + empty, exit: exitUsage, err: "the body has no lines"},
 		{args: "import /new --input=", in: good, exit: exitUsage, err: "must not be empty", at: "/new=(none)"},
 		{args: "import /new --from-zookeeper=", in: good, exit: exitUsage, err: "must not be empty", at: "/new=(none)"},
 		{args: "import /new --from-zookeeper " + processtest.RefusingAddr(t) + " --timeout 50ms", exit: exitFailed, err: "within 50ms"},
-		{args: "import /new -i -", in: good, out: "1 made.*\n", at: "/new=one"},
+		{args: "import /new -i -", in: good, out: "1 created.*\n", at: "/new=one"},
 		{args: "diff /app /none", exit: 2, err: "no_node"},
 		{args: "diff - -", exit: 2, err: "standard input"},
 		{args: "diff @" + whole + " @" + cut, exit: 2, out: "(?s).*", err: cut + ", line 2"},
@@ -165,7 +165,7 @@ func TestTreeVerbsThatFail(t *testing.T) {
 	t.Run("in the middle", func(t *testing.T) {
 		s := serve(t)
 		_, said := ends(t, exitUsage, "", "import", "/new", "-i", cut)
-		if !strings.Contains(said, "after 1 lines: 1 made") || !strings.Contains(said, "line 2: ") || !strings.Contains(said, "correct the export") {
+		if !strings.Contains(said, "after 1 line: 1 created") || !strings.Contains(said, "line 2: ") || !strings.Contains(said, "correct the export") {
 			t.Errorf("said %q", said)
 		}
 		if dataAt(s, "/new") != "one" {
@@ -226,7 +226,7 @@ func TestAnImportThatBeginsSlowly(t *testing.T) {
 		in := &unhurried{Reader: strings.NewReader(`{"path":"/a","mode":"persistent","data":""}` + "\n"), asked: &asked}
 		var out strings.Builder
 		exit := execute(t.Context(), &cli{}, args, &console{in: in, out: &out, err: io.Discard})
-		if exit != exitDone || !strings.Contains(out.String(), "1 made") || in.early != 0 || asked.Load() == 0 {
+		if exit != exitDone || !strings.Contains(out.String(), "1 created") || in.early != 0 || asked.Load() == 0 {
 			t.Errorf("%v: exit %d, %q; %d requests, %d of them before there was a line", args, exit, out.String(), asked.Load(), in.early)
 		}
 	}
@@ -267,7 +267,7 @@ func TestAnImportGoesOnElsewhere(t *testing.T) {
 		r.Body = &dying{r.Body, 60_000}
 	})
 	out, _ := ends(t, exitDone, "", "import", "/copy", "-i", file)
-	if want := "2001 made, 0 changed, 0 the same, 0 kept, 0 skipped\n"; out != want || cuts != 3 {
+	if want := "2001 created, 0 updated, 0 unchanged, 0 kept, 0 skipped\n"; out != want || cuts != 3 {
 		t.Errorf("printed %q after %d cuts, want %q", out, cuts, want)
 	}
 	cuts = 0
@@ -277,7 +277,7 @@ func TestAnImportGoesOnElsewhere(t *testing.T) {
 	}
 	s.Before(nil)
 	out, _ = ends(t, exitDone, lines.String(), "import", "/other")
-	if !strings.Contains(out, " 0 changed") || dataAt(s, "/other/01999") != "1999" {
+	if !strings.Contains(out, " 0 updated") || dataAt(s, "/other/01999") != "1999" {
 		t.Errorf("printed %q", out)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 )
@@ -45,13 +46,13 @@ func (cmd *rmCmd) prune(ctx context.Context, c *client.Client, con *console) err
 	p.report = func(at string) {
 		if time.Since(reported) >= pruneReportInterval && !cmd.JSON {
 			reported = time.Now()
-			fmt.Fprintln(con.err, oneLine(fmt.Sprintf("holt rm: %d znodes deleted so far, now at %s", p.Deleted, at)))
+			fmt.Fprintln(con.err, oneLine(fmt.Sprintf("holt rm: %s deleted so far, now at %s", plural.Count(p.Deleted, "znode"), at)))
 		}
 	}
 	err := p.remove(ctx, []string{cmd.Path})
 	switch {
 	case err != nil && p.Deleted > 0 && !cmd.JSON:
-		fmt.Fprintf(con.err, "holt rm: %d znodes were deleted; run the command again to delete the rest\n", p.Deleted)
+		fmt.Fprintf(con.err, "holt rm: deleted %s; run the command again to delete the rest\n", plural.Count(p.Deleted, "znode"))
 		return err
 	case err != nil:
 		return err

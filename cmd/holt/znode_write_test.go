@@ -299,7 +299,7 @@ func TestRmInStepsThatBreaksOff(t *testing.T) {
 		}
 	})
 	exit, _, err := holt(t.Context(), "", "rm", "-r", "--batch", "/big", "--timeout=500ms")
-	if exit != exitUnreachable || !regexp.MustCompile(`^holt rm: \d+ znodes were deleted; run the command again to delete the rest\nholt rm: .*\(no_leader\)`).MatchString(err) {
+	if exit != exitUnreachable || !regexp.MustCompile(`^holt rm: deleted \d+ znodes?; run the command again to delete the rest\nholt rm: .*\(no_leader\)`).MatchString(err) {
 		t.Errorf("exit %d, said %q", exit, err)
 	}
 	if dataAt(s, "/big") == "(none)" || bytes.Contains([]byte(err), []byte(" 0 znodes")) {

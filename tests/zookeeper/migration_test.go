@@ -41,7 +41,7 @@ func TestImportPreservesWhatClientsSee(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			c := zktest.Start(t, bin, 1, nil)
 			flags = append(flags, "--preserve")
-			if output, ok := runImport(t, c, append(flags, "--dry-run")...); !ok || !strings.Contains(output, "4 made, 0 changed") {
+			if output, ok := runImport(t, c, append(flags, "--dry-run")...); !ok || !strings.Contains(output, "4 created, 0 updated") {
 				t.Errorf("the dry run printed:\n%s", output)
 			}
 			if output, ok := runImport(t, c, flags...); !ok {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"time"
+
+	"holt/cmd/holt/plural"
 )
 
 // Report is the result of a run. Times are in microseconds unless the field name gives another unit.
@@ -61,8 +63,9 @@ func micros(d time.Duration) float64 { return float64(d.Nanoseconds()) / 1000 }
 
 // WriteHead writes the settings of the run and the header of the table.
 func WriteHead(w io.Writer, cfg *Config) error {
-	_, err := fmt.Fprintf(w, "%d endpoints, %d znodes of %d bytes, %v a cell after %v; mixed is %d %% reads\n"+
-		"%-13s %7s %9s %9s %9s %7s   %-9s %9s %9s %7s\n", len(cfg.Endpoints), cfg.Keys, cfg.Size, cfg.Duration, cfg.Warmup, cfg.Mix,
+	_, err := fmt.Fprintf(w, "%s, %s of %s, %v a cell after %v; mixed is %d %% reads\n"+
+		"%-13s %7s %9s %9s %9s %7s   %-9s %9s %9s %7s\n",
+		plural.Count(len(cfg.Endpoints), "endpoint"), plural.Count(cfg.Keys, "znode"), plural.Count(cfg.Size, "byte"), cfg.Duration, cfg.Warmup, cfg.Mix,
 		"work", "clients", "ops/s", "p50", "p99", "errors", "beside", "ops/s", "p50", "ratio")
 	return err
 }

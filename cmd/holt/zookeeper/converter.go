@@ -9,6 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"holt/cmd/holt/plural"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -183,19 +184,19 @@ func (m *converter) finish(zxid uint64, more notes) (*Report, error) {
 		all.add("versions, times, zxids and sessions are not preserved: every znode is newly created, but sequence numbers continue")
 	}
 	if r.Ephemerals > 0 {
-		all.add("%d ephemeral znodes are skipped by the import, because their sessions are not migrated", r.Ephemerals)
+		all.add("the import skips %s, because sessions are not migrated", plural.Count(r.Ephemerals, "ephemeral znode"))
 	}
 	if r.NullData > 0 && !m.opt.Preserve {
-		all.add("%d znodes have null data, which becomes empty data in holt", r.NullData)
+		all.add("the null data of %s becomes empty data in holt", plural.Count(r.NullData, "znode"))
 	}
 	if r.ACLsDropped > 0 {
-		all.add("%d ACLs were dropped: those znodes are open to everyone", r.ACLsDropped)
+		all.add("dropped %s: a znode without an ACL is open to everyone", plural.Count(r.ACLsDropped, "ACL"))
 	}
 	if r.ACLsNarrowed > 0 {
-		all.add("%d ACLs lost entries that holt cannot represent: those identities no longer have access", r.ACLsNarrowed)
+		all.add("%s lost entries that holt cannot represent: those identities no longer have access", plural.Count(r.ACLsNarrowed, "ACL"))
 	}
 	if r.SkippedRoots > 0 {
-		all.add("%d znodes were skipped together with their subtrees", r.SkippedRoots)
+		all.add("skipped %s, including any descendants", plural.Count(r.SkippedRoots, "znode"))
 	}
 	for _, n := range r.Notes {
 		appendLimited((*[]string)(&all), n)

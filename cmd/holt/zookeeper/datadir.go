@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"holt/cmd/holt/plural"
 )
 
 // versionDir is the subdirectory in which ZooKeeper stores its files.
@@ -78,8 +80,8 @@ func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, 
 	if missing := t.missingAtEnd(); missing != 0 {
 		return nil, missingError(missing, t.zxid)
 	}
-	notes.add("the tree is as of zxid %#x: the snapshot at %#x and %d transactions logged after it; the log of a server in an "+
-		"ensemble may end with transactions that were never committed", t.zxid, from, t.replayed)
+	notes.add("the tree is as of zxid %#x: the snapshot at %#x and %s logged after it; the log of a server in an "+
+		"ensemble may end with transactions that were never committed", t.zxid, from, plural.Count(t.replayed, "transaction"))
 	return t, nil
 }
 

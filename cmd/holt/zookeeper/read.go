@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"holt/cmd/holt/plural"
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/znode"
 )
@@ -42,8 +43,9 @@ type ACLError struct {
 }
 
 func (e *ACLError) Error() string {
-	return fmt.Sprintf("the ACLs of %d znodes have entries that holt cannot represent; the first is %s (%s). holt supports only the schemes world, digest, "+
-		"ip and x509. A live ensemble hides digest hashes from clients without the admin permission, but a server's data directory contains them", e.Count, e.Path, e.ACL)
+	return fmt.Sprintf("the ACLs of %s have entries that holt cannot represent; the first is %s (%s). holt supports only the schemes world, digest, "+
+		"ip and x509. A live ensemble hides digest hashes from clients without the admin permission, but a server's data directory contains them",
+		plural.Count(e.Count, "znode"), e.Path, e.ACL)
 }
 
 // ErrCorrupt is wrapped by errors about files that are damaged or were not written by ZooKeeper.
