@@ -73,7 +73,8 @@ func TestTheConfigurationInTheManualIsWhatServeSays(t *testing.T) {
 	if len(says) < 10 {
 		t.Fatalf("only %d flags in the help:\n%s", len(says), help)
 	}
-	for _, row := range rows(t, readFile(t, "docs/configuration.md"), "| variable | default | meaning |") {
+	withoutLinks := regexp.MustCompile(`\[([^]]+)\]\([^)]+\)`).ReplaceAllString(readFile(t, "docs/configuration.md"), "$1")
+	for _, row := range rows(t, withoutLinks, "| variable | default | meaning |") {
 		want, ok := says[row[0]]
 		if got := (variable{row[1], row[2]}); !ok || got != want {
 			t.Errorf("%s: the manual says %+v, the program %+v", row[0], got, want)

@@ -55,7 +55,7 @@ type Config struct {
 	UsersFile    string `envconfig:"HOLT_USERS_FILE" reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
 	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
 
-	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It cannot be raised above the default. [1048576]" placeholder:"N"`
+	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts and to backups that this member restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
 	MaxBytesInFlight    int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" reads:"size" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
 	AllowedHosts        []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
@@ -72,7 +72,7 @@ type Config struct {
 	SnapshotBytes int64         `envconfig:"HOLT_SNAPSHOT_BYTES" reads:"size" help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `envconfig:"HOLT_DISK_RESERVE" reads:"size" help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
 	DigestEvery   time.Duration `envconfig:"HOLT_DIGEST_EVERY" help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
-	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with 'holt cluster upgrade'. [auto]" placeholder:"MODE"`
+	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with holt cluster upgrade. [auto]" placeholder:"MODE"`
 
 	BackupDir   string        `envconfig:"HOLT_BACKUP_DIR" reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
 	BackupEvery time.Duration `envconfig:"HOLT_BACKUP_EVERY" help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
