@@ -15,6 +15,7 @@
 //	snapshot_     snapshots, and restoring a backup through the log
 //	members_      membership, membership changes and the comparison of state digests
 //	vote_         elections, leadership transfer and the voting rights of a member with a new data directory
+//	health_       judging this member's progress, and giving up leadership for lack of it
 //	sessions_     the operations that lease tracking needs from this member and from the leader
 //	storage_      the data directory and free disk space
 //	offline_      changes to the data directory of a stopped member

@@ -46,6 +46,7 @@ type fsm struct {
 	staging   restoreStager
 	counts    *counts
 	meter     Meter
+	work      *workCounters
 
 	settingsChanged bool // since the last published state
 
@@ -60,7 +61,7 @@ type fsm struct {
 }
 
 func newFSM(log *slog.Logger, p *progress, ps *proposals, out *outbox, size *logSize) *fsm {
-	f := &fsm{log: log, progress: p, proposals: ps, outbox: out, machine: znode.NewMachine(), size: size, committed: &committedConfig{}, digests: &digests{}, version: command.LogVersion, counts: &counts{}, meter: nopMeter{}}
+	f := &fsm{log: log, progress: p, proposals: ps, outbox: out, machine: znode.NewMachine(), size: size, committed: &committedConfig{}, digests: &digests{}, version: command.LogVersion, counts: &counts{}, meter: nopMeter{}, work: &workCounters{}}
 	p.publish(&view{state: f.machine.State()})
 	return f
 }
@@ -87,6 +88,8 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // received its result therefore reads a state that includes it.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.await(logs[len(logs)-1].Index)
+	f.work.setApplying(true)
+	defer f.work.setApplying(false)
 	begun, before, fired := time.Now(), f.machine.Zxid(), f.machine.Fired()
 	versionFaults := f.machine.VersionFaults()
 	for _, l := range logs {
@@ -149,6 +152,7 @@ func (f *fsm) apply(l *raft.Log) {
 	}
 	stale := f.entry.Term != l.Term
 	for i, b := range f.entry.Commands {
+		f.work.applySteps.Add(1)
 		if f.applyLogCommand(l, b, stale) {
 			continue
 		}
@@ -275,7 +279,7 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if f.halted {
 		return errHalted
 	}
-	v, err := readSnapshot(r)
+	v, err := readSnapshot(stepReader{r, &f.work.applySteps})
 	if err != nil {
 		return fmt.Errorf("restoring a snapshot: %w", err)
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -28,6 +29,7 @@ type Node struct {
 	raft  *raft.Raft
 
 	progress     *progress
+	health       *monitor
 	proposals    *proposals
 	outbox       *outbox
 	size         *logSize
@@ -92,7 +94,8 @@ func newNode(cfg Config) *Node {
 	n.disk.checkNow = make(chan struct{}, 1)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.stop = n.ctx.Done()
-	n.progress.stop = n.stop
+	n.health = newMonitor(n)
+	n.progress.stop, n.progress.sick = n.stop, n.Sick
 	n.reads = rounds{ask: n.readIndex, ctx: n.ctx, spawn: n.wg.Go, ended: n.countRound}
 	n.leaderRounds = rounds{ask: n.leaderIndex, ctx: n.ctx, spawn: n.wg.Go}
 	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, wrote: n.noteLogGrowth, due: func() {
@@ -124,7 +127,7 @@ func (n *Node) open() error {
 		return errors.Join(err, n.raft.Shutdown().Error(), n.trans.Close())
 	}
 	for _, run := range []func(){
-		n.outbox.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders, n.scanState,
+		n.outbox.run, n.health.run, n.observe, n.catchUp, n.voteAtBootstrap, n.confirmLeaders, n.scanState,
 		n.promoteMembers, n.watchRemoval, n.compareDigests, n.upgradeRules, n.replicateSettings, n.watchDisk,
 		n.upgradeStorage,
 	} {
@@ -148,7 +151,8 @@ func (n *Node) openTransport() (err error) {
 		Logs:  n.cfg.Storage.guarded(),
 		Inner: memberTransport{inner, n, n.filterRPCs(inner.Consumer())}, Stall: n.cfg.Storage.Stall, MaxStall: n.cfg.MaxStall,
 		Term: n.currentTerm, Patience: n.cfg.Heartbeat / heartbeatWaitDivisor,
-		Applied: func() uint64 { return n.progress.latest.Load().index },
+		Applied:   func() uint64 { return n.progress.latest.Load().index },
+		Receiving: func(snapshot io.Reader) io.Reader { return stepReader{snapshot, &n.health.work.storeSteps} },
 	})
 	if err != nil {
 		return err
@@ -163,7 +167,7 @@ func (n *Node) startRaft() error {
 	f := newFSM(n.log, n.progress, n.proposals, n.outbox, n.size)
 	f.watchers, f.sessions, f.fatal = n.cfg.Watchers, n.cfg.Sessions, n.cfg.Fatal
 	f.committed, f.digests, f.version = &n.committedConfig, &n.digests, n.cfg.LogVersion
-	f.counts, f.meter = &n.counts, n.cfg.Meter
+	f.counts, f.meter, f.work = &n.counts, n.cfg.Meter, &n.health.work
 	logs := n.cfg.Storage.guarded()
 	if logs != nil {
 		f.durable = func(index uint64) error { return logs.Durable(index, n.stop) }
@@ -176,7 +180,7 @@ func (n *Node) startRaft() error {
 	conf := n.raftConfig()
 	conf.NoSnapshotRestoreOnStart = true // restoreOnStart has already restored it
 	stable := voteStore{n.cfg.Storage.Stable, n}
-	r, err := raft.NewRaft(conf, f, n.cfg.Storage.Logs, stable, snaps, retryingTransport{n.trans, n, conf.Logger.Error})
+	r, err := raft.NewRaft(conf, f, countedLog{n.cfg.Storage.Logs, f.work}, stable, snaps, retryingTransport{n.trans, n, conf.Logger.Error})
 	if err != nil {
 		return fmt.Errorf("starting raft: %w", err)
 	}
@@ -336,6 +340,9 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command, timeUp <-chan 
 	if n.ctx.Err() != nil {
 		return nil, command.ErrShuttingDown
 	}
+	if n.isSick() {
+		return nil, command.ErrSick
+	}
 	p, err := n.proposals.start(cmd)
 	if err != nil {
 		return nil, err
@@ -346,6 +353,8 @@ func (n *Node) propose(ctx context.Context, cmd *command.Command, timeUp <-chan 
 	case o = <-p.done:
 	case <-ctx.Done():
 		o = n.proposals.abandon(p, command.ErrNoLeader)
+	case <-n.Sick():
+		o = n.proposals.abandon(p, command.ErrSick)
 	case <-timeUp:
 		o = n.proposals.abandon(p, command.ErrNoLeader)
 	case <-n.stop:
@@ -375,6 +384,9 @@ func (n *Node) notReadyError() error {
 func (n *Node) StateAt(ctx context.Context, z znode.Zxid) (*znode.State, error) {
 	if v := n.progress.atZxid(ctx, z); v != nil && n.ready.Load() {
 		return v.state, nil
+	}
+	if n.isSick() {
+		return nil, command.ErrSick
 	}
 	return nil, command.ErrBehind
 }

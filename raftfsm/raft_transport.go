@@ -21,7 +21,8 @@ const (
 )
 
 // memberTransport translates the addresses in the Raft configuration into the name and host:port that the dialer needs.
-// It also prevents a member that may not vote from requesting votes.
+// It also prevents a member that may not vote, or should not lead, from requesting votes, and silences a leader that has
+// resigned.
 type memberTransport struct {
 	*raft.NetworkTransport
 	node     *Node
@@ -52,6 +53,9 @@ func (d memberTransport) AppendEntriesPipeline(id raft.ServerID, at raft.ServerA
 
 // AppendEntries sends log entries to a member.
 func (d memberTransport) AppendEntries(id raft.ServerID, at raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if d.node.health.leader.isSilentIn(req.Term) {
+		return errResigned
+	}
 	err := d.node.follower(id, at).appendEntries(d.NetworkTransport, req, resp)
 	if err == nil && (len(req.Entries) > 0 || resp.Term > req.Term) {
 		d.node.addressLatch.wait()
@@ -64,6 +68,9 @@ func (d memberTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, re
 	if !d.node.voting.granted.Load() {
 		return errNoVote
 	}
+	if d.node.abstains() {
+		return errAbstaining
+	}
 	return skipDeadConns(func() error { return d.NetworkTransport.RequestVote(id, raftAddress(id, at), req, resp) })
 }
 
@@ -72,11 +79,17 @@ func (d memberTransport) RequestPreVote(id raft.ServerID, at raft.ServerAddress,
 	if !d.node.voting.granted.Load() {
 		return errNoVote
 	}
+	if d.node.abstains() {
+		return errAbstaining
+	}
 	return skipDeadConns(func() error { return d.NetworkTransport.RequestPreVote(id, raftAddress(id, at), req, resp) })
 }
 
 // InstallSnapshot sends a snapshot to a member.
 func (d memberTransport) InstallSnapshot(id raft.ServerID, at raft.ServerAddress, req *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	if d.node.health.leader.isSilentIn(req.Term) {
+		return errResigned
+	}
 	return d.NetworkTransport.InstallSnapshot(id, raftAddress(id, at), req, resp, data)
 }
 

@@ -103,15 +103,18 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 		if n.ctx.Err() != nil {
 			return nil, command.ErrShuttingDown
 		}
+		if n.isSick() {
+			return nil, command.ErrSick
+		}
 		index, err := n.reads.index(ctx)
 		if err == nil {
 			if v := n.progress.atIndex(ctx, index); v != nil {
 				return v.state, nil
 			}
-			if n.ctx.Err() != nil {
-				return nil, command.ErrShuttingDown
+			if n.ctx.Err() == nil && ctx.Err() != nil {
+				return nil, command.ErrNoLeader
 			}
-			return nil, command.ErrNoLeader // ctx is done
+			continue // The member is stopping or sick.
 		}
 		pause := time.NewTimer(roundPause)
 		select {
@@ -205,9 +208,12 @@ func (n *Node) quorumInTerm(ctx context.Context, term uint64) bool {
 }
 
 // onReadIndex handles a read index request from another member.
-func (n *Node) onReadIndex(ctx context.Context, _ peer.Peer, _ byte, _ []byte) ([]byte, error) {
+func (n *Node) onReadIndex(ctx context.Context, from peer.Peer, _ byte, payload []byte) ([]byte, error) {
 	if !n.leads() {
 		return nil, errNotReady
+	}
+	if string(payload) == probeMarker && n.monitorsHealth() {
+		return n.health.onProbe(from.Name)
 	}
 	index, err := n.leaderRounds.index(ctx)
 	if err != nil {

@@ -24,8 +24,9 @@ type progress struct {
 	finished atomic.Uint64                // the Raft index up to which watchers and sessions have been notified
 	saved    atomic.Pointer[SnapshotMark] // the latest snapshot, or nil
 	space    snapshotSpace
-	waited   atomic.Bool     // a caller had to wait; cleared by clientsWaiting
-	stop     <-chan struct{} // aborts all waits when closed
+	waited   atomic.Bool            // a caller had to wait; cleared by clientsWaiting
+	stop     <-chan struct{}        // aborts all waits when closed
+	sick     func() <-chan struct{} // returns another such channel; may be nil
 
 	mu      sync.Mutex // guards the fields below
 	byZxid  waiters
@@ -55,13 +56,14 @@ func (p *progress) finish(index uint64) {
 	p.byIndex.wake(index)
 }
 
-// atZxid waits for a state whose zxid is at least z. It returns nil if ctx is done or the member stops first.
+// atZxid waits for a state whose zxid is at least z. It returns nil if ctx is done or the member stops or
+// becomes sick first.
 func (p *progress) atZxid(ctx context.Context, z znode.Zxid) *view {
 	return p.wait(ctx, &p.byZxid, uint64(z), func() uint64 { return uint64(p.latest.Load().state.Zxid) })
 }
 
 // atIndex waits until the entry at index has been applied and watchers and sessions have been notified. It returns nil
-// if ctx is done or the member stops first.
+// if ctx is done or the member stops or becomes sick first.
 func (p *progress) atIndex(ctx context.Context, index uint64) *view {
 	return p.wait(ctx, &p.byIndex, index, p.finished.Load)
 }
@@ -81,11 +83,16 @@ func (p *progress) wait(ctx context.Context, q *waiters, at uint64, now func() u
 	}
 	heap.Push(q, w)
 	p.mu.Unlock()
+	var sick <-chan struct{}
+	if p.sick != nil {
+		sick = p.sick()
+	}
 	select {
 	case <-w.woken:
 		return p.latest.Load()
 	case <-ctx.Done():
 	case <-p.stop:
+	case <-sick:
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

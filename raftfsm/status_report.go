@@ -177,6 +177,9 @@ func (n *Node) report() Report {
 	if mark := n.progress.saved.Load(); mark != nil {
 		r.Snapshot = *mark
 	}
+	if n.monitorsHealth() {
+		r.Health = &n.health.published.Load().HealthReport
+	}
 	if n.cfg.Streams != nil {
 		r.Streams = uint64(n.cfg.Streams())
 	}

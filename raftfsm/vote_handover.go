@@ -2,6 +2,7 @@ package raftfsm
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -69,35 +70,66 @@ func (n *Node) chooseSuccessor(ctx context.Context, to string) (next server, err
 		return next, command.Refuse(command.ChangeInvalid, "%q is not a voter, so it cannot be the leader", to)
 	}
 	commit := n.raft.CommitIndex()
-	status, answers := n.askVoters(ctx, all[i:i+1])[to]
+	status, answers := n.askSuccessors(ctx, all[i:i+1], askVotersTimeout)[to]
 	switch {
 	case !answers:
 		return next, command.Refuse(command.ChangeUnsafe, "%q is unreachable", to)
+	case status.unfit:
+		return next, command.Refuse(command.ChangeUnsafe, "%q is not making progress; see its /readyz", to)
 	case status.lastIndex+maxLag < commit:
 		return next, command.Refuse(command.ChangeUnsafe, "%q is %d entries behind", to, commit-status.lastIndex)
 	}
 	return all[i], nil
 }
 
-// mostUpToDate returns the reachable voter with the longest log, excluding this member.
+// mostUpToDate returns the reachable voter with the longest log, excluding this member and those that are unfit to lead. A
+// voter with free disk space takes precedence.
 func (n *Node) mostUpToDate(ctx context.Context, voters []server) (best server, err error) {
 	if len(voters) < 2 {
 		return best, command.Refuse(command.ChangeInvalid, "there is no other voter")
 	}
+	others := slices.DeleteFunc(slices.Clone(voters), func(s server) bool { return s.Name == n.cfg.Name })
 	for _, timeout := range []time.Duration{successorTimeout, askVotersTimeout} {
-		ctx, cancel := context.WithTimeout(ctx, timeout)
-		answers := n.askVoters(ctx, voters)
-		cancel()
-		found, longest := false, uint64(0)
-		for _, s := range voters {
-			status, ok := answers[s.Name]
-			if ok && !status.neverVoted && s.Name != n.cfg.Name && (!found || status.lastIndex > longest) {
-				best, longest, found = s, status.lastIndex, true
+		answers := n.askSuccessors(ctx, others, timeout)
+		var leading *successor
+		for _, s := range others {
+			c, ok := answers[s.Name]
+			if ok && !c.neverVoted && !c.unfit && (leading == nil || c.outranks(leading)) {
+				best, leading = s, &c
 			}
 		}
-		if found {
+		if leading != nil {
 			return best, nil
 		}
 	}
-	return best, command.Refuse(command.ChangeUnsafe, "no other voter is reachable")
+	return best, command.Refuse(command.ChangeUnsafe, "no other voter is reachable and healthy")
+}
+
+// successor is the status of a voter that might become the leader.
+type successor struct {
+	voterStatus
+	unfit    bool
+	diskFull bool
+}
+
+func (s *successor) outranks(other *successor) bool {
+	if s.diskFull != other.diskFull {
+		return other.diskFull
+	}
+	return s.lastIndex > other.lastIndex
+}
+
+// askSuccessors returns, by name, the statuses that arrive within timeout.
+func (n *Node) askSuccessors(ctx context.Context, voters []server, timeout time.Duration) map[string]successor {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return askEach(voters, func(s server) (successor, error) {
+		status, err := n.dialVoter(ctx, s.target())
+		if err != nil {
+			return successor{}, err
+		}
+		// A missing report does not rule out a voter that has just responded.
+		report, _ := n.askReport(ctx, s.target())
+		return successor{status, report.Health != nil && report.Health.UnfitToLead, report.DiskFull}, nil
+	})
 }

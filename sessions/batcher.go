@@ -229,7 +229,7 @@ func (b *batcher[K]) sendBatch(ctx context.Context) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
-	case errors.Is(err, command.ErrShuttingDown):
+	case errors.Is(err, command.ErrShuttingDown), errors.Is(err, command.ErrSick):
 		for _, w := range batch {
 			b.fail(w, err)
 		}

@@ -379,3 +379,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 		return false
 	}
 }
+
+func (m *member) Reachable() bool { return true }
+
+func (m *member) Health() command.Health { return command.Health{} }

@@ -36,6 +36,7 @@ type tracker struct {
 
 	// These fields are used only by the loop.
 	lastClock  time.Duration                 // when the loop last read the clock
+	reachedAt  time.Duration                 // when the loop last saw that a quorum can reach this leader
 	ending     map[znode.SessionKey]znode.Op // expiries proposed in endingTerm, kept in case this member resumes leading in that term
 	endingTerm uint64
 	batch      [MaxProposals]*lease // scratch space for chooseExpiring
@@ -171,6 +172,7 @@ func (t *tracker) startTracking(term uint64) {
 		return
 	}
 	ld.table.apply(backlog, now)
+	t.reachedAt = now
 	ld.ctx, ld.cancel = context.WithCancel(t.ctx)
 	t.leading, t.stalled, t.ending = ld, false, nil
 	t.log.Info("took over the session leases and granted every session a full timeout", "term", term, "sessions", len(ld.table.leases))

@@ -34,7 +34,7 @@ type expiryRetry struct {
 // must be applied here, because a transaction may have renewed the session. The clock is read afterwards, so that a
 // slow confirmation is detected as a stall.
 func (t *tracker) expire(ld *leadership) {
-	if !t.anyDue(ld) {
+	if !t.reachable() || !t.anyDue(ld) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ld.ctx, confirmTimeout)
@@ -52,6 +52,18 @@ func (t *tracker) expire(ld *leadership) {
 	for _, l := range batch {
 		t.wg.Go(func() { t.propose(ld, l) })
 	}
+}
+
+// reachable reports whether the clients of other members can renew their sessions. A longer interruption counts as a stall.
+func (t *tracker) reachable() bool {
+	if t.member.Reachable() {
+		t.reachedAt = t.lastClock
+		return true
+	}
+	if gap := t.lastClock - t.reachedAt; gap > stallLimit {
+		t.noteStall("a quorum cannot reach the leader", gap)
+	}
+	return false
 }
 
 // anyDue reports whether there is work that needs a confirmation by a quorum.

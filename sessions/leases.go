@@ -25,6 +25,10 @@ type Member interface {
 	Confirm(ctx context.Context) error
 	// AskLeader sends a payload to Leases.OnAsk on the leader, which must be another member, and returns the response.
 	AskLeader(ctx context.Context, payload []byte) ([]byte, error)
+	// Reachable reports whether a quorum can send requests to this member, which is the leader. It does not wait.
+	Reachable() bool
+	// Health returns this member's health, without waiting.
+	Health() command.Health
 }
 
 // Config configures Leases.
@@ -113,7 +117,8 @@ func (l *Leases) OnAsk(ctx context.Context, payload []byte) ([]byte, error) {
 // to be elected, and for the outcome of any expiry that has been proposed for one of the sessions.
 //
 // After an error, no session is known to be renewed. The error is command.ErrNoLeader if ctx is done first,
-// command.ErrThrottled if more than MaxWaiting sessions would be waiting on this member, or command.ErrShuttingDown.
+// command.ErrThrottled if more than MaxWaiting sessions would be waiting on this member, command.ErrSick or
+// command.ErrShuttingDown.
 func (l *Leases) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
 	return l.renewals.get(ctx, keys)
 }
@@ -156,6 +161,9 @@ func (l *Leases) sendLookup(ctx context.Context, owners []znode.Owner, _ bool) (
 
 // send sends one request: to the local tracker if this member is the leader, and to the remote leader otherwise.
 func (l *Leases) send(ctx context.Context, q *leaseRequest) ([]leaseReply, error) {
+	if l.member.Health().Level == command.Sick {
+		return nil, command.ErrSick // A client that stays here would keep its locks and its turn without seeing any event.
+	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	l.tracker.counters.questions.Add(1)

@@ -17,8 +17,9 @@ type Report struct {
 	Streams      uint64 // open event streams and long polls
 	Version      string // version of holt
 	UptimeMs     uint64
-	LogVersion   uint8    `json:",omitempty"` // newest log version that the member reads; omitted by version 1
-	Capacity     Capacity `json:",omitzero"`
+	LogVersion   uint8         `json:",omitempty"` // newest log version that the member reads; omitted by version 1
+	Capacity     Capacity      `json:",omitzero"`
+	Health       *HealthReport `json:",omitempty"` // nil from a version that does not judge its health
 
 	HoldsUpgrade         bool `json:",omitempty"` // the member keeps an existing cluster at its version
 	CreatedSinceVersion9 bool `json:",omitempty"` // a program of cluster version 9 or later created the data directory

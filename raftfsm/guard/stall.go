@@ -2,12 +2,15 @@ package guard
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 // Stall tracks how long the disk writes in flight have been running. The stores record their calls in it, and Transport
 // and the member's watchdog read it. The zero value is ready to use.
 type Stall struct {
+	allowance atomic.Int64 // a time.Duration; see SetAllowance
+
 	mu      sync.Mutex // guards next and running
 	next    uint64
 	running map[uint64]time.Time // start time of each store call in flight; Raft has only a few at once
@@ -41,8 +44,12 @@ func (s *Stall) Longest() time.Duration {
 	return longest
 }
 
-// Stalled reports whether any store call has been running for longer than limit. It returns false if limit is zero or
-// negative.
+// SetAllowance extends the limit of Stalled by d. A member calls it while the other members' disks are slow too, because
+// replacing it would then gain nothing.
+func (s *Stall) SetAllowance(d time.Duration) { s.allowance.Store(int64(d)) }
+
+// Stalled reports whether any store call has been running for longer than limit plus the allowance. It returns false if
+// limit is zero or negative.
 func (s *Stall) Stalled(limit time.Duration) bool {
-	return limit > 0 && s.Longest() > limit
+	return limit > 0 && s.Longest() > limit+time.Duration(s.allowance.Load())
 }

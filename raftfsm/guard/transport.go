@@ -54,6 +54,8 @@ type TransportConfig struct {
 	// Applied returns the index of the last entry that the local state machine has applied. It is called from any
 	// goroutine. If it is nil, no entry counts as applied.
 	Applied func() uint64
+	// Receiving, if not nil, wraps the data of each incoming snapshot, so that the caller can observe its progress.
+	Receiving func(snapshot io.Reader) io.Reader
 	// Patience is how long a heartbeat waits for Raft's main loop before the Transport responds to it directly.
 	// Patience plus the heartbeat interval must be well below the leader's lease timeout. If it is zero, heartbeats
 	// wait indefinitely and Term is optional.
@@ -96,12 +98,13 @@ func (c TransportConfig) Validate() error {
 // Finally, Transport lets a member send RPCs to its own Raft instance; see Inject.
 type Transport struct {
 	Underlying
-	stall    *Stall
-	maxStall time.Duration
-	term     func() uint64
-	applied  func() uint64
-	patience time.Duration
-	logs     *Logs
+	stall     *Stall
+	maxStall  time.Duration
+	term      func() uint64
+	applied   func() uint64
+	receiving func(io.Reader) io.Reader // may be nil
+	patience  time.Duration
+	logs      *Logs
 
 	submitting     chan struct{} // held by Submit; guards notifiedCommit
 	notifiedCommit uint64        // the highest commit index that Raft received in an empty append
@@ -135,6 +138,7 @@ func NewTransport(c TransportConfig) (*Transport, error) {
 		maxStall:   c.MaxStall,
 		term:       c.Term,
 		applied:    c.Applied,
+		receiving:  c.Receiving,
 		patience:   c.Patience,
 		logs:       c.Logs,
 		submitting: make(chan struct{}, 1),
@@ -179,6 +183,9 @@ func (t *Transport) Submit(rpc raft.RPC) error {
 	defer func() { <-t.submitting }()
 	if t.acknowledgeApplied(rpc) {
 		return nil
+	}
+	if rpc.Reader != nil && t.receiving != nil {
+		rpc.Reader = t.receiving(rpc.Reader)
 	}
 	rpc.Command = withSenderIdentity(rpc.Command)
 	if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && t.logs != nil {

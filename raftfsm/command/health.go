@@ -1,0 +1,78 @@
+package command
+
+import (
+	"fmt"
+	"time"
+)
+
+// ErrSick means that this member has stepped aside and that the request should go to another one. It wraps ErrBehind.
+var ErrSick = fmt.Errorf("%w: it is making no progress, so use another member; its /readyz reports the cause", ErrBehind)
+
+// HealthLevel determines how a member treats its clients. Each level includes the consequences of the previous one.
+type HealthLevel uint8
+
+// The levels of health. Their values appear in reports and metrics.
+const (
+	// Healthy means that the member makes progress, or is no slower than the others.
+	Healthy HealthLevel = iota
+	// Stalled means that the member makes no progress, and that no other member is known to do better. It is not ready,
+	// but it keeps its clients.
+	Stalled
+	// Detached means that the member has no quorum, or has not caught up since it had none. It also closes and refuses
+	// ZooKeeper connections.
+	Detached
+	// Sick means that the cluster works without this member. It also ends streams and waits, and serves only local reads.
+	Sick
+)
+
+// HealthCause names the reason for which a member is not healthy.
+type HealthCause string
+
+// The causes. Their values appear in responses, logs and metrics.
+const (
+	CauseNoQuorum          HealthCause = "no_quorum"          // no leader that a quorum confirms is known
+	CauseLeaderUnreachable HealthCause = "leader_unreachable" // the leader reaches this member, but not the reverse
+	CauseBehind            HealthCause = "behind"             // committed entries do not arrive, or arrive too slowly
+	CauseDiskStalled       HealthCause = "disk_stalled"       // writes to the disk hang or fail
+	CauseApplyStuck        HealthCause = "apply_stuck"        // applying an entry does not finish
+)
+
+// HealthCauses returns all causes.
+func HealthCauses() []HealthCause {
+	return []HealthCause{CauseNoQuorum, CauseLeaderUnreachable, CauseBehind, CauseDiskStalled, CauseApplyStuck}
+}
+
+// Health is a member's judgment of its own progress. The zero value is healthy.
+type Health struct {
+	Level HealthLevel
+	Cause HealthCause `json:",omitempty"` // empty if the member is healthy
+	Since time.Time   `json:",omitzero"`  // when the member last made progress, by its own clock
+	// NeedsRestart means that Apply is stuck, which no change outside the process is likely to repair.
+	NeedsRestart bool `json:",omitempty"`
+}
+
+// String describes the health for people.
+func (h Health) String() string {
+	if h.Level == Healthy {
+		return "making progress"
+	}
+	explanation := map[HealthCause]string{
+		CauseNoQuorum:          "this member has not reached a leader with a quorum",
+		CauseLeaderUnreachable: "this member hears the leader, but its own requests have not reached the leader",
+		CauseBehind:            "this member has not kept up with the leader's log",
+		CauseDiskStalled:       "writes to this member's disk have been hanging or failing",
+		CauseApplyStuck:        "this member has been applying the same log entry",
+	}[h.Cause]
+	return fmt.Sprintf("%s: %s since %s", h.Cause, explanation, h.Since.UTC().Format(time.RFC3339))
+}
+
+// HealthReport is the part of a Report with which other members compare their own progress and choose a leader.
+type HealthReport struct {
+	Health
+	// Pace is the longest time for which the member's disk or Apply has recently kept work waiting.
+	Pace time.Duration `json:",omitempty"`
+	// CannotDialLeader means that the member hears the leader, but that its probes have gone unanswered for seconds.
+	CannotDialLeader bool `json:",omitempty"`
+	// UnfitToLead means that the member could not serve as the leader now.
+	UnfitToLead bool `json:",omitempty"`
+}

@@ -1,0 +1,285 @@
+package raftfsm
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/peer"
+	"holt/raftfsm/znode"
+)
+
+const (
+	// healthTick is the interval at which a member observes its own progress.
+	healthTick = 250 * time.Millisecond
+	// maxTickCredit is the most that one tick advances the judge's clock. The rest of a longer gap was a pause.
+	maxTickCredit = 2 * healthTick
+	// probeRetryPause follows a failed probe, so that a member returns to service soon after an election.
+	probeRetryPause = 50 * time.Millisecond
+	// probeMarker is the payload that makes a read index request a probe. Older leaders ignore it.
+	probeMarker = "p"
+)
+
+// monitor feeds the judge with observations, probes and reports, and publishes its verdicts. An idle member sends one
+// probe per beat and requests no reports. The monitor writes nothing to the log or the disk.
+type monitor struct {
+	node *Node
+	beat time.Duration
+	work workCounters
+
+	published atomic.Pointer[publishedHealth]
+	abstains  atomic.Bool // see Node.abstains
+	leader    leaderHealth
+
+	probes  chan probeResult
+	reports chan reportResult
+
+	// These fields are used only by run.
+	judge     *judge
+	asking    map[string]bool // the members whose reports are outstanding
+	hadLeader time.Duration   // when this member last knew a leader, on the judge's clock
+}
+
+// publishedHealth is an immutable result of the monitor.
+type publishedHealth struct {
+	command.HealthReport
+	sick chan struct{} // closed when the member becomes sick, and replaced when it stops being sick
+}
+
+type probeResult struct {
+	answered, confirmed bool
+	commit              uint64
+}
+
+type reportResult struct {
+	name   string
+	report *Report // nil if the member did not respond
+}
+
+func newMonitor(n *Node) *monitor {
+	m := &monitor{
+		node: n, beat: max(n.cfg.Heartbeat, DefaultHeartbeat),
+		probes: make(chan probeResult), reports: make(chan reportResult), asking: make(map[string]bool),
+	}
+	m.judge = newJudge(m.beat)
+	m.published.Store(&publishedHealth{sick: make(chan struct{})})
+	return m
+}
+
+// Health returns this member's latest judgment of its own progress, without blocking.
+func (n *Node) Health() command.Health { return n.health.published.Load().Health }
+
+// Sick returns a channel that is closed once this member's health is command.Sick. After the member has recovered, Sick
+// returns a new channel.
+func (n *Node) Sick() <-chan struct{} { return n.health.published.Load().sick }
+
+// isSick reports whether this member has stepped aside.
+func (n *Node) isSick() bool { return n.health.published.Load().Level == command.Sick }
+
+// monitorsHealth reports whether this member judges its health. An emulated older program does not.
+func (n *Node) monitorsHealth() bool { return n.cfg.LogVersion >= command.VersionOf(znode.EighthRules) }
+
+// run judges this member's health until the node stops.
+func (m *monitor) run() {
+	n := m.node
+	if !n.monitorsHealth() {
+		return
+	}
+	n.wg.Go(m.probeLeader)
+	tick := time.NewTicker(healthTick)
+	defer tick.Stop()
+	for last := time.Now(); ; {
+		var record func()
+		select {
+		case <-tick.C:
+		case p := <-m.probes:
+			record = func() { m.judge.probed(p.answered, p.confirmed, p.commit) }
+		case r := <-m.reports:
+			record = func() { m.recordReport(r) }
+		case <-n.stop:
+			return
+		}
+		now, all := time.Now(), n.servers()
+		m.judge.observe(min(now.Sub(last), maxTickCredit), m.observation(all))
+		last = now
+		if record != nil {
+			record()
+			m.judge.observe(0, m.observation(all))
+		}
+		voters := votersOf(slices.Clone(all))
+		m.publish(voters)
+		m.superviseLeadership(voters)
+		if record == nil && (m.judge.needsReports() || m.leader.inDoubt) {
+			m.requestReports(all)
+		}
+	}
+}
+
+// observation returns the current state of this member. It waits for neither Raft's main loop nor Apply.
+func (m *monitor) observation(all []server) observation {
+	n := m.node
+	return observation{
+		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: n.progress.finished.Load(),
+		applying: m.work.applying.Load(), applySteps: m.work.applySteps.Load(),
+		storeSteps: m.work.storeSteps.Load(), storeWait: n.cfg.Storage.Stall.Longest(), storeFailed: m.work.storeFailed.Load(),
+	}
+}
+
+// probeLeader probes the leader once per beat until the node stops.
+func (m *monitor) probeLeader() {
+	n := m.node
+	for {
+		begun := time.Now()
+		p := m.probe()
+		select {
+		case m.probes <- p:
+		case <-n.stop:
+			return
+		}
+		pause := probeRetryPause
+		if p.confirmed {
+			pause = m.beat - time.Since(begun)
+		}
+		if !n.sleep(pause) {
+			return
+		}
+	}
+}
+
+// probe asks the leader for its commit index. A leader confirms its own leadership with a quorum instead.
+func (m *monitor) probe() probeResult {
+	n, r := m.node, m.node.role()
+	ctx, cancel := context.WithTimeout(n.ctx, m.judge.beats(reportBeats))
+	defer cancel()
+	if r.leader == "" {
+		return probeResult{}
+	}
+	if r.leads {
+		commit, err := n.leaderIndex(ctx)
+		if err == nil {
+			m.leader.confirmation.Store(&confirmation{r.term, time.Now()})
+		}
+		return probeResult{answered: true, confirmed: err == nil, commit: commit}
+	}
+	// Writes use a connection of their own. It is throttled under load, so the probe only requires it to be open.
+	_, canWrite := n.writes.Try(r.target())
+	conn, canCall := n.calls.Try(r.target())
+	if !canWrite || !canCall {
+		return probeResult{}
+	}
+	go n.cancelOnLeaderChange(ctx, r, cancel) // exits when ctx is done
+	b, err := conn.Call(ctx, kindReadIndex, []byte(probeMarker))
+	_, refused := errors.AsType[*peer.RemoteError](err)
+	commit, size := binary.Uvarint(b)
+	return probeResult{answered: err == nil || refused, confirmed: err == nil && size > 0, commit: commit}
+}
+
+// requestReports asks the other members for their reports, with at most one request in flight to each.
+func (m *monitor) requestReports(all []server) {
+	n := m.node
+	for _, s := range all {
+		if s.Name == n.cfg.Name || m.asking[s.Name] {
+			continue
+		}
+		m.asking[s.Name] = true
+		n.wg.Go(func() {
+			ctx, cancel := context.WithTimeout(n.ctx, m.judge.beats(reportBeats))
+			defer cancel()
+			result := reportResult{name: s.Name}
+			if r, err := n.askReport(ctx, s.target()); err == nil {
+				result.report = &r
+			}
+			select {
+			case m.reports <- result:
+			case <-n.stop:
+			}
+		})
+	}
+}
+
+func (m *monitor) recordReport(r reportResult) {
+	delete(m.asking, r.name)
+	if r.report == nil {
+		return
+	}
+	m.judge.reported(r.name, r.report)
+	if r.report.Health == nil {
+		m.leader.callers.exempt(r.name)
+	}
+}
+
+// otherVoters returns the current reports of the other voters.
+func (m *monitor) otherVoters(voters []server) (reports []peerProgress) {
+	for _, s := range voters {
+		if p, ok := m.judge.peers[s.Name]; ok {
+			reports = append(reports, p)
+		}
+	}
+	return reports
+}
+
+// publish makes the judge's verdict visible to requests, to the transport and to other members.
+func (m *monitor) publish(voters []server) {
+	j, old := m.judge, m.published.Load()
+	others, quorum := m.otherVoters(voters), len(voters)/2+1
+	m.node.cfg.Storage.Stall.SetAllowance(paceFactor * quorumPace(others, quorum))
+	if j.last.role.leader != "" {
+		m.hadLeader = j.now
+	}
+	shouldNotLead := j.impaired() || m.leader.isSilentIn(j.last.role.term)
+	m.abstains.Store(len(voters) > 1 && shouldNotLead && j.now-m.hadLeader < j.beats(abstentionBeats))
+
+	next := &publishedHealth{sick: old.sick}
+	next.Health = command.Health{Level: j.verdict.level, Cause: j.verdict.cause, NeedsRestart: j.verdict.needsRestart}
+	if next.Since = old.Since; next.Level == command.Healthy {
+		next.Since = time.Time{}
+	} else if next.Cause != old.Cause {
+		next.Since = m.node.cfg.Now().Add(j.verdict.since - j.now)
+	}
+	next.Pace = j.pace
+	next.CannotDialLeader = j.now-j.answeredAt >= j.beats(stallBeats)
+	cutOff := next.CannotDialLeader && len(others)+1 < quorum
+	next.UnfitToLead = j.impaired() || cutOff
+	wasSick, isSick := old.Level == command.Sick, next.Level == command.Sick
+	if wasSick && !isSick {
+		next.sick = make(chan struct{})
+	}
+	m.published.Store(next)
+	if isSick && !wasSick {
+		close(next.sick)
+	}
+	m.logChange(old.Health, next.Health)
+}
+
+// quorumPace returns the pace at which the given voters could work as a quorum, or the slowest pace if they are too few.
+func quorumPace(voters []peerProgress, quorum int) time.Duration {
+	if len(voters) == 0 {
+		return 0
+	}
+	paces := make([]time.Duration, len(voters))
+	for i, p := range voters {
+		paces[i] = p.Pace
+	}
+	slices.Sort(paces)
+	return paces[min(quorum, len(paces))-1]
+}
+
+func (m *monitor) logChange(old, now command.Health) {
+	log := m.node.log
+	switch {
+	case now.Level == old.Level && now.Cause == old.Cause:
+	case now.Level == command.Healthy:
+		log.Info("this member is healthy again", "previous_cause", old.Cause)
+	case now.Level == command.Sick:
+		log.Error("this member makes no progress and sends its clients to other members", "cause", now.Cause, "since", now.Since)
+	default:
+		log.Warn("this member makes no progress", "cause", now.Cause, "since", now.Since)
+	}
+	if now.NeedsRestart && !old.NeedsRestart {
+		log.Error("applying a log entry is stuck; restart this member and report the stack", "applied_index", m.judge.last.applied, "stack", applyStack())
+	}
+}
