@@ -60,12 +60,12 @@ func (r stepReader) Read(b []byte) (int, error) {
 // applyStack returns the stack of the goroutine that applies entries. It uses the goroutine profile, which groups equal
 // stacks, because a full dump would stop a member with many connections for a long time.
 func applyStack() string {
-	var profile strings.Builder
+	var profile, found strings.Builder
 	_ = pprof.Lookup("goroutine").WriteTo(&profile, 1) // A strings.Builder never fails.
 	for stack := range strings.SplitSeq(profile.String(), "\n\n") {
 		if strings.Contains(stack, "(*fsm).ApplyBatch") {
-			return stack[:min(len(stack), maxStackBytes)]
+			found.WriteString(stack + "\n")
 		}
 	}
-	return "unavailable"
+	return found.String()[:min(found.Len(), maxStackBytes)]
 }

@@ -28,11 +28,14 @@ var (
 
 // NotDone reports whether err guarantees that the proposal was not applied and never will be.
 func NotDone(err error) bool {
-	return MayRetry(err) || isAny(err, ErrShuttingDown, ErrDiskFull)
+	return MayRetry(err) || isAny(err, ErrShuttingDown, ErrDiskFull, ErrSick)
 }
 
 // MayRetry reports whether err guarantees that the proposal was not applied, and its cause is likely to be transient.
-func MayRetry(err error) bool { return isAny(err, ErrNoLeader, ErrBehind, ErrThrottled) }
+// After ErrSick, only a retry on another member is worthwhile.
+func MayRetry(err error) bool {
+	return isAny(err, ErrNoLeader, ErrBehind, ErrThrottled) && !errors.Is(err, ErrSick)
+}
 
 // isAny reports whether err wraps one of the given errors and does not wrap ErrUnknown.
 func isAny(err error, these ...error) bool {

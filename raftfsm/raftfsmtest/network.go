@@ -52,6 +52,7 @@ func (c *Cluster) Mend(i, j int) { c.net.Heal(c.hosts[i].machine(), c.hosts[j].m
 func (c *Cluster) Heal() {
 	c.Disarm()
 	c.net.HealAll()
+	c.dialed.faults.Clear()
 	for i := range c.hosts {
 		c.Thaw(i)
 	}
@@ -71,7 +72,9 @@ type dialed struct {
 	mu    sync.Mutex // guards conns
 	conns map[*dialedConn]struct{}
 
-	armed atomic.Pointer[rpcFault] // the fault that waits for a matching request, or nil
+	faults      sync.Map // linkFault by direction
+	noTransfers atomic.Bool
+	armed       atomic.Pointer[rpcFault] // the fault that waits for a matching request, or nil
 }
 
 type dialedConn struct {
@@ -92,6 +95,10 @@ func (c *dialedConn) Close() error {
 // dialer wraps dial to track the connections that a host opens. A crashed process cannot open connections.
 func (d *dialed) dialer(from string, dead *atomic.Bool, dial peer.DialFunc) peer.DialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		to, _, _ := strings.Cut(addr, ":")
+		if err := d.awaitDialable(ctx, from, to); err != nil {
+			return nil, err
+		}
 		conn, err := dial(ctx, network, addr)
 		if err != nil {
 			return nil, err
@@ -100,7 +107,6 @@ func (d *dialed) dialer(from string, dead *atomic.Bool, dial peer.DialFunc) peer
 			conn.Close()
 			return nil, syscall.ENETDOWN
 		}
-		to, _, _ := strings.Cut(addr, ":")
 		c := &dialedConn{Conn: conn, from: from, to: to, set: d}
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -108,7 +114,7 @@ func (d *dialed) dialer(from string, dead *atomic.Bool, dial peer.DialFunc) peer
 			d.conns = make(map[*dialedConn]struct{})
 		}
 		d.conns[c] = struct{}{}
-		return c, nil
+		return delayedConn{c}, nil
 	}
 }
 

@@ -1,0 +1,271 @@
+package raftfsm_test
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// healthBound is the time within which a member must step aside and writes must succeed again.
+const healthBound = 5 * time.Second
+
+// ward is a served cluster whose members can also have a slow Apply, a wrong clock or an older version.
+type ward struct {
+	*served
+	applyDelay [raftfsmtest.MaxMembers]atomic.Int64 // how long each batch takes; changing it affects a running batch
+	clockSkew  [raftfsmtest.MaxMembers]atomic.Int64
+	background sync.WaitGroup
+	over       atomic.Bool // set when the test ends
+}
+
+// delayedApply blocks the apply goroutine of one member.
+type delayedApply struct {
+	raftfsm.Watchers
+	delay *atomic.Int64
+}
+
+func (d delayedApply) Publish(s *znode.State) {
+	for begun := time.Now(); time.Since(begun) < time.Duration(d.delay.Load()); {
+		time.Sleep(50 * time.Millisecond)
+	}
+	d.Watchers.Publish(s)
+}
+
+// wardStory runs a test with a ready cluster. The members listed in older emulate the version before health checks.
+func wardStory(t *testing.T, cfg raftfsmtest.Config, older []int, tell func(t *testing.T, w *ward)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		w := &ward{served: &served{t: t, ends: map[znode.Owner]time.Time{}}}
+		cfg.Attach = func(i int) raftfsmtest.Attachment {
+			a := w.attach(i)
+			a.Watchers = delayedApply{a.Watchers, &w.applyDelay[i]}
+			a.Now = func() time.Time { return time.Now().Add(time.Duration(w.clockSkew[i].Load())) }
+			for _, old := range older {
+				if old == i {
+					a.LogVersion = command.VersionOf(znode.SeventhRules)
+				}
+			}
+			return a
+		}
+		w.Cluster = raftfsmtest.New(t, cfg)
+		defer func() {
+			w.over.Store(true)
+			w.cure()
+			w.background.Wait()
+			time.Sleep(hungSync) // Let the syncs and timers of the faults finish.
+		}()
+		w.WaitReady()
+		time.Sleep(time.Second)
+		tell(t, w)
+	})
+}
+
+// hungSync is the duration of a sync on a disk that hangs. It outlasts the checks of a fault.
+const hungSync = 15 * time.Second
+
+// cure removes all faults.
+func (w *ward) cure() {
+	w.Heal()
+	for i := range w.Len() {
+		w.applyDelay[i].Store(0)
+		w.Disk(i).Slow(0)
+		w.Disk(i).Break(nil)
+		w.Disk(i).SetFree(1 << 60)
+	}
+}
+
+// repeat calls step with the given pause until the test ends.
+func (w *ward) repeat(pause time.Duration, step func()) {
+	w.background.Go(func() {
+		for !w.over.Load() {
+			step()
+			time.Sleep(pause)
+		}
+	})
+}
+
+// keepWriting writes through member i until the test ends.
+func (w *ward) keepWriting(i int) {
+	w.repeat(200*time.Millisecond, func() { _, _ = w.anyhow(i, time.Second, sequential("load")) })
+}
+
+// keepRenewing renews a session like a client that knows the given members and starts at the first.
+func (w *ward) keepRenewing(h holder, members ...int) {
+	at := 0
+	w.repeat(h.timeout/3, func() {
+		for !w.over.Load() {
+			if _, err := w.keepalive(h, members[at], h.timeout/6); err == nil {
+				return
+			}
+			at = (at + 1) % len(members)
+			time.Sleep(10 * time.Millisecond)
+		}
+	})
+}
+
+// before fails the test unless ok returns true before the deadline.
+func (w *ward) before(deadline time.Time, what string, ok func() bool) {
+	w.t.Helper()
+	for !ok() {
+		if time.Now().After(deadline) {
+			w.t.Fatalf("%s: not in time\n%s%s", what, w.Describe(), w.describeHealth())
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+	if late := time.Since(deadline); late > 20*time.Millisecond {
+		w.t.Fatalf("%s: %v too late", what, late)
+	}
+}
+
+func (w *ward) describeHealth() (text string) {
+	for i := range w.Len() {
+		if n := w.Node(i); n != nil {
+			text += fmt.Sprintf("%s: level %d, %v\n", w.Name(i), n.Health().Level, n.Health())
+		}
+	}
+	return text
+}
+
+// succeeds reports whether op is applied through member i within the given time.
+func (w *ward) succeeds(i int, within time.Duration, op znode.Op) bool {
+	r, err := w.anyhow(i, within, op)
+	return err == nil && r.Code == znode.OK
+}
+
+// allHealthy reports whether every member is healthy.
+func (w *ward) allHealthy() bool {
+	for i := range w.Len() {
+		if w.Node(i).Health().Level != command.Healthy {
+			return false
+		}
+	}
+	return true
+}
+
+// matrixFault is a fault of one member. peers are the members at the other end of its faulty links.
+type matrixFault struct {
+	name   string
+	inject func(w *ward, victim int, peers []int)
+	cause  command.HealthCause // what the victim must report, or "" if that depends on its role
+	benign bool                // no member may become unhealthy, and the leader must stay
+}
+
+func matrixFaults() []matrixFault {
+	faults := []matrixFault{
+		{name: "hung disk", cause: command.CauseDiskStalled, inject: func(w *ward, v int, _ []int) { w.Disk(v).Slow(hungSync) }},
+		{name: "slow disk", benign: true, inject: func(w *ward, v int, _ []int) { w.Disk(v).Slow(150 * time.Millisecond) }},
+		{name: "full disk", cause: command.CauseDiskStalled, inject: func(w *ward, v int, _ []int) { w.Disk(v).Break(raftfsmtest.ErrNoSpace) }},
+		{name: "disk below the reserve", inject: func(w *ward, v int, _ []int) { w.Disk(v).SetFree(1) }},
+		{name: "stuck apply", cause: command.CauseApplyStuck, inject: func(w *ward, v int, _ []int) { w.applyDelay[v].Store(int64(time.Hour)) }},
+		{name: "clock jumps forward", benign: true, inject: func(w *ward, v int, _ []int) { w.clockSkew[v].Store(int64(time.Hour)) }},
+		{name: "clock jumps back", benign: true, inject: func(w *ward, v int, _ []int) { w.clockSkew[v].Store(int64(-time.Hour)) }},
+	}
+	for _, link := range []struct {
+		name   string
+		benign bool
+		inject func(w *ward, from, to int)
+	}{
+		{"new connections cut", true, func(w *ward, from, to int) { w.BlockDials(from, to) }},
+		{"existing connections cut", false, func(w *ward, from, to int) { w.Sever(from, to) }},
+		{"all connections cut", false, func(w *ward, from, to int) { w.BlockDials(from, to); w.Sever(from, to) }},
+		{"slow link", true, func(w *ward, from, to int) { w.SlowLink(from, to, 100*time.Millisecond) }},
+		{"very slow link", false, func(w *ward, from, to int) { w.SlowLink(from, to, 3*time.Second) }},
+	} {
+		faults = append(faults, matrixFault{name: link.name + " outbound", benign: link.benign, inject: func(w *ward, v int, peers []int) {
+			for _, p := range peers {
+				link.inject(w, v, p)
+			}
+		}}, matrixFault{name: link.name + " inbound", benign: link.benign, inject: func(w *ward, v int, peers []int) {
+			for _, p := range peers {
+				link.inject(w, p, v)
+			}
+		}})
+	}
+	return faults
+}
+
+// The links of a leader fail towards all members. Those of a follower or an observer fail towards the leader only, so
+// that it still reaches healthy members.
+func TestAHealthyQuorumServesWhateverFaultOneMemberHas(t *testing.T) {
+	for _, role := range []string{"leader", "follower", "observer"} {
+		for _, fault := range matrixFaults() {
+			t.Run(role+"/"+fault.name, func(t *testing.T) {
+				t.Parallel()
+				wardStory(t, raftfsmtest.Config{NonVoters: 1}, nil, func(_ *testing.T, w *ward) {
+					leader := w.WaitLeader()
+					victim, peers := (leader+1)%3, []int{leader}
+					switch role {
+					case "leader":
+						victim, peers = leader, []int{(leader + 1) % 3, (leader + 2) % 3, 3}
+					case "observer":
+						victim = 3
+					}
+					w.checkFault(fault, victim, (leader+2)%3, peers)
+				})
+			})
+		}
+	}
+}
+
+// checkFault injects a fault while a client of the victim waits for a lock. The bystander is a healthy voter.
+func (w *ward) checkFault(fault matrixFault, victim, bystander int, peers []int) {
+	t := w.t
+	waiter := w.open(victim, 6*time.Second)
+	must(t, w.Cluster, victim, znode.CreateOp(path("/lock"), "held", znode.Persistent))
+	w.keepRenewing(waiter, victim, (victim+1)%4, (victim+2)%4, (victim+3)%4)
+	term := w.Node(bystander).Status().Term
+
+	fault.inject(w, victim, peers)
+	deadline := time.Now().Add(healthBound)
+	w.keepWriting(bystander)
+	if fault.cause != "" {
+		w.before(deadline, "the victim steps aside", func() bool {
+			h := w.Node(victim).Health()
+			return h.Level == command.Sick && h.Cause == fault.cause && h.NeedsRestart == (h.Cause == command.CauseApplyStuck)
+		})
+	}
+	// A fault may take a moment to show, so only a write at the end of the bound proves that it is overcome.
+	time.Sleep(time.Until(deadline.Add(-700 * time.Millisecond)))
+	w.before(deadline, "a write succeeds", func() bool { return w.succeeds(bystander, time.Until(deadline), sequential("probe")) })
+
+	must(t, w.Cluster, bystander, znode.DeleteOp(path("/lock")))
+	at := victim
+	w.before(time.Now().Add(healthBound), "the waiter sees the release", func() bool {
+		if w.Node(at).Health().Level >= command.Detached {
+			at = (at + 1) % 4
+		}
+		s, err := w.Node(at).State()
+		return err == nil && data(s, "/lock") == ""
+	})
+
+	settled := w.Node(bystander).Status().Term
+	time.Sleep(time.Until(deadline.Add(waiter.timeout + grace)))
+	if !w.ended(waiter.owner).IsZero() {
+		t.Errorf("the waiter's session expired")
+	}
+	if h := w.Node(bystander).Health(); h.Level != command.Healthy {
+		t.Errorf("the bystander's health = %v, want healthy", h)
+	}
+	if now := w.Node(bystander).Status().Term; now != settled || fault.benign && now != term {
+		t.Errorf("the term went from %d through %d to %d", term, settled, now)
+	}
+	if fault.benign && w.Logged("makes no progress") {
+		t.Errorf("a member reported a lack of progress")
+	}
+	w.cure()
+	w.before(time.Now().Add(2*hungSync+healthBound), "all members recover", w.allHealthy)
+	ctx, cancel := context.WithTimeout(t.Context(), healthBound)
+	defer cancel()
+	if _, err := w.Node(victim).Linearizable(ctx); err != nil {
+		t.Errorf("Linearizable() on the recovered member = %v", err)
+	}
+}

@@ -1,0 +1,263 @@
+package raftfsm_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// checkUndisturbed fails the test if a member has been unhealthy or the term has changed.
+func (w *ward) checkUndisturbed(term uint64) {
+	w.t.Helper()
+	if w.Logged("makes no progress") || w.Logged("giving up leadership") {
+		w.t.Errorf("a member raised a false alarm")
+	}
+	if now := w.Node(0).Status().Term; now != term {
+		w.t.Errorf("term = %d, want %d", now, term)
+	}
+}
+
+func TestWhatSlowsAllMembersAlikeDisturbsNoClient(t *testing.T) {
+	for name, slow := range map[string]func(w *ward, i int){
+		"syncs of 250 ms":         func(w *ward, i int) { w.Disk(i).Slow(250 * time.Millisecond) },
+		"syncs of 1 s":            func(w *ward, i int) { w.Disk(i).Slow(time.Second) },
+		"syncs of about 2 s":      func(w *ward, i int) { w.Disk(i).Slow(time.Duration(1800+200*i) * time.Millisecond) },
+		"long transactions":       func(w *ward, i int) { w.applyDelay[i].Store(int64(time.Duration(3+i) * time.Second)) },
+		"slow snapshots":          func(w *ward, i int) { w.Disk(i).SlowSnapshots(10 * time.Second) },
+		"disks below the reserve": func(w *ward, i int) { w.Disk(i).SetFree(1) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			wardStory(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *ward) {
+				term := w.Node(0).Status().Term
+				must(t, w.Cluster, 0, znode.CreateOp(path("/old"), "", znode.Persistent))
+				for i := range w.Len() {
+					slow(w, i)
+					w.keepWriting(i)
+				}
+				time.Sleep(30 * time.Second)
+				must(t, w.Cluster, 0, znode.DeleteOp(path("/old")))
+				w.checkUndisturbed(term)
+			})
+		})
+	}
+}
+
+func TestAnElectionDisturbsNoOtherMember(t *testing.T) {
+	for _, sync := range []time.Duration{0, 250 * time.Millisecond, time.Second} {
+		t.Run(sync.String(), func(t *testing.T) {
+			t.Parallel()
+			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+				old := w.WaitLeader()
+				survivor := (old + 1) % 3
+				for i := range w.Len() {
+					w.Disk(i).Slow(sync)
+				}
+				w.keepWriting(survivor)
+				time.Sleep(3 * time.Second)
+				w.Isolate(old)
+				w.Crash(old)
+				must(t, w.Cluster, survivor, sequential("after"))
+				time.Sleep(healthBound)
+				if w.Logged("makes no progress") {
+					t.Errorf("a member raised a false alarm")
+				}
+			})
+		})
+	}
+}
+
+func TestAMemberWithoutAQuorumIsDetachedAndReturnsAfterASnapshot(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{SnapshotBytes: 4 << 10}, nil, func(t *testing.T, w *ward) {
+		leader := w.WaitLeader()
+		cut := (leader + 1) % 3
+		w.Isolate(cut)
+		w.before(time.Now().Add(healthBound), "the member is detached", func() bool {
+			h := w.Node(cut).Health()
+			return h.Level == command.Detached && h.Cause == command.CauseNoQuorum
+		})
+		for range 300 {
+			must(t, w.Cluster, leader, sequential(strings.Repeat("x", 1000)))
+		}
+		time.Sleep(15 * time.Second)
+		w.Heal()
+		w.before(time.Now().Add(healthBound), "the member recovers", w.allHealthy)
+		if w.Logged("sends its clients") {
+			t.Errorf("the member ended its streams")
+		}
+	})
+}
+
+func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		leader := w.WaitLeader()
+		sick := (leader + 1) % 3
+		h := w.open(sick, 10*time.Second)
+		w.keepRenewing(h, sick)
+		w.applyDelay[sick].Store(int64(time.Hour))
+		begun := time.Now()
+		w.keepWriting(leader)
+		if _, err := w.anyhow(sick, time.Minute, sequential("in flight")); !errors.Is(err, command.ErrUnknown) {
+			t.Errorf("the write in flight = %v, want ErrUnknown", err)
+		}
+		w.before(begun.Add(healthBound), "the member steps aside", func() bool { return w.Node(sick).Health().Level == command.Sick })
+		begun = time.Now()
+		_, writeErr := w.anyhow(sick, time.Minute, sequential("refused"))
+		_, readErr := linearizable(t, w.Cluster, sick, time.Minute)
+		_, renewErr := w.keepalive(h, sick, time.Minute)
+		for _, err := range []error{writeErr, readErr, renewErr} {
+			if !errors.Is(err, command.ErrSick) || !command.NotDone(err) || time.Since(begun) > 100*time.Millisecond {
+				t.Errorf("error = %v after %v, want ErrSick at once", err, time.Since(begun))
+			}
+		}
+		if _, err := w.Node(sick).State(); err != nil {
+			t.Errorf("State() = %v", err)
+		}
+		if !w.Logged("delayedApply.Publish") {
+			t.Errorf("the log lacks the stack of the stuck Apply")
+		}
+		if err := w.Node(leader).Transfer(t.Context(), w.Name(sick)); err == nil {
+			t.Errorf("Transfer() to the sick member succeeded")
+		}
+		w.endsWithin(h, begun, begun.Add(h.timeout+grace))
+	})
+}
+
+func TestASingleMemberReportsAStallButKeepsItsClients(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{Members: 1}, nil, func(t *testing.T, w *ward) {
+		w.applyDelay[0].Store(int64(time.Hour))
+		w.keepWriting(0)
+		w.before(time.Now().Add(healthBound), "the member reports the stall", func() bool { return !w.allHealthy() })
+		if h := w.Node(0).Health(); h.Cause != command.CauseApplyStuck || h.NeedsRestart {
+			t.Errorf("Health() = %+v, want a stuck Apply that may still finish", h)
+		}
+		time.Sleep(10 * time.Second)
+		if h := w.Node(0).Health(); h.Level != command.Stalled || !h.NeedsRestart {
+			t.Errorf("Health() = %+v, want a stall that needs a restart", h)
+		}
+		w.cure()
+		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+	})
+}
+
+func TestLeadershipStaysIfNoMemberWouldDoBetter(t *testing.T) {
+	for name, inject := range map[string]func(w *ward, leader int){
+		"every Apply is stuck": func(w *ward, _ int) {
+			for i := range w.Len() {
+				w.applyDelay[i].Store(int64(time.Hour))
+			}
+		},
+		"the followers can dial no member": func(w *ward, leader int) {
+			for from := range w.Len() {
+				for to := range w.Len() {
+					if from != leader {
+						w.BlockDials(from, to)
+						w.Sever(from, to)
+					}
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+				leader := w.WaitLeader()
+				term := w.Node(leader).Status().Term
+				inject(w, leader)
+				w.keepWriting(leader)
+				time.Sleep(20 * time.Second)
+				if now := w.Node(leader).Status().Term; now != term || w.allHealthy() {
+					t.Errorf("term = %d, want %d and an unhealthy member\n%s", now, term, w.describeHealth())
+				}
+			})
+		})
+	}
+}
+
+func TestSessionsSurviveALeaderThatCannotRenewThem(t *testing.T) {
+	for name, inject := range map[string]func(w *ward, leader int){
+		"stuck apply": func(w *ward, leader int) { w.applyDelay[leader].Store(int64(time.Hour)) },
+		"cannot be dialed": func(w *ward, leader int) {
+			for _, f := range w.Followers() {
+				w.BlockDials(f, leader)
+				w.Sever(f, leader)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+				leader, followers := w.WaitLeader(), w.Followers()
+				h := w.open(followers[0], 2*time.Second)
+				w.keepRenewing(h, followers...)
+				w.keepWriting(followers[0])
+				time.Sleep(1300 * time.Millisecond)
+				inject(w, leader)
+				time.Sleep(2 * healthBound)
+				if at := w.ended(h.owner); !at.IsZero() || w.Leader() == leader {
+					t.Errorf("the session ended at %v, and the leader went from %d to %d", at, leader, w.Leader())
+				}
+			})
+		})
+	}
+}
+
+func TestASickLeaderFallsSilentIfItCannotTransferLeadership(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		leader, followers := w.WaitLeader(), w.Followers()
+		w.applyDelay[leader].Store(int64(time.Hour))
+		deadline := time.Now().Add(healthBound)
+		w.keepWriting(followers[0])
+		w.BlockTransfers()
+		w.before(deadline, "another member leads", func() bool { return w.Leader() >= 0 && w.Leader() != leader })
+		w.before(deadline, "a write succeeds", func() bool { return w.succeeds(followers[1], time.Second, sequential("probe")) })
+		if !w.Logged("stopping_heartbeats=true") {
+			t.Errorf("the leader did not fall silent")
+		}
+	})
+}
+
+func TestASickFollowerDoesNotSucceedADeadLeader(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		leader, followers := w.WaitLeader(), w.Followers()
+		sick, healthy := followers[0], followers[1] // The lower name would win a tie.
+		w.applyDelay[sick].Store(int64(time.Hour))
+		must(t, w.Cluster, leader, sequential("stuck"))
+		must(t, w.Cluster, leader, sequential("further"))
+		time.Sleep(healthBound)
+		w.Crash(leader)
+		if next := w.WaitLeader(leader); next != healthy {
+			t.Errorf("the new leader is %s, want %s", w.Name(next), w.Name(healthy))
+		}
+	})
+}
+
+func TestHealthWorksBesideOlderMembers(t *testing.T) {
+	for name, leads := range map[string]bool{"as the leader": true, "as a follower": false} {
+		t.Run(name, func(t *testing.T) {
+			wardStory(t, raftfsmtest.Config{}, []int{1, 2}, func(t *testing.T, w *ward) {
+				leader := 1
+				if leads {
+					leader = 0
+				}
+				if err := w.Node(0).Transfer(t.Context(), w.Name(leader)); err != nil {
+					t.Fatal(err)
+				}
+				silent := w.open(1, 2*time.Second)
+				term, opened := w.Node(1).Status().Term, time.Now()
+				w.endsWithin(silent, opened, opened.Add(silent.timeout+grace))
+				time.Sleep(2 * healthBound)
+				w.checkUndisturbed(term)
+
+				w.applyDelay[0].Store(int64(time.Hour))
+				w.keepWriting(1)
+				w.before(time.Now().Add(healthBound), "the member steps aside", func() bool {
+					return w.Node(0).Health().Level == command.Sick && w.Leader() > 0
+				})
+			})
+		})
+	}
+}
