@@ -126,6 +126,8 @@ func (req *request) sleepUntilWoken(lr *lockRequest, w *lockWaiter, wait time.Du
 	case <-req.r.Context().Done(): // the entry stays in the queue
 	case err := <-revoked:
 		return err
+	case <-a.service.Sick():
+		return command.ErrSick
 	case <-a.ending:
 		return command.ErrShuttingDown
 	}

@@ -9,6 +9,7 @@ import (
 
 	"holt/httpapi/codec"
 	"holt/httpapi/wire"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/service"
@@ -20,7 +21,7 @@ const pipelineWriteBytes = 64 << 10
 // write sends the responses of each finished batch, followed by the reason for an early end. It reports whether the
 // client accepted all of them.
 func (p *pipeline) write() bool {
-	gone, ending := p.req.r.Context().Done(), p.req.api.ending
+	gone, ending, sick := p.req.r.Context().Done(), p.req.api.ending, p.req.api.service.Sick()
 	revoked, stopWatching := p.req.watchLogin()
 	defer stopWatching()
 	if p.req.r.ProtoMajor == 1 {
@@ -39,6 +40,9 @@ func (p *pipeline) write() bool {
 		case <-ending:
 			ending = nil
 			p.halt(newProblem(wire.ShuttingDown, "this server is shutting down"), false)
+		case <-sick:
+			sick = nil
+			p.halt(command.ErrSick, false)
 		case err := <-revoked:
 			p.halt(err, false)
 		case <-gone:

@@ -125,6 +125,8 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 			return s, nil // The client has disconnected.
 		case err := <-revoked:
 			return s, err
+		case <-req.api.service.Sick():
+			return s, command.ErrSick
 		case <-req.api.ending:
 			return s, command.ErrShuttingDown
 		case <-sub.Done():

@@ -78,10 +78,12 @@ func (s *stream) close() {
 	}
 }
 
-// ending reports whether EndStreams has been called.
+// ending reports whether EndStreams has been called or this member is sick.
 func (s *stream) ending() bool {
 	select {
 	case <-s.req.api.ending:
+		return true
+	case <-s.req.api.service.Sick():
 		return true
 	default:
 		return false
@@ -102,6 +104,8 @@ func (s *stream) live() error {
 		case <-s.timer.C:
 			next = (*stream).heartbeat
 		case <-s.req.api.ending:
+			next = (*stream).deliverLast
+		case <-s.req.api.service.Sick():
 			next = (*stream).deliverLast
 		case <-s.sub.Done():
 			next = (*stream).deliverLast
@@ -353,6 +357,8 @@ func (s *stream) await(c <-chan struct{}, why string) error {
 			}
 			s.scheduleHeartbeat()
 		case <-s.req.api.ending:
+			return errEnding
+		case <-s.req.api.service.Sick():
 			return errEnding
 		case <-s.req.r.Context().Done():
 			return errGone

@@ -24,7 +24,7 @@ const (
 
 // Errors that end a stream early.
 var (
-	errEnding = errors.New("this member ended the stream") // The member is stopping, or the stream has reached its lifetime.
+	errEnding = errors.New("this member ended the stream") // The member is stopping or sick, or the stream has reached its lifetime.
 	errGone   = errors.New("the client disconnected")
 )
 

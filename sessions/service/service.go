@@ -31,6 +31,8 @@ type Config struct {
 	Sessions Sessions
 	Hub      *watch.Hub
 	Logger   *slog.Logger
+	// Monitor reports the member's health. If it is nil, the member is always healthy.
+	Monitor Monitor
 	// Audit is the audit log, or nil if there is none.
 	Audit *audit.Log
 
@@ -61,6 +63,7 @@ type Service struct {
 	proposer Proposer
 	reader   Reader
 	sessions Sessions
+	monitor  Monitor
 	hub      *watch.Hub
 	log      *slog.Logger
 	audit    *audit.Log // nil if there is none
@@ -93,7 +96,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
-		settings: settings, logins: logins, limits: table,
+		monitor: cmp.Or[Monitor](cfg.Monitor, alwaysHealthy{}), settings: settings, logins: logins, limits: table,
 	}, nil
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"holt/httpapi"
 	"holt/raftfsm"
+	"holt/raftfsm/command"
 )
 
 // Checks returns the readiness checks. The peers, disk, snapshot and digest checks are informational and always pass:
@@ -13,8 +14,12 @@ import (
 func (a clusterAdapter) Checks() []httpapi.Check {
 	s := a.Node.Stats()
 	isMember, membership := a.registration.check()
+	health, process := a.Node.Health(), "running"
+	if health.NeedsRestart {
+		process = string(command.CauseApplyStuck) + ": applying a log entry does not finish; the log has the stack"
+	}
 	return []httpapi.Check{
-		{Name: "process", OK: true, Live: true, Detail: "running"},
+		{Name: "process", OK: !health.NeedsRestart, Live: true, Detail: process},
 		{Name: "member", OK: isMember, Detail: membership},
 		{Name: "caught_up", OK: s.Ready, Detail: caughtUpDetail(&s)},
 		{Name: "leader", OK: s.HasLeader, Detail: leaderDetail(a.Node.Status(), &s)},
@@ -22,6 +27,7 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 		{Name: "disk", OK: true, Detail: diskDetail(&s)}, // a full disk still allows reads and deletes
 		{Name: "snapshot", OK: true, Detail: snapshotDetail(s.Snapshot, time.Now())},
 		{Name: "digest", OK: true, Detail: digestDetail(&s)},
+		{Name: "progress", OK: health.Level == command.Healthy, Detail: health.String()},
 	}
 }
 

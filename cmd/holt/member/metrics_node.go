@@ -4,6 +4,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holt/raftfsm"
+	"holt/raftfsm/command"
 	"holt/raftfsm/guard"
 	"holt/sessions"
 )
@@ -23,6 +24,7 @@ type nodeCollector struct {
 // reading holds the statistics collected for one scrape.
 type reading struct {
 	raftfsm.Stats
+	health   command.Health
 	disk     raftfsm.Disk
 	leases   sessions.Counts
 	logBytes int64
@@ -58,6 +60,8 @@ var nodeGauges = []nodeMetric{
 	gauge("holt_voters", "Number of voting members.", func(r *reading) float64 { return float64(r.Voters) }),
 	gauge("holt_peers_connected", "Number of other members that this member is connected to.", func(r *reading) float64 { return float64(r.PeersUp) }),
 	gauge("holt_ready", "1 once this member has caught up after starting, otherwise 0.", func(r *reading) float64 { return oneIf(r.Ready) }),
+	gauge("holt_health_level", "Health of this member: 0 healthy, 1 stalled, 2 detached from the quorum, 3 sick.",
+		func(r *reading) float64 { return float64(r.health.Level) }),
 	gauge("holt_znodes", "Number of znodes in the tree.", func(r *reading) float64 { return float64(r.Znodes) }),
 	gauge("holt_data_bytes", "Total size of the data in all znodes, in bytes.", func(r *reading) float64 { return float64(r.DataBytes) }),
 	gauge("holt_sessions", "Number of live sessions.", func(r *reading) float64 { return float64(r.Sessions) }),
@@ -132,6 +136,7 @@ var (
 	writesDesc = prometheus.NewDesc("holt_writes_total",
 		"Number of transactions proposed by this member or its clients, by outcome. "+
 			"Those counted as no_leader, throttled, disk_full, shutting_down or failed were not applied.", []string{"outcome"}, nil)
+	unhealthyDesc     = prometheus.NewDesc("holt_unhealthy", "1 for the cause for which this member is not healthy, otherwise 0.", []string{"cause"}, nil)
 	sessionsEndedDesc = prometheus.NewDesc("holt_sessions_ended_total", "Number of sessions that ended in the cluster since this member became ready, by reason.", []string{"reason"}, nil)
 )
 
@@ -150,18 +155,22 @@ func (nodeCollector) Describe(ch chan<- *prometheus.Desc) {
 		}
 	}
 	ch <- writesDesc
+	ch <- unhealthyDesc
 	ch <- sessionsEndedDesc
 }
 
 // Collect implements prometheus.Collector.
 func (c nodeCollector) Collect(ch chan<- prometheus.Metric) {
-	r := &reading{Stats: c.node.Stats(), leases: c.leases.Counts()}
+	r := &reading{Stats: c.node.Stats(), health: c.node.Health(), leases: c.leases.Counts()}
 	r.disk, _ = c.node.Disk() // an unreadable disk stops the member elsewhere
 	r.logBytes, _ = guard.LogBytes(c.dir)
 	for _, numbers := range [][]nodeMetric{nodeGauges, nodeCounters} {
 		for _, n := range numbers {
 			ch <- prometheus.MustNewConstMetric(n.desc, n.kind, n.value(r))
 		}
+	}
+	for _, cause := range command.HealthCauses() {
+		ch <- prometheus.MustNewConstMetric(unhealthyDesc, prometheus.GaugeValue, oneIf(r.health.Cause == cause), string(cause))
 	}
 	for end, n := range r.Counts.Writes {
 		ch <- prometheus.MustNewConstMetric(writesDesc, prometheus.CounterValue, float64(n), raftfsm.WriteEnd(end).String())

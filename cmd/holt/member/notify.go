@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net"
@@ -13,6 +14,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/setting"
+	"holt/raftfsm/command"
 )
 
 const (
@@ -112,7 +114,7 @@ func (n *notifier) pingWatchdog(ctx context.Context, alive func(context.Context)
 
 // status returns the readiness and the status text for the service manager.
 func (m *member) status() (ready bool, text string) {
-	s := m.node.Stats()
+	s, health := m.node.Stats(), m.node.Health()
 	switch {
 	case !s.Ready && !s.HasLeader:
 		return false, "waiting for a leader"
@@ -120,14 +122,20 @@ func (m *member) status() (ready bool, text string) {
 		return false, "catching up"
 	case !s.HasLeader:
 		return true, "no leader: only local reads are served"
+	case health.Level != command.Healthy:
+		return true, "no progress: " + string(health.Cause)
 	case s.Leader:
 		return true, "leads"
 	}
 	return true, "follows"
 }
 
-// alive sends a request to this member's own listener. Any response counts as alive, because /readyz covers health.
+// alive sends a request to this member's own listener. Any response counts as alive unless Apply is stuck, because
+// /readyz covers the other problems.
 func (m *member) alive(ctx context.Context) error {
+	if health := m.node.Health(); health.NeedsRestart {
+		return errors.New(health.String())
+	}
 	scheme := "http"
 	if m.certificates.clients != nil {
 		scheme = "https"

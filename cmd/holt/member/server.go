@@ -24,7 +24,7 @@ func (m *member) newService() (*service.Service, error) {
 		logins.MemberCAs = func() *x509.CertPool { return m.certificates.members.Now().Roots }
 	}
 	return service.New(service.Config{
-		Proposer: m.node, Reader: m.node, Sessions: m.leases, Hub: m.hub, Logger: m.log, Audit: m.audit,
+		Proposer: m.node, Reader: m.node, Sessions: m.leases, Monitor: m.node, Hub: m.hub, Logger: m.log, Audit: m.audit,
 		Login:  logins,
 		Limits: m.cfg.admissionLimits(m.limits().files, usableMemory()),
 		Settings: service.Settings{

@@ -97,6 +97,9 @@ func (c *conn) readFirstPrefix() ([]byte, error) {
 // connect opens or takes over a session, and sends the response. Only a session that a quorum confirms to have ended is
 // reported as expired. Any other failure closes the connection, and the client tries another member.
 func (c *conn) connect(r *connectRequest) error {
+	if c.server.turnsClientsAway() {
+		return errClosed
+	}
 	// A client that already has a session is served even if its address has used up its share of the connections.
 	counted := limits.ConnOf(c.socket)
 	if !counted.Busy() {

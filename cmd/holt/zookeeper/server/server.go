@@ -85,11 +85,7 @@ func Start(cfg Config, l net.Listener) *Server {
 	s.open.Go(s.accept)
 	s.background.Go(s.renewSessions)
 	s.background.Go(s.followState)
-	s.background.Go(func() {
-		for sleep(s.ctx, sweepInterval) {
-			s.sweep()
-		}
-	})
+	s.background.Go(s.sweepRegularly)
 	return s
 }
 

@@ -91,7 +91,7 @@ func (c *conn) answerWord(word string) error {
 	s := c.server
 	view, err := s.service.Current(&c.caller)
 	w := &wordResponse{server: s, view: view, status: s.cfg.Status()}
-	switch serving := err == nil && w.status.Mode != "" && view.Rules() >= znode.SeventhRules; {
+	switch serving := err == nil && w.status.Mode != "" && !s.turnsClientsAway() && view.Rules() >= znode.SeventhRules; {
 	case !s.allowsWord(word):
 		fmt.Fprintf(w, "%s is not executed because it is not in the whitelist.\n", word)
 	case word == "ruok":
