@@ -81,6 +81,15 @@ func (s *Split) Isolate(m *Member) {
 	}
 }
 
+// BlockInbound blocks the connections that other members dial to m, without closing them. Those that m dials keep working.
+func (s *Split) BlockInbound(m *Member) {
+	for l, p := range s.links {
+		if l.to == m.Name {
+			p.gate.shut()
+		}
+	}
+}
+
 // Unheard blocks the responses from m to a peer once that peer has sent more than the given number of bytes over one
 // connection. Requests still reach m. The returned function kills m and discards the blocked responses.
 func (s *Split) Unheard(m *Member, after int64) (kill func()) {
@@ -101,7 +110,7 @@ func (s *Split) Unheard(m *Member, after int64) (kill func()) {
 	}
 }
 
-// Heal undoes Isolate for all members.
+// Heal undoes Isolate and BlockInbound for all members.
 func (s *Split) Heal() {
 	for _, p := range s.links {
 		p.gate.open()

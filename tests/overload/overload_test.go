@@ -83,7 +83,7 @@ func tryBug(t *testing.T, b bug, s scale, members int) {
 	}
 	admin := target.Client()
 	b.prepare(t, admin, s)
-	term := cluster.Leader().Metric("holt_raft_term")
+	endCalm := cluster.ExpectCalm()
 	var modest []*modestClient
 	var stops []func()
 	for i := range 5 {
@@ -105,10 +105,8 @@ func tryBug(t *testing.T, b bug, s scale, members int) {
 	}
 	stopBug()
 
+	endCalm()
 	for _, m := range cluster.Members {
-		if got := m.Metric("holt_raft_term"); got != term {
-			t.Errorf("member %s went from term %v to %v", m.Name, term, got)
-		}
 		if failures := m.Metric("holt_snapshot_failures_total"); failures != 0 {
 			t.Errorf("member %s failed to take %v snapshots", m.Name, failures)
 		}

@@ -5,7 +5,8 @@
 //
 // The first fifth of the run is a warm-up. A line is fitted to the remaining samples of each quantity on each member,
 // and the run fails if a line rises by more than its tolerance. The run also fails if an acknowledged write is lost or
-// applied twice, if a client gets an unexpected response, or if the members' states differ at the end. Soak exits with
+// applied twice, if a client gets an unexpected response, or if the members' states differ at the end. Outside the
+// disruptions, the leader must not change and no member may drop its clients or lose a peer. Soak exits with
 // status 0 on success and 1 on failure, and prints a table in both cases.
 package main
 

@@ -33,14 +33,18 @@ func told(all []fate) string {
 	return fmt.Sprintf("%d members stopped in order and %d killed, all of which were started again", sum.restarts, sum.kills)
 }
 
-// trouble performs the scheduled disruptions until ctx is done, and returns a record of each.
+// trouble performs the scheduled disruptions until ctx is done, and returns a record of each. Between them, the
+// leader must stay and no member may turn clients away.
 func trouble(ctx context.Context, s *stage, c *harness.Cluster, began time.Time, length time.Duration) (out []fate) {
+	endCalm := c.ExpectCalm()
+	defer func() { endCalm() }()
 	for _, part := range troubleAt {
 		select {
 		case <-time.After(time.Until(began.Add(length * time.Duration(part) / 100))):
 		case <-ctx.Done():
 			return out
 		}
+		endCalm()
 		f := fate{from: time.Since(began)}
 		for _, m := range c.Members {
 			m.Signal(syscall.SIGTERM)
@@ -56,6 +60,8 @@ func trouble(ctx context.Context, s *stage, c *harness.Cluster, began time.Time,
 		}
 		f.to = time.Since(began)
 		out = append(out, f)
+		endCalm = c.ExpectCalm()
 	}
+	<-ctx.Done()
 	return out
 }

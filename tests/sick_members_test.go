@@ -1,0 +1,316 @@
+package tests
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/go-zookeeper/zk"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+	"holt/tests/needs"
+	"holt/tests/zookeeper/zktest"
+)
+
+// The waiters' sessions last long enough that no client leaves a member merely because its own timer has run out. The
+// simulation in package raftfsm asserts the time limits; these tests only log them, because the machine may be loaded.
+const (
+	sickSessionTimeout = 5 * time.Minute
+	sickPatience       = 40 * time.Second
+)
+
+// lockWaiters are clients that wait at one member: the Go client, holt lock and a ZooKeeper client for a lock each, and
+// a plain stream and long poll, which know no other member.
+type lockWaiters struct {
+	t        *testing.T
+	victim   *harness.Member
+	other    *harness.Member
+	holder   *client.Session
+	acquired chan error // one result from each lock waiter
+	ended    chan int   // the statuses of the stream and the long poll
+}
+
+// startLockWaiters returns once all clients wait at victim. other is a member that stays healthy.
+func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters {
+	t.Helper()
+	w := &lockWaiters{t: t, victim: victim, other: other, acquired: make(chan error, 3), ended: make(chan int, 2)}
+	zktest.AwaitServing(t, victim)
+	var err error
+	if w.holder, err = other.Client().OpenSession(t.Context(), sickSessionTimeout); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(w.holder.Leave)
+	for _, lock := range []string{"/go", "/command", "/zookeeper"} {
+		if _, err := w.holder.Lock(t.Context(), lock, client.LockOptions{}); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	session, err := harness.NewClient(t, victim.URL, other.URL).OpenSession(t.Context(), sickSessionTimeout)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(session.Leave)
+	go func() {
+		_, err := session.Lock(t.Context(), "/go", client.LockOptions{})
+		w.acquired <- err
+	}()
+
+	command := exec.CommandContext(t.Context(), bin.Path, "lock", "/command", "--", "/bin/sh", "-c", "true")
+	command.Env = []string{"HOLT_ENDPOINTS=" + victim.URL + "," + other.URL}
+	go func() {
+		out, err := command.CombinedOutput()
+		if err != nil {
+			err = fmt.Errorf("holt lock: %w: %s", err, out)
+		}
+		w.acquired <- err
+	}()
+
+	conn := zktest.Connect(t, sickSessionTimeout, zktest.Addr(victim), zktest.Addr(other))
+	queue, _, err := conn.Children("/zookeeper")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, released, err := conn.ExistsW("/zookeeper/" + queue[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	go func() {
+		var err error
+		if e := <-released; e.Type != zk.EventNodeDeleted {
+			err = fmt.Errorf("the ZooKeeper waiter got %+v, want the deletion of its predecessor", e)
+		}
+		w.acquired <- err
+	}()
+
+	for _, path := range []string{"/v1/watch/never", "/v1/znodes/never?wait=5m"} {
+		go func() { w.ended <- statusAtEnd(t.Context(), victim.URL+path) }()
+	}
+	harness.Eventually(t, harness.SettleTime, "all clients wait at the victim", func() bool {
+		return victim.Metric("holt_long_polls") >= 3 && victim.Metric("holt_event_streams") >= 1
+	})
+	return w
+}
+
+// statusAtEnd reads a response to its end and returns its status, or 0 after an error.
+func statusAtEnd(ctx context.Context, url string) int {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return 0
+	}
+	req.Header.Set("Accept", "text/event-stream, */*")
+	res, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return 0
+	}
+	defer res.Body.Close()
+	if _, err := io.Copy(io.Discard, res.Body); err != nil {
+		return 0
+	}
+	return res.StatusCode
+}
+
+// await writes through the healthy member until ok returns true, and logs how long that took since the fault.
+func (w *lockWaiters) await(fault time.Time, what string, ok func() bool) {
+	w.t.Helper()
+	writer := w.other.Client()
+	harness.Eventually(w.t, sickPatience, what, func() bool {
+		ctx, cancel := context.WithTimeout(w.t.Context(), 200*time.Millisecond)
+		defer cancel()
+		_, _ = writer.Put(ctx, "/load", []byte("x"), client.Any()) // Writes fail until a sick leader is replaced.
+		return ok()
+	})
+	w.t.Logf("%s after %v", what, time.Since(fault).Round(100*time.Millisecond))
+}
+
+// awaitCause waits until the victim's /readyz names the cause, and checks that the victim then refuses ZooKeeper clients
+// but serves local reads.
+func (w *lockWaiters) awaitCause(fault time.Time, cause string) {
+	w.t.Helper()
+	w.await(fault, "/readyz reports "+cause, func() bool {
+		status, _, body := w.victim.Get("/readyz")
+		return status == http.StatusServiceUnavailable && strings.Contains(body, cause+":")
+	})
+	if got := w.victim.Sum(`holt_unhealthy\{cause="` + cause + `"\}`); got != 1 {
+		w.t.Errorf("holt_unhealthy for %s = %v, want 1", cause, got)
+	}
+	w.await(fault, "the ZooKeeper client is disconnected", func() bool { return w.victim.Metric("holt_zookeeper_sessions") == 0 })
+	if got := zktest.Word(zktest.Addr(w.victim), "isro"); got == "rw" {
+		w.t.Errorf("isro = %q, want that the member is not serving", got)
+	}
+	if got := w.victim.Status("/v1/znodes/go"); got != http.StatusOK {
+		w.t.Errorf("a local read got status %d, want 200", got)
+	}
+}
+
+// checkWaitsEnded checks that the victim has ended the stream in order and the long poll with 503.
+func (w *lockWaiters) checkWaitsEnded() {
+	w.t.Helper()
+	harness.Eventually(w.t, sickPatience, "the stream and the long poll end", func() bool { return len(w.ended) == 2 })
+	if a, b := <-w.ended, <-w.ended; min(a, b) != http.StatusOK || max(a, b) != http.StatusServiceUnavailable {
+		w.t.Errorf("the stream and the long poll ended with statuses %d and %d, want 200 and 503", a, b)
+	}
+}
+
+// release releases the locks and checks that every waiter learns of it in its original session.
+func (w *lockWaiters) release(fault time.Time) {
+	w.t.Helper()
+	if err := w.holder.Close(w.t.Context()); err != nil {
+		w.t.Fatal(err)
+	}
+	w.await(fault, "all waiters have their locks", func() bool { return len(w.acquired) == cap(w.acquired) })
+	for range cap(w.acquired) {
+		if err := <-w.acquired; err != nil {
+			w.t.Error(err)
+		}
+	}
+}
+
+//holt:slow
+func TestAFollowerWithAFailingDiskStepsAsideAndReturns(t *testing.T) {
+	t.Parallel()
+	needs.Program(t, "strace")
+	for name, fault := range map[string][2]string{
+		"hung": {"fdatasync,fsync", "delay_enter=300s"},
+		"full": {"pwrite64,pwritev,fallocate", "error=ENOSPC"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := zktest.Start(t, bin, 3, nil)
+			followers := c.Followers()
+			victim := followers[0]
+			w := startLockWaiters(t, victim, followers[1])
+			strace := exec.CommandContext(t.Context(), "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace="+fault[0],
+				"-e", "inject="+fault[0]+":"+fault[1], "-p", strconv.Itoa(victim.Pid))
+			if err := strace.Start(); err != nil {
+				t.Fatal(err)
+			}
+			begun := time.Now()
+			w.awaitCause(begun, "disk_stalled")
+			w.checkWaitsEnded()
+			w.release(begun)
+			if got := victim.Status("/livez"); got != http.StatusOK {
+				t.Errorf("/livez = %d, want 200", got)
+			}
+			_ = strace.Process.Kill() // Wait reports the kill as an error too.
+			_ = strace.Wait()
+			zktest.AwaitServing(t, victim)
+			if got := strings.Count(victim.Log.String(), "sends its clients"); got != 1 {
+				t.Errorf("the member logged its sickness %d times, want once", got)
+			}
+		})
+	}
+}
+
+//holt:slow
+func TestALeaderThatCannotBeDialedHandsOver(t *testing.T) {
+	t.Parallel()
+	s := bin.NewSplit(t, 3, nil)
+	zktest.New(t, bin, s.Cluster)
+	leader, followers := s.Start().Leader(), s.Followers()
+	w := startLockWaiters(t, leader, followers[0])
+	s.BlockInbound(leader)
+	begun := time.Now()
+	w.await(begun, "another member leads", func() bool {
+		return followers[0].Metric("holt_raft_is_leader")+followers[1].Metric("holt_raft_is_leader") == 1
+	})
+	w.release(begun)
+}
+
+//holt:slow
+func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testing.T) {
+	t.Parallel()
+	s := bin.NewSplit(t, 3, nil)
+	zktest.New(t, bin, s.Cluster)
+	followers := s.Start().Followers()
+	w := startLockWaiters(t, followers[0], followers[1])
+	s.Isolate(followers[0])
+	begun := time.Now()
+	w.awaitCause(begun, "no_quorum")
+	w.release(begun)
+	if len(w.ended) > 0 {
+		t.Errorf("the member ended a stream or a long poll with status %d", <-w.ended)
+	}
+	s.Heal()
+	zktest.AwaitServing(t, followers[0])
+}
+
+//holt:long
+func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
+	t.Parallel()
+	variant, c := buildWithStuckApply(t), zktest.New(t, bin, bin.NewCluster(t, 3, nil))
+	for _, m := range c.Members {
+		m.StartAs(nil, variant, "serve")
+	}
+	for _, m := range c.Members {
+		m.Ready()
+	}
+	leader, followers := c.Leader(), c.Followers()
+	w := startLockWaiters(t, leader, followers[0])
+	if err := os.WriteFile(leader.Dir+".stuck", nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	begun := time.Now()
+	w.awaitCause(begun, "apply_stuck")
+	w.checkWaitsEnded()
+	w.release(begun)
+	if got := leader.Status("/livez"); got != http.StatusInternalServerError || !leader.Log.Has("stuck", "ApplyBatch") {
+		t.Errorf("/livez = %d, want 500 and the stack in the log", got)
+	}
+	w.await(begun, "another member leads", func() bool { return leader.Metric("holt_raft_is_leader") == 0 })
+	leader.Signal(syscall.SIGTERM)
+	if status := leader.Exit(30 * time.Second); status != 0 {
+		t.Errorf("the stuck member exited with status %d after SIGTERM, want 0", status)
+	}
+}
+
+// buildWithStuckApply builds a variant of holt whose apply goroutine blocks while a file exists that is named like the data
+// directory with the suffix ".stuck". The fault is added with an overlay, so the released program contains no trace of it.
+func buildWithStuckApply(t *testing.T) (path string) {
+	t.Helper()
+	dir, original := t.TempDir(), filepath.Join(bin.Root, "cmd/holt/member/metrics.go")
+	source, err := os.ReadFile(original)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const method = "func (m *metrics) Applied(took time.Duration) {"
+	if !strings.Contains(string(source), method) {
+		t.Fatalf("%s no longer contains %q", original, method)
+	}
+	changed := strings.NewReplacer(
+		"import (", "import (\nfaultos \"os\"",
+		method, method+`
+		for {
+			if _, err := faultos.Stat(faultos.Getenv("HOLT_DATA_DIR") + ".stuck"); err != nil {
+				break
+			}
+			time.Sleep(time.Second)
+		}
+		`).Replace(string(source))
+	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{original: filepath.Join(dir, "metrics.go")}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for name, data := range map[string][]byte{"metrics.go": []byte(changed), "overlay.json": overlay} {
+		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	build := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", filepath.Join(dir, "holt"), "./cmd/holt")
+	build.Dir, build.Env = bin.Root, append(os.Environ(), harness.GoEnv()...)
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building the variant: %v\n%s", err, out)
+	}
+	return filepath.Join(dir, "holt")
+}
