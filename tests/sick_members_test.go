@@ -98,7 +98,7 @@ func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters 
 		go func() { w.ended <- statusAtEnd(t.Context(), victim.URL+path) }()
 	}
 	harness.Eventually(t, harness.SettleTime, "all clients wait at the victim", func() bool {
-		return victim.Metric("holt_long_polls") >= 3 && victim.Metric("holt_event_streams") >= 1
+		return victim.Metric("holt_long_polls") >= 3 && victim.Sum(`holt_event_streams\{.*\}`) >= 1
 	})
 	return w
 }
@@ -313,4 +313,23 @@ func buildWithStuckApply(t *testing.T) (path string) {
 		t.Fatalf("building the variant: %v\n%s", err, out)
 	}
 	return filepath.Join(dir, "holt")
+}
+
+//holt:slow
+func TestAPauseOfAllMembersIsNotASickness(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	writer := c.Client(0)
+	for _, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGCONT} {
+		go func() { _, _ = writer.Put(t.Context(), "/in-flight", nil, client.Any()) }()
+		for _, m := range c.Members {
+			m.Signal(signal)
+		}
+		time.Sleep(6 * time.Second)
+	}
+	for _, m := range c.Members {
+		if m.Ready().Log.Has("sends its clients") {
+			t.Errorf("member %s blamed itself for the pause", m.Name)
+		}
+	}
 }

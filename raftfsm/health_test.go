@@ -1,0 +1,74 @@
+package raftfsm
+
+import (
+	"testing"
+	"time"
+
+	"holt/raftfsm/command"
+)
+
+// runJudge lets a follower observe itself for the given time, while the leader commits one entry per tick and a healthy
+// member applies it. step changes the follower's state before each tick. runJudge returns when each level was entered.
+func runJudge(length time.Duration, step func(now time.Duration, commit uint64, o *observation)) (levels []command.HealthLevel, times []time.Duration) {
+	j, o := newJudge(DefaultHeartbeat), observation{role: role{term: 2, leader: "m0"}, ready: true}
+	level := command.Healthy
+	for commit := uint64(1); j.now < length; commit++ {
+		step(j.now, commit, &o)
+		j.observe(healthTick, o)
+		j.probed(true, true, commit)
+		j.reported("m0", &Report{Ready: true, AppliedIndex: commit, Health: &command.HealthReport{}})
+		if j.verdict.level != level {
+			level = j.verdict.level
+			levels, times = append(levels, level), append(times, j.now)
+		}
+	}
+	return levels, times
+}
+
+func TestASnapshotThatAdvancesIsProgress(t *testing.T) {
+	for name, advance := range map[string]func(o *observation){
+		"receiving": func(o *observation) { o.storeSteps++ },
+		"restoring": func(o *observation) { o.applySteps++ },
+	} {
+		levels, _ := runJudge(time.Minute, func(now time.Duration, commit uint64, o *observation) {
+			if advance(o); now > 8*time.Second {
+				o.applied = commit
+			}
+		})
+		if len(levels) > 0 {
+			t.Errorf("%s a snapshot for 8 s: levels = %v, want none", name, levels)
+		}
+	}
+}
+
+func TestAMemberThatReceivesNothingIsSickWithinFiveSeconds(t *testing.T) {
+	levels, times := runJudge(time.Minute, func(time.Duration, uint64, *observation) {})
+	if len(levels) != 1 || levels[0] != command.Sick || times[0] > 5*time.Second {
+		t.Errorf("levels = %v at %v, want sick within 5 s", levels, times)
+	}
+}
+
+func TestAMemberThatFallsEverFurtherBehindIsSickUntilItHasCaughtUp(t *testing.T) {
+	const recovery = 2 * time.Minute
+	levels, times := runJudge(3*time.Minute, func(now time.Duration, commit uint64, o *observation) {
+		o.applySteps++
+		if o.applied = commit / 2; now > recovery {
+			o.applied = commit
+		}
+	})
+	if len(levels) != 2 || levels[0] != command.Sick || times[0] > time.Minute || times[1] < recovery {
+		t.Errorf("levels = %v at %v, want sick within a minute and healthy after %v", levels, times, recovery)
+	}
+}
+
+func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
+	const sync = 3 * time.Second
+	levels, times := runJudge(time.Minute, func(now time.Duration, commit uint64, o *observation) {
+		if o.storeWait = now%sync + time.Millisecond; now%sync == 0 {
+			o.applied, o.storeSteps = commit, o.storeSteps+1
+		}
+	})
+	if len(levels) != 1 {
+		t.Errorf("levels = %v at %v, want sick once and for all", levels, times)
+	}
+}
