@@ -119,7 +119,7 @@ func (n *Node) replaceDeadLeader(t peer.Target) {
 		// Voters that are syncing the same append would otherwise all start their elections when it ends.
 		n.awaitMainLoop()
 		mine, voters, canWin := n.electionTurn(t.Name)
-		if mine < 0 || !n.voting.granted.Load() {
+		if mine < 0 || !n.voting.granted.Load() || n.abstains() {
 			return
 		}
 		// Voters take turns, because concurrent elections split the vote. Each gets two turns, because the order is

@@ -42,7 +42,7 @@ func (n *Node) electionFlags() (flags electionFlags) {
 	if r.leads || !n.voting.granted.Load() {
 		return 0
 	}
-	if n.voting.contending.Load() && !n.cfg.Storage.Stall.Stalled(n.cfg.Heartbeat) {
+	if n.voting.contending.Load() && !n.abstains() && !n.cfg.Storage.Stall.Stalled(n.cfg.Heartbeat) {
 		flags |= flagContending
 	}
 	if r.leader == "" {
