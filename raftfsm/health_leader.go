@@ -16,6 +16,8 @@ const (
 	abstentionBeats = 4
 	// unconfirmedBeats is how long a leader may fail to confirm its leadership although it keeps its lease.
 	unconfirmedBeats = 6
+	// lowSpaceBeats is how long a leader may try to reclaim disk space before it resigns.
+	lowSpaceBeats = 7
 	// maxExpiryHoldBeats limits how long a leader that a quorum cannot dial postpones the expiry of sessions.
 	maxExpiryHoldBeats = 12
 	// maxResignPauseBeats limits the pause between two resignations of one member. The pause doubles each time, so that
@@ -185,7 +187,7 @@ func (m *monitor) reasonToResign(voters []server) (reason string, mayFallSilent 
 	case j.now-max(j.confirmedAt, l.openedAt) >= j.beats(unconfirmedBeats) && othersAreQuorum &&
 		l.callers.silence(voters, n.cfg.Name, quorum) < j.beats(hesitationBeats):
 		return "this member cannot dial a quorum", true
-	case j.now-l.hadSpaceAt >= j.beats(stallBeats) && withSpace >= quorum:
+	case j.now-l.hadSpaceAt >= j.beats(lowSpaceBeats) && withSpace >= quorum:
 		return "the disk is nearly full", false
 	}
 	return "", false

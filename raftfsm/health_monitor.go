@@ -38,6 +38,8 @@ type monitor struct {
 	probes  chan probeResult
 	reports chan reportResult
 
+	lostConns uint64 // Node.lostConns at the latest probe; used only by probeLeader
+
 	// These fields are used only by run.
 	judge     *judge
 	asking    map[string]bool // the members whose reports are outstanding
@@ -165,12 +167,15 @@ func (m *monitor) probe() probeResult {
 		}
 		return probeResult{answered: true, confirmed: err == nil, commit: commit}
 	}
-	// Writes use a connection of their own. It is throttled under load, so the probe only requires it to be open.
+	// Writes use a connection of their own. It is throttled under load, so a probe only requires that it has been open since
+	// the previous one.
+	lost := n.lostConns.Load()
 	_, canWrite := n.writes.Try(r.target())
 	conn, canCall := n.calls.Try(r.target())
-	if !canWrite || !canCall {
+	if !canCall || (!canWrite && lost == m.lostConns) {
 		return probeResult{}
 	}
+	m.lostConns = lost
 	go n.cancelOnLeaderChange(ctx, r, cancel) // exits when ctx is done
 	b, err := conn.Call(ctx, kindReadIndex, []byte(probeMarker))
 	_, refused := errors.AsType[*peer.RemoteError](err)

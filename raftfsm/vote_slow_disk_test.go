@@ -51,7 +51,7 @@ func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 		for _, voters := range []int{3, 5} {
 			for _, sync := range []time.Duration{60 * time.Millisecond, 250 * time.Millisecond, time.Second} {
 				t.Run(fmt.Sprintf("%s, %d voters, %v", fault.name, voters, sync), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: voters, MaxStall: time.Minute}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						old, survivors := c.Leader(), c.Followers()
 						awaitRequests(t, c, survivors)
 						term := c.Node(old).Stats().Term
@@ -122,7 +122,7 @@ func TestFailoverWithOneSlowVoter(t *testing.T) {
 		for _, tt := range tests {
 			for turn := range 2 {
 				t.Run(fmt.Sprintf("%s, %d voters, %v, turn %d", fault.name, tt.voters, tt.sync, turn), func(t *testing.T) {
-					story(t, raftfsmtest.Config{Members: tt.voters, MaxStall: time.Minute}, func(t *testing.T, c *raftfsmtest.Cluster) {
+					story(t, raftfsmtest.Config{Members: tt.voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						old, survivors := c.Leader(), c.Followers()
 						awaitRequests(t, c, survivors)
 						term, slow := c.Node(old).Stats().Term, survivors[turn]
@@ -148,7 +148,7 @@ func TestFirstStartOnSlowDisks(t *testing.T) {
 	for _, voters := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(voters), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Members: voters, MaxStall: time.Minute})
+				c := raftfsmtest.NewStopped(t, raftfsmtest.Config{Members: voters})
 				slowDown(c, time.Second)
 				for i := range c.Len() {
 					c.Start(i)
