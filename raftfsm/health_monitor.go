@@ -231,7 +231,7 @@ func (m *monitor) otherVoters(voters []server) (reports []peerProgress) {
 func (m *monitor) publish(voters []server) {
 	j, old := m.judge, m.published.Load()
 	others, quorum := m.otherVoters(voters), len(voters)/2+1
-	m.node.cfg.Storage.Stall.SetAllowance(paceFactor * quorumPace(others, quorum))
+	m.node.cfg.Storage.Stall.SetAllowance(m.stallAllowance(others, quorum))
 	if j.last.role.leader != "" {
 		m.hadLeader = j.now
 	}
@@ -260,17 +260,21 @@ func (m *monitor) publish(voters []server) {
 	m.logChange(old.Health, next.Health)
 }
 
-// quorumPace returns the pace at which the given voters could work as a quorum, or the slowest pace if they are too few.
-func quorumPace(voters []peerProgress, quorum int) time.Duration {
-	if len(voters) == 0 {
+// stallAllowance returns how much longer than Config.MaxStall a store call may take before this member stops sending and
+// acknowledging heartbeats. That helps only if the other voters form a quorum that is much faster.
+func (m *monitor) stallAllowance(others []peerProgress, quorum int) time.Duration {
+	switch {
+	case len(others) == 0:
 		return 0
+	case len(others) < quorum:
+		return m.judge.beats(lagBeats)
 	}
-	paces := make([]time.Duration, len(voters))
-	for i, p := range voters {
+	paces := make([]time.Duration, len(others))
+	for i, p := range others {
 		paces[i] = p.Pace
 	}
 	slices.Sort(paces)
-	return paces[min(quorum, len(paces))-1]
+	return paceFactor * paces[quorum-1]
 }
 
 func (m *monitor) logChange(old, now command.Health) {

@@ -118,9 +118,7 @@ func TestASickMemberRefusesAllButLocalReads(t *testing.T) {
 		if _, err := w.Node(sick).State(); err != nil {
 			t.Errorf("State() = %v", err)
 		}
-		if !w.Logged("delayedApply.Publish") {
-			t.Errorf("the log lacks the stack of the stuck Apply")
-		}
+		w.Eventually("the log has the stack", func() bool { return w.Logged("delayedApply.Publish") })
 		if err := w.Node(leader).Transfer(t.Context(), w.Name(sick)); err == nil {
 			t.Errorf("Transfer() to the sick member succeeded")
 		}

@@ -51,7 +51,7 @@ func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters 
 		t.Fatal(err)
 	}
 	t.Cleanup(w.holder.Leave)
-	for _, lock := range []string{"/go", "/command", "/zookeeper"} {
+	for _, lock := range []string{"/go", "/command", "/zk"} {
 		if _, err := w.holder.Lock(t.Context(), lock, client.LockOptions{}); err != nil {
 			t.Fatal(err)
 		}
@@ -78,11 +78,11 @@ func startLockWaiters(t *testing.T, victim, other *harness.Member) *lockWaiters 
 	}()
 
 	conn := zktest.Connect(t, sickSessionTimeout, zktest.Addr(victim), zktest.Addr(other))
-	queue, _, err := conn.Children("/zookeeper")
+	queue, _, err := conn.Children("/zk")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, _, released, err := conn.ExistsW("/zookeeper/" + queue[0])
+	_, _, released, err := conn.ExistsW("/zk/" + queue[0])
 	if err != nil {
 		t.Fatal(err)
 	}
