@@ -35,6 +35,7 @@ const reloadRoundTrips = 20
 type election struct {
 	withdrawn atomic.Uint64 // the last term in which this member withdrew its candidacy
 	contested atomic.Uint64 // the last term in which a voter denied this member its vote
+	slowTerm  atomic.Uint64 // the last term of a candidacy that this member's own disk was slow to store
 
 	// Only Raft's main loop uses these fields.
 	predicted     *raft.RequestVoteRequest // the request that the library is about to grant in a new term, or nil
@@ -108,7 +109,7 @@ func (t retryingTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, 
 	err := t.Transport.RequestVote(id, at, req, resp)
 	cancel()
 	waiting.Wait()
-	if err == nil && !resp.Granted && resp.Term == req.Term {
+	if err == nil && !resp.Granted && resp.Term == req.Term && e.slowTerm.Load() != req.Term {
 		e.contested.Store(req.Term)
 	}
 	return err
@@ -116,7 +117,7 @@ func (t retryingTransport) RequestVote(id raft.ServerID, at raft.ServerAddress, 
 
 // waitForVoter keeps the election in term open until ctx is done, provided that the voter responds to status requests.
 // Such a voter is waiting for its disk, unlike a frozen or unreachable one. Once any voter has denied its vote, the
-// election may be lost already, so it is not prolonged.
+// election may be lost already, so it is prolonged only if this member's own disk is slow and a retry would be too.
 func (n *Node) waitForVoter(ctx context.Context, voter peer.Target, term uint64) {
 	interval := n.cfg.Heartbeat / voterPollDivisor
 	tick := time.NewTicker(interval)

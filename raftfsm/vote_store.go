@@ -3,6 +3,7 @@ package raftfsm
 import (
 	"errors"
 	"strconv"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -69,7 +70,13 @@ func (s voteStore) setTerm(term uint64) error {
 	if n.raft.State() == raft.Candidate {
 		candidate = n.trans.EncodePeer(raft.ServerID(n.cfg.Name), n.trans.LocalAddr())
 		defer n.holdElectionTimer()()
-		defer n.withdrawIfOvertaken(term)
+		start := time.Now()
+		defer func() {
+			if time.Since(start) > n.cfg.Heartbeat/voterPollDivisor {
+				e.slowTerm.Store(term)
+			}
+			n.withdrawIfOvertaken(term)
+		}()
 	} else if request != nil && request.Term == term {
 		candidate = request.Addr
 	}

@@ -44,9 +44,9 @@ func failOverOnSlowDisks(t *testing.T, members int, delay time.Duration, signal 
 	for _, m := range c.Members {
 		m.Ready()
 	}
+	awaitWrite(t, c.Members[0], "/before")
 	old, survivors := c.Leader(), c.Followers()
 	witness := survivors[0]
-	awaitWrite(t, witness, "/before")
 
 	first, start := witness.Metric("holt_raft_term"), time.Now()
 	old.Signal(signal)
