@@ -49,7 +49,10 @@ func failOverOnSlowDisks(t *testing.T, members int, delay time.Duration, signal 
 	witness := survivors[0]
 
 	first, start := witness.Metric("holt_raft_term"), time.Now()
-	old.Signal(signal)
+	// Process.Signal would wait for a stopped state, which a traced process does not report.
+	if err := syscall.Kill(old.Pid, signal); err != nil {
+		t.Fatal(err)
+	}
 	awaitWrite(t, witness, "/after")
 	term := witness.Metric("holt_raft_term")
 	t.Logf("the failover took %v and %v terms", time.Since(start).Round(time.Millisecond), term-first)
