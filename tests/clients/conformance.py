@@ -46,7 +46,7 @@ znodes.delete_znode("python", recursive="true")
 refused(404, znodes.get_znode, "python/greeting")
 
 # A later version may send values that this client does not know.
-future = {"type": "", "title": "", "status": 410, "detail": "", "path": "", "zxid": 1, "retryable": False}
+future = {"type": "urn:holt:problem:new_code", "title": "New", "status": 410, "detail": "new", "path": "/", "zxid": 1, "retryable": False}
 response = types.SimpleNamespace(data=json.dumps({**future, "code": "new_code", "reason": "new_reason"}))
 problem = api.deserialize(response, "Problem")
 assert (problem.code, problem.reason) == ("new_code", "new_reason"), problem

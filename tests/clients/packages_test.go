@@ -14,10 +14,10 @@ import (
 )
 
 // suiteEnvironment starts a plain member and one that requires TLS and a login, and describes them to a test suite.
-func suiteEnvironment(t *testing.T) []string {
+func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 	t.Helper()
-	plain := bin.NewMember(t, "plain").Start()
-	secure, certs := bin.NewMember(t, "secure"), t.TempDir()
+	plain := server.NewMember(t, "plain").Start()
+	secure, certs := server.NewMember(t, "secure"), t.TempDir()
 	host, _, _ := net.SplitHostPort(secure.HTTPAddr)
 	if out, err := exec.Command(bin.Path, "certs", certs, "secure="+host, "--client", "ann").CombinedOutput(); err != nil {
 		t.Fatalf("holt certs: %v\n%s", err, out)
@@ -34,26 +34,46 @@ func suiteEnvironment(t *testing.T) []string {
 	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte("pässword"), 0o600))
 	secure.Start().Ready()
 	plain.Ready()
-	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + bin.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs}
+	return []string{"HOLT_ENDPOINTS=" + plain.URL, "TEST_HOLT=" + server.Path, "TEST_SECURE_ENDPOINT=" + secure.URL, "TEST_CERTS=" + certs}
 }
 
-func runSuite(t *testing.T, name string, args ...string) {
+func runSuite(t *testing.T, server *harness.Binary, name string, args ...string) {
 	t.Helper()
 	requirePackages(t)
-	cmd := command(t, suiteEnvironment(t), name, args...)
+	cmd := command(t, suiteEnvironment(t, server), name, args...)
 	log := harness.NewLog(t, args[len(args)-1])
 	cmd.Stdout, cmd.Stderr = log, log
 	check(t, cmd.Run())
 }
 
+func runPythonSuite(t *testing.T, server *harness.Binary) {
+	t.Helper()
+	runSuite(t, server, python(), "-X", "dev", "test_client.py")
+}
+
+func runTypeScriptSuite(t *testing.T, server *harness.Binary) {
+	t.Helper()
+	runSuite(t, server, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "client.test.js")
+}
+
 func TestPythonPackage(t *testing.T) {
 	t.Parallel()
-	runSuite(t, python(), "-X", "dev", "test_client.py")
+	runPythonSuite(t, bin)
 }
 
 func TestTypeScriptPackage(t *testing.T) {
 	t.Parallel()
-	runSuite(t, "node", "--test", "--test-reporter=spec", "--test-timeout=240000", "client.test.js")
+	runTypeScriptSuite(t, bin)
+}
+
+//holt:long
+func TestPackagesWorkWithThePreviousRelease(t *testing.T) {
+	t.Parallel()
+	previous, err := harness.BuildPrevious()
+	check(t, err)
+	t.Cleanup(func() { check(t, previous.Close()) })
+	runPythonSuite(t, previous)
+	runTypeScriptSuite(t, previous)
 }
 
 // The packages install from a git URL, for which npm downloads the compiler.
