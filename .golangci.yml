@@ -161,11 +161,11 @@ linters:
         bench:
           list-mode: strict
           files: ["**/cmd/holt/bench/*.go", "!$test"]
-          allow: [$gostd, holt/httpapi/client, holt/httpapi/wire]
+          allow: [$gostd, holt/cmd/holt/plural, holt/httpapi/client, holt/httpapi/wire]
         zookeeper:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, github.com/go-zookeeper/zk]
+          allow: [$gostd, holt/cmd/holt/plural, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, github.com/go-zookeeper/zk]
         jute:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/jute/*.go", "!$test"]
