@@ -88,8 +88,8 @@ func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 // received its result therefore reads a state that includes it.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	f.await(logs[len(logs)-1].Index)
-	f.work.setApplying(true)
-	defer f.work.setApplying(false)
+	f.work.beginBatch(f.progress.finished.Load())
+	defer f.work.endBatch()
 	begun, before, fired := time.Now(), f.machine.Zxid(), f.machine.Fired()
 	versionFaults := f.machine.VersionFaults()
 	for _, l := range logs {

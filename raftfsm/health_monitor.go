@@ -124,9 +124,15 @@ func (m *monitor) run() {
 // observation returns the current state of this member. It waits for neither Raft's main loop nor Apply.
 func (m *monitor) observation(all []server) observation {
 	n := m.node
+	applied, applying := n.progress.finished.Load(), m.work.applying.Load()
+	if applying {
+		// A batch counts only once it has ended. A leader that is stuck after publishing it proposes nothing more, so no
+		// other member would ever get ahead.
+		applied = m.work.batchAfter.Load()
+	}
 	return observation{
-		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: n.progress.finished.Load(),
-		applying: m.work.applying.Load(), applySteps: m.work.applySteps.Load(),
+		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: applied,
+		applying: applying, applySteps: m.work.applySteps.Load(),
 		storeSteps: m.work.storeSteps.Load(), storeWait: n.cfg.Storage.Stall.Longest(), storeFailed: m.work.storeFailed.Load(),
 	}
 }

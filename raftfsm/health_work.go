@@ -15,15 +15,23 @@ const maxStackBytes = 16 << 10
 // workCounters shows the health monitor whether Apply and the disk advance. Counting reads no clock and takes no lock.
 type workCounters struct {
 	applying    atomic.Bool
+	batchAfter  atomic.Uint64 // the applied index when the latest batch began
 	applySteps  atomic.Uint64 // batches, commands, and reads from a snapshot that is being restored
 	storeSteps  atomic.Uint64 // appends, and reads from a snapshot that is being received
 	storeFailed atomic.Bool   // the latest append failed
 }
 
-// setApplying records the start or the end of a batch.
-func (w *workCounters) setApplying(applying bool) {
+// beginBatch records the start of the batch that follows the given index.
+func (w *workCounters) beginBatch(after uint64) {
+	w.batchAfter.Store(after)
 	w.applySteps.Add(1)
-	w.applying.Store(applying)
+	w.applying.Store(true)
+}
+
+// endBatch records the end of a batch.
+func (w *workCounters) endBatch() {
+	w.applySteps.Add(1)
+	w.applying.Store(false)
 }
 
 // countedLog records the outcome of Raft's appends. A full disk fails them at once, so it does not show up as a wait.

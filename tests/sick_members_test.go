@@ -265,6 +265,9 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	w.awaitCause(begun, "apply_stuck")
 	w.checkWaitsEnded()
 	w.release(begun)
+	if leader.Log.Has(`msg="this member makes no progress" `) {
+		t.Errorf("the leader reported a stall of all members before it noticed that the others were ahead")
+	}
 	if got := leader.Status("/livez"); got != http.StatusInternalServerError || !leader.Log.Has("stuck", "ApplyBatch") {
 		t.Errorf("/livez = %d, want 500 and the stack in the log", got)
 	}
