@@ -63,7 +63,7 @@ func (d *goDriver) session(ctx context.Context, path string) error {
 	}
 	say("session")
 	<-s.Lost()
-	say("expired")
+	say("expired", time.Now().Format(time.TimeOnly), s.Err())
 	return nil
 }
 

@@ -98,7 +98,7 @@ func TestClientsKeepTheirGuaranteesUnderFaults(t *testing.T) {
 		checkWrites(t, d, log)
 		checkEvents(t, d, log)
 		if _, err := c.Stat(t.Context(), "/"+d.language, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
-			t.Errorf("%s lost its session although a quorum was reachable: %v", d.language, err)
+			t.Errorf("%s lost its session although a quorum was reachable: %v, %v", d.language, d.printed("expired"), err)
 		}
 		dropped := d.proxies[0].dropped.Load() + d.proxies[1].dropped.Load() + d.proxies[2].dropped.Load()
 		if dropped == 0 {

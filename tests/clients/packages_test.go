@@ -1,15 +1,16 @@
 package clients
 
 import (
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/base64"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
 
-	"holt/raftfsm/acl"
 	"holt/tests/harness"
 )
 
@@ -29,7 +30,8 @@ func suiteEnvironment(t *testing.T, server *harness.Binary) []string {
 	secure.Env["HOLT_TLS_CERT"] = filepath.Join(certs, "secure.crt")
 	secure.Env["HOLT_TLS_KEY"] = filepath.Join(certs, "secure.key")
 	secure.Env["HOLT_TLS_CLIENT_CA"] = filepath.Join(certs, "ca.crt")
-	secure.Env["HOLT_SUPER"] = acl.DigestOf("root", "pässword").Name
+	digest := sha256.Sum256([]byte("root:pässword"))
+	secure.Env["HOLT_SUPER"] = "root:" + base64.StdEncoding.EncodeToString(digest[:])
 	secure.Env["HOLT_REQUIRE_LOGIN"] = "true"
 	check(t, os.WriteFile(filepath.Join(certs, "root.pw"), []byte("pässword"), 0o600))
 	secure.Start().Ready()

@@ -211,3 +211,10 @@ func TestWaitersLeaveAMemberWhoseResponsesNeverArrive(t *testing.T) {
 		}
 	})
 }
+
+// The member can still dial the others, but receives nothing from the leader.
+//
+//holt:long
+func TestWaitersLeaveAMemberThatFallsBehind(t *testing.T) {
+	testWaitersMove(t, func(s *harness.Split, m *harness.Member, _ []*driver) { s.BlockInbound(m) })
+}
