@@ -119,7 +119,7 @@ class Cluster:
         error: HoltError = Unavailable("no time was left for the request")
         unknown: HoltError | None = None
         for rounds in itertools.count():
-            pauses = []
+            pauses: list[float] = []
             for endpoint in self._starting_at(self._preferred):
                 if not unknown:  # An unknown outcome is worth learning even after the session has ended.
                     request.lifetime.check()
