@@ -87,6 +87,7 @@ type observation struct {
 type peerProgress struct {
 	command.HealthReport
 	at       time.Duration
+	pace     time.Duration
 	ready    bool
 	applied  uint64
 	diskFull bool
@@ -124,13 +125,13 @@ func (j *judge) reported(name string, r *Report) {
 	p := peerProgress{at: j.now, ready: r.Ready, applied: r.AppliedIndex, diskFull: r.DiskFull}
 	switch {
 	case r.Health != nil:
-		p.HealthReport = *r.Health
+		p.HealthReport, p.pace = *r.Health, time.Duration(r.Health.PaceMs)*time.Millisecond
 	case j.waitsFor != command.CauseApplyStuck:
 	case r.AppliedIndex <= j.last.applied:
 		// An older version reports no pace. It has not finished this entry either, so allow twice the time so far.
-		p.Pace = 2 * j.stalledFor / paceFactor
+		p.pace = 2 * j.stalledFor / paceFactor
 	default:
-		p.Pace = j.peers[name].Pace
+		p.pace = j.peers[name].pace
 	}
 	j.peers[name] = p
 }
@@ -228,8 +229,8 @@ func (j *judge) trackWork(elapsed time.Duration, o observation) {
 func (j *judge) betterPeer() (pace time.Duration, found bool) {
 	for _, p := range j.peers {
 		isBetter := p.ready && p.Level == command.Healthy && p.applied > j.last.applied
-		if isBetter && (!found || p.Pace < pace) {
-			pace, found = p.Pace, true
+		if isBetter && (!found || p.pace < pace) {
+			pace, found = p.pace, true
 		}
 	}
 	return pace, found

@@ -247,11 +247,11 @@ func (m *monitor) publish(voters []server) {
 	next := &publishedHealth{sick: old.sick}
 	next.Health = command.Health{Level: j.verdict.level, Cause: j.verdict.cause, NeedsRestart: j.verdict.needsRestart}
 	if next.Since = old.Since; next.Level == command.Healthy {
-		next.Since = time.Time{}
+		next.Since = 0
 	} else if next.Cause != old.Cause {
-		next.Since = m.node.cfg.Now().Add(j.verdict.since - j.now)
+		next.Since = m.node.cfg.Now().Add(j.verdict.since - j.now).UnixMilli()
 	}
-	next.Pace = j.pace
+	next.PaceMs = j.pace.Milliseconds()
 	next.CannotDialLeader = j.now-j.answeredAt >= j.beats(stallBeats)
 	cutOff := next.CannotDialLeader && len(others)+1 < quorum
 	next.UnfitToLead = j.impaired() || cutOff
@@ -277,7 +277,7 @@ func (m *monitor) stallAllowance(others []peerProgress, quorum int) time.Duratio
 	}
 	paces := make([]time.Duration, len(others))
 	for i, p := range others {
-		paces[i] = p.Pace
+		paces[i] = p.pace
 	}
 	slices.Sort(paces)
 	return paceFactor * paces[quorum-1]
@@ -290,9 +290,9 @@ func (m *monitor) logChange(old, now command.Health) {
 	case now.Level == command.Healthy:
 		log.Info("this member is healthy again", "previous_cause", old.Cause)
 	case now.Level == command.Sick:
-		log.Error("this member makes no progress and sends its clients to other members", "cause", now.Cause, "since", now.Since)
+		log.Error("this member makes no progress and sends its clients to other members", "cause", now.Cause, "since", time.UnixMilli(now.Since))
 	default:
-		log.Warn("this member makes no progress", "cause", now.Cause, "since", now.Since)
+		log.Warn("this member makes no progress", "cause", now.Cause, "since", time.UnixMilli(now.Since))
 	}
 	if now.NeedsRestart && !old.NeedsRestart {
 		log.Error("applying a log entry is stuck; restart this member and report the stack", "applied_index", m.judge.last.applied, "stack", applyStack())

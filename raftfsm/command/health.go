@@ -1,9 +1,6 @@
 package command
 
-import (
-	"fmt"
-	"time"
-)
+import "fmt"
 
 // ErrSick means that this member has stepped aside and that the request should go to another one. It wraps ErrBehind.
 var ErrSick = fmt.Errorf("%w: it is making no progress, so use another member; its /readyz reports the cause", ErrBehind)
@@ -46,7 +43,8 @@ func HealthCauses() []HealthCause {
 type Health struct {
 	Level HealthLevel
 	Cause HealthCause `json:",omitempty"` // empty if the member is healthy
-	Since time.Time   `json:",omitzero"`  // when the member last made progress, by its own clock
+	// Since is when the member last made progress, in milliseconds since the Unix epoch by its own clock, or 0.
+	Since int64 `json:",omitempty"`
 	// NeedsRestart means that Apply is stuck, which no change outside the process is likely to repair.
 	NeedsRestart bool `json:",omitempty"`
 }
@@ -63,14 +61,14 @@ func (h Health) String() string {
 		CauseDiskStalled:       "writes to this member's disk have been hanging or failing",
 		CauseApplyStuck:        "this member has been applying the same log entry",
 	}[h.Cause]
-	return fmt.Sprintf("%s: %s since %s", h.Cause, explanation, h.Since.UTC().Format(time.RFC3339))
+	return string(h.Cause) + ": " + explanation
 }
 
 // HealthReport is the part of a Report with which other members compare their own progress and choose a leader.
 type HealthReport struct {
 	Health
-	// Pace is the longest time for which the member's disk or Apply has recently kept work waiting.
-	Pace time.Duration `json:",omitempty"`
+	// PaceMs is the longest time for which the member's disk or Apply has recently kept work waiting.
+	PaceMs int64 `json:",omitempty"`
 	// CannotDialLeader means that the member hears the leader, but that its probes have gone unanswered for seconds.
 	CannotDialLeader bool `json:",omitempty"`
 	// UnfitToLead means that the member could not serve as the leader now.

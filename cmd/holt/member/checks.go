@@ -27,8 +27,15 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 		{Name: "disk", OK: true, Detail: diskDetail(&s)}, // a full disk still allows reads and deletes
 		{Name: "snapshot", OK: true, Detail: snapshotDetail(s.Snapshot, time.Now())},
 		{Name: "digest", OK: true, Detail: digestDetail(&s)},
-		{Name: "progress", OK: health.Level == command.Healthy, Detail: health.String()},
+		{Name: "progress", OK: health.Level == command.Healthy, Detail: progressDetail(health)},
 	}
+}
+
+func progressDetail(h command.Health) string {
+	if h.Level == command.Healthy {
+		return h.String()
+	}
+	return h.String() + " since " + time.UnixMilli(h.Since).UTC().Format(time.RFC3339)
 }
 
 func caughtUpDetail(s *raftfsm.Stats) string {
