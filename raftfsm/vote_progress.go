@@ -90,7 +90,11 @@ func (n *Node) electionInProgress() bool {
 
 // refusePreVote denies rpc if it is a pre-vote request and an election is in progress, and reports whether it did.
 func (n *Node) refusePreVote(rpc raft.RPC) bool {
-	if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); !ok || !n.electionInProgress() {
+	if _, ok := rpc.Command.(*raft.RequestPreVoteRequest); !ok {
+		return false
+	}
+	// A member whose disk hangs could not store the vote that it promises, and the candidate would wait for that vote.
+	if !n.electionInProgress() && !n.cfg.Storage.Stall.Stalled(n.cfg.MaxStall) {
 		return false
 	}
 	rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: n.rpcHeader()}, nil)
