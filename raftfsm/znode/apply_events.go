@@ -54,8 +54,7 @@ func (m *Machine) recordHistory(z Zxid) {
 		m.history.resetTo(z)
 	} else {
 		slices.SortFunc(r.Told, compareTold)
-		m.history.add(r)
-		m.history.trim(m.retention.eventBytes, m.retention.eventRecords)
+		m.history.add(r, &m.retention)
 	}
 	if m.rules >= SecondRules && m.history.floor > before.floor {
 		m.keepSpent(&before, r)

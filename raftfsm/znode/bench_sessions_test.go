@@ -125,7 +125,7 @@ func BenchmarkSetAmongWatches(b *testing.B) {
 func BenchmarkHistoryAfter(b *testing.B) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
-		h.add(&Record{Zxid: z + 1, Events: []Event{{Type: NodeDataChanged, Path: path("/service-0001/instance-0001")}}})
+		h.add(&Record{Zxid: z + 1, Events: []Event{{Type: NodeDataChanged, Path: path("/service-0001/instance-0001")}}}, &defaultRetention)
 	}
 	b.ReportAllocs()
 	for b.Loop() {

@@ -133,8 +133,8 @@ func (h *History) After(z Zxid) (records iter.Seq[*Record], whole bool) {
 	}, true
 }
 
-// add appends a copy of r.
-func (h *History) add(r *Record) {
+// add appends a copy of r and evicts old records if necessary.
+func (h *History) add(r *Record, limits *retention) {
 	if h.tail.records >= chunkRecords || len(h.tail.b) >= chunkBytes {
 		h.full = append(h.full, h.tail)
 		// Preallocate the next chunk at about the same size. Growing it from zero would allocate five times as much.
@@ -152,6 +152,7 @@ func (h *History) add(r *Record) {
 	}
 	h.records++
 	h.bytes += len(t.b) - before
+	h.trim(limits.eventBytes, limits.eventRecords)
 }
 
 // resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.

@@ -147,14 +147,14 @@ func consistent(t testing.TB, h *History) {
 func TestHistoryForgetsRecords(t *testing.T) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
-		h.add(small(2*z + 2))
+		h.add(small(2*z + 2), &defaultRetention)
 	}
 	consistent(t, &h)
 	if h.Floor() != 0 || h.Len() != MaxHistoryRecords {
 		t.Errorf("it forgets before it has to: %d records, floor %d", h.Len(), h.Floor())
 	}
 	old := h
-	h.add(small(2*MaxHistoryRecords + 2))
+	h.add(small(2*MaxHistoryRecords + 2), &defaultRetention)
 	consistent(t, &h)
 	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxHistoryRecords+1-chunkRecords {
 		t.Errorf("one too many leaves %d records, floor %d, want %d", h.Len(), h.Floor(), want)
@@ -164,7 +164,7 @@ func TestHistoryForgetsRecords(t *testing.T) {
 		t.Error("an older history forgot too")
 	}
 	for z := range Zxid(3 * chunkRecords) {
-		h.add(small(3*MaxHistoryRecords + z))
+		h.add(small(3*MaxHistoryRecords + z), &defaultRetention)
 	}
 	consistent(t, &h)
 }
@@ -174,7 +174,7 @@ func TestHistoryForgetsBytes(t *testing.T) {
 	z := Zxid(0)
 	for h.Floor() == 0 {
 		z++
-		h.add(wide(z, chunkBytes/2))
+		h.add(wide(z, chunkBytes/2), &defaultRetention)
 		consistent(t, &h)
 	}
 	if h.Bytes() < MaxHistoryBytes-2*chunkBytes || h.Floor() != 3 {
@@ -185,26 +185,26 @@ func TestHistoryForgetsBytes(t *testing.T) {
 func TestGiantRecords(t *testing.T) {
 	var h History
 	for z := range Zxid(5000) {
-		h.add(small(z + 1))
+		h.add(small(z + 1), &defaultRetention)
 	}
-	h.add(wide(6000, MaxHistoryBytes/4*3))
+	h.add(wide(6000, MaxHistoryBytes/4*3), &defaultRetention)
 	consistent(t, &h)
 	if h.Floor() != 0 || h.Len() != 5001 {
 		t.Errorf("one that fits leaves %d records, floor %d", h.Len(), h.Floor())
 	}
-	h.add(wide(6001, MaxHistoryBytes/2))
+	h.add(wide(6001, MaxHistoryBytes/2), &defaultRetention)
 	consistent(t, &h)
 	if h.Floor() != 6000 || h.Len() != 1 {
 		t.Errorf("the next leaves %d records, floor %d", h.Len(), h.Floor())
 	}
 	t.Log("one that is larger than all of it cannot be kept, nor what was before it")
 	before := h
-	h.add(wide(6002, MaxHistoryBytes+2*MaxPathBytes))
+	h.add(wide(6002, MaxHistoryBytes+2*MaxPathBytes), &defaultRetention)
 	consistent(t, &h)
 	if h.Floor() != 6002 || h.Len() != 0 || h.Bytes() != 0 {
 		t.Errorf("it leaves %d records, floor %d", h.Len(), h.Floor())
 	}
-	h.add(small(6003))
+	h.add(small(6003), &defaultRetention)
 	consistent(t, &h)
 	if got := after(t, &h, 6002); !slices.Equal(got, []Zxid{6003}) {
 		t.Errorf("it goes on with %v", got)

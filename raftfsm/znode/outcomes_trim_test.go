@@ -14,11 +14,11 @@ func aged(bytes bool) *State {
 	s.History = History{}
 	if bytes {
 		for z := Zxid(1); s.History.Bytes() < MaxHistoryBytes-2*chunkBytes; z++ {
-			s.History.add(wide(z, chunkBytes-MaxPathBytes))
+			s.History.add(wide(z, chunkBytes-MaxPathBytes), &defaultRetention)
 		}
 	} else {
 		for z := Zxid(1); s.History.Len() < MaxHistoryRecords-5; z++ {
-			s.History.add(small(z))
+			s.History.add(small(z), &defaultRetention)
 		}
 	}
 	return s
