@@ -182,12 +182,16 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]
           allow: [$gostd, github.com/alecthomas/kong]
+        backup:
+          list-mode: strict
+          files: ["**/cmd/holt/backup/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/atomicfile, holt/cmd/holt/setting, holt/raftfsm/znode, filippo.io/age, github.com/minio/minio-go/v7, gopkg.in/ini.v1]
         member: # wires the packages of a server together, independently of the command line
           list-mode: strict
           files: ["**/cmd/holt/member/*.go", "!$test"]
           allow:
             - $gostd
-            - holt/cmd/holt/atomicfile
+            - holt/cmd/holt/backup
             - holt/cmd/holt/setting
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper/server
@@ -225,6 +229,7 @@ linters:
           allow:
             - $gostd
             - holt/cmd/holt/atomicfile
+            - holt/cmd/holt/backup
             - holt/cmd/holt/bench
             - holt/cmd/holt/complete
             - holt/cmd/holt/demo
@@ -237,6 +242,7 @@ linters:
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper
             - holt/httpapi$
+            - holt/httpapi/codec
             - holt/httpapi/client
             - holt/httpapi/wire
             - holt/raftfsm/acl

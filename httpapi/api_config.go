@@ -38,6 +38,9 @@ type Config struct {
 	Restore Restorer
 	// RestoreWithAccess replaces Restore if the request has with_access=true.
 	RestoreWithAccess Restorer
+	// RestoreGuardingAccess replaces Restore for another cluster's backup with access rules, unless the request has
+	// keep_access=true. It fails with command.ErrDropsAccess. If it is nil, Restore is used.
+	RestoreGuardingAccess Restorer
 	// Connections adds the connections of another protocol to the descriptions of sessions. It may be nil.
 	Connections ConnectionFinder
 

@@ -43,6 +43,7 @@ type Status struct {
 	Members []Member
 
 	ClusterVersion int // 0 until the member has caught up
+	Lineage        znode.Lineage
 }
 
 // Member is one server of the cluster.

@@ -27,7 +27,7 @@ func (a *API) getCluster(req *request) error {
 func (req *request) writeCluster(status int) error {
 	s := req.api.cfg.Cluster.Status()
 	out := wire.Cluster{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
-	out.ClusterVersion = s.ClusterVersion
+	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
 	out.Members = make([]wire.Member, 0, len(s.Members))
 	for _, m := range s.Members {
 		out.Members = append(out.Members, m.of(&s))
@@ -50,7 +50,7 @@ func (a *API) reportCluster(req *request) error {
 		newest = max(newest, r.Zxid)
 	}
 	out := wire.ClusterReport{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
-	out.ClusterVersion = s.ClusterVersion
+	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
 	out.Members = make([]wire.MemberReport, 0, len(s.Members))
 	for _, m := range s.Members {
 		row := wire.MemberReport{Member: m.of(&s)}

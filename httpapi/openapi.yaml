@@ -3118,7 +3118,7 @@ paths:
       description: |
         The body is a snapshot that `GET` returned, from this cluster or another. It is read in full and verified before
         anything changes. It is then replicated through the log, and replaces the whole tree at a single zxid that is
-        greater than all earlier ones. The restore takes effect on all members or, if it is interrupted, on none.
+        greater than all earlier ones, including all that the backup's cluster can have issued. The restore takes effect on all members or, if it is interrupted, on none.
 
         Ephemeral znodes in the backup are omitted. All sessions end as if they had been killed, the stored outcomes of
         idempotency keys are discarded, and streams receive a `reset` with the reason `restored`. If the cluster has
@@ -3137,6 +3137,12 @@ paths:
           description: |
             Replaces the cluster's policies, accounts and quotas with the backup's. By default, the cluster keeps each
             of the three if it has any, so that an old backup cannot reopen access.
+          schema: {type: boolean}
+        - name: keep_access
+          in: query
+          description: |
+            Keeps the cluster's policies, accounts and quotas even if that drops some of another cluster's backup. Without this
+            parameter or `with_access`, such a restore is rejected with 409 `access_conflict`, which lists them.
           schema: {type: boolean}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
@@ -4309,7 +4315,7 @@ components:
     Conflict:
       description: |
         The znode already exists, has children, or is ephemeral and cannot have children. For a lock, the request
-        conflicts with an earlier queue entry.
+        conflicts with an earlier queue entry. For a restore, the tree is not empty, or access rules would be dropped.
       headers:
         Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
@@ -5383,6 +5389,7 @@ components:
         state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
+        lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
         members:
           type: array
           items:
@@ -5506,6 +5513,7 @@ components:
         state_bytes: {type: integer, minimum: 0, description: "The size of the responding member's state, as it counts towards `quota_bytes`. It is absent if `quota_bytes` is."}
         quota_bytes: {type: integer, minimum: 0, description: "The cluster's size limit for the state. It is absent until a limit is in force and the member has caught up."}
         cluster_version: {type: integer, minimum: 1, description: "The version of the rules and formats that the cluster uses. It is absent until the member has caught up."}
+        lineage: {type: string, description: "A random value that identifies the cluster in its backups. It is absent before cluster version 9."}
         members: {type: array, items: {$ref: "#/components/schemas/MemberReport"}}
     MemberReport:
       description: |
@@ -5715,6 +5723,7 @@ components:
         - reconfig_in_progress
         - reconfig_unsafe
         - upgrade_blocked
+        - access_conflict
         - session_expired
         - history_expired
         - bad_version

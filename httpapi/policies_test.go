@@ -139,6 +139,27 @@ func TestARestoreKeepsThePoliciesUnlessAskedToReplaceThem(t *testing.T) {
 	s.do("GET /v1/znodes/vault" + basic("ann")).is(200)
 }
 
+func TestARestoreOfAnotherClustersBackupMustNotDropItsPolicies(t *testing.T) {
+	source, _ := policyVault(t)
+	foreign := *source.state()
+	foreign.Lineage++
+	var encoded strings.Builder
+	if err := foreign.Encode(&encoded); err != nil {
+		t.Fatal(err)
+	}
+	backup := basic("root") + "\n\n" + encoded.String()
+	s := start(t, withSuperuser)
+	s.setPolicy("/other", modelGrants{"bob": "r"})
+	before := s.bytes()
+	if p := s.do("PUT /v1/snapshot"+backup).fails(409, wire.AccessConflict); !strings.Contains(p.Detail, "policies: /vault") || s.bytes() != before {
+		t.Errorf("the detail is %q, or the state has changed", p.Detail)
+	}
+	s.do("PUT /v1/snapshot?keep_access=true&with_access=true"+backup).fails(400, wire.BadArguments)
+	s.do("PUT /v1/snapshot?keep_access=true" + backup).is(200)
+	s.do("PUT /v1/snapshot?replace=true&with_access=true" + backup).is(200)
+	s.do("PUT /v1/snapshot?replace=true" + backup).is(200) // The cluster now has all of the backup's policies.
+}
+
 func TestPagesOfChildrenCountEachOmittedChildOnce(t *testing.T) {
 	s := start(t, withSuperuser)
 	for _, name := range []string{"a", "b", "c"} {

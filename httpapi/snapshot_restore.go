@@ -35,6 +35,13 @@ func (a *API) putSnapshot(req *request) error {
 	if err != nil {
 		return err
 	}
+	keepAccess, err := req.query.flag("keep_access")
+	if err != nil {
+		return err
+	}
+	if withAccess && keepAccess {
+		return badArguments("with_access and keep_access exclude each other")
+	}
 	if a.cfg.Restore == nil || withAccess && a.cfg.RestoreWithAccess == nil {
 		return notAvailable("restoring a snapshot")
 	}
@@ -75,7 +82,7 @@ func (a *API) putSnapshot(req *request) error {
 	if err := a.service.CheckRestore(req.r.Context(), &req.caller, s); err != nil {
 		return err
 	}
-	return req.restore(s, replace, withAccess)
+	return req.restore(s, replace, withAccess, keepAccess)
 }
 
 // notEmpty returns the problem for a restore over existing znodes.
@@ -127,7 +134,7 @@ func badBackup(err error) *problem {
 }
 
 // restore restores s and takes ownership of it.
-func (req *request) restore(s *znode.State, replace, withAccess bool) error {
+func (req *request) restore(s *znode.State, replace, withAccess, keepAccess bool) error {
 	req.setWriteDeadline(time.Now().Add(MaxRestoreWait + req.api.cfg.AnswerTimeout))
 	ctx, cancel := context.WithTimeout(req.r.Context(), MaxRestoreWait)
 	defer cancel()
@@ -135,8 +142,17 @@ func (req *request) restore(s *znode.State, replace, withAccess bool) error {
 	restore := req.api.cfg.Restore
 	if withAccess {
 		restore = req.api.cfg.RestoreWithAccess
-	} else if before, err := req.current(); err == nil {
-		done.KeptAccess = strings.Join(before.Unchecked().AccessParts(), ",")
+	} else {
+		before, err := req.current()
+		if err != nil {
+			return err
+		}
+		own := before.Unchecked()
+		done.KeptAccess = strings.Join(own.AccessParts(), ",")
+		mayDropAccess := len(s.AccessParts()) > 0 && !own.Lineage.Same(s.Lineage)
+		if guarded := req.api.cfg.RestoreGuardingAccess; guarded != nil && mayDropAccess && !keepAccess {
+			restore = guarded
+		}
 	}
 	z, err := restore(ctx, s, replace)
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
@@ -150,6 +166,8 @@ func (req *request) restore(s *znode.State, replace, withAccess bool) error {
 			return err
 		}
 		return notEmpty(now)
+	case errors.Is(err, command.ErrDropsAccess):
+		return req.accessConflict(s)
 	case errors.Is(err, znode.ErrStateTooLarge):
 		return backupTooLarge()
 	case errors.Is(err, command.ErrRestoring):
@@ -164,6 +182,26 @@ func (req *request) restore(s *znode.State, replace, withAccess bool) error {
 	done.Zxid = uint64(z)
 	req.setZxid(z)
 	return req.writeValue(http.StatusOK, &done)
+}
+
+// maxDroppedNames limits the names that an access conflict lists for each of policies, accounts and quotas.
+const maxDroppedNames = 20
+
+// accessConflict returns the problem that lists what a restore of backup would drop.
+func (req *request) accessConflict(backup *znode.State) error {
+	now, err := req.current()
+	if err != nil {
+		return err
+	}
+	detail := "the backup comes from another cluster, and keeping this cluster's access rules would drop some of the backup's"
+	for _, dropped := range now.Unchecked().AccessDroppedBy(backup) {
+		shown := dropped.Names[:min(len(dropped.Names), maxDroppedNames)]
+		detail += "; " + dropped.Part + ": " + strings.Join(shown, ", ")
+		if more := len(dropped.Names) - len(shown); more > 0 {
+			detail += " and " + strconv.Itoa(more) + " more"
+		}
+	}
+	return newProblem(wire.AccessConflict, detail+"; nothing was changed")
 }
 
 // limitedReader is a reader that fails with errTooLarge after left bytes, and remembers its first error.

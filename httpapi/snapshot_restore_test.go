@@ -38,14 +38,14 @@ func TestABackupTakesThePlaceOfTheTree(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200).says("new")
 
 	tag := s.do("GET /v1/znodes/a").header.Get("ETag")
-	got := read[wire.Restored](s.put("?replace=true", backup).is(200).has("Holt-Zxid", "5"))
-	if got != (wire.Restored{Zxid: 5, From: 2, Znodes: 3}) {
+	got := read[wire.Restored](s.put("?replace=true", backup).is(200).has("Holt-Zxid", "5001")) // The fake's clock is at 5 ms.
+	if got != (wire.Restored{Zxid: 5001, From: 2, Znodes: 3}) {
 		t.Errorf("%+v", got)
 	}
 	s.do("GET /v1/znodes/b").is(404)
 	s.do("GET /v1/znodes/kept").is(200).has("ETag", `"0.2"`) // as it was all the time
 	// No tag of before fits what was changed by the restore, not even when its version comes again.
-	if a := s.do("GET /v1/znodes/a").is(200).says("old"); a.header.Get("ETag") != `"0.5"` {
+	if a := s.do("GET /v1/znodes/a").is(200).says("old"); a.header.Get("ETag") != `"0.5001"` {
 		t.Errorf("the tag is %s", a.header.Get("ETag"))
 	}
 	s.do("PUT /v1/znodes/a\n\nother").is(200)
@@ -157,7 +157,7 @@ func TestStreamsAreToldOfARestore(t *testing.T) {
 	initial.next()
 	initial.says(mark("open", at+3))
 	z, err := w.Restore(t.Context(), backup, true)
-	if err != nil || z != at+4 {
+	if err != nil || z <= at+3 {
 		t.Fatal(z, err)
 	}
 	open.says(reset(z, true, "restored", "NodeCreated /a", "NodeChildrenChanged /a", "NodeCreated /b", "NodeChildrenChanged /b",

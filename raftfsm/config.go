@@ -53,6 +53,8 @@ type Config struct {
 	// event streams. Both are reported to other members.
 	Version string
 	Streams func() int
+	// UploadsBackup, which may be nil, is reported too, so that members can take turns.
+	UploadsBackup func() bool
 
 	// Heartbeat is approximately how long a follower waits for its leader before it starts an election. The election
 	// and leader lease timeouts are derived from it. A sole voter does not wait. The default is DefaultHeartbeat.

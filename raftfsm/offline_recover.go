@@ -20,9 +20,9 @@ import (
 )
 
 const (
-	// A recovery advances the zxid by RecoveryLift, plus RecoveryLiftPerSecond for each second since the member's last
-	// transaction. That exceeds the throughput of any cluster, so the zxid of an acknowledged but lost transaction is
-	// never reused.
+	// A recovery advances the zxid by at least RecoveryLift, plus RecoveryLiftPerSecond for each second since the
+	// member's last transaction. That exceeds the throughput of any cluster, so the zxid of an acknowledged but lost
+	// transaction is never reused.
 	RecoveryLift          = 1_000_000
 	RecoveryLiftPerSecond = 200_000
 	// maxRecoveryLift limits the increase in case the clock is wrong.
@@ -139,6 +139,10 @@ func (r *Recovery) open() error {
 	}
 	r.index, r.term = held.last+1, max(current, held.term)+1
 	r.view = &view{index: r.index, term: r.term, state: state.Lift(p.Lifted)}
+	r.view.state.Time = max(state.Time, r.cfg.Now().UnixMilli()) // Otherwise ZxidBound would take the lift for a lead.
+	if state.Lineage != 0 {                                      // The old cluster may live on, and neither may delete the other's backups.
+		r.view.state.Lineage = newLineage()
+	}
 	return nil
 }
 
@@ -148,7 +152,8 @@ func (r *Recovery) lift(s *znode.State) znode.Zxid {
 	if s.Time == 0 {
 		away = 0 // no transaction was ever applied
 	}
-	return s.Zxid + min(RecoveryLift+znode.Zxid(away)*RecoveryLiftPerSecond, maxRecoveryLift)
+	lifted := s.Zxid + min(RecoveryLift+znode.Zxid(away)*RecoveryLiftPerSecond, maxRecoveryLift)
+	return max(lifted, s.ZxidBound(r.cfg.Now().UnixMilli())) // The member may have missed a restore.
 }
 
 // findSelf looks up this member in its last configuration, or else in the initial member list.

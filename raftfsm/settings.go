@@ -10,9 +10,10 @@ import (
 const (
 	// settingsEvery is how often the leader compares the settings with the members' capacities.
 	settingsEvery = 2 * time.Second
-	// DefaultHistoryBytes is the size of the history if no member configures one. It is reduced to the quota divided by
-	// defaultHistoryDivisor if that is less.
-	DefaultHistoryBytes   = 32 << 20
+	// If no member configures the size of the history, it is the quota divided by defaultHistoryDivisor, up to
+	// DefaultHistoryBytes. That is enough for the largest revert of znodes with 1 KiB of data. A busy cluster fills its
+	// history, so a larger one would mostly make snapshots and restarts slower.
+	DefaultHistoryBytes   = 256 << 20
 	defaultHistoryDivisor = 8
 )
 

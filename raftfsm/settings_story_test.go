@@ -49,7 +49,7 @@ func TestTheSmallestMemberDeterminesTheSettings(t *testing.T) {
 		capacities[observer].QuotaBytes = 1000 * mib
 		c.Restart(0)
 		c.Start(observer)
-		awaitSettings(c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: raftfsm.DefaultHistoryBytes})
+		awaitSettings(c, znode.Settings{QuotaBytes: 400 * mib, HistoryBytes: 50 * mib})
 		c.WaitReady()
 		if s := c.Converge(); s.Zxid != 0 {
 			t.Errorf("the changes of settings used %d zxids", s.Zxid)

@@ -140,11 +140,12 @@ func (f *fsm) restoreStep(step *command.RestoreStep, term uint64) *znode.Result 
 
 // Result codes for a rejected restore step.
 const (
-	stepBusy       = znode.QuotaExceeded // another restore is in progress
-	stepOver       = znode.StaleTerm     // the restore is no longer in progress
-	stepUnreadable = znode.BadArguments
-	stepNotEmpty   = znode.NotEmpty
-	stepTooLarge   = znode.TooLarge
+	stepBusy        = znode.QuotaExceeded // another restore is in progress
+	stepOver        = znode.StaleTerm     // the restore is no longer in progress
+	stepUnreadable  = znode.BadArguments
+	stepNotEmpty    = znode.NotEmpty
+	stepTooLarge    = znode.TooLarge
+	stepDropsAccess = znode.NoAuth
 )
 
 // stepResult returns the result of a restore step with the given code.
@@ -167,6 +168,8 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 		return f.stepResult(stepNotEmpty)
 	case !f.machine.Settings().FitsRestore(state):
 		return f.stepResult(stepTooLarge)
+	case step.GuardAccess && f.machine.State().AccessDroppedBy(state) != nil:
+		return f.stepResult(stepDropsAccess)
 	}
 	restore := f.machine.Restore
 	if step.WithAccess {

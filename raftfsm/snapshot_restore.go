@@ -49,6 +49,19 @@ func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bo
 	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, WithAccess: true})
 }
 
+// RestoreGuardingAccess is like Restore, but fails with command.ErrDropsAccess instead of dropping any policy, account or
+// quota in s. From cluster version 9 on, that includes those that a change during the transfer would displace.
+func (n *Node) RestoreGuardingAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	current, err := n.Linearizable(ctx)
+	if err != nil {
+		return 0, err
+	}
+	if current.AccessDroppedBy(s) != nil {
+		return 0, command.ErrDropsAccess
+	}
+	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, GuardAccess: current.Rules >= znode.EighthRules})
+}
+
 // restoreState restores s. end is the last step, without its ID and number.
 func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.RestoreStep) (znode.Zxid, error) {
 	if err := s.Restorable(); err != nil {
@@ -68,6 +81,11 @@ func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.Res
 	s = s.Plain() // some members may read only the plain format
 	if s.Rules > rules {
 		return 0, fmt.Errorf("%w: the backup %s", command.ErrOldMember, command.NeedsVersion(s.Rules, rules))
+	}
+	// Older rules continue from the backup's zxid, so the backup itself is lifted. That would hide from a cluster with
+	// znodes that it is ahead of the backup, but such a cluster continues from its own zxid anyway.
+	if rules < znode.EighthRules && n.progress.latest.Load().state.Tree.Len() == 1 {
+		s = s.Lift(s.ZxidBound(n.cfg.Now().UnixMilli()))
 	}
 	for try := 1; ; try++ {
 		r := &restore{node: n, ctx: ctx}
@@ -198,6 +216,8 @@ func (r *restore) propose(ctx context.Context, s *command.RestoreStep) (znode.Zx
 		return 0, command.ErrNotEmpty
 	case stepTooLarge:
 		return 0, znode.ErrStateTooLarge
+	case stepDropsAccess:
+		return 0, command.ErrDropsAccess
 	case stepOver:
 		return 0, errRestoreInterrupted
 	default:

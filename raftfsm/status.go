@@ -16,6 +16,7 @@ type Status struct {
 	Members []MemberStatus
 
 	ClusterVersion uint8 // 0 until the member has caught up
+	Lineage        znode.Lineage
 }
 
 // MemberStatus describes a member and its role.
@@ -31,7 +32,7 @@ func (n *Node) Status() Status {
 	r := n.role()
 	s := Status{Name: n.cfg.Name, Cluster: n.mux.Cluster(), Leader: r.leader, Term: r.term, Zxid: n.progress.latest.Load().state.Zxid}
 	if n.Ready() {
-		s.ClusterVersion = n.ClusterVersion()
+		s.ClusterVersion, s.Lineage = n.ClusterVersion(), n.progress.latest.Load().state.Lineage
 	}
 	for _, m := range n.committedServers() {
 		if m.URL == "" {

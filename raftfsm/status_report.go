@@ -180,6 +180,7 @@ func (n *Node) report() Report {
 	if n.monitorsHealth() {
 		r.Health = &n.health.published.Load().HealthReport
 	}
+	r.UploadsBackup = n.cfg.UploadsBackup != nil && n.cfg.UploadsBackup()
 	if n.cfg.Streams != nil {
 		r.Streams = uint64(n.cfg.Streams())
 	}

@@ -67,7 +67,7 @@ func (n *Node) initialCommands() (commands [][]byte) {
 	isNew := n.raft.LastIndex() < firstEntryIndex
 	if newer && (isNew || !n.cfg.HoldUpgrade) {
 		rules = newest
-		commands = append(commands, command.NewRules{Rules: rules}.Append(nil))
+		commands = rulesCommands(rules)
 	}
 	if n.replicatesSettings(rules) {
 		settings := deriveSettings(znode.Settings{}, []Capacity{n.cfg.Capacity}, true)
@@ -157,7 +157,7 @@ func (n *Node) proposeRules(term uint64, r znode.Rules) (index uint64, err error
 	if err != nil {
 		return 0, err
 	}
-	commands := append([][]byte{command.NewRules{Rules: r}.Append(nil)}, repair...)
+	commands := append(rulesCommands(r), repair...)
 	// The first settings share the entry, so that no transaction is applied under rules that support settings but
 	// without them.
 	if n.replicatesSettings(r) {

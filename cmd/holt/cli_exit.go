@@ -150,6 +150,8 @@ func remedyOf(code client.Code) remedy {
 		return remedy{exitRefused, "use a new --idempotency-key, because a different write has used this one"}
 	case client.ReconfigUnsafe:
 		return remedy{exitRefused, "restart the unreachable members first, or remove a different member"}
+	case client.AccessConflict:
+		return remedy{exitRefused, "use --with-access to restore the backup's rules, or --keep-access to drop them"}
 	case client.UpgradeBlocked:
 		return remedy{exitRefused, "upgrade and start those members first, or remove them"}
 	case client.NoRoute, client.MethodNotAllowed, client.NotImplemented, client.Unexpected:

@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"holt/cmd/holt/backup"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
 	"holt/raftfsm/znode"
@@ -19,6 +19,7 @@ import (
 
 type snapshotCmd struct {
 	Save    snapshotSaveCmd    `cmd:"" exits:"6,7" help:"Write a backup of the whole tree to a file."`
+	Ls      snapshotLsCmd      `cmd:"" help:"List the backups in a directory or a bucket."`
 	Verify  snapshotVerifyCmd  `cmd:"" help:"Check that a backup file is intact."`
 	Inspect snapshotInspectCmd `cmd:"" help:"Summarize the contents of a backup file."`
 	Restore snapshotRestoreCmd `cmd:"" exits:"5,6,7" help:"Replace the tree with a backup, ending all sessions."`
@@ -27,8 +28,10 @@ type snapshotCmd struct {
 type snapshotSaveCmd struct {
 	clientFlags
 	readFlags
-	File  string `arg:"" help:"The output file, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
+	File  string `arg:"" help:"The output file, s3://BUCKET/KEY, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
 	Force bool   `help:"Overwrite an existing file."`
+
+	Recipient []string `placeholder:"KEY" help:"Encrypt the backup to this public age key. It may be repeated."`
 }
 
 // backupReport is the output of snapshot save and snapshot verify with --json.
@@ -40,8 +43,13 @@ type backupReport struct {
 
 // Run saves a backup.
 func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
-	if info, err := os.Stat(cmd.File); err == nil && info.Mode().IsRegular() && !cmd.Force && cmd.File != stdio {
-		return usagef("%s already exists; use --force to overwrite it", cmd.File)
+	recipients, err := backup.ParseRecipients(cmd.Recipient)
+	if err != nil {
+		return usagef("--recipient: %v", err)
+	}
+	save, err := backupDestination(ctx, con, cmd.File, recipients, cmd.Force)
+	if err != nil {
+		return err
 	}
 	c, err := cmd.connect()
 	if err != nil {
@@ -54,14 +62,14 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
 		}
 	}
 	done := backupReport{File: cmd.File}
-	write := func(w io.Writer) error {
+	write := func(w io.Writer) (err error) {
 		var sum znode.Checksum
 		if done.Zxid, done.Bytes, err = c.Backup(ctx, io.MultiWriter(w, &sum)); err != nil {
 			return err
 		}
 		return sum.Whole()
 	}
-	err = con.save("snapshot save", cmd.File, write)
+	err = save(write)
 	switch {
 	case err != nil:
 		return err
@@ -72,54 +80,14 @@ func (cmd *snapshotSaveCmd) Run(ctx context.Context, con *console) error {
 	return err
 }
 
-// backupFile is the argument that names a backup.
-type backupFile struct {
-	File string `arg:"" help:"The backup file, or - for standard input." completes:"file"`
-}
-
-// open opens the file, or standard input.
-func (f *backupFile) open(con *console) (io.ReadCloser, error) {
-	if f.File == stdio {
-		return io.NopCloser(con.in), nil
-	}
-	return os.Open(f.File)
-}
-
-// read decodes and verifies the whole backup. It also returns the size in bytes.
-func (f *backupFile) read(con *console) (*znode.State, int64, error) {
-	in, err := f.open(con)
-	if err != nil {
-		return nil, 0, err
-	}
-	defer in.Close()
-	n := &countingReader{r: in}
-	s, err := znode.DecodeState(n)
-	if err != nil {
-		return nil, n.bytes, fmt.Errorf("%s: %w", f.File, err)
-	}
-	return s, n.bytes, nil
-}
-
-// countingReader counts the bytes that are read through it.
-type countingReader struct {
-	r     io.Reader
-	bytes int64
-}
-
-func (c *countingReader) Read(p []byte) (int, error) {
-	n, err := c.r.Read(p)
-	c.bytes += int64(n)
-	return n, err
-}
-
 type snapshotVerifyCmd struct {
 	backupFile
 	JSON bool `name:"json" help:"Print results and errors as JSON."`
 }
 
 // Run verifies the backup.
-func (cmd *snapshotVerifyCmd) Run(con *console) error {
-	s, bytes, err := cmd.read(con)
+func (cmd *snapshotVerifyCmd) Run(ctx context.Context, con *console) error {
+	s, bytes, err := cmd.read(ctx, con)
 	switch {
 	case err != nil:
 		return err
@@ -149,20 +117,22 @@ type backupContents struct {
 	Ephemerals int           `json:"ephemerals"`
 	Watches    int           `json:"watches"`
 	Largest    []subtreeSize `json:"largest"`
+	Lineage    string        `json:"lineage,omitempty"`
 }
 
 // Run prints a summary of the backup.
-func (cmd *snapshotInspectCmd) Run(con *console) error {
+func (cmd *snapshotInspectCmd) Run(ctx context.Context, con *console) error {
 	if cmd.Top < 0 {
 		return usagef("--top must not be negative")
 	}
-	s, bytes, err := cmd.read(con)
+	s, bytes, err := cmd.read(ctx, con)
 	if err != nil {
 		return err
 	}
 	in := backupContents{
 		File: cmd.File, Bytes: bytes, Format: s.Format(), Zxid: uint64(s.Zxid), Time: s.Time, Znodes: s.Tree.Len(), DataBytes: s.Tree.Bytes(),
 		Sessions: s.Sessions.Len(), Ephemerals: s.Sessions.NumEphemerals(), Watches: s.Sessions.NumWatches(), Largest: largestSubtrees(s.Tree, cmd.Top),
+		Lineage: s.Lineage.String(),
 	}
 	if cmd.JSON {
 		return writeJSON(con.out, in)
@@ -173,6 +143,9 @@ func (cmd *snapshotInspectCmd) Run(con *console) error {
 	fmt.Fprintf(t, "last change\t%s\n", time.UnixMilli(in.Time).UTC().Format(time.RFC3339))
 	fmt.Fprintf(t, "znodes\t%d, %s of data\n", in.Znodes, plural.Count(in.DataBytes, "byte"))
 	fmt.Fprintf(t, "sessions\t%d, with %s and %s: not restored\n", in.Sessions, plural.Count(in.Ephemerals, "ephemeral"), plural.Count(in.Watches, "watch"))
+	if in.Lineage != "" {
+		fmt.Fprintf(t, "lineage\t%s\n", in.Lineage)
+	}
 	if err := t.Flush(); err != nil {
 		return err
 	}
@@ -191,7 +164,8 @@ type snapshotRestoreCmd struct {
 	clientFlags
 	backupFile
 	Replace    bool `help:"Restore even if the cluster contains znodes. They are deleted, so all writes since the backup are lost."`
-	WithAccess bool `help:"Also replace the cluster's policies, accounts and quotas with the backup's. This can reopen access that was closed since."`
+	WithAccess bool `xor:"access" help:"Also replace the cluster's policies, accounts and quotas with the backup's. This can reopen access that was closed since."`
+	KeepAccess bool `xor:"access" help:"Keep the cluster's policies, accounts and quotas, even if that drops some of another cluster's backup."`
 }
 
 // Help returns the detailed description for --help.
@@ -199,8 +173,8 @@ func (cmd *snapshotRestoreCmd) Help() string {
 	return `The member that receives the backup verifies it first. The tree is then replaced atomically on all members; an
 interrupted restore changes none of them.
 
-Ephemeral znodes are not restored, all sessions end, and watch streams receive a reset. Zxids continue from the
-cluster's or the backup's, whichever is higher. holt sends the backup to the first member that responds and does not retry.`
+Ephemeral znodes are not restored, all sessions end, and watch streams receive a reset. Zxids jump above all that the
+backup's cluster can have issued, so fencing tokens keep growing. holt sends the backup to the first member that responds and does not retry.`
 }
 
 // Run restores the backup.
@@ -210,17 +184,25 @@ func (cmd *snapshotRestoreCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	defer c.Close()
-	in, err := cmd.open(con)
+	in, err := openInput(ctx, con, cmd.File)
 	if err != nil {
 		return err
 	}
 	defer in.Close()
-	shown := con.progress("snapshot restore", false)
 	restore := c.Restore
-	if cmd.WithAccess {
+	switch {
+	case cmd.WithAccess:
 		restore = c.RestoreWithAccess
+	case cmd.KeepAccess:
+		restore = c.RestoreKeepingAccess
 	}
-	done, err := restore(ctx, shown.track(in), cmd.Replace)
+	shown := con.progress("snapshot restore", false)
+	plain, err := cmd.decrypt(shown.track(in), cmd.File)
+	if err != nil {
+		shown.end()
+		return err
+	}
+	done, err := restore(ctx, plain, cmd.Replace)
 	shown.end()
 	switch {
 	case errors.Is(err, client.NotEmpty):

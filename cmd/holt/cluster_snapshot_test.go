@@ -70,7 +70,7 @@ func TestABackupIsSavedLookedAtAndRestored(t *testing.T) {
 		t.Error(out)
 	}
 	ends(t, exitDone, string(b), "snapshot", "restore", "-", "--replace")
-	if s.State().Zxid != zxid+3 {
+	if s.State().Zxid <= znode.ClockZxid(s.State().Time) {
 		t.Errorf("zxid %d", s.State().Zxid)
 	}
 }

@@ -89,6 +89,9 @@ func (con *console) writeStatus(r *wire.ClusterReport, now time.Time) error {
 	if r.QuotaBytes != 0 {
 		footer += stateSizeLine(r.StateSize) + "\n"
 	}
+	if r.Lineage != "" {
+		footer += "backups have the lineage " + oneLine(r.Lineage) + "\n"
+	}
 	if r.ClusterVersion != 0 {
 		footer += clusterVersionLine(r) + "\n"
 	}

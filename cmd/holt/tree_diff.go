@@ -16,7 +16,8 @@ type diffCmd struct {
 	readFlags
 	pastFlags
 	sessionFlags
-	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), or an export (FILE, @/absolute/FILE, or - for standard input)."`
+	identityFlags
+	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), or an export or a backup (FILE, @/absolute/FILE, s3://BUCKET/KEY, or - for standard input)."`
 	B            string `arg:"" optional:"" help:"The second subtree, in any of the same forms. With --at, it defaults to A."`
 	NoData       bool   `help:"Do not compare the data."`
 	NoACLs       bool   `name:"no-acls" help:"Do not compare the ACLs."`
@@ -28,7 +29,10 @@ type diffCmd struct {
 func (cmd *diffCmd) Help() string {
 	return `Prints the changes that turn A into B, one per line, using the paths in B: + for an added znode, - for a removed one,
 and ~ for one whose data, mode, TTL or ACL differs. Versions and times are not compared, and ACLs are not compared if an
-export has none. Neither subtree is held in memory.
+export has none. Only a backup is held in memory.
+
+A backup stands for its subtree at the path of the other side, or for its whole tree if both sides are backups. A subtree
+that is missing on one side is then empty.
 
 With --at, A is read in the past and B in the present. Ephemeral znodes are then ignored, and a missing subtree is empty.
 
@@ -66,16 +70,16 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	if at == "" && cmd.B == "" {
 		return false, usagef("expected a second subtree, or --at to compare with the past")
 	}
-	a, err := cmd.open(ctx, con, cmd.A, at)
+	sides, err := cmd.openSides(ctx, con, at)
+	for _, side := range sides {
+		if side != nil {
+			defer side.close()
+		}
+	}
 	if err != nil {
 		return false, err
 	}
-	defer a.close()
-	b, err := cmd.open(ctx, con, cmp.Or(cmd.B, cmd.A), "")
-	if err != nil {
-		return false, err
-	}
-	defer b.close()
+	a, b := sides[0], sides[1]
 	if cmd.NoEphemerals || at != "" {
 		a.skip, b.skip = isEphemeral, isEphemeral
 	}
@@ -85,6 +89,9 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	}
 	if at != "" && d.root == "" {
 		return false, fmt.Errorf("%s does not exist, and did not exist at that time", cmd.A)
+	}
+	if d.root == "" && (a.backup != nil || b.backup != nil) {
+		return false, fmt.Errorf("%s exists neither in the backup nor in the cluster", cmp.Or(a.path, b.path))
 	}
 	return d.added+d.removed+d.changed > 0, nil
 }
@@ -115,31 +122,63 @@ func (con *console) printChange(c treeChange) error {
 	return err
 }
 
-// open opens the subtree that an argument names: a znode path, a URL or an export.
-func (cmd *diffCmd) open(ctx context.Context, con *console, arg string, at client.Moment) (*treeSide, error) {
+// openSides opens both subtrees. The caller must close those that are not nil, even after an error.
+func (cmd *diffCmd) openSides(ctx context.Context, con *console, at client.Moment) (sides [2]*treeSide, err error) {
+	args := [2]string{cmd.A, cmp.Or(cmd.B, cmd.A)}
+	if at != "" && !namesZnode(cmd.A) {
+		return sides, usagef("--at applies to the first subtree, which must be a znode path or a URL")
+	}
+	// Files come first, because a backup decides how a missing znode is treated.
+	hasBackup := false
+	for i, arg := range args {
+		if namesZnode(arg) {
+			continue
+		}
+		side, err := fileSide(ctx, con, strings.TrimPrefix(arg, "@"), &cmd.identityFlags)
+		if err != nil {
+			return sides, err
+		}
+		sides[i], hasBackup = side, hasBackup || side.backup != nil
+	}
+	query := client.TreeQuery{WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
+	for i, moment := range []client.Moment{at, ""} {
+		if sides[i] != nil {
+			continue
+		}
+		if sides[i], err = cmd.openCluster(ctx, args[i], moment, query, hasBackup || cmd.At != ""); err != nil {
+			return sides, err
+		}
+	}
+	for i, side := range sides {
+		if side.backup != nil {
+			side.selectSubtree(sides[1-i].rootPath(), query)
+		}
+	}
+	return sides, nil
+}
+
+func isURL(arg string) bool {
+	return strings.HasPrefix(arg, "http://") || strings.HasPrefix(arg, "https://")
+}
+
+// namesZnode reports whether an argument is a znode path or the URL of one.
+func namesZnode(arg string) bool { return strings.HasPrefix(arg, "/") || isURL(arg) }
+
+// openCluster opens the subtree at a znode path or a URL. If absent is true, a missing znode is an empty subtree.
+func (cmd *diffCmd) openCluster(ctx context.Context, arg string, at client.Moment, query client.TreeQuery, absent bool) (*treeSide, error) {
 	flags := cmd.clientFlags
-	if strings.HasPrefix(arg, "http://") || strings.HasPrefix(arg, "https://") {
+	if isURL(arg) {
 		u, err := url.Parse(arg)
 		if err != nil {
 			return nil, usageError{err}
 		}
-		flags.Endpoints = []string{u.Scheme + "://" + u.Host}
-		if arg = u.Path; arg == "" {
-			arg = "/"
-		}
-	}
-	if !strings.HasPrefix(arg, "/") {
-		if at != "" {
-			return nil, usagef("--at applies to the first subtree, which must be a znode path or a URL")
-		}
-		return fileSide(strings.TrimPrefix(arg, "@"), con)
+		flags.Endpoints, arg = []string{u.Scheme + "://" + u.Host}, cmp.Or(u.Path, "/")
 	}
 	c, err := flags.connect()
 	if err != nil {
 		return nil, err
 	}
-	how := client.TreeQuery{WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
-	s, err := liveSide(ctx, cmd.as(c).At(at), arg, how, cmd.At != "")
+	s, err := liveSide(ctx, cmd.as(c).At(at), arg, query, absent)
 	if err != nil {
 		c.Close()
 		return nil, err

@@ -1,14 +1,15 @@
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strings"
 
+	"holt/cmd/holt/backup"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
@@ -22,25 +23,32 @@ type treeSide struct {
 	close func()
 	skip  func(*client.TreeNode) bool // selects the znodes to skip; may be nil
 
+	backup *znode.State // the backup that the side reads, or nil
+	path   string       // the path of a subtree that is read from a cluster
+
 	node *client.TreeNode // the current znode; nil after the last one
 	root string           // path of the first znode
 	at   string           // path of node relative to root; "" for the root itself
 	line int64
 }
 
-// fileSide reads an export from a file, or from standard input if name is "-".
-func fileSide(name string, con *console) (*treeSide, error) {
-	var in io.ReadCloser
-	if name == "-" {
-		name, in = "standard input", io.NopCloser(con.in)
-	} else {
-		f, err := os.Open(name)
-		if err != nil {
-			return nil, err
-		}
-		in = f
+// fileSide reads an export or a backup from a file, an s3:// URL, or standard input if name is "-". A backup has no lines
+// until selectSubtree is called.
+func fileSide(ctx context.Context, con *console, name string, keys *identityFlags) (*treeSide, error) {
+	in, err := openInput(ctx, con, name)
+	if err != nil {
+		return nil, err
 	}
-	lines := client.NewTreeLines(in)
+	if name == stdio {
+		name = "standard input"
+	}
+	buffered := bufio.NewReader(in)
+	if backup.IsBackup(buffered) {
+		defer in.Close()
+		state, err := keys.decode(buffered, name)
+		return &treeSide{name: name, backup: state, close: func() {}}, err
+	}
+	lines := client.NewTreeLines(buffered)
 	next := func() ([]byte, error) {
 		text, err := lines.Next()
 		if err == nil { // files are checked strictly, whereas a newer member may send unknown fields
@@ -68,7 +76,7 @@ func checkExportLine(text string) error {
 func liveSide(ctx context.Context, c *client.Client, path string, how client.TreeQuery, absent bool) (*treeSide, error) {
 	tree, err := c.Tree(ctx, path, how)
 	if errors.Is(err, client.NoNode) && absent {
-		return &treeSide{name: path, next: func() ([]byte, error) { return nil, io.EOF }, close: func() {}}, nil
+		return &treeSide{name: path, path: path, next: func() ([]byte, error) { return nil, io.EOF }, close: func() {}}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -80,7 +88,25 @@ func liveSide(ctx context.Context, c *client.Client, path string, how client.Tre
 		}
 		return line, err
 	}
-	return &treeSide{name: path, next: next, close: func() { tree.Close() }}, nil
+	return &treeSide{name: path, path: path, next: next, close: func() { tree.Close() }}, nil
+}
+
+// rootPath returns the path of the subtree, before the first call of advance. It is that of the root for a backup, and for
+// an export whose first line advance will reject.
+func (s *treeSide) rootPath() string {
+	if s.backup != nil || s.path != "" {
+		return cmp.Or(s.path, "/")
+	}
+	next := s.next
+	first, err := next()
+	s.next = func() ([]byte, error) {
+		s.next = next
+		return first, err
+	}
+	if n, parseErr := client.ParseTreeLine(first); err == nil && parseErr == nil {
+		return n.Path
+	}
+	return "/"
 }
 
 // advance moves to the next znode that is not skipped.

@@ -20,6 +20,9 @@ type exportCmd struct {
 	NoData bool   `help:"Omit the data. The result can be inspected and compared, but not imported."`
 	NoACLs bool   `name:"no-acls" help:"Omit the ACLs. Anyone can read and write the znodes that are imported from such an export."`
 	Depth  *int   `placeholder:"N" help:"Export only N levels below the root of the subtree."`
+
+	identityFlags
+	FromSnapshot string `placeholder:"FILE" help:"Read a backup instead of a cluster: a file, s3://BUCKET/KEY, or - for standard input." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
@@ -55,18 +58,16 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	if err != nil {
 		return err
 	}
-	c, err := cmd.connect()
-	if err != nil {
-		return err
+	query := client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
+	done := exportReport{Path: cmd.Path, At: at}
+	switch {
+	case cmd.FromSnapshot == "":
+		err = cmd.exportCluster(ctx, con, query, &done)
+	case at != "":
+		err = usagef("--at cannot be combined with --from-snapshot")
+	default:
+		err = cmd.exportBackup(ctx, con, query, &done)
 	}
-	defer c.Close()
-	tree, err := cmd.as(c).At(at).Tree(ctx, cmd.Path, client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency})
-	if err != nil {
-		return err
-	}
-	defer tree.Close()
-	done := exportReport{Path: cmd.Path, Zxid: tree.Zxid, At: at}
-	err = con.save("export", cmp.Or(cmd.Output, stdio), func(w io.Writer) error { return done.write(w, tree) })
 	switch {
 	case err != nil:
 		return err
@@ -85,6 +86,43 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 		err = maskedError(done.Masked)
 	}
 	return err
+}
+
+func (cmd *exportCmd) exportCluster(ctx context.Context, con *console, query client.TreeQuery, done *exportReport) error {
+	c, err := cmd.connect()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	tree, err := cmd.as(c).At(done.At).Tree(ctx, cmd.Path, query)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	done.Zxid = tree.Zxid
+	return con.save("export", cmp.Or(cmd.Output, stdio), func(w io.Writer) error { return done.write(w, tree) })
+}
+
+// exportBackup verifies the whole backup before it writes a line, so that a pipe never carries part of a damaged one.
+func (cmd *exportCmd) exportBackup(ctx context.Context, con *console, query client.TreeQuery, done *exportReport) error {
+	s, _, err := (&backupFile{cmd.identityFlags, cmd.FromSnapshot}).read(ctx, con)
+	if err != nil {
+		return err
+	}
+	lines, err := backupLines(s, cmd.FromSnapshot, cmd.Path, query)
+	if err != nil {
+		return err
+	}
+	done.Zxid = uint64(s.Zxid)
+	return con.save("export", cmp.Or(cmd.Output, stdio), func(w io.Writer) error {
+		for line := range lines {
+			if err := cmp.Or(ctx.Err(), done.writeLine(w, line)); err != nil {
+				return err
+			}
+			done.Znodes++
+		}
+		return nil
+	})
 }
 
 // maskedError is the number of znodes whose ACLs were exported without hashes. Such an export cannot be imported.
@@ -112,13 +150,21 @@ func (e *exportReport) write(w io.Writer, tree *client.Tree) error {
 		if err != nil {
 			return err
 		}
-		n, err := w.Write(line)
-		if err == nil {
-			_, err = io.WriteString(w, "\n")
+		if err := e.writeLine(w, line); err != nil {
+			return err
 		}
-		if err != nil {
-			return fmt.Errorf("writing the export: %w", err)
-		}
-		e.Bytes += int64(n) + 1
 	}
+}
+
+// writeLine writes a line and its newline, and counts their bytes.
+func (e *exportReport) writeLine(w io.Writer, line []byte) error {
+	n, err := w.Write(line)
+	if err == nil {
+		_, err = io.WriteString(w, "\n")
+	}
+	if err != nil {
+		return fmt.Errorf("writing the export: %w", err)
+	}
+	e.Bytes += int64(n) + 1
+	return nil
 }

@@ -56,6 +56,7 @@ type Faults struct {
 func NewNode() *Node {
 	m := znode.NewMachine()
 	m.SetRules(znode.NewestRules)
+	m.SetLineage(1) // All Nodes take each other's backups for their own.
 	n := &Node{
 		Hub: watch.NewHub(watch.Config{}), machine: m, state: m.State(), changed: make(chan struct{}),
 		renewed: make(map[znode.SessionKey]int),

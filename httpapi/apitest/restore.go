@@ -17,6 +17,14 @@ func (n *Node) RestoreWithAccess(ctx context.Context, s *znode.State, replace bo
 	return n.restore(ctx, s, replace, (*znode.Machine).RestoreWithAccess)
 }
 
+// RestoreGuardingAccess is like Restore, but fails instead of dropping policies, accounts or quotas of the backup.
+func (n *Node) RestoreGuardingAccess(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	if current, err := n.State(); err == nil && current.AccessDroppedBy(s) != nil {
+		return 0, command.ErrDropsAccess
+	}
+	return n.Restore(ctx, s, replace)
+}
+
 func (n *Node) restore(ctx context.Context, s *znode.State, replace bool, apply func(*znode.Machine, *znode.State) []*znode.Session) (znode.Zxid, error) {
 	if !n.wait(ctx, nil, func() bool { return !n.faults.Hold }) {
 		return 0, command.ErrNoLeader

@@ -36,6 +36,7 @@ const (
 	ReconfigInProgress   = Code(wire.ReconfigInProgress)
 	ReconfigUnsafe       = Code(wire.ReconfigUnsafe)
 	UpgradeBlocked       = Code(wire.UpgradeBlocked)
+	AccessConflict       = Code(wire.AccessConflict)
 	SessionExpired       = Code(wire.SessionExpired)
 	HistoryExpired       = Code(wire.HistoryExpired)
 	BadVersion           = Code(wire.BadVersion)

@@ -65,9 +65,16 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader, replace bool) (*
 }
 
 // RestoreWithAccess is like Restore, but also replaces the cluster's policies, accounts and quotas with the backup's.
-// Restore keeps those that the cluster has.
+// Restore keeps those that the cluster has, and fails with AccessConflict if that would drop any of another cluster's
+// backup.
 func (c *Client) RestoreWithAccess(ctx context.Context, backup io.Reader, replace bool) (*wire.Restored, error) {
 	return c.restore(ctx, backup, replace, url.Values{"with_access": {"true"}})
+}
+
+// RestoreKeepingAccess is like Restore, but keeps the cluster's policies, accounts and quotas even if that drops some of
+// another cluster's backup. Warning: the znodes that those protected may then be open to others.
+func (c *Client) RestoreKeepingAccess(ctx context.Context, backup io.Reader, replace bool) (*wire.Restored, error) {
+	return c.restore(ctx, backup, replace, url.Values{"keep_access": {"true"}})
 }
 
 func (c *Client) restore(ctx context.Context, backup io.Reader, replace bool, query url.Values) (*wire.Restored, error) {

@@ -210,7 +210,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} could not write a backup"
-          description: "Check the free space in HOLT_BACKUP_DIR and the member's log output."
+          description: "The member's log output has the cause. Check the free space in HOLT_BACKUP_DIR, or the bucket and its credentials."
 
       - alert: HoltAuditLinesDropped
         expr: increase(holt_audit_lines_dropped_total[1h]) > 0

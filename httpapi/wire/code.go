@@ -25,6 +25,7 @@ const (
 	ReconfigInProgress   Code = "reconfig_in_progress"
 	ReconfigUnsafe       Code = "reconfig_unsafe"
 	UpgradeBlocked       Code = "upgrade_blocked"
+	AccessConflict       Code = "access_conflict"
 	SessionExpired       Code = "session_expired"
 	HistoryExpired       Code = "history_expired"
 	BadVersion           Code = "bad_version"

@@ -119,6 +119,8 @@ type Cluster struct {
 	StateSize
 	// ClusterVersion is the version of the rules and formats in use. It is 0 until the member has caught up.
 	ClusterVersion int `json:"cluster_version,omitempty"`
+	// Lineage identifies the cluster in its backups. It is empty before cluster version 9.
+	Lineage string `json:"lineage,omitempty"`
 }
 
 // NewMember is the body of POST /v1/cluster/members. A nil Voter means true.
@@ -143,7 +145,8 @@ type ClusterReport struct {
 	Zxid      uint64         `json:"zxid"`
 	Members   []MemberReport `json:"members"`
 	StateSize
-	ClusterVersion int `json:"cluster_version,omitempty"`
+	ClusterVersion int    `json:"cluster_version,omitempty"`
+	Lineage        string `json:"lineage,omitempty"`
 }
 
 // MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.

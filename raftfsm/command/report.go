@@ -22,6 +22,7 @@ type Report struct {
 	Health       *HealthReport `json:",omitempty"` // nil from a version that does not judge its health
 
 	HoldsUpgrade         bool `json:",omitempty"` // the member keeps an existing cluster at its version
+	UploadsBackup        bool `json:",omitempty"` // the member is uploading a scheduled backup, or is about to
 	CreatedSinceVersion9 bool `json:",omitempty"` // a program of cluster version 9 or later created the data directory
 }
 

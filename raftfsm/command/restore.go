@@ -27,6 +27,8 @@ type RestoreStep struct {
 	Replace bool
 	// WithAccess makes RestoreEnd use znode.Machine.RestoreWithAccess. It requires znode.SeventhRules.
 	WithAccess bool
+	// GuardAccess makes RestoreEnd fail if it would drop access rules of the backup. It requires znode.EighthRules.
+	GuardAccess bool
 	// Data holds the next bytes of the encoded and compressed state, for RestorePiece.
 	Data string
 }
@@ -50,6 +52,8 @@ var (
 	ErrRestoring = fmt.Errorf("%w: another restore is in progress", ErrThrottled)
 	// ErrNotEmpty means that the tree has znodes and the restore did not ask to replace them.
 	ErrNotEmpty = errors.New("the tree is not empty")
+	// ErrDropsAccess means that the restore would have dropped policies, accounts or quotas of the backup.
+	ErrDropsAccess = errors.New("the restore would drop policies, accounts or quotas of the backup")
 	// ErrUnreadable means that the members could not decode the state, or that it is not restorable.
 	ErrUnreadable = errors.New("the members cannot read that state")
 	// ErrOldMember means that a member runs a version of holt that does not support restores.
@@ -60,6 +64,7 @@ var (
 const (
 	restoreReplace = 1 << iota
 	restoreWithAccess
+	restoreGuardAccess
 )
 
 func (s *RestoreStep) validate() error {
@@ -69,7 +74,7 @@ func (s *RestoreStep) validate() error {
 		return fmt.Errorf("unknown restore step %d", s.Kind)
 	case piece != (len(s.Data) > 0) || len(s.Data) > MaxPieceBytes:
 		return fmt.Errorf("invalid data length %d for restore step %d", len(s.Data), s.Kind)
-	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess) && s.Kind != RestoreEnd:
+	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess || s.GuardAccess) && s.Kind != RestoreEnd:
 		return fmt.Errorf("restore step %d has fields that it does not support", s.Kind)
 	}
 	return nil
@@ -82,6 +87,9 @@ func (s *RestoreStep) append(b []byte) []byte {
 	}
 	if s.WithAccess {
 		flags |= restoreWithAccess
+	}
+	if s.GuardAccess {
+		flags |= restoreGuardAccess
 	}
 	b = append(b, byte(s.Kind), flags)
 	b = append(b, s.ID[:]...)
@@ -97,10 +105,11 @@ func (s *RestoreStep) size() int {
 func (r *reader) restore() *RestoreStep {
 	s := &RestoreStep{Kind: RestoreKind(r.byte())}
 	flags := r.byte()
-	if flags > restoreReplace|restoreWithAccess {
+	if flags > restoreReplace|restoreWithAccess|restoreGuardAccess {
 		r.bad = true
 	}
 	s.Replace, s.WithAccess = flags&restoreReplace != 0, flags&restoreWithAccess != 0
+	s.GuardAccess = flags&restoreGuardAccess != 0
 	copy(s.ID[:], r.take(len(s.ID)))
 	s.Number = r.num()
 	s.Data = r.str()

@@ -74,26 +74,18 @@ type decoder struct {
 }
 
 func (d *decoder) state() (*State, error) {
-	if err := d.head(); err != nil {
+	h, err := d.header()
+	if err != nil {
 		return nil, err
 	}
-	if err := d.section(sectionMeta); err != nil {
-		return nil, err
-	}
-	zxid, time, count := d.num(), d.num(), d.num()
-	if d.bad != nil {
-		return nil, d.bad
-	}
+	zxid, time, count := h.Zxid, h.Time, h.znodes
 	if err := d.section(sectionZnodes); err != nil {
 		return nil, err
-	}
-	if zxid > math.MaxInt64 || time > math.MaxInt64 || count == 0 {
-		return nil, corrupt("the zxid, time or znode count is out of range")
 	}
 	// checkPosition verifies the child count of every parent that has children in the input. Checking the sum as well
 	// ensures that no other znode claims to have children.
 	for range count {
-		if err := d.node(Zxid(zxid)); err != nil {
+		if err := d.node(zxid); err != nil {
 			return nil, err
 		}
 		if d.tree.size > d.maxSize {
@@ -106,13 +98,13 @@ func (d *decoder) state() (*State, error) {
 	if err := d.endChildren(); err != nil {
 		return nil, err
 	}
-	s := &State{Zxid: Zxid(zxid), Time: int64(time), Tree: d.tree, Sessions: d.sessions, History: History{floor: Zxid(zxid)}}
-	s.History.tail = chunk{base: Zxid(zxid), last: Zxid(zxid)}
+	s := &State{Zxid: zxid, Time: time, Lineage: h.Lineage, Tree: d.tree, Sessions: d.sessions, History: History{floor: zxid}}
+	s.History.tail = chunk{base: zxid, last: zxid}
 	if d.version > 1 {
-		if err := d.sessionTable(Zxid(zxid), int64(time)); err != nil {
+		if err := d.sessionTable(zxid, time); err != nil {
 			return nil, err
 		}
-		h, err := d.history(Zxid(zxid))
+		h, err := d.history(zxid)
 		if err != nil {
 			return nil, err
 		}

@@ -12,7 +12,7 @@ import (
 
 // An encoded state consists of the magic, the format version and these sections, each preceded by a tag byte:
 //
-//	meta       zxid, time and number of znodes
+//	meta       zxid, time, number of znodes and, since version 9, the lineage
 //	znodes     in tree order
 //	sessions   live sessions, ended sessions and watches (since version 2)
 //	history    its chunks (since version 2)
@@ -79,6 +79,9 @@ func (s *State) Encode(w io.Writer) error {
 	e.num(uint64(s.Zxid))
 	e.num(uint64(s.Time))
 	e.num(uint64(s.Tree.Len()))
+	if s.formatVersion() >= formatDigest {
+		e.num(uint64(s.Lineage))
+	}
 	e.byte(sectionZnodes)
 	for n := range s.Tree.scan() {
 		if e.node(n); e.err != nil {

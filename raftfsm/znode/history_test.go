@@ -147,14 +147,14 @@ func consistent(t testing.TB, h *History) {
 func TestHistoryForgetsRecords(t *testing.T) {
 	var h History
 	for z := range Zxid(MaxHistoryRecords) {
-		h.add(small(2*z + 2), &defaultRetention)
+		h.add(small(2*z+2), &defaultRetention)
 	}
 	consistent(t, &h)
 	if h.Floor() != 0 || h.Len() != MaxHistoryRecords {
 		t.Errorf("it forgets before it has to: %d records, floor %d", h.Len(), h.Floor())
 	}
 	old := h
-	h.add(small(2*MaxHistoryRecords + 2), &defaultRetention)
+	h.add(small(2*MaxHistoryRecords+2), &defaultRetention)
 	consistent(t, &h)
 	if want := Zxid(2 * chunkRecords); h.Floor() != want || h.Len() != MaxHistoryRecords+1-chunkRecords {
 		t.Errorf("one too many leaves %d records, floor %d, want %d", h.Len(), h.Floor(), want)
@@ -164,7 +164,7 @@ func TestHistoryForgetsRecords(t *testing.T) {
 		t.Error("an older history forgot too")
 	}
 	for z := range Zxid(3 * chunkRecords) {
-		h.add(small(3*MaxHistoryRecords + z), &defaultRetention)
+		h.add(small(3*MaxHistoryRecords+z), &defaultRetention)
 	}
 	consistent(t, &h)
 }
@@ -185,7 +185,7 @@ func TestHistoryForgetsBytes(t *testing.T) {
 func TestGiantRecords(t *testing.T) {
 	var h History
 	for z := range Zxid(5000) {
-		h.add(small(z + 1), &defaultRetention)
+		h.add(small(z+1), &defaultRetention)
 	}
 	h.add(wide(6000, MaxHistoryBytes/4*3), &defaultRetention)
 	consistent(t, &h)

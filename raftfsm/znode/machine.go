@@ -17,6 +17,7 @@ type Machine struct {
 	now       int64 // time of the next transaction; never less than time
 	term      uint64
 	rules     Rules
+	lineage   Lineage
 	settings  Settings
 	overage   int64 // by how much the state exceeded QuotaBytes when that was set; it shrinks with the state
 	quotas    Quotas
@@ -73,6 +74,8 @@ type State struct {
 	// Rules are the rules for the next transaction. They change at the same log position on every member, without using
 	// a zxid.
 	Rules Rules
+	// Lineage identifies the cluster in its backups. It is set together with EighthRules.
+	Lineage Lineage
 	// Settings change in the same way as the rules.
 	Settings Settings
 	// Quotas holds the quotas of subtrees and their usage.
@@ -115,7 +118,7 @@ func FromState(s *State) *Machine {
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
 		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
-		policies: s.Policies, accounts: s.Accounts, retention: defaultRetention,
+		policies: s.Policies, accounts: s.Accounts, lineage: s.Lineage, retention: defaultRetention,
 	}
 	m.index = m.outcomes.index()
 	m.adoptVersions(s)
@@ -139,7 +142,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
-		Policies: m.policies, Accounts: m.accounts,
+		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage,
 	}
 }
 

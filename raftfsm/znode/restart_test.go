@@ -73,7 +73,10 @@ func (r *restartRun) step() {
 	case n < 5:
 		r.changeSettings()
 	case n < 6:
-		r.both(func(m *Machine) { m.SetRules(NewestRules) })
+		r.both(func(m *Machine) {
+			m.SetRules(NewestRules)
+			m.SetLineage(Lineage(r.now))
+		})
 	case n < 9:
 		r.backup = encode(r, r.machine.State())
 	case n < 10 && r.backup != nil:

@@ -26,8 +26,8 @@ func (s *State) Restorable() error {
 // Restore replaces the machine's tree with the tree of the backup s in one transaction, and returns the sessions that
 // this ended. s must be Restorable.
 //
-// The new zxid is one more than the greater of the machine's and the backup's, and the new time is the later of the
-// two. All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
+// The new zxid exceeds the machine's and the backup's, and under EighthRules also the backup's ZxidBound. The new time is
+// the later of the two. All sessions end, together with their ephemeral znodes and watches. The backup's sessions leave no trace, and
 // the machine's sessions are recorded as killed. The history, the previous versions and the stored outcomes are
 // discarded. The machine keeps each of the accessParts that it has, and takes the others from the backup.
 //
@@ -35,6 +35,9 @@ func (s *State) Restorable() error {
 // This ensures that an ETag issued after the backup was taken cannot match the restored znode.
 func (m *Machine) Restore(s *State) (ended []*Session) {
 	z, now := max(m.zxid, s.Zxid)+1, max(m.now, s.Time)
+	if m.rules >= EighthRules {
+		z = max(z, s.ZxidBound(now)+1)
+	}
 	tree := s.Tree.withoutTrails()
 	tree.dropEphemerals(s.Sessions, z, now)
 	if m.zxid > s.Zxid {

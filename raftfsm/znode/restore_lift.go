@@ -1,5 +1,18 @@
 package znode
 
+// ClockZxid returns the zxid that stands for a time, which is the number of microseconds since the Unix epoch. No cluster
+// commits a million transactions per second, so a cluster whose zxid is below the ClockZxid of one moment stays below that
+// of every later moment. A zxid above it therefore exceeds all that a lost cluster can have issued, whichever backups that
+// cluster or its successors were restored from. The result is at most MaxLiftedZxid, which it reaches in the year 2112.
+func ClockZxid(ms int64) Zxid { return Zxid(min(max(ms, 0), int64(MaxLiftedZxid)/1000)) * 1000 }
+
+// ZxidBound returns a zxid that the cluster that had the state s cannot have exceeded by the time now. If an import has
+// put s ahead of ClockZxid, the bound keeps that lead.
+func (s *State) ZxidBound(now int64) Zxid {
+	lead := s.Zxid - min(s.Zxid, ClockZxid(s.Time))
+	return ClockZxid(max(now, s.Time)) + lead
+}
+
 // Lift returns a copy of s advanced to zxid z, with an empty history. Streams that resume from an earlier position are
 // reset, and no later transaction gets a zxid at or below z. z must not be less than s.Zxid.
 func (s *State) Lift(z Zxid) *State {

@@ -76,7 +76,7 @@ func (v View) past(path znode.Path, at znode.At, scope znode.Scope) (View, error
 	return v, err
 }
 
-const historyIsOff = "this cluster keeps no history: HOLT_HISTORY_BYTES is 0, or not every member has been upgraded to a version that supports it"
+const historyIsOff = "this cluster keeps no history: HOLT_HISTORY_BYTES is 0, or the cluster version is below 8"
 
 func describeAt(at znode.At) string {
 	if at.ByTime {

@@ -50,7 +50,7 @@ func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*
 		scope.Depth = AnyDepth
 	}
 	if p.past, err = now.past(r.Path, r.To, scope); err != nil {
-		return nil, err
+		return nil, s.adviseOnExpiredRevert(err, now, r)
 	}
 	current, old, parent := now.state.Tree.Get(r.Path), p.past.state.Tree.Get(r.Path), now.state.Tree.Get(r.Path.Parent())
 	switch {

@@ -35,6 +35,9 @@ type Config struct {
 	Monitor Monitor
 	// Audit is the audit log, or nil if there is none.
 	Audit *audit.Log
+	// NewestBackup, which may be nil, returns the newest scheduled backup that is not later than at, or else the newest
+	// of all. The name is "" if there is none.
+	NewestBackup func(at znode.At) (name string, taken znode.Moment)
 
 	Login  login.Config
 	Limits limits.Config
@@ -71,6 +74,8 @@ type Service struct {
 	logins   *login.Authenticator
 	limits   *limits.Table
 
+	newestBackup func(znode.At) (string, znode.Moment) // may be nil
+
 	leases         leaseTracker
 	keepaliveTimer sharedTimer
 	writeTimer     sharedTimer
@@ -96,7 +101,7 @@ func New(cfg Config) (*Service, error) {
 	}
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
-		monitor: cmp.Or[Monitor](cfg.Monitor, alwaysHealthy{}), settings: settings, logins: logins, limits: table,
+		monitor: cmp.Or[Monitor](cfg.Monitor, alwaysHealthy{}), settings: settings, logins: logins, limits: table, newestBackup: cfg.NewestBackup,
 	}, nil
 }
 

@@ -47,6 +47,12 @@ func (b *Binary) run(t testing.TB, log *Log, dir string, env []string, attr *sys
 	return b.launch(t, log, attr, cmd)
 }
 
+// StartProgram starts another program with only PATH, HOME and env in its environment, and kills it when the test ends.
+func (b *Binary) StartProgram(t testing.TB, env Env, name string, args ...string) *Process {
+	t.Helper()
+	return b.run(t, NewLog(t, filepath.Base(name)), t.TempDir(), env.list(), nil, name, args...)
+}
+
 // launch starts cmd, which is killed when the test ends.
 func (b *Binary) launch(t testing.TB, log *Log, attr *syscall.SysProcAttr, cmd *exec.Cmd) *Process {
 	t.Helper()

@@ -66,7 +66,7 @@ type Config struct {
 	WriteWait           time.Duration `envconfig:"HOLT_WRITE_WAIT" help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
 	QuotaBytes   setting.Size `envconfig:"HOLT_QUOTA_BYTES" help:"Maximum size of the state, such as 512MiB. Writes that would exceed it are rejected. The smallest value of any member applies. [up to a quarter of the memory]" placeholder:"SIZE"`
-	HistoryBytes setting.Size `envconfig:"HOLT_HISTORY_BYTES" help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [32MiB, or an eighth of the quota if that is less]" placeholder:"SIZE"`
+	HistoryBytes setting.Size `envconfig:"HOLT_HISTORY_BYTES" help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [an eighth of the quota, up to 256MiB]" placeholder:"SIZE"`
 
 	Heartbeat     time.Duration `envconfig:"HOLT_HEARTBEAT" help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
 	SnapshotBytes int64         `envconfig:"HOLT_SNAPSHOT_BYTES" reads:"size" help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
@@ -74,9 +74,11 @@ type Config struct {
 	DigestEvery   time.Duration `envconfig:"HOLT_DIGEST_EVERY" help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
 	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with holt cluster upgrade. [auto]" placeholder:"MODE"`
 
-	BackupDir   string        `envconfig:"HOLT_BACKUP_DIR" reads:"path" help:"Directory for this member's scheduled backups. Each member needs its own." placeholder:"DIR" completes:"file"`
+	BackupDir   string        `envconfig:"HOLT_BACKUP_DIR" reads:"path" help:"Directory for this member's scheduled backups, or s3://BUCKET/PREFIX. Each member needs its own directory, but all may share a prefix." placeholder:"DIR" completes:"file"`
 	BackupEvery time.Duration `envconfig:"HOLT_BACKUP_EVERY" help:"Interval between scheduled backups. 0 disables them. Requires HOLT_BACKUP_DIR. A backup is skipped if nothing has changed. [0]" placeholder:"DURATION"`
-	BackupKeep  int           `envconfig:"HOLT_BACKUP_KEEP" help:"Number of scheduled backups to keep. [24]" placeholder:"N"`
+	BackupKeep  int           `envconfig:"HOLT_BACKUP_KEEP" help:"Number of this cluster's scheduled backups to keep. [24]" placeholder:"N"`
+
+	BackupRecipients []string `envconfig:"HOLT_BACKUP_RECIPIENTS" help:"Public age keys to which scheduled backups are encrypted. [none]" placeholder:"KEY"`
 
 	UIBanner   string `envconfig:"HOLT_UI_BANNER" reads:"line" name:"ui-banner" help:"Banner at the top of the web UI, as text or colour:text. The colours are red (the default), orange, green, blue, purple and grey." placeholder:"TEXT"`
 	UIReadOnly bool   `envconfig:"HOLT_UI_READ_ONLY" name:"ui-read-only" help:"Make the web UI read-only. The API still accepts writes."`

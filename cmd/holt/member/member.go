@@ -19,6 +19,7 @@ import (
 	"sync"
 	"syscall"
 
+	"holt/cmd/holt/backup"
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
 	zookeeper "holt/cmd/holt/zookeeper/server"
@@ -53,7 +54,7 @@ type member struct {
 	users        *users.List // if nil, any user name and password are accepted
 	metrics      *metrics
 	certificates certificates
-	backups      *backups
+	backups      *backup.Scheduler // nil if backups are disabled
 	folder       *raftfsm.Folder
 	auditFile    io.WriteCloser // nil if there is no audit log; owned by audit once that exists
 	audit        *audit.Log     // nil if there is no audit log
@@ -145,7 +146,9 @@ func (m *member) serve() error {
 	m.wg.Go(func() { m.warnOfQuotas(m.ctx) })
 	m.wg.Go(func() { m.notifier.run(m.ctx, m.status, m.alive) })
 	m.wg.Go(func() { m.registration.run(m.ctx) })
-	m.wg.Go(func() { m.backups.run(m.ctx) })
+	if m.backups != nil {
+		m.wg.Go(func() { m.backups.Run(m.ctx) })
+	}
 	m.log.Info("serving", "name", m.folder.Name, "http", m.listener.Addr().String(), "raft", m.cfg.RaftAddr, "data", m.cfg.DataDir,
 		"version", m.process.Version, "ui", m.uiURL())
 	m.warnIfUnauthenticated()

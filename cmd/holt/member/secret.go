@@ -1,12 +1,10 @@
 package member
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
-	"unicode/utf16"
 
 	"holt/cmd/holt/setting"
 )
@@ -64,28 +62,9 @@ func (c Config) checkSecret() error {
 // versions kept a byte order mark, UTF-16 encoding and, in a variable, surrounding white space. former is nil if the
 // two forms are equal. Quotes and ~ are part of a secret.
 func secretForms(text string) (secret, former []byte) {
-	normalized := strings.TrimSpace(strings.TrimPrefix(fromUTF16(text), setting.ByteOrderMark))
+	normalized := strings.TrimSpace(strings.TrimPrefix(setting.FromUTF16(text), setting.ByteOrderMark))
 	if normalized == text || len(normalized) < minSecret {
 		return []byte(text), nil // trimming must not make a secret short enough to guess
 	}
 	return []byte(normalized), []byte(text)
-}
-
-// fromUTF16 converts text to UTF-8 if it starts with a UTF-16 byte order mark, as files written by Windows shells do.
-// Other text is returned unchanged.
-func fromUTF16(text string) string {
-	b := []byte(text)
-	big := bytes.HasPrefix(b, []byte{0xfe, 0xff})
-	if !big && !bytes.HasPrefix(b, []byte{0xff, 0xfe}) {
-		return text
-	}
-	var units []uint16
-	for i := 2; i+1 < len(b); i += 2 {
-		if big {
-			units = append(units, uint16(b[i])<<8|uint16(b[i+1]))
-		} else {
-			units = append(units, uint16(b[i+1])<<8|uint16(b[i]))
-		}
-	}
-	return string(utf16.Decode(units))
 }

@@ -25,8 +25,9 @@ func (m *member) newService() (*service.Service, error) {
 	}
 	return service.New(service.Config{
 		Proposer: m.node, Reader: m.node, Sessions: m.leases, Monitor: m.node, Hub: m.hub, Logger: m.log, Audit: m.audit,
-		Login:  logins,
-		Limits: m.cfg.admissionLimits(m.limits().files, usableMemory()),
+		NewestBackup: m.newestBackup,
+		Login:        logins,
+		Limits:       m.cfg.admissionLimits(m.limits().files, usableMemory()),
 		Settings: service.Settings{
 			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
 			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
@@ -53,8 +54,8 @@ func (m *member) openServer() error {
 	}
 	api, err := httpapi.New(httpapi.Config{
 		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
-		RestoreWithAccess: m.node.RestoreWithAccess,
-		AllowedHosts:      m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
+		RestoreWithAccess: m.node.RestoreWithAccess, RestoreGuardingAccess: m.node.RestoreGuardingAccess,
+		AllowedHosts: m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
 		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,
 		RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,
 		Core: httpapi.CoreLimits{

@@ -1,0 +1,135 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// openTestBucket returns a store whose requests go to handler. The tests in tests/backups use a real server.
+func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
+	server := httptest.NewServer(handler)
+	t.Cleanup(server.Close)
+	for name, value := range map[string]string{
+		"AWS_ENDPOINT_URL_S3": server.URL, "AWS_REGION": "test", "AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret",
+		"AWS_EC2_METADATA_DISABLED": "true", "AWS_CONFIG_FILE": os.DevNull, "AWS_SHARED_CREDENTIALS_FILE": os.DevNull, "AWS_PROFILE": "",
+		"AWS_WEB_IDENTITY_TOKEN_FILE": "", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "", "AWS_CONTAINER_CREDENTIALS_FULL_URI": "",
+	} {
+		t.Setenv(name, value)
+	}
+	store, err := OpenStore("s3://bucket/prefix/")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return store
+}
+
+func TestErrorsOfABucketSayWhatToCheck(t *testing.T) {
+	for code, want := range map[string]string{
+		"NoSuchBucket": "the bucket bucket does not exist", "SignatureDoesNotMatch": "rejected the credentials",
+		"InvalidAccessKeyId": "rejected the credentials", "AccessDenied": "denied access", "NoSuchKey": "s3://bucket/prefix/name: file does not exist",
+	} {
+		store := openTestBucket(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusForbidden)
+			fmt.Fprintf(w, "<Error><Code>%s</Code></Error>", code)
+		})
+		_, err := store.Get(t.Context(), "name")
+		if err == nil || !strings.Contains(err.Error(), want) || errors.Is(err, fs.ErrNotExist) != (code == "NoSuchKey") {
+			t.Errorf("%s: Get() = %v, want an error that contains %q", code, err, want)
+		}
+	}
+}
+
+func TestCredentialsAndTheEndpointComeFromTheProfile(t *testing.T) {
+	var authorization atomic.Value
+	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
+		authorization.Store(r.Header.Get("Authorization"))
+		w.WriteHeader(http.StatusNoContent)
+	})
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	if err := store.Delete(t.Context(), "name"); err == nil || !strings.Contains(err.Error(), "found no S3 credentials") {
+		t.Errorf("without credentials, Delete() = %v", err)
+	}
+	for name, text := range map[string]string{
+		"AWS_CONFIG_FILE":             "[profile backup]\r\nregion = north\r\nendpoint_url = " + os.Getenv("AWS_ENDPOINT_URL_S3") + "\r\n",
+		"AWS_SHARED_CREDENTIALS_FILE": "[backup]\naws_access_key_id = from-file\naws_secret_access_key = secret\n",
+	} {
+		file := filepath.Join(t.TempDir(), "file")
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		t.Setenv(name, file)
+	}
+	for name, value := range map[string]string{"AWS_PROFILE": "backup", "AWS_ENDPOINT_URL_S3": "", "AWS_ENDPOINT_URL": "", "AWS_REGION": "", "AWS_DEFAULT_REGION": ""} {
+		t.Setenv(name, value)
+	}
+	store, err := OpenStore("s3://bucket")
+	if err != nil || !isLoopback(store.(*bucket).client.EndpointURL().Hostname()) {
+		t.Fatalf("the endpoint of the profile is not used: %v", err)
+	}
+	err = store.Delete(t.Context(), "name")
+	if got, _ := authorization.Load().(string); err != nil || !strings.Contains(got, "=from-file/") || !strings.Contains(got, "/north/") {
+		t.Errorf("Delete() = %v, with the authorization %q", err, got)
+	}
+}
+
+func TestAnInterruptedDownloadContinues(t *testing.T) {
+	content := bytes.Repeat([]byte("0123456789"), 10_000)
+	var requests atomic.Int64
+	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"1"`)
+		if requests.Add(1) == 1 {
+			w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+			w.Header().Set("Content-Length", fmt.Sprint(len(content)))
+			w.Write(content[:12_345])
+			return
+		}
+		http.ServeContent(w, r, "", time.Now(), bytes.NewReader(content))
+	})
+	r, err := store.Get(t.Context(), "name")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); err != nil || !bytes.Equal(got, content) || requests.Load() != 2 {
+		t.Errorf("read %d of %d bytes in %d requests: %v", len(got), len(content), requests.Load(), err)
+	}
+}
+
+func TestAnUploadRetriesAPartAndCompletesOnlyAWholeBackup(t *testing.T) {
+	for _, writeErr := range []error{nil, io.ErrUnexpectedEOF} {
+		var parts, completions atomic.Int64
+		store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
+			_, _ = io.Copy(io.Discard, r.Body)
+			switch {
+			case r.URL.Query().Has("uploads"):
+				fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+			case r.Method == http.MethodPut && parts.Add(1) == 1:
+				w.WriteHeader(http.StatusServiceUnavailable)
+			case r.Method == http.MethodPost:
+				completions.Add(1)
+				fmt.Fprint(w, "<CompleteMultipartUploadResult><Bucket>bucket</Bucket></CompleteMultipartUploadResult>")
+			case r.Method == http.MethodDelete:
+				w.WriteHeader(http.StatusNoContent)
+			}
+		})
+		err := store.Put(t.Context(), "name", func(w io.Writer) error {
+			fmt.Fprint(w, "holtstate")
+			return writeErr
+		})
+		if !errors.Is(err, writeErr) || (completions.Load() == 1) != (writeErr == nil) {
+			t.Errorf("if the writer returns %v, Put() = %v after %d completions", writeErr, err, completions.Load())
+		}
+	}
+}

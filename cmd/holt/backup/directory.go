@@ -1,0 +1,71 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"holt/cmd/holt/atomicfile"
+)
+
+// Directory is a Store in the local file system.
+type Directory string
+
+// Put implements Store. The file and its name are durable when it returns.
+func (d Directory) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	err := atomicfile.Write(d.Path(name), func(w io.Writer) error { return write(contextWriter{ctx, w}) })
+	if err != nil {
+		return err
+	}
+	dir, err := os.Open(string(d))
+	if err == nil {
+		err = errors.Join(dir.Sync(), dir.Close())
+	}
+	if err != nil {
+		return errors.Join(err, d.Delete(ctx, name))
+	}
+	return nil
+}
+
+// Get implements Store.
+func (d Directory) Get(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(d.Path(name))
+}
+
+// List implements Store.
+func (d Directory) List(context.Context) (files []File, err error) {
+	entries, err := os.ReadDir(string(d))
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		if info, err := e.Info(); err == nil && info.Mode().IsRegular() { // The file may have been deleted meanwhile.
+			files = append(files, File{e.Name(), info.Size()})
+		}
+	}
+	return files, nil
+}
+
+// Delete implements Store.
+func (d Directory) Delete(_ context.Context, name string) error {
+	if err := os.Remove(d.Path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// Path implements Store.
+func (d Directory) Path(name string) string { return filepath.Join(string(d), name) }
+
+// parseTemporaryName parses the name under which Directory.Put writes a scheduled backup before it is complete.
+func parseTemporaryName(name string) (info Info, ok bool) {
+	suffix := strings.LastIndexByte(name, '.')
+	if suffix < 1 || name[0] != '.' {
+		return Info{}, false
+	}
+	return parseName(name[1:suffix])
+}

@@ -1,0 +1,97 @@
+package backup
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"filippo.io/age"
+)
+
+func newKey(t *testing.T) *age.X25519Identity {
+	key, err := age.GenerateX25519Identity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return key
+}
+
+func TestOnlyAnIntactBackupWithTheRightKeyDecrypts(t *testing.T) {
+	key, spare := newKey(t), newKey(t)
+	recipients, err := ParseRecipients([]string{key.Recipient().String(), " " + spare.Recipient().String() + "\r"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	plain := bytes.Repeat([]byte("holtstate"), 20_000)
+	var encrypted, interrupted bytes.Buffer
+	write := func(w io.Writer) error { _, err := w.Write(plain); return err }
+	if err := recipients.Encrypt(&encrypted, write); err != nil {
+		t.Fatal(err)
+	}
+	_ = recipients.Encrypt(&interrupted, func(w io.Writer) error { return errors.Join(write(w), io.ErrClosedPipe) })
+	damaged := bytes.Clone(encrypted.Bytes())
+	damaged[len(damaged)/2] ^= 1
+	for name, tt := range map[string]struct {
+		backup  []byte
+		keys    Identities
+		wantErr string
+	}{
+		"either key":    {encrypted.Bytes(), Identities{newKey(t), spare}, ""},
+		"not encrypted": {plain, Identities{key}, ""},
+		"no key":        {encrypted.Bytes(), nil, "is encrypted"},
+		"another key":   {encrypted.Bytes(), Identities{newKey(t)}, "other keys"},
+		"damaged":       {damaged, Identities{key}, "truncated, damaged"},
+		"truncated":     {encrypted.Bytes()[:encrypted.Len()-1], Identities{key}, "truncated, damaged"},
+		"only a header": {encrypted.Bytes()[:50], Identities{key}, "truncated, damaged"},
+		"interrupted":   {interrupted.Bytes(), Identities{key}, "truncated, damaged"},
+	} {
+		var got []byte
+		r, err := tt.keys.Decrypt(bytes.NewReader(tt.backup))
+		if err == nil {
+			got, err = io.ReadAll(r)
+		}
+		if tt.wantErr == "" && (err != nil || !bytes.Equal(got, plain)) {
+			t.Errorf("%s: %d bytes, %v", name, len(got), err)
+		}
+		if tt.wantErr != "" && (err == nil || !strings.Contains(err.Error(), tt.wantErr)) {
+			t.Errorf("%s: the error is %v, want one that contains %q", name, err, tt.wantErr)
+		}
+	}
+}
+
+func TestErrorsAboutKeysDoNotRepeatThem(t *testing.T) {
+	secret := newKey(t).String()
+	file := filepath.Join(t.TempDir(), "key.txt")
+	if err := os.WriteFile(file, []byte("# a comment\n"+secret[:len(secret)-1]), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, asRecipient := ParseRecipients([]string{secret})
+	_, mistyped := ReadIdentities([]string{file})
+	for want, err := range map[string]error{"is a secret key": asRecipient, "line 2": mistyped} {
+		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), secret[20:40]) {
+			t.Errorf("the error is %v, want one that contains %q", err, want)
+		}
+	}
+}
+
+func TestIdentityFilesAreReadAsEditorsSaveThem(t *testing.T) {
+	text := "# created: today\n" + newKey(t).String() + "\n"
+	wide := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(text)) {
+		wide = append(wide, byte(unit), byte(unit>>8))
+	}
+	for _, saved := range []string{text, "\uFEFF" + text, strings.ReplaceAll(text, "\n", " \r\n"), strings.ReplaceAll(text, "\n", "\r"), string(wide)} {
+		file := filepath.Join(t.TempDir(), "key.txt")
+		if err := os.WriteFile(file, []byte(saved), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if keys, err := ReadIdentities([]string{file}); err != nil || len(keys) != 1 {
+			t.Errorf("%.30q gives %d keys, %v", saved, len(keys), err)
+		}
+	}
+}

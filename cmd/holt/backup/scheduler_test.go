@@ -1,0 +1,327 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/znode"
+)
+
+// testCluster is a state machine whose members take backups in virtual time.
+type testCluster struct {
+	t       *testing.T
+	dir     Directory
+	uploads atomic.Int64
+
+	mu      sync.Mutex // guards the fields below, and those of the members
+	machine *znode.Machine
+	members []*testMember
+}
+
+// testMember implements Member and wraps its store in faults.
+type testMember struct {
+	Store
+	cluster   *testCluster
+	scheduler *Scheduler
+	stop      func()
+
+	stale       *znode.State // the state of a member that is cut off, or nil
+	putDelay    time.Duration
+	unreachable bool
+	corrupts    bool
+	clockOffset time.Duration
+	failures    int
+	lastSuccess time.Time
+}
+
+func newTestCluster(t *testing.T, dir string, lineage znode.Lineage) *testCluster {
+	c := &testCluster{t: t, dir: Directory(dir), machine: znode.NewMachine()}
+	c.machine.SetRules(znode.NewestRules)
+	c.machine.SetLineage(lineage)
+	return c
+}
+
+func (c *testCluster) locked(f func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f()
+}
+
+// start starts a member that keeps three hourly backups. setUp may be nil.
+func (c *testCluster) start(shared bool, setUp func(*testMember)) *testMember {
+	m := &testMember{Store: c.dir, cluster: c}
+	if setUp != nil {
+		setUp(m)
+	}
+	m.scheduler = NewScheduler(Config{
+		Member: m, Store: m, Shared: shared, Every: time.Hour, Keep: 3, Logger: slog.New(slog.DiscardHandler),
+		Failed:    func() { c.locked(func() { m.failures++ }) },
+		Succeeded: func(at time.Time) { c.locked(func() { m.lastSuccess = at }) },
+		Now:       func() time.Time { return time.Now().Add(m.clockOffset) },
+	})
+	c.locked(func() { c.members = append(c.members, m) })
+	ctx, cancel := context.WithCancel(c.t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { m.scheduler.Run(ctx) })
+	m.stop = func() {
+		cancel()
+		running.Wait()
+	}
+	c.t.Cleanup(m.stop)
+	return m
+}
+
+func (c *testCluster) write() {
+	c.locked(func() { c.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath("/a"), "x")}}) })
+}
+
+// writeHourly makes one write in each of the next hours.
+func (c *testCluster) writeHourly(hours int) {
+	for range hours {
+		c.write()
+		time.Sleep(time.Hour)
+	}
+}
+
+// wantBackups checks the zxids of the cluster's backups, and that each is intact.
+func (c *testCluster) wantBackups(zxids ...znode.Zxid) {
+	c.t.Helper()
+	synctest.Wait()
+	backups, err := listLineage(c.t.Context(), c.dir, c.machine.State().Lineage)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	var got []znode.Zxid
+	for _, b := range backups {
+		f, err := os.Open(c.dir.Path(b.Name))
+		if err != nil {
+			c.t.Fatal(err)
+		}
+		if s, err := znode.DecodeState(f); errors.Join(err, f.Close()) != nil || s.Zxid != b.Zxid || s.Lineage != b.Lineage {
+			c.t.Errorf("%s does not hold the state in its name: %v", b.Name, err)
+		}
+		got = append(got, b.Zxid)
+	}
+	if !slices.Equal(got, zxids) {
+		c.t.Errorf("there are backups of the zxids %v, want %v", got, zxids)
+	}
+}
+
+func (m *testMember) State() (s *znode.State, _ error) {
+	m.cluster.locked(func() {
+		if s = m.stale; s == nil {
+			s = m.cluster.machine.State()
+		}
+	})
+	return s, nil
+}
+
+func (m *testMember) Linearizable(context.Context) (*znode.State, error) {
+	if m.stale != nil {
+		return nil, errors.New("no quorum")
+	}
+	return m.State()
+}
+
+func (m *testMember) OthersUploading(context.Context) (uploading bool) {
+	time.Sleep(time.Millisecond)
+	m.cluster.locked(func() {
+		uploading = slices.ContainsFunc(m.cluster.members, func(o *testMember) bool { return o != m && o.scheduler.Uploading() })
+	})
+	return uploading
+}
+
+func (m *testMember) List(ctx context.Context) ([]File, error) {
+	if m.unreachable {
+		return nil, errors.New("unreachable")
+	}
+	return m.Store.List(ctx)
+}
+
+func (m *testMember) Put(ctx context.Context, name string, write func(io.Writer) error) error {
+	m.cluster.uploads.Add(1)
+	select {
+	case <-time.After(m.putDelay):
+	case <-ctx.Done():
+	}
+	return m.Store.Put(ctx, name, func(w io.Writer) error {
+		if m.corrupts {
+			fmt.Fprint(w, "x")
+		}
+		return write(w)
+	})
+}
+
+func TestBackupsAreWrittenWhileTheStateChanges(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		c.write()
+		m := c.start(false, nil)
+		time.Sleep(3*time.Hour + time.Minute)
+		c.wantBackups(1)
+		if age := time.Since(m.lastSuccess); age > time.Hour {
+			t.Errorf("the backup of an unchanged state counts as %v old", age)
+		}
+		c.writeHourly(4)
+		c.wantBackups(3, 4, 5)
+		for at, want := range map[znode.Zxid]znode.Zxid{4: 4, 100: 5, 1: 5} {
+			if got, ok := m.scheduler.Newest(znode.AtZxid(at)); !ok || got.Zxid != want {
+				t.Errorf("Newest(%d) = %+v, want zxid %d", at, got, want)
+			}
+		}
+	})
+}
+
+func TestARebuiltClusterKeepsItsOwnBackupsAndThoseOfTheLostOne(t *testing.T) {
+	for _, lineages := range [][2]znode.Lineage{{1, 2}, {0, 2}, {1, 0}} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			unrelated := Directory(dir).Path("holt-1.snapshot")
+			if err := os.WriteFile(unrelated, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+			lost := newTestCluster(t, dir, lineages[0])
+			for range 100 {
+				lost.write()
+			}
+			m := lost.start(false, nil)
+			time.Sleep(time.Minute)
+			lost.writeHourly(3)
+			m.stop()
+
+			rebuilt := newTestCluster(t, dir, lineages[1])
+			rebuilt.start(false, nil)
+			time.Sleep(time.Minute)
+			rebuilt.writeHourly(5)
+			lost.wantBackups(101, 102, 103)
+			rebuilt.wantBackups(3, 4, 5)
+			if _, err := os.Stat(unrelated); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+// A cluster at version 8 cannot tell its backups from those of another one.
+func TestAClusterWithoutALineageDeletesOnlyWhatItsProcessWrote(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 0)
+		for range 2 {
+			m := c.start(false, nil)
+			time.Sleep(time.Minute)
+			c.writeHourly(5)
+			m.stop()
+		}
+		c.wantBackups(3, 4, 5, 8, 9, 10)
+	})
+}
+
+func TestABackupSurvivesPruningAfterTheDataDirectoriesWereRolledBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		c.start(false, nil)
+		time.Sleep(time.Minute)
+		earlier := c.machine.State()
+		c.writeHourly(5)
+		c.locked(func() { c.machine = znode.FromState(earlier) })
+		c.writeHourly(1)
+		c.wantBackups(1, 4, 5)
+	})
+}
+
+func TestARestartNeitherRepeatsNorDelaysABackup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		incomplete := c.dir.Path("." + Info{Lineage: 1, Zxid: 9}.scheduledName() + ".123")
+		if err := os.WriteFile(incomplete, []byte("half"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for range 4 {
+			c.write()
+			m := c.start(false, nil)
+			time.Sleep(25 * time.Minute)
+			m.stop()
+		}
+		c.wantBackups(1, 3)
+		if _, err := os.Stat(incomplete); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("the incomplete backup remains: %v", err)
+		}
+		c.start(false, func(m *testMember) { m.clockOffset = -24 * time.Hour })
+		time.Sleep(time.Minute)
+		c.wantBackups(1, 3, 4)
+	})
+}
+
+func TestABackupThatIsNotStoredIntactFails(t *testing.T) {
+	for name, fault := range map[string]func(*testMember){
+		"unreachable": func(m *testMember) { m.unreachable = true },
+		"corrupted":   func(m *testMember) { m.corrupts = true },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newTestCluster(t, t.TempDir(), 1)
+			m := c.start(false, fault)
+			time.Sleep(2*retryInterval + time.Second)
+			c.wantBackups()
+			if m.failures != 3 || !m.lastSuccess.IsZero() {
+				t.Errorf("%s: %d failures and a success at %v, want 3 and none", name, m.failures, m.lastSuccess)
+			}
+		})
+	}
+}
+
+func TestShuttingDownDuringABackupIsNoFailure(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		m := c.start(false, func(m *testMember) { m.putDelay = time.Minute })
+		time.Sleep(time.Second)
+		m.stop()
+		if files, err := c.dir.List(t.Context()); err != nil || len(files) > 0 || m.failures > 0 {
+			t.Errorf("the directory has %v (%v) after %d failures", files, err, m.failures)
+		}
+	})
+}
+
+func TestMembersThatShareAStoreUploadEachPeriodOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		slow := func(m *testMember) { m.putDelay = 5 * time.Minute }
+		c.write()
+		stale := c.machine.State()
+		c.write()
+		c.start(true, func(m *testMember) { m.stale = stale })
+		c.start(true, func(m *testMember) { m.unreachable = true })
+		first, second := c.start(true, slow), c.start(true, slow)
+		time.Sleep(30 * time.Minute)
+		c.wantBackups(2)
+		c.writeHourly(2)
+		first.stop()
+		c.writeHourly(1)
+		c.wantBackups(3, 4, 5)
+		if got := c.uploads.Load(); got != 4 || time.Since(second.lastSuccess) > time.Hour {
+			t.Errorf("%d uploads, want 4; the last success was at %v", got, second.lastSuccess)
+		}
+	})
+}
+
+func TestAMemberWithoutAQuorumStillBacksUpItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		c.write()
+		last := c.machine.State()
+		c.start(true, func(m *testMember) { m.stale = last })
+		time.Sleep(20 * time.Minute)
+		c.wantBackups()
+		time.Sleep(20 * time.Minute)
+		c.wantBackups(1)
+	})
+}

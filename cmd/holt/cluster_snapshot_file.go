@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"holt/cmd/holt/backup"
+	"holt/raftfsm/znode"
+)
+
+// identityFlags is the flag of the subcommands that read backups.
+type identityFlags struct {
+	Identity []string `placeholder:"FILE" sep:"none" help:"A file with the age secret key that decrypts the backup. It may be repeated." completes:"file"`
+}
+
+// backupFile is the argument that names a backup.
+type backupFile struct {
+	identityFlags
+	File string `arg:"" help:"The backup: a file, s3://BUCKET/KEY, or - for standard input." completes:"file"`
+}
+
+// openInput opens a file, an s3:// URL or standard input.
+func openInput(ctx context.Context, con *console, name string) (io.ReadCloser, error) {
+	switch {
+	case name == stdio:
+		return io.NopCloser(con.in), nil
+	case !backup.IsRemote(name):
+		return os.Open(name)
+	}
+	store, object, err := backup.OpenObject(name)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	in, err := store.Get(ctx, object)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w; 'holt snapshot ls' lists the backups under a prefix", err)
+	}
+	return in, err
+}
+
+// decrypt returns the plain contents of the backup in, which has the given name.
+func (f *identityFlags) decrypt(in io.Reader, name string) (io.Reader, error) {
+	identities, err := backup.ReadIdentities(f.Identity)
+	if err != nil {
+		return nil, usagef("--identity: %v", err)
+	}
+	plain, err := identities.Decrypt(in)
+	if errors.Is(err, backup.ErrEncrypted) {
+		return nil, usagef("%s is encrypted; give the secret key with --identity FILE", name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return plain, nil
+}
+
+// decode decrypts, decodes and verifies the backup in, which has the given name.
+func (f *identityFlags) decode(in io.Reader, name string) (*znode.State, error) {
+	plain, err := f.decrypt(in, name)
+	if err != nil {
+		return nil, err
+	}
+	s, err := znode.DecodeState(plain)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return s, nil
+}
+
+// read decodes and verifies the whole backup. It also returns the size of the file in bytes.
+func (f *backupFile) read(ctx context.Context, con *console) (*znode.State, int64, error) {
+	in, err := openInput(ctx, con, f.File)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer in.Close()
+	counted := &countingReader{r: in}
+	s, err := f.decode(counted, f.File)
+	return s, counted.bytes, err
+}
+
+// countingReader counts the bytes that are read through it.
+type countingReader struct {
+	r     io.Reader
+	bytes int64
+}
+
+func (c *countingReader) Read(p []byte) (int, error) {
+	n, err := c.r.Read(p)
+	c.bytes += int64(n)
+	return n, err
+}
+
+// backupDestination checks that a backup may be written to name, and returns the function that writes it.
+func backupDestination(ctx context.Context, con *console, name string, recipients backup.Recipients, overwrite bool) (save func(write func(io.Writer) error) error, err error) {
+	exists := usagef("%s already exists; use --force to overwrite it", name)
+	if !backup.IsRemote(name) {
+		if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() && !overwrite && name != stdio {
+			return nil, exists
+		}
+		return func(write func(io.Writer) error) error {
+			return con.save("snapshot save", name, func(w io.Writer) error { return recipients.Encrypt(w, write) })
+		}, nil
+	}
+	store, object, err := backup.OpenObject(name)
+	if err != nil {
+		return nil, usageError{err}
+	}
+	switch existing, err := store.Get(ctx, object); {
+	case errors.Is(err, fs.ErrNotExist):
+	case err != nil:
+		return nil, err
+	default:
+		if existing.Close(); !overwrite {
+			return nil, exists
+		}
+	}
+	return func(write func(io.Writer) error) error {
+		shown := con.progress("snapshot save", false)
+		defer shown.end()
+		return backup.Save(ctx, store, object, recipients, func(w io.Writer) error { return write(io.MultiWriter(w, shown)) })
+	}, nil
+}

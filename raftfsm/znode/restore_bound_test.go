@@ -1,0 +1,77 @@
+package znode
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+
+	"holt/raftfsm/acl"
+)
+
+// Clusters are lost and rebuilt from any of the earlier backups, some of them more than once.
+func TestZxidsAfterARestoreExceedAllThatWereIssued(t *testing.T) {
+	rng := rand.New(rand.NewPCG(51, 2))
+	now, highest := int64(1_800_000_000_000), Zxid(0)
+	var backups []*State
+	for range 200 {
+		r := newRig(t)
+		r.SetRules(NewestRules)
+		now += 1 + rng.Int64N(5000)
+		if r.at(now); backups != nil {
+			r.Restore(pick(rng, backups...))
+			if r.Zxid() <= highest || r.Zxid() >= 1<<53 {
+				t.Fatalf("the restore continues at zxid %d, but %d was issued", r.Zxid(), highest)
+			}
+		}
+		for i := range rng.IntN(20) {
+			now += rng.Int64N(2)
+			if r.at(now).do(put("/a", "x")); i%7 == 0 {
+				backups = append(backups, r.State())
+			}
+		}
+		highest = r.Zxid()
+	}
+}
+
+func TestZxidBoundKeepsTheLeadOfAnImport(t *testing.T) {
+	imported := &State{Zxid: ClockZxid(5000) + 700, Time: 5000}
+	if got, want := imported.ZxidBound(6000), ClockZxid(6000)+700; got != want {
+		t.Errorf("ZxidBound() = %d, want %d", got, want)
+	}
+	if got := (&State{Time: 1 << 61}).ZxidBound(0); got > MaxLiftedZxid {
+		t.Errorf("with a wrong clock, ZxidBound() = %d", got)
+	}
+}
+
+func TestAccessDroppedByListsWhatARestoreWouldNotBringBack(t *testing.T) {
+	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	state := func(ops ...Op) *State {
+		r := accountRig(t)
+		for _, op := range ops {
+			if code := r.Apply(&Txn{Who: superuser, Ops: []Op{op}}).Code; code != OK {
+				t.Fatal(code)
+			}
+		}
+		return r.State()
+	}
+	user := func(name, hash string) Op {
+		return (&AccountChange{Action: SetUser, User: name, PasswordHash: hash}).Op()
+	}
+	quota := func(p string, count int64) Op {
+		return SetQuotaOp(path(p), QuotaLimits{Count: count, Bytes: Unlimited})
+	}
+	root, team := SetPolicyOp(Root, acl.List{}), SetPolicyOp(path("/team"), acl.List{})
+	backup := state(root, team, user("ann", "1"), user("bob", "1"), quota("/team", 5))
+	for want, own := range map[string]*State{
+		"[]":                                  state(),
+		"[{policies [/team]}]":                state(root),
+		"[{accounts [bob]} {quotas [/team]}]": state(root, team, user("ann", "1"), user("bob", "2"), user("eve", "1"), quota("/team", 6)),
+	} {
+		if got := fmt.Sprint(own.AccessDroppedBy(backup)); got != want {
+			t.Errorf("AccessDroppedBy() = %s, want %s", got, want)
+		}
+	}
+	if got := backup.AccessDroppedBy(state()); got != nil {
+		t.Errorf("a backup without rules drops %v", got)
+	}
+}
