@@ -76,6 +76,7 @@ linters:
           files: ["**/raftfsm/*.go", "!$test"]
           allow:
             - $gostd
+            - holt/raftfsm/acl
             - holt/raftfsm/command
             - holt/raftfsm/guard
             - holt/raftfsm/journal

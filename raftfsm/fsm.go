@@ -48,7 +48,8 @@ type fsm struct {
 	meter     Meter
 	work      *workCounters
 
-	settingsChanged bool // since the last published state
+	erasures        *erasureReplay // nil unless resolveErasures has found a reason
+	settingsChanged bool           // since the last published state
 
 	// These buffers are reused between entries.
 	entry   command.Entry
@@ -164,7 +165,7 @@ func (f *fsm) apply(l *raft.Log) {
 		case stale && mine:
 			f.stale = append(f.stale, f.cmd.Seq)
 		case !stale:
-			results := f.applyCommand(mine, l.Term)
+			results := f.applyCommand(mine, l)
 			if mine {
 				f.answers = append(f.answers, answer{f.cmd.Seq, results})
 			}
@@ -215,9 +216,9 @@ func (f *fsm) applyLogCommand(l *raft.Log, b []byte, stale bool) bool {
 }
 
 // applyCommand applies the transactions of the current command. It returns their results only if wanted is true.
-func (f *fsm) applyCommand(wanted bool, term uint64) (results []*znode.Result) {
+func (f *fsm) applyCommand(wanted bool, l *raft.Log) (results []*znode.Result) {
 	if f.cmd.Restore != nil {
-		if r := f.restoreStep(f.cmd.Restore, term); wanted {
+		if r := f.restoreStep(f.cmd.Restore, l.Term); wanted {
 			results = append(results, r)
 		}
 		return results
@@ -226,7 +227,7 @@ func (f *fsm) applyCommand(wanted bool, term uint64) (results []*znode.Result) {
 		results = make([]*znode.Result, 0, len(f.cmd.Txns))
 	}
 	for i := range f.cmd.Txns {
-		r := f.machine.Apply(&f.cmd.Txns[i])
+		r := f.erasures.apply(f.machine, l.Index, &f.cmd.Txns[i])
 		f.batch.note(&f.cmd.Txns[i], r)
 		if f.sessions != nil && !r.Replayed {
 			f.noteSession(r)

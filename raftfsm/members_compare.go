@@ -26,6 +26,9 @@ const (
 	MaxNotes = 16
 	// digestLogVersion is the log version that introduced marks and verdicts.
 	digestLogVersion = 2
+	// onlyZxid is the version of a stateDigest without a digest. A member records one if the mark asks for a digest that
+	// includes a history that may differ. It checks a verdict against it, but does not vote with it.
+	onlyZxid = 0
 )
 
 // ErrDiverged stops a member whose state differs from the majority's, because of a bug or of memory or disk corruption.
@@ -103,8 +106,11 @@ func (f *fsm) applyMarkOrVerdict(index uint64, kind byte, b []byte, stale bool) 
 	if err != nil || stale {
 		return err
 	}
-	if digest, ok := f.machine.State().ComparableDigest(m.Version); ok {
+	switch digest, ok := f.machine.State().ComparableDigest(m.Version); {
+	case ok:
 		f.digests.add(stateDigest{index, m.Version, f.machine.Zxid(), digest})
+	case m.Version == znode.DigestVersion:
+		f.digests.add(stateDigest{index: index, version: onlyZxid, zxid: f.machine.Zxid()})
 	}
 	return nil
 }
@@ -115,6 +121,8 @@ func (f *fsm) applyVerdict(v *command.Verdict) {
 	theirs := stateDigest{v.Index, v.Version, v.Zxid, v.Digest}
 	mine, ok := f.digests.at(v.Index)
 	switch {
+	case ok && mine.version == onlyZxid && mine.zxid != theirs.zxid:
+		f.halt(fmt.Errorf("%w: after log entry %d it is at zxid %d, but the majority is at zxid %d", ErrDiverged, v.Index, mine.zxid, theirs.zxid))
 	case !ok || mine.version != theirs.version:
 	case mine == theirs:
 		f.digests.agreed.Store(&mine)
@@ -288,7 +296,7 @@ func (n *Node) onDigest(ctx context.Context, _ peer.Peer, _ byte, b []byte) ([]b
 		return nil, errNoDigest
 	}
 	mine, ok := n.digests.at(nums[0])
-	if !ok {
+	if !ok || mine.version == onlyZxid {
 		return nil, errNoDigest
 	}
 	b = binary.AppendUvarint(nil, uint64(mine.version))

@@ -330,7 +330,13 @@ func (n *Node) ProposeAll(ctx context.Context, txns []znode.Txn) ([]*znode.Resul
 // ProposeAllUntil is like ProposeAll, but also stops waiting when timeUp is closed. Many writes can share that channel,
 // which is much cheaper than a context with a timeout for each.
 func (n *Node) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
-	results, err := n.propose(ctx, &command.Command{Txns: n.withKeyedErasures(txns)}, timeUp)
+	var results []*znode.Result
+	var err error
+	if len(txns) == 1 && isErasure(&txns[0]) && n.progress.latest.Load().state.HistoryMayDiffer() {
+		results, err = n.proposeErasure(ctx, txns[0], timeUp)
+	} else {
+		results, err = n.propose(ctx, &command.Command{Txns: txns}, timeUp)
+	}
 	n.counts.wrote(results, err, len(txns))
 	return results, err
 }

@@ -26,15 +26,20 @@ type replayed struct {
 	halted        error              // the error that halted the replay, if any
 }
 
+// newOfflineFSM returns an fsm that belongs to no running member.
+func newOfflineFSM() *fsm {
+	return newFSM(slog.New(slog.DiscardHandler), &progress{}, newProposals(newOrigin()), newOutbox(), &logSize{
+		limit: math.MaxInt64, state: func() int64 { return 0 }, due: func() {},
+	})
+}
+
 // replay restores the latest snapshot of a data directory and applies all log entries after it.
 func replay(logs raft.LogStore, snaps raft.SnapshotStore, dir string) (*replayed, error) {
 	last, err := logs.LastIndex()
 	if err != nil {
 		return nil, fmt.Errorf("reading the log: %w", err)
 	}
-	f := newFSM(slog.New(slog.DiscardHandler), &progress{}, newProposals(newOrigin()), newOutbox(), &logSize{
-		limit: math.MaxInt64, state: func() int64 { return 0 }, due: func() {},
-	})
+	f := newOfflineFSM()
 	h := &replayed{}
 	f.fatal = func(err error) { h.halted = err }
 	defer f.dropStaging() // discards an incomplete restore

@@ -37,7 +37,11 @@ func restoreNewest(f *fsm, logs raft.LogStore, snaps raft.SnapshotStore, dir str
 			failed = errors.Join(failed, fmt.Errorf("snapshot %s: %w", meta.ID, err))
 			continue
 		}
-		return meta, checkLogGap(dir, meta.Index, first, last)
+		if err := checkLogGap(dir, meta.Index, first, last); err != nil {
+			return meta, err
+		}
+		f.resolveErasures(logs)
+		return meta, nil
 	}
 	if errors.Is(failed, znode.ErrLaterFormat) {
 		return nil, fmt.Errorf("%w: %w", ErrTooOld, failed)

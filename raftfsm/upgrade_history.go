@@ -1,10 +1,8 @@
 package raftfsm
 
 import (
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"slices"
 
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
@@ -12,7 +10,7 @@ import (
 
 // A program of cluster version 8 recorded previous versions of znodes incorrectly after it had loaded a snapshot. While a
 // cluster is at that version, its healthy members can therefore have different histories. This file
-// keeps the difference from spreading to the rest of the state, and removes it when the version is raised.
+// removes the difference when the version is raised.
 
 // errHistoriesUnknown means that the members' histories could not be compared.
 var errHistoriesUnknown = errors.New("the members' histories could not be compared")
@@ -45,19 +43,4 @@ func (n *Node) repairHistories(term uint64) (commands [][]byte, err error) {
 	settings := n.progress.latest.Load().state.Settings
 	off := command.NewSettings{Settings: znode.Settings{QuotaBytes: settings.QuotaBytes}}
 	return [][]byte{off.Append(nil), command.NewSettings{Settings: settings}.Append(nil)}, nil
-}
-
-// withKeyedErasures returns txns with a random idempotency key on each erasure that has none, if the histories may
-// differ. An erasure uses a zxid only if it finds old values, whereas a transaction with a key always does. Members with
-// different histories thus keep the same zxids.
-func (n *Node) withKeyedErasures(txns []znode.Txn) []znode.Txn {
-	for i := range txns {
-		txn := &txns[i]
-		isErasure := len(txn.Ops) == 1 && txn.Ops[0].Kind == znode.EraseHistory
-		if isErasure && txn.Once == nil && n.progress.latest.Load().state.HistoryMayDiffer() {
-			txns = slices.Clone(txns)
-			txns[i].Once = znode.NewOnce(rand.Text(), txn)
-		}
-	}
-	return txns
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"holt/raftfsm"
+	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
@@ -157,6 +158,24 @@ func TestAnErasureAlwaysUsesAZxidWhileHistoriesMayDiffer(t *testing.T) {
 		before := c.Converge().Zxid
 		if got := must(t, c, 0, znode.EraseHistoryOp(path("/a"), false)).Zxid; got != before+1 {
 			t.Errorf("an erasure that found nothing has the zxid %d, want %d", got, before+1)
+		}
+	})
+}
+
+func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
+	plan := newUpgradePlan(3, previousVersion)
+	story(t, plan.config(), func(t *testing.T, c *raftfsmtest.Cluster) {
+		awaitClusterVersion(c, previousVersion)
+		entries, _ := acl.Parse("world:anyone:crwd")
+		list, _ := acl.NewList(entries)
+		must(t, c, 0, znode.CreateOp(path("/a"), "", znode.Persistent), znode.CreateOp(path("/a/b"), "", znode.Persistent),
+			znode.Op{Kind: znode.Create, Path: path("/a/b/protected"), Data: "secret", ACL: list})
+		must(t, c, 0, znode.DeleteTreeOp(path("/a/b")))
+		c.Converge()
+		before := c.Node(0).Stats().LastIndex
+		r, err := c.Node(0).Propose(t.Context(), &znode.Txn{Ops: []znode.Op{znode.EraseHistoryOp(path("/a"), true)}})
+		if err != nil || r.Code != znode.NoAuth || r.Ops[0].Path.String() != "/a" || c.Node(0).Stats().LastIndex != before {
+			t.Errorf("Propose() = %+v, %v; the log grew from %d to %d", r, err, before, c.Node(0).Stats().LastIndex)
 		}
 	})
 }

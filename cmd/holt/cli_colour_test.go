@@ -20,7 +20,7 @@ func TestATerminalShowsChangesAndFaultsInColour(t *testing.T) {
 	if got := inColour("diff /app/x /app --no-data"); !strings.Contains(got, "\x1b[32m+ /app/box\x1b[m\n") {
 		t.Errorf("%q", got)
 	}
-	if got := inColour("status"); strings.Count(got, "\x1b[31m") != 1 || !strings.Contains(got, "\x1b[31mn2 ") || !strings.HasSuffix(got, "\x1b[m\n") {
+	if got := inColour("status"); strings.Count(got, "\x1b[31m") != 1 || !strings.Contains(got, "\x1b[31mn2 ") || !strings.Contains(got, "\x1b[m\ncluster version") {
 		t.Errorf("%q", got)
 	}
 	if _, plain, _ := holt(t.Context(), "", "status"); strings.Contains(plain, "\x1b") {

@@ -1,0 +1,53 @@
+package raftfsm
+
+import (
+	"testing"
+
+	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/command"
+	"holt/raftfsm/znode"
+)
+
+// The previous release may have found no value where this one finds one, or the reverse. The rest of the log shows which.
+func TestAnErasureIsReplayedWithItsOriginalEffectOnTheZxid(t *testing.T) {
+	balance := znode.MustPath("/balance")
+	write := func(op znode.Op) []byte {
+		return (&command.Command{Txns: []znode.Txn{{Ops: []znode.Op{op}}}}).Append(nil)
+	}
+	for _, erased := range []string{"/has-values", "/has-none"} {
+		for _, usedZxid := range []znode.Zxid{0, 1} {
+			m := znode.NewMachine()
+			m.SetRules(znode.SeventhRules)
+			m.SetSettings(znode.Settings{HistoryBytes: 1 << 20})
+			for _, p := range []string{"/has-values", "/has-values", "/has-none"} {
+				m.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(znode.MustPath(p), "secret")}})
+			}
+			created := m.Zxid() + usedZxid + 1
+			for name, evidence := range map[string][][]byte{
+				"a conditional write": {write(znode.SetOp(balance, "200", znode.Tag{Czxid: created}))},
+				"a verdict":           {markBody(znode.DigestVersion), verdictBody(stateDigest{4, znode.DigestVersion, created, 7})},
+			} {
+				logs := raft.NewInmemStore()
+				commands := append([][]byte{write(znode.EraseHistoryOp(znode.MustPath(erased), true)), write(znode.PutOp(balance, "100"))}, evidence...)
+				for i, c := range commands {
+					if err := logs.StoreLog(entryOf(uint64(2+i), 1, 1, 10, c)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				f := newOfflineFSM()
+				f.fatal = func(err error) { t.Errorf("%s, %s: %v", erased, name, err) }
+				if err := f.install(&view{state: m.State(), index: 1, term: 1}); err != nil {
+					t.Fatal(err)
+				}
+				f.resolveErasures(logs)
+				if err := (&replayed{index: 1, term: 1}).apply(f, logs, uint64(1+len(commands))); err != nil {
+					t.Fatal(err)
+				}
+				if got := f.machine.State().Tree.Get(balance).Czxid(); got != created {
+					t.Errorf("after an erasure of %s and %s, the next znode has the czxid %d, want %d", erased, name, got, created)
+				}
+			}
+		}
+	}
+}
