@@ -13,6 +13,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -61,6 +62,7 @@ type drawer struct {
 func drawCourse(t *rapid.T) (c course) {
 	d := &drawer{T: t, machine: znode.NewMachine(), now: 1, pastOf: make(map[string]bool)}
 	d.machine.SetRules(znode.NewestRules)
+	d.machine.SetLineage(apitest.Lineage)
 	for range d.below(3) + 1 {
 		c = append(c, d.leg())
 	}

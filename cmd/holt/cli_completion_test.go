@@ -19,7 +19,7 @@ func TestAWordIsCompleted(t *testing.T) {
 	t.Setenv("HOLT_ENDPOINTS", "http://127.0.0.1:1")
 	at := " --endpoints " + s.URL + " "
 	for _, c := range []struct{ line, want string }{
-		{"sna", "snapshot"}, {"snapshot ", "save verify inspect restore"}, {"snapshot ver", "verify"}, {"comple", "completion"}, {"nonsense ", ""},
+		{"sna", "snapshot"}, {"snapshot ", "save ls verify inspect restore"}, {"snapshot ver", "verify"}, {"comple", "completion"}, {"nonsense ", ""},
 		{"completion ", "bash zsh fish"}, {"get --js", "--json"}, {"get --json --js", ""}, {"-", ""}, {"get --no", ""},
 		{"ls --consistency ", "local linearizable"}, {"ls --consistency=li", "--consistency=linearizable"}, {"ls --no-such=", ""}, {"ls --timeout ", ""},
 		{"ls" + at + "/", "/app /odd\\ \\$\\(name\\) /other"}, {"ls" + at, "/app /odd\\ \\$\\(name\\) /other"}, {"ls" + at + "/app/", "/app/x /app/y"},

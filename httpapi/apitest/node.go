@@ -52,11 +52,14 @@ type Faults struct {
 	Checks  []httpapi.Check
 }
 
+// Lineage is the lineage of every Node, so all Nodes take each other's backups for their own.
+const Lineage znode.Lineage = 1
+
 // NewNode returns a Node whose tree contains only the root.
 func NewNode() *Node {
 	m := znode.NewMachine()
 	m.SetRules(znode.NewestRules)
-	m.SetLineage(1) // All Nodes take each other's backups for their own.
+	m.SetLineage(Lineage)
 	n := &Node{
 		Hub: watch.NewHub(watch.Config{}), machine: m, state: m.State(), changed: make(chan struct{}),
 		renewed: make(map[znode.SessionKey]int),
