@@ -163,11 +163,11 @@ func (s *Service) applyInOrder(c *Caller, txns []znode.Txn, stop <-chan struct{}
 	if s.audit != nil {
 		defer func() { s.auditBatch(c, txns, results, err) }()
 	}
-	if err := s.prepare(c, txns, false); err != nil { // Proposing a transaction again would break the order.
-		return nil, err
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), s.settings.WriteWait)
 	defer cancel()
+	if err := s.prepare(ctx, c, txns, false); err != nil { // Proposing a transaction again would break the order.
+		return nil, err
+	}
 	return s.proposeWithRetries(ctx, c, txns, &retryPolicy{
 		firstPause: 5 * time.Millisecond, maxPause: 200 * time.Millisecond, limit: s.settings.WriteWait, stop: stop,
 	})

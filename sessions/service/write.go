@@ -43,7 +43,7 @@ func (s *Service) write(ctx context.Context, c *Caller, key string, ops, request
 	txns := newTxn(ops)
 	txn := &txns[0]
 	c.bind(txn, key, request)
-	if err := s.prepare(c, txns, true); err != nil {
+	if err := s.prepare(ctx, c, txns, true); err != nil {
 		return nil, err
 	}
 	if err := s.checkSessionBeforeWrite(ctx, c, &txn.Ops[0], key != ""); err != nil {

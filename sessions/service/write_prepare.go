@@ -1,6 +1,7 @@
 package service
 
 import (
+	"context"
 	"slices"
 	"strconv"
 
@@ -12,8 +13,9 @@ import (
 //
 // repeatable says whether a transaction that is rejected for lack of identities can be proposed again. If so, the
 // identities enter the log only if there is an ACL or a policy. Otherwise they always do, in case the first ACL arrives
-// while the transaction is in flight.
-func (s *Service) prepare(c *Caller, txns []znode.Txn, repeatable bool) error {
+// while the transaction is in flight. Only the state says whether all members can read them, so a member that has just
+// started waits until it has caught up or ctx ends.
+func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repeatable bool) error {
 	if err := s.logins.Check(&c.Identity); err != nil { // A request can take long to arrive, or consist of many writes.
 		return err
 	}
@@ -29,7 +31,12 @@ func (s *Service) prepare(c *Caller, txns []znode.Txn, repeatable bool) error {
 	}
 	state, err := s.reader.State()
 	if err != nil {
-		return nil // A member that has not caught up can still forward the write.
+		if repeatable {
+			return nil // A member that has not caught up can still forward the write.
+		}
+		if state, err = s.reader.Linearizable(ctx); err != nil {
+			return err
+		}
 	}
 	if state.Versions.Enabled() {
 		c.setAuthor(txns)
