@@ -151,7 +151,9 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 		return l, err
 	}
 	if err := limit.Check(path, data); err != nil {
-		return l, err
+		p := problemOf(err)
+		p.Path = "" // The path in a line is not the one that it is loaded to.
+		return l, p
 	}
 	l.path, l.ephemeral, l.created = path, mode.Ephemeral(), in.Created
 	if l.ephemeral {
