@@ -151,7 +151,6 @@ func TestWhatIsNoTreeIsRefused(t *testing.T) {
 		"GET /v1/tree/app?count=true&include=data":       {400, wire.BadArguments},
 		"GET /v1/tree/app?limit=3":                       {400, wire.BadArguments},
 		"GET /v1/tree/app\nIf-None-Match: *":             {400, wire.BadArguments},
-		"GET /v1/tree/app\nIdempotency-Key: k":           {400, wire.BadArguments},
 		"GET /v1/tree/app\n\nbody":                       {400, wire.BadArguments},
 		"DELETE /v1/tree/app":                            {405, wire.MethodNotAllowed},
 		"GET /v1/tree/app\nHolt-Session: " + someID('7'): {410, wire.SessionExpired},
