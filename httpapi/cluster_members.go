@@ -116,6 +116,9 @@ func (a *API) postUpgrade(req *request) error {
 
 // changeMembership runs a membership change with the timeout of a write.
 func (req *request) changeMembership(f func(context.Context) error) error {
+	if err := req.checkLogin(); err != nil { // The body may have taken long to arrive.
+		return err
+	}
 	ctx, cancel := context.WithTimeout(req.r.Context(), req.api.settings.WriteWait)
 	defer cancel()
 	err := f(ctx)

@@ -81,7 +81,9 @@ func (a *API) postPipeline(req *request) error {
 		p.whole, p.deadline.off = strings.NewReader(text), true
 	}
 	p.begin()
-	return p.run()
+	err = p.run()
+	req.auditFailure(p.writes.Err()) // The error that ends a pipeline is reported in its last line, and is not returned.
+	return err
 }
 
 // Pipelines returns the number of open pipelines.

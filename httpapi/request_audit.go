@@ -34,18 +34,25 @@ func (req *request) audit(aborted bool) {
 		cause = p.cause
 	}
 	op, administrative := administrativeOps[target{req.r.Method, req.endpoint.route}]
-	if administrative && !errors.As(cause, new(*login.Error)) {
+	failed, isLogin := errors.AsType[*login.Error](cause)
+	accountChanged := isLogin && failed.Transient && req.caller.Identity.Verified() // This is not a failed login.
+	if administrative && (!isLogin || accountChanged) {
 		svc.Audit(&req.caller, audit.Record{Op: op, Target: req.auditTarget, Result: req.auditResult(aborted), Zxid: uint64(req.zxid)})
 		return
 	}
-	if cause == nil {
+	req.auditFailure(cause)
+}
+
+// auditFailure records an error of the service if it is a denial or a failed login.
+func (req *request) auditFailure(err error) {
+	if err == nil {
 		return
 	}
 	described := service.Request{Writes: !req.head && req.r.Method != http.MethodGet}
 	if req.endpoint.route != "" { // The method of an unknown route is arbitrary text.
 		described.Name = req.r.Method + " " + req.endpoint.route
 	}
-	svc.AuditFailure(&req.caller, described, cause)
+	req.api.service.AuditFailure(&req.caller, described, err)
 }
 
 // auditResult returns the result of an administrative action.
