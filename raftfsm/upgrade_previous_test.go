@@ -84,3 +84,21 @@ func TestAHeldDirectoryKeepsThePreviousFormats(t *testing.T) {
 		t.Errorf("the directory has the files %q and the identity %s; want %q and %s", names, identity, namesBefore, identityBefore)
 	}
 }
+
+func TestStrayDirectoriesAmongTheSnapshotsAreNoDamage(t *testing.T) {
+	dir, _ := unpacked(t, folder4e91114)
+	snapshots, err := filepath.Glob(filepath.Join(dir, "snapshots", "*"))
+	if err == nil {
+		err = errors.Join(os.CopyFS(snapshots[0]+".bak", os.DirFS(snapshots[0])), os.Mkdir(filepath.Join(dir, "snapshots", "lost+found"), 0o700))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for range 2 {
+		n, f := startFixture(t, dir, raftfsm.Config{})
+		_, err := n.Linearizable(t.Context())
+		if err := errors.Join(err, n.Close(), f.Close(), raftfsm.CheckFolder(dir)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

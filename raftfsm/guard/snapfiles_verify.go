@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
@@ -39,11 +40,27 @@ func snapshotIDs(dir string) (ids []string, err error) {
 		return nil, fmt.Errorf("list snapshots: %w", err)
 	}
 	for _, e := range entries {
-		if e.IsDir() && !strings.HasSuffix(e.Name(), tmpSuffix) {
+		if e.IsDir() && !strings.HasSuffix(e.Name(), tmpSuffix) && !isStray(dir, e.Name()) {
 			ids = append(ids, e.Name())
 		}
 	}
 	return ids, nil
+}
+
+// isStray reports whether a directory among the snapshots is one that the member did not create: a copy of another one, or
+// something like lost+found. A snapshot whose own name was damaged is neither.
+func isStray(dir, name string) bool {
+	b, err := os.ReadFile(filepath.Join(dir, name, SnapshotMetaFile))
+	if err != nil {
+		_, stateErr := os.Lstat(filepath.Join(dir, name, stateFile))
+		return stateErr != nil && !unicode.IsDigit(rune(name[0]))
+	}
+	var meta struct{ ID string }
+	if json.Unmarshal(b, &meta) != nil || meta.ID == name {
+		return false
+	}
+	original, err := os.ReadFile(filepath.Join(dir, filepath.Base(meta.ID), SnapshotMetaFile))
+	return err == nil && bytes.Equal(bytes.TrimSpace(original), bytes.TrimSpace(b)) // Only the original may have got its checksum.
 }
 
 // checksumPending reports whether the metadata of the snapshot at path is about to get its checksum.
