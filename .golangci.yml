@@ -174,7 +174,7 @@ linters:
         zookeeper-server:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/server/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
+          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]
@@ -199,6 +199,7 @@ linters:
             - holt/httpapi
             - holt/raftfsm$
             - holt/raftfsm/certs
+            - holt/raftfsm/command
             - holt/raftfsm/guard
             - holt/raftfsm/peer
             - holt/raftfsm/reaper
@@ -280,6 +281,7 @@ linters:
             - holt/httpapi/wire
             - holt/raftfsm/znode
             - holt/tests
+            - github.com/minio/minio-go/v7
             - holt/cmd/holt/processtest
             - holt/cmd/holt/zookeeper/jute
             - github.com/anishathalye/porcupine

@@ -3436,7 +3436,7 @@ paths:
       operationId: getLivez
       tags: [operating]
       summary: Check liveness
-      description: Reports whether the process is healthy enough to keep running. The check does not need a quorum.
+      description: Reports whether the process is healthy enough to keep running. It fails if applying a log entry is stuck. The check does not need a quorum.
       parameters:
         - {$ref: "#/components/parameters/verbose"}
       responses:

@@ -46,7 +46,8 @@ var errLoginRequired = &login.Error{
 }
 
 // RequireLogin returns an error with the code AuthFailed if this member requires a login and the caller has no verified
-// identity. Reads and writes check this by themselves. A protocol calls it as well, before it handles any request.
+// identity. Read and every write check this by themselves. A protocol calls it as well, before it handles any request,
+// which covers the further views that a request takes.
 func (s *Service) RequireLogin(c *Caller) error {
 	if s.logins.LoginRequired() && !c.Identity.Verified() {
 		return errLoginRequired

@@ -114,8 +114,9 @@ func httpRows() []row {
 		{request: h("POST /v1/sync"), access: unaffected},
 		{request: h("GET /v1/snapshot"), access: superuserOnly, audit: "save_snapshot"},
 		{request: h("PUT /v1/snapshot?replace=true {backup}"), access: superuserOnly, audit: "restore_snapshot", exempt: exemptions{
-			quotaRule:  "a restore replaces the tree, and is bounded only by HOLT_QUOTA_BYTES",
-			authorRule: "a restore starts a new history",
+			quotaRule:     "a restore replaces the tree, and is bounded only by HOLT_QUOTA_BYTES",
+			authorRule:    "a restore starts a new history",
+			dataLimitRule: "a backup may hold znodes that were stored before the limit was lowered",
 		}},
 		{request: h("GET /v1/cluster"), access: unaffected},
 		{request: h(`POST /v1/cluster/members {"id":"n3","raft_addr":"n3:7071","url":"http://n3:7070"}`), access: superuserOnly, audit: "add_member"},

@@ -55,7 +55,7 @@ type Config struct {
 	UsersFile    string `envconfig:"HOLT_USERS_FILE" reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
 	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
 
-	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts and to backups that this member restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
+	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts, but not to restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
 	MaxBytesInFlight    int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" reads:"size" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
 	AllowedHosts        []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
