@@ -47,6 +47,7 @@ type call struct {
 	key      string    // the idempotency key; set by do
 	identity *identity // the credentials of the current attempt
 	poll     *poll     // nil unless the call is a long poll
+	rotation *rotation // nil unless the call renews a Session
 }
 
 // repeatable reports whether q may be sent again after an attempt with an unknown outcome.
@@ -214,7 +215,7 @@ func (p *attemptHistory) outOfTime(callCtx context.Context) bool {
 // round tries every endpoint once, starting with the preferred one.
 func (c *Client) round(ctx, callCtx context.Context, q *call, p *attemptHistory) roundResult {
 	r := roundResult{allDialsFailed: true}
-	for _, endpoint := range c.endpoints.list() {
+	for _, endpoint := range q.rotation.order(&c.endpoints) {
 		if p.outOfTime(callCtx) {
 			if p.last == nil {
 				p.last = noResponseError(q, endpoint, false, callCtx.Err())
@@ -234,6 +235,7 @@ func (c *Client) round(ctx, callCtx context.Context, q *call, p *attemptHistory)
 			return roundResult{response: a}
 		}
 		r.err = err
+		q.rotation.failed(endpoint)
 		p.record(err, time.Since(sent))
 		if err.Problem.Status == 0 && ctx.Err() == nil {
 			// The member may keep accepting connections without responding, so start the next request elsewhere.

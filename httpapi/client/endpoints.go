@@ -59,6 +59,30 @@ func (r *endpointRing) replace(endpoints []string) {
 	r.order.Store(&unique)
 }
 
+// rotation makes the attempts of one renewal visit the members in strict order, across rounds and calls. A lease has time
+// for only three slow attempts, so they cannot follow the preferred endpoint: other requests keep moving it, also back to a
+// member that serves reads but cannot renew. A nil rotation always follows the preferred endpoint.
+type rotation struct {
+	last string // the endpoint of the latest failed attempt, or empty
+}
+
+// order returns the endpoints for the next round.
+func (r *rotation) order(ring *endpointRing) []string {
+	all := ring.list()
+	if r == nil {
+		return all
+	}
+	next := slices.Index(all, r.last) + 1
+	return slices.Concat(all[next:], all[:next])
+}
+
+// failed records an attempt that did not succeed.
+func (r *rotation) failed(endpoint string) {
+	if r != nil {
+		r.last = endpoint
+	}
+}
+
 // parseEndpoint normalizes an endpoint to scheme://host.
 func parseEndpoint(s string) (string, error) {
 	text := strings.TrimSpace(s)

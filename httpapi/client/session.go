@@ -57,6 +57,9 @@ type Session struct {
 	due   time.Time     // when the next renewal is due
 	batch *renewalBatch // the batch in flight that contains the session, or nil
 
+	// rotation belongs to the batch in flight that contains the session, and otherwise to the renewal goroutine.
+	rotation rotation
+
 	mu         sync.Mutex // guards the fields below
 	deadline   time.Time  // the session is certainly alive before this time
 	err        error      // why the session has ended; nil while it is alive
@@ -202,7 +205,7 @@ func (s *Session) renewAlone(ctx context.Context) (wait time.Duration, renewed b
 	ctx, cancel := context.WithTimeout(ctx, left)
 	defer cancel()
 	q := keepaliveCall(s.ID)
-	q.timeout, q.attemptTimeout = left, s.Timeout/renewalDivisor
+	q.timeout, q.attemptTimeout, q.rotation = left, s.Timeout/renewalDivisor, &s.rotation
 	a, err := s.base.do(ctx, q)
 	var in wire.Kept
 	if err == nil {
@@ -212,6 +215,7 @@ func (s *Session) renewAlone(ctx context.Context) (wait time.Duration, renewed b
 		s.recordFailure(err)
 		return max(minRenewalInterval, s.Timeout/20), false
 	}
+	s.rotation = rotation{}
 	return s.acknowledge(a.sent, millis(in.NextKeepaliveMs)), true
 }
 

@@ -78,7 +78,8 @@ func (r *renewalSchedule) send(ctx context.Context, b *renewalBatch) {
 	for i, s := range b.sessions {
 		ids[i], shortest = s.ID, min(shortest, s.Timeout)
 	}
-	renewals, sent, err := b.sessions[0].base.keepaliveAll(ctx, ids, shortest/renewalDivisor)
+	var tried rotation
+	renewals, sent, err := b.sessions[0].base.keepaliveAll(ctx, ids, shortest/renewalDivisor, &tried)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i, s := range b.sessions {
@@ -88,6 +89,7 @@ func (r *renewalSchedule) send(ctx context.Context, b *renewalBatch) {
 		s.batch = nil
 		switch {
 		case err != nil: // The error says nothing about any one session, which finds out more when it continues alone.
+			s.rotation = tried
 		case renewals[i].Err == nil:
 			r.planLocked(s, s.acknowledge(sent, renewals[i].Next), true)
 		default:

@@ -31,19 +31,19 @@ func keepaliveCall(id SessionID) *call {
 // Keepalive renews the given sessions, which any client may have opened. The results are in the same order as ids. If
 // the call itself fails, no session is known to have been renewed.
 func (c *Client) Keepalive(ctx context.Context, ids ...SessionID) ([]Renewal, error) {
-	renewals, _, err := c.keepaliveAll(ctx, ids, 0)
+	renewals, _, err := c.keepaliveAll(ctx, ids, 0, nil)
 	return renewals, err
 }
 
 // keepaliveAll is Keepalive with a time limit, all of which one attempt may use, or with the default limits if that is
 // 0. It also returns the time at which the successful attempt was sent.
-func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.Duration) (_ []Renewal, sent time.Time, err error) {
+func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.Duration, r *rotation) (_ []Renewal, sent time.Time, err error) {
 	body, err := json.Marshal(ids)
 	if err != nil {
 		return nil, sent, err
 	}
 	q := &call{method: http.MethodPost, prefix: "/v1/keepalive", body: body, write: true, idempotent: true, allowStale: true,
-		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer}
+		header: map[string]string{"Content-Type": "application/json"}, limit: MaxJSONAnswer, rotation: r}
 	q.timeout, q.attemptTimeout = limit, 2*limit // Only the call's limit may end an attempt, or another would begin with no time.
 	a, err := c.do(ctx, q)
 	if err != nil {

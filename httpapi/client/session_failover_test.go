@@ -1,0 +1,69 @@
+package client_test
+
+import (
+	"io"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi/wire"
+)
+
+// A member that is cut off from the quorum still serves local reads, which keep making it the preferred endpoint. A
+// renewal that has failed there must try all other members before it returns.
+func TestReadsDoNotSteerRenewalsBackToACutOffMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLeaseServer(t)
+		s.answer = func(host string, r *http.Request) (*http.Response, error) {
+			switch {
+			case r.Method != http.MethodGet:
+				return s.serve(host, r)
+			case host == "a":
+				return jsonOf(r, http.StatusOK, `{}`)
+			}
+			return nil, io.ErrUnexpectedEOF
+		}
+		var responses atomic.Int64
+		s.onRenewal = func(host string, r *http.Request, _ []string) (*http.Response, error) {
+			switch {
+			case host == "a":
+				return neverRespond(r)
+			case responses.Add(1) <= 4: // Each session loses one response from each healthy member.
+				time.Sleep(time.Millisecond)
+				return nil, io.ErrUnexpectedEOF
+			}
+			return nil, nil
+		}
+		sessions := s.open(2, 12*time.Second)
+		for range 1500 {
+			time.Sleep(10 * time.Millisecond)
+			if _, err := s.client.Limits(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.requireAlive(sessions)
+	})
+}
+
+// The lease has time for three slow attempts. The sessions of a failed batch must not spend one on the same member.
+func TestSessionsOfAFailedBatchContinueAtTheNextMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newLeaseServer(t)
+		s.onRenewal = func(host string, r *http.Request, _ []string) (*http.Response, error) {
+			if host == "c" {
+				return nil, nil
+			}
+			select {
+			case <-time.After(2900 * time.Millisecond):
+				return problemOf(r, http.StatusServiceUnavailable, wire.NoLeader, "")
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
+		}
+		sessions := s.open(2, 12*time.Second)
+		time.Sleep(time.Minute)
+		s.requireAlive(sessions)
+	})
+}
