@@ -133,6 +133,18 @@ test("the key settles the outcome of an aborted write", async ({ client, path, c
   assert.equal((await client.children(path)).length, 1);
 });
 
+test("a repeated write stays unknown until a member settles it", async ({ client, path, connect, relay }) => {
+  let respond = forward;
+  const session = await connect({ endpoints: await relay((request) => respond(request)), timeout: 2000 }).session();
+  respond = (request) => forward(request).then(() => undefined);
+  const { key } = await session.put(path, "x").catch((e) => e);
+  respond = () => ({ status: 503, headers: { "Holt-Zxid": "1" }, body: '{"code":"no_leader"}' });
+  await assert.rejects(session.put(path, "x", { key }), holt.OutcomeUnknown);
+  respond = forward;
+  await session.close();
+  assert.deepEqual(await session.put(path, "x", { key }), await client.exists(path));
+});
+
 test("only a member can confirm or deny a write", async ({ path, connect, relay }) => {
   for (const status of [200, 502, 503]) {
     const endpoints = await relay(() => ({ status, body: '{"stat":{}}' }));

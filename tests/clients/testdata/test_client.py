@@ -162,6 +162,24 @@ class Outcomes(Case):
         self.client.create(self.path + "/n-", sequential=True, parents=True, key=caught.exception.key)
         self.assertEqual(len(self.client.children(self.path)), 1)
 
+    def test_repeated_write_stays_unknown_until_a_member_settles_it(self):
+        def respond(*request):
+            if state == "down":
+                return 503, {"Holt-Zxid": "1"}, b'{"code":"no_leader"}'
+            response = forward(*request)
+            return response if state == "up" else None
+
+        state = "up"
+        session = self.connect(self.relay(respond), timeout=2).session()
+        state = "dropping"
+        with self.assertRaises(holt.OutcomeUnknown) as caught:
+            session.put(self.path, "x")
+        state = "down"
+        self.assertRaises(holt.OutcomeUnknown, session.put, self.path, "x", key=caught.exception.key)
+        state = "up"
+        session.close()
+        self.assertEqual(session.put(self.path, "x", key=caught.exception.key), self.client.exists(self.path))
+
     def test_only_a_member_can_confirm_or_deny_a_write(self):
         for status in (200, 502, 503):
             client = self.connect(self.relay(lambda *_, status=status: (status, {}, b'{"stat":{}}')), timeout=1)

@@ -8,6 +8,8 @@ import { type HttpResponse, NotSent, type Platform } from "./platform.js";
 export const MAX_RESPONSE = 64 << 20;
 /** How long a write may be retried. It is half of the time for which the servers store its outcome. */
 const MAX_WRITE_RETRIES = 300_000;
+/** How many of the latest writes with an unknown outcome are recognized when the caller repeats them. */
+const MAX_UNKNOWN_KEYS = 10_000;
 /** How long a member may be silent before it gets a health check, and how long that check may take. */
 export const PATIENCE = 2000;
 
@@ -81,6 +83,7 @@ export function messageOf(error: unknown): string {
 /** Failover: sends a request to one member after another until its outcome is known. */
 export class Cluster {
   #zxid = 0;
+  readonly #unknownKeys: (string | undefined)[] = [];
 
   constructor(
     readonly endpoints: Endpoints,
@@ -106,12 +109,15 @@ export class Cluster {
     // An unknown outcome is worth learning even after the session has ended.
     const [beforeSending, afterSending] = [new Lifetime(request.lifetime, request.signal), new Lifetime(request.signal)];
     let last: HoltError = new Unavailable("no time was left for the request");
-    let unknown: HoltError | undefined;
+    const repeated = request.write && request.key !== undefined && this.#unknownKeys.includes(key);
+    let unknown: HoltError | undefined = repeated ? new Unavailable("an earlier call got no outcome") : undefined;
+    const first = this.endpoints.preferred;
     let slowest = 0;
     try {
       for (let round = 0; ; round++) {
         let pause = Infinity;
-        for (const endpoint of this.endpoints.startingAt(this.endpoints.preferred)) {
+        // Other requests may prefer a member that serves reads but cannot renew, so a renewal keeps its order.
+        for (const endpoint of this.endpoints.startingAt(request.renewalTimeout ? first : this.endpoints.preferred)) {
           (unknown ? afterSending : beforeSending).check();
           // A write that is cut short would only turn a definite failure into an unknown outcome.
           if (limit - began.elapsed <= (request.write && !unknown ? slowest : 0)) throw last;
@@ -138,6 +144,7 @@ export class Cluster {
       }
     } catch (cause) {
       if (!unknown) throw cause;
+      if (this.#unknownKeys.push(key) > MAX_UNKNOWN_KEYS) this.#unknownKeys.shift();
       const outcome = new OutcomeUnknown(`the write may or may not have been applied: ${unknown.message}`, { cause });
       throw Object.assign(outcome, { key });
     } finally {

@@ -11,6 +11,7 @@ import ssl
 import threading
 import time
 import urllib.parse
+from collections import deque
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -22,6 +23,8 @@ from ._lifetime import Lifetime, Stopwatch, backoff, log
 MAX_RESPONSE = 64 << 20
 MAX_WRITE_RETRIES = 300.0
 """How long a write may be retried. It is half of the time for which the servers store its outcome."""
+MAX_UNKNOWN_KEYS = 10_000
+"""How many of the latest writes with an unknown outcome are recognized when the caller repeats them."""
 PATIENCE = 2.0
 """How long a member may be silent before it gets a health check, and how long that check may take."""
 
@@ -90,8 +93,9 @@ class Cluster:
         self.endpoints = endpoints
         self._credentials = credentials
         self._preferred = endpoints[0]
-        self._mutex = threading.Lock()  # Guards _zxid.
+        self._mutex = threading.Lock()  # Guards the two fields below.
         self._zxid = 0
+        self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
 
     def saw(self, zxid: int, restored: bool = False) -> None:
         """Makes later reads at least as recent as zxid. After a restore, the old value may never be reached again."""
@@ -109,6 +113,16 @@ class Cluster:
 
     def call(self, request: Request) -> Response:
         """Sends a request until it succeeds, is rejected, or runs out of time."""
+        with self._mutex:
+            repeated = request.write and request.key is not None and request.key in self._unknown_keys
+        try:
+            return self._retry(request, Unavailable("an earlier call got no outcome") if repeated else None)
+        except OutcomeUnknown:
+            with self._mutex:
+                self._unknown_keys.append(request.key)
+            raise
+
+    def _retry(self, request: Request, unknown: HoltError | None) -> Response:
         limit = (request.wait or 0) + (self.timeout if request.timeout is None else request.timeout)
         if request.write:
             limit = min(limit, MAX_WRITE_RETRIES)
@@ -117,10 +131,11 @@ class Cluster:
                 raise BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters")
         began, slowest = Stopwatch(), 0.0
         error: HoltError = Unavailable("no time was left for the request")
-        unknown: HoltError | None = None
+        first = self._preferred
         for rounds in itertools.count():
             pauses: list[float] = []
-            for endpoint in self._starting_at(self._preferred):
+            # Other requests may prefer a member that serves reads but cannot renew, so a renewal keeps its order.
+            for endpoint in self._starting_at(first if request.renewal_timeout else self._preferred):
                 if not unknown:  # An unknown outcome is worth learning even after the session has ended.
                     request.lifetime.check()
                 # A write that is cut short would only turn a definite failure into an unknown outcome.
