@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"holt/httpapi/codec"
+	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -181,7 +182,11 @@ func (s *stream) sendReconnect() error {
 			return err
 		}
 	}
-	if err := s.writeBlock(appendRetry); err != nil {
+	retry := appendRetry
+	if s.opened && s.req.api.service.Health().Level == command.Sick {
+		retry = appendSickRetry
+	}
+	if err := s.writeBlock(retry); err != nil {
 		return err
 	}
 	return s.flush()
@@ -191,6 +196,12 @@ func (s *stream) sendReconnect() error {
 const minRetry, maxRetry = time.Second, 5 * time.Second
 
 func appendRetry(b []byte) []byte { return codec.AppendRetry(b, minRetry+rand.N(maxRetry-minRetry)) }
+
+// maxSickRetry limits the delay for a stream that a sick member ends, whose client has already missed seconds of events. A
+// stream that reaches the member later gets the usual delay, so a client that knows no other member does not spin.
+const maxSickRetry = 250 * time.Millisecond
+
+func appendSickRetry(b []byte) []byte { return codec.AppendRetry(b, rand.N(maxSickRetry)) }
 
 // deliver sends one batch of pending messages with a single flush. If more are pending, the subscription stays ready.
 func (s *stream) deliver() error { return s.sendBatch(s.take()) }
