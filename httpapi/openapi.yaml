@@ -5546,6 +5546,7 @@ components:
         uptime_ms: {type: integer, minimum: 0}
         max_cluster_version: {type: integer, minimum: 1, description: "The newest cluster version that the member supports. It is absent while the member is unreachable."}
         manual_upgrade: {type: boolean, description: "Whether the member runs with `HOLT_UPGRADE=manual`. It is absent if it does not."}
+        unhealthy: {type: string, description: "The cause for which the member makes no progress, such as `disk_stalled`, as in its `/readyz`. It is absent while the member is healthy."}
     Limits:
       description: The member's limits. Sizes are in bytes, and times are in milliseconds.
       type: object

@@ -284,6 +284,7 @@ interface ListingSpec {
 interface Member {
   id: string; raft_addr: string; url: string; voter: boolean; observer: boolean; leader: boolean; reachable: boolean; ready: boolean
   zxid: number; lag: number; snapshot_zxid: number; snapshot_time: number; disk_free_bytes: number; disk_full: boolean; version: string; uptime_ms: number
+  unhealthy?: string
 }
 interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[]; state_bytes?: number; quota_bytes?: number }
 interface Quota { path: string; count?: number; bytes?: number; hard: boolean; used_count: number; used_bytes: number; exceeded: boolean }

@@ -105,6 +105,8 @@ func stateOf(m *wire.MemberReport) string {
 		return "no answer"
 	case !m.Ready:
 		return "not ready"
+	case m.Unhealthy != "":
+		return "no progress"
 	case m.DiskFull:
 		return "disk full"
 	}
@@ -123,6 +125,8 @@ func clusterProblems(r *wire.ClusterReport) (problems []string) {
 			problems = append(problems, fmt.Sprintf("member %s is unreachable", m.ID))
 		case !m.Ready:
 			problems = append(problems, fmt.Sprintf("member %s is not ready", m.ID))
+		case m.Unhealthy != "":
+			problems = append(problems, fmt.Sprintf("member %s makes no progress (%s)", m.ID, oneLine(m.Unhealthy)))
 		case m.Lag > farBehind:
 			problems = append(problems, fmt.Sprintf("member %s is %d transactions behind", m.ID, m.Lag))
 		}

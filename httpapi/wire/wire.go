@@ -172,6 +172,9 @@ type MemberReport struct {
 
 	MaxClusterVersion int  `json:"max_cluster_version,omitempty"` // the newest cluster version that the member supports
 	ManualUpgrade     bool `json:"manual_upgrade,omitempty"`      // whether the member runs with HOLT_UPGRADE=manual
+
+	// Unhealthy is the cause for which the member makes no progress, such as "disk_stalled", or "" if it is healthy.
+	Unhealthy string `json:"unhealthy,omitempty"`
 }
 
 // Problem is the body of every error response (application/problem+json, RFC 9457). The fields after Retryable are set

@@ -39,7 +39,7 @@ const bad = (text) => h("strong", { class: "bad" }, text)
 function members(c) {
   const rows = c.members.map((m) => [[h("bdi", null, visible(m.id)), m.id === c.name && " (this member)"], m.leader ? "leader" : m.observer ? "observer" : !m.voter ? "joining" : m.reachable ? "follower" : "voter",
     [/^https?:/.test(m.url) && h("a", { href: m.url.replace(/\/*$/, "/ui/#/cluster") }, visible(m.url)), h("br"), `Raft ${visible(m.raft_addr)}`],
-    ...(m.reachable ? [m.ready ? "ready" : bad("catching up"), count(m.zxid) + (m.lag ? `, ${count(m.lag)} behind` : ""), [size(m.disk_free_bytes), m.disk_full && bad(" full")],
+    ...(m.reachable ? [m.ready && !m.unhealthy ? "ready" : bad(m.ready ? "no progress" : "catching up"), count(m.zxid) + (m.lag ? `, ${count(m.lag)} behind` : ""), [size(m.disk_free_bytes), m.disk_full && bad(" full")],
       m.snapshot_time ? [`zxid ${count(m.snapshot_zxid)}, `, moment(m.snapshot_time)] : "none yet", `${visible(m.version)}, for ${duration(m.uptime_ms)}`] : [bad("unreachable"), "", "", "", ""])])
   return [
     c.leader ? h("p", null, "Member ", h("bdi", null, visible(c.leader)), ` is the leader in term ${count(c.term)}, with ${plural(c.members.filter((m) => m.voter).length, "voter")}. `, faultTolerance(c.members))

@@ -3,7 +3,7 @@
 import { plural } from "./format.js"
 import { visible } from "./path.js"
 
-/** @typedef {Pick<Member, "id" | "voter" | "reachable" | "ready" | "disk_full">} MemberHealth */
+/** @typedef {Pick<Member, "id" | "voter" | "reachable" | "ready" | "disk_full" | "unhealthy">} MemberHealth */
 
 const list = new Intl.ListFormat("en")
 
@@ -29,6 +29,7 @@ export function degradation(members, hasLeader) {
     describe((m) => !m.reachable, "is unreachable", "are unreachable"),
     describe((m) => m.reachable && m.disk_full, "has a full disk", "have full disks"),
     describe((m) => hasLeader && m.reachable && !m.ready && !m.disk_full, "is not ready", "are not ready"),
+    describe((m) => hasLeader && m.ready && Boolean(m.unhealthy), "makes no progress", "make no progress"),
     members.some((m) => m.voter && !m.reachable) && faultTolerance(members),
   ].filter(Boolean).join(" ")
 }

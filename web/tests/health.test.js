@@ -3,8 +3,8 @@ import assert from "node:assert/strict"
 import { degradation, faultTolerance } from "../static/health.js"
 
 // One letter per member: v is a healthy voter, x an unreachable voter, o an observer, u an unreachable observer,
-// c a voter that is catching up, and f a voter with a full disk.
-const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: !"ou".includes(c), reachable: !"xu".includes(c), ready: "vo".includes(c), disk_full: c === "f" }))
+// c a voter that is catching up, f a voter with a full disk, and s a sick voter.
+const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: !"ou".includes(c), reachable: !"xu".includes(c), ready: "vos".includes(c), disk_full: c === "f", unhealthy: c === "s" ? "disk_stalled" : undefined }))
 
 test("the fault tolerance counts only voters", () => {
   for (const [letters, want] of [
@@ -28,6 +28,7 @@ test("a degraded cluster names the affected members", () => {
     ["vxv", true, "m2 is unreachable. One more failure will lose quorum."],
     ["vvvu", true, "m4 is unreachable."],
     ["vcf", true, "m3 has a full disk. m2 is not ready."],
+    ["vsv", true, "m2 makes no progress."],
     ["cxx", false, "m2 and m3 are unreachable. A quorum of voters cannot be reached."],
   ]) assert.equal(degradation(members(letters), hasLeader), want, letters)
 })

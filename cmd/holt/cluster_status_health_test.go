@@ -1,0 +1,29 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"holt/httpapi"
+	"holt/httpapi/apitest"
+	"holt/raftfsm/command"
+)
+
+// A rolling restart waits for status 0 before it stops the next member, which would lose the quorum beside a sick one.
+func TestStatusFailsWhileAMemberMakesNoProgress(t *testing.T) {
+	sick := &command.HealthReport{Health: command.Health{Level: command.Sick, Cause: command.CauseDiskStalled}}
+	serve(t).Node.Fail(apitest.Faults{
+		Others: []httpapi.Member{{ID: "n2", Voter: true}, {ID: "n3", Voter: true}},
+		Reports: map[string]httpapi.Report{
+			"n2": {Ready: true, Zxid: 3, Health: sick},
+			"n3": {Ready: true, Zxid: 3, Health: &command.HealthReport{}},
+		},
+	})
+	exit, stdout, stderr := holt(t.Context(), "", "status")
+	if want := "holt status: member n2 makes no progress (disk_stalled)\n"; exit != exitFailed || stderr != want {
+		t.Errorf("exit status = %d and standard error = %q, want %d and %q", exit, stderr, exitFailed, want)
+	}
+	if got := strings.Count(stdout, "no progress"); got != 1 {
+		t.Errorf("the table shows %d members without progress, want 1:\n%s", got, stdout)
+	}
+}
