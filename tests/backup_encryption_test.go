@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"holt/tests/harness"
@@ -34,6 +35,8 @@ func TestEncryptedBackupsWorkWithTheAgeProgramAndDamagedOnesChangeNothing(t *tes
 			o.wantFailure("holt export / --from-snapshot bad --identity key.txt", message)
 		}
 	}
+	o.wantFailure(`holt snapshot save unencrypted --recipient "$UNSET"`, "not an age public key")
+	o.wantFailure(`holt export /a --from-snapshot "$UNSET"`, "needs the name of a backup")
 	o.wantFailure("holt snapshot restore --replace encrypted", "--identity")
 	o.wantFailure("holt snapshot restore --replace encrypted --identity other.txt", "other keys")
 	if status, out := o.run("holt diff encrypted /a --identity key.txt"); status != 1 || out != "~ /a (data)" {
@@ -41,5 +44,9 @@ func TestEncryptedBackupsWorkWithTheAgeProgramAndDamagedOnesChangeNothing(t *tes
 	}
 	if got := o.must("holt snapshot restore --replace encrypted --identity key.txt >/dev/null && holt get /a"); got != "saved" {
 		t.Errorf("after the restore, /a holds %q", got)
+	}
+	header, row, _ := strings.Cut(o.must("holt set /a later && holt history /a"), "\n")
+	if strings.Index(header, "TIME") != strings.Index(row, "  ")+2 {
+		t.Errorf("the zxid after a restore does not fit its column:\n%s\n%s", header, row)
 	}
 }

@@ -31,7 +31,7 @@ type snapshotSaveCmd struct {
 	File  string `arg:"" help:"The output file, s3://BUCKET/KEY, or - for standard output. A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
 	Force bool   `help:"Overwrite an existing file."`
 
-	Recipient []string `placeholder:"KEY" help:"Encrypt the backup to this public age key. It may be repeated."`
+	Recipient []string `placeholder:"KEY" sep:"none" help:"Encrypt the backup to this public age key. It may be repeated."`
 }
 
 // backupReport is the output of snapshot save and snapshot verify with --json.

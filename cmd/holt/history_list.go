@@ -28,6 +28,8 @@ type historyListCmd struct {
 	Diff      bool   `help:"Show how each change altered the data and the ACL. With --json, include both."`
 	Limit     int    `short:"n" default:"50" placeholder:"N" help:"List at most N changes (default 50); 0 lists all."`
 	Before    uint64 `placeholder:"ZXID" help:"List only the changes before this zxid."`
+
+	zxidWidth int // the width of the first column
 }
 
 // Help returns the detailed description for --help.
@@ -88,19 +90,20 @@ func (cmd *historyListCmd) noteMore(con *console) error {
 
 // print prints the first of the changes. The others are the older ones in its page.
 func (cmd *historyListCmd) print(ctx context.Context, c *client.Client, con *console, changes []wire.Change, first bool) error {
-	const columns = "%-8v  %-24s  %-7s  %-7v  %-12s  %-15s  %s\n"
+	const columns = "%-*v  %-24s  %-7s  %-7v  %-12s  %-15s  %s\n"
 	change := &changes[0]
 	if cmd.JSON {
 		return writeJSON(con.out, change)
 	}
 	if first {
-		fmt.Fprintf(con.out, columns, "ZXID", "TIME", "OP", "VERSION", "USER", "ADDRESS", "PATH")
+		cmd.zxidWidth = max(8, len(fmt.Sprint(change.Zxid))) // The first zxid is the highest.
+		fmt.Fprintf(con.out, columns, cmd.zxidWidth, "ZXID", "TIME", "OP", "VERSION", "USER", "ADDRESS", "PATH")
 	}
 	user := cmp.Or(change.User, "-")
 	if change.Unverified {
 		user += "?"
 	}
-	_, err := fmt.Fprintf(con.out, columns, change.Zxid, stamp(change.Time), oneLine(change.Op), change.Version, oneLine(user),
+	_, err := fmt.Fprintf(con.out, columns, cmd.zxidWidth, change.Zxid, stamp(change.Time), oneLine(change.Op), change.Version, oneLine(user),
 		oneLine(cmp.Or(change.Address, "-")), oneLine(change.Path))
 	if err != nil || !cmd.Diff {
 		return err

@@ -22,7 +22,7 @@ type exportCmd struct {
 	Depth  *int   `placeholder:"N" help:"Export only N levels below the root of the subtree."`
 
 	identityFlags
-	FromSnapshot string `placeholder:"FILE" help:"Read a backup instead of a cluster: a file, s3://BUCKET/KEY, or - for standard input." completes:"file"`
+	FromSnapshot *string `placeholder:"FILE" help:"Read a backup instead of a cluster: a file, s3://BUCKET/KEY, or - for standard input." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
@@ -61,8 +61,10 @@ func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	query := client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
 	done := exportReport{Path: cmd.Path, At: at}
 	switch {
-	case cmd.FromSnapshot == "":
+	case cmd.FromSnapshot == nil:
 		err = cmd.exportCluster(ctx, con, query, &done)
+	case *cmd.FromSnapshot == "":
+		err = usagef("--from-snapshot needs the name of a backup")
 	case at != "":
 		err = usagef("--at cannot be combined with --from-snapshot")
 	default:
@@ -105,11 +107,11 @@ func (cmd *exportCmd) exportCluster(ctx context.Context, con *console, query cli
 
 // exportBackup verifies the whole backup before it writes a line, so that a pipe never carries part of a damaged one.
 func (cmd *exportCmd) exportBackup(ctx context.Context, con *console, query client.TreeQuery, done *exportReport) error {
-	s, _, err := (&backupFile{cmd.identityFlags, cmd.FromSnapshot}).read(ctx, con)
+	s, _, err := (&backupFile{cmd.identityFlags, *cmd.FromSnapshot}).read(ctx, con)
 	if err != nil {
 		return err
 	}
-	lines, err := backupLines(s, cmd.FromSnapshot, cmd.Path, query)
+	lines, err := backupLines(s, *cmd.FromSnapshot, cmd.Path, query)
 	if err != nil {
 		return err
 	}

@@ -66,6 +66,11 @@ func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*
 	if err == nil && old != nil {
 		err = p.restore(old, parent)
 	}
+	if p.plan.Changes > MaxRevertChanges {
+		e := ErrorOf(err)
+		e.Detail += s.describeNewestBackup(r.To)
+		return nil, e
+	}
 	return p.plan, err
 }
 

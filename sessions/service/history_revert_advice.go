@@ -25,19 +25,23 @@ func (s *Service) adviseOnExpiredRevert(err error, now View, r RevertRequest) er
 	if r.Recursive && now.state.Versions.Enabled() {
 		e.Detail += "; " + now.describeRevertibleParts(r)
 	}
+	e.Detail += s.describeNewestBackup(r.To)
+	return e
+}
+
+// describeNewestBackup returns the last clause of the error of an impossible revert.
+func (s *Service) describeNewestBackup(to znode.At) string {
 	name, taken := "", znode.Moment{}
 	if s.newestBackup != nil {
-		name, taken = s.newestBackup(r.To)
+		name, taken = s.newestBackup(to)
 	}
 	switch {
 	case name == "":
-		e.Detail += "; this member knows of no scheduled backup"
-	case r.To.Includes(taken):
-		e.Detail += "; the newest backup up to then is " + name + ", from which 'holt export --from-snapshot' reads a subtree"
-	default:
-		e.Detail += "; the newest backup is " + name + ", but even the oldest scheduled one is from later"
+		return "; this member knows of no scheduled backup"
+	case to.Includes(taken):
+		return "; the newest backup up to then is " + name + ", from which 'holt export --from-snapshot' reads a subtree"
 	}
-	return e
+	return "; the newest backup is " + name + ", but even the oldest scheduled one is from later"
 }
 
 // describeRevertibleParts says whether the znode itself can be reverted, and which subtrees of its children. It mentions

@@ -16,7 +16,7 @@ const (
 	bucketScheme = "s3://"
 	// partBytes is the size of the parts of an upload, one of which is held in memory. S3 allows 10,000 parts.
 	partBytes = 8 << 20
-	// maxResumes limits how often a download continues after its connection has failed.
+	// maxResumes limits how often in a row a download continues after its connection has failed without progress.
 	maxResumes = 5
 	// MaxListedObjects limits the objects under one prefix.
 	MaxListedObjects = 1_000_000
@@ -159,7 +159,9 @@ func (d *download) open() error {
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
-	d.offset += int64(n)
+	if d.offset += int64(n); n > 0 {
+		d.resumes = 0
+	}
 	switch {
 	case err == nil || err == io.EOF:
 		return n, err

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -28,6 +29,8 @@ const (
 	// dialTimeout limits the opening of a connection, and stallTimeout the time for which it may transfer nothing.
 	dialTimeout  = 5 * time.Second
 	stallTimeout = 30 * time.Second
+	// regionRetryPause is the pause between two attempts to look up the region of a bucket.
+	regionRetryPause = 200 * time.Millisecond
 )
 
 // newS3Client returns a client that is configured by the variables and files of the AWS command line.
@@ -55,7 +58,7 @@ func newS3Client() (*minio.Client, error) {
 	return minio.New(endpoint.Host, &minio.Options{
 		Creds:  credentials.New(&credentialSources{local: isLoopback(endpoint.Hostname())}),
 		Region: cmp.Or(variable("AWS_REGION"), variable("AWS_DEFAULT_REGION"), profile["region"]),
-		Secure: secure, Transport: transport, MaxRetries: maxAttempts,
+		Secure: secure, Transport: regionRetrier{transport}, MaxRetries: maxAttempts,
 	})
 }
 
@@ -77,11 +80,19 @@ func readProfile() (map[string]string, error) {
 	if err != nil { // The library's error would repeat a line, which may hold a secret.
 		return nil, fmt.Errorf("%s is not a valid AWS configuration file", name)
 	}
-	section := "default"
-	if profile := variable("AWS_PROFILE"); profile != "" && profile != section {
-		section = "profile " + profile
+	profile := cmp.Or(variable("AWS_PROFILE"), "default")
+	section := file.Section("profile " + profile)
+	if profile == "default" && len(section.Keys()) == 0 {
+		section = file.Section(profile)
 	}
-	return file.Section(section).KeysHash(), nil
+	settings := section.KeysHash()
+	// An endpoint for S3 alone takes precedence. Ignoring it would send the backups to Amazon instead.
+	for _, line := range file.Section("services " + settings["services"]).Key("s3").NestedValues() {
+		if key, value, _ := strings.Cut(line, "="); strings.TrimSpace(key) == "endpoint_url" {
+			settings["endpoint_url"] = strings.TrimSpace(value)
+		}
+	}
+	return settings, nil
 }
 
 func readCABundle(name string) (*x509.CertPool, error) {
@@ -150,6 +161,24 @@ func (s *credentialSources) Retrieve() (credentials.Value, error) {
 
 // IsExpired implements credentials.Provider. Static keys are read again for each request, so that they can be rotated.
 func (s *credentialSources) IsExpired() bool { return s.role == nil || s.role.IsExpired() }
+
+// regionRetrier repeats the request for a bucket's region after a network error. The library repeats all other requests.
+type regionRetrier struct{ next http.RoundTripper }
+
+// RoundTrip implements http.RoundTripper.
+func (t regionRetrier) RoundTrip(r *http.Request) (*http.Response, error) {
+	for attempt := 1; ; attempt++ {
+		response, err := t.next.RoundTrip(r)
+		if err == nil || attempt == maxAttempts || !r.URL.Query().Has("location") {
+			return response, err
+		}
+		select {
+		case <-time.After(regionRetryPause):
+		case <-r.Context().Done():
+			return nil, err
+		}
+	}
+}
 
 func dialWithStallTimeout(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, network, address)

@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// openTestBucket returns a store whose requests go to handler. The tests in tests/backups use a real server.
+// openTestBucket returns a store whose requests go to handler. The tests in tests/backup_s3_test.go use a real server.
 func openTestBucket(t *testing.T, handler http.HandlerFunc) Store {
 	server := httptest.NewServer(handler)
 	t.Cleanup(server.Close)
@@ -130,6 +130,67 @@ func TestAnUploadRetriesAPartAndCompletesOnlyAWholeBackup(t *testing.T) {
 		})
 		if !errors.Is(err, writeErr) || (completions.Load() == 1) != (writeErr == nil) {
 			t.Errorf("if the writer returns %v, Put() = %v after %d completions", writeErr, err, completions.Load())
+		}
+	}
+}
+
+func TestADownloadContinuesAsLongAsItMakesProgress(t *testing.T) {
+	const size = 3 * maxResumes
+	store := openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
+		var offset int
+		_, _ = fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &offset)
+		w.Header().Set("ETag", `"1"`)
+		w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+		w.Header().Set("Content-Length", fmt.Sprint(size-offset))
+		fmt.Fprint(w, "x")
+	})
+	r, err := store.Get(t.Context(), "name")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	if got, err := io.ReadAll(r); err != nil || len(got) != size {
+		t.Errorf("read %d of %d bytes: %v", len(got), size, err)
+	}
+}
+
+func TestTheRequestForTheRegionIsRetried(t *testing.T) {
+	var requests atomic.Int64
+	openTestBucket(t, func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case requests.Add(1) == 1:
+			panic(http.ErrAbortHandler)
+		case r.URL.Query().Has("location"):
+			fmt.Fprint(w, "<LocationConstraint>north</LocationConstraint>")
+		default:
+			w.WriteHeader(http.StatusNoContent)
+		}
+	})
+	t.Setenv("AWS_REGION", "")
+	t.Setenv("AWS_DEFAULT_REGION", "")
+	store, err := OpenStore("s3://bucket")
+	if err == nil {
+		err = store.Delete(t.Context(), "name")
+	}
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAProfileMayNameItsEndpointInSeveralWays(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "config")
+	t.Setenv("AWS_CONFIG_FILE", file)
+	t.Setenv("AWS_PROFILE", "")
+	for _, text := range []string{
+		"[default]\nendpoint_url = http://localhost:1\n",
+		"[profile default]\nendpoint_url = http://localhost:1\n",
+		"[default]\nendpoint_url = http://localhost:2\nservices = own\n\n[services own]\ns3 =\n  endpoint_url = http://localhost:1\n",
+	} {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if profile, err := readProfile(); err != nil || profile["endpoint_url"] != "http://localhost:1" {
+			t.Errorf("%q: readProfile() = %v, %v", text, profile, err)
 		}
 	}
 }

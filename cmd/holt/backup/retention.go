@@ -30,6 +30,11 @@ func (s *Scheduler) prune(ctx context.Context, written Info) error {
 	if err != nil {
 		return err
 	}
+	for _, name := range s.failed {
+		if s.cfg.Store.Delete(ctx, name) != nil {
+			break // The next backup tries again.
+		}
+	}
 	// Without a lineage, a name does not show whose backup it is, so only those that this process wrote are deleted.
 	if written.Lineage == 0 {
 		s.withoutLineage = append(s.withoutLineage, written.Name)

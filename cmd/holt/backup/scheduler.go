@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -57,11 +58,13 @@ type Config struct {
 // store, so a restart neither delays nor repeats a backup.
 type Scheduler struct {
 	cfg       Config
+	started   time.Time // in whole seconds, like the time in a name
 	uploading atomic.Bool
 	listed    atomic.Pointer[[]Info] // the result of the last listing
 
 	// These fields belong to Run.
 	withoutLineage []string  // the backups without a lineage that this process has written and not yet deleted
+	failed         []string  // the backups that have failed, but are still in the store
 	aloneSince     time.Time // when a due backup first found no quorum, or zero
 }
 
@@ -70,7 +73,7 @@ func NewScheduler(cfg Config) *Scheduler {
 	if cfg.Now == nil {
 		cfg.Now = time.Now
 	}
-	return &Scheduler{cfg: cfg}
+	return &Scheduler{cfg: cfg, started: cfg.Now().Truncate(time.Second)}
 }
 
 // Uploading reports whether the member is writing a backup to a shared store, or is about to.
@@ -139,6 +142,10 @@ func (s *Scheduler) runOnce(ctx context.Context, local *znode.State) (next time.
 }
 
 func (s *Scheduler) backUpIfDue(ctx context.Context, state *znode.State) (next time.Time, err error) {
+	// A new cluster has no lineage until all members have started. Its empty backup would pass for a lost cluster's last.
+	if state.Lineage == 0 && state.Zxid == 0 {
+		return s.soon(), nil
+	}
 	if s.cfg.Shared {
 		// A member that cannot reach the store must not keep the others from taking their turn.
 		if next, due, err := s.checkDue(ctx, state.Lineage); !due {
@@ -147,8 +154,9 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, state *znode.State) (next t
 		// Of two members that both set the flag before they ask, at least one sees the other's.
 		s.uploading.Store(true)
 		defer s.uploading.Store(false)
-		if s.cfg.Member.OthersUploading(ctx) {
-			return s.soon(), nil
+		if asked := time.Now(); s.cfg.Member.OthersUploading(ctx) {
+			// A silent member makes asking slow. With a shorter pause, the others would nearly always see each other's flags.
+			return s.soon().Add(rand.N(4*time.Since(asked) + 1)), nil
 		}
 	}
 	if next, due, err := s.checkDue(ctx, state.Lineage); !due {
@@ -161,7 +169,8 @@ func (s *Scheduler) backUpIfDue(ctx context.Context, state *znode.State) (next t
 	}
 	info := Info{Lineage: state.Lineage, Zxid: state.Zxid, Time: s.cfg.Now(), Encrypted: len(s.cfg.Recipients) > 0}
 	unchanged := slices.ContainsFunc(*s.listed.Load(), func(b Info) bool {
-		return b.Encrypted == info.Encrypted && (b.Zxid == info.Zxid || (b.Zxid > info.Zxid && !current))
+		sameKeys := !b.Encrypted || !b.Time.Before(s.started) // A restart may have changed the recipients.
+		return b.Encrypted == info.Encrypted && ((b.Zxid == info.Zxid && sameKeys) || (b.Zxid > info.Zxid && !current))
 	})
 	if !unchanged {
 		if err := s.write(ctx, state, info); err != nil {
@@ -232,8 +241,13 @@ func (s *Scheduler) write(ctx context.Context, state *znode.State, info Info) er
 	}
 	info.Name = info.scheduledName()
 	if err := Save(ctx, s.cfg.Store, info.Name, s.cfg.Recipients, state.Encode); err != nil {
+		s.failed = append(s.failed, info.Name) // Even a failed upload may have been completed.
+		if errors.Is(err, errUnverified) {
+			err = errors.Join(err, discard(ctx, s.cfg.Store, info.Name))
+		}
 		return err
 	}
+	s.failed = slices.DeleteFunc(s.failed, func(name string) bool { return name == info.Name })
 	if err := s.prune(ctx, info); err != nil {
 		return err
 	}
@@ -241,11 +255,21 @@ func (s *Scheduler) write(ctx context.Context, state *znode.State, info Info) er
 	return nil
 }
 
-// list lists the scheduled backups of a lineage, and remembers them for Newest.
+// list lists the scheduled backups of a lineage, except those that have failed, and remembers them for Newest.
 func (s *Scheduler) list(ctx context.Context, lineage znode.Lineage) ([]Info, error) {
 	backups, err := listLineage(ctx, s.cfg.Store, lineage)
-	if err == nil {
-		s.listed.Store(&backups)
+	if err != nil {
+		return nil, err
 	}
-	return backups, err
+	var failed []string
+	backups = slices.DeleteFunc(backups, func(b Info) bool {
+		if !slices.Contains(s.failed, b.Name) {
+			return false
+		}
+		failed = append(failed, b.Name)
+		return true
+	})
+	s.failed = failed
+	s.listed.Store(&backups)
+	return backups, nil
 }

@@ -14,6 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"filippo.io/age"
+
 	"holt/raftfsm/znode"
 )
 
@@ -39,6 +41,10 @@ type testMember struct {
 	putDelay    time.Duration
 	unreachable bool
 	corrupts    bool
+	undeletable bool
+	askDelay    time.Duration
+	every       time.Duration
+	recipients  Recipients
 	clockOffset time.Duration
 	failures    int
 	lastSuccess time.Time
@@ -59,12 +65,12 @@ func (c *testCluster) locked(f func()) {
 
 // start starts a member that keeps three hourly backups. setUp may be nil.
 func (c *testCluster) start(shared bool, setUp func(*testMember)) *testMember {
-	m := &testMember{Store: c.dir, cluster: c}
+	m := &testMember{Store: c.dir, cluster: c, every: time.Hour}
 	if setUp != nil {
 		setUp(m)
 	}
 	m.scheduler = NewScheduler(Config{
-		Member: m, Store: m, Shared: shared, Every: time.Hour, Keep: 3, Logger: slog.New(slog.DiscardHandler),
+		Member: m, Store: m, Shared: shared, Every: m.every, Keep: 3, Recipients: m.recipients, Logger: slog.New(slog.DiscardHandler),
 		Failed:    func() { c.locked(func() { m.failures++ }) },
 		Succeeded: func(at time.Time) { c.locked(func() { m.lastSuccess = at }) },
 		Now:       func() time.Time { return time.Now().Add(m.clockOffset) },
@@ -138,7 +144,15 @@ func (m *testMember) OthersUploading(context.Context) (uploading bool) {
 	m.cluster.locked(func() {
 		uploading = slices.ContainsFunc(m.cluster.members, func(o *testMember) bool { return o != m && o.scheduler.Uploading() })
 	})
+	time.Sleep(m.askDelay)
 	return uploading
+}
+
+func (m *testMember) Delete(ctx context.Context, name string) error {
+	if m.undeletable {
+		return errors.New("denied")
+	}
+	return m.Store.Delete(ctx, name)
 }
 
 func (m *testMember) List(ctx context.Context) ([]File, error) {
@@ -323,5 +337,67 @@ func TestAMemberWithoutAQuorumStillBacksUpItsState(t *testing.T) {
 		c.wantBackups()
 		time.Sleep(20 * time.Minute)
 		c.wantBackups(1)
+	})
+}
+
+func TestAFailedBackupThatCannotBeDeletedIsNoSuccess(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		m := c.start(true, func(m *testMember) { m.corrupts, m.undeletable = true, true })
+		time.Sleep(2*retryInterval + time.Second)
+		c.locked(func() {
+			if m.failures != 3 || !m.lastSuccess.IsZero() {
+				t.Errorf("%d failures and a success at %v, want 3 and none", m.failures, m.lastSuccess)
+			}
+			m.corrupts, m.undeletable = false, false
+		})
+		time.Sleep(retryInterval)
+		c.wantBackups(0)
+	})
+}
+
+func TestANewClusterWritesNoEmptyBackupBeforeItHasALineage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 0)
+		c.start(false, nil)
+		time.Sleep(time.Minute)
+		c.wantBackups()
+		c.write()
+		time.Sleep(time.Minute)
+		c.wantBackups(1)
+	})
+}
+
+func TestNewRecipientsGetABackupOfAnUnchangedState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		for want := range int64(2) {
+			key, err := age.GenerateX25519Identity()
+			if err != nil {
+				t.Fatal(err)
+			}
+			m := c.start(false, func(m *testMember) { m.recipients = Recipients{key.Recipient()} })
+			time.Sleep(3*time.Hour + time.Minute)
+			m.stop()
+			if got := c.uploads.Load(); got != want+1 {
+				t.Errorf("%d uploads, want %d", got, want+1)
+			}
+		}
+	})
+}
+
+func TestASilentMemberDoesNotKeepTheOthersFromTakingTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newTestCluster(t, t.TempDir(), 1)
+		for range 4 {
+			c.start(true, func(m *testMember) { m.every, m.askDelay = time.Second, 2*time.Second })
+		}
+		for range 300 {
+			c.write()
+			time.Sleep(time.Second)
+		}
+		if got := c.uploads.Load(); got < 15 {
+			t.Errorf("%d uploads in five minutes, want at least 15", got)
+		}
 	})
 }

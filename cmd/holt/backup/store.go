@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"time"
 )
 
@@ -35,17 +36,26 @@ func OpenStore(location string) (Store, error) {
 	if IsRemote(location) {
 		return openBucket(location)
 	}
+	if otherURL.MatchString(location) {
+		return nil, errors.New("the location must be a directory or have the form s3://BUCKET/PREFIX; set AWS_ENDPOINT_URL for another provider than Amazon")
+	}
 	return Directory(location), nil
 }
 
+// otherURL matches a location that is meant to be remote. As a directory, it would keep the backups on the member's disk.
+var otherURL = regexp.MustCompile(`^\s*([A-Za-z][A-Za-z0-9+]+://|[Ss]3:)`)
+
 // cleanupTimeout limits the deletion of a backup that could not be verified.
 const cleanupTimeout = 5 * time.Second
+
+// errUnverified means that a backup was stored, but could not be read back.
+var errUnverified = errors.New("the backup was stored, but could not be read back")
 
 // ErrMismatch means that a store returned other bytes than it was given.
 var ErrMismatch = errors.New("the stored file does not match the checksum of the backup")
 
 // Save stores the output of write under name, encrypted if there are recipients. It then reads the file back, and deletes
-// it unless its checksum matches.
+// it if its checksum differs. A file that cannot be read back stays, because it may have replaced the only other backup.
 func Save(ctx context.Context, store Store, name string, recipients Recipients, write func(io.Writer) error) error {
 	written := sha256.New()
 	err := store.Put(ctx, name, func(w io.Writer) error { return recipients.Encrypt(io.MultiWriter(w, written), write) })
@@ -53,15 +63,20 @@ func Save(ctx context.Context, store Store, name string, recipients Recipients, 
 		return err
 	}
 	stored, err := checksum(ctx, store, name)
-	if err == nil && !bytes.Equal(stored, written.Sum(nil)) {
-		err = fmt.Errorf("%s: %w", store.Path(name), ErrMismatch)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errUnverified, err)
 	}
-	if err == nil {
-		return nil
+	if !bytes.Equal(stored, written.Sum(nil)) {
+		return errors.Join(fmt.Errorf("%s: %w", store.Path(name), ErrMismatch), discard(ctx, store, name))
 	}
+	return nil
+}
+
+// discard deletes a file, even if ctx is done.
+func discard(ctx context.Context, store Store, name string) error {
 	cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	return errors.Join(fmt.Errorf("verifying the backup: %w", err), store.Delete(cleanup, name))
+	return store.Delete(cleanup, name)
 }
 
 func checksum(ctx context.Context, store Store, name string) ([]byte, error) {

@@ -60,7 +60,7 @@ func (m *member) openBackups() error {
 	cfg.Recipients, _ = backup.ParseRecipients(m.cfg.BackupRecipients) // checkBackups has validated them.
 	var err error
 	cfg.Store, err = backup.OpenStore(m.cfg.BackupDir)
-	if !cfg.Shared {
+	if err == nil && !cfg.Shared {
 		cfg.CheckSpace, err = m.cfg.checkBackupSpace, os.MkdirAll(m.cfg.BackupDir, 0o700)
 	}
 	if err != nil {
