@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import pickle
+import signal
 import socket
 import ssl
 import subprocess
@@ -280,6 +281,14 @@ class Locks(Case):
 
 
 class Watches(Case):
+    def test_interrupted_watch_does_not_end_silently(self):
+        watch = self.client.watch(self.path)
+        self.addCleanup(signal.signal, signal.SIGALRM, signal.signal(signal.SIGALRM, signal.default_int_handler))
+        with self.assertRaises(KeyboardInterrupt):
+            signal.setitimer(signal.ITIMER_REAL, 0.5)
+            next(watch)
+        self.assertRaises(holt.HoltError, next, watch)
+
     def test_events_and_close_from_another_thread(self):
         created = self.client.put(self.path, "a").czxid
         watch = self.client.watch(self.path, initial=True)

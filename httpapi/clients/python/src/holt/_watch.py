@@ -132,7 +132,11 @@ class Watch(Closing):
         try:
             self._lifetime.check()
             while not self._pending:
-                self._pending.extend(next(self._batches))
+                batch = next(self._batches, None)
+                if batch is None:  # An exception such as KeyboardInterrupt has ended the generator.
+                    self._lifetime.end(HoltError("an earlier exception has ended the watch; start a new one"))
+                    self._lifetime.check()
+                self._pending.extend(batch or ())
         except Closed:
             self.close()
             raise StopIteration from None
