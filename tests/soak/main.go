@@ -59,7 +59,9 @@ func soak(s *stage, length time.Duration) {
 		s.Fatal(err)
 	}
 	s.Cleanup(func() { _ = bin.Close() }) // A leftover temporary directory is harmless.
-	c := bin.NewCluster(s, members, harness.Env{"HOLT_SNAPSHOT_BYTES": snapshotBytes, "HOLT_DIGEST_EVERY": "10s", "HOLT_LOG_LEVEL": "warn"}).Start()
+	// The history is small enough to be full early, so that its growth is not taken for a leak.
+	env := harness.Env{"HOLT_SNAPSHOT_BYTES": snapshotBytes, "HOLT_HISTORY_BYTES": "32MiB", "HOLT_DIGEST_EVERY": "10s", "HOLT_LOG_LEVEL": "warn"}
+	c := bin.NewCluster(s, members, env).Start()
 
 	idle := rested(s, c)
 	began := time.Now()
