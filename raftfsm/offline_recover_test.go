@@ -360,10 +360,16 @@ func TestHowFarTheZxidIsLifted(t *testing.T) {
 		{-day.Milliseconds(), RecoveryLift},
 		{100 * 365 * day.Milliseconds(), maxRecoveryLift},
 	} {
-		now := time.UnixMilli(begunAt * 3)
+		now := time.UnixMilli(begunAt * 2)
 		r := &Recovery{cfg: RecoverConfig{Now: func() time.Time { return now }}}
-		if got := r.lift(&znode.State{Zxid: 7, Time: now.UnixMilli() - c.last}); got != 7+c.want {
-			t.Errorf("last seen %d ms ago: lifted to %d, want %d", c.last, got, 7+c.want)
+		// No cluster can have issued a zxid above the clock, so the clock is the least that a recovery lifts to.
+		last := now.UnixMilli() - c.last
+		if got, want := r.lift(&znode.State{Zxid: 7, Time: last}), znode.ClockZxid(max(last, now.UnixMilli())); got != want {
+			t.Errorf("last seen %d ms ago: lifted from 7 to %d, want %d", c.last, got, want)
+		}
+		zxid := znode.ClockZxid(last)
+		if got := r.lift(&znode.State{Zxid: zxid, Time: last}); got < zxid+c.want {
+			t.Errorf("last seen %d ms ago: lifted from %d to %d, want at least %d more", c.last, zxid, got, c.want)
 		}
 	}
 }

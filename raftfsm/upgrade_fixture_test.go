@@ -131,7 +131,7 @@ func takeOver(t *testing.T, folder string, zxid znode.Zxid) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		old.Rules = s.Rules // alone, it goes on by the newest
+		old.Rules, old.Lineage = s.Rules, s.Lineage // A single member raises its version at once.
 		if start == 0 && (!bytes.Equal(encodedState(t, s), encodedState(t, old)) || s.Digest() != old.Digest() || s.Zxid != zxid) {
 			t.Errorf("it reads as\n%.400s\nwant\n%.400s", encodedState(t, s), encodedState(t, old))
 		}
