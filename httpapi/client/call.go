@@ -107,6 +107,7 @@ func (c *Client) do(ctx context.Context, q *call) (*response, error) {
 		return nil, err
 	}
 	a, err := c.retry(ctx, q)
+	c.unsettled.update(q, err)
 	switch {
 	case err != nil && err.Code() == Unreachable && context.Cause(ctx) == context.Canceled:
 		return nil, fmt.Errorf("%s: %w", q.op(), context.Canceled) // The members are not at fault.
@@ -122,7 +123,7 @@ func (c *Client) retry(ctx context.Context, q *call) (*response, *Error) {
 	began := time.Now()
 	callCtx, cancel := context.WithTimeout(ctx, c.callTimeout(q))
 	defer cancel()
-	p := attemptHistory{q: q}
+	p := attemptHistory{q: q, unknown: c.unsettled.lookup(q)}
 	for round := 0; ; round++ {
 		// A write with an unknown outcome is retried even after its session is lost, to learn that outcome.
 		if c.session.isRenewedHere() && (p.unknown == nil || q.poll != nil) {

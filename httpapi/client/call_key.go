@@ -3,6 +3,7 @@ package client
 import (
 	"crypto/rand"
 	"fmt"
+	"sync"
 	"time"
 )
 
@@ -16,6 +17,9 @@ const (
 	MaxKey = 128
 	// maxRetryAge is how long a keyed write may be retried. It is half of the time for which servers store its outcome.
 	maxRetryAge = 5 * time.Minute
+	// maxUnsettledKeys is the number of recent unknown outcomes that a Client is certain to remember. It may hold twice
+	// as many.
+	maxUnsettledKeys = 10_000
 )
 
 // Keyed returns a Client whose writes use the given idempotency key (1 to MaxKey visible ASCII characters) instead of a
@@ -24,7 +28,8 @@ const (
 // Use a key for one write only. That write is applied at most once, even if another program repeats it with the same
 // credentials. Servers store the outcome for 10 minutes, or less if there are too many, and return it with Replayed
 // set. If the write's session has expired in the meantime, the error is SessionExpired, and Problem.Done reports that
-// the write had been applied. A different write with the same key fails with IdempotencyMismatch.
+// the write had been applied. A different write with the same key fails with IdempotencyMismatch. If c has reported the
+// outcome for a key as unknown, a repeat fails with OutcomeUnknown again unless a member settles it.
 func (c *Client) Keyed(key string) *Client {
 	d := *c
 	d.key, d.keyless = key, false
@@ -70,4 +75,45 @@ func (q *call) publicKey() string {
 		return ""
 	}
 	return q.key
+}
+
+// unsettledKeys remembers the writes whose outcome was reported as unknown. When the caller repeats one with its key, a
+// failure to reach the cluster must not be reported as if nothing had been applied.
+type unsettledKeys struct {
+	mu            sync.Mutex
+	recent, older map[string]Error
+}
+
+// lookup returns a copy of the error with which an earlier call with q's key ended, or nil if none is unsettled.
+func (u *unsettledKeys) lookup(q *call) *Error {
+	if !q.reliesOnKey() {
+		return nil
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	for _, keys := range [...]map[string]Error{u.recent, u.older} {
+		if err, ok := keys[q.key]; ok {
+			earlier := err
+			return &earlier
+		}
+	}
+	return nil
+}
+
+// update records how a call ended. err is nil if it succeeded.
+func (u *unsettledKeys) update(q *call, err *Error) {
+	if !q.reliesOnKey() || q.secretKey || q.poll != nil {
+		return
+	}
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if err == nil || err.Code() != OutcomeUnknown {
+		delete(u.recent, q.key)
+		delete(u.older, q.key)
+		return
+	}
+	if u.recent == nil || len(u.recent) >= maxUnsettledKeys {
+		u.recent, u.older = map[string]Error{}, u.recent
+	}
+	u.recent[q.key] = *err
 }

@@ -129,6 +129,38 @@ func TestAWriteThatIsGivenUp(t *testing.T) {
 	}
 }
 
+func TestARepeatedWriteStaysUnknownUntilAMemberSettlesIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := new(script)
+		cl := connect(t, client.Config{Endpoints: []string{"a"}, HTTP: &http.Client{Transport: net}})
+		remove := func(cl *client.Client, response step) error {
+			net.steps = map[string][]step{"a": {response}}
+			_, err := cl.Delete(t.Context(), "/a", client.Any())
+			return err
+		}
+		var first *client.Error
+		if err := remove(cl, step{err: errReset}); !errors.As(err, &first) || first.Code() != client.OutcomeUnknown {
+			t.Fatalf("after a broken connection: %v", err)
+		}
+		for _, c := range []struct {
+			name     string
+			key      string
+			response step
+			want     client.Code
+		}{
+			{"no member is reachable", first.Key, step{err: errDial}, client.OutcomeUnknown},
+			{"there is no leader", first.Key, step{status: 503, code: wire.NoLeader}, client.OutcomeUnknown},
+			{"another write", "other", step{err: errDial}, client.Unreachable},
+			{"the state rejects it", first.Key, step{status: 404, code: wire.NoNode}, client.NoNode},
+			{"it has been settled", first.Key, step{err: errDial}, client.Unreachable},
+		} {
+			if err := remove(cl.Keyed(c.key), c.response); client.CodeOf(err) != c.want {
+				t.Errorf("%s: got %v, want %s", c.name, err, c.want)
+			}
+		}
+	})
+}
+
 // The servers forget outcomes, so that a caller with all the time in the world is told before they may have.
 func TestAWriteIsNotSentAgainForEver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

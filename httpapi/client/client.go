@@ -172,6 +172,7 @@ type shared struct {
 	credentials *credentials
 	monitors    monitors
 	renewals    renewalSchedule
+	unsettled   unsettledKeys
 	discovery   *discovery // nil without Config.DiscoverMembers
 	timeout     time.Duration
 	unreachable time.Duration
