@@ -90,6 +90,11 @@ test("concurrent updates are not lost", async ({ client, path }) => {
   assert.equal((await client.get(path)).text, "8");
 });
 
+test("text keeps a byte order mark", async ({ client, path }) => {
+  await client.create(path, "\ufeffa");
+  assert.equal((await client.get(path)).text, "\ufeffa");
+});
+
 test("a transaction is atomic", async ({ client, path }) => {
   await assert.rejects(client.transaction().create(path).check("/missing").commit(), (error) => error.problem.failed === 1);
   const transaction = client.transaction().checkAbsent(path).create(path, "", { ttl: 600_000 });

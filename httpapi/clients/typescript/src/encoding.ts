@@ -14,7 +14,7 @@ export function toBytes(data: Data): Uint8Array {
 }
 
 export function toText(data: Uint8Array): string {
-  return new TextDecoder().decode(data);
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(data); // Keep a byte order mark, which is part of the data.
 }
 
 export function toBase64(data: Data): string {
