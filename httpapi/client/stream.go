@@ -191,7 +191,8 @@ func (s *stream) advance(m *Message, id string) bool {
 		s.opened, s.partial, s.repositioning = true, false, false
 		return !again // Open is delivered the first time and after State messages.
 	case Reset:
-		if m.Reason == ReasonRestored {
+		// A restore that raised the zxid must not rewind it, or a reset that is read late would let reads go back.
+		if m.Reason == ReasonRestored && s.hasPosition && m.Zxid < s.last {
 			s.rewindZxid(m.Zxid)
 		}
 		if id != strconv.FormatUint(m.Zxid, 10) {

@@ -136,6 +136,20 @@ func TestWatchReset(t *testing.T) {
 	})
 }
 
+func TestAResetThatIsReadLateDoesNotLowerTheZxid(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{}
+		n.answer = func(_ string, r *http.Request) (*http.Response, error) {
+			return streamOf(r, open(30), named("reset", 40, `,"reason":"restored","events":[]`), hang{})
+		}
+		c := watching(t, n)
+		c.Seen(50) // The client has written since the restore.
+		if _, err := listen(t.Context(), c, client.WatchOptions{Paths: []string{"/a"}}, 2); err != nil || c.Zxid() != 50 {
+			t.Errorf("the client's zxid is %d, want 50; error %v", c.Zxid(), err)
+		}
+	})
+}
+
 // A server that is silent for 45 s is given up; one that only sends comments is not.
 func TestWatchNoticesSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

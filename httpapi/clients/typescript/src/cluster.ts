@@ -93,9 +93,9 @@ export class Cluster {
     readonly warn: (message: string) => void,
   ) {}
 
-  /** Makes later reads at least as recent as zxid. After a restore, the old value may never be reached again. */
-  saw(zxid: number, restored = false): void {
-    this.#zxid = restored ? zxid : Math.max(this.#zxid, zxid);
+  /** Makes later reads at least as recent as zxid. A cluster that went back may never reach the old value. */
+  saw(zxid: number, wentBack = false): void {
+    this.#zxid = wentBack ? zxid : Math.max(this.#zxid, zxid);
   }
 
   /** Sends a request until it succeeds, is rejected, or runs out of time. */

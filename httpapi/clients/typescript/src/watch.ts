@@ -69,8 +69,9 @@ export async function* follow(cluster: Cluster, lifetime: Lifetime, path: string
       } else if (kind === "state") {
         reset?.znodes.push(parseZnode(message));
       } else if (kind === "open") {
+        const wentBack = reset?.restored && position !== undefined && message.zxid < position;
         [position, started] = [message.zxid, true];
-        cluster.saw(position, reset?.restored);
+        cluster.saw(position, wentBack);
         yield (reset ? [{ type: "reset", path, zxid: position, znodes: reset.znodes }] : []) satisfies WatchEvent[] as WatchEvent[];
         reset = undefined;
       } else if ((kind === "" || kind === "bookmark") && position !== undefined && message.zxid > position) {

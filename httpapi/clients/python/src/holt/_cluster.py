@@ -97,10 +97,10 @@ class Cluster:
         self._zxid = 0
         self._unknown_keys: deque[str | None] = deque(maxlen=MAX_UNKNOWN_KEYS)
 
-    def saw(self, zxid: int, restored: bool = False) -> None:
-        """Makes later reads at least as recent as zxid. After a restore, the old value may never be reached again."""
+    def saw(self, zxid: int, went_back: bool = False) -> None:
+        """Makes later reads at least as recent as zxid. A cluster that went back may never reach the old value."""
         with self._mutex:
-            self._zxid = zxid if restored else max(self._zxid, zxid)
+            self._zxid = zxid if went_back else max(self._zxid, zxid)
 
     def avoid(self, endpoint: Endpoint) -> None:
         """Makes later requests start at another member."""

@@ -66,8 +66,9 @@ def follow(
                 elif kind == "state":
                     znodes.append(parse_znode(message))
                 elif kind == "open":
+                    went_back = restored and position is not None and message["zxid"] < position
                     position, started = message["zxid"], True
-                    cluster.saw(position, restored)
+                    cluster.saw(position, went_back)
                     yield [Event("reset", path, position, znodes=tuple(znodes))] if reset else []
                     reset, restored, znodes = False, False, []
                 elif kind in ("", "bookmark") and position is not None and message["zxid"] > position:
