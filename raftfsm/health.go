@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"slices"
 	"time"
 
 	"holt/raftfsm/command"
@@ -27,8 +28,10 @@ const (
 	reportBeats = 4
 
 	// paceFactor is how many times slower than another member this one may be. Equally slow disks differ that much,
-	// because one store call takes between one and four syncs.
-	paceFactor = 4
+	// because an append takes one sync, but up to seven if it has to wait for space in the journal.
+	paceFactor = 8
+	// electionPaces is how many slow store calls an election may take.
+	electionPaces = 8
 )
 
 // judge decides a member's health from three questions:
@@ -55,8 +58,8 @@ type judge struct {
 
 	waitsFor   command.HealthCause // what the oldest work is waiting for, or "" if there is no work
 	stalledFor time.Duration
-	pace       time.Duration // see command.HealthReport
-	paceAt     time.Duration
+	pace       time.Duration  // see command.HealthReport
+	slowest    []observedWait // the recent waits that no later one has reached, oldest and therefore longest first
 
 	peers    map[string]peerProgress
 	keptUpAt time.Duration // since when this member has kept up without interruption
@@ -69,6 +72,9 @@ type commitMark struct {
 	index uint64
 	at    time.Duration
 }
+
+// observedWait is how long work had been waiting at some time.
+type observedWait struct{ wait, at time.Duration }
 
 // observation is the state of a member at one moment.
 type observation struct {
@@ -219,10 +225,19 @@ func (j *judge) trackWork(elapsed time.Duration, o observation) {
 	case o.storeWait > 0 && !o.storeFailed:
 		j.stalledFor = min(j.stalledFor, o.storeWait)
 	}
+	j.trackPace(wait)
+}
+
+// trackPace sets the pace to the longest wait of the last paceBeats. When that one is forgotten, the next longest must take
+// its place. A pace that started again from the current wait would make a busy, slow disk look fast for a moment.
+func (j *judge) trackPace(wait time.Duration) {
 	// The waits of a sick member are not typical of the cluster, so they must not excuse another member later.
-	if wait >= j.pace || j.now-j.paceAt > j.beats(paceBeats) || j.verdict.level == command.Sick {
-		j.pace, j.paceAt = wait, j.now
-	}
+	sick := j.verdict.level == command.Sick
+	j.slowest = slices.DeleteFunc(j.slowest, func(w observedWait) bool {
+		return sick || w.wait <= wait || j.now-w.at > j.beats(paceBeats)
+	})
+	j.slowest = append(j.slowest, observedWait{wait, j.now})
+	j.pace = j.slowest[0].wait
 }
 
 // betterPeer returns the pace of the fastest healthy member that has applied more than this one, if there is one.
@@ -251,7 +266,7 @@ func (j *judge) caughtUp() bool {
 
 // quorumLost reports whether probes have failed for longer than an election takes, which depends on the disks.
 func (j *judge) quorumLost() bool {
-	election := min(2*paceFactor*j.pace, j.beats(lagBeats))
+	election := min(electionPaces*j.pace, j.beats(lagBeats))
 	return j.now-j.confirmedAt >= max(j.beats(silenceBeats), election)
 }
 

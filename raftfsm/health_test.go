@@ -72,3 +72,34 @@ func TestADiskThatKeepsStallingDoesNotMakeTheMemberFlap(t *testing.T) {
 		t.Errorf("levels = %v at %v, want sick once and for all", levels, times)
 	}
 }
+
+// The leader's limit for its own disk depends on this pace, so a gap in it would depose a leader that is no slower.
+func TestThePaceIsTheLongestRecentWait(t *testing.T) {
+	const sync, busyFor = time.Second, time.Minute
+	j := newJudge(DefaultHeartbeat)
+	j.observe(healthTick, observation{storeWait: 2 * sync})
+	for j.now < busyFor {
+		if j.observe(healthTick, observation{storeWait: j.now % sync}); j.pace < sync-healthTick {
+			t.Fatalf("pace = %v after %v, although every sync takes %v", j.pace, j.now, sync)
+		}
+	}
+	for j.now <= busyFor+j.beats(paceBeats) {
+		j.observe(healthTick, observation{})
+	}
+	if j.pace != 0 {
+		t.Errorf("pace of an idle member = %v, want 0", j.pace)
+	}
+}
+
+func TestAnAppendThatWaitsForTheJournalIsNoStallOnEquallySlowDisks(t *testing.T) {
+	const sync = time.Second
+	j := newJudge(DefaultHeartbeat)
+	for j.now < 7*sync {
+		j.probed(true, true, 2)
+		j.reported("m0", &Report{Ready: true, AppliedIndex: 2, Health: &command.HealthReport{PaceMs: sync.Milliseconds()}})
+		j.observe(healthTick, observation{role: role{term: 2, leader: "m0"}, ready: true, applied: 1, storeWait: j.now + healthTick})
+		if j.verdict.level != command.Healthy {
+			t.Fatalf("verdict = %+v after %v, want healthy", j.verdict, j.now)
+		}
+	}
+}
