@@ -193,7 +193,7 @@ func (req *request) accessConflict(backup *znode.State) error {
 	if err != nil {
 		return err
 	}
-	detail := "the backup comes from another cluster, and keeping this cluster's access rules would drop some of the backup's"
+	detail := "the backup lacks this cluster's lineage, so it counts as another cluster's, and keeping this cluster's access rules would drop some of the backup's"
 	for _, dropped := range now.Unchecked().AccessDroppedBy(backup) {
 		shown := dropped.Names[:min(len(dropped.Names), maxDroppedNames)]
 		detail += "; " + dropped.Part + ": " + strings.Join(shown, ", ")

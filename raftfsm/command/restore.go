@@ -57,7 +57,7 @@ var (
 	// ErrUnreadable means that the members could not decode the state, or that it is not restorable.
 	ErrUnreadable = errors.New("the members cannot read that state")
 	// ErrOldMember means that a member runs a version of holt that does not support restores.
-	ErrOldMember = errors.New("a member runs a version of holt that is too old to take part in a restore")
+	ErrOldMember = errors.New("a member is too old for this restore, or has not started since the cluster was created or upgraded")
 )
 
 // Flags of an encoded RestoreStep.
