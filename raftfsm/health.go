@@ -56,10 +56,11 @@ type judge struct {
 	newest, awaited commitMark    // from the newest probe, and from an earlier one that this member has yet to reach
 	reachedAt       time.Duration // the time of the newest mark that this member has reached
 
-	waitsFor   command.HealthCause // what the oldest work is waiting for, or "" if there is no work
-	stalledFor time.Duration
-	pace       time.Duration  // see command.HealthReport
-	slowest    []observedWait // the recent waits that no later one has reached, oldest and therefore longest first
+	waitsFor       command.HealthCause // what the oldest work is waiting for, or "" if there is no work
+	stalledFor     time.Duration
+	pace           time.Duration  // see command.HealthReport
+	uncommittedFor time.Duration  // how long this leader has had entries without committing any
+	slowest        []observedWait // the recent waits that no later one has reached, oldest and therefore longest first
 
 	peers    map[string]peerProgress
 	keptUpAt time.Duration // since when this member has kept up without interruption
@@ -78,15 +79,16 @@ type observedWait struct{ wait, at time.Duration }
 
 // observation is the state of a member at one moment.
 type observation struct {
-	role        role
-	ready       bool // it has caught up since it started
-	alone       bool // the cluster has no other member
-	applied     uint64
-	applying    bool
-	applySteps  uint64        // grows whenever Apply advances
-	storeSteps  uint64        // grows whenever entries or parts of a snapshot are stored
-	storeWait   time.Duration // the age of the oldest store call in flight
-	storeFailed bool          // the latest append failed
+	role              role
+	ready             bool // it has caught up since it started
+	alone             bool // the cluster has no other member
+	applied           uint64
+	applying          bool
+	applySteps        uint64        // grows whenever Apply advances
+	storeSteps        uint64        // grows whenever entries or parts of a snapshot are stored
+	storeWait         time.Duration // the age of the oldest store call in flight
+	storeFailed       bool          // the latest append failed
+	committed, stored uint64        // the commit index and the last index of the log
 }
 
 // peerProgress is the latest report of another member.
@@ -158,6 +160,9 @@ func (j *judge) observe(elapsed time.Duration, o observation) {
 	}
 	j.trackCommits(o.applied)
 	j.trackWork(elapsed, o)
+	if j.uncommittedFor += elapsed; !o.role.leads || o.stored <= o.committed || o.committed != j.last.committed {
+		j.uncommittedFor = 0
+	}
 	j.last = o
 	if !j.keepsUp() {
 		j.keptUpAt = j.now
@@ -304,6 +309,10 @@ func (j *judge) decide() verdict {
 	}
 	if j.waitsFor != command.CauseBehind && j.stalledFor >= limit {
 		return verdict{level: command.Stalled, cause: j.waitsFor, since: j.now - j.stalledFor}
+	}
+	if j.uncommittedFor >= max(limit, paceFactor*j.pace) {
+		// A quorum confirms this leader, but stores none of its entries.
+		return verdict{level: command.Stalled, cause: command.CauseNoQuorum, since: j.now - j.uncommittedFor}
 	}
 	return verdict{}
 }

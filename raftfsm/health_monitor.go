@@ -18,14 +18,16 @@ const (
 	healthTick = 250 * time.Millisecond
 	// maxTickCredit is the most that one tick advances the judge's clock. The rest of a longer gap was a pause.
 	maxTickCredit = 2 * healthTick
+	// probeInterval does not depend on Config.Heartbeat, because the leader, which waits for probes, may have a shorter one.
+	probeInterval = DefaultHeartbeat
 	// probeRetryPause follows a failed probe, so that a member returns to service soon after an election.
 	probeRetryPause = 50 * time.Millisecond
 	// probeMarker is the payload that makes a read index request a probe. Older leaders ignore it.
 	probeMarker = "p"
 )
 
-// monitor feeds the judge with observations, probes and reports, and publishes its verdicts. An idle member sends one
-// probe per beat and requests no reports. The monitor writes nothing to the log or the disk.
+// monitor feeds the judge with observations, probes and reports, and publishes its verdicts. An idle member sends only
+// probes and requests no reports. The monitor writes nothing to the log or the disk.
 type monitor struct {
 	node *Node
 	beat time.Duration
@@ -134,10 +136,11 @@ func (m *monitor) observation(all []server) observation {
 		role: n.role(), ready: n.Ready(), alone: len(all) == 1, applied: applied,
 		applying: applying, applySteps: m.work.applySteps.Load(),
 		storeSteps: m.work.storeSteps.Load(), storeWait: n.cfg.Storage.Stall.Longest(), storeFailed: m.work.storeFailed.Load(),
+		committed: n.raft.CommitIndex(), stored: n.raft.LastIndex(),
 	}
 }
 
-// probeLeader probes the leader once per beat until the node stops.
+// probeLeader probes the leader every probeInterval until the node stops.
 func (m *monitor) probeLeader() {
 	n := m.node
 	for {
@@ -150,7 +153,7 @@ func (m *monitor) probeLeader() {
 		}
 		pause := probeRetryPause
 		if p.confirmed {
-			pause = m.beat - time.Since(begun)
+			pause = probeInterval - time.Since(begun)
 		}
 		if !n.sleep(pause) {
 			return

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/raftfsm"
 	"holt/raftfsm/command"
 	"holt/raftfsm/raftfsmtest"
 	"holt/raftfsm/znode"
@@ -140,6 +141,40 @@ func TestASingleMemberReportsAStallButKeepsItsClients(t *testing.T) {
 		}
 		w.cure()
 		w.before(time.Now().Add(time.Second), "the member recovers", w.allHealthy)
+	})
+}
+
+func TestALeaderWhoseEntriesNoQuorumStoresIsNotHealthy(t *testing.T) {
+	wardStory(t, raftfsmtest.Config{}, nil, func(t *testing.T, w *ward) {
+		leader := w.WaitLeader()
+		for _, i := range w.Followers() {
+			w.Disk(i).Break(raftfsmtest.ErrNoSpace)
+		}
+		w.keepWriting(leader)
+		time.Sleep(12 * time.Second)
+		if h := w.Node(leader).Health(); h.Level != command.Stalled || h.Cause != command.CauseNoQuorum {
+			t.Errorf("Health() = %+v, want a stall for lack of a quorum", h)
+		}
+		w.cure()
+		w.before(time.Now().Add(15*time.Second), "all members recover", w.allHealthy)
+	})
+}
+
+// The heartbeats of the members differ while HOLT_HEARTBEAT is changed with a rolling restart.
+func TestFollowersWithALongerHeartbeatDoNotLookUnreachable(t *testing.T) {
+	attach := func(i int) raftfsmtest.Attachment {
+		return raftfsmtest.Attachment{Heartbeat: time.Duration(1+3*min(i, 1)) * raftfsm.DefaultHeartbeat}
+	}
+	story(t, raftfsmtest.Config{Attach: attach}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		if leader := c.WaitLeader(); leader != 0 {
+			t.Fatalf("member %d leads, want the one with the shortest heartbeat", leader)
+		}
+		time.Sleep(5 * time.Second)
+		for range 100 {
+			if time.Sleep(100 * time.Millisecond); !c.Node(0).Reachable() {
+				t.Fatal("the leader postpones the expiry of sessions")
+			}
+		}
 	})
 }
 

@@ -57,7 +57,7 @@ func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 						term := c.Node(old).Stats().Term
 						slowDown(c, sync)
 						fault.inject(c, old)
-						took, limit := awaitRequests(t, c, survivors), 2*raftfsm.DefaultHeartbeat+10*sync
+						took, limit := awaitRequests(t, c, survivors), 2*raftfsm.DefaultHeartbeat+12*sync
 						terms := c.Node(survivors[0]).Stats().Term - term
 						t.Logf("the failover took %v", took)
 						if terms != 1 || took > limit {

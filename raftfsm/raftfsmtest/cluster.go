@@ -13,6 +13,7 @@ package raftfsmtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -247,7 +248,7 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 		Storage: &raftfsm.Storage{
 			Logs: logs, Stable: stable, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder, Shrink: logs.Shrink,
 		},
-		Heartbeat: c.cfg.Heartbeat, MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
+		Heartbeat: cmp.Or(p.attachment.Heartbeat, c.cfg.Heartbeat), MaxStall: c.cfg.MaxStall, SnapshotBytes: c.cfg.SnapshotBytes,
 		FreeBytes: h.disk.Free, DiskReserve: c.cfg.DiskReserve, HoldUpgrade: p.attachment.HoldUpgrade,
 		DigestEvery: c.cfg.DigestEvery, LogVersion: p.attachment.LogVersion, Capacity: p.attachment.Capacity, Fatal: func(err error) { c.die(h, err) },
 	})

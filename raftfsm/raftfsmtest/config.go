@@ -35,6 +35,8 @@ type Attachment struct {
 	Streams func() int
 	// LogVersion is passed to raftfsm.Config. Zero selects the newest version.
 	LogVersion uint8
+	// Heartbeat replaces Config.Heartbeat for this member, unless it is zero.
+	Heartbeat time.Duration
 	// Capacity and HoldUpgrade are passed to raftfsm.Config.
 	Capacity    raftfsm.Capacity
 	HoldUpgrade bool
