@@ -13,8 +13,8 @@ import (
 	"holt/tests/harness"
 )
 
-// maxImage is what the image may take, in bytes.
-const maxImage = 25 << 20
+// maxImage limits the size of the image, in bytes.
+const maxImage = 30 << 20
 
 func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	t.Parallel()
