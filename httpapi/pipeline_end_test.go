@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -137,17 +138,18 @@ func TestPipelineEndsWithTheServer(t *testing.T) {
 			before := s.Asked()
 			p.send(set(1))
 			eventually(t, "the first line is under way", func() bool { return s.Asked() > before })
-			p.send(set(2)) // gathered, maybe
+			p.send(set(2))
 			s.api.EndStreams()
-			eventually(t, "no more is taken", func() bool { _, err := io.WriteString(p.in, set(3)); return err != nil || true })
 			s.Fail(apitest.Faults{})
+			// The second line is applied if the first one finishes before the pipeline notices the shutdown.
 			lines := p.all()
-			if len(lines) != 2 || lines[0].Code != "ok" {
-				t.Fatalf("%+v", lines)
+			answered := len(lines) - 1
+			if answered < 1 || answered > 2 || lines[0].Code != "ok" || lines[answered-1].Code != "ok" {
+				t.Fatalf("got %+v, want one or two results and the end", lines)
 			}
-			lines[1].isEnd(t, 1, wire.ShuttingDown)
-			if a := s.do("GET /v1/znodes/a"); a.body != "1" {
-				t.Errorf("%s", a.body)
+			lines[answered].isEnd(t, uint64(answered), wire.ShuttingDown)
+			if a := s.do("GET /v1/znodes/a"); a.body != strconv.Itoa(answered) {
+				t.Errorf("the data is %q after %d results", a.body, answered)
 			}
 		})
 	}
