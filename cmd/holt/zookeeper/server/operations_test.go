@@ -109,7 +109,12 @@ func TestSASLAndUnknownOpcodesAreRejectedAndCloseTheConnection(t *testing.T) {
 	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
 		for op, result := range map[opcode]code{opSASL: codeAuthFailed, opCheck: codeUnimplemented, 20: codeUnimplemented, -10: codeUnimplemented, 999: codeUnimplemented} {
 			c := cluster.connect(0)
-			c.expect(result, op, "", 0)
+			c.send(encode(op, "", 0))
+			m := c.response()
+			want(t, "code", m.code, result)
+			if op == opSASL {
+				c.wantBody(m, encode(nil)) // The Java client needs the null token.
+			}
 			c.wantClosed(lingerTime)
 		}
 		cluster.wantLogged("SASL")
