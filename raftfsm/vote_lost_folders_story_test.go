@@ -149,7 +149,8 @@ func TestAnInitialMemberWhoseFolderIsLostCatchesUpWithALeaderAlone(t *testing.T)
 // The leader reports its last index and dies before those entries are committed. A member that lost its data directory
 // must not wait forever for them.
 func TestAnInitialMemberWhoseFolderIsLostDoesNotWaitForEntriesThatWereSweptAway(t *testing.T) {
-	story(t, raftfsmtest.Config{Members: 5}, func(t *testing.T, c *raftfsmtest.Cluster) {
+	// With a long heartbeat timeout, the leader keeps its lease without a quorum until the slow member has caught up.
+	story(t, raftfsmtest.Config{Members: 5, Heartbeat: 2 * time.Second}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		awaitRules(c)
 		leader, f := c.Leader(), c.Followers()
 		lost := f[0]
@@ -174,7 +175,7 @@ func TestAnInitialMemberWhoseFolderIsLostDoesNotWaitForEntriesThatWereSweptAway(
 		time.Sleep(2 * time.Millisecond)
 		cancel()
 		if s := c.Node(leader).Stats(); !s.Leader || s.LastIndex != had+3 || s.CommitIndex != had {
-			t.Fatalf("not as it is meant to be\n%s", c.Describe())
+			t.Fatalf("want a leader with three uncommitted entries after index %d\n%s", had, c.Describe())
 		}
 		c.Crash(leader)
 		c.Heal()
