@@ -409,10 +409,12 @@ func empty(c *zk.Conn, dir string) error {
 func TestALiveTreeThatChangesIsSaidToBeNoOneState(t *testing.T) {
 	server := ensemble.Start(t)
 	c := server.Client()
-	for i := range 50 {
-		if _, err := c.Create(fmt.Sprintf("/%02d", i), nil, 0, open); err != nil {
-			t.Fatal(err)
-		}
+	creates := []any{&zk.CreateRequest{Path: "/00", Acl: open}, &zk.CreateRequest{Path: "/49", Acl: open}}
+	for i := range walkWindow { // These keep /49 out of the window in which /00 is read.
+		creates = append(creates, &zk.CreateRequest{Path: fmt.Sprint("/00/", i), Acl: open})
+	}
+	if _, err := c.Multi(creates...); err != nil {
+		t.Fatal(err)
 	}
 	// The first bytes are written in the second reading: the tree changes then.
 	changed := false

@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/go-zookeeper/zk"
@@ -97,7 +96,7 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 		return nil, err
 	}
 	survey, before := newConverter(io.Discard, root, opt), newFingerprint()
-	if err := c.walk(ctx, root, c.readMetadata, func(s *liveZnode) (bool, error) { before.add(s); return survey.surveyACL(&s.sourceZnode) }); err != nil {
+	if err := c.readPass(ctx, root, 1, opt, before, survey.surveyACL); err != nil {
 		return nil, err
 	}
 	if err := survey.checkACLs(); err != nil {
@@ -110,7 +109,7 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 			return nil, fmt.Errorf("reading the zxid of %s: %w", c.conn.Server(), err)
 		}
 	}
-	if err := c.walk(ctx, root, c.read, func(s *liveZnode) (bool, error) { after.add(s); return m.write(&s.sourceZnode) }); err != nil {
+	if err := c.readPass(ctx, root, 2, opt, after, m.write); err != nil {
 		return nil, err
 	}
 	c.quotas(ctx, root, m)
@@ -130,12 +129,23 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 	return m.finish(after.newest, notes)
 }
 
+// readPass performs pass 1 or 2 of readLive, and adds each znode to seen.
+func (c *client) readPass(ctx context.Context, root string, pass int, opt Options, seen *fingerprint, visit func(*sourceZnode) (bool, error)) error {
+	var znodes int64
+	return walk(ctx, c, root, pass == 2, func(s *liveZnode) (bool, error) {
+		seen.add(s)
+		znodes++
+		if opt.Progress != nil {
+			opt.Progress(pass, znodes)
+		}
+		return visit(&s.sourceZnode)
+	})
+}
+
 // client is a connection to a live ensemble.
 type client struct {
-	conn       *zk.Conn
-	session    int64
-	slots      chan struct{} // semaphore for prefetched znodes
-	prefetches sync.WaitGroup
+	conn    *zk.Conn
+	session int64
 }
 
 // silent discards the library's log messages. Failures are returned as errors.
@@ -155,7 +165,7 @@ func connect(ctx context.Context, servers []string, within time.Duration) (*clie
 		select {
 		case e := <-events:
 			if e.State == zk.StateHasSession {
-				return &client{conn: conn, session: conn.SessionID(), slots: make(chan struct{}, maxAhead)}, nil
+				return &client{conn: conn, session: conn.SessionID()}, nil
 			}
 		case <-deadline.C:
 			conn.Close()
@@ -189,17 +199,19 @@ func withRetry(ctx context.Context, path string, f func() error) error {
 	return err
 }
 
-// liveZnode is a znode as read in one pass, with the names of its children.
+// isMissing reports whether a request failed because the znode does not exist.
+func isMissing(err error) bool { return errors.Is(err, zk.ErrNoNode) }
+
+// liveZnode is a znode as read in one pass.
 type liveZnode struct {
 	sourceZnode
-	gone  bool
-	names []string
-	stat  zk.Stat
+	names []string // children that have been listed but not yet scheduled
+	stat  zk.Stat  // from the last response, so that it reveals a change of any part that was read earlier
 }
 
 func (s *liveZnode) setStat(stat *zk.Stat) {
 	s.stat = *stat
-	s.metadata = metadata{ctime: stat.Ctime, mtime: stat.Mtime, version: stat.Version}
+	s.metadata = metadata{ctime: stat.Ctime, mtime: stat.Mtime, version: stat.Version, aversion: stat.Aversion}
 	s.size = int64(stat.DataLength)
 	s.created = (int64(stat.Cversion) + int64(stat.NumChildren)) / 2
 	if stat.EphemeralOwner != 0 {
@@ -207,73 +219,49 @@ func (s *liveZnode) setStat(stat *zk.Stat) {
 	}
 }
 
-// readMetadata reads everything about a znode except its data.
-func (c *client) readMetadata(ctx context.Context, path string) (*liveZnode, error) {
-	s := &liveZnode{sourceZnode: sourceZnode{path: path}}
-	err := withRetry(ctx, path, func() error {
-		names, stat, err := c.conn.Children(path)
+func (c *client) readACL(ctx context.Context, s *liveZnode) error {
+	return withRetry(ctx, s.path, func() error {
+		list, stat, err := c.conn.GetACL(s.path)
 		if err != nil {
 			return err
 		}
+		ids := make([]identity, len(list))
+		for i, a := range list {
+			ids[i] = identity{a.Perms, a.Scheme, a.ID}
+		}
+		s.acl = newACL(ids)
 		s.setStat(stat)
-		s.names = names
-		return c.readACL(s)
-	})
-	return s.orGone(err)
-}
-
-// readACL reads a znode's ACL.
-func (c *client) readACL(s *liveZnode) error {
-	list, stat, err := c.conn.GetACL(s.path)
-	if err != nil {
-		return err
-	}
-	s.stat.Aversion, s.aversion = stat.Aversion, stat.Aversion
-	ids := make([]identity, len(list))
-	for i, a := range list {
-		ids[i] = identity{a.Perms, a.Scheme, a.ID}
-	}
-	s.acl = newACL(ids)
-	return nil
-}
-
-// read reads a znode's data, its ACL and the names of its children.
-func (c *client) read(ctx context.Context, path string) (*liveZnode, error) {
-	s := &liveZnode{sourceZnode: sourceZnode{path: path}}
-	err := withRetry(ctx, path, func() error {
-		data, stat, err := c.conn.Get(path)
-		if err != nil {
-			return err
-		}
-		s.setStat(stat)
-		s.data, s.size = data, int64(len(data))
-		if err := c.readACL(s); err != nil || stat.NumChildren == 0 {
-			return err
-		}
-		names, below, err := c.conn.Children(path)
-		if err != nil {
-			return err
-		}
-		s.names = names
-		s.stat.Pzxid = below.Pzxid
-		s.created = (int64(below.Cversion) + int64(below.NumChildren)) / 2
 		return nil
 	})
-	return s.orGone(err)
 }
 
-// orGone marks a znode that was deleted while it was being read, instead of failing. The change shows in its parent's
-// stat.
-func (s *liveZnode) orGone(err error) (*liveZnode, error) {
-	if errors.Is(err, zk.ErrNoNode) {
-		return &liveZnode{sourceZnode: s.sourceZnode, gone: true}, nil
-	}
-	return s, err
+func (c *client) readChildren(ctx context.Context, s *liveZnode) error {
+	return withRetry(ctx, s.path, func() error {
+		names, stat, err := c.conn.Children(s.path)
+		if err != nil {
+			return err
+		}
+		s.names = names
+		s.setStat(stat)
+		return nil
+	})
+}
+
+func (c *client) readData(ctx context.Context, s *liveZnode) error {
+	return withRetry(ctx, s.path, func() error {
+		data, stat, err := c.conn.Get(s.path)
+		if err != nil {
+			return err
+		}
+		s.data = data
+		s.setStat(stat)
+		return nil
+	})
 }
 
 // quotas adds a note to the report for each quota in the migrated subtree, or a note that the quotas could not be read.
 func (c *client) quotas(ctx context.Context, root string, m *converter) {
-	err := c.walk(ctx, quotaPath, c.readMetadata, func(s *liveZnode) (bool, error) {
+	err := walk(ctx, c, quotaPath, false, func(s *liveZnode) (bool, error) {
 		path := strings.TrimPrefix(s.path, quotaPath)
 		if of, ok := strings.CutSuffix(path, "/"+limitName); ok && within(of, root) {
 			m.quota("/" + strings.TrimPrefix(of, "/"))

@@ -33,6 +33,9 @@ type Options struct {
 	Preserve bool
 	// User and Password are digest credentials for a live ensemble. If User is empty, the ensemble is read anonymously.
 	User, Password string
+	// Progress, if not nil, is called after each znode of a live ensemble with the number read so far in this pass. Pass 1
+	// reads the metadata and writes nothing. Pass 2 reads the data too.
+	Progress func(pass int, znodes int64)
 }
 
 // ACLError indicates that some ACLs have entries that holt cannot represent. No output was written.
