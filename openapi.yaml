@@ -4809,7 +4809,7 @@ components:
       required: [scheme, id, perms]
       properties:
         scheme: {$ref: "#/components/schemas/ACLEntryScheme", description: "The identity scheme. `auth` is valid only when an ACL is set, and is never returned."}
-        id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `user` and `group` it is the name of a verified user or of a group. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
+        id: {type: string, description: "The identity within the scheme. For `world` it is `anyone`. For `user` and `group` it is the name of a verified user or of a group, which starts with the issuer's prefix if it comes from a JWT. For `sasl` it is the name of a SASL login. For `digest` it is user:base64(sha256(user:password)), or the SHA-1 form that ZooKeeper uses. For `ip` it is an address or a range, and for `x509` the subject of a certificate."}
         perms: {type: string, pattern: "^[cdrwa]*$", description: "The permissions: `c` (create children), `d` (delete children), `r` (read), `w` (write) and `a` (administer the ACL)."}
     ACL:
       type: object
@@ -5638,7 +5638,7 @@ components:
     ACLEntryScheme:
       description: The scheme of an identity in an ACL.
       type: string
-      enum: &ACLEntryScheme [world, auth, user, group, digest, ip, x509]
+      enum: &ACLEntryScheme [world, auth, user, group, digest, ip, x509, sasl]
       x-extensible-enum: *ACLEntryScheme
     DenialBy:
       description: The kind of rule that denied a request.

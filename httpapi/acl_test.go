@@ -40,7 +40,7 @@ func TestACLsOverHTTP(t *testing.T) {
 
 func TestACLsThatCannotBe(t *testing.T) {
 	s := start(t)
-	for _, query := range []string{"auth::cdrwa", "world:bob:r", "digest:bob:secret:r", "world:anyone:x", "", "sasl:bob:r"} {
+	for _, query := range []string{"auth::cdrwa", "world:bob:r", "digest:bob:secret:r", "world:anyone:x", "", "kerberos:bob:r"} {
 		s.do("PUT /v1/znodes/a?acl="+query+"\n\nx").fails(400, wire.InvalidACL)
 	}
 	s.do("PUT /v1/znodes/a\n\nx").is(201)

@@ -158,7 +158,7 @@ func TestBadTransactions(t *testing.T) {
 		{`{"ops":` + strings.Repeat("[", 100_000), 400, wire.BadArguments},
 		{`{"ops":[{"op":"set","data":"","path":"/a"},{"op":"get"}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"create","path":"/b","acl":[]}]}`, 400, wire.InvalidACL},
-		{`{"ops":[{"op":"set_acl","path":"/a","acl":[{"scheme":"sasl","id":"a","perms":"r"}]}]}`, 400, wire.InvalidACL},
+		{`{"ops":[{"op":"set_acl","path":"/a","acl":[{"scheme":"kerberos","id":"a","perms":"r"}]}]}`, 400, wire.InvalidACL},
 		{`{"ops":[{"op":"set_acl","path":"/a","acl":{"scheme":"world"}}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"set_acl","path":"/a"}]}`, 400, wire.BadArguments},
 		{`{"ops":[` + big(1001) + `]}`, 413, wire.TooLarge},

@@ -2,7 +2,7 @@ package wire
 
 import "fmt"
 
-// ACLEntry grants permissions to an identity. Scheme is world, user, group, digest, ip or x509. When an ACL is set,
+// ACLEntry grants permissions to an identity. Scheme is world, user, group, digest, ip, x509 or sasl. When an ACL is set,
 // Scheme can also be auth, which expands to the caller's identities. Perms consists of the letters c (create children),
 // d (delete children), r (read), w (write) and a (admin).
 type ACLEntry struct {

@@ -120,7 +120,7 @@ func TestParse(t *testing.T) {
 		}
 	}
 	for _, in := range []string{
-		"", ",", "world", "world:anyone", "world:anybody:r", "world:anyone:x", "world:anyone:rr", "World:anyone:r", "sasl:bob:r", "super::r",
+		"", ",", "world", "world:anyone", "world:anybody:r", "world:anyone:x", "world:anyone:rr", "World:anyone:r", "kerberos:bob:r", "super::r",
 		"digest:bob:r", "digest:bob:secret:r", "digest::" + strings.Repeat("A", 43) + "=:r", "ip:10.0.0:r", "ip:10.0.0.0/33:r", "ip:fe80::1%eth0:r", "ip:::ffff:0:0/95:r",
 		"x509::r", "x509:\xff:r", "x509:" + strings.Repeat("x", MaxIDBytes+1) + ":r", strings.Repeat("world:anyone:r,", MaxEntries) + "world:anyone:w",
 	} {

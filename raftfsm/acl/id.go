@@ -35,10 +35,13 @@ const (
 	OldDigest
 	// Auth is a placeholder for the caller that sets an ACL. Expand replaces it.
 	Auth
-	// User identifies a caller by a verified user name, whichever password or token proved it.
+	// User identifies a caller by a verified user name, whichever password or token proved it. The name of a user
+	// from a JWT is prefixed; see IsPrefixed.
 	User
-	// Group identifies the accounts that belong to a group.
+	// Group identifies the users that belong to a group. The name of a group from a JWT is prefixed.
 	Group
+	// SASL identifies a caller by the name that a SASL login on the ZooKeeper port proved.
+	SASL
 	schemes
 )
 
@@ -47,6 +50,7 @@ const Anyone = "anyone"
 
 var schemeNames = [schemes]string{
 	World: "world", Digest: "digest", IP: "ip", X509: "x509", Super: "super", OldDigest: "digest", Auth: "auth", User: "user", Group: "group",
+	SASL: "sasl",
 }
 
 func (s Scheme) String() string {
@@ -57,7 +61,7 @@ func (s Scheme) String() string {
 }
 
 // listSchemes are the schemes that a client may use in an ACL.
-var listSchemes = [...]Scheme{World, Digest, IP, X509, Auth, User, Group}
+var listSchemes = [...]Scheme{World, Digest, IP, X509, Auth, User, Group, SASL}
 
 // ParseScheme returns the scheme with the given name. It accepts only the schemes that may appear in an ACL.
 func ParseScheme(name string) (Scheme, error) {
@@ -66,7 +70,7 @@ func ParseScheme(name string) (Scheme, error) {
 			return s, nil
 		}
 	}
-	return 0, fmt.Errorf("the scheme must be world, auth, user, group, digest, ip or x509, not %q", strings.ToValidUTF8(name, "?"))
+	return 0, fmt.Errorf("the scheme must be world, auth, user, group, digest, ip, x509 or sasl, not %q", strings.ToValidUTF8(name, "?"))
 }
 
 // ID is one identity.
@@ -153,13 +157,13 @@ func (id ID) normalize() (ID, error) {
 		if id.Name == "" {
 			return id, errors.New("an x509 id must be a certificate subject, such as CN=bob,O=Example")
 		}
-	case User:
-		if problem := CheckUser(id.Name); problem != "" {
+	case User, Group:
+		if problem := id.checkUserOrGroup(); problem != "" {
 			return id, errors.New(problem)
 		}
-	case Group:
-		if problem := CheckGroup(id.Name); problem != "" {
-			return id, errors.New(problem)
+	case SASL:
+		if id.Name == "" {
+			return id, errors.New("a sasl id must be the name of a SASL login, such as kafka or hdfs/nn1@EXAMPLE.COM")
 		}
 	default:
 		return id, fmt.Errorf("the scheme %s cannot be used in an ACL", id.Scheme)

@@ -59,12 +59,12 @@ func parseEntry(s string) (e Entry, err error) {
 // certificate.
 var ErrNobody = errors.New("the scheme auth stands for the caller, but the request has neither a login nor a client certificate")
 
-// Expand replaces each Auth entry with the caller's digests and certificate subject. The caller's IP address is not
-// included.
+// Expand replaces each Auth entry with the caller's digests, SASL name and certificate subject. The caller's IP
+// address is not included.
 func Expand(entries []Entry, who Who) ([]Entry, error) {
 	var ids []ID
 	for id := range who.IDs() {
-		if id.Scheme == Digest || id.Scheme == X509 {
+		if id.Scheme == Digest || id.Scheme == X509 || id.Scheme == SASL {
 			ids = append(ids, id)
 		}
 	}

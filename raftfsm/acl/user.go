@@ -103,7 +103,7 @@ func (w Who) IsUser(name string) bool { return w.matches(rawEntry{scheme: User, 
 func (w Who) Legacy() Who {
 	kept := 0
 	return w.without(func(e rawEntry) bool {
-		if e.scheme == User || e.scheme == Group {
+		if e.scheme == User || e.scheme == Group || e.scheme == SASL {
 			return true
 		}
 		kept++

@@ -44,7 +44,7 @@ func TestUserAndGroupEntriesMatchOnlyTheirOwnScheme(t *testing.T) {
 
 func TestInvalidUserAndGroupNamesAreRejected(t *testing.T) {
 	for _, id := range []ID{
-		{User, ""}, {User, "a:b"}, {User, "a\x1b[2J"}, {User, "a\u009b"}, {Group, ""}, {Group, "a,b"}, {Group, "a b"},
+		{User, ""}, {User, "a:"}, {User, "a\x1b[2J"}, {User, "a\u009b"}, {Group, ""}, {Group, "a,b"}, {Group, "a b"},
 		{Group, "a\n"}, {Group, strings.Repeat("g", MaxGroupBytes+1)},
 	} {
 		if _, err := NewList([]Entry{{id, Read}}); err == nil {

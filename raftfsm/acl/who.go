@@ -39,7 +39,7 @@ func NewWho(ids ...ID) (Who, error) {
 		case Super:
 			b = append(appendEntry(nil, Super, 0, ""), b...)
 			continue
-		case Digest, OldDigest, X509, User, Group:
+		case Digest, OldDigest, X509, User, Group, SASL:
 		case IP:
 			a, err := netip.ParseAddr(name)
 			if err != nil {

@@ -36,6 +36,9 @@ func (s *State) Plain() *State {
 	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {
 		plain.Rules = SeventhRules // No older format can store these.
 	}
+	if s.namesExternal() {
+		plain.Rules = EighthRules
+	}
 	plain.Versions = Versions{}
 	plain.History.resetTo(s.Zxid)
 	return &plain

@@ -28,8 +28,17 @@ func (s *Service) NewACL(c *Caller, entries []acl.Entry) (l acl.List, err error)
 		return l, &Error{Code: InvalidACL, Detail: err.Error()}
 	case l.NamesUsers() && usersUnsupported != nil:
 		return acl.List{}, usersUnsupported
+	case l.NamesExternal():
+		if err := s.requireExternalIdentities(); err != nil {
+			return acl.List{}, err
+		}
 	}
 	return l, nil
+}
+
+// requireExternalIdentities returns an error until ACLs and policies may name external identities.
+func (s *Service) requireExternalIdentities() error {
+	return s.RequireRules("an ACL entry with the scheme sasl or with a prefixed name", znode.EighthRules)
 }
 
 // loggableWho returns those identities of a caller that may enter the log. Older members cannot decode users and
@@ -38,6 +47,9 @@ func (s *Service) loggableWho(who acl.Who) acl.Who {
 	state, err := s.reader.State()
 	if err != nil || state.Rules < znode.SeventhRules {
 		return who.Legacy()
+	}
+	if state.Rules < znode.EighthRules { // No ACL can name an external identity yet.
+		who = who.WithoutExternal()
 	}
 	if !state.Accounts.Any() {
 		return who

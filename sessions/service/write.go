@@ -179,6 +179,11 @@ func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, pati
 				return nil, err
 			}
 		}
+		if txns[i].NamesExternal() {
+			if err := s.requireExternalIdentities(); err != nil {
+				return nil, err
+			}
+		}
 	}
 	s.reduceIdentities(txns)
 	var timeUp <-chan struct{}

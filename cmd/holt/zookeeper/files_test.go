@@ -146,7 +146,7 @@ func TestACLsComeAlong(t *testing.T) {
 		t.Errorf("the ACLs are %q", m.acls)
 	}
 	for left, ids := range map[string][]identity{
-		"world:anyone:r": {{31, "sasl", "ann@EXAMPLE"}, {1, "world", "anyone"}}, "world:anyone:": {{31, "digest", "ann:x"}},
+		"world:anyone:r": {{31, "plugin", "ann@EXAMPLE"}, {1, "world", "anyone"}}, "world:anyone:": {{31, "digest", "ann:x"}},
 	} {
 		put(t, dir, "log.6", logOf(held, set(7, "/c", ids...)))
 		var refused *ACLError

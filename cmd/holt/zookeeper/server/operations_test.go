@@ -90,7 +90,7 @@ func TestRejectedRequestsChangeNothingAndKeepTheConnection(t *testing.T) {
 			},
 			codeInvalidACL: {
 				encode(opCreate, "/b", "", 0, 0), encode(opCreate, "/b", "", nil, 0), encode(opCreate, "/b", "", creatorACL, 0),
-				encode(opSetACL, "/a", 1, 31, "sasl", "bob", -1), encode(opSetACL, "/a", 1, 31, "ip", "host", -1),
+				encode(opSetACL, "/a", 1, 31, "kerberos", "bob", -1), encode(opSetACL, "/a", 1, 31, "ip", "host", -1),
 			},
 			codeNoAuth:           {set("/zookeeper/config", "x"), create("/zookeeper/quota/a", 0), create("/zookeeper/", znode.PersistentSequential)},
 			codeReconfigDisabled: {encode(opReconfig, nil, nil, nil, int64(-1))},

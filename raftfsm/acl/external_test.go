@@ -1,0 +1,52 @@
+package acl
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestExternalIdentitiesMatchOnlyTheirOwnEntries(t *testing.T) {
+	ids := []ID{
+		{User, "k8s:system:serviceaccount:pay:billing"},
+		{User, "sso:pay"},
+		{Group, "sso:pay"},
+		{Group, "sso:CN=Domain Admins,OU=Groups"},
+		{Group, "sso:" + Superusers},
+		{SASL, "pay"},
+		{SASL, "hdfs/nn1.example.com@EXAMPLE.COM"},
+	}
+	local := callerOf(t, ID{User, "pay"}, ID{Group, "pay"}, ID{Group, Superusers})
+	for _, id := range ids {
+		entries, err := Parse("ip:10.0.0.1:w," + id.String() + ":r")
+		if err != nil {
+			t.Fatalf("Parse(%s) = %v", id, err)
+		}
+		l, err := NewList(entries)
+		if err != nil || !l.NamesExternal() || l.Allows(local, Read) {
+			t.Fatalf("NewList(%s) = %q, %v; want an external list that excludes local names", id, l.Encoded(), err)
+		}
+		if decoded, err := Decode(l.Encoded()); err != nil || decoded != l {
+			t.Errorf("Decode(%s) = %q, %v", id, decoded.Encoded(), err)
+		}
+		for _, other := range ids {
+			who := callerOf(t, other)
+			if got := l.Allows(who, Read); got != (other == id) || who.Validate() != nil {
+				t.Errorf("an entry for %s allows %s: %t; Validate() = %v", id, other, got, who.Validate())
+			}
+		}
+		if who := callerOf(t, id); who.Legacy() != "" || (who+local).WithoutExternal() != local {
+			t.Errorf("%s is kept for members that do not support it", id)
+		}
+	}
+}
+
+func TestInvalidExternalIdentities(t *testing.T) {
+	for _, id := range []ID{
+		{SASL, ""}, {User, ":ann"}, {User, "sso:"}, {Group, ":"}, {Group, "sso:a\nb"}, {User, "sso:\xff"},
+		{Group, "sso:" + strings.Repeat("g", MaxPrefixedNameBytes)},
+	} {
+		if _, err := NewList([]Entry{{id, Read}}); err == nil {
+			t.Errorf("NewList(%q) succeeded", id)
+		}
+	}
+}
