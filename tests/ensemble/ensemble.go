@@ -1,5 +1,5 @@
-// Package ensemble runs a real standalone ZooKeeper server for tests that compare holt with ZooKeeper or migrate a tree
-// from it. It requires Java and the jar from Debian's zookeeper package, which tests/install installs. Without them,
+// Package ensemble runs real ZooKeeper servers, alone or as a Quorum, for tests that compare holt with ZooKeeper or migrate a tree
+// between them. It requires Java and the jar from Debian's zookeeper package, which tests/install installs. Without them,
 // the test is skipped (see package needs). The server stores its files in the test's temporary directory, listens on
 // loopback and is killed when the test ends.
 package ensemble
@@ -24,6 +24,9 @@ import (
 // Jar is the path of Debian's ZooKeeper jar. Its manifest lists the jars that it depends on.
 const Jar = "/usr/share/java/zookeeper.jar"
 
+// loggerJar makes ZooKeeper log to standard error. Without it, Debian's server logs nothing.
+const loggerJar = "/usr/share/java/slf4j-simple.jar"
+
 const (
 	// readyTime limits how long the server may take to become ready. It is generous because Java can start slowly on a
 	// busy machine.
@@ -42,8 +45,14 @@ const (
 type Server struct {
 	Addr string // host:port
 	Dir  string // ZooKeeper's dataDir; the files are in its version-2 subdirectory
+	// Config is the path of the server's zoo.cfg, which is written at each start.
+	Config string
+	// ClassPath selects the version of ZooKeeper for the next start. The default is Debian's.
+	ClassPath string
 
 	t          testing.TB
+	id         int    // the server's myid in a Quorum; 0 for a standalone server
+	peers      string // the lines of zoo.cfg that describe the Quorum
 	properties []string
 	log        string // path of the log file
 	cmd        *exec.Cmd
@@ -54,8 +63,17 @@ type Server struct {
 // znodes are enabled.
 func Start(t testing.TB, properties ...string) *Server {
 	t.Helper()
+	s := New(t, properties...)
+	s.Restart()
+	return s
+}
+
+// New is like Start, but leaves it to Restart to start the server. Dir does not exist yet.
+func New(t testing.TB, properties ...string) *Server {
+	t.Helper()
 	dir := t.TempDir()
 	s := &Server{Addr: freeAddr(t), Dir: filepath.Join(dir, "data"), t: t, log: filepath.Join(dir, "log"),
+		Config: filepath.Join(dir, "zoo.cfg"), ClassPath: Jar + ":" + loggerJar,
 		properties: append([]string{"zookeeper.extendedTypesEnabled=true", "zookeeper.admin.enableServer=false",
 			"zookeeper.forceSync=no"}, properties...)} // The tests never crash the machine.
 	t.Cleanup(func() {
@@ -65,8 +83,13 @@ func Start(t testing.TB, properties ...string) *Server {
 			t.Logf("the end of what ZooKeeper said:\n%s", said[max(0, len(said)-shownLog):])
 		}
 	})
-	s.Restart()
 	return s
+}
+
+// Log returns everything that the server has logged.
+func (s *Server) Log() string {
+	text, _ := os.ReadFile(s.log) // There is no log before the first start.
+	return string(text)
 }
 
 // freeAddr returns an unused address on a random loopback IP. It avoids 127.0.0.1, where outgoing connections could
@@ -83,16 +106,27 @@ func freeAddr(t testing.TB) string {
 // Restart kills the server if it is running, and starts it again with the same data directory.
 func (s *Server) Restart() {
 	s.t.Helper()
+	s.launch()
+	s.awaitServing()
+}
+
+// launch kills the server if it is running, and starts a new process.
+func (s *Server) launch() {
+	s.t.Helper()
 	s.Kill()
 	needs.Program(s.t, "java")
 	if _, err := os.Stat(Jar); err != nil {
 		needs.Missing(s.t, "ZooKeeper (tests/install installs it)")
 	}
 	host, port, _ := net.SplitHostPort(s.Addr)
-	config := filepath.Join(filepath.Dir(s.Dir), "zoo.cfg")
 	text := fmt.Sprintf("dataDir=%s\nclientPort=%s\nclientPortAddress=%s\ntickTime=1000\nmaxClientCnxns=0\nmaxSessionTimeout=%d\n",
 		s.Dir, port, host, sessionTimeout.Milliseconds())
-	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
+	mainClass := "org.apache.zookeeper.server.ZooKeeperServerMain"
+	if s.id != 0 {
+		mainClass = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+		s.writeID()
+	}
+	if err := os.WriteFile(s.Config, []byte(text+s.peers), 0o600); err != nil {
 		s.t.Fatal(err)
 	}
 	out, err := os.OpenFile(s.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -104,7 +138,7 @@ func (s *Server) Restart() {
 	for _, p := range s.properties {
 		args = append(args, "-D"+p)
 	}
-	s.cmd = exec.Command("java", append(args, "-cp", Jar, "org.apache.zookeeper.server.ZooKeeperServerMain", config)...)
+	s.cmd = exec.Command("java", append(args, "-cp", s.ClassPath, mainClass, s.Config)...)
 	s.cmd.Stdout, s.cmd.Stderr = out, out
 	if err := s.cmd.Start(); err != nil {
 		s.t.Fatal(err)
@@ -115,9 +149,14 @@ func (s *Server) Restart() {
 		_ = cmd.Wait() // The server is expected to be killed.
 		close(done)
 	}()
-	for deadline := time.Now().Add(readyTime); !s.serves(); {
+}
+
+// awaitServing waits until the server opens sessions.
+func (s *Server) awaitServing() {
+	s.t.Helper()
+	for deadline := time.Now().Add(readyTime); s.Mode() == ""; {
 		select {
-		case <-done:
+		case <-s.done:
 			s.t.Fatal("ZooKeeper has ended")
 		case <-time.After(askPause):
 		}
@@ -128,23 +167,28 @@ func (s *Server) Restart() {
 	s.Client().Close()
 }
 
-// serves reports whether the server is ready, using the srvr command. A server that is still starting may accept a
-// client connection and never respond. The client library would then wait for minutes, during which other sessions
-// could expire.
-func (s *Server) serves() bool {
+// Mode returns "standalone", "leader" or "follower", or "" if the server is not ready. It uses the srvr command, because a
+// server that is still starting may accept a client connection and never respond. The client library would then wait for
+// minutes, during which other sessions could expire.
+func (s *Server) Mode() string {
 	c, err := net.DialTimeout("tcp", s.Addr, askTime)
 	if err != nil {
-		return false
+		return ""
 	}
 	defer c.Close()
 	if c.SetDeadline(time.Now().Add(askTime)) != nil {
-		return false
+		return ""
 	}
 	if _, err := io.WriteString(c, "srvr"); err != nil {
-		return false
+		return ""
 	}
 	said, err := io.ReadAll(c)
-	return err == nil && strings.Contains(string(said), "Mode: standalone")
+	if err != nil {
+		return ""
+	}
+	_, rest, _ := strings.Cut(string(said), "Mode: ")
+	mode, _, _ := strings.Cut(rest, "\n")
+	return mode
 }
 
 // Kill sends SIGKILL to the server and waits for it to exit.
