@@ -8,4 +8,6 @@
 //
 // Package net also updates a runtime timer for each change of a deadline, and net/http makes about ten such changes per
 // request. This package passes a deadline on only if a transfer would otherwise miss it.
+//
+// The package also shows the parts of a connection that package net hides, such as the send buffer; see Control.
 package socket

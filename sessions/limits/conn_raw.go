@@ -3,6 +3,8 @@ package limits
 import (
 	"errors"
 	"syscall"
+
+	"holt/raftfsm/socket"
 )
 
 // SyscallConn implements syscall.Conn. It returns errors.ErrUnsupported if the accepted connection is not a socket.
@@ -12,3 +14,6 @@ func (c *Conn) SyscallConn() (syscall.RawConn, error) {
 	}
 	return nil, errors.ErrUnsupported
 }
+
+// Control returns the kernel's side of the connection, which must not be nil.
+func (c *Conn) Control() socket.Control { return socket.ControlOf(c.raw) }

@@ -39,6 +39,7 @@ func (c *conn) acquire(pool limits.Pool, n int64) error {
 	if c.claim.TryAcquire(pool, n) {
 		return nil
 	}
+	c.yieldReading()
 	ctx, cancel := context.WithTimeout(c.ctx, c.timeout)
 	defer cancel()
 	return c.claim.Block(ctx, pool, n)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"log/slog"
+	"net"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +28,7 @@ type setup struct {
 	service    func(*service.Config)
 	logsErrors bool
 	server     func(*Config)
+	listener   func(context.Context, net.Listener) net.Listener
 }
 
 var threeMembers = setup{raft: raftfsmtest.Config{Members: 3}}
@@ -113,7 +115,11 @@ func (c *testCluster) attach(i int) raftfsmtest.Attachment {
 		if c.setup.server != nil {
 			c.setup.server(&serverCfg)
 		}
-		m.server = Start(serverCfg, must(c.network.Listen(memberAddr(i))))
+		listener := must(c.network.Listen(memberAddr(i)))
+		if c.setup.listener != nil {
+			listener = c.setup.listener(c.t.Context(), listener)
+		}
+		m.server = Start(serverCfg, listener)
 		c.members[i] = m
 	}
 	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Capacity: c.setup.capacity, Opened: opened, Closed: func() {

@@ -3,7 +3,6 @@ package server
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"net/netip"
 	"sync"
@@ -15,14 +14,9 @@ import (
 	"holt/sessions/service"
 )
 
-const (
-	// MaxQueuedRequestBytes limits the requests that wait for a connection's executor. At the limit, the connection is
-	// not read, which blocks the client.
-	MaxQueuedRequestBytes = 64 << 10
-	// lingerTime is how long input is discarded after a final response. Closing a socket with unread input resets the
-	// connection, which could destroy that response.
-	lingerTime = time.Second
-)
+// lingerTime is how long input is discarded after a final response. Closing a socket with unread input resets the
+// connection, which could destroy that response.
+const lingerTime = time.Second
 
 var (
 	// errClosed ends the work on a connection without anything to report.
@@ -35,7 +29,7 @@ var (
 type conn struct {
 	server *Server
 	socket net.Conn // the TCP connection
-	stream net.Conn // socket, or the TLS connection on top of it
+	stream net.Conn // a yieldingSocket, or the TLS connection on top of it
 	remote netip.AddrPort
 	opened time.Time
 	ctx    context.Context // done once the connection is closed
@@ -46,7 +40,12 @@ type conn struct {
 	session *znode.Session
 	timeout time.Duration
 
-	in frameReader // used only by the reading goroutine
+	in     frameReader // used only by the reading goroutine
+	inline atomic.Bool // whether the reading goroutine is the executor
+	// unread means that the reading goroutine waits for memory, so it cannot see the client's pings. Progress of the
+	// output counts as a sign of life instead.
+	unread atomic.Bool
+	out    output
 
 	// These fields belong to the executor.
 	caller         service.Caller
@@ -65,131 +64,19 @@ type conn struct {
 	answered      atomic.Int64
 	sent          atomic.Int64 // responses and events
 
-	writeMu sync.Mutex // serializes writes to stream
+	closingSession atomic.Bool // whether the executor has begun the client's closeSession
+	sessionClosed  atomic.Bool // whether that request has been applied, so that the remaining output needs no lease
 
-	mu        sync.Mutex // guards the fields below
-	changed   sync.Cond  // signals that the queue was taken, the executor left, a renewal ended or the connection closed
-	queue     []byte     // complete frames that wait for the executor
-	queuedAt  time.Duration
-	events    []event // in zxid order
-	executing bool    // whether the connection has an executor
-	closed    bool
-}
-
-// readRequests reads and dispatches requests until the input ends, and then releases the connection.
-func (c *conn) readRequests() {
-	for {
-		frames, err := c.in.next()
-		if bad, ok := errors.AsType[badFrameError](err); ok {
-			c.warn("closed a ZooKeeper connection because of an invalid request", "error", bad)
-		}
-		if err != nil {
-			break
-		}
-		if !c.dispatch(frames) {
-			_, _ = io.Copy(io.Discard, c.socket) // The socket is closed, or closeAfterResponse has set a deadline.
-			break
-		}
-	}
-	c.server.release(c)
-}
-
-// dispatch executes frames or hands them to the executor. It returns false if the connection is closed.
-func (c *conn) dispatch(frames []byte) bool {
-	now := c.server.now()
-	c.lastHeard.Store(int64(now))
-	c.requestRenewal(now)
-	waits, pings := c.countRequests(frames)
-	if !waits && c.executeInline(frames, now) {
-		return true
-	}
-	if pings {
-		frames = c.answerPings(frames)
-	}
-	return c.enqueue(frames, now)
-}
-
-// executeInline executes frames on the reading goroutine and returns true, unless they would have to wait for earlier
-// requests or for admission.
-func (c *conn) executeInline(frames []byte, now time.Duration) bool {
-	counted := needsAdmission(frames)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.closed || c.executing || counted && !c.claim.TryAcquire(limits.Requests, 1) {
-		return false
-	}
-	c.executing = true
-	c.mu.Unlock()
-	c.execute(frames, now)
-	if counted {
-		c.claim.Release(limits.Requests, 1)
-	}
-	c.mu.Lock()
-	c.executing = false
-	c.startExecutorLocked()
-	return true
-}
-
-// countRequests updates the statistics, and reports whether any of the requests may wait and whether any is a ping.
-func (c *conn) countRequests(frames []byte) (waits, pings bool) {
-	n, bytes := 0, len(frames)
-	for ; len(frames) > 0; n++ {
-		var frame []byte
-		frame, frames = cutFrame(frames)
-		op := opcodeOf(frame)
-		waits, pings = waits || op.waits(), pings || op == opPing
-		c.server.stats.requests[op.index()].Add(1)
-	}
-	c.received.Add(int64(n))
-	c.claim.Count(n, bytes)
-	return waits, pings
-}
-
-// answerPings answers the pings among frames ahead of all other requests, and returns the other frames. It reuses the
-// memory of its argument.
-func (c *conn) answerPings(frames []byte) []byte {
-	others := frames[:0]
-	var responses []byte
-	n := 0
-	for len(frames) > 0 {
-		var frame []byte
-		frame, frames = cutFrame(frames)
-		if opcodeOf(frame) != opPing || xidOf(frame) >= 0 { // A ping with an ordinary xid must keep its place.
-			others = append(others, frame...)
-			continue
-		}
-		start := len(responses)
-		responses = beginFrame(responses, xidOf(frame), c.lastZxid.Load(), codeOK)
-		endFrame(responses[start:])
-		n++
-	}
-	// If the session has ended, the executor closes the connection. It may first have to answer a closeSession.
-	if err := c.send(responses, n, 0); err != nil && !c.lost.Load() {
-		c.fail(err)
-	}
-	return others
-}
-
-// enqueue waits for room in the queue and appends frames. It returns false if the connection is closed.
-func (c *conn) enqueue(frames []byte, now time.Duration) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for len(c.queue) > 0 && len(c.queue)+len(frames) > MaxQueuedRequestBytes && !c.closed {
-		c.changed.Wait()
-	}
-	if c.closed || len(frames) == 0 {
-		return !c.closed
-	}
-	if c.queue == nil {
-		c.queuedAt = now
-		if len(frames) > idleBufferBytes && len(frames) <= busyBufferBytes {
-			c.queue = busyBuffers.Get().(*[busyBufferBytes]byte)[:0]
-		}
-	}
-	c.queue = append(c.queue, frames...)
-	c.claim.Force(limits.Bytes, int64(len(frames)))
-	c.startExecutorLocked()
-	return true
+	mu             sync.Mutex     // guards the fields below
+	changed        sync.Cond      // signals a change of these fields, of the lease or of out.blocked
+	backlog        []requestGroup // the requests that precede queue; see MaxBacklogBytes
+	backlogBytes   int
+	queue          requestGroup
+	pings          []int32 // the xids that wait for answerPings
+	events         []event // in zxid order
+	executing      bool    // whether the connection has an executor
+	answeringPings bool
+	closed         bool
 }
 
 // wake makes sure that the queued events get sent.
@@ -199,18 +86,19 @@ func (c *conn) wake() {
 	c.startExecutorLocked()
 }
 
-// sessionLost stops all output because the session has ended or moved. It leaves closing the connection to the executor,
-// which may still have to answer the closeSession that ended the session.
+// sessionLost closes the connection because the session has ended or moved, unless the executor still has to answer the
+// closeSession that ended it. It does not block.
 func (c *conn) sessionLost() {
 	c.lost.Store(true)
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.changed.Broadcast()
-	c.startExecutorLocked()
+	if c.closingSession.Load() {
+		c.signalChange()
+	} else {
+		c.fail(errSessionLost)
+	}
 }
 
 func (c *conn) hasWorkLocked() bool {
-	return !c.closed && (len(c.queue) > 0 || len(c.events) > 0 || c.lost.Load())
+	return !c.closed && (len(c.backlog) > 0 || len(c.queue.frames) > 0 || len(c.events) > 0)
 }
 
 func (c *conn) startExecutorLocked() {
@@ -225,9 +113,8 @@ func (c *conn) executeQueued() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for c.hasWorkLocked() {
-		frames, since := c.queue, c.queuedAt
-		c.queue = nil
-		c.changed.Broadcast()
+		group, charged := c.takeRequestsLocked()
+		frames, since := group.frames, group.arrived
 		c.mu.Unlock()
 		if !needsAdmission(frames) {
 			c.execute(frames, since)
@@ -237,7 +124,7 @@ func (c *conn) executeQueued() {
 			c.execute(frames, since)
 			c.claim.Release(limits.Requests, 1)
 		}
-		c.claim.Release(limits.Bytes, int64(len(frames)))
+		c.claim.Release(limits.Bytes, int64(charged))
 		recycle(frames)
 		c.mu.Lock()
 	}
@@ -245,38 +132,12 @@ func (c *conn) executeQueued() {
 	c.changed.Broadcast()
 }
 
-// send writes frames to the client once its session is certain to outlast the client's belief in it.
-func (c *conn) send(frames []byte, responses, events int) error {
-	if len(frames) == 0 {
-		return nil
-	}
-	if err := c.awaitLease(responses > 0); err != nil {
-		return err
-	}
-	return c.write(frames, responses, events)
-}
-
-// write writes frames to the client. It blocks while the client does not read, until Server.sweep finds the
-// connection silent.
-func (c *conn) write(frames []byte, responses, events int) error {
-	c.answered.Add(int64(responses))
-	c.sent.Add(int64(responses + events))
-	c.server.stats.sent.Add(int64(responses + events))
-	c.claim.Count(0, len(frames))
-	c.writeMu.Lock()
-	defer c.writeMu.Unlock()
-	if _, err := c.stream.Write(frames); err != nil {
-		return errClosed
-	}
-	return nil
-}
-
 // fail closes the connection because of an error, which leaves the client uncertain about all unanswered requests.
 func (c *conn) fail(err error) {
 	if c.markClosed() && !errors.Is(err, errClosed) {
 		c.logFailure(err)
 	}
-	c.socket.Close()
+	c.closeSocket()
 }
 
 func (c *conn) logFailure(err error) {
@@ -296,7 +157,7 @@ func (c *conn) closeAfterResponse() {
 	c.markClosed()
 	c.socket.SetDeadline(time.Now().Add(lingerTime))
 	if half, ok := c.stream.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
-		c.socket.Close()
+		c.closeSocket()
 	}
 }
 

@@ -10,7 +10,7 @@
 //   - A handshake takes the session over, so the writes of its older connections can no longer be applied
 //     (handshake.go).
 //   - A client believes in its session for as long as it receives anything, so nothing is sent without a recently
-//     confirmed renewal (renewal.go).
+//     confirmed renewal (renewal.go), and output that is still in the kernel by then is discarded (output.go).
 //   - The protocol has no code for an unknown outcome or a missing leader. Both close the connection.
 //
 // # Goroutines
@@ -19,4 +19,7 @@
 // executor: it handles requests, owns the service.Caller, and decides the order of the output. The reading goroutine is
 // the executor itself for requests that need no quorum. For the others, and for events, it starts a goroutine that
 // exits when no work is left, so pings are still answered while a write waits for a leader.
+//
+// Reading never waits for output, or a client that is slow to receive would seem to be silent (input.go). If the reading
+// goroutine has to wait while it is the executor, it first starts its own successor.
 package server

@@ -29,8 +29,6 @@ type executor struct {
 	view service.View
 	// synced means that view was confirmed by a quorum after the current frames had arrived.
 	synced bool
-	// sessionClosed means that the client has closed its session, so the remaining output needs no lease.
-	sessionClosed bool
 
 	batch *service.Sequence[pendingWrite]
 	ops   []znode.Op // the ops of the write that is being added to batch
@@ -186,6 +184,7 @@ func (x *executor) closeSession(r *request) error {
 		return err
 	}
 	caller := &x.c.caller
+	x.c.closingSession.Store(true)
 	res, err := x.service.EndSession(x.c.ctx, caller, "", service.SessionRef{Key: caller.Session})
 	if err == nil {
 		x.view, err = x.service.Current(caller)
@@ -193,7 +192,7 @@ func (x *executor) closeSession(r *request) error {
 	if err != nil {
 		return err
 	}
-	x.sessionClosed = true
+	x.c.sessionClosed.Store(true)
 	if err := x.begin(r.xid, res.Zxid, x.resultCode(res)); err != nil {
 		return err
 	}
@@ -288,12 +287,7 @@ func (x *executor) flushIfFull() error {
 
 func (x *executor) flush() error {
 	x.memory.Charge(&x.c.caller, len(x.out)) // The output stays in memory for long if the client does not read.
-	var err error
-	if x.sessionClosed {
-		err = x.c.write(x.out, x.responses, x.events)
-	} else {
-		err = x.c.send(x.out, x.responses, x.events)
-	}
+	err := x.c.send(x.out, x.responses, x.events)
 	x.memory.Release(&x.c.caller)
 	x.c.lastZxid.Store(x.zxid)
 	x.out, x.responses, x.events = x.out[:0], 0, 0

@@ -77,7 +77,7 @@ func (c *conn) readFirstPrefix() ([]byte, error) {
 	default:
 		return nil, errPlaintext
 	}
-	secure := tls.Server(&prefixedConn{Conn: c.socket, unread: prefix}, cfg.TLS())
+	secure := tls.Server(&prefixedConn{Conn: c.stream, unread: prefix}, cfg.TLS())
 	if err := secure.HandshakeContext(c.ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake: %w", err)
 	}
@@ -126,7 +126,8 @@ func (c *conn) connect(r *connectRequest) error {
 	c.leaseConfirmed(began, session.Timeout)
 	c.lastZxid.Store(int64(session.Used))
 	c.lastHeard.Store(int64(c.server.now()))
-	c.in.src, c.in.claim, c.in.acquire = c.stream, &c.claim, c.acquire
+	c.in.src, c.in.claim, c.in.acquire = c.stream, &c.claim, c.acquireForInput
+	c.out.control.ResetOnClose(true)
 	if err := c.awaitLease(true); err != nil {
 		return err
 	}
@@ -135,7 +136,7 @@ func (c *conn) connect(r *connectRequest) error {
 	if !c.server.register(c) {
 		return errClosed
 	}
-	return c.write(appendConnectResponse(nil, r, session, id), 0, 0)
+	return c.send(appendConnectResponse(nil, r, session, id), 0, 0)
 }
 
 // awaitLastZxid keeps a client from reading an older state than it has seen on another member.
@@ -192,7 +193,7 @@ func appendConnectResponse(b []byte, r *connectRequest, session *znode.Session, 
 
 // writeAndLinger sends the only response of a connection that gets no session, and waits for the client to disconnect.
 func (c *conn) writeAndLinger(response []byte) error {
-	if err := c.write(response, 0, 0); err != nil {
+	if err := c.send(response, 0, 0); err != nil {
 		return err
 	}
 	c.closeAfterResponse()

@@ -9,8 +9,10 @@ import (
 )
 
 // With a session timeout T, a client believes in its session until it has received nothing for 2T/3. The leader keeps
-// the session for T after a renewal. So the member may send for T/3 after a confirmed renewal began, and no longer.
-// Every request is followed by a renewal, so the session also lasts for T after the client's last request.
+// the session for T after a renewal. So output may reach the client for T/3 after a confirmed renewal began, and no
+// longer. Of that third, the member writes for T/5, the kernel has T/30 to send what was written (output.go), and T/10
+// is left for the network. Every request is followed by a renewal, so the session lasts for at least T after the
+// client's last request.
 
 const (
 	// renewalInterval is how long renewals are collected before they are sent together, unless one is urgent.
@@ -41,7 +43,7 @@ func (c *conn) requestRenewal(now time.Duration) {
 		q.mu.Unlock()
 		signal(q.filled)
 	}
-	if time.Duration(c.sendUntil.Load())-now < max(c.timeout/6, renewalInterval) {
+	if time.Duration(c.sendUntil.Load())-now < max(c.timeout/10, renewalInterval) {
 		signal(q.urgent)
 	}
 }
@@ -110,10 +112,21 @@ func (s *Server) renew(conns []*conn) bool {
 }
 
 // leaseConfirmed records a renewal that began at the given time. The session's timeout differs from the connection's if
-// a newer connection has changed it.
+// a newer connection has changed it, which does not shorten an earlier lease.
 func (c *conn) leaseConfirmed(began time.Duration, timeoutMs int64) {
 	expires := began + time.Duration(timeoutMs)*time.Millisecond
-	c.sendUntil.Store(int64(expires - 2*c.timeout/3))
+	c.sendUntil.Store(max(c.sendUntil.Load(), int64(expires-4*c.timeout/5)))
+}
+
+// deliveryDeadline returns the time by which the client's host must have acknowledged all output.
+func (c *conn) deliveryDeadline() time.Duration {
+	return time.Duration(c.sendUntil.Load()) + c.timeout/30
+}
+
+// heardRecently reports whether the client's last sign of life was at most one timeout ago. Only then may output that
+// is not a response cause a renewal, so it cannot keep the session of a dead client alive for long.
+func (c *conn) heardRecently(now time.Duration) bool {
+	return now-time.Duration(c.lastHeard.Load()) <= c.timeout
 }
 
 func (c *conn) signalChange() {
@@ -122,15 +135,15 @@ func (c *conn) signalChange() {
 	c.changed.Broadcast()
 }
 
-// awaitLease waits until the connection may send. It gives up after another T/3, which leaves the client the last third
-// of its timeout to reach another member. Only a response may ask for a renewal: events must not keep the session of a
-// dead client alive, so they wait for the client's next ping.
+// awaitLease waits until the connection may send. It gives up 2T/3 after the last confirmed renewal, which leaves the
+// client the last third of its timeout to reach another member, but it always allows T/6 for a renewal.
 func (c *conn) awaitLease(forResponse bool) error {
 	now, until := c.server.now(), time.Duration(c.sendUntil.Load())
 	if now < until && !c.lost.Load() {
 		return nil
 	}
-	giveUp := max(until+c.timeout/3, now+c.timeout/6)
+	c.yieldReading()
+	giveUp := max(until-c.timeout/5+2*c.timeout/3, now+c.timeout/6)
 	timer := time.AfterFunc(giveUp-now, c.signalChange)
 	defer timer.Stop()
 	c.mu.Lock()
@@ -145,7 +158,7 @@ func (c *conn) awaitLease(forResponse bool) error {
 			return nil
 		case now >= giveUp:
 			return errNotRenewed
-		case forResponse:
+		case forResponse || c.heardRecently(now):
 			c.requestRenewal(now)
 		}
 		c.changed.Wait()

@@ -24,6 +24,8 @@ const (
 	sweepInterval = 500 * time.Millisecond
 	// retryPause follows a failure to accept a connection or to get this member's state.
 	retryPause = 100 * time.Millisecond
+	// slowClientGrace is how long Shutdown waits for clients to read their responses.
+	slowClientGrace = 500 * time.Millisecond
 	// warnInterval is the minimum time between two warnings with the same message.
 	warnInterval = 10 * time.Second
 )
@@ -93,10 +95,11 @@ func Start(cfg Config, l net.Listener) *Server {
 func (s *Server) Addr() net.Addr { return s.listener.Addr() }
 
 // Shutdown stops reading from all clients, and closes each connection once the requests that were read from it have been
-// answered. The sessions stay alive, and the clients move to other members. If ctx ends first, it returns its error.
-// Close must be called afterwards.
+// answered. After slowClientGrace, it no longer waits for clients that are slow to read. The sessions stay alive, and the
+// clients move to other members. If ctx ends first, it returns its error. Close must be called afterwards.
 func (s *Server) Shutdown(ctx context.Context) error {
-	for _, c := range s.stopAccepting() {
+	conns := s.stopAccepting()
+	for _, c := range conns {
 		_ = c.socket.SetReadDeadline(time.Now()) // This fails only if the connection is already closed.
 	}
 	drained := make(chan struct{})
@@ -104,11 +107,19 @@ func (s *Server) Shutdown(ctx context.Context) error {
 		s.open.Wait()
 		close(drained)
 	})
-	select {
-	case <-drained:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
+	for wait := slowClientGrace; ; wait = slowClientGrace / 10 {
+		select {
+		case <-drained:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(wait):
+		}
+		for _, c := range conns {
+			if c.out.blocked.Load() {
+				c.close()
+			}
+		}
 	}
 }
 
@@ -156,7 +167,8 @@ func (s *Server) accept() {
 
 // newConn returns a connection that must be released, or nil if the server is shutting down.
 func (s *Server) newConn(socket net.Conn) *conn {
-	c := &conn{server: s, socket: socket, stream: socket, opened: time.Now()}
+	c := &conn{server: s, socket: socket, opened: time.Now()}
+	c.initOutput()
 	c.changed.L = &c.mu
 	c.remote, _ = netip.ParseAddrPort(socket.RemoteAddr().String())
 	c.caller = service.Caller{Protocol: Protocol, Address: c.remote.Addr().Unmap().WithZone(""), SHA1Digests: true}
@@ -202,12 +214,14 @@ func (s *Server) register(c *conn) bool {
 // have arrived, because a client may disconnect right after sending closeSession.
 func (s *Server) release(c *conn) {
 	c.mu.Lock()
-	for c.executing {
+	for c.executing || c.answeringPings {
 		c.changed.Wait()
 	}
 	c.closed = true
 	c.mu.Unlock()
+	c.awaitDelivery()
 	c.close()
+	c.out.guard.Stop()
 	if c.hasWatched {
 		s.watches.removeConn(c)
 	}
@@ -279,15 +293,18 @@ func (s *Server) disconnectEndedSession(r *znode.Record) {
 	}
 }
 
-// sweep closes the connections that have been silent for their session timeout, and those whose session has moved to
-// another member.
+// sweep closes the connections that have been silent for their session timeout, those that are not read, and those whose
+// session has moved to another member.
 func (s *Server) sweep() {
 	conns := s.sessionConns()
 	view, err := s.service.Current(nil) // The state is read second, so that it contains the sessions of all conns.
 	now := s.now()
 	for _, c := range conns {
-		if now-time.Duration(c.lastHeard.Load()) > c.timeout {
+		if !c.heardRecently(now) {
 			s.log.Debug("closed a silent ZooKeeper connection", "remote", c.remote.String(), "session", c.session.Owner)
+			c.close()
+		} else if c.outputStalled(now) {
+			c.warn("closed a ZooKeeper connection whose client does not read its responses")
 			c.close()
 		} else if err == nil && view.RequireNotEndedFor(&c.caller) != nil {
 			c.sessionLost()

@@ -120,8 +120,8 @@ func TestAClientStopsBelievingBeforeItsSessionExpires(t *testing.T) {
 				}
 				closed := time.Now()
 				want(t, "event", rival.next().event(), "NodeDeleted /lock")
-				if believed := time.Unix(0, c.lastHeard.Load()).Add(2 * testTimeout / 3); believed.After(time.Now()) {
-					t.Errorf("the client believed in its lock for %v after it was lost", time.Until(believed))
+				if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
+					t.Errorf("the client's belief ended %v before its session, want at least a tenth of the timeout", margin)
 				}
 				if left := time.Since(closed); left < testTimeout/4 {
 					t.Errorf("the client had only %v to reach another member", left)
@@ -141,17 +141,13 @@ func TestASessionLastsForItsTimeoutAfterTheLastRequest(t *testing.T) {
 		c, other := cluster.connect(0), cluster.connect(0)
 		c.silent.Store(true)
 		c.ok(create("/e", znode.Ephemeral))
-		c.ok(opAddWatch, "/", 0)
 		other.ok(watching(opExists, "/e"))
 		for range 40 { // Reads alone renew the session.
 			time.Sleep(testTimeout / 11)
 			c.ok(get("/e"))
 		}
 		last := time.Now()
-		for len(other.events) == 0 { // Events for the silent client do not renew it.
-			other.ok(set("/", ""))
-			time.Sleep(50 * time.Millisecond)
-		}
+		want(t, "event", other.next().event(), "NodeDeleted /e")
 		if lasted := time.Since(last); lasted < testTimeout || lasted > testTimeout+time.Second {
 			t.Errorf("the session expired %v after the last request", lasted)
 		}

@@ -1,0 +1,234 @@
+package server
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"holt/sessions/limits"
+)
+
+const (
+	// MaxQueuedRequestBytes limits the requests that wait for a connection's executor. At the limit, the connection is
+	// not read, which blocks the client.
+	MaxQueuedRequestBytes = 64 << 10
+	// MaxBacklogBytes limits the further requests that are read while the output is blocked, in order to reach the pings
+	// behind them. They must also fit into limits.Bytes.
+	MaxBacklogBytes = 16 << 20
+	// maxInlineBytes limits the requests that the reading goroutine executes by itself.
+	maxInlineBytes = 4 << 10
+	// maxQueuedPings limits the pings that wait to be answered out of turn. Further ones keep their place in the queue.
+	maxQueuedPings = 16
+)
+
+var inlineBuffers = sync.Pool{New: func() any { return new([maxInlineBytes]byte) }}
+
+// requestGroup is a sequence of complete frames that wait for the executor.
+type requestGroup struct {
+	frames  []byte
+	arrived time.Duration // when the first frame was read
+}
+
+// readRequests reads and dispatches requests until the input ends, and then releases the connection. It returns early
+// if another goroutine has taken over; see yieldReading.
+func (c *conn) readRequests() {
+	for {
+		frames, err := c.in.next()
+		if bad, ok := errors.AsType[badFrameError](err); ok {
+			c.warn("closed a ZooKeeper connection because of an invalid request", "error", bad)
+		}
+		if err != nil {
+			break
+		}
+		now := c.server.now()
+		c.heard(now)
+		waits, pings := c.countRequests(frames)
+		if !waits {
+			if executed, yielded := c.executeInline(frames, now); yielded {
+				return
+			} else if executed {
+				continue
+			}
+		}
+		if pings {
+			frames = c.takePings(frames)
+		}
+		if !c.enqueue(frames, now) {
+			_, _ = io.Copy(io.Discard, c.socket) // The socket is closed, or closeAfterResponse has set a deadline.
+			break
+		}
+	}
+	c.server.release(c)
+}
+
+// heard records a sign of life from the client.
+func (c *conn) heard(now time.Duration) {
+	c.lastHeard.Store(int64(now))
+	c.requestRenewal(now)
+}
+
+// executeInline executes frames on the reading goroutine, unless they would have to wait for earlier requests or for
+// admission. If yielded is true, the calling goroutine is no longer the reading one.
+func (c *conn) executeInline(frames []byte, now time.Duration) (executed, yielded bool) {
+	if len(frames) > maxInlineBytes {
+		return false, false
+	}
+	counted := needsAdmission(frames)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed || c.executing || counted && !c.claim.TryAcquire(limits.Requests, 1) {
+		return false, false
+	}
+	c.executing = true
+	c.mu.Unlock()
+	buffer := inlineBuffers.Get().(*[maxInlineBytes]byte)
+	frames = append(buffer[:0], frames...) // A new reading goroutine would overwrite the original.
+	c.inline.Store(true)
+	c.execute(frames, now)
+	yielded = !c.inline.Swap(false)
+	inlineBuffers.Put(buffer)
+	if counted {
+		c.claim.Release(limits.Requests, 1)
+	}
+	c.mu.Lock()
+	c.executing = false
+	c.changed.Broadcast()
+	c.startExecutorLocked()
+	return true, yielded
+}
+
+// yieldReading must be called before the executor waits for the client, for a lease or for memory. If the executor is
+// the reading goroutine, a new goroutine takes over the reading.
+func (c *conn) yieldReading() {
+	if c.inline.Swap(false) {
+		go c.readRequests()
+	}
+}
+
+// countRequests updates the statistics, and reports whether any of the requests may wait and whether any is a ping.
+func (c *conn) countRequests(frames []byte) (waits, pings bool) {
+	n, bytes := 0, len(frames)
+	for ; len(frames) > 0; n++ {
+		var frame []byte
+		frame, frames = cutFrame(frames)
+		op := opcodeOf(frame)
+		waits, pings = waits || op.waits(), pings || op == opPing
+		c.server.stats.requests[op.index()].Add(1)
+	}
+	c.received.Add(int64(n))
+	c.claim.Count(n, bytes)
+	return waits, pings
+}
+
+// takePings has the pings among frames answered ahead of all other requests, and returns the other frames. It reuses
+// the memory of its argument.
+func (c *conn) takePings(frames []byte) []byte {
+	others := frames[:0]
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(frames) > 0 {
+		var frame []byte
+		frame, frames = cutFrame(frames)
+		// A ping with an ordinary xid must keep its place.
+		if opcodeOf(frame) == opPing && xidOf(frame) < 0 && len(c.pings) < maxQueuedPings {
+			c.pings = append(c.pings, xidOf(frame))
+		} else {
+			others = append(others, frame...)
+		}
+	}
+	if len(c.pings) > 0 && !c.answeringPings {
+		c.answeringPings = true
+		go c.answerPings()
+	}
+	return others
+}
+
+// answerPings answers the queued pings until none is left. It has its own goroutine, because it may wait for the client.
+func (c *conn) answerPings() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.pings) > 0 {
+		xids := c.pings
+		c.pings = nil
+		c.mu.Unlock()
+		var responses []byte
+		for _, xid := range xids {
+			start := len(responses)
+			responses = beginFrame(responses, xid, c.lastZxid.Load(), codeOK)
+			endFrame(responses[start:])
+		}
+		// After any other error, the connection is already being closed, and a final response may be on its way.
+		if err := c.send(responses, len(xids), 0); errors.Is(err, errNotRenewed) {
+			c.fail(err)
+		}
+		c.mu.Lock()
+	}
+	c.answeringPings = false
+	c.changed.Broadcast()
+}
+
+// enqueue waits for room in the queue and appends frames. It returns false if the connection is closed.
+func (c *conn) enqueue(frames []byte, now time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for len(c.queue.frames) > 0 && len(c.queue.frames)+len(frames) > MaxQueuedRequestBytes && !c.closed {
+		if !c.moveQueueToBacklogLocked() {
+			c.unread.Store(true)
+			c.changed.Wait()
+			c.unread.Store(false)
+		}
+	}
+	if c.closed || len(frames) == 0 {
+		return !c.closed
+	}
+	if c.queue.frames == nil {
+		c.queue.arrived = now
+		if len(frames) > idleBufferBytes && len(frames) <= busyBufferBytes {
+			c.queue.frames = busyBuffers.Get().(*[busyBufferBytes]byte)[:0]
+		}
+	}
+	c.queue.frames = append(c.queue.frames, frames...)
+	c.claim.Force(limits.Bytes, int64(len(frames)))
+	c.startExecutorLocked()
+	return true
+}
+
+// moveQueueToBacklogLocked empties the queue and returns true, if the executor waits for the client and the backlog has
+// room. A group in the backlog is charged for its whole buffer.
+func (c *conn) moveQueueToBacklogLocked() bool {
+	frames := c.queue.frames
+	if !c.out.blocked.Load() || c.backlogBytes+cap(frames) > MaxBacklogBytes {
+		return false
+	}
+	if !c.claim.TryAcquire(limits.Bytes, int64(cap(frames))) {
+		return false
+	}
+	c.claim.Release(limits.Bytes, int64(len(frames)))
+	c.backlog, c.backlogBytes = append(c.backlog, c.queue), c.backlogBytes+cap(frames)
+	c.queue = requestGroup{}
+	return true
+}
+
+// takeRequestsLocked removes the oldest group of requests, which is empty if there is none. It also returns the units
+// of limits.Bytes that the group holds.
+func (c *conn) takeRequestsLocked() (group requestGroup, charged int) {
+	defer c.changed.Broadcast()
+	if len(c.backlog) == 0 {
+		group, c.queue = c.queue, requestGroup{}
+		return group, len(group.frames)
+	}
+	group, c.backlog[0] = c.backlog[0], requestGroup{}
+	if c.backlog = c.backlog[1:]; len(c.backlog) == 0 {
+		c.backlog = nil
+	}
+	c.backlogBytes -= cap(group.frames)
+	return group, cap(group.frames)
+}
+
+// acquireForInput is acquire for the reading goroutine.
+func (c *conn) acquireForInput(pool limits.Pool, n int64) error {
+	c.unread.Store(true)
+	defer c.unread.Store(false)
+	return c.acquire(pool, n)
+}

@@ -1,0 +1,205 @@
+package server
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+)
+
+// beliefEnd returns the time until which the client believes in its session, unless it sees its connection close.
+func (c *client) beliefEnd() time.Time {
+	return time.Unix(0, c.lastHeard.Load()).Add(2 * c.timeout / 3)
+}
+
+func (c *client) createWithSize(path string, size int) {
+	c.t.Helper()
+	c.ok(opCreate, path, strings.Repeat("x", size), openACL, znode.Persistent)
+}
+
+func TestAClientOnASlowLinkKeepsItsConnectionAndSession(t *testing.T) {
+	for name, tt := range map[string]struct{ rate, size, reads int }{
+		"a few requests for much data":     {rate: 200_000, size: 100_000, reads: 50},
+		"requests that exceed the queue":   {rate: 50_000, size: 100, reads: 8000},
+		"output that fits the send buffer": {rate: 4000, size: 1000, reads: 100},
+		"a write that outlasts a timeout":  {rate: 8000, size: 1000, reads: 400},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, nextLink := withLinks(setup{})
+			withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+				c := cluster.connect(0)
+				c.createWithSize("/config", tt.size)
+				c.ok(create("/lock", znode.Ephemeral))
+				nextLink().setRate(tt.rate)
+				start := time.Now()
+				c.send(slices.Repeat([]encoded{get("/config")}, tt.reads)...)
+				for range tt.reads {
+					want(t, "size of the data", len(c.response().Text()), tt.size)
+				}
+				if took := time.Since(start); took < 3*testTimeout {
+					t.Errorf("the responses took only %v, so the link was not slow", took)
+				}
+				c.ok(get("/lock"))
+				time.Sleep(testTimeout / 2) // A ping returns the read buffer to its idle size.
+				want(t, "bytes in use", cluster.members[0].service.Limits().InUse(limits.Bytes), 0)
+			})
+		})
+	}
+}
+
+// The member has no memory for a backlog, so it cannot reach the pings behind the requests.
+func TestProgressOfTheOutputCountsWhileRequestsAreUnread(t *testing.T) {
+	s, nextLink := withLinks(setup{})
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		c, member := cluster.connect(0), cluster.members[0]
+		c.createWithSize("/config", 1000)
+		var elsewhere limits.Claim
+		table := member.service.Limits()
+		table.Open(&elsewhere, member.server.sessionConns()[0].caller.Client(), time.Now())
+		elsewhere.Force(limits.Bytes, 2*table.Limit(limits.Bytes))
+		defer elsewhere.Close()
+		nextLink().setRate(200_000)
+		const reads = 10_000
+		go c.send(slices.Repeat([]encoded{get("/config")}, reads)...)
+		for range reads {
+			c.response()
+		}
+	})
+}
+
+// The client's member is cut off from the leader while output waits in its send buffer.
+func TestTheSendBufferDoesNotOutliveTheLease(t *testing.T) {
+	for name, tt := range map[string]struct{ rate, reads int }{
+		"the writer is blocked":           {rate: 8000, reads: 1000},
+		"the writer has finished":         {rate: 2000, reads: 100},
+		"a response waits for the repair": {rate: 0, reads: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, nextLink := withLinks(threeMembers)
+			withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+				follower := cluster.Followers()[0]
+				c, link := cluster.connect(follower), nextLink()
+				rival := cluster.connect(cluster.Leader())
+				c.createWithSize("/config", 500)
+				c.ok(create("/lock", znode.Ephemeral))
+				rival.ok(watching(opExists, "/lock"))
+				synctest.Wait()
+				link.setRate(tt.rate)
+				c.send(slices.Repeat([]encoded{get("/config")}, tt.reads)...)
+				time.Sleep(time.Second)
+				cluster.Isolate(follower)
+				time.Sleep(testTimeout * 2 / 5)
+				link.setRate(max(tt.rate, 2000))
+
+				want(t, "event", rival.next().event(), "NodeDeleted /lock")
+				if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
+					t.Errorf("the client's belief ended %v before its session, want at least a tenth of the timeout", margin)
+				}
+			})
+		})
+	}
+}
+
+func TestKillingASessionDiscardsItsOutput(t *testing.T) {
+	s, nextLink := withLinks(setup{})
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.createWithSize("/config", 500)
+		nextLink().setRate(8000)
+		c.send(slices.Repeat([]encoded{get("/config")}, 1000)...)
+		time.Sleep(time.Second)
+		cluster.write(znode.KillSessionOp(znode.Owner(c.session)))
+		killed := time.Now()
+		for c.next() != nil {
+		}
+		want(t, "time until the connection ended", time.Since(killed), 0)
+	})
+}
+
+func TestTheResponseToCloseSessionSurvivesASlowLink(t *testing.T) {
+	s, nextLink := withLinks(setup{})
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.createWithSize("/config", 50_000)
+		nextLink().setRate(20_000)
+		c.silent.Store(true)
+		c.send(get("/config"), encode(opCloseSession))
+		c.response()
+		want(t, "code of closeSession", c.response().code, codeOK)
+	})
+}
+
+func TestAClientThatPingsButNeverReadsIsDisconnected(t *testing.T) {
+	s, nextLink := withLinks(setup{})
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.createWithSize("/config", 500_000)
+		nextLink().setRate(0)
+		c.send(get("/config"))
+		time.Sleep(MaxWriteStall - time.Second)
+		want(t, "connections before the limit", cluster.members[0].server.Stats().Connections, 1)
+		c.wantClosed(2 * time.Second)
+	})
+}
+
+func TestASlowClientDoesNotDelayShutdown(t *testing.T) {
+	for name, rate := range map[string]int{"stalled": 0, "slow": 100_000} {
+		t.Run(name, func(t *testing.T) {
+			s, nextLink := withLinks(setup{})
+			withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+				c := cluster.connect(0)
+				c.createWithSize("/config", 100_000)
+				nextLink().setRate(rate)
+				c.send(slices.Repeat([]encoded{get("/config")}, 10_000)...)
+				time.Sleep(100 * time.Millisecond)
+				start := time.Now()
+				want(t, "error", cluster.members[0].server.Shutdown(t.Context()), nil)
+				if took := time.Since(start); took > time.Second {
+					t.Errorf("Shutdown took %v", took)
+				}
+			})
+		})
+	}
+}
+
+// The Rust clients ping after two thirds of their timeout.
+func TestASilentClientGetsItsEventsAtOnce(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		c, writer := cluster.connect(cluster.Followers()[0]), cluster.connect(cluster.Leader())
+		c.silent.Store(true)
+		for _, tenths := range []time.Duration{1, 3, 4, 6, 9} {
+			c.ok(watching(opGetData, "/"))
+			time.Sleep(testTimeout * tenths / 10)
+			writer.ok(set("/", ""))
+			changed := time.Now()
+			if m := c.next(); m == nil || time.Since(changed) > 100*time.Millisecond {
+				t.Fatalf("after %d tenths of the timeout, got the event %v with a delay of %v", tenths, m, time.Since(changed))
+			}
+		}
+	})
+}
+
+func TestEventsKeepADeadClientsSessionForAtMostOneMoreTimeout(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c, other := cluster.connect(0), cluster.connect(0)
+		c.silent.Store(true)
+		c.ok(create("/lock", znode.Ephemeral))
+		c.ok(opAddWatch, "/", 0)
+		other.ok(watching(opExists, "/lock"))
+		last := time.Now()
+		for len(other.events) == 0 {
+			other.ok(set("/", ""))
+			time.Sleep(50 * time.Millisecond)
+		}
+		if lasted := time.Since(last); lasted > 2*testTimeout+time.Second {
+			t.Errorf("the session expired %v after the last request", lasted)
+		}
+		if margin := time.Since(c.beliefEnd()); margin < testTimeout/10 {
+			t.Errorf("the client's belief ended only %v before its session", margin)
+		}
+	})
+}

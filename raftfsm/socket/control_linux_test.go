@@ -1,0 +1,90 @@
+package socket_test
+
+import (
+	"errors"
+	"io"
+	"net"
+	"syscall"
+	"testing"
+	"time"
+
+	"holt/raftfsm/socket"
+)
+
+func connectedPair(t *testing.T) (c, peer net.Conn) {
+	t.Helper()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	if peer, err = net.Dial("tcp", l.Addr().String()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { peer.Close() })
+	if c, err = l.Accept(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	return c, peer
+}
+
+func waitFor(t *testing.T, what string, condition func() bool) {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); !condition(); time.Sleep(time.Millisecond) {
+		if time.Now().After(deadline) {
+			t.Fatalf("timed out waiting until %s", what)
+		}
+	}
+}
+
+// fillBuffers writes until the kernel accepts no more, and returns the number of bytes.
+func fillBuffers(c net.Conn) (written int64) {
+	w, chunk := socket.NewTryWriter(c), make([]byte, 64<<10)
+	for n := w.TryWrite(chunk); n > 0; n = w.TryWrite(chunk) {
+		written += int64(n)
+	}
+	return written
+}
+
+func TestUnacknowledgedCountsTheSendBuffer(t *testing.T) {
+	c, peer := connectedPair(t)
+	control := socket.ControlOf(c)
+	written := fillBuffers(c)
+	if n := control.Unacknowledged(); n <= 0 || int64(n) > written {
+		t.Errorf("Unacknowledged() = %d after %d bytes that the peer has not read", n, written)
+	}
+	if _, err := io.CopyN(io.Discard, peer, written); err != nil {
+		t.Fatal(err)
+	}
+	waitFor(t, "everything is acknowledged", func() bool { return control.Unacknowledged() == 0 })
+}
+
+func TestResetOnCloseDiscardsTheSendBuffer(t *testing.T) {
+	for _, reset := range []bool{false, true} {
+		c, peer := connectedPair(t)
+		control := socket.ControlOf(c)
+		control.ResetOnClose(true)
+		control.ResetOnClose(reset)
+		written := fillBuffers(c)
+		c.Close()
+		received, err := io.Copy(io.Discard, peer)
+		if errors.Is(err, syscall.ECONNRESET) != reset || (received < written) != reset {
+			t.Errorf("with reset = %v, the peer received %d of %d bytes, and the error %v", reset, received, written, err)
+		}
+	}
+}
+
+func TestPeerClosedLooksPastUnreadInput(t *testing.T) {
+	for _, reset := range []bool{false, true} {
+		c, peer := connectedPair(t)
+		control := socket.ControlOf(c)
+		peer.Write([]byte("unread"))
+		if control.PeerClosed() {
+			t.Error("PeerClosed() = true for an open connection")
+		}
+		socket.ControlOf(peer).ResetOnClose(reset)
+		peer.Close()
+		waitFor(t, "the close is noticed", control.PeerClosed)
+	}
+}

@@ -1,0 +1,7 @@
+//go:build !linux && !darwin
+
+package socket
+
+func unacknowledged(int) int { return 0 }
+
+func peerClosed(int) bool { return false }
