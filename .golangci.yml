@@ -103,6 +103,14 @@ linters:
           list-mode: strict
           files: ["**/sessions/login/*.go", "!$test"]
           allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/certs, holt/raftfsm/znode, golang.org/x/crypto/bcrypt]
+        sasl:
+          list-mode: strict
+          files: ["**/sessions/login/sasl/*.go", "!**/krb5.go", "!$test"]
+          allow: [$gostd, holt/raftfsm/acl, holt/sessions/login$]
+        krb5: # the only file that may use the Kerberos library
+          list-mode: strict
+          files: ["**/sessions/login/sasl/krb5.go"]
+          allow: [$gostd, github.com/jcmturner/gofork/encoding/asn1, github.com/jcmturner/gokrb5/v8]
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]

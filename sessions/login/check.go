@@ -18,8 +18,8 @@ func (a *Authenticator) Check(id *Identity) error {
 			return err
 		}
 	}
-	if len(id.logins) == 0 {
-		return nil
+	if err := id.sasl.check(); err != nil || len(id.logins) == 0 {
+		return err
 	}
 	accounts, _ := a.cfg.Accounts.Current() // A member that has not caught up has accepted no account.
 	for i := range id.logins {

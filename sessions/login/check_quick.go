@@ -8,6 +8,9 @@ func (a *Authenticator) CheckQuickly(id *Identity) bool {
 	if id.cert != nil && checkExpiry(id.cert) != nil {
 		return false
 	}
+	if id.sasl.check() != nil {
+		return false
+	}
 	if len(id.logins) == 0 {
 		return true
 	}

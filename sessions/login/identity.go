@@ -79,6 +79,7 @@ type Identity struct {
 	logins     []credential      // superusers first, otherwise in order of arrival; never modified in place
 	cert       *x509.Certificate // the client certificate, or nil
 	subject    acl.ID            // the subject of cert
+	sasl       *saslLogin        // the SASL login, or nil
 	memberCert *x509.Certificate // set if the client is a member by its peer certificate
 	who        acl.Who           // cached by Who
 }
@@ -105,7 +106,7 @@ func (id *Identity) add(c credential) error {
 
 // replace sets id to next, unless the identities of next do not fit in an acl.Who. One login always fits.
 func (id *Identity) replace(next Identity) error {
-	if len(next.logins) > 1 {
+	if len(next.logins) > 1 || next.sasl != nil {
 		if _, err := next.newWho(); err != nil {
 			return &Error{Detail: "the connection has too many logins: " + err.Error()}
 		}
@@ -129,10 +130,13 @@ func (id *Identity) hasRole(r role) bool {
 }
 
 // User returns the client's verified user name, or "" if there is none. The name belongs to an account, to the users
-// file or to the superuser.
+// file or to the superuser. Otherwise it is sasl:NAME for a SASL login.
 func (id *Identity) User() string {
 	if c := id.find(func(c *credential) bool { return c.namesUser() || c.role == roleSuperuser }); c != nil {
 		return c.user
+	}
+	if id.sasl != nil {
+		return id.sasl.user
 	}
 	return ""
 }
@@ -148,8 +152,11 @@ func (id *Identity) ClaimedUser() string {
 // UsesToken reports whether the client has logged in with a token.
 func (id *Identity) UsesToken() bool { return id.hasRole(roleToken) }
 
-// IsSuperuser reports whether the client has logged in as the superuser or as a member of the group superusers.
-func (id *Identity) IsSuperuser() bool { return id.find((*credential).isSuperuser) != nil }
+// IsSuperuser reports whether the client has logged in as the superuser, as a member of the group superusers, or with
+// the SASL name of a superuser.
+func (id *Identity) IsSuperuser() bool {
+	return id.find((*credential).isSuperuser) != nil || (id.sasl != nil && id.sasl.superuser)
+}
 
 // IsMember reports whether the client is a member of this cluster, or a server with the credentials to become one.
 func (id *Identity) IsMember() bool { return id.memberCert != nil || id.hasRole(roleMember) }
@@ -164,7 +171,7 @@ func (id *Identity) IsMemberNamed(name string) bool {
 func (id *Identity) Verified() bool { return id.cert != nil || id.User() != "" || id.IsMember() }
 
 // Revocable reports whether the client has a credential that Authenticator.Check may reject later.
-func (id *Identity) Revocable() bool { return id.cert != nil || len(id.logins) > 0 }
+func (id *Identity) Revocable() bool { return id.cert != nil || id.sasl != nil || len(id.logins) > 0 }
 
 // Who returns the identities that ACLs match. They are computed on first use, because most requests meet no ACL.
 func (id *Identity) Who() acl.Who {
@@ -189,6 +196,9 @@ func (id *Identity) newWho() (acl.Who, error) {
 	for i := range id.logins {
 		ids = id.logins[i].appendIDs(ids)
 	}
+	if id.sasl != nil {
+		ids = append(ids, id.sasl.id)
+	}
 	if id.cert != nil {
 		ids = append(ids, id.subject)
 	}
@@ -199,8 +209,8 @@ func (id *Identity) newWho() (acl.Who, error) {
 }
 
 // AuthIDs returns the identities that the scheme auth stands for in a new ACL: the name of an account, the digest of
-// any other login, the name of a user from the users file, and the subject of a certificate. With sha1, the digests
-// are ZooKeeper's.
+// any other login, the name of a user from the users file, a SASL name, and the subject of a certificate. With sha1,
+// the digests are ZooKeeper's.
 func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
 	for i := range id.logins {
 		c := &id.logins[i]
@@ -214,6 +224,9 @@ func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
 		if c.namesUser() {
 			ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
 		}
+	}
+	if id.sasl != nil {
+		ids = append(ids, id.sasl.id)
 	}
 	if id.cert != nil {
 		ids = append(ids, id.subject)
@@ -232,6 +245,9 @@ func (id *Identity) ScopeKey(key string) string {
 			key += "\x00of " + acl.DigestOf(c.user, c.password).Name
 		}
 	}
+	if id.sasl != nil {
+		key += "\x00by " + id.sasl.user
+	}
 	if id.cert != nil {
 		key += "\x00as " + id.subject.Name
 	}
@@ -241,7 +257,7 @@ func (id *Identity) ScopeKey(key string) string {
 // String names the client for an error message. It contains no secret.
 func (id *Identity) String() string {
 	switch {
-	case len(id.logins) > 0:
+	case len(id.logins) > 0 || id.sasl != nil:
 		return fmt.Sprintf("user %.100q", id.ClaimedUser())
 	case id.cert != nil:
 		return fmt.Sprintf("certificate %.100q", id.subject.Name)

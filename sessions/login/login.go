@@ -40,6 +40,8 @@ type Config struct {
 	// Users lists the other users. If it is nil and RequireLogin is false, any other user name and password form an
 	// unverified digest identity, as in ZooKeeper.
 	Users Users
+	// SASL, if not nil, verifies SASL logins.
+	SASL SASL
 	// RequireLogin rejects clients that have no verified identity.
 	RequireLogin bool
 	// MemberPassword is the password of MemberUser, or "" if there is none.
@@ -65,10 +67,11 @@ func (e *Error) Error() string { return e.Detail }
 
 // Authenticator verifies credentials. It is safe for concurrent use.
 type Authenticator struct {
-	cfg        Config
-	passwords  *passwordChecker
-	noQuorumAt atomic.Pointer[time.Time] // when Accounts.Latest last failed
-	lookups    atomic.Int64              // calls of Accounts.Latest in flight
+	cfg          Config
+	passwords    *passwordChecker
+	saslAttempts *saslLimiter
+	noQuorumAt   atomic.Pointer[time.Time] // when Accounts.Latest last failed
+	lookups      atomic.Int64              // calls of Accounts.Latest in flight
 }
 
 // New returns an Authenticator, or an error if cfg is invalid.
@@ -83,7 +86,7 @@ func New(cfg Config) (*Authenticator, error) {
 		cfg.Accounts = noAccounts{}
 	}
 	cfg.HashCost = cmp.Or(cfg.HashCost, bcrypt.DefaultCost)
-	return &Authenticator{cfg: cfg, passwords: newPasswordChecker()}, nil
+	return &Authenticator{cfg: cfg, passwords: newPasswordChecker(), saslAttempts: newSASLLimiter()}, nil
 }
 
 // CheckSuper returns an error if digest is not a valid value for Config.Super.

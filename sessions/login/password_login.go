@@ -75,8 +75,8 @@ func (a *Authenticator) claim(id *Identity, accounts *znode.Accounts, user, pass
 		c.role, c.hash, c.groups, c.account = roleAccount, account.PasswordHash, account.Groups, account
 	case a.cfg.Users != nil:
 		c.role, c.hash = roleFileUser, a.cfg.Users.Hash(user)
-	case a.cfg.RequireLogin && (accounts.Any() || id.cert == nil && a.HasSuperuser()):
-		// The name is unknown. Without accounts, a client that a certificate admits may still add a plain digest.
+	case a.cfg.RequireLogin && (accounts.Any() || (id.cert == nil && id.sasl == nil && a.HasSuperuser())):
+		// The name is unknown. Without accounts, a client that a certificate or SASL admits may still add a plain digest.
 		c.role = roleAccount
 	}
 	return c
