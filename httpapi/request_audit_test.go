@@ -118,8 +118,8 @@ func TestAuditLogRecordsFailedLogins(t *testing.T) {
 	s.do("GET /v1/whoami\nAuthorization: Nonsense").is(401)
 	s.expect(failed)
 	failed.UnverifiedUser = "ann"
-	for range 10 * login.MaxFailedLogins {
-		if s.do("GET /v1/whoami"+says("ann", "wrong")).status == 429 {
+	for n := range 10 * login.MaxFailedLogins {
+		if s.do("GET /v1/whoami"+says("ann", strings.Repeat("x", n+1))).status == 429 {
 			break
 		}
 		s.expect(failed)

@@ -13,8 +13,8 @@ import (
 
 // Limits on logins. They make guessing slow without locking out a user who has logged in from the same address before.
 const (
-	// MaxFailedLogins is the number of failed logins from one address after which its logins are rate-limited. One
-	// failure is forgotten every FailedLoginTime.
+	// MaxFailedLogins is the number of distinct wrong passwords from one address after which its logins are
+	// rate-limited. One failure is forgotten every FailedLoginTime.
 	MaxFailedLogins = 10
 	FailedLoginTime = time.Second
 	// MaxFailedUserLogins is the same limit for one user, from all addresses together. One failure is forgotten every
@@ -23,8 +23,8 @@ const (
 	FailedUserLoginTime = 100 * time.Millisecond
 	// MaxKnownLogins bounds the caches of successful and of failed logins.
 	MaxKnownLogins = 16384
-	// MaxPasswordChecks bounds the passwords that are being hashed or waiting for it. Hashing uses at most half of the
-	// CPUs, or one.
+	// MaxPasswordChecks bounds the distinct passwords that are being hashed or waiting for it. Hashing uses at most half
+	// of the CPUs, or one.
 	MaxPasswordChecks = 256
 )
 
@@ -37,7 +37,8 @@ type passwordChecker struct {
 	slots   chan struct{} // one is taken while a password is hashed
 	waiting atomic.Int64  // checks that hold a slot or wait for one
 
-	mu       sync.Mutex                        // guards the caches
+	mu       sync.Mutex // guards the fields below
+	flights  map[comparison]*flight
 	verified *cache[[sha256.Size]byte, string] // from user and password to the hash that they matched
 	wrong    *cache[[sha256.Size]byte, string] // the same for the hash that they did not match
 	known    *cache[source, struct{}]          // the addresses from which each user has logged in
@@ -66,6 +67,7 @@ const (
 func newPasswordChecker() *passwordChecker {
 	p := &passwordChecker{
 		slots:    make(chan struct{}, max(1, runtime.GOMAXPROCS(0)/2)),
+		flights:  map[comparison]*flight{},
 		verified: newCache[[sha256.Size]byte, string](MaxKnownLogins),
 		wrong:    newCache[[sha256.Size]byte, string](MaxKnownLogins),
 		known:    newCache[source, struct{}](MaxKnownLogins),
@@ -76,51 +78,32 @@ func newPasswordChecker() *passwordChecker {
 }
 
 // check verifies a password. hash is the stored hash, or "" for an unknown user. matches may be slow.
+//
+// Only the first attempt with a wrong password counts as a failure. Repeating it teaches a guesser nothing, and a
+// program that retries a stale password must not lock out the others at its address.
 func (p *passwordChecker) check(ctx context.Context, from source, password, hash string, matches func(hash, password string) bool) verdict {
-	key := p.cacheKey(from.user, password)
-	if p.hasLoggedIn(from, key, hash) {
+	c := comparison{p.cacheKey(from.user, password), hash}
+	switch {
+	case p.hasLoggedIn(from, c.key, hash):
 		return accepted
-	}
-	if allowed, _ := p.allowAttempt(from, key, hash); !allowed {
-		return rateLimited
-	}
-	// After a password is rotated, all of its clients present the old one. They must learn that promptly, without
-	// queueing for a hash each.
-	if p.isKnownWrong(key, hash) {
-		p.recordFailure(from, key, hash)
+	case p.isKnownWrong(c):
 		return rejected
 	}
-	release, ok := p.acquireSlot(ctx)
-	if !ok {
-		return overloaded
-	}
-	defer release()
-	// The checks that ran during the wait may have verified this password or used up the allowed failures.
-	switch allowed, cached := p.allowAttempt(from, key, hash); {
-	case !allowed:
-		return rateLimited
-	case !cached && (p.isKnownWrong(key, hash) || !matches(hash, password)):
-		p.recordFailure(from, key, hash)
-		return rejected
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.known.put(from, struct{}{})
-	p.verified.put(key, hash)
-	return accepted
-}
-
-// acquireSlot waits for permission to compute a slow hash. ok is false if too many are waiting or ctx ends first.
-func (p *passwordChecker) acquireSlot(ctx context.Context) (release func(), ok bool) {
-	if p.waiting.Add(1) <= MaxPasswordChecks {
-		select {
-		case p.slots <- struct{}{}:
-			return func() { <-p.slots; p.waiting.Add(-1) }, true
-		case <-ctx.Done():
+	// A password that is cached as correct joins the queue too. Otherwise a burst of guesses would reveal it before the
+	// wrong ones had been counted.
+	for p.allowAttempt(from) {
+		v, shared := p.compare(ctx, c, &from, func() bool { return matches(hash, password) })
+		if shared && (v == rateLimited || v == accepted && !p.allowAttempt(from)) {
+			continue // The flight was subject to the rate limits of another login.
 		}
+		if v == accepted {
+			p.mu.Lock()
+			p.known.put(from, struct{}{})
+			p.mu.Unlock()
+		}
+		return v
 	}
-	p.waiting.Add(-1)
-	return nil, false
+	return rateLimited
 }
 
 // maxRecheckWait bounds the time that recheck waits for other passwords to be hashed.
@@ -129,39 +112,31 @@ const maxRecheckWait = time.Second
 // recheck verifies a password that was accepted earlier against a hash that has changed since. The client is not
 // guessing, so the rate limits do not apply.
 func (p *passwordChecker) recheck(user, password, hash string, matches func(hash, password string) bool) verdict {
-	key := p.cacheKey(user, password)
-	if v, ok := p.cachedVerdict(key, hash); ok {
+	if hash == "" {
+		return rejected
+	}
+	c := comparison{p.cacheKey(user, password), hash}
+	if v, ok := p.cachedVerdict(c); ok {
 		return v
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), maxRecheckWait)
 	defer cancel()
-	release, ok := p.acquireSlot(ctx)
-	if !ok {
+	v, _ := p.compare(ctx, c, nil, func() bool { return matches(hash, password) })
+	if v == rateLimited { // The flight belonged to a new login, and says nothing about the password.
 		return overloaded
 	}
-	defer release()
-	if v, ok := p.cachedVerdict(key, hash); ok {
-		return v
-	}
-	v, results := rejected, p.wrong
-	if matches(hash, password) {
-		v, results = accepted, p.verified
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	results.put(key, hash)
 	return v
 }
 
-// cachedVerdict returns the result of comparing a password with a hash, if it is known without hashing.
-func (p *passwordChecker) cachedVerdict(key [sha256.Size]byte, hash string) (v verdict, ok bool) {
-	if hash == "" || p.isKnownWrong(key, hash) {
+// cachedVerdict returns the result of a comparison, if it is known without hashing.
+func (p *passwordChecker) cachedVerdict(c comparison) (v verdict, ok bool) {
+	if p.isKnownWrong(c) {
 		return rejected, true
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	matched, _ := p.verified.get(key)
-	return accepted, matched == hash
+	matched, ok := p.verified.get(c.key)
+	return accepted, ok && matched == c.hash
 }
 
 // cacheKey is salted, so that the cache does not reveal passwords.
@@ -183,31 +158,28 @@ func (p *passwordChecker) hasLoggedIn(from source, key [sha256.Size]byte, hash s
 	return ok && matched == hash
 }
 
-// allowAttempt reports whether the rate limits allow another login, and whether its password is cached as correct.
-func (p *passwordChecker) allowAttempt(from source, key [sha256.Size]byte, hash string) (allowed, cached bool) {
+// allowAttempt reports whether the rate limits allow another login.
+func (p *passwordChecker) allowAttempt(from source) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
 	for _, b := range from.buckets() {
 		if f, ok := p.failed.get(b.key); ok && f.drained(now, b.interval).n >= b.limit {
-			return false, false
+			return false
 		}
 	}
-	matched, ok := p.verified.get(key)
-	return true, ok && matched == hash
+	return true
 }
 
-func (p *passwordChecker) isKnownWrong(key [sha256.Size]byte, hash string) bool {
+func (p *passwordChecker) isKnownWrong(c comparison) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	mismatched, ok := p.wrong.get(key)
-	return ok && mismatched == hash
+	mismatched, ok := p.wrong.get(c.key)
+	return ok && mismatched == c.hash
 }
 
-func (p *passwordChecker) recordFailure(from source, key [sha256.Size]byte, hash string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.wrong.put(key, hash)
+// countFailure charges a wrong password to its address and its user. p.mu must be held.
+func (p *passwordChecker) countFailure(from source) {
 	now := time.Now()
 	for _, b := range from.buckets() {
 		f, _ := p.failed.get(b.key)

@@ -1,6 +1,7 @@
 package login
 
 import (
+	"crypto/rand"
 	"fmt"
 	"net/netip"
 	"testing"
@@ -30,12 +31,13 @@ func (d *door) login(addr, user, password, hash string, want verdict) {
 func TestFailedLoginsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := &door{T: t, logins: newPasswordChecker()}
+		guess := rand.Text
 		d.login("10.0.0.1", "ann", "a", "a", accepted)
 		for range MaxFailedLogins {
-			d.login("10.0.0.1", "ann", "guess", "a", rejected)
+			d.login("10.0.0.1", "ann", guess(), "a", rejected)
 		}
 		hashed := d.hashed
-		d.login("10.0.0.1", "ann", "guess", "a", rateLimited)
+		d.login("10.0.0.1", "ann", guess(), "a", rateLimited)
 		d.login("10.0.0.1", "bob", "b", "b", rateLimited)
 		if d.hashed != hashed {
 			t.Error("what is put off is hashed")
@@ -43,12 +45,12 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 		d.login("10.0.0.1", "ann", "a", "a", accepted)
 		d.login("10.0.0.2", "bob", "b", "b", accepted)
 		time.Sleep(FailedLoginTime)
-		d.login("10.0.0.1", "ann", "guess", "a", rejected)
-		d.login("10.0.0.1", "ann", "guess", "a", rateLimited)
+		d.login("10.0.0.1", "ann", guess(), "a", rejected)
+		d.login("10.0.0.1", "ann", guess(), "a", rateLimited)
 
 		t.Log("from many addresses the user counts")
 		for n := range MaxFailedUserLogins {
-			d.login(fmt.Sprintf("10.1.0.%d", n), "bob", "guess", "b", rejected)
+			d.login(fmt.Sprintf("10.1.0.%d", n), "bob", guess(), "b", rejected)
 		}
 		d.login("10.2.0.1", "bob", "b", "b", rateLimited)
 		d.login("10.0.0.2", "bob", "b", "b", accepted)
@@ -57,10 +59,10 @@ func TestFailedLoginsAreRateLimited(t *testing.T) {
 
 		t.Log("one customer has a whole network of IPv6")
 		for n := range MaxFailedLogins {
-			d.login(fmt.Sprintf("2001:db8::%x", n+1), "cid", "guess", "", rejected)
+			d.login(fmt.Sprintf("2001:db8::%x", n+1), "cid", guess(), "", rejected)
 		}
-		d.login("2001:db8::ffff", "cid", "guess", "", rateLimited)
-		d.login("2001:db8:0:1::1", "cid", "guess", "", rejected)
+		d.login("2001:db8::ffff", "cid", guess(), "", rateLimited)
+		d.login("2001:db8:0:1::1", "cid", guess(), "", rejected)
 	})
 }
 

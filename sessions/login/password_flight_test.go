@@ -1,0 +1,107 @@
+package login
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// slowHasher treats a hash as the password itself, and takes a second of virtual time to compare them.
+type slowHasher struct{ hashes atomic.Int64 }
+
+func (h *slowHasher) matches(hash, password string) bool {
+	h.hashes.Add(1)
+	time.Sleep(time.Second)
+	return hash == password
+}
+
+// checkerWithOneSlot returns a checker whose order of work does not depend on the number of CPUs.
+func checkerWithOneSlot() *passwordChecker {
+	p := newPasswordChecker()
+	p.slots = make(chan struct{}, 1)
+	return p
+}
+
+func TestARepeatedWrongPasswordCountsOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := &door{T: t, logins: newPasswordChecker()}
+		for range 2 * MaxFailedUserLogins {
+			d.login("10.0.0.1", "ann", "old", "new", rejected)
+			d.login("10.0.0.1", "removed", "old", "", rejected)
+		}
+		d.login("10.0.0.1", "bob", "b", "b", accepted)
+		d.login("10.0.0.2", "ann", "new", "new", accepted)
+	})
+}
+
+func TestEqualLoginsShareOneHash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const clients, accounts = 2000, 20
+		p, hasher := checkerWithOneSlot(), &slowHasher{}
+		var wg sync.WaitGroup
+		for n := range clients {
+			password, want := "current", accepted
+			if n%accounts == 0 {
+				password, want = "stale", rejected
+			}
+			wg.Go(func() {
+				from := source{fmt.Sprint("user", n%accounts), fmt.Sprint("address", n%7)}
+				if got := p.check(t.Context(), from, password, "current", hasher.matches); got != want {
+					t.Errorf("check(%v, %q) = %d, want %d", from, password, got, want)
+				}
+			})
+		}
+		wg.Wait()
+		if got := hasher.hashes.Load(); got != accounts {
+			t.Errorf("%d clients took %d hashes, want %d", clients, got, accounts)
+		}
+	})
+}
+
+func TestAHashOutlivesTheLoginThatGaveUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p, hasher := checkerWithOneSlot(), &slowHasher{}
+		go p.check(t.Context(), source{"bob", "a"}, "b", "b", hasher.matches)
+		synctest.Wait()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second/2)
+		defer cancel()
+		if got := p.check(ctx, source{"ann", "a"}, "p", "p", hasher.matches); got != overloaded {
+			t.Fatalf("the login that gave up = %d, want %d", got, overloaded)
+		}
+		time.Sleep(2 * time.Second)
+		began := time.Now()
+		if got := p.check(t.Context(), source{"ann", "a"}, "p", "p", hasher.matches); got != accepted || time.Since(began) > 0 {
+			t.Errorf("the next login = %d after %s, want it accepted at once", got, time.Since(began))
+		}
+	})
+}
+
+func TestASharedHashKeepsTheRateLimitsOfEachAddress(t *testing.T) {
+	for _, order := range [][]string{{"guesser", "honest"}, {"honest", "guesser"}} {
+		synctest.Test(t, func(t *testing.T) {
+			p := checkerWithOneSlot()
+			matches := func(hash, password string) bool {
+				time.Sleep(time.Millisecond)
+				return hash == password
+			}
+			var wg sync.WaitGroup
+			for n := range 2 * MaxFailedLogins {
+				wg.Go(func() { p.check(t.Context(), source{"ann", "guesser"}, fmt.Sprint(n), "p", matches) })
+			}
+			for _, address := range order {
+				synctest.Wait()
+				wg.Go(func() {
+					want := map[string]verdict{"guesser": rateLimited, "honest": accepted}[address]
+					if got := p.check(t.Context(), source{"ann", address}, "p", "p", matches); got != want {
+						t.Errorf("order %v: the correct password from the %s address = %d, want %d", order, address, got, want)
+					}
+				})
+			}
+			wg.Wait()
+		})
+	}
+}
