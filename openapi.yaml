@@ -3085,7 +3085,7 @@ paths:
       operationId: getSnapshot
       tags: [operating]
       summary: Download a consistent backup of the whole state
-      description: The snapshot ends with a checksum. A truncated download is not a valid snapshot.
+      description: The snapshot ends with a checksum. A truncated download is not a valid snapshot. The request needs the same permission as a membership change, or the group in `HOLT_BACKUP_GROUP`.
       parameters:
         - {$ref: "#/components/parameters/consistency"}
         - {$ref: "#/components/parameters/HoltZxid"}
@@ -3371,8 +3371,8 @@ paths:
       summary: List the heaviest clients
       description: |
         Lists the clients of the member that responds, the heaviest first, and the usage of its admission pools. A client is a
-        verified user, or else an address. The request needs the same permission as a membership change, and is served from a
-        reserved lane while the member is overloaded.
+        verified user, or else an address. The request needs the same permission as a membership change, or the group in
+        `HOLT_MONITOR_GROUP`. It is served from a reserved lane while the member is overloaded.
       parameters:
         - name: sort
           in: query
@@ -5461,6 +5461,7 @@ components:
       required: [users]
       properties:
         users: {type: array, items: {$ref: "#/components/schemas/User"}}
+        superuser: {type: string, description: "The name in the member's `HOLT_SUPER`, which no account can have."}
     UserUpdate:
       type: object
       additionalProperties: false
@@ -5475,6 +5476,7 @@ components:
         name: {type: string, description: "The token's label. It may be empty."}
         created: {type: string, format: date-time, description: "When the token was created."}
         expires: {type: string, format: date-time, description: "When the token expires. It is absent if the token never expires."}
+        last_used: {type: string, format: date-time, description: "When the token was last used. It is absent if no use is known. A use on another member may take a minute to show."}
     Tokens:
       type: object
       required: [tokens]
@@ -5485,7 +5487,7 @@ components:
       additionalProperties: false
       properties:
         name: {type: string, maxLength: 128, description: "A label for people."}
-        ttl: {type: string, description: "The token's lifetime as a duration, such as `720h`. Without it, the token never expires."}
+        ttl: {type: string, description: "The token's lifetime as a duration, such as `720h`. It must not exceed `HOLT_TOKEN_TTL_MAX`, which is also its default. Without either, the token never expires."}
     IssuedToken:
       type: object
       required: [id, name, created, token]

@@ -58,6 +58,6 @@ func (a *API) getMetrics(req *request) error {
 	}
 	req.setOwnZxid()
 	req.Header()["Cache-Control"] = noStore
-	a.cfg.MetricsHandler.ServeHTTP(req, req.r)
+	a.cfg.MetricsHandler.ServeHTTP(req, req.withScrapedQuotas())
 	return nil
 }

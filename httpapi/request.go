@@ -12,6 +12,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/audit"
 	"holt/sessions/limits"
 	"holt/sessions/service"
 )
@@ -48,8 +49,9 @@ type request struct {
 	bodyRead       bool // whether the body has been read to its end
 	bytesExempt    bool // whether the request's lane covers its body and its response
 
-	failure     error  // the error that the handler returned
-	auditTarget string // the member that an administrative action concerns
+	failure     error         // the error that the handler returned
+	auditTarget string        // the member that an administrative action concerns
+	auditChange *audit.Change // its effect on accounts, policies and quotas, or nil
 }
 
 // deadliner is implemented by the HTTP/1.1 and HTTP/2 ResponseWriters of net/http.
@@ -109,7 +111,7 @@ func (req *request) dispatch(begun time.Time) error {
 		return err
 	}
 	if req.endpoint.superOnly && !(req.endpoint.forMembers && req.caller.Identity.IsMember()) {
-		if err := a.service.RequireSuperuser(&req.caller); err != nil {
+		if err := a.service.RequireRole(&req.caller, req.endpoint.role); err != nil {
 			return err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"holt/httpapi/codec"
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 // lane names the reserved capacity that a request may use if its ordinary pool has no room. 0 means none.
@@ -62,7 +63,7 @@ func (req *request) admit(now time.Time) error {
 func (req *request) enterLane() (ok bool) {
 	switch req.endpoint.lane {
 	case statusLane:
-		if req.r.URL.RawQuery == "" && !req.caller.Identity.IsSuperuser() {
+		if req.r.URL.RawQuery == "" && !req.api.service.HasRole(&req.caller, service.MonitorRole) {
 			return false
 		}
 		fallthrough

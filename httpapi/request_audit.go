@@ -37,7 +37,7 @@ func (req *request) audit(aborted bool) {
 	failed, isLogin := errors.AsType[*login.Error](cause)
 	accountChanged := isLogin && failed.Transient && req.caller.Identity.Verified() // This is not a failed login.
 	if administrative && (!isLogin || accountChanged) {
-		svc.Audit(&req.caller, audit.Record{Op: op, Target: req.auditTarget, Result: req.auditResult(aborted), Zxid: uint64(req.zxid)})
+		svc.Audit(&req.caller, audit.Record{Op: op, Target: req.auditTarget, Change: req.auditChange, Result: req.auditResult(aborted), Zxid: uint64(req.zxid)})
 		return
 	}
 	req.auditFailure(cause)

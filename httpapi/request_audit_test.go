@@ -49,11 +49,13 @@ func (s *auditedServer) next() (r audit.Record) {
 	return r
 }
 
-// expect checks the next line, so a missing line and an extra line both fail. It compares the zxid only if want has one.
+// expect checks the next line, so a missing line and an extra line both fail. It compares the zxid only if want has one,
+// and never the details of a change.
 func (s *auditedServer) expect(want audit.Record) {
 	s.t.Helper()
 	got := s.next()
 	want.Time, want.Protocol, want.Address = got.Time, "http", netip.MustParseAddr("127.0.0.1")
+	want.Change = got.Change
 	if want.Zxid == 0 {
 		want.Zxid = got.Zxid
 	}

@@ -24,7 +24,12 @@ func (req *request) authenticate() error {
 	if needsNoIdentity && (req.endpoint.allowAnonymous || req.api.service.RequireLogin(caller) == nil) {
 		return nil
 	}
-	peer := req.peer()
+	return req.identify()
+}
+
+// identify is like authenticate, for any endpoint.
+func (req *request) identify() error {
+	caller, peer := &req.caller, req.peer()
 	caller.Identity.Peer, caller.Address = peer, peer.Unmap().WithZone("")
 	if client := req.api.forwardedFor(req.r); client.IsValid() {
 		caller.Address = client.WithZone("")

@@ -7,6 +7,7 @@ import (
 	"github.com/go-chi/chi/v5"
 
 	"holt/httpapi/wire"
+	"holt/sessions/service"
 )
 
 // The routes of the most frequent requests; see shortcut.
@@ -70,14 +71,14 @@ func (a *API) route() {
 		params: []string{"path", "recursive", "events", "include", "initial", "since", "once", "skip_unreadable"}})
 
 	a.on("POST", "/v1/sync", endpoint{handle: a.postSync})
-	a.on("GET", "/v1/snapshot", endpoint{superOnly: true, handle: a.getSnapshot, params: []string{"consistency"}})
+	a.on("GET", "/v1/snapshot", endpoint{superOnly: true, role: service.BackupRole, handle: a.getSnapshot, params: []string{"consistency"}})
 	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace", "with_access", "keep_access"}})
 	a.on("GET", "/v1/cluster", endpoint{handle: a.getCluster, lane: statusLane, params: []string{"verbose"}})
 	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, lane: operatorLane, takesBody: true})
 	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember, lane: operatorLane})
 	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, lane: operatorLane, takesBody: true})
 	a.on("POST", "/v1/cluster/upgrade", endpoint{superOnly: true, handle: a.postUpgrade, lane: operatorLane})
-	a.on("GET", "/v1/clients", endpoint{superOnly: true, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
+	a.on("GET", "/v1/clients", endpoint{superOnly: true, role: service.MonitorRole, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
 	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits, lane: operatorLane})
 
 	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
@@ -105,8 +106,10 @@ type endpoint struct {
 	repeats        string // the query parameter that may occur more than once
 	streams        bool   // an event stream: counts as a stream, and does not wait for events
 	belowRoot      bool   // the route does not exist for the root znode
-	superOnly      bool   // guarded by Service.RequireSuperuser
+	superOnly      bool   // guarded by Service.RequireRole
 	revealsNoState bool   // the response reveals nothing about the tree, so it need not wait for events
+
+	role service.Role // the role that may use it despite superOnly
 
 	api     *API
 	route   string // the chi pattern

@@ -13,6 +13,7 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/sessions/audit"
 	"holt/sessions/limits"
 	"holt/sessions/service"
 )
@@ -34,6 +35,9 @@ func (a *API) putSnapshot(req *request) error {
 	withAccess, err := req.query.flag("with_access")
 	if err != nil {
 		return err
+	}
+	if withAccess {
+		req.auditChange = &audit.Change{WithAccess: true}
 	}
 	keepAccess, err := req.query.flag("keep_access")
 	if err != nil {

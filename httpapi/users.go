@@ -5,6 +5,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -51,7 +52,7 @@ func (a *API) getUsers(req *request) error {
 	if err != nil {
 		return err
 	}
-	list := wire.Users{Users: make([]wire.User, len(accounts))}
+	list := wire.Users{Users: make([]wire.User, len(accounts)), Superuser: a.service.Logins().Superuser()}
 	for i, account := range accounts {
 		list.Users[i] = userOf(account)
 	}
@@ -141,23 +142,26 @@ func (a *API) getTokens(req *request) error {
 	if err != nil {
 		return err
 	}
-	return req.writeValue(http.StatusOK, &wire.Tokens{Tokens: unexpiredTokens(account)})
+	list := wire.Tokens{Tokens: []wire.Token{}}
+	for _, token := range unexpiredTokens(account) {
+		token.LastUsed = a.service.Logins().LastUsed(&token)
+		list.Tokens = append(list.Tokens, tokenOf(&token))
+	}
+	return req.writeValue(http.StatusOK, &list)
 }
 
-func unexpiredTokens(a *znode.Account) []wire.Token {
-	tokens, now := []wire.Token{}, time.Now().UnixMilli()
-	for i := range a.Tokens {
-		if !a.Tokens[i].Expired(now) {
-			tokens = append(tokens, tokenOf(&a.Tokens[i]))
-		}
-	}
-	return tokens
+func unexpiredTokens(a *znode.Account) []znode.Token {
+	now := time.Now().UnixMilli()
+	return slices.DeleteFunc(slices.Clone(a.Tokens), func(t znode.Token) bool { return t.Expired(now) })
 }
 
 func tokenOf(t *znode.Token) wire.Token {
 	described := wire.Token{ID: t.Hash.ID(), Name: t.Name, Created: time.UnixMilli(t.Created).UTC()}
 	if t.Expires != 0 {
 		described.Expires = time.UnixMilli(t.Expires).UTC()
+	}
+	if t.LastUsed != 0 {
+		described.LastUsed = time.UnixMilli(t.LastUsed).UTC()
 	}
 	return described
 }

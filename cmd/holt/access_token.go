@@ -22,7 +22,7 @@ type tokenCreateCmd struct {
 	clientFlags
 	Account string   `arg:"" name:"name" help:"The user that the token logs in as. The user must have an account."`
 	Label   string   `name:"name" placeholder:"TEXT" help:"A label that identifies the token in 'holt token ls'."`
-	TTL     lifetime `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 12h or 90d. Without it, the token never expires."`
+	TTL     lifetime `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 12h or 90d. Without it, the token lives as long as the cluster allows, by default for ever."`
 }
 
 // Help returns the detailed description for --help.
@@ -41,6 +41,9 @@ func (cmd *tokenCreateCmd) Run(ctx context.Context, con *console) error {
 		issued, err := c.CreateToken(ctx, cmd.Account, cmd.Label, time.Duration(cmd.TTL))
 		if err != nil {
 			return err
+		}
+		if cmd.TTL == 0 && !issued.Expires.IsZero() && !cmd.JSON {
+			fmt.Fprintf(con.err, "the token expires at %s, because the cluster limits the lifetime of tokens\n", timeOr(issued.Expires, ""))
 		}
 		return cmd.report(con, issued, "%s\n", issued.Secret)
 	})
@@ -79,16 +82,21 @@ func (cmd *tokenLsCmd) Run(ctx context.Context, con *console) error {
 			return writeJSON(con.out, &wire.Tokens{Tokens: tokens})
 		}
 		table := tabwriter.NewWriter(con.out, 0, 0, 2, ' ', 0)
-		fmt.Fprintln(table, "ID\tCREATED\tEXPIRES\tNAME")
+		fmt.Fprintln(table, "ID\tCREATED\tEXPIRES\tNAME\tLAST USED")
 		for _, t := range tokens {
-			expires := "never"
-			if !t.Expires.IsZero() {
-				expires = t.Expires.UTC().Format(time.RFC3339)
-			}
-			fmt.Fprintf(table, "%s\t%s\t%s\t%s\n", printable(t.ID), t.Created.UTC().Format(time.RFC3339), expires, cmp.Or(printable(t.Name), "-"))
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n",
+				printable(t.ID), timeOr(t.Created, "-"), timeOr(t.Expires, "never"), cmp.Or(printable(t.Name), "-"), timeOr(t.LastUsed, "-"))
 		}
 		return table.Flush()
 	})
+}
+
+// timeOr formats a time, or returns the replacement if it is zero.
+func timeOr(t time.Time, replacement string) string {
+	if t.IsZero() {
+		return replacement
+	}
+	return t.UTC().Format(time.RFC3339)
 }
 
 type tokenRevokeCmd struct {

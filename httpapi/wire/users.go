@@ -15,6 +15,8 @@ type User struct {
 // Users is the response of GET /v1/users.
 type Users struct {
 	Users []User `json:"users"`
+	// Superuser is the name in the member's HOLT_SUPER, which no account can have.
+	Superuser string `json:"superuser,omitempty"`
 }
 
 // UserUpdate is the body of PUT /v1/users/{name}. A nil field keeps its value, so an empty Groups that is not nil
@@ -31,6 +33,8 @@ type Token struct {
 	Created time.Time `json:"created"`
 	// Expires is zero for a token that never expires.
 	Expires time.Time `json:"expires,omitzero"`
+	// LastUsed is zero if no use is known. A use on another member may take a minute to show.
+	LastUsed time.Time `json:"last_used,omitzero"`
 }
 
 // Tokens is the response of GET /v1/users/{name}/tokens.
@@ -41,7 +45,7 @@ type Tokens struct {
 // NewToken is the body of POST /v1/users/{name}/tokens.
 type NewToken struct {
 	Name string `json:"name,omitempty"`
-	// TTL is a duration such as "720h". Without it, the token never expires.
+	// TTL is a duration such as "720h". Without it, the token lives for HOLT_TOKEN_TTL_MAX, or else for ever.
 	TTL string `json:"ttl,omitempty"`
 }
 

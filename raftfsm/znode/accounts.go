@@ -54,6 +54,8 @@ type Token struct {
 	Name    string // a label for people; it may be empty and need not be unique
 	Created int64
 	Expires int64 // 0 if the token never expires
+	// LastUsed is 0 if no use has been recorded. Only RecordTokenUse sets it.
+	LastUsed int64
 }
 
 // Expired reports whether the token has expired at the time now.

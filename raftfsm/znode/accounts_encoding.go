@@ -19,13 +19,27 @@ const sectionAccounts = 11
 const maxAccountBytes = 32 << 10
 
 // Flags of an encoded account.
-const accountRemoved = 1
+const (
+	accountRemoved  = 1
+	accountLastUsed = 2 // the tokens are followed by the time of each one's last use
+)
 
-// appendAccount appends the name, the flags, the password hash, the groups and the tokens.
+// appendAccount appends the encoding of an account.
 func appendAccount(b []byte, a *Account) []byte {
-	var flags byte
+	if !a.hasUsedTokens() {
+		return appendCredentials(b, a, 0)
+	}
+	b = appendCredentials(b, a, accountLastUsed)
+	for i := range a.Tokens {
+		b = appendNums(b, uint64(a.Tokens[i].LastUsed))
+	}
+	return b
+}
+
+// appendCredentials appends the name, the flags, the password hash, the groups and the tokens.
+func appendCredentials(b []byte, a *Account, flags byte) []byte {
 	if a.Removed {
-		flags = accountRemoved
+		flags |= accountRemoved
 	}
 	b = appendString(append(appendString(b, a.Name), flags), a.PasswordHash)
 	b = appendNums(appendGroups(b, a.Groups), uint64(len(a.Tokens)))
@@ -63,10 +77,16 @@ func (c *checkedReader) token() (t Token) {
 // decodeAccount parses and validates an untrusted encoding.
 func decodeAccount(b []byte) (*Account, error) {
 	c := checkedReader{b: b}
-	a := &Account{Name: c.str(MaxAccountNameBytes), Removed: c.byte() == accountRemoved}
+	name, flags := c.str(MaxAccountNameBytes), c.byte()
+	a := &Account{Name: name, Removed: flags&accountRemoved != 0}
 	a.PasswordHash, a.Groups = c.str(MaxPasswordHashBytes), c.groups()
 	for n := c.num(); n > 0 && !c.bad; n-- {
 		a.Tokens = append(a.Tokens, c.token())
+	}
+	if flags&accountLastUsed != 0 {
+		for i := range a.Tokens {
+			a.Tokens[i].LastUsed = int64(c.num())
+		}
 	}
 	switch {
 	case c.bad || !slices.Equal(b, appendAccount(nil, a)) || len(a.Tokens) > MaxAccountTokens:
@@ -112,7 +132,7 @@ func (t *Token) validate() error {
 	switch {
 	case len(t.Name) > MaxTokenNameBytes || !utf8.ValidString(t.Name) || strings.ContainsFunc(t.Name, unicode.IsControl):
 		return fmt.Errorf("a token's name must be UTF-8 text of at most %d bytes, without control characters", MaxTokenNameBytes)
-	case t.Created < 0 || t.Expires < 0:
+	case min(t.Created, t.Expires, t.LastUsed) < 0:
 		return errors.New("a token's times must not be negative")
 	}
 	return nil
@@ -140,6 +160,9 @@ func (d *decoder) accounts(s *State) error {
 		a, err := decodeAccount(b)
 		if err != nil {
 			return corrupt("the account after %q is invalid: %v", last, err)
+		}
+		if a.hasUsedTokens() && s.Rules < EighthRules {
+			return corrupt("the account %q records the use of tokens, which its rules do not allow", a.Name)
 		}
 		table.put(a)
 		if tokens += len(a.Tokens); a.Name <= last || tokens != table.byToken.Len() || !table.withinLimits() {

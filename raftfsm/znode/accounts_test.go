@@ -161,7 +161,7 @@ func TestTheLargestAccountSurvivesASnapshot(t *testing.T) {
 	}
 	r.changeAs("root", c)
 	for i := range MaxAccountTokens {
-		token := Token{TokenHash{byte(i)}, fmt.Sprintf("%0*d", MaxTokenNameBytes, i), 1 << 62, 1 << 62}
+		token := Token{Hash: TokenHash{byte(i)}, Name: fmt.Sprintf("%0*d", MaxTokenNameBytes, i), Created: 1 << 62, Expires: 1 << 62}
 		r.changeAs("root", AccountChange{Action: CreateToken, User: c.User, Token: token})
 	}
 	if a := decode(t, r.encoded()).Accounts.Get(c.User); a == nil || len(a.Tokens) != MaxAccountTokens {

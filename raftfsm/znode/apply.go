@@ -58,11 +58,13 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 	case Heard:
 		return m.applyHeard(op)
 	case ChangeAccount:
-		return m.changeAccount(op)
+		return m.reportReplaced(op, m.changeAccount)
+	case RecordTokenUse:
+		return m.recordTokenUse(op)
 	case SetACL:
 		return m.setACL(op)
 	case SetQuota:
-		return m.setQuota(op)
+		return m.reportReplaced(op, m.setQuota)
 	case TakeOver:
 		return m.takeOver(op)
 	case EraseHistory:
@@ -70,7 +72,7 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 	case LiftZxid:
 		return m.liftZxid(op)
 	case SetPolicy, RemovePolicy:
-		return m.changePolicy(op)
+		return m.reportReplaced(op, m.changePolicy)
 	}
 	// The command was validated when it was decoded, so this is a bug. Continuing could let the members diverge.
 	panic("znode: apply of an unknown kind of op: " + op.Kind.String())

@@ -12,6 +12,7 @@ import (
 // terminationArguments names, for each function with a loop that is neither a range nor a counter, the quantity that
 // every iteration reduces. An endless loop in Apply stops all members at the same entry, and again after each restart.
 var terminationArguments = map[string]string{
+	"accounts_use.go tokenUses":            "the remaining bytes; a use has at least 33, and an error discards the rest",
 	"apply.go createParents":               "the depth of the path",
 	"apply_acl.go newEvent":                "the depth of the path",
 	"apply_events.go fireRecursiveWatches": "the depth of the path",

@@ -70,6 +70,8 @@ const (
 	RemovePolicy
 	// ChangeAccount changes an account or its tokens. It must be the only op in its transaction. See AccountChange.
 	ChangeAccount
+	// RecordTokenUse notes when tokens were last used. It must be the only op in its transaction. See RecordTokenUseOp.
+	RecordTokenUse
 	kinds
 )
 
@@ -84,7 +86,8 @@ var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: 
 	SetPolicy:    "set_policy",
 	RemovePolicy: "remove_policy",
 
-	ChangeAccount: "change_account",
+	ChangeAccount:  "change_account",
+	RecordTokenUse: "record_token_use",
 }
 
 func (k Kind) String() string {
@@ -242,7 +245,7 @@ func (op *Op) isSessionOp() bool {
 // isExclusive reports whether the op must be alone in its transaction. Such an op is never rolled back.
 func (op *Op) isExclusive() bool {
 	switch op.Kind {
-	case SetQuota, LiftZxid, EraseHistory, SetPolicy, RemovePolicy, ChangeAccount:
+	case SetQuota, LiftZxid, EraseHistory, SetPolicy, RemovePolicy, ChangeAccount, RecordTokenUse:
 		return true
 	}
 	return op.isSessionOp()
@@ -261,14 +264,14 @@ func (op *Op) Validate() error {
 		return fmt.Errorf("unknown kind of op %d", op.Kind)
 	case len(op.Data) > MaxDataBytes:
 		return fmt.Errorf("the data is %d bytes; the limit is %d", len(op.Data), MaxDataBytes)
-	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota && op.Kind != ChangeAccount:
+	case op.Data != "" && !op.mayCreate() && op.Kind != Set && op.Kind != SetQuota && op.Kind != ChangeAccount && op.Kind != RecordTokenUse:
 		return fmt.Errorf("%s takes no data", op.Kind)
 	case !op.ACL.IsOpen() && !op.mayCreate() && op.Kind != SetACL && op.Kind != SetPolicy:
 		return fmt.Errorf("%s takes no ACL", op.Kind)
 	case (op.isSessionOp() || op.Kind == CheckSession) != (op.Session != nil):
 		return fmt.Errorf("%s has missing or unexpected session arguments", op.Kind)
 	}
-	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota, op.validatePreserved, op.validateAccountChange} {
+	for _, check := range []func() error{op.validateMode, op.validatePrecondition, op.validateFlags, op.validateQuota, op.validatePreserved, op.validateAccountChange, op.validateTokenUses} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -408,7 +411,7 @@ func (t *Txn) validateSession(op *Op) error {
 		return fmt.Errorf("%s cannot be sent within a session", op.Kind)
 	case t.Session == nil && op.Kind == CheckSession && op.Session.Owner == 0:
 		return fmt.Errorf("%s requires a session or a session's owner name", op.Kind)
-	case t.Once != nil && (op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Reap || op.Kind == Heard || op.Kind == ChangeAccount):
+	case t.Once != nil && (op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Reap || op.Kind == Heard || op.Kind == ChangeAccount || op.Kind == RecordTokenUse):
 		return fmt.Errorf("%s takes no idempotency key because it is safe to repeat", op.Kind)
 	case t.Once == nil && op.Kind == OpenSession && op.Session.Seal != Seal{}:
 		return fmt.Errorf("%s has a seal but no idempotency key", op.Kind)

@@ -122,6 +122,10 @@ var opGenerators = map[Kind]opGenerator{
 		}
 		return change.Op()
 	}},
+	RecordTokenUse: {2, func(g *txnGenerator) Op {
+		use := func() TokenUse { return TokenUse{TokenHash{byte(g.rng.IntN(4))}, g.machine.now - g.rng.Int64N(100)} }
+		return RecordTokenUseOp([]TokenUse{use(), use(), use()})
+	}},
 }
 
 // The names differ in length, because the cost of a trail depends on the length of its path.

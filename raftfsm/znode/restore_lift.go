@@ -36,7 +36,7 @@ func (s *State) Plain() *State {
 	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {
 		plain.Rules = SeventhRules // No older format can store these.
 	}
-	if s.namesExternal() {
+	if s.namesExternal() || s.Accounts.hasUsedTokens() {
 		plain.Rules = EighthRules
 	}
 	plain.Versions = Versions{}

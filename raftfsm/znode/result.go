@@ -51,6 +51,8 @@ type OpResult struct {
 	Seal Seal
 	// Tree is the tree as seen by a Children op or a new children watch. It is nil in a replayed result.
 	Tree *Tree
+	// Replaced is set if the op changed an account, a policy or a quota. It is nil in a replayed result.
+	Replaced *Replaced
 
 	kept *keptZnode
 }

@@ -15,7 +15,7 @@ import (
 // ResultOK is the Result of an operation that succeeded. Every other result is an error code of the API.
 const ResultOK = "ok"
 
-// Record is one line of the audit log. It has no field for data, passwords, tokens, ACLs or session IDs, because
+// Record is one line of the audit log. It has no field for data, passwords, hashes, tokens or session IDs, because
 // reading the log must not grant any access. docs/audit.md describes the fields for operators.
 type Record struct {
 	// Time and Member are filled in by Log.Record.
@@ -26,6 +26,8 @@ type Record struct {
 	User string `json:"user,omitempty"`
 	// UnverifiedUser is a user name that the client only claimed.
 	UnverifiedUser string `json:"unverified_user,omitempty"`
+	// Token holds the public IDs of the tokens that the client logged in with, separated by commas.
+	Token string `json:"token,omitempty"`
 	// Certificate is the subject of a verified client certificate.
 	Certificate string     `json:"certificate,omitempty"`
 	Address     netip.Addr `json:"address,omitzero"`
@@ -39,6 +41,10 @@ type Record struct {
 	Paths []string `json:"paths,omitempty"`
 	// Target names the object of an operation that is not a znode, such as a member.
 	Target string `json:"target,omitempty"`
+	// Change describes a change to an account, a policy or a quota.
+	Change *Change `json:"change,omitempty"`
+	// Revert means that the write is part of a revert.
+	Revert bool `json:"revert,omitempty"`
 	// Request is the protocol's name for a request that was denied, such as an HTTP route.
 	Request string `json:"request,omitempty"`
 

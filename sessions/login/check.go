@@ -41,16 +41,16 @@ func (a *Authenticator) StillValid(id *Identity) bool { return a.Check(id) == ni
 
 func (c *credential) checkToken(accounts *znode.Accounts) error {
 	if accounts == c.table { // No account has changed, which is by far the most common case.
-		return c.checkTokenExpiry()
+		return c.acceptUnlessExpired()
 	}
 	switch now := accounts.Get(c.user); {
 	case now == c.account:
 	case now == nil || now.Token(c.token.Hash) == nil:
-		return &Error{User: c.user, Detail: fmt.Sprintf("the token %s of user %q has been revoked", c.token.Hash.ID(), c.user)}
+		return &Error{User: c.user, Token: c.token.Hash.ID(), Detail: fmt.Sprintf("the token %s of user %q has been revoked", c.token.Hash.ID(), c.user)}
 	case !slices.Equal(now.Groups, c.groups):
 		return c.changed()
 	}
-	return c.checkTokenExpiry()
+	return c.acceptUnlessExpired()
 }
 
 func (a *Authenticator) checkPassword(id *Identity, c *credential, accounts *znode.Accounts) error {

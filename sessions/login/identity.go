@@ -35,6 +35,7 @@ type credential struct {
 	groups   []string        // the account's groups at the time of the login; never modified
 	account  *znode.Account  // the account at the time of the login, or nil
 	token    *znode.Token    // set for roleToken
+	use      *lastUse        // set for roleToken
 	table    *znode.Accounts // for roleToken, the table in which the token was found
 }
 

@@ -1,5 +1,7 @@
 package login
 
+import "strings"
+
 // Names holds the parts of an Identity that may be written to a log.
 type Names struct {
 	// User is the user name if its credentials were verified.
@@ -20,4 +22,15 @@ func (id *Identity) Names() Names {
 		names.UnverifiedUser = id.ClaimedUser()
 	}
 	return names
+}
+
+// TokenIDs returns the public IDs of the tokens that the client has logged in with, separated by commas.
+func (id *Identity) TokenIDs() string {
+	var ids []string
+	for i := range id.logins {
+		if c := &id.logins[i]; c.role == roleToken {
+			ids = append(ids, c.token.Hash.ID())
+		}
+	}
+	return strings.Join(ids, ",")
 }

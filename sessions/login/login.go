@@ -59,7 +59,9 @@ type Error struct {
 	// Transient means that the credentials may be correct, and that the client should log in again, on any member.
 	Transient bool
 	// User is the name that failed to log in, if that user exists or existed.
-	User   string
+	User string
+	// Token is the ID of the token that has expired or been revoked, if it is known.
+	Token  string
 	Detail string
 }
 
@@ -72,6 +74,7 @@ type Authenticator struct {
 	saslAttempts *saslLimiter
 	noQuorumAt   atomic.Pointer[time.Time] // when Accounts.Latest last failed
 	lookups      atomic.Int64              // calls of Accounts.Latest in flight
+	tokenUses    tokenUses
 }
 
 // New returns an Authenticator, or an error if cfg is invalid.
@@ -99,6 +102,9 @@ func CheckSuper(digest string) error {
 
 // HasSuperuser reports whether a superuser is configured.
 func (a *Authenticator) HasSuperuser() bool { return a.cfg.Super != "" }
+
+// Superuser returns the name of the superuser, or "" if none is configured.
+func (a *Authenticator) Superuser() string { return a.superuser() }
 
 // LoginRequired reports whether anonymous clients are rejected.
 func (a *Authenticator) LoginRequired() bool { return a.cfg.RequireLogin }

@@ -59,17 +59,20 @@ func (a *Authenticator) tokenOf(ctx context.Context, id *Identity, user, token s
 		return a.failed(account.Name, fmt.Sprintf("the token does not belong to user %.100q", user))
 	}
 	c := credential{role: roleToken, user: account.Name, groups: account.Groups, account: account, token: account.Token(hash), table: accounts}
-	if err := c.checkTokenExpiry(); err != nil {
+	c.use = a.tokenUses.findOrAdd(hash)
+	if err := c.acceptUnlessExpired(); err != nil {
 		a.cfg.OnFailure(false)
 		return err
 	}
 	return id.add(c)
 }
 
-func (c *credential) checkTokenExpiry() error {
+// acceptUnlessExpired is the last step of every check of a token. It notes the use of a token that it accepts.
+func (c *credential) acceptUnlessExpired() error {
 	if t := c.token; t.Expires != 0 && t.Expired(time.Now().UnixMilli()) {
-		return &Error{User: c.user, Detail: fmt.Sprintf("the token %s of user %q expired at %s", t.Hash.ID(), c.user,
+		return &Error{User: c.user, Token: t.Hash.ID(), Detail: fmt.Sprintf("the token %s of user %q expired at %s", t.Hash.ID(), c.user,
 			time.UnixMilli(t.Expires).UTC().Format(time.RFC3339))}
 	}
+	c.use.touch()
 	return nil
 }

@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -87,7 +88,7 @@ func (s *Service) SetUser(ctx context.Context, c *Caller, name string, u UserUpd
 	if _, err := s.authorizeAccountChange(ctx, c, &change, u.Password != nil); err != nil {
 		return nil, err
 	}
-	if err := s.checkNewUserName(name); err != nil {
+	if err := CheckNewUserName(name, s.logins.Superuser()); err != nil {
 		return nil, err
 	}
 	if u.Password != nil {
@@ -102,14 +103,15 @@ func (s *Service) SetUser(ctx context.Context, c *Caller, name string, u UserUpd
 	return s.changeAccount(ctx, c, &change)
 }
 
-// checkNewUserName rejects reserved names, and names that are hard to tell apart or to use in a URL or an ACL. Apply
-// does not check this, because the result depends on the configuration and on the version of Unicode.
-func (s *Service) checkNewUserName(name string) error {
+// CheckNewUserName rejects reserved names, and names that are hard to tell apart or to use in a URL or an ACL. Apply
+// does not check this, because the result depends on the configuration and on the version of Unicode. superuser is the
+// name in HOLT_SUPER.
+func CheckNewUserName(name, superuser string) error {
 	awkward := func(r rune) bool { return !unicode.IsPrint(r) || r == ' ' || r == ',' || r == '/' }
 	switch {
 	case name == login.MemberUser:
 		return &Error{Code: BadArguments, Detail: fmt.Sprintf("the name %q is reserved for the members", name)}
-	case s.logins.IsReserved(name):
+	case name == superuser:
 		return &Error{Code: BadArguments, Detail: fmt.Sprintf("the name %q is reserved for the superuser; to change that password, "+
 			"set HOLT_SUPER to the output of 'holt digest' and restart each member", name)}
 	case strings.ContainsFunc(name, awkward) || name == "." || name == "..":
@@ -135,8 +137,14 @@ type IssuedToken struct {
 	Zxid   znode.Zxid
 }
 
-// CreateToken adds a token to an account. A ttl of 0 means that the token never expires.
+// CreateToken adds a token to an account. A ttl of 0 asks for the longest lifetime, which is unlimited unless
+// Settings.TokenTTLMax is set.
 func (s *Service) CreateToken(ctx context.Context, c *Caller, user, label string, ttl time.Duration) (*IssuedToken, error) {
+	longest := min(s.settings.TokenTTLMax, MaxTokenTTL)
+	ttl = cmp.Or(ttl, longest)
+	if longest != 0 && ttl > longest {
+		return nil, &Error{Code: BadArguments, Detail: fmt.Sprintf("the ttl of a token must be at most %s (HOLT_TOKEN_TTL_MAX), not %s", longest, ttl)}
+	}
 	if ttl != 0 && (ttl < time.Millisecond || ttl > MaxTokenTTL) {
 		return nil, &Error{Code: BadArguments, Detail: fmt.Sprintf("the ttl of a token must be from 1ms to %.0fh", MaxTokenTTL.Hours())}
 	}

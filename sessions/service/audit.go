@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"errors"
 
 	"holt/raftfsm/znode"
@@ -22,6 +23,7 @@ func (s *Service) Audit(c *Caller, r audit.Record) {
 	if r.UnverifiedUser == "" {
 		r.UnverifiedUser = names.UnverifiedUser
 	}
+	r.Token = cmp.Or(r.Token, c.Identity.TokenIDs())
 	if r.Session == "" && c.Session != nil {
 		r.Session = s.publicName(*c.Session)
 	}
@@ -54,7 +56,7 @@ func (s *Service) AuditFailure(c *Caller, request Request, err error) {
 	case isLogin && failed.Transient: // The client is not at fault.
 		return
 	case isLogin:
-		r.Op, r.UnverifiedUser = "login", failed.User
+		r.Op, r.UnverifiedUser, r.Token = "login", failed.User, failed.Token
 	case e.Code != NoAuth || e.audited:
 		return
 	case e.Path != "":
@@ -82,7 +84,7 @@ func (s *Service) publicName(key znode.SessionKey) string {
 // auditWrite records the outcome of a transaction. One that cannot change any znode or session is recorded only if it
 // was denied.
 func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err error) {
-	var r audit.Record
+	r := audit.Record{Revert: c.reverting}
 	switch {
 	case err != nil:
 		e := ErrorOf(err)
@@ -115,6 +117,11 @@ func (s *Service) auditWrite(c *Caller, ops []znode.Op, res *znode.Result, err e
 		if r.Paths[0] == "" {
 			r.Paths = nil
 		}
+		var replaced *znode.Replaced
+		if r.Result == audit.ResultOK {
+			replaced = res.Ops[0].Replaced
+		}
+		r.Change = describeChange(&ops[0], replaced) // These ops are alone in their transactions.
 	}
 	s.Audit(c, r)
 }

@@ -140,9 +140,9 @@ func (s *Service) admitReplicated(c *Caller, op *znode.Op) error {
 }
 
 // Clients returns the usage of this member's clients in no particular order, together with the sessions and watches that
-// each client has in the whole cluster. It needs the superuser.
+// each client has in the whole cluster. It needs MonitorRole.
 func (s *Service) Clients(c *Caller) ([]limits.ClientUsage, error) {
-	if err := s.RequireSuperuser(c); err != nil {
+	if err := s.RequireRole(c, MonitorRole); err != nil {
 		return nil, err
 	}
 	all := s.limits.Clients()

@@ -79,8 +79,10 @@ func (s *Service) PlanRevert(ctx context.Context, c *Caller, r RevertRequest) (*
 // does not leave half a subtree.
 func (s *Service) ApplyRevert(ctx context.Context, c *Caller, r *Revert) (rejected *znode.Result, err error) {
 	ctx = context.WithoutCancel(ctx)
+	reverter := *c
+	reverter.reverting = true
 	for _, ops := range r.Transactions {
-		res, err := s.WriteRetrying(ctx, c, rand.Text(), ops, s.settings.WriteWait, nil)
+		res, err := s.WriteRetrying(ctx, &reverter, rand.Text(), ops, s.settings.WriteWait, nil)
 		if err != nil || res.Code != znode.OK {
 			return res, err
 		}

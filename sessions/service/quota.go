@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"iter"
+	"slices"
 
 	"holt/raftfsm/znode"
 )
@@ -61,6 +62,19 @@ func (v View) VisibleQuotas() iter.Seq[znode.Quota] {
 			}
 		}
 	}
+}
+
+// MonitoredQuotas returns the quotas that the caller may see in metrics: all of them for MonitorRole, and otherwise its
+// VisibleQuotas. It returns none until this member has caught up.
+func (s *Service) MonitoredQuotas(c *Caller) []znode.Quota {
+	v, err := s.Current(c)
+	switch {
+	case err != nil:
+		return nil
+	case s.HasRole(c, MonitorRole):
+		return slices.Collect(v.state.Quotas.All())
+	}
+	return slices.Collect(v.VisibleQuotas())
 }
 
 // QuotaDetail explains a result with the code QuotaExceeded. It returns "" for znode.CountLimit, whose meaning depends

@@ -59,6 +59,11 @@ type Settings struct {
 	MinSessionTimeout, MaxSessionTimeout time.Duration
 	// SessionTimeout is the timeout of a new session that requests none, before clamping.
 	SessionTimeout time.Duration
+	// MonitorGroup and BackupGroup name the groups that have MonitorRole and BackupRole. By default there are none.
+	MonitorGroup, BackupGroup string
+	// TokenTTLMax is the longest lifetime of a new token, and the lifetime of one that asks for none. By default, tokens
+	// need not expire.
+	TokenTTLMax time.Duration
 }
 
 // Service performs the operations of clients on one member. It is safe for concurrent use and needs no closing.
@@ -73,6 +78,7 @@ type Service struct {
 	settings Settings
 	logins   *login.Authenticator
 	limits   *limits.Table
+	roles    roleGroups
 
 	newestBackup func(znode.At) (string, znode.Moment) // may be nil
 
@@ -96,12 +102,14 @@ func New(cfg Config) (*Service, error) {
 	cfg.Limits.Logger = cfg.Logger
 	cfg.Limits.MaxSessions, cfg.Limits.MaxWatches = cmp.Or(cfg.Limits.MaxSessions, znode.MaxSessions), cmp.Or(cfg.Limits.MaxWatches, znode.MaxWatches)
 	table, limitsErr := limits.New(cfg.Limits)
-	if err := errors.Join(settings.validate(), loginErr, limitsErr); err != nil {
+	groups, rolesErr := newRoleGroups(settings)
+	if err := errors.Join(settings.validate(), loginErr, limitsErr, rolesErr); err != nil {
 		return nil, err
 	}
 	return &Service{
 		proposer: cfg.Proposer, reader: cfg.Reader, sessions: cfg.Sessions, hub: cfg.Hub, log: cfg.Logger, audit: cfg.Audit,
 		monitor: cmp.Or[Monitor](cfg.Monitor, alwaysHealthy{}), settings: settings, logins: logins, limits: table, newestBackup: cfg.NewestBackup,
+		roles: groups,
 	}, nil
 }
 
@@ -123,6 +131,9 @@ func (s Settings) withDefaults() Settings {
 		MinSessionTimeout: cmp.Or(s.MinSessionTimeout, DefaultMinSessionTimeout),
 		MaxSessionTimeout: cmp.Or(s.MaxSessionTimeout, DefaultMaxSessionTimeout),
 		SessionTimeout:    cmp.Or(s.SessionTimeout, DefaultSessionTimeout),
+		MonitorGroup:      s.MonitorGroup,
+		BackupGroup:       s.BackupGroup,
+		TokenTTLMax:       s.TokenTTLMax,
 	}
 }
 
@@ -131,7 +142,7 @@ func (s Settings) validate() error {
 	switch {
 	case s.MaxDataBytes < 0 || s.MaxDataBytes > znode.MaxDataBytes:
 		return fmt.Errorf("service: the data limit must be at most %d bytes, not %d", znode.MaxDataBytes, s.MaxDataBytes)
-	case min(s.WriteWait, s.ZxidWait, s.LinearWait, s.SessionTimeout) < 0:
+	case min(s.WriteWait, s.ZxidWait, s.LinearWait, s.SessionTimeout, s.TokenTTLMax) < 0:
 		return errors.New("service: a timeout is negative")
 	case s.MinSessionTimeout < shortest || s.MaxSessionTimeout > longest:
 		return fmt.Errorf("service: session timeouts must be between %s and %s", shortest, longest)

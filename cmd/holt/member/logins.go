@@ -7,16 +7,26 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
 	"holt/sessions/login"
+	"holt/sessions/service"
 )
 
 // checkLogins validates the authentication settings. The users file is validated when it is opened.
 func (c Config) checkLogins() error {
 	if err := login.CheckSuper(c.Super); err != nil {
 		return fmt.Errorf("HOLT_SUPER: %w", err)
+	}
+	for _, group := range [][2]string{{"HOLT_MONITOR_GROUP", c.MonitorGroup}, {"HOLT_BACKUP_GROUP", c.BackupGroup}} {
+		if err := service.CheckGroup(group[1]); group[1] != "" && err != nil {
+			return fmt.Errorf("%s: %w", group[0], err)
+		}
+	}
+	if c.TokenTTLMax != 0 && c.TokenTTLMax < time.Second {
+		return fmt.Errorf("HOLT_TOKEN_TTL_MAX must be at least 1s, not %s", c.TokenTTLMax)
 	}
 	if c.RequireLogin && c.Super == "" && c.UsersFile == "" && c.TLSClientCA == "" {
 		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")

@@ -30,6 +30,7 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions"
 	"holt/sessions/audit"
+	"holt/sessions/service"
 )
 
 // Process describes the program that hosts a member.
@@ -63,6 +64,7 @@ type member struct {
 	node         *raftfsm.Node
 	reaper       *reaper.Reaper
 	registration *registration
+	service      *service.Service
 	api          *httpapi.API
 	server       *http.Server
 	listener     net.Listener
@@ -144,6 +146,7 @@ func (m *member) serve() error {
 	m.watchCertificates()
 	m.wg.Go(func() { m.warnOfLimits(m.ctx) })
 	m.wg.Go(func() { m.warnOfQuotas(m.ctx) })
+	m.wg.Go(func() { m.service.RecordTokenUses(m.ctx) })
 	m.wg.Go(func() { m.notifier.run(m.ctx, m.status, m.alive) })
 	m.wg.Go(func() { m.registration.run(m.ctx) })
 	if m.backups != nil {

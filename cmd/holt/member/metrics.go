@@ -21,7 +21,13 @@ import (
 	"holt/sessions/limits"
 )
 
-// metrics holds the metrics served at /metrics. No label contains a znode path or a client name.
+// Limits of /metrics.
+const (
+	maxScrapes    = 4
+	scrapeTimeout = 10 * time.Second
+)
+
+// metrics holds the metrics that every caller of /metrics sees. No label contains a znode path or a client name.
 type metrics struct {
 	registry *prometheus.Registry
 	requests *httpmetrics.Metrics
@@ -91,7 +97,19 @@ func buildRevision() string {
 }
 
 func (m *metrics) handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4, Timeout: 10 * time.Second})
+	scrapes := make(chan struct{}, maxScrapes)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case scrapes <- struct{}{}:
+			defer func() { <-scrapes }()
+		default:
+			http.Error(w, fmt.Sprintf("Limit of concurrent requests reached (%d), try again later.", maxScrapes), http.StatusServiceUnavailable)
+			return
+		}
+		forCaller := prometheus.NewRegistry()
+		forCaller.MustRegister(quotaUsageCollector(httpapi.ScrapedQuotas(r)))
+		promhttp.HandlerFor(prometheus.Gatherers{m.registry, forCaller}, promhttp.HandlerOpts{Timeout: scrapeTimeout}).ServeHTTP(w, r)
+	})
 }
 
 // observeAppend records one append to the Raft log.

@@ -31,6 +31,7 @@ func (m *member) newService() (*service.Service, error) {
 		Settings: service.Settings{
 			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
 			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
+			MonitorGroup: m.cfg.MonitorGroup, BackupGroup: m.cfg.BackupGroup, TokenTTLMax: m.cfg.TokenTTLMax,
 		},
 	})
 }
@@ -67,7 +68,7 @@ func (m *member) openServer() error {
 	if err != nil {
 		return err
 	}
-	m.api = api
+	m.api, m.service = api, clients
 	m.metrics.registerPipelines(api)
 	m.metrics.registerPools(clients)
 	m.server = httpapi.NewServer(m.cfg.HTTPAddr, api.Handler(), m.log)

@@ -1,0 +1,70 @@
+package service
+
+import (
+	"fmt"
+
+	"holt/raftfsm/acl"
+)
+
+// Role is a part of the superuser's rights that a group can be given.
+type Role uint8
+
+const (
+	// SuperuserRole is the role of all operations on the whole cluster. No other group can be given it.
+	SuperuserRole Role = iota
+	// MonitorRole may read the status of the cluster, its top clients and the metrics of all quotas, but no znode data.
+	MonitorRole
+	// BackupRole may save backups.
+	BackupRole
+	roles
+)
+
+// roleVariables names the setting that gives each role to a group.
+var roleVariables = [roles]string{MonitorRole: "HOLT_MONITOR_GROUP", BackupRole: "HOLT_BACKUP_GROUP"}
+
+// roleGroups holds, for each role that has a group, an ACL that admits this group.
+type roleGroups map[Role]acl.List
+
+// CheckGroup returns an error if no caller can be in a group of this name.
+func CheckGroup(name string) error {
+	_, err := groupACL(name)
+	return err
+}
+
+func groupACL(name string) (acl.List, error) {
+	return acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read}})
+}
+
+func newRoleGroups(s Settings) (roleGroups, error) {
+	groups := roleGroups{}
+	for role, name := range [roles]string{MonitorRole: s.MonitorGroup, BackupRole: s.BackupGroup} {
+		if name == "" {
+			continue
+		}
+		l, err := groupACL(name)
+		if err != nil {
+			return nil, fmt.Errorf("service: %s: %w", roleVariables[role], err)
+		}
+		groups[Role(role)] = l
+	}
+	return groups, nil
+}
+
+// HasRole reports whether the caller has logged in as a superuser or as a member of the role's group.
+func (s *Service) HasRole(c *Caller, r Role) bool {
+	group, ok := s.roles[r]
+	return c.Identity.IsSuperuser() || ok && group.Allows(c.Identity.Who(), acl.Read)
+}
+
+// RequireRole is like RequireSuperuser, but also admits the group of the role.
+func (s *Service) RequireRole(c *Caller, r Role) error {
+	if s.HasRole(c, r) {
+		return nil
+	}
+	err := s.RequireSuperuser(c)
+	if err != nil && r != SuperuserRole && ErrorOf(err).Code == NoAuth {
+		return &Error{Code: NoAuth, Detail: "permission denied for " + c.Identity.String() +
+			": only the superuser (HOLT_SUPER) and the group in " + roleVariables[r] + " may do this"}
+	}
+	return err
+}
