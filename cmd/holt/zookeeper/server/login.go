@@ -38,10 +38,15 @@ func (c *conn) addLogin(scheme, credentials string) error {
 	if err := c.server.service.Logins().Password(c.ctx, &c.caller.Identity, user, password, c.caller.Address); err != nil {
 		return err
 	}
+	c.loggedIn()
+	return nil
+}
+
+// loggedIn applies a new login to the accounting of the connection, and watches it for revocation.
+func (c *conn) loggedIn() {
 	c.chargeClient()
 	limits.ConnOf(c.socket).TryAssign(&c.claim)
 	c.closeOnRevocation()
-	return nil
 }
 
 func (c *conn) hasCertificate() bool {

@@ -14,7 +14,7 @@ type request struct {
 	malformed bool
 
 	path     string // for auth, the scheme
-	data     string // for auth, the credentials
+	data     string // for auth, the credentials; for sasl, the token
 	null     bool   // whether the data is null
 	watch    bool
 	argument int32 // the expected version, the create mode, or the type or mode of a watch
@@ -73,6 +73,8 @@ func (r *request) decodeBody(d *jute.Decoder) {
 	case opAuth:
 		d.Int() // the type, which is always 0
 		r.path, r.data = d.Text(), d.Text()
+	case opSASL:
+		r.decodeData(d)
 	case opMulti, opMultiRead:
 		r.decodeItems(d)
 	case opSetWatches:
