@@ -24,9 +24,12 @@ func (a *Authenticator) Check(id *Identity) error {
 	accounts, _ := a.cfg.Accounts.Current() // A member that has not caught up has accepted no account.
 	for i := range id.logins {
 		var err error
-		if c := &id.logins[i]; c.role == roleToken {
+		switch c := &id.logins[i]; c.role {
+		case roleToken:
 			err = c.checkToken(accounts)
-		} else {
+		case roleJWT:
+			err = c.jwt.check()
+		default:
 			err = a.checkPassword(id, c, accounts)
 		}
 		if err != nil {

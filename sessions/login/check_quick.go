@@ -17,6 +17,12 @@ func (a *Authenticator) CheckQuickly(id *Identity) bool {
 	accounts, _ := a.cfg.Accounts.Current()
 	for i := range id.logins {
 		c := &id.logins[i]
+		if c.role == roleJWT {
+			if c.jwt.check() != nil {
+				return false
+			}
+			continue
+		}
 		if c.role == roleToken {
 			if c.checkToken(accounts) != nil {
 				return false

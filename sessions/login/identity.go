@@ -22,6 +22,7 @@ const (
 	roleFileUser               // Config.Users accepted the password
 	roleAccount                // the password of a replicated account
 	roleToken                  // a token of a replicated account
+	roleJWT                    // a JWT of a trusted issuer
 	roleMember
 	roleSuperuser
 )
@@ -30,19 +31,23 @@ const (
 type credential struct {
 	role     role
 	user     string
-	password string          // "" for a token
+	password string          // "" for a token or a JWT
 	hash     string          // the stored hash that the password matched
-	groups   []string        // the account's groups at the time of the login; never modified
+	groups   []string        // the user's groups at the time of the login; never modified
 	account  *znode.Account  // the account at the time of the login, or nil
 	token    *znode.Token    // set for roleToken
 	use      *lastUse        // set for roleToken
 	table    *znode.Accounts // for roleToken, the table in which the token was found
+	jwt      *JWT            // set for roleJWT
 }
 
 // namesUser reports whether ACL entries of the scheme user match the login.
-func (c *credential) namesUser() bool { return c.role == roleFileUser || c.isAccount() }
+func (c *credential) namesUser() bool { return c.role == roleFileUser || c.isKnownByName() }
 
-func (c *credential) isAccount() bool { return c.role == roleAccount || c.role == roleToken }
+// isKnownByName reports whether the user stays the same caller when its password, token or JWT is replaced.
+func (c *credential) isKnownByName() bool { return c.role == roleAccount || !c.hasPassword() }
+
+func (c *credential) hasPassword() bool { return c.role != roleToken && c.role != roleJWT }
 
 func (c *credential) isSuperuser() bool {
 	return c.role == roleSuperuser || slices.Contains(c.groups, acl.Superusers)
@@ -51,16 +56,16 @@ func (c *credential) isSuperuser() bool {
 // appendIDs appends the identities that the login proves. An account's name precedes its digests, which
 // acl.Who.User relies on.
 func (c *credential) appendIDs(ids []acl.ID) []acl.ID {
-	if c.isAccount() {
+	if c.isKnownByName() {
 		ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
 		for _, g := range c.groups {
 			ids = append(ids, acl.ID{Scheme: acl.Group, Name: g})
 		}
 	}
-	if c.role != roleToken {
+	if c.hasPassword() {
 		ids = append(ids, acl.DigestOf(c.user, c.password))
 	}
-	if c.role != roleToken && c.role != roleSuperuser { // The superuser needs no second digest.
+	if c.hasPassword() && c.role != roleSuperuser { // The superuser needs no second digest.
 		ids = append(ids, acl.OldDigestOf(c.user, c.password))
 	}
 	if c.role == roleFileUser {
@@ -85,7 +90,7 @@ type Identity struct {
 	who        acl.Who           // cached by Who
 }
 
-// add adds a login, unless the identity already has it.
+// add adds a login, unless the identity already has it. A JWT replaces any other JWT of its user.
 func (id *Identity) add(c credential) error {
 	next := *id
 	next.who = ""
@@ -131,7 +136,7 @@ func (id *Identity) hasRole(r role) bool {
 }
 
 // User returns the client's verified user name, or "" if there is none. The name belongs to an account, to the users
-// file or to the superuser. Otherwise it is sasl:NAME for a SASL login.
+// file, to a JWT or to the superuser. Otherwise it is sasl:NAME for a SASL login.
 func (id *Identity) User() string {
 	if c := id.find(func(c *credential) bool { return c.namesUser() || c.role == roleSuperuser }); c != nil {
 		return c.user
@@ -150,8 +155,8 @@ func (id *Identity) ClaimedUser() string {
 	return id.logins[0].user
 }
 
-// UsesToken reports whether the client has logged in with a token.
-func (id *Identity) UsesToken() bool { return id.hasRole(roleToken) }
+// UsesToken reports whether the client has logged in with a token or a JWT.
+func (id *Identity) UsesToken() bool { return id.hasRole(roleToken) || id.hasRole(roleJWT) }
 
 // IsSuperuser reports whether the client has logged in as the superuser, as a member of the group superusers, or with
 // the SASL name of a superuser.
@@ -216,7 +221,7 @@ func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
 	for i := range id.logins {
 		c := &id.logins[i]
 		switch {
-		case c.isAccount():
+		case c.isKnownByName():
 		case sha1:
 			ids = append(ids, acl.ID{Scheme: acl.Digest, Name: acl.OldDigestOf(c.user, c.password).Name})
 		default:
@@ -240,7 +245,7 @@ func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
 // The separator is a NUL, which no client's key contains. The format is part of stored outcomes.
 func (id *Identity) ScopeKey(key string) string {
 	for i := range id.logins {
-		if c := &id.logins[i]; c.isAccount() {
+		if c := &id.logins[i]; c.isKnownByName() {
 			key += "\x00by " + c.user
 		} else {
 			key += "\x00of " + acl.DigestOf(c.user, c.password).Name

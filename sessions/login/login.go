@@ -1,4 +1,4 @@
-// Package login verifies the credentials of clients: passwords, tokens and certificates.
+// Package login verifies the credentials of clients: passwords, tokens, JWTs and certificates.
 //
 // An Authenticator turns credentials into an Identity. Wrong credentials are always an error and never make a client
 // anonymous. All protocols of a member share one Authenticator, and with it the rate limits on failed logins. The
@@ -42,6 +42,8 @@ type Config struct {
 	Users Users
 	// SASL, if not nil, verifies SASL logins.
 	SASL SASL
+	// JWTs, if not nil, verifies JWTs, which then work wherever a token does.
+	JWTs JWTVerifier
 	// RequireLogin rejects clients that have no verified identity.
 	RequireLogin bool
 	// MemberPassword is the password of MemberUser, or "" if there is none.
@@ -58,6 +60,8 @@ type Error struct {
 	Throttled bool
 	// Transient means that the credentials may be correct, and that the client should log in again, on any member.
 	Transient bool
+	// Expired means that the credential is a JWT that has expired, and that shows no sign of forgery.
+	Expired bool
 	// User is the name that failed to log in, if that user exists or existed.
 	User string
 	// Token is the ID of the token that has expired or been revoked, if it is known.
@@ -72,6 +76,7 @@ type Authenticator struct {
 	cfg          Config
 	passwords    *passwordChecker
 	saslAttempts *saslLimiter
+	jwts         *verifiedJWTs
 	noQuorumAt   atomic.Pointer[time.Time] // when Accounts.Latest last failed
 	lookups      atomic.Int64              // calls of Accounts.Latest in flight
 	tokenUses    tokenUses
@@ -89,7 +94,7 @@ func New(cfg Config) (*Authenticator, error) {
 		cfg.Accounts = noAccounts{}
 	}
 	cfg.HashCost = cmp.Or(cfg.HashCost, bcrypt.DefaultCost)
-	return &Authenticator{cfg: cfg, passwords: newPasswordChecker(), saslAttempts: newSASLLimiter()}, nil
+	return &Authenticator{cfg: cfg, passwords: newPasswordChecker(), jwts: newVerifiedJWTs(), saslAttempts: newSASLLimiter()}, nil
 }
 
 // CheckSuper returns an error if digest is not a valid value for Config.Super.

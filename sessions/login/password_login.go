@@ -11,8 +11,8 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// Password verifies a user's password or token and adds the login to id. Failures count against the address from. The
-// error is an *Error, and then id is unchanged.
+// Password verifies a user's password, token or JWT and adds the login to id. Failures count against the address from.
+// The error is an *Error, and then id is unchanged.
 func (a *Authenticator) Password(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
 	return a.password(ctx, id, user, password, from, false)
 }
@@ -24,6 +24,9 @@ func (a *Authenticator) DiagnosticPassword(ctx context.Context, id *Identity, us
 }
 
 func (a *Authenticator) password(ctx context.Context, id *Identity, user, password string, from netip.Addr, diagnostic bool) error {
+	if token := a.jwtIn(user, password); token != "" {
+		return a.logInWithJWT(ctx, id, token)
+	}
 	if problem := acl.CheckUser(user); problem != "" {
 		return &Error{Detail: problem}
 	}

@@ -34,15 +34,18 @@ func IsToken(s string) bool {
 	return ok && len(random) == 2*tokenBytes && strings.Trim(random, "0123456789abcdef") == ""
 }
 
-// Token verifies a token and adds its account to id. The error is an *Error, and then id is unchanged.
+// Token verifies a token or a JWT and adds its user to id. The error is an *Error, and then id is unchanged.
 func (a *Authenticator) Token(ctx context.Context, id *Identity, token string) error {
+	if IsJWT(token) {
+		return a.logInWithJWT(ctx, id, token)
+	}
 	return a.tokenOf(ctx, id, "", token)
 }
 
 // tokenOf is like Token, but also requires that the token belongs to user, unless user is "".
 func (a *Authenticator) tokenOf(ctx context.Context, id *Identity, user, token string) error {
 	if !IsToken(token) {
-		return a.failed("", fmt.Sprintf("the token is malformed; a token is %q followed by %d hexadecimal digits", tokenPrefix, 2*tokenBytes))
+		return a.failed("", fmt.Sprintf("the token is malformed; a token is a JWT, or %q followed by %d hexadecimal digits", tokenPrefix, 2*tokenBytes))
 	}
 	hash := znode.TokenHash(sha256.Sum256([]byte(token)))
 	accounts, err := a.cfg.Accounts.Current()

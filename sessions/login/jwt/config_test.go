@@ -1,0 +1,107 @@
+package jwt
+
+import (
+	"strings"
+	"testing"
+)
+
+const exampleFile = `# The company's provider
+- issuer: https://sso.example
+  audiences: [holt]
+  ca: ca.pem
+  prefix: "sso:"
+`
+
+const exampleJSON = "[\n\t{\n\t\t\"issuer\": \"https:\\/\\/sso.example\",\n\t\t\"audiences\": [\"holt\"],\n\t\t\"ca\": \"/etc/holt/ca.pem\",\n" +
+	"\t\t\"keys\": null,\n\t\t\"prefix\": \"sso:\"\n\t}\n]\n"
+
+func TestFormsOfTheIssuersFile(t *testing.T) {
+	want := issuerConfig{source: keySource{issuer: "https://sso.example", ca: "/etc/holt/ca.pem"}, audiences: []string{"holt"}, userClaim: "sub", prefix: "sso:"}
+	utf16 := "\xff\xfe" + strings.Join(strings.Split(exampleFile, ""), "\x00") + "\x00"
+	for _, text := range []string{
+		exampleFile, exampleJSON, utf16, "\ufeff" + exampleFile, "\ufeff" + exampleJSON, strings.ReplaceAll(exampleFile, "\n", "\r\n"),
+		"---\n" + exampleFile + "---\n", strings.Replace(exampleFile, "[holt]", "holt", 1),
+		strings.Replace(exampleFile, "audiences: [holt]", "<<: {audiences: [holt]}", 1),
+	} {
+		if got, err := parseIssuers([]byte(text), "/etc/holt"); err != nil || len(got) != 1 || !got[0].equal(&want) {
+			t.Errorf("parseIssuers(%q) = %+v, %v; want %+v", text, got, err, want)
+		}
+	}
+}
+
+func TestErrorsInTheIssuersFile(t *testing.T) {
+	edit := func(old, replacement string) string { return strings.Replace(exampleFile, old, replacement, 1) }
+	second := func(issuer, prefix string) string {
+		return exampleFile + `- {issuer: "` + issuer + `", audiences: [holt], prefix: "` + prefix + `"}`
+	}
+	for _, c := range []struct{ text, want string }{
+		{"# nothing\n", "write []"},
+		{"issuers: []", "line 1: the file must be a list"},
+		{"- https://sso.example", "line 1: an entry must have"},
+		{exampleFile + "---\n" + exampleFile, "line 8: the file has a second YAML document"},
+		{edit("audiences", "audience"), `line 3: unknown field "audience"`},
+		{edit("[holt]", "[]"), "line 2: audiences is required"},
+		{edit("[holt]", `""`), "line 2: audiences is required"},
+		{edit("[holt]", "{a: b}"), "line 3: audiences must be a list"},
+		{edit("ca.pem", "[a, b]"), "line 4: ca must be a string"},
+		{edit("ca: ca.pem", `prefix: "a:"`), `"prefix" already defined`},
+		{edit(`"sso:"`, "sso:"), `needs quotes, as in prefix: "k8s:"`},
+		{edit(`"sso:"`, "sso"), "followed by a colon"},
+		{edit(`"sso:"`, `":"`), "followed by a colon"},
+		{edit(`"sso:"`, `"sasl:"`), "reserved"},
+		{edit(`"sso:"`, `"a,b:"`), "without spaces or commas"},
+		{edit("holt", "holt\u200b"), `"holt\u200b" has surrounding spaces or invisible characters`},
+		{edit("https://sso.example", ""), "issuer is required"},
+		{edit("https://sso.example", "kubernetes/serviceaccount"), "without the field keys"},
+		{edit("https:", "http:"), "must use https"},
+		{edit("ca: ca.pem", "keys: http://sso.example/keys"), "must use https"},
+		{edit("ca: ca.pem", "keys: https://a:b@sso.example/keys"), "must not contain a user"},
+		{second("https://sso.example", "other:"), "line 6: the issuer \"https://sso.example\" is listed twice"},
+		{second("https://other.example", "sso:"), "overlap"},
+		{second("https://other.example", "sso:test:"), "overlap"},
+	} {
+		if _, err := parseIssuers([]byte(c.text), "."); err == nil || !strings.Contains(err.Error(), c.want) {
+			t.Errorf("parseIssuers(%q) = %v, want an error with %q", c.text, err, c.want)
+		}
+	}
+}
+
+// exampleKey is the public part of an Ed25519 key, without the closing brace.
+const exampleKey = `{"kty":"OKP","crv":"Ed25519","x":"WGZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmZmY"`
+
+func TestOnlyPublicSigningKeysAreUsed(t *testing.T) {
+	keys, err := parseKeys([]byte("\ufeff" + `{"spiffe_sequence":1,"keys":[{"kty":"future"},7,{"kty":"oct","k":"c2VjcmV0"},` +
+		exampleKey + `,"use":"enc"},` + exampleKey + `,"use":"x509-svid"},` + exampleKey + `,"use":"jwt-svid","kid":"spiffe"}]}`))
+	if err != nil || len(keys) != 1 || keys[0].id != "spiffe" {
+		t.Errorf("parseKeys() = %v, %v; want only the key spiffe", keys, err)
+	}
+	if _, err := parseKeys([]byte(`{"keys":[` + strings.Repeat(exampleKey+"},", MaxKeys) + exampleKey + `}]}`)); err == nil {
+		t.Error("parseKeys() accepted too many keys")
+	}
+}
+
+func FuzzParseIssuers(f *testing.F) {
+	for _, seed := range []string{exampleFile, exampleJSON, "- &a {issuer: a, keys: b, audiences: c, prefix: 'd:'}\n- {<<: *a, issuer: e}"} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		configs, _ := parseIssuers(text, "/")
+		for _, c := range configs {
+			if c.source.issuer == "" || len(c.audiences) == 0 || len(c.prefix) < 2 || !strings.HasSuffix(c.prefix, ":") {
+				t.Errorf("parseIssuers() accepted %+v", c)
+			}
+		}
+	})
+}
+
+func FuzzParseKeys(f *testing.F) {
+	f.Add([]byte(`{"keys":[` + exampleKey + `},{"kty":"RSA","n":"AQAB","e":"AQAB"},{"kty":"EC","crv":"P-256"}]}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		keys, _ := parseKeys(text)
+		for _, k := range keys {
+			if !k.equal(k) {
+				t.Errorf("the key %+v would be withdrawn at each refresh", k)
+			}
+		}
+	})
+}
