@@ -27,6 +27,8 @@ func (f *clientFlags) withClientFor(path string, run func(*client.Client) error)
 	return f.withClient(run)
 }
 
+const policyWarningsHelp = `Warnings on standard error name the identities that gain access, and the policies below PATH, which stay in force.`
+
 type policySetCmd struct {
 	clientFlags
 	Path    string   `arg:"" help:"The root of the subtree. It does not have to exist." completes:"znode"`
@@ -38,7 +40,9 @@ func (*policySetCmd) Help() string {
 	return `A policy covers the path and every znode below it, now and later. An operation must pass both the nearest policy and
 the znode's own ACL. A policy replaces the policies above it; it does not add to them.
 
-You must be the superuser, or have the admin permission (a) in the policy that is currently in effect at PATH.`
+You must be the superuser, or have the admin permission (a) in the policy that is currently in effect at PATH.
+
+` + policyWarningsHelp
 }
 
 // Run sets the policy and prints it.
@@ -48,10 +52,12 @@ func (cmd *policySetCmd) Run(ctx context.Context, con *console) error {
 		return usageError{err}
 	}
 	return cmd.withClientFor(cmd.Path, func(c *client.Client) error {
+		survey := surveyPolicy(ctx, c, cmd.Path)
 		policy, err := c.SetPolicy(ctx, cmd.Path, entries)
 		if err != nil {
 			return err
 		}
+		survey.warnAboutSet(con.err, policy)
 		if !strings.Contains(policy.May, "a") && !cmd.JSON {
 			fmt.Fprintln(con.err, "warning: this policy does not grant you the admin permission, so you cannot change or remove it")
 		}
@@ -81,9 +87,19 @@ type policyRmCmd struct {
 	Path string `arg:"" help:"The path. Its subtree falls under the next policy above it, or under none." completes:"znode"`
 }
 
+// Help returns the detailed description for --help.
+func (*policyRmCmd) Help() string { return policyWarningsHelp }
+
 // Run removes the policy.
-func (cmd *policyRmCmd) Run(ctx context.Context) error {
-	return cmd.withClientFor(cmd.Path, func(c *client.Client) error { return c.RemovePolicy(ctx, cmd.Path) })
+func (cmd *policyRmCmd) Run(ctx context.Context, con *console) error {
+	return cmd.withClientFor(cmd.Path, func(c *client.Client) error {
+		survey := surveyPolicy(ctx, c, cmd.Path)
+		if err := c.RemovePolicy(ctx, cmd.Path); err != nil {
+			return err
+		}
+		survey.warnAboutRemoval(con.err)
+		return nil
+	})
 }
 
 type policyLsCmd struct {

@@ -38,7 +38,7 @@ export function policyDialog(app, path, current, onChange) {
   }
   openDialog({ title: "Policy", wide: true, buttons: [{ label: "Save", kind: "main", run: save }], body: [
     path ? h("p", null, pathText(path)) : field("Path", pathInput, "The znode does not have to exist."),
-    quiet("Only the identities listed here can use this path and everything below it. The policy replaces any policy above it."), editor.element] })
+    quiet("Only the identities listed here can use this path and everything below it. The policy replaces any policy above it. Policies below it stay in force."), editor.element] })
 }
 
 /** Asks for confirmation, then removes a policy. @param {App} app @param {string} path @param {() => void} onChange */
@@ -47,7 +47,8 @@ async function removePolicyDialog(app, path, onChange) {
   const url = app.api.url("/v1/policies", path)
   openDialog({ title: "Remove a policy", body: [h("p", null, pathText(path)),
     h("p", { class: "notice" }, above ? ["The policy of ", pathText(above.path), " will apply to this subtree instead."]
-      : "No other policy covers this path. Every znode without an ACL will be open to everyone, and so will its previous versions."),
+      : "No other policy covers this path. Every znode without an ACL will be open to everyone."),
+    quiet("Policies below this path stay in force."),
     h("pre", { tabindex: 0 }, curl("DELETE", url))],
   buttons: [{ label: "Remove", kind: "danger", run: async () => {
     await app.api.write("DELETE", url)
