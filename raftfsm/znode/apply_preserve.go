@@ -51,6 +51,9 @@ func (m *Machine) nextZxid(txn *Txn) Zxid {
 	if len(txn.Ops) == 1 && txn.Ops[0].Kind == LiftZxid && m.rules >= SeventhRules {
 		return max(m.zxid, Zxid(txn.Ops[0].Created)) + 1
 	}
+	if m.sessions.imported != nil && len(txn.Ops) == 1 && txn.Ops[0].Kind == OpenSession {
+		return m.sessions.unusedOwner(m.zxid + 1)
+	}
 	return m.zxid + 1
 }
 

@@ -20,6 +20,7 @@ type Sessions struct {
 	byOwner    *btree.BTreeG[*Watch]     // by owner, path, mode
 	byPath     *btree.BTreeG[*Watch]     // by path, mode, owner
 	spent      *btree.BTreeG[SpentWatch] // by owner, path, mode
+	imported   *importedSessions         // nil unless the tree comes from an exact import
 	size       int64                     // contribution to the size of the state
 	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
 }
@@ -62,7 +63,7 @@ func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
 		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), tombstones: s.tombstones,
 		ephemerals: s.ephemerals.Copy(), byOwner: s.byOwner.Copy(), byPath: s.byPath.Copy(),
-		spent: s.spent.Copy(), size: s.size, sum: s.sum,
+		spent: s.spent.Copy(), imported: s.imported, size: s.size, sum: s.sum,
 	}
 }
 

@@ -3,7 +3,6 @@ package service
 import (
 	"cmp"
 	"context"
-	"crypto/subtle"
 	"fmt"
 	"time"
 
@@ -13,6 +12,9 @@ import (
 // TakeOverSession binds a session to a new connection, sets its timeout and renews it. The timeout is clamped as in
 // OpenSession. The caller must then use the key and the generation of the returned session.
 //
+// For a session that was imported from ZooKeeper, owner and id are ZooKeeper's session ID and password, and c.Seen must be
+// the client's last zxid.
+//
 // When TakeOverSession returns, each write of an older generation is either in this member's state or will be rejected.
 // The error has the code SessionExpired if a quorum confirms that no live session has this public name and ID, and the
 // code SessionMoved if another connection took the session over at the same time.
@@ -21,15 +23,17 @@ func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Ow
 	if err != nil {
 		return nil, err
 	}
-	key := id.Key()
-	session := state.Sessions.Get(owner)
-	if session == nil || subtle.ConstantTimeCompare(session.Key[:], key[:]) == 0 {
-		return nil, s.SessionEnded(SessionRef{Key: &key}, state.Zxid)
+	session, err := findForTakeOver(state, uint64(owner), id, c.Seen)
+	if err != nil {
+		return nil, err
+	}
+	if session == nil {
+		return nil, s.SessionEnded(SessionRef{Key: new(id.Key())}, state.Zxid)
 	}
 	// The write carries the generation that it replaces. If it is delayed until the client has connected to yet another
 	// member, it is rejected and cannot take the session away from that newer connection.
 	previous := *c
-	previous.Session, previous.Generation = &key, session.Generation()
+	previous.Session, previous.Generation = &session.Key, session.Generation()
 	res, err := s.Write(ctx, &previous, "", znode.TakeOverOp(s.clampSessionTimeout(timeout).Milliseconds()))
 	if err != nil {
 		return nil, err

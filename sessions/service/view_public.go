@@ -38,6 +38,12 @@ func (v View) VersionsSince() znode.Moment { return v.state.Versions.Since() }
 // EventsFloor returns the zxid after which all events are still known.
 func (v View) EventsFloor() znode.Zxid { return v.state.History.Floor() }
 
+// ZooKeeperID returns the ID by which ZooKeeper's clients know the session o, or 0 for the zero Owner.
+func (v View) ZooKeeperID(o znode.Owner) uint64 { return v.state.Sessions.ZooKeeperID(o) }
+
+// Imported reports whether the session o was imported from ZooKeeper.
+func (v View) Imported(o znode.Owner) bool { return v.state.Sessions.Imported(o) }
+
 // RestoredAt returns the zxid of the last restore, or 0 if there has been none.
 func (v View) RestoredAt() znode.Zxid { return v.state.History.Restored() }
 

@@ -37,8 +37,9 @@ type conn struct {
 	claim  limits.Claim // see admission.go
 
 	// The handshake sets these fields, and they never change afterwards.
-	session *znode.Session
-	timeout time.Duration
+	sessionID uint64 // as the client knows it; it differs from session.Owner if the session was imported
+	session   *znode.Session
+	timeout   time.Duration
 
 	in     frameReader // used only by the reading goroutine
 	inline atomic.Bool // whether the reading goroutine is the executor

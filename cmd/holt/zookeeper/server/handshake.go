@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
@@ -116,12 +117,13 @@ func (c *conn) connect(r *connectRequest) error {
 	began := c.server.now()
 	session, id, err := c.openOrTakeOver(r)
 	if err != nil && r.session != 0 && service.ErrorOf(err).Code == service.SessionExpired {
-		return c.writeAndLinger(appendConnectResponse(nil, r, &znode.Session{}, service.SessionID{}))
+		return c.writeAndLinger(appendConnectResponse(nil, r, 0, 0, service.SessionID{}))
 	}
 	if err != nil {
 		return err
 	}
 	c.session, c.timeout = session, time.Duration(session.Timeout)*time.Millisecond
+	c.sessionID = uint64(cmp.Or(r.session, session.Owner))
 	c.caller.Session, c.caller.Generation = &session.Key, session.Generation()
 	c.leaseConfirmed(began, session.Timeout)
 	c.lastZxid.Store(int64(session.Used))
@@ -136,7 +138,7 @@ func (c *conn) connect(r *connectRequest) error {
 	if !c.server.register(c) {
 		return errClosed
 	}
-	return c.send(appendConnectResponse(nil, r, session, id), 0, 0)
+	return c.send(appendConnectResponse(nil, r, session.Timeout, c.sessionID, id), 0, 0)
 }
 
 // awaitLastZxid keeps a client from reading an older state than it has seen on another member.
@@ -149,7 +151,7 @@ func (c *conn) awaitLastZxid(z znode.Zxid) error {
 	defer cancel()
 	if svc.AwaitSeen(ctx, &service.Caller{Seen: z}) != nil {
 		return fmt.Errorf("the client has seen zxid %#x, which this member has not reached; "+
-			"if the client was connected to ZooKeeper or to another cluster, restart it", uint64(z))
+			"if it was connected to ZooKeeper or to another cluster, import that cluster's state or restart the client", uint64(z))
 	}
 	return nil
 }
@@ -167,7 +169,9 @@ func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id ser
 		if len(r.password) == len(id) { // Otherwise the ID stays zero, which is wrong too.
 			id = service.SessionID(r.password)
 		}
-		session, err = svc.TakeOverSession(ctx, &c.caller, r.session, id, timeout)
+		caller := c.caller
+		caller.Seen = r.lastZxid
+		session, err = svc.TakeOverSession(ctx, &caller, r.session, id, timeout)
 		return session, id, err
 	}
 	id, res, err := svc.OpenSession(ctx, &c.caller, "", Protocol, timeout)
@@ -180,10 +184,10 @@ func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id ser
 	return res.Ops[0].Session, id, nil
 }
 
-func appendConnectResponse(b []byte, r *connectRequest, session *znode.Session, id service.SessionID) []byte {
+func appendConnectResponse(b []byte, r *connectRequest, timeoutMs int64, sessionID uint64, id service.SessionID) []byte {
 	start := len(b)
 	b = jute.AppendInt(jute.AppendInt(b, 0), 0) // the prefix and the protocol version
-	b = jute.AppendText(jute.AppendLong(jute.AppendInt(b, int32(session.Timeout)), int64(session.Owner)), string(id[:]))
+	b = jute.AppendText(jute.AppendLong(jute.AppendInt(b, int32(timeoutMs)), int64(sessionID)), string(id[:]))
 	if r.hasReadOnly {
 		b = jute.AppendBool(b, false)
 	}

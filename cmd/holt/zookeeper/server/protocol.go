@@ -142,7 +142,7 @@ func clientStat(n *znode.Znode) znode.Stat {
 	return s
 }
 
-func appendStat(b []byte, s *znode.Stat, owner znode.Owner) []byte {
+func appendStat(b []byte, s *znode.Stat, owner uint64) []byte {
 	b = jute.AppendLong(jute.AppendLong(b, int64(s.Czxid)), int64(s.Mzxid))
 	b = jute.AppendLong(jute.AppendLong(b, s.Ctime), s.Mtime)
 	b = jute.AppendInt(jute.AppendInt(jute.AppendInt(b, int32(s.Version)), int32(s.Cversion)), int32(s.Aversion))

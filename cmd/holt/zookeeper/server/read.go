@@ -111,7 +111,7 @@ func (x *executor) appendRead(op opcode, t *target) error {
 		owner = t.znode.Owner()
 	}
 	stat := t.stat(x.view)
-	x.out = appendStat(x.out, &stat, owner)
+	x.out = appendStat(x.out, &stat, x.view.ZooKeeperID(owner))
 	return nil
 }
 

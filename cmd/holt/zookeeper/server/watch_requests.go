@@ -167,7 +167,8 @@ func (x *executor) missedEvent(t *target, mode znode.WatchMode, since znode.Zxid
 		return znode.NodeDeleted
 	}
 	// A restore replaces the tree with one whose zxids say nothing about what the client has seen.
-	stat, restored := t.stat(x.view), since < x.view.RestoredAt()
+	// An exact import is the exception for its own sessions, because it continues their history.
+	stat, restored := t.stat(x.view), since < x.view.RestoredAt() && !x.view.Imported(x.c.session.Owner)
 	switch {
 	case mode == znode.DataWatch && (stat.Mzxid > since || restored):
 		return znode.NodeDataChanged

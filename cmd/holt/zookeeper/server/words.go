@@ -138,7 +138,7 @@ func (w *wordResponse) clients(withSessions bool) {
 	for _, c := range w.sortedConns() {
 		fmt.Fprintf(w, " /%s[1](queued=%d,recved=%d,sent=%d", c.remote, c.outstanding(), c.received.Load(), c.sent.Load())
 		if withSessions {
-			fmt.Fprintf(w, ",sid=%#x,est=%d,to=%d,lzxid=%#x", uint64(c.session.Owner), c.opened.UnixMilli(), c.session.Timeout, c.lastZxid.Load())
+			fmt.Fprintf(w, ",sid=%#x,est=%d,to=%d,lzxid=%#x", c.sessionID, c.opened.UnixMilli(), c.session.Timeout, c.lastZxid.Load())
 		}
 		w.WriteString(")\n")
 	}
@@ -215,7 +215,7 @@ func (w *wordResponse) watchedPaths(c *conn) (paths []string) {
 func (w *wordResponse) wchc() {
 	for _, c := range w.sortedConns() {
 		if paths := w.watchedPaths(c); len(paths) > 0 {
-			fmt.Fprintf(w, "%#x\n\t%s\n", uint64(c.session.Owner), strings.Join(paths, "\n\t"))
+			fmt.Fprintf(w, "%#x\n\t%s\n", c.sessionID, strings.Join(paths, "\n\t"))
 		}
 	}
 	w.endList()
@@ -225,7 +225,7 @@ func (w *wordResponse) wchp() {
 	sessions := map[string][]string{}
 	for _, c := range w.sortedConns() {
 		for _, path := range w.watchedPaths(c) {
-			sessions[path] = append(sessions[path], fmt.Sprintf("%#x", uint64(c.session.Owner)))
+			sessions[path] = append(sessions[path], fmt.Sprintf("%#x", c.sessionID))
 		}
 	}
 	for _, path := range slices.Sorted(maps.Keys(sessions)) {
@@ -249,7 +249,7 @@ func (w *wordResponse) dump() {
 			}
 			if first {
 				first, owners = false, owners+1
-				fmt.Fprintf(&list, "%#x:\n", uint64(session.Owner))
+				fmt.Fprintf(&list, "%#x:\n", w.view.ZooKeeperID(session.Owner))
 			}
 			fmt.Fprintf(&list, "\t%s\n", path)
 		}

@@ -293,7 +293,7 @@ func (x *executor) appendResult(op opcode, n *znode.Znode) {
 	}
 	if op != opCreate {
 		stat := statOf(x.view, n)
-		x.out = appendStat(x.out, &stat, n.Owner())
+		x.out = appendStat(x.out, &stat, x.view.ZooKeeperID(n.Owner()))
 	}
 }
 
