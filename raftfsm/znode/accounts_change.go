@@ -136,6 +136,9 @@ func (m *Machine) changeAccount(op *Op) OpResult {
 	if table.put(changed); len(changed.Tokens) > MaxAccountTokens || !table.withinLimits() {
 		return refused(QuotaExceeded, op.Path, nil)
 	}
+	if !m.tokensWithinShare(table, changed) {
+		return exceeded(ShareLimit, op.Path)
+	}
 	m.accounts, m.dirty = table, true
 	return OpResult{Created: old == nil}
 }

@@ -156,6 +156,9 @@ func (m *Machine) changePolicy(op *Op) OpResult {
 	if changed.Len() > MaxPolicies || changed.Bytes() > MaxPolicyBytes {
 		return refused(QuotaExceeded, op.Path, nil)
 	}
+	if !m.policiesWithinShare(changed, op.Path) {
+		return exceeded(ShareLimit, op.Path)
+	}
 	m.policies, m.dirty = changed, true
 	return OpResult{}
 }

@@ -175,7 +175,7 @@ func TestAnyBytesAsOutcome(t *testing.T) {
 
 // outcomeBodies are those of the golden state.
 func outcomeBodies(t testing.TB) (bodies [][]byte) {
-	for o := range goldenOutcomes(t).outcomes.all() {
+	for o := range goldenOutcomes(t).State().Outcomes.all() {
 		bodies = append(bodies, o.body)
 	}
 	return bodies

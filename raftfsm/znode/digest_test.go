@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/cespare/xxhash/v2"
+
 	"holt/raftfsm/acl"
 )
 
@@ -20,6 +22,11 @@ func recounted(m *Machine) Digest {
 	m.sessions.live.Scan(func(s *Session) bool { sessions += s.hash(); return true })
 	m.sessions.ended.Scan(func(t *Tombstone) bool { sessions += t.hash(); return true })
 	m.sessions.byPath.Scan(func(w *Watch) bool { sessions += w.hash(); return true })
+	for q := range m.State().Outcomes.queues() {
+		for _, encoded := range q.all() {
+			sessions += xxhash.Sum64(encoded) * uint64(q.client)
+		}
+	}
 	var h hasher
 	h.add(uint64(m.zxid), uint64(m.time), uint64(count), nodes, sessions)
 	return Digest(h.sum())

@@ -91,7 +91,8 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	e.sessions(s.Sessions, s.formatVersion() >= formatLabels)
 	e.history(&s.History)
-	e.outcomes(&s.Outcomes)
+	e.byte(sectionOutcomes)
+	e.outcomeQueue(s.Outcomes.queue(noClient))
 	if s.formatVersion() > formatOutcomes {
 		e.byte(sectionRestored)
 		e.num(uint64(s.History.restored))
@@ -262,12 +263,11 @@ func (e *encoder) history(h *History) {
 	e.chunk(&h.tail)
 }
 
-// outcomes writes the outcomes one by one. Their chunk boundaries are not part of the state and may differ between
+// outcomeQueue writes the outcomes one by one. Their chunk boundaries are not part of the state and may differ between
 // members.
-func (e *encoder) outcomes(o *Outcomes) {
-	e.byte(sectionOutcomes)
-	e.num(uint64(o.count))
-	for _, b := range o.all() {
+func (e *encoder) outcomeQueue(q *outcomeQueue) {
+	e.num(uint64(q.count))
+	for _, b := range q.all() {
 		e.num(uint64(len(b)))
 		e.write(b)
 	}

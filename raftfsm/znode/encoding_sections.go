@@ -19,6 +19,7 @@ var optionalSections = []optionalSection{
 	{sectionAccounts, hasAccounts, (*encoder).accounts, (*decoder).accounts},
 	versionsSection,
 	generationsSection,
+	clientOutcomesSection,
 }
 
 func (e *encoder) optionalSections(s *State) {

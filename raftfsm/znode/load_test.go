@@ -228,7 +228,7 @@ func TestLongestOutcome(t *testing.T) {
 	if res := r.once("elsewhere", create("/"+wide+"/x")); res.Code != NoNode {
 		t.Fatal(res.Code)
 	}
-	for _, b := range r.outcomes.all() {
+	for _, b := range r.State().Outcomes.all() {
 		if len(b) > maxOneOutcomeBytes {
 			t.Errorf("an outcome takes %d bytes", len(b))
 		}

@@ -28,8 +28,7 @@ type Machine struct {
 
 	versions      Versions
 	versionIndex  versionIndex
-	outcomes      Outcomes
-	index         outcomeIndex
+	outcomes      *outcomeTable
 	sessionsView  *Sessions // the copy shared with the last State; nil once it is stale
 	usage         map[Owner]*sessionUsage
 	fired         uint64 // watch notifications since the machine was created; not replicated
@@ -108,7 +107,7 @@ type change struct {
 // NewMachine returns a machine at zxid 0 whose tree contains only the root.
 func NewMachine() *Machine {
 	m := &Machine{tree: newTree(), sessions: newSessions(), usage: make(map[Owner]*sessionUsage), retention: defaultRetention}
-	m.index = m.outcomes.index()
+	m.outcomes = newOutcomeTable(&Outcomes{})
 	return m
 }
 
@@ -116,11 +115,10 @@ func NewMachine() *Machine {
 func FromState(s *State) *Machine {
 	m := &Machine{
 		tree: s.Tree.Copy(), sessions: s.Sessions.Copy(), history: s.History.clip(), zxid: s.Zxid, time: s.Time, now: s.Time,
-		outcomes: s.Outcomes.clip(), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
+		outcomes: newOutcomeTable(&s.Outcomes), usage: make(map[Owner]*sessionUsage), rules: s.Rules,
 		settings: s.Settings, overage: s.overage, quotas: s.Quotas.copy(),
 		policies: s.Policies, accounts: s.Accounts, lineage: s.Lineage, retention: defaultRetention,
 	}
-	m.index = m.outcomes.index()
 	m.adoptVersions(s)
 	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
 	m.sessions.ephemerals.Scan(func(e ephemeral) bool { m.usageOf(e.owner).ephemerals++; return true })
@@ -140,7 +138,7 @@ func (m *Machine) State() *State {
 		m.sessionsView = m.sessions.Copy()
 	}
 	return &State{
-		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes, Rules: m.rules,
+		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes.view(), Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
 		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage,
 	}

@@ -119,7 +119,7 @@ func TestMachineAgreesWithTwin(t *testing.T) {
 				past = append(past, txn)
 			}
 			for _, m := range []*Machine{m, second} {
-				m.outcomes.trim(most, math.MaxInt, &m.index)
+				m.outcomes.trim(most, math.MaxInt)
 			}
 			tw.keepFew(most)
 			switch rapid.IntRange(0, 9).Draw(t, "look") {

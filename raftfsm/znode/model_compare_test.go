@@ -89,12 +89,12 @@ func compareOutcomes(t *rapid.T, m *Machine, tw *twin) {
 		t.Fatalf("%d outcomes of %d bytes are kept: %+v\nthe twin: %+v", s.Outcomes.Len(), s.Outcomes.Bytes(), got, want)
 	}
 	for k, o := range last {
-		if found, ok := m.outcomes.find(k, &m.index); !ok || !reflect.DeepEqual(found, o) {
+		if found, ok := m.outcomes.find(k); !ok || !reflect.DeepEqual(found, o) {
 			t.Fatalf("under a key there is %+v, found is %+v, %t", o, found, ok)
 		}
 	}
-	if len(m.index.byKey) != len(last) {
-		t.Fatalf("%d keys lead to %d outcomes", len(m.index.byKey), len(last))
+	if len(m.outcomes.byKey) != len(last) {
+		t.Fatalf("%d keys lead to %d outcomes", len(m.outcomes.byKey), len(last))
 	}
 }
 

@@ -7,7 +7,7 @@ const evictionsPerOutcome = 16
 // lookupOutcome returns the outcome stored under key. An expired outcome counts as absent even if it has not been
 // evicted yet; otherwise the result would depend on unrelated writes.
 func (m *Machine) lookupOutcome(key [16]byte) (o outcome, ok bool) {
-	if o, ok = m.outcomes.find(key, &m.index); ok && o.due < m.now && !m.ownerAlive(o.owner) {
+	if o, ok = m.outcomes.find(key); ok && o.due < m.now && !m.ownerAlive(o.owner) {
 		ok = false
 	}
 	return o, ok
@@ -26,7 +26,7 @@ func (m *Machine) storeOutcome(txn *Txn, r *Result) {
 	}
 	m.body = appendOutcome(m.body[:0], txn, r)
 	one.body = m.body
-	m.outcomes.add(one, &m.index)
+	m.outcomes.store(m.clientOf(txn), one)
 	if cap(m.body) > chunkBytes {
 		m.body = nil
 	}
@@ -35,25 +35,27 @@ func (m *Machine) storeOutcome(txn *Txn, r *Result) {
 			break
 		}
 	}
-	m.outcomes.trim(m.retention.outcomes, m.retention.outcomeBytes, &m.index)
+	m.outcomes.trim(m.retention.outcomes, m.retention.outcomeBytes)
 	m.dirty = true
 }
 
 // evictExpiredOutcome removes the oldest outcome if it has expired, and reports whether it had. If the outcome's
 // session is still alive, the outcome is appended again with a new expiry.
 func (m *Machine) evictExpiredOutcome() bool {
-	if m.outcomes.Len() == 0 {
+	t := m.outcomes
+	if t.count == 0 {
 		return false
 	}
-	o := m.outcomes.oldest()
+	q := t.byExpiry.first()
+	o := q.at(q.head())
 	if o.due >= m.now {
 		return false
 	}
-	if p := m.index.byKey[o.key]; m.ownerAlive(o.owner) && p == (outcomePos{m.index.first, uint32(m.outcomes.start)}) {
+	if m.ownerAlive(o.owner) && t.byKey[o.key] == q.head() {
 		o.due = m.now + OutcomeTime
-		m.outcomes.add(o, &m.index)
+		t.store(q.client, o)
 	}
-	m.outcomes.dropOldest(&m.index)
+	t.dropOldest(q)
 	return true
 }
 

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 // wantReplay asks again and wants the first answer, without a trace.
@@ -208,10 +206,10 @@ func TestOutcomesAreFewEnough(t *testing.T) {
 		return r.Apply(txn)
 	}
 	again(0)
-	one, _ := r.outcomes.find(called(0), &r.index)
+	one, _ := r.outcomes.find(called(0))
 	for i := 1; i < MaxOutcomes-1; i++ { // as if by Apply, which takes longer
 		one.key = called(i)
-		r.outcomes.add(one, &r.index)
+		r.outcomes.store(noClient, one)
 	}
 	if n := r.State().Outcomes.Len(); n != MaxOutcomes || !r.once("ann's", open).Replayed || !again(0).Replayed {
 		t.Errorf("%d outcomes are kept, and not the oldest", n)
@@ -267,71 +265,6 @@ func reading(t *testing.T, data string) []byte {
 	t.Helper()
 	stat := nums(1, 0, 0, 7, 0, 0, 0, 0, 0, uint64(len(data)), 0, 1)
 	return remembered(5, OutcomeTime+50, 0, done(1, said(keptFound|keptData, 0, stat, text(data))))
-}
-
-// Outcomes over many chunks are a list from which the oldest are taken, and one given out does not change.
-func TestOutcomesAgreeWithAList(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var list []outcome
-		o := Outcomes{}
-		x := o.index()
-		type kept struct {
-			o    Outcomes
-			list []outcome
-		}
-		var old []kept
-		for i := range rapid.IntRange(5, 40).Draw(t, "steps") {
-			switch what := rapid.IntRange(0, 9).Draw(t, "step"); {
-			case what < 6:
-				one := outcome{key: [16]byte{byte(rapid.IntRange(0, 20).Draw(t, "key"))}, zxid: Zxid(i + 1), due: int64(i)}
-				one.body = bytes.Repeat([]byte{byte(i)}, rapid.SampledFrom([]int{1, 9000, chunkBytes - 36, 20_000, 70_000}).Draw(t, "size"))
-				o.add(one, &x)
-				list = append(list, one)
-			case what < 8:
-				n := rapid.IntRange(0, len(list)).Draw(t, "left")
-				o.trim(n, MaxOutcomeBytes, &x)
-				list = list[len(list)-n:]
-			case what == 8:
-				old = append(old, kept{o, slices.Clone(list)})
-			default:
-				o = o.clip()
-				x = o.index()
-			}
-			wantList(t, &o, list)
-			last := map[[16]byte]outcome{}
-			for _, one := range list {
-				last[one.key] = one
-			}
-			for k, want := range last {
-				if got, ok := o.find(k, &x); !ok || got.zxid != want.zxid || !bytes.Equal(got.body, want.body) {
-					t.Fatalf("under %v there is %d, want %d", k[0], got.zxid, want.zxid)
-				}
-			}
-			if len(x.byKey) != len(last) {
-				t.Fatalf("%d keys lead to %d outcomes", len(x.byKey), len(last))
-			}
-		}
-		for _, k := range old {
-			wantList(t, &k.o, k.list)
-		}
-	})
-}
-
-func wantList(t *rapid.T, o *Outcomes, list []outcome) {
-	i, size := 0, 0
-	for one, b := range o.all() {
-		if i >= len(list) || one.zxid != list[i].zxid || !bytes.Equal(one.body, list[i].body) || one.key != list[i].key {
-			t.Fatalf("outcome %d is that of %d", i, one.zxid)
-		}
-		i++
-		size += len(b)
-	}
-	if i != len(list) || o.Len() != i || o.Bytes() != size {
-		t.Fatalf("there are %d of %d bytes, counted as %d of %d; they should be %d", i, size, o.Len(), o.Bytes(), len(list))
-	}
-	if i > 0 && o.oldest().zxid != list[0].zxid {
-		t.Fatalf("the oldest is said to be %d", o.oldest().zxid)
-	}
 }
 
 // Two machines that go on from one state do not write into what they share.

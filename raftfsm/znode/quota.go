@@ -17,12 +17,15 @@ const (
 	MaxQuotaValue = 1<<53 - 1
 	// Unlimited is the value of a limit that a quota does not have.
 	Unlimited = -1
+	// FreeMetadataBytes is the length up to which a path or an ACL does not count towards Usage.Bytes.
+	FreeMetadataBytes = 256
 )
 
-// Usage measures a subtree as ZooKeeper does.
+// Usage measures a subtree as ZooKeeper does, except that from EighthRules on, long paths and ACLs count as data.
+// Otherwise a subtree within its quota could hold twelve kilobytes for each znode.
 type Usage struct {
 	Count int64 // znodes, including the root of the subtree
-	Bytes int64 // data of those znodes
+	Bytes int64 // data of those znodes, and the part of each path and ACL beyond FreeMetadataBytes
 }
 
 func (u Usage) plus(o Usage) Usage { return Usage{u.Count + o.Count, u.Bytes + o.Bytes} }
@@ -51,19 +54,15 @@ type Quota struct {
 	Path Path
 	QuotaLimits
 	Used Usage
+
+	overage Usage // see Quota.reserveLimit
 }
 
-// Exceeded reports whether the usage is above a limit. A hard quota can be exceeded too, if it was set on a larger
-// subtree or a larger subtree was restored.
+// Exceeded reports whether the usage is above a limit. A hard quota can be exceeded too, if its reserve is in use, it
+// was set on a larger subtree, or a larger subtree was restored.
 func (q Quota) Exceeded() bool { return above(q.Used.Count, q.Count) || above(q.Used.Bytes, q.Bytes) }
 
 func above(used, limit int64) bool { return limit != Unlimited && used > limit }
-
-// rejects reports whether the quota forbids a change in usage. A measure that is above its limit may stay or shrink.
-func (q Quota) rejects(delta Usage) bool {
-	after := q.Used.plus(delta)
-	return q.Hard && (delta.Count > 0 && above(after.Count, q.Count) || delta.Bytes > 0 && above(after.Bytes, q.Bytes))
-}
 
 func (q Quota) size() int64 { return int64(quotaOverhead + len(q.Path.String())) }
 
@@ -71,6 +70,9 @@ func (q Quota) size() int64 { return int64(quotaOverhead + len(q.Path.String()))
 func (q Quota) hash() uint64 {
 	var h hasher
 	h.add(sectionQuotas, xxhash.Sum64String(q.Path.String()), xxhash.Sum64(q.QuotaLimits.append(nil)), uint64(q.Used.Count), uint64(q.Used.Bytes))
+	if q.overage != (Usage{}) { // Without an overage, the hash matches that of members that predate it.
+		h.add(uint64(q.overage.Count), uint64(q.overage.Bytes))
+	}
 	return h.sum()
 }
 
@@ -130,32 +132,44 @@ func (qs *Quotas) remove(q Quota) {
 	qs.size, qs.sum = qs.size-q.size(), qs.sum-q.hash()
 }
 
-// recounted returns the same quotas with their usage in t.
-func (qs *Quotas) recounted(t *Tree) (out Quotas) {
+// recounted returns the same quotas with their usage in t under the given rules.
+func (qs *Quotas) recounted(t *Tree, rules Rules) (out Quotas) {
 	for q := range qs.All() {
-		q.Used = t.usage(q.Path)
+		q.Used = t.usage(q.Path, rules)
+		q.resetOverage(rules)
 		out.set(q)
 	}
 	return out
 }
 
 // usage measures the subtree at p by visiting all of its znodes.
-func (t *Tree) usage(p Path) (u Usage) {
+func (t *Tree) usage(p Path, rules Rules) (u Usage) {
+	znodes := t.Within(p, "")
 	if p.IsRoot() {
-		return Usage{int64(t.Len()), t.bytes}
+		znodes = t.scan()
 	}
-	for n := range t.Within(p, "") {
-		u = u.plus(n.usage())
+	for n := range znodes {
+		u = u.plus(n.usage(rules))
 	}
 	return u
 }
 
 // usage returns the znode's own contribution to a Usage, which is zero if n is nil.
-func (n *Znode) usage() Usage {
+func (n *Znode) usage(rules Rules) Usage {
 	if n == nil {
 		return Usage{}
 	}
-	return Usage{1, int64(len(n.Data()))}
+	bytes := len(n.Data())
+	if rules >= EighthRules {
+		bytes += max(int(n.pathLen)-FreeMetadataBytes, 0) + max(len(n.acl.Encoded())-FreeMetadataBytes, 0)
+	}
+	return Usage{1, int64(bytes)}
+}
+
+// usageDelta returns by how much the change alters the usage of the subtrees that contain its znode.
+func (c *change) usageDelta(rules Rules) Usage {
+	before, after := c.old.usage(rules), c.new.usage(rules)
+	return Usage{after.Count - before.Count, after.Bytes - before.Bytes}
 }
 
 // Covers reports whether other is p or one of its descendants.
@@ -191,7 +205,7 @@ func decodeQuotaLimits(data string) (QuotaLimits, error) {
 // sectionQuotas is the tag of quotasSection, and the prefix of the hash of a quota.
 const sectionQuotas = 9
 
-// quotasSection stores the paths and limits of the quotas. The decoder recounts their usage.
+// quotasSection stores the paths and limits of the quotas, and from EighthRules on their overage. The decoder recounts their usage.
 var quotasSection = optionalSection{
 	tag:     sectionQuotas,
 	present: func(s *State) bool { return s.Quotas.Len() > 0 },
@@ -199,6 +213,9 @@ var quotasSection = optionalSection{
 		e.num(uint64(s.Quotas.Len()))
 		for q := range s.Quotas.All() {
 			e.write(appendString(appendString(e.buf[:0], q.Path.String()), string(q.QuotaLimits.append(nil))))
+			if s.Rules >= EighthRules {
+				e.write(appendNums(e.buf[:0], uint64(q.overage.Count), uint64(q.overage.Bytes)))
+			}
 		}
 	},
 	decode: (*decoder).quotas,
@@ -222,7 +239,12 @@ func (d *decoder) quotas(s *State) error {
 		if err != nil {
 			return corrupt("the quota of %s is invalid: %v", p, err)
 		}
-		s.Quotas.set(Quota{p, limits, s.Tree.usage(p)})
+		q := Quota{Path: p, QuotaLimits: limits, Used: s.Tree.usage(p, s.Rules)}
+		if s.Rules >= EighthRules {
+			most := q.excess()
+			q.overage = Usage{int64(d.count(uint64(most.Count))), int64(d.count(uint64(most.Bytes)))}
+		}
+		s.Quotas.set(q)
 		last = p.String()
 	}
 	return d.bad

@@ -33,9 +33,14 @@ func (m *Machine) setQuota(op *Op) OpResult {
 	case !exists && m.quotas.Len() >= MaxQuotas:
 		return exceeded(CountLimit, op.Path)
 	case !exists:
-		q = Quota{Path: Path{strings.Clone(op.Path.String())}, Used: m.tree.usage(op.Path)}
+		q = Quota{Path: Path{strings.Clone(op.Path.String())}, Used: m.tree.usage(op.Path, m.rules)}
 	}
-	q.QuotaLimits, _ = decodeQuotaLimits(op.Data) // Validate has checked the data.
+	limits, _ := decodeQuotaLimits(op.Data) // Validate has checked the data.
+	// Setting the same limits again must not move the reserve up.
+	if !exists || limits != q.QuotaLimits {
+		q.QuotaLimits = limits
+		q.resetOverage(m.rules)
+	}
 	m.quotas.set(q)
 	m.dirty = true
 	return OpResult{}
@@ -99,8 +104,7 @@ func (m *Machine) chargeQuotas() (rejectedBy Path, ok bool) {
 	// Consecutive changes in one directory are added up first, so that its ancestors are looked up only once.
 	dir, inDir := Root, Usage{}
 	for _, c := range m.undo {
-		before, after := c.old.usage(), c.new.usage()
-		delta := Usage{after.Count - before.Count, after.Bytes - before.Bytes}
+		delta := c.usageDelta(m.rules)
 		if delta == (Usage{}) {
 			continue
 		}
@@ -120,12 +124,13 @@ func (m *Machine) chargeQuotas() (rejectedBy Path, ok bool) {
 	}
 	m.charges.addUpwards(&m.quotas, dir, inDir)
 	for _, c := range m.charges.list {
-		if c.quota.rejects(c.delta) {
+		if !m.quotaAdmits(&c.quota, c.delta) {
 			return c.quota.Path, false
 		}
 	}
 	for _, c := range m.charges.list {
 		c.quota.Used = c.quota.Used.plus(c.delta)
+		c.quota.shrinkOverage()
 		m.quotas.set(c.quota)
 	}
 	return Path{}, true
@@ -138,5 +143,5 @@ func (m *Machine) restoreQuotas(backup *State, replace bool) {
 	if m.rules >= SeventhRules && (replace || m.quotas.Len() == 0) {
 		from = &backup.Quotas
 	}
-	m.quotas = from.recounted(m.tree)
+	m.quotas = from.recounted(m.tree, m.rules)
 }

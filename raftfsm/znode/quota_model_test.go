@@ -3,6 +3,7 @@ package znode
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -14,7 +15,7 @@ func naiveUsage(s *State, root string) (u Usage) {
 	for n := range s.Tree.All() {
 		if p := n.Path().String(); root == "/" || p == root || strings.HasPrefix(p, root+"/") {
 			u.Count++
-			u.Bytes += int64(len(n.Data()))
+			u.Bytes += int64(len(n.Data()) + max(len(p)-256, 0) + max(len(n.ACL().Encoded())-256, 0))
 		}
 	}
 	return u
@@ -60,7 +61,7 @@ type quotaModel struct {
 func (q *quotaModel) path() Path {
 	p := ""
 	for range q.rand.IntN(4) {
-		p += "/" + []string{"a", "a!", "ab"}[q.rand.IntN(3)] // "/a!" sorts between "/a" and "/a/a".
+		p += "/" + []string{"a", "a!", "a" + strings.Repeat("b", 135)}[q.rand.IntN(3)] // "/a!" sorts between "/a" and "/a/a".
 	}
 	if p == "" {
 		return Root
@@ -116,7 +117,10 @@ func (q *quotaModel) write() {
 	got := q.Apply(txn)
 	growsTooLarge := naiveSize(after) > max(naiveSize(before), before.Settings.QuotaBytes)
 	hasEphemeral := after.Sessions.NumEphemerals() > 0
+	createsEphemeral := slices.ContainsFunc(txn.Ops, func(op Op) bool { return op.Mode == Ephemeral })
 	switch {
+	case got.Code == OK && exceededAt != nil && createsEphemeral: // quota_reserve_test.go checks the rules of the reserve.
+		q.outcomes["reserve"]++
 	case got.Code == QuotaExceeded && got.Ops[got.Failed].Limit == SizeLimit:
 		// Watches that the transaction fires are removed after the check, so they still count.
 		if after.Sessions = before.Sessions; naiveSize(after) <= max(naiveSize(before), before.Settings.QuotaBytes) {
@@ -179,7 +183,7 @@ func (q *quotaModel) compareTotals() {
 func TestQuotasAndSizeMatchANaiveModel(t *testing.T) {
 	outcomes := make(map[string]int)
 	for seed := range uint64(20) {
-		q := &quotaModel{rig: limitedRig(t, 3000+int64(seed)*400), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}
+		q := &quotaModel{rig: limitedRig(t, 4000+int64(seed)*500), rand: rand.New(rand.NewPCG(seed, 0)), quotas: map[string]QuotaLimits{}, outcomes: outcomes}
 		q.newSession()
 		backup := q.State()
 		for range 600 {

@@ -156,7 +156,8 @@ func (r *restartRun) noteCoverage(txn *Txn, result *Result, before, after *State
 	r.note("an eviction of a closed chunk of events", len(before.History.full) > 0 && after.History.floor > before.History.floor)
 	r.note("an eviction of all events", len(before.History.full) == 0 && after.History.floor > before.History.floor)
 	r.note("a spent watch", after.Sessions.spent.Len() > before.Sessions.spent.Len())
-	r.note("an expiry of outcomes", after.Outcomes.count < before.Outcomes.count && before.Outcomes.oldest().due < r.now)
+	r.note("an expiry of outcomes", after.Outcomes.count < before.Outcomes.count && before.Outcomes.firstExpiry() < r.now)
+	r.note("outcomes of several clients", len(r.machine.outcomes.queues) > 2)
 	r.note("an eviction of outcomes", before.Outcomes.count == limits.outcomes && after.Outcomes.count == limits.outcomes && after.Outcomes.sum != before.Outcomes.sum)
 	r.note("an eviction of tombstones", before.Sessions.ended.Len() > 0 && after.Sessions.Ended(before.Sessions.tombstones[0].Owner) == nil)
 }

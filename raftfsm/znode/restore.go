@@ -56,8 +56,7 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	clear(m.undo)
 	m.tree, m.sessions, m.sessionsView, m.usage = tree, table, nil, make(map[Owner]*sessionUsage)
 	m.zxid, m.time, m.now = z, now, now
-	m.outcomes = Outcomes{}
-	m.index = m.outcomes.index()
+	m.outcomes = newOutcomeTable(&Outcomes{})
 	m.history.resetTo(z)
 	m.history.restored = z
 	m.resetVersions()

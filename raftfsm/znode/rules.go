@@ -30,7 +30,12 @@ const (
 
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
 // zxid.
-func (m *Machine) SetRules(r Rules) { m.rules = max(m.rules, r) }
+func (m *Machine) SetRules(r Rules) {
+	if m.rules < EighthRules && r >= EighthRules { // Long paths and ACLs count from now on.
+		m.quotas = m.quotas.recounted(m.tree, r)
+	}
+	m.rules = max(m.rules, r)
+}
 
 // Rules returns the rules for the next transaction.
 func (m *Machine) Rules() Rules { return m.rules }

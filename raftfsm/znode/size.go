@@ -51,12 +51,15 @@ const (
 	SizeLimit                 // Settings.QuotaBytes
 	ReserveLimit              // the reserve above Settings.QuotaBytes
 	SubtreeLimit              // the hard quota at OpResult.Path
+	ShareLimit                // the part of a cluster-wide table that one client or one subtree may fill
 	// NumLimits is the number of limits.
 	NumLimits
 )
 
 // String returns the name of the limit in metrics.
-func (l Limit) String() string { return [NumLimits]string{"count", "size", "reserve", "subtree"}[l] }
+func (l Limit) String() string {
+	return [NumLimits]string{"count", "size", "reserve", "subtree", "share"}[l]
+}
 
 // ReserveBytes returns the size of the reserve.
 func (s Settings) ReserveBytes() int64 { return max(s.QuotaBytes/reserveDivisor, MinReserveBytes) }
@@ -163,6 +166,8 @@ func (m *Machine) txnShare() reserveShare {
 			share, ephemerals = min(share, m.sessionShare(n.Owner())), true
 		case c.old != nil || n.Data() != "":
 			return noReserve
+		case n.isClaim() && m.rules >= EighthRules: // Without its claims, a queue that has filled the state cannot be drained.
+			share = min(share, largeSessionShare)
 		case n.Mode() != Container:
 			parents = true
 		}

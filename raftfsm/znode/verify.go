@@ -202,9 +202,16 @@ func (h *History) intact() bool {
 func (c *chunk) intact() bool { return c.crc == crc32.Checksum(c.b, castagnoli) }
 
 func (o *Outcomes) intact() bool {
-	var sum uint64
-	for _, encoded := range o.all() {
-		sum += xxhash.Sum64(encoded)
+	var totals outcomeTotals
+	for q := range o.queues() {
+		var sum uint64
+		for _, encoded := range q.all() {
+			sum += xxhash.Sum64(encoded)
+		}
+		if sum != q.sum {
+			return false
+		}
+		totals.add(q, +1)
 	}
-	return sum == o.sum
+	return totals == o.outcomeTotals
 }

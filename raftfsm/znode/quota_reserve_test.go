@@ -1,0 +1,205 @@
+package znode
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/acl"
+)
+
+func claimOp(p string) Op {
+	return Op{Kind: Create, Path: path(p), Mode: PersistentWithTTL, TTL: 60_000}
+}
+
+func (r *rig) setHardQuota(p string, count, bytes int64) {
+	r.Helper()
+	r.do(SetQuotaOp(path(p), QuotaLimits{Count: count, Bytes: bytes, Hard: true}))
+}
+
+func (r *rig) quotaUsage(p string) Usage {
+	q, _ := r.quotas.Get(path(p))
+	return q.Used
+}
+
+// longACL returns an ACL that allows everything and whose encoding has about a kilobyte.
+func longACL(t testing.TB) acl.List {
+	l, err := acl.NewList([]acl.Entry{
+		{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.All},
+		{ID: acl.ID{Scheme: acl.X509, Name: "CN=" + strings.Repeat("n", 1000)}, Perms: acl.Read},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// fullQueue returns a machine on which ten znodes of /q fill a hard quota.
+func fullQueue(t testing.TB) *rig {
+	r := limitedRig(t, 1<<30)
+	r.setHardQuota("/q", 10, 90)
+	r.do(create("/q"))
+	for i := range 9 {
+		r.do(createWith(fmt.Sprint("/q/item-", i), "0123456789"))
+	}
+	return r
+}
+
+func TestQuotasChargeLongPathsAndACLs(t *testing.T) {
+	r := limitedRig(t, 1<<30)
+	r.setHardQuota("/t", 100, 2000)
+	ordinary := "/t/" + strings.Repeat("n", FreeMetadataBytes-3)
+	aclExcess := int64(len(longACL(t).Encoded()) - FreeMetadataBytes)
+	withParents := put(ordinary+"xx/a/b", "")
+	withParents.Parents = true
+	for _, step := range []struct {
+		op   Op
+		want int64
+	}{
+		{create("/t"), 0},
+		{createWith(ordinary, "data"), 4},
+		{create(ordinary + "x"), 5},
+		{withParents, 5 + 2 + 4 + 6},
+		{SetACLOp(path("/t"), longACL(t)), 17 + aclExcess},
+		{SetACLOp(path(ordinary), longACL(t)), 17 + 2*aclExcess},
+		{DeleteTreeOp(path(ordinary + "xx")), 5 + 2*aclExcess},
+	} {
+		r.do(step.op)
+		if got := r.quotaUsage("/t").Bytes; got != step.want {
+			t.Fatalf("usage after %s = %d bytes, want %d", step.op.Kind, got, step.want)
+		}
+	}
+	r.refuses(QuotaExceeded, "/t", SetACLOp(path(ordinary+"x"), longACL(t)))
+	r.refuses(QuotaExceeded, "/t", create(ordinary+strings.Repeat("x", 1000)))
+}
+
+func TestRaisingTheRulesRecountsQuotas(t *testing.T) {
+	r := newRig(t)
+	r.SetRules(SeventhRules)
+	r.setHardQuota("/q", 3, 100)
+	r.setHardQuota("/", 1000, 1<<30)
+	long := "/q/" + strings.Repeat("n", 3253)
+	r.do(create("/q"), create(long), create(long+"2"))
+	r.refuses(QuotaExceeded, "/q", claimOp(long+"/taken"))
+	if got := r.quotaUsage("/q"); got != (Usage{3, 0}) {
+		t.Fatalf("usage under SeventhRules = %+v, want no bytes", got)
+	}
+	backup := decode(t, r.encoded())
+	restarted, restored := &rig{t, FromState(backup)}, limitedRig(t, 1<<30)
+	restored.Restore(backup)
+	r.SetRules(EighthRules)
+	restarted.SetRules(EighthRules)
+	if r.Digest() != restarted.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
+		t.Error("the digest after the change of rules depends on a restart")
+	}
+	for _, r := range []*rig{r, restored} {
+		if got, root := r.quotaUsage("/q"), r.quotaUsage("/"); got != (Usage{3, 6001}) || root != (Usage{4, 6001}) {
+			t.Fatalf("usage under EighthRules = %+v and %+v at the root, want 6001 bytes", got, root)
+		}
+		r.refuses(QuotaExceeded, "/q", set("/q", "x"))
+		r.do(claimOp(long + "/taken"))
+		r.do(DeleteTreeOp(path(long)), remove(long+"2"))
+		if got := r.quotaUsage("/q"); got != (Usage{1, 0}) {
+			t.Errorf("usage after the deletes = %+v, want one empty znode", got)
+		}
+	}
+}
+
+func TestOnlyLocksAndClaimsUseTheReserveOfAQuota(t *testing.T) {
+	ephemeral := func(size int) Op { return CreateOp(path("/q/lock"), strings.Repeat("x", size), Ephemeral) }
+	claimWithData := claimOp("/q/item-0/taken")
+	claimWithData.Data = "x"
+	for name, c := range map[string]struct {
+		ops  []Op
+		want Code
+	}{
+		"a claim":                          {[]Op{claimOp("/q/item-0/taken")}, OK},
+		"an ephemeral znode":               {[]Op{ephemeral(MaxReserveDataBytes)}, OK},
+		"a lock with missing parents":      {[]Op{QueueOp(prefix("/q/locks/a/lock-"), "me")}, OK},
+		"an empty container":               {[]Op{CreateOp(path("/q/locks"), "", Container)}, OK},
+		"a lock and a write elsewhere":     {[]Op{ephemeral(1), createWith("/other", "x")}, OK},
+		"an empty item":                    {[]Op{create("/q/item-9")}, QuotaExceeded},
+		"a larger item":                    {[]Op{set("/q/item-0", "01234567890")}, QuotaExceeded},
+		"a long ACL":                       {[]Op{SetACLOp(path("/q"), longACL(t))}, QuotaExceeded},
+		"data with a TTL":                  {[]Op{claimWithData}, QuotaExceeded},
+		"a container with data":            {[]Op{CreateOp(path("/q/locks"), "x", Container)}, QuotaExceeded},
+		"a large ephemeral znode":          {[]Op{ephemeral(MaxReserveDataBytes + 1)}, QuotaExceeded},
+		"an item together with a lock":     {[]Op{ephemeral(1), createWith("/q/item-9", "x")}, QuotaExceeded},
+		"an empty item and a claim for it": {[]Op{create("/q/item-9"), claimOp("/q/item-9/taken")}, QuotaExceeded},
+	} {
+		r := fullQueue(t)
+		r.open("ann")
+		if got := r.Apply(r.accepted(of("ann", c.ops...))).Code; got != c.want {
+			t.Errorf("%s at a full quota = %s, want %s", name, got, c.want)
+		}
+	}
+}
+
+func TestTheReserveOfAQuotaIsBoundedAndDivided(t *testing.T) {
+	r := fullQueue(t)
+	r.open("leaky")
+	leaked := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
+		return of("leaky", CreateOp(path(fmt.Sprint("/q/leak-", i)), "", Ephemeral))
+	})
+	claims := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn { return transaction([]Op{claimOp(fmt.Sprint("/q/claim-", i))}) })
+	locks := r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
+		r.open(fmt.Sprint("standby ", i))
+		return of(fmt.Sprint("standby ", i), QueueOp(prefix("/q/leader/lock-"), "me"))
+	})
+	// The lock's container takes one znode of the last quarter.
+	if leaked != MinQuotaReserveCount/2 || claims != MinQuotaReserveCount/4 || locks != MinQuotaReserveCount/4-1 {
+		t.Errorf("the reserve held %d leaked znodes, %d claims and %d locks; want a half and two quarters", leaked, claims, locks)
+	}
+
+	r = fullQueue(t)
+	r.applyUntilRejected(SubtreeLimit, func(i int) *Txn {
+		r.open(fmt.Sprint(i))
+		return of(fmt.Sprint(i), CreateOp(path(fmt.Sprint("/q/", i)), strings.Repeat("x", MaxReserveDataBytes), Ephemeral))
+	})
+	if got := r.quotaUsage("/q").Bytes; got != 90+MinQuotaReserveBytes {
+		t.Errorf("ephemeral znodes filled the quota to %d bytes, want %d", got, 90+MinQuotaReserveBytes)
+	}
+}
+
+func TestAQueueFarAboveItsQuotaCanBeDrained(t *testing.T) {
+	r := limitedRig(t, 1<<30)
+	r.do(create("/q"))
+	for i := range 200 {
+		r.do(createWith(fmt.Sprint("/q/item-", i), "work"))
+	}
+	fillWithClaims := func() {
+		t.Helper()
+		claim := func(i int) *Txn { return transaction([]Op{claimOp(fmt.Sprint("/q/claim-", i))}) }
+		claims := r.applyUntilRejected(SubtreeLimit, claim)
+		if claims != MinQuotaReserveCount*3/4 {
+			t.Fatalf("the reserve held %d claims, want %d", claims, MinQuotaReserveCount*3/4)
+		}
+		r.setHardQuota("/q", 10, Unlimited) // Applying an unchanged configuration must not add another reserve.
+		r.Machine = FromState(decode(t, r.encoded()))
+		r.refuses(QuotaExceeded, "/q", claim(claims).Ops...)
+		for i := range claims {
+			r.do(remove(fmt.Sprint("/q/claim-", i)))
+		}
+	}
+	r.setHardQuota("/q", 10, Unlimited)
+	for i := range 200 {
+		if i%90 == 0 {
+			fillWithClaims()
+		}
+		item := fmt.Sprint("/q/item-", i)
+		r.do(claimOp(item + "/taken"))
+		r.do(remove(item+"/taken"), remove(item))
+	}
+}
+
+func TestAQueueThatFillsTheStateCanBeDrained(t *testing.T) {
+	for rules, want := range map[Rules]Code{SeventhRules: QuotaExceeded, EighthRules: OK} {
+		r := newRig(t)
+		r.SetRules(rules)
+		r.SetSettings(Settings{QuotaBytes: 10_000})
+		r.fill()
+		if got := r.try(claimOp("/f000000/taken")).Code; got != want {
+			t.Errorf("a claim in a full state under rules %d = %s, want %s", rules, got, want)
+		}
+	}
+}
