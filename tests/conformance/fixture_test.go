@@ -73,7 +73,7 @@ func (w *world) populate() *strings.Replacer {
 	w.apply(nil, (&znode.AccountChange{Action: znode.CreateToken, User: "carl", Token: znode.Token{Hash: token, Name: secret}}).Op())
 
 	return strings.NewReplacer("{data}", w.payload, "{past}", strconv.FormatUint(uint64(past), 10), "{backup}", backup.String(),
-		"{session}", sessionText(ownSession), "{other}", otherName.String(), "{token}", token.ID())
+		"{session}", sessionText(ownSession), "{other}", otherName.String(), "{token}", token.ID(), "{long}", longName)
 }
 
 // provoke makes the changes that a waiting request is waiting for.

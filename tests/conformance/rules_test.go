@@ -108,11 +108,6 @@ func restrictByPolicy(w *world) {
 func removeUser(w *world)    { w.users.removed.Store(true) }
 func expireSession(w *world) { w.node.Expire(w.owner) }
 
-// exhaustQuota sets a hard quota that /app already exceeds.
-func exhaustQuota(w *world) {
-	w.apply(nil, znode.SetQuotaOp(app, znode.QuotaLimits{Count: 1, Bytes: 1, Hard: true}))
-}
-
 func checkRestricted(t *testing.T, a access, o *outcome) {
 	if a != denied {
 		wantCode(t, o, ok)

@@ -137,7 +137,7 @@ func (o *outcome) grewTree() bool {
 	return o.after.Tree.Len() > o.before.Tree.Len() || o.after.Tree.Bytes() > o.before.Tree.Bytes()
 }
 
-func allRows() []row { return slices.Concat(httpRows(), zookeeperRows()) }
+func allRows() []row { return slices.Concat(httpRows(), zookeeperRows(), budgetRows()) }
 
 func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 	for _, r := range allRows() {
@@ -147,7 +147,7 @@ func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 			if t.Failed() {
 				return
 			}
-			for _, rule := range rules {
+			for _, rule := range slices.Concat(rules, budgetRules) {
 				applies := rule.applies == nil || rule.applies(&r, &allowed)
 				if _, exempt := r.exempt[rule.name]; exempt || !applies {
 					continue
