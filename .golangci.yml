@@ -111,13 +111,17 @@ linters:
           list-mode: strict
           files: ["**/sessions/login/sasl/krb5.go"]
           allow: [$gostd, github.com/jcmturner/gofork/encoding/asn1, github.com/jcmturner/gokrb5/v8]
+        jwt:
+          list-mode: strict
+          files: ["**/sessions/login/jwt/*.go", "!$test"]
+          allow: [$gostd, holt/raftfsm/certs, holt/sessions/login$, github.com/go-jose/go-jose/v4, go.yaml.in/yaml/v3]
         service:
           list-mode: strict
           files: ["**/sessions/service/*.go", "!$test"]
           allow: [$gostd, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/watch, holt/raftfsm/znode, holt/sessions/audit, holt/sessions/limits, holt/sessions/login]
         no-protocol: # The rules about clients hold for every protocol.
           list-mode: lax
-          files: ["**/sessions/**/*.go", "!$test"]
+          files: ["**/sessions/**/*.go", "!**/sessions/login/jwt/source.go", "!$test"] # That file fetches keys and serves no client.
           deny:
             - {pkg: net/http, desc: "HTTP belongs in httpapi"}
         wire:
@@ -291,6 +295,7 @@ linters:
             - holt/tests
             - github.com/minio/minio-go/v7
             - holt/cmd/holt/processtest
+            - holt/sessions/login/jwt/jwttest
             - holt/cmd/holt/zookeeper/jute
             - github.com/anishathalye/porcupine
             - github.com/chromedp/cdproto

@@ -32,7 +32,7 @@ type clientFlags struct {
 	Timeout      time.Duration `default:"15s" help:"Time limit for each request, including retries."`
 	User         string        `env:"HOLT_USER" placeholder:"NAME" help:"User to log in as. The password is read from --password-file or prompted for."`
 	PasswordFile string        `env:"HOLT_PASSWORD_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is the password of --user."`
-	TokenFile    string        `env:"HOLT_TOKEN_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is a token to log in with, instead of --user."`
+	TokenFile    string        `env:"HOLT_TOKEN_FILE" placeholder:"FILE" completes:"file" help:"File whose first line is a token or a JWT to log in with, instead of --user."`
 	CA           string        `name:"ca" env:"HOLT_CA" placeholder:"FILE" completes:"file" help:"CA bundle for verifying HTTPS members, instead of the system's CAs."`
 	Cert         string        `env:"HOLT_CERT" placeholder:"FILE" completes:"file" help:"Client certificate that identifies the caller. Requires --key."`
 	Key          string        `env:"HOLT_KEY" placeholder:"FILE" completes:"file" help:"Private key of --cert."`

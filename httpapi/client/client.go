@@ -89,9 +89,10 @@ type Config struct {
 	// PasswordFile names a file whose first line is the password of User, as an alternative to Password. The client
 	// rereads the file when a member rejects a request, so the password can be rotated while the program runs.
 	PasswordFile string
-	// Token is a token from CreateToken, as an alternative to User. TokenFile names a file whose first line is the token.
-	// The client rereads that file when a member rejects a request, so the token can be replaced while the program runs.
-	// The new token must belong to the same user, because a write in flight is retried with it.
+	// Token is a token from CreateToken or a JWT, as an alternative to User. TokenFile names a file whose first line is
+	// the token. The client rereads that file when a member rejects a request and shortly before a JWT expires, so the
+	// token can be replaced while the program runs. The new token must belong to the same user, because a write in
+	// flight is retried with it.
 	Token, TokenFile string
 	// CAFile names a PEM file with the CAs to trust. CertFile and KeyFile name the PEM files of a client certificate and
 	// its unencrypted key. They override the corresponding settings in TLS and cannot be combined with HTTP. The client

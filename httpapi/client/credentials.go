@@ -23,6 +23,7 @@ const tlsFilesMaxAge = 250 * time.Millisecond
 // identity is a password or token and a client certificate, with the connections that use them. It is immutable.
 type identity struct {
 	password  string
+	expires   time.Time        // zero unless password is a JWT
 	cert      *tls.Certificate // from Config.CertFile; nil without one
 	http      *http.Client
 	transport *http.Transport // nil if Config.HTTP is used
@@ -36,12 +37,14 @@ func sameSubject(a, b *tls.Certificate) bool {
 // credentials holds the client's current identity and reloads it from the configured files.
 //
 // Credentials that work are never replaced eagerly, because the files and the members are rarely updated at the same
-// moment. The TLS files apply to new connections, and the password file is reread after a member rejects a request.
+// moment. The TLS files apply to new connections, and the password file is reread after a member rejects a request
+// or when the JWT in it is about to expire.
 type credentials struct {
-	cfg      Config
-	log      *slog.Logger
-	identity atomic.Pointer[identity]
-	accepted atomic.Bool // whether a member has ever accepted a request
+	cfg       Config
+	log       *slog.Logger
+	identity  atomic.Pointer[identity]
+	accepted  atomic.Bool               // whether a member has ever accepted a request
+	renewedAt atomic.Pointer[time.Time] // when renewExpiringJWT last read the file
 
 	mu        sync.Mutex // guards the fields below and serializes changes of identity
 	tlsFiles  *certs.Set // the last usable contents of the TLS files
@@ -68,7 +71,11 @@ func newCredentials(cfg Config, log *slog.Logger) (c *credentials, err error) {
 	return c, nil
 }
 
-func (c *credentials) current() *identity { return c.identity.Load() }
+// current returns the identity for a new request.
+func (c *credentials) current() *identity {
+	c.renewExpiringJWT()
+	return c.identity.Load()
+}
 
 // next returns the identity for the next attempt of a request whose previous attempt used previous (nil if there was
 // none). Members scope idempotency keys by password and certificate subject, so a write that may already have been
@@ -94,7 +101,7 @@ func (c *credentials) mayRotate(err *Error) bool {
 // newIdentity builds the HTTP client of an identity. It follows no redirects, because a write that is sent to another
 // address is no longer the write that the caller asked for.
 func (c *credentials) newIdentity(password string, cert *tls.Certificate) *identity {
-	id := &identity{password: password, cert: cert, http: new(http.Client)}
+	id := &identity{password: password, expires: jwtExpiry(password), cert: cert, http: new(http.Client)}
 	if c.cfg.HTTP != nil {
 		*id.http = *c.cfg.HTTP
 	} else {
@@ -219,7 +226,7 @@ func (cfg Config) rereadSecretFile() (string, error) {
 // switchTo makes subsequent requests use the given password and certificate. Requests in flight continue.
 func (c *credentials) switchTo(password string, cert *tls.Certificate) {
 	c.mu.Lock()
-	old := c.current()
+	old := c.identity.Load()
 	unchanged := password == old.password && (cert == nil || cert.Leaf.Equal(old.cert.Leaf))
 	if !unchanged {
 		c.identity.Store(c.newIdentity(password, cert))

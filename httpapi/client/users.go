@@ -119,7 +119,7 @@ func (c *Client) removeFromAccounts(ctx context.Context, q *call, missing Code) 
 // tokenPrefix is the beginning of every token.
 const tokenPrefix = "holt_"
 
-// ReadTokenFile returns the token in the first line of a file. It ignores a byte-order mark and surrounding spaces.
+// ReadTokenFile returns the token or the JWT in the first line of a file. It ignores a byte-order mark and surrounding spaces.
 func ReadTokenFile(path string) (string, error) {
 	line, err := certs.ReadPasswordFile(path)
 	if unreadable, ok := errors.AsType[*fs.PathError](err); ok { // Any other error means that the line is not a token.
@@ -127,12 +127,14 @@ func ReadTokenFile(path string) (string, error) {
 	}
 	token := strings.TrimSpace(line)
 	if !looksLikeToken(token) {
-		return "", fmt.Errorf("the first line of %s is not a token; it must contain only the output of 'holt token create', which begins with %s, in UTF-8", path, tokenPrefix)
+		return "", fmt.Errorf("the first line of %s is not a token; it must contain only a JWT or the output of 'holt token create', which begins with %s, in UTF-8", path, tokenPrefix)
 	}
 	return token, nil
 }
 
-func looksLikeToken(s string) bool { return strings.HasPrefix(s, tokenPrefix) && validKey(s) }
+func looksLikeToken(s string) bool {
+	return (strings.HasPrefix(s, tokenPrefix) && validKey(s)) || looksLikeJWT(s)
+}
 
 // usesToken reports whether the client logs in with a token.
 func (cfg Config) usesToken() bool { return cfg.Token != "" || cfg.TokenFile != "" }
@@ -144,7 +146,7 @@ func (cfg Config) validateToken() error {
 	case cfg.usesToken() && (cfg.User != "" || cfg.Password != "" || cfg.PasswordFile != ""):
 		return errors.New("a token cannot be combined with a user and a password")
 	case cfg.Token != "" && !looksLikeToken(cfg.Token):
-		return fmt.Errorf("Token is malformed; a token begins with %s and contains no spaces", tokenPrefix)
+		return fmt.Errorf("Token is malformed; a token is a JWT or begins with %s, and contains no spaces", tokenPrefix)
 	}
 	return nil
 }

@@ -11,8 +11,8 @@ import (
 	"unicode/utf16"
 )
 
-// MaxPassword is the maximum length of a password in bytes.
-const MaxPassword = 4096
+// MaxPassword is the maximum length of a password in bytes. It allows for a JWT.
+const MaxPassword = 16 << 10
 
 // Byte-order marks, which Windows editors and PowerShell put at the start of a text file.
 const (

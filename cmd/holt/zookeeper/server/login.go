@@ -35,7 +35,7 @@ func (c *conn) addLogin(scheme, credentials string) error {
 		return &login.Error{Detail: "only the scheme digest is supported for a login, and x509 with a client certificate"}
 	}
 	user, password, _ := strings.Cut(credentials, ":")
-	if err := c.server.service.Logins().Password(c.ctx, &c.caller.Identity, user, password, c.caller.Address); err != nil {
+	if err := c.server.service.Logins().ResentPassword(c.ctx, &c.caller.Identity, user, password, c.caller.Address); err != nil {
 		return err
 	}
 	c.loggedIn()

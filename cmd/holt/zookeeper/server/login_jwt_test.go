@@ -1,0 +1,107 @@
+package server
+
+import (
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/login"
+	"holt/sessions/login/jwt/jwttest"
+	"holt/sessions/service"
+)
+
+// trustingJWTs runs a scenario on three members that require a login, trust an issuers file and count failed logins.
+func trustingJWTs(t *testing.T, issuers string, failures *atomic.Int64, scenario func(*testing.T, *testCluster)) {
+	// The verifier must run in the cluster's virtual time, so it is started once that exists.
+	verifier := new(struct{ login.JWTVerifier })
+	s := threeMembers
+	s.service = func(c *service.Config) {
+		c.Login.JWTs, c.Login.RequireLogin, c.Login.OnFailure = verifier, true, func(bool) { failures.Add(1) }
+	}
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		verifier.JWTVerifier = jwttest.Verifier(t, issuers)
+		cluster.write(znode.SetPolicyOp(znode.MustPath("/pay"), onlyFor(acl.ID{Scheme: acl.Group, Name: "sso:pay"})))
+		scenario(t, cluster)
+	})
+}
+
+// signForPay returns a JWT of the group pay that members accept for the given time.
+func signForPay(key jwttest.Key, lifetime time.Duration) string {
+	claims := jwttest.AcceptedUntil(time.Now().Add(lifetime))
+	claims["groups"] = "pay"
+	return key.Sign("billing", claims)
+}
+
+func TestASessionSurvivesTenJWTRotationsAndAFailover(t *testing.T) {
+	key, failures := jwttest.NewKey("first"), new(atomic.Int64)
+	issuers := jwttest.WriteIssuers(t, key)
+	trustingJWTs(t, issuers, failures, func(t *testing.T, cluster *testCluster) {
+		leader := cluster.Leader()
+		c := cluster.connect(leader)
+		var logins []encoded
+		rotate := func() {
+			logins = append(logins, auth("ignored:"+signForPay(key, 4*time.Second)))
+			c.ok(logins[len(logins)-1])
+		}
+		rotate()
+		c.ok(opCreate, "/pay", "", creatorACL, znode.Ephemeral)
+		for i := range 10 {
+			time.Sleep(2 * time.Second)
+			if i == 3 { // The issuer replaces its key, and later retires the old one.
+				next := jwttest.NewKey("second")
+				jwttest.WriteKeys(t, issuers, key, next)
+				key = next
+			} else if i == 7 {
+				jwttest.WriteKeys(t, issuers, key)
+			}
+			rotate()
+			c.ok(get("/pay"))
+		}
+		logins = append(logins, auth("ignored:"+signForPay(key, time.Hour)))
+		c.ok(logins[len(logins)-1])
+
+		cluster.Stop(leader)
+		c = handshake(t, cluster.dial(cluster.Leader()), c)
+		for _, i := range rand.Perm(len(logins)) {
+			c.ok(logins[i])
+		}
+		time.Sleep(5 * time.Second)
+		c.ok(set("/pay", "still mine"))
+		entry := encode(1, 31, "user", "sso:billing")
+		want(t, "ACL", string(c.ok(opGetACL, "/pay").Bytes(len(entry))), string(entry))
+		c.wantBody(c.ok(opWhoAmI), 3, "user", "sso:billing", "group", "sso:pay", "ip", "192.0.2.1")
+		want(t, "failed logins", failures.Load(), 0)
+	})
+}
+
+func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
+	key, failures := jwttest.NewKey("k"), new(atomic.Int64)
+	trustingJWTs(t, jwttest.WriteIssuers(t, key), failures, func(t *testing.T, cluster *testCluster) {
+		c, token := cluster.connect(0), signForPay(key, 2*time.Second)
+		c.ok(auth("x:" + token))
+		c.ok(create("/pay", znode.Ephemeral))
+		c.silent.Store(true)
+		c.wantClosed(2*time.Second + service.RevocationInterval)
+
+		c = handshake(t, cluster.dial(1), c)
+		c.ok(auth("x:" + token))
+		c.expect(codeLoginRequired, get("/pay"))
+		want(t, "failed logins", failures.Load(), 0)
+
+		// The session is still there for a client that has obtained a new JWT.
+		c = handshake(t, cluster.dial(1), c)
+		c.ok(auth("x:" + token))
+		c.ok(auth("x:" + signForPay(key, time.Hour)))
+		c.ok(get("/pay"))
+
+		c.expect(codeAuthFailed, auth("x:"+key.Sign("billing", jwttest.Claims{"aud": "vault"})))
+		want(t, "failed logins", failures.Load(), 1)
+		if strings.Contains(cluster.log.String(), token[:20]) {
+			t.Error("the log contains a JWT")
+		}
+	})
+}
