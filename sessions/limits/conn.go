@@ -67,12 +67,15 @@ func (l *listener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		c := &Conn{Conn: socket.Wrap(raw), raw: raw, table: l.table, accepted: time.Now()}
+		if proxied, ok := raw.(interface{ Raw() net.Conn }); ok {
+			c.raw = proxied.Raw()
+		}
 		victim := l.table.admitConn(c)
 		if victim != nil {
 			victim.Conn.Close()
 		}
 		if victim != c {
-			limitUnsent(raw, maxUnsentBytes)
+			limitUnsent(c.raw, maxUnsentBytes)
 			return c, nil
 		}
 	}
