@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/raftfsm"
@@ -178,4 +179,33 @@ func TestADeniedErasureIsNotProposedWhileHistoriesMayDiffer(t *testing.T) {
 			t.Errorf("Propose() = %+v, %v; the log grew from %d to %d", r, err, before, c.Node(0).Stats().LastIndex)
 		}
 	})
+}
+
+func TestANewClusterDoesNotWaitForItsLastMemberToReachVersion8(t *testing.T) {
+	for name, tt := range map[string]struct {
+		hold              bool
+		lateVersion, want uint8
+	}{
+		"the late member is current":               {false, command.LogVersion, command.LogVersion},
+		"all members hold upgrades":                {true, command.LogVersion, command.LogVersion},
+		"the late member has the previous release": {false, previousVersion, previousVersion},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				plan := newUpgradePlan(3, command.LogVersion)
+				plan.holds, plan.versions[2] = slices.Repeat([]bool{tt.hold}, 3), tt.lateVersion
+				c := raftfsmtest.NewStopped(t, plan.config())
+				c.Start(0)
+				c.Start(1)
+				time.Sleep(15 * time.Second)
+				c.WaitLeader()
+				awaitClusterVersion(c, previousVersion)
+				must(t, c, 0, znode.PutOp(path("/x"), "x"))
+				c.Start(2)
+				c.Converge()
+				time.Sleep(10 * time.Second)
+				awaitClusterVersion(c, tt.want)
+			})
+		})
+	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -121,7 +122,7 @@ func (n *Node) leadsWithCurrentState() (term uint64, leads bool) {
 func (n *Node) proposeSupportedRules(term uint64) (err error) {
 	newest, _ := n.newerRules()
 	for r := newest; r > n.progress.latest.Load().state.Rules; r-- {
-		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err != nil {
+		if err = n.checkReadByAll(n.ctx, command.VersionOf(r)); err != nil && !n.mayAssumeSupport(r) {
 			continue
 		}
 		if n.upgradeIsHeld() {
@@ -131,6 +132,25 @@ func (n *Node) proposeSupportedRules(term uint64) (err error) {
 		return err
 	}
 	return err
+}
+
+// mayAssumeSupport reports whether a new cluster may enable the rules r without a report from the initial members that
+// have never started. It would otherwise serve no ZooKeeper client and no account until all of them have. Such a member
+// is assumed to support version 8, so it can still join with a program of that version.
+func (n *Node) mayAssumeSupport(r znode.Rules) bool {
+	absent := n.voting.absentAtBootstrap.Load()
+	if absent == nil || r > znode.SeventhRules {
+		return false
+	}
+	n.reports.mu.Lock()
+	defer n.reports.mu.Unlock()
+	for _, s := range n.servers() {
+		reported, known := n.reports.versions[s.Name]
+		if (known && reported.version < command.VersionOf(r)) || (!known && !slices.Contains(*absent, s.Name)) {
+			return false
+		}
+	}
+	return true
 }
 
 // upgradeIsHeld reports whether a member holds the upgrade of an existing cluster, according to the latest reports. A
@@ -148,7 +168,8 @@ func (n *Node) upgradeIsHeld() bool {
 		}
 	}
 	isNew := n.progress.latest.Load().state.Rules == znode.FirstRules && created > len(servers)/2
-	return held && !isNew
+	lastMemberHasStarted := n.voting.absentAtBootstrap.Load() != nil && created == len(servers) // see mayAssumeSupport
+	return held && !isNew && !lastMemberHasStarted
 }
 
 // proposeRules switches the cluster to the rules r, which all members must support. It returns the index of the entry.

@@ -69,6 +69,7 @@ func (n *Node) grantFirstVote(m *initialMembers) {
 		return // a disk error stops the member anyway
 	}
 	if len(m.silent) > 0 {
+		n.voting.absentAtBootstrap.Store(&m.silent)
 		n.log.Warn("bootstrapping the cluster without its unreachable members: all other members have new data directories", "silent", strings.Join(m.silent, ","))
 	}
 }

@@ -33,6 +33,9 @@ type votingRight struct {
 	votedTerm atomic.Uint64    // the member does not vote in this term or earlier ones
 	claims    chan peer.Target // an unconfirmed member that claims to be the leader; capacity 1
 
+	// absentAtBootstrap names the initial members that were unreachable when this process bootstrapped the cluster.
+	absentAtBootstrap atomic.Pointer[[]string]
+
 	contending atomic.Bool // the member is taking part in replacing a silent leader; see vote_timeout.go
 	preVotes   latch       // closed while a contending member waits for its turn
 
