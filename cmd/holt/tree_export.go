@@ -23,6 +23,10 @@ type exportCmd struct {
 
 	identityFlags
 	FromSnapshot *string `placeholder:"FILE" help:"Read a backup instead of a cluster: a file, s3://BUCKET/KEY, or - for standard input." completes:"file"`
+
+	ToZookeeper *string `placeholder:"DIR" help:"Write the whole tree as a ZooKeeper data directory (dataDir)." completes:"file"`
+	Passwords   *string `placeholder:"FILE" help:"With --to-zookeeper, a file of user:password lines. The user entries and SHA-256 digests of these users become ZooKeeper's digests." completes:"file"`
+	Force       bool    `help:"With --to-zookeeper, accept all listed losses, including those that open access, and exit with status 0."`
 }
 
 // Help returns the detailed description for --help.
@@ -30,7 +34,12 @@ func (cmd *exportCmd) Help() string {
 	return `Writes one line of JSON per znode, parents first, in the format that holt import reads. All the lines reflect the same
 zxid. The number of znodes, the size and the zxid are printed on standard error, as JSON with --json.
 
-When you export to standard output, check the exit status: an interrupted export looks like a complete one.`
+When you export to standard output, check the exit status: an interrupted export looks like a complete one.
+
+--to-zookeeper writes DIR/version-2 from a backup of the cluster, so it needs the permission to save one. Stop all clients
+first. Every stat, sequence counter, ACL and quota is kept, but sessions and ephemeral znodes are not. The report lists the
+Java properties that the servers need and everything that ZooKeeper cannot represent. If a policy would be dropped or an
+ACL would lose all its entries, nothing is written without --force. After other losses, the exit status is 10.`
 }
 
 // exportReport is the summary that export prints with --json.
@@ -50,6 +59,12 @@ type exportReport struct {
 func (cmd *exportCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
+	}
+	if cmd.ToZookeeper != nil {
+		return cmd.exportToZookeeper(ctx, con)
+	}
+	if cmd.Force || cmd.Passwords != nil {
+		return usagef("--force and --passwords require --to-zookeeper")
 	}
 	if cmd.Depth != nil && *cmd.Depth < 0 {
 		return usagef("--depth must not be negative")
