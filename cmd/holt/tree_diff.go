@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
+	"slices"
 	"strings"
 
 	"holt/httpapi/client"
@@ -17,19 +18,26 @@ type diffCmd struct {
 	pastFlags
 	sessionFlags
 	identityFlags
-	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), or an export or a backup (FILE, @/absolute/FILE, s3://BUCKET/KEY, or - for standard input)."`
+	A            string `arg:"" help:"The first subtree: a znode path (/app), a URL on another cluster (http://host:port/app), a running ZooKeeper (zk://host:port[,host:port...][/app]), or an export or a backup (FILE, @/absolute/FILE, s3://BUCKET/KEY, or - for standard input)."`
 	B            string `arg:"" optional:"" help:"The second subtree, in any of the same forms. With --at, it defaults to A."`
 	NoData       bool   `help:"Do not compare the data."`
 	NoACLs       bool   `name:"no-acls" help:"Do not compare the ACLs."`
 	NoEphemerals bool   `help:"Ignore ephemeral znodes, which an import does not restore."`
 	Counters     bool   `help:"Also compare the counters from which sequential names are generated."`
+	Stats        bool   `help:"Also compare the counters and every field of the stats, including versions, times and zxids."`
+
+	ZookeeperUser         string `placeholder:"NAME" help:"Log in to a zk:// side with the digest scheme."`
+	ZookeeperPasswordFile string `placeholder:"FILE" help:"The file that contains the password of --zookeeper-user (default: prompt on the terminal)." completes:"file"`
 }
 
 // Help returns the detailed description for --help.
 func (cmd *diffCmd) Help() string {
 	return `Prints the changes that turn A into B, one per line, using the paths in B: + for an added znode, - for a removed one,
-and ~ for one whose data, mode, TTL or ACL differs. Versions and times are not compared, and ACLs are not compared if an
-export has none. Only a backup is held in memory.
+and ~ for one whose data, mode, TTL or ACL differs. Versions and times are compared only with --stats, and ACLs are not
+compared if an export has none. Only a backup is held in memory.
+
+A running ZooKeeper does not reveal containers and TTLs, so they count as persistent znodes when a side is zk://. Its
+/zookeeper is ignored, and its password hashes are compared only where the login has the admin permission.
 
 A backup stands for its subtree at the path of the other side, or for its whole tree if both sides are backups. A subtree
 that is missing on one side is then empty.
@@ -70,6 +78,9 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	if at == "" && cmd.B == "" {
 		return false, usagef("expected a second subtree, or --at to compare with the past")
 	}
+	if at != "" && cmd.Stats {
+		return false, usagef("--stats cannot be combined with --at, because past stats are incomplete")
+	}
 	sides, err := cmd.openSides(ctx, con, at)
 	for _, side := range sides {
 		if side != nil {
@@ -83,7 +94,8 @@ func (cmd *diffCmd) compare(ctx context.Context, con *console) (different bool, 
 	if cmd.NoEphemerals || at != "" {
 		a.skip, b.skip = isEphemeral, isEphemeral
 	}
-	d := &treeDiff{data: !cmd.NoData, acls: !cmd.NoACLs, counters: cmd.Counters, found: func(c treeChange) error { return cmd.print(con, c) }}
+	d := &treeDiff{data: !cmd.NoData, acls: !cmd.NoACLs, counters: cmd.Counters || cmd.Stats, stats: cmd.Stats}
+	d.found = func(c treeChange) error { return cmd.print(con, c) }
 	if err := d.run(a, b); err != nil {
 		return false, err
 	}
@@ -131,7 +143,7 @@ func (cmd *diffCmd) openSides(ctx context.Context, con *console, at client.Momen
 	// Files come first, because a backup decides how a missing znode is treated.
 	hasBackup := false
 	for i, arg := range args {
-		if namesZnode(arg) {
+		if namesZnode(arg) || namesZookeeper(arg) {
 			continue
 		}
 		side, err := fileSide(ctx, con, strings.TrimPrefix(arg, "@"), &cmd.identityFlags)
@@ -140,7 +152,14 @@ func (cmd *diffCmd) openSides(ctx context.Context, con *console, at client.Momen
 		}
 		sides[i], hasBackup = side, hasBackup || side.backup != nil
 	}
+	// ZooKeeper comes next, because a member's stream would time out during a prompt or a slow connection.
+	if err := cmd.openZookeeperSides(ctx, con, args, &sides, hasBackup || cmd.At != ""); err != nil {
+		return sides, err
+	}
 	query := client.TreeQuery{WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
+	if slices.ContainsFunc(args[:], namesZookeeper) {
+		query.Consistency = client.Linearizable // A migration is verified right after its last write.
+	}
 	for i, moment := range []client.Moment{at, ""} {
 		if sides[i] != nil {
 			continue

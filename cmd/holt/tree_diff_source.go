@@ -25,6 +25,8 @@ type treeSide struct {
 
 	backup *znode.State // the backup that the side reads, or nil
 	path   string       // the path of a subtree that is read from a cluster
+	// zookeeper means that the side is read over ZooKeeper's protocol, which hides containers and TTLs.
+	zookeeper bool
 
 	node *client.TreeNode // the current znode; nil after the last one
 	root string           // path of the first znode
@@ -118,7 +120,7 @@ func (s *treeSide) advance() error {
 			return nil
 		}
 		var failed *client.Error
-		if errors.As(err, &failed) {
+		if errors.As(err, &failed) || (err != nil && s.zookeeper) {
 			return err
 		}
 		s.line++
@@ -170,7 +172,7 @@ func treeLess(a, b string) bool {
 type treeChange struct {
 	Change string   `json:"change"` // added, removed or changed; import --dry-run also uses kept
 	Path   string   `json:"path"`   // the path in the second subtree
-	What   []string `json:"what"`   // the attributes that differ: data, mode, ttl, acl, counter
+	What   []string `json:"what"`   // the attributes that differ: data, mode, ttl, acl, counter, or a field of the stat
 }
 
 // treeDiff compares two trees.
@@ -179,6 +181,7 @@ type treeDiff struct {
 	data     bool   // whether to compare the data
 	acls     bool
 	counters bool
+	stats    bool
 	found    func(treeChange) error
 
 	added, removed, changed, same int64
@@ -231,10 +234,11 @@ func (d *treeDiff) compareZnode(a, b *treeSide) error {
 			what = append(what, "data")
 		}
 	}
-	if a.node.Mode != b.node.Mode {
+	hidden := a.zookeeper || b.zookeeper // whether containers and TTLs are hidden
+	if isEphemeral(a.node) != isEphemeral(b.node) || (!hidden && a.node.Mode != b.node.Mode) {
 		what = append(what, "mode")
 	}
-	if a.node.TTL != b.node.TTL {
+	if !hidden && a.node.TTL != b.node.TTL {
 		what = append(what, "ttl")
 	}
 	if d.acls && !sameACL(a.node.ACL, b.node.ACL) {
@@ -242,6 +246,13 @@ func (d *treeDiff) compareZnode(a, b *treeSide) error {
 	}
 	if d.counters && a.node.Created != b.node.Created {
 		what = append(what, "counter")
+	}
+	if d.stats {
+		fields, err := statDifferences(a, b)
+		if err != nil {
+			return err
+		}
+		what = append(what, fields...)
 	}
 	if len(what) == 0 {
 		d.same++

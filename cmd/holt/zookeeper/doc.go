@@ -10,4 +10,7 @@
 //
 // Files are loaded into memory first because their znodes are unordered, which takes about 200 bytes per znode plus its
 // data. A live ensemble is traversed with a bounded number of buffered responses.
+//
+// Export is the way back: it writes a state of holt as a data directory from which ZooKeeper starts. Live reads a running
+// ensemble for a comparison.
 package zookeeper

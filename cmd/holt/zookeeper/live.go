@@ -35,6 +35,9 @@ func parseEnsemble(source string) (servers []string, root string, err error) {
 	if i := strings.IndexByte(source, '/'); i >= 0 {
 		list, root = source[:i], source[i:]
 	}
+	if strings.Contains(list, "@") { // The message must not repeat a password.
+		return nil, "", errors.New("a list of servers cannot contain a login; use --zookeeper-user")
+	}
 	for s := range strings.SplitSeq(list, ",") {
 		if s = strings.TrimSpace(s); s != "" {
 			servers = append(servers, s)
@@ -62,7 +65,7 @@ func parseEnsemble(source string) (servers []string, root string, err error) {
 		}
 	}
 	if root == systemPath || strings.HasPrefix(root, systemPath+"/") {
-		return nil, "", fmt.Errorf("%s is reserved by ZooKeeper and cannot be imported", root)
+		return nil, "", fmt.Errorf("%s is reserved by ZooKeeper and cannot be imported or compared", root)
 	}
 	return servers, root, nil
 }
@@ -70,31 +73,57 @@ func parseEnsemble(source string) (servers []string, root string, err error) {
 // readLive reads a subtree twice: first only the metadata, then the data too. If both passes see the same metadata, the
 // second pass is a consistent state of the tree as of the moment between them.
 func readLive(ctx context.Context, servers []string, root string, w io.Writer, opt Options) (*Report, error) {
-	c, err := connect(ctx, servers, cmp.Or(opt.Timeout, connectTime))
+	c, err := openSession(ctx, servers, root, opt)
 	if err != nil {
 		return nil, err
 	}
-	defer c.conn.Close()
-	stop := context.AfterFunc(ctx, c.conn.Close)
-	defer stop()
+	defer c.close()
 	report, err := c.migrate(ctx, root, w, opt)
-	if ctx.Err() != nil { // Cancellation takes precedence over the error that it caused.
+	switch {
+	case ctx.Err() != nil: // Cancellation takes precedence over the error that it caused.
 		return nil, ctx.Err()
+	case errors.As(err, new(deniedError)):
+		return nil, fmt.Errorf("%w, or read a server's data directory", err)
 	}
 	return report, err
 }
 
-// migrate implements readLive on an open connection.
-func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Options) (*Report, error) {
-	if opt.User != "" { // The library repeats the login whenever it reconnects.
-		if err := c.conn.AddAuth("digest", []byte(opt.User+":"+opt.Password)); err != nil {
-			return nil, fmt.Errorf("logging in to ZooKeeper as %q: %w", opt.User, err)
-		}
-	}
-	// Sync ensures that earlier writes are visible, even on a server that lags.
-	if err := withRetry(ctx, root, func() error { _, err := c.conn.Sync(root); return err }); err != nil && !errors.Is(err, zk.ErrNoNode) {
+// openSession connects, logs in, and waits until the server has applied all earlier writes. The session is closed when ctx
+// ends.
+func openSession(ctx context.Context, servers []string, root string, opt Options) (*client, error) {
+	c, err := connect(ctx, servers, cmp.Or(opt.Timeout, connectTime))
+	if err != nil {
 		return nil, err
 	}
+	c.detach = context.AfterFunc(ctx, c.conn.Close)
+	if opt.User != "" { // The library repeats the login whenever it reconnects.
+		if err := c.conn.AddAuth("digest", []byte(opt.User+":"+opt.Password)); err != nil {
+			c.close()
+			return nil, cmp.Or(ctx.Err(), fmt.Errorf("logging in to ZooKeeper as %q: %w", opt.User, err))
+		}
+	}
+	if err := withRetry(ctx, root, func() error { _, err := c.conn.Sync(root); return err }); err != nil && !isMissing(err) {
+		c.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *client) close() {
+	c.detach()
+	c.conn.Close()
+}
+
+// checkSession returns an error if the library has replaced the session.
+func (c *client) checkSession() error {
+	if c.conn.SessionID() != c.session {
+		return errors.New("the ZooKeeper session expired while the tree was being read, so the result may be inconsistent; try again")
+	}
+	return nil
+}
+
+// migrate implements readLive on an open session.
+func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Options) (*Report, error) {
 	survey, before := newConverter(io.Discard, root, opt), newFingerprint()
 	if err := c.readPass(ctx, root, 1, opt, before, survey.surveyACL); err != nil {
 		return nil, err
@@ -113,8 +142,8 @@ func (c *client) migrate(ctx context.Context, root string, w io.Writer, opt Opti
 		return nil, err
 	}
 	c.quotas(ctx, root, m)
-	if c.conn.SessionID() != c.session {
-		return nil, errors.New("the ZooKeeper session expired while the tree was being read, so the result may be inconsistent; try again")
+	if err := c.checkSession(); err != nil {
+		return nil, err
 	}
 	var notes notes
 	if before.equal(after) {
@@ -146,6 +175,7 @@ func (c *client) readPass(ctx context.Context, root string, pass int, opt Option
 type client struct {
 	conn    *zk.Conn
 	session int64
+	detach  func() bool // stops the context from closing conn
 }
 
 // silent discards the library's log messages. Failures are returned as errors.
@@ -192,11 +222,18 @@ func withRetry(ctx context.Context, path string, f func() error) error {
 	}
 	switch {
 	case errors.Is(err, zk.ErrNoAuth):
-		return fmt.Errorf("ZooKeeper denies permission to read %s: log in as a user who may read it (--zookeeper-user), or read a server's data directory", path)
+		return deniedError(path)
 	case err != nil && !errors.Is(err, zk.ErrNoNode):
 		return fmt.Errorf("reading %s: %w", path, err)
 	}
 	return err
+}
+
+// deniedError is the path of a znode that the client may not read.
+type deniedError string
+
+func (path deniedError) Error() string {
+	return "ZooKeeper denies permission to read " + string(path) + ": log in as a user who may read it (--zookeeper-user)"
 }
 
 // isMissing reports whether a request failed because the znode does not exist.
@@ -213,7 +250,7 @@ func (s *liveZnode) setStat(stat *zk.Stat) {
 	s.stat = *stat
 	s.metadata = metadata{ctime: stat.Ctime, mtime: stat.Mtime, version: stat.Version, aversion: stat.Aversion}
 	s.size = int64(stat.DataLength)
-	s.created = (int64(stat.Cversion) + int64(stat.NumChildren)) / 2
+	s.created = int64(uint32(stat.Cversion+stat.NumChildren) / 2) // The cversion overflows after 2^30 children.
 	if stat.EphemeralOwner != 0 {
 		s.kind = ephemeral
 	}

@@ -1,0 +1,134 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/cmd/holt/zookeeper"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+)
+
+// backupWithAccess writes a backup in which /app has the given ACL and, unless it is "", the given policy.
+func backupWithAccess(t *testing.T, aclText, policyText string) string {
+	t.Helper()
+	list := func(text string) acl.List {
+		entries, _ := acl.Parse(text) // NewList rejects the empty result of an error.
+		l, err := acl.NewList(entries)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return l
+	}
+	app := znode.MustPath("/app")
+	ops := []znode.Op{znode.CreateOp(app, "", znode.Persistent), znode.SetACLOp(app, list(aclText))}
+	if policyText != "" {
+		ops = append(ops, znode.SetPolicyOp(app, list(policyText)))
+	}
+	m := znode.NewMachine()
+	m.SetRules(znode.EighthRules)
+	super, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	for _, op := range ops {
+		if r := m.Apply(&znode.Txn{Ops: []znode.Op{op}, Who: super}); r.Code != znode.OK {
+			t.Fatalf("applying %+v: %v", op, r.Code)
+		}
+	}
+	var encoded strings.Builder
+	if err := m.State().Encode(&encoded); err != nil {
+		t.Fatal(err)
+	}
+	return encoded.String()
+}
+
+func TestExportToZookeeperRefusesToOpenAccess(t *testing.T) {
+	for _, c := range []struct {
+		name, acl, policy string
+		exit              int
+		listed            string
+	}{
+		{"nothing lost", "world:anyone:r", "", exitDone, "wrote 2 znodes"},
+		{"a policy", "world:anyone:cdrwa", "group:pay:cdrwa", exitRefused, "opens access (1):\n  /app: group:pay:cdrwa\n"},
+		{"all entries", "user:ann:cdrwa", "", exitRefused, "has access (1):\n  /app: user:ann:cdrwa\n"},
+		{"some entries", "user:ann:cdrwa,world:anyone:r", "", exitLeftOut, "in ZooKeeper (1):\n  /app: user:ann:cdrwa\n"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			backup, dir := backupWithAccess(t, c.acl, c.policy), filepath.Join(t.TempDir(), "data")
+			_, report := ends(t, c.exit, backup, "export", "--from-snapshot", "-", "--to-zookeeper", dir)
+			if !strings.Contains(report, c.listed) {
+				t.Errorf("the report lacks %q:\n%s", c.listed, report)
+			}
+			if _, err := os.Stat(dir); (err == nil) == (c.exit == exitRefused) {
+				t.Errorf("after status %d, Stat(%s) = %v", c.exit, dir, err)
+			}
+			_, report = ends(t, exitDone, backup, "export", "--from-snapshot", "-", "--to-zookeeper", t.TempDir(), "--force")
+			if !strings.Contains(report, c.listed) || !strings.HasPrefix(report, "wrote ") {
+				t.Errorf("the forced export lacks %q:\n%s", c.listed, report)
+			}
+		})
+	}
+}
+
+func TestExportToZookeeperReportsAsJSON(t *testing.T) {
+	s := garden(t)
+	_, text := ends(t, exitDone, "", "export", "--to-zookeeper", t.TempDir(), "--json")
+	var r zookeeper.ExportReport
+	if err := json.Unmarshal([]byte(text), &r); err != nil || strings.Contains(text, "null") {
+		t.Fatalf("the report is %s (%v)", text, err)
+	}
+	if r.Zxid != uint64(s.State().Zxid) || r.Znodes != 7 || r.Sessions != 1 || r.Ephemerals != 1 || r.Properties[0].Name != "zookeeper.extendedTypesEnabled" {
+		t.Errorf("the report is %s", text)
+	}
+}
+
+func TestExportToZookeeperRejectsBadInput(t *testing.T) {
+	serve(t)
+	dir, used := filepath.Join(t.TempDir(), "data"), t.TempDir()
+	ends(t, exitDone, "", "export", "--to-zookeeper", used)
+	for _, args := range [][]string{
+		{"--to-zookeeper="}, {"--to-zookeeper=-"}, {"--to-zookeeper", used}, {"--to-zookeeper", used, "--force"}, {"--force"}, {"--passwords", "file"},
+		{"--to-zookeeper", dir, "/app"}, {"--to-zookeeper", dir, "--no-acls"}, {"--to-zookeeper", dir, "--no-data"}, {"--to-zookeeper", dir, "--depth=1"},
+		{"--to-zookeeper", dir, "--at=1"}, {"--to-zookeeper", dir, "-o", "file"}, {"--to-zookeeper", dir, "--from-snapshot="},
+		{"--to-zookeeper", dir, "--passwords="},
+	} {
+		ends(t, exitUsage, "", append([]string{"export"}, args...)...)
+	}
+	backup := backupWithAccess(t, "world:anyone:r", "")
+	ends(t, exitFailed, backup[:len(backup)-1], "export", "--to-zookeeper", dir, "--from-snapshot", "-")
+	if _, err := os.Stat(dir); err == nil {
+		t.Errorf("a rejected export created %s", dir)
+	}
+}
+
+func TestDiffComparesStatsOnRequest(t *testing.T) {
+	s := serve(t)
+	before, _ := ends(t, exitDone, "", "export", "/app")
+	ends(t, exitDone, before, "diff", "-", "/app", "--stats")
+	s.Apply(znode.SetOp(znode.MustPath("/app/x"), "é"))
+	ends(t, exitDone, before, "diff", "-", "/app")
+	if out, _ := ends(t, exitFailed, before, "diff", "-", "/app", "--stats"); out != "~ /app/x (version, mzxid, mtime)\n" {
+		t.Errorf("holt diff --stats printed %q", out)
+	}
+	if _, message := ends(t, exitUsage, `{"path":"/app","mode":"persistent","data":""}`, "diff", "-", "/app", "--stats"); !strings.Contains(message, "no stat") {
+		t.Errorf("a line without a stat gives %q", message)
+	}
+}
+
+func TestDiffRejectsBadZookeeperArguments(t *testing.T) {
+	serve(t)
+	for args, want := range map[string]string{
+		"/ zk://":                          "names no server",
+		"/ zk://host/app":                  "is not host:port",
+		"/ zk://ann:hunter2@host/app":      "cannot contain a login",
+		"/ / --zookeeper-user ann":         "requires a side",
+		"/ / --zookeeper-password-file pw": "requires --zookeeper-user",
+		"/ --at 1 --stats":                 "cannot be combined",
+	} {
+		_, message := ends(t, exitUsage, "", strings.Fields("diff "+args)...)
+		if !strings.Contains(message, want) || strings.Contains(message, "hunter2") {
+			t.Errorf("holt diff %s printed %q, want %q", args, message, want)
+		}
+	}
+}
