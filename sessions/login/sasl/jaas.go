@@ -21,7 +21,7 @@ import (
 //	};
 //
 // The parser reads quotes, escapes and comments as Java does. It also accepts a few unambiguous forms that Java rejects:
-// comments that begin with #, any unquoted value, and a missing semicolon before or after a closing brace. Its errors
+// comments that begin with #, single quotes, any unquoted value, and a missing semicolon next to a closing brace. Its errors
 // name a line and never quote the file, because any word may be part of a password.
 
 // jaasModule is one login module of a section.

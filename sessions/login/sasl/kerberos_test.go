@@ -336,3 +336,20 @@ func FuzzKeytab(f *testing.F) {
 		}
 	})
 }
+
+// The fuzzer spends most of its time in the ciphers, so this test covers the library's ASN.1 decoder by itself.
+func TestDamagedEncodingsAreNeverAccepted(t *testing.T) {
+	c := newKafkaClient()
+	for _, intact := range [][]byte{c.firstToken(), must(c.auth.Marshal())} {
+		for i := range intact {
+			for _, b := range []byte{0, 1, 2, 0x1f, 0x30, 0x7f, 0x80, 0x84, 0xff, intact[i] - 1, intact[i] + 1} {
+				damaged := slices.Clone(intact)
+				damaged[i] = b
+				if _, err := acceptContext(damaged, nil); err == nil {
+					t.Fatalf("the token %x is accepted without a key", damaged)
+				}
+				unmarshal(damaged, asnAppTag.Authenticator, new(types.Authenticator)) // It must not panic.
+			}
+		}
+	}
+}

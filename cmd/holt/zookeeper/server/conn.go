@@ -11,6 +11,7 @@ import (
 
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/login"
 	"holt/sessions/service"
 )
 
@@ -50,6 +51,7 @@ type conn struct {
 
 	// These fields belong to the executor.
 	caller         service.Caller
+	sasl           login.SASLExchange
 	hasWatched     bool   // whether the connection has ever set a watch
 	stopRevocation func() // may be nil
 

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -134,6 +133,8 @@ func (x *executor) handle(frame []byte, writeFollows bool) error {
 	switch {
 	case !allowed:
 		return x.rejectAnonymous(&r, loginErr)
+	case r.malformed && r.opcode == opSASL:
+		return x.refuseSASL(r.xid, codeMarshallingError)
 	case r.malformed:
 		return x.respond(r.xid, codeMarshallingError)
 	}
@@ -171,8 +172,7 @@ func (x *executor) serve(r *request) error {
 		x.c.warn("rejected a ZooKeeper reconfig request; change the members with 'holt cluster'")
 		return x.respond(r.xid, codeReconfigDisabled)
 	case opSASL:
-		x.c.warn("rejected a ZooKeeper client that uses SASL, which is not supported; use a digest login or a client certificate")
-		return x.refuseSASL(r.xid, codeAuthFailed)
+		return x.sasl(r)
 	}
 	x.c.warn("closed a ZooKeeper connection because of an unknown opcode", "opcode", int32(r.opcode))
 	return x.respondAndClose(r.xid, codeUnimplemented)
@@ -228,15 +228,6 @@ func (x *executor) respondAndClose(xid int32, result code) error {
 	if err := x.begin(xid, x.view.Zxid, result); err != nil {
 		return err
 	}
-	return x.endAndClose()
-}
-
-// refuseSASL answers a SASL request with an error and closes the connection. Unlike other errors, the response has a
-// body: the Java client decodes the token before it looks at the code, and reconnects forever if the token is missing.
-// The zxid is 0 for the same reason as in login.
-func (x *executor) refuseSASL(xid int32, result code) error {
-	x.start = len(x.out)
-	x.out = jute.AppendNull(beginFrame(x.out, xid, 0, result))
 	return x.endAndClose()
 }
 

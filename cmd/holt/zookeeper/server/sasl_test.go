@@ -1,0 +1,198 @@
+package server
+
+import (
+	"crypto/md5"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
+	"holt/sessions/audit"
+	"holt/sessions/login"
+	"holt/sessions/login/sasl"
+	"holt/sessions/service"
+)
+
+// saslCluster is a member that offers DIGEST-MD5. The password of each user is "secret", and admin is a superuser.
+type saslCluster struct {
+	*testCluster
+	jaas string
+}
+
+func writeJAAS(path string, users ...string) {
+	text := `Server { DigestLoginModule required user_` + strings.Join(users, `="secret" user_`) + `="secret"; };`
+	must(0, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// withSASL runs a scenario, and returns the audit log.
+func withSASL(t *testing.T, requireLogin bool, scenario func(*testing.T, saslCluster)) string {
+	jaas, discard := filepath.Join(t.TempDir(), "jaas.conf"), slog.New(slog.DiscardHandler)
+	writeJAAS(jaas, "kafka", "ann", "admin", "super")
+	verifier := must(sasl.Open(sasl.Config{JAASFile: jaas, Superusers: []string{"admin"}, Logger: discard}))
+	var output lockedBuffer
+	var log *audit.Log
+	withCluster(t, setup{service: func(cfg *service.Config) {
+		log = audit.New(audit.Config{Destination: &output, Logger: discard})
+		cfg.Audit, cfg.Login.SASL, cfg.Login.RequireLogin = log, verifier, requireLogin
+	}}, func(t *testing.T, cluster *testCluster) {
+		defer log.Close()
+		go verifier.Run(t.Context())
+		cluster.Eventually("the cluster version is 9", func() bool { return cluster.members[0].service.RequireRules("", znode.EighthRules) == nil })
+		scenario(t, saslCluster{cluster, jaas})
+	})
+	return output.String()
+}
+
+// digestResponse begins a DIGEST-MD5 exchange, and returns the request that completes it.
+func (c *client) digestResponse(user, password string) encoded {
+	c.t.Helper()
+	nonce := regexp.MustCompile(`nonce="(.*?)"`).FindStringSubmatch(c.ok(opSASL, "").Text())[1]
+	secret := md5.Sum([]byte(user + ":zk-sasl-md5:" + password))
+	session, method := md5.Sum(fmt.Appendf(nil, "%s:%s:c", secret, nonce)), md5.Sum([]byte("AUTHENTICATE:zookeeper/zk-sasl-md5"))
+	return encode(opSASL, fmt.Sprintf(`username=%q,realm="zk-sasl-md5",nonce=%q,cnonce="c",nc=00000001,digest-uri="zookeeper/zk-sasl-md5",response=%x`,
+		user, nonce, md5.Sum(fmt.Appendf(nil, "%x:%s:00000001:c:auth:%x", session, nonce, method))))
+}
+
+func (c saslCluster) connectAs(user string) *client {
+	c.t.Helper()
+	cl := c.connect(0)
+	m := cl.ok(cl.digestResponse(user, "secret"))
+	if token := m.Text(); m.zxid != 0 || !strings.HasPrefix(token, "rspauth=") {
+		c.t.Errorf("the last response has the zxid %d and the token %q, want 0 and rspauth", m.zxid, token)
+	}
+	return cl
+}
+
+// wantSASLFailure checks that a request is refused with a null token, and that the connection is closed.
+func (c *client) wantSASLFailure(result code, request encoded) {
+	c.t.Helper()
+	c.send(request)
+	m := c.response()
+	want(c.t, "code", m.code, result)
+	c.wantBody(m, nil)
+	c.wantClosed(lingerTime)
+}
+
+func TestSASLNamesMatchACLsAndPolicies(t *testing.T) {
+	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
+		cluster.write(znode.SetPolicyOp(znode.MustPath("/team"), onlyFor(acl.ID{Scheme: acl.SASL, Name: "kafka"})))
+		kafka, admin := cluster.connectAs("kafka"), cluster.connectAs("admin")
+		kafka.wantBody(kafka.ok(opWhoAmI), 2, "sasl", "kafka", "ip", "192.0.2.1")
+		kafka.ok(opCreate, "/creator", "", creatorACL, 0)
+		kafka.ok(opCreate, "/named", "", 1, 31, "sasl", "kafka", 0)
+		kafka.ok(create("/team", 0))
+		entries := encode(1, 31, "sasl", "kafka")
+		want(t, "expanded ACL", string(kafka.ok(opGetACL, "/creator").Bytes(len(entries))), string(entries))
+
+		namesake, unfinished := cluster.connect(0), cluster.connect(0)
+		namesake.ok(auth("kafka:secret"))
+		unfinished.digestResponse("kafka", "secret")
+		// In ZooKeeper, the name super matches every sasl entry.
+		others := []*client{cluster.connectAs("ann"), cluster.connectAs("super"), namesake, unfinished}
+		for _, path := range []string{"/creator", "/named", "/team"} {
+			kafka.ok(set(path, "data"))
+			admin.ok(set(path, "data"))
+			for _, other := range others {
+				other.expect(codeNoAuth, get(path))
+				other.expect(codeNoAuth, set(path, ""))
+			}
+		}
+
+		// The identity belongs to the connection, and a new one must log in again.
+		resumed := handshake(t, cluster.dial(0), kafka)
+		resumed.expect(codeNoAuth, get("/named"))
+		resumed.ok(resumed.digestResponse("kafka", "secret"))
+		resumed.ok(get("/named"))
+	})
+}
+
+func TestSASLSatisfiesRequiredLogins(t *testing.T) {
+	withSASL(t, true, func(t *testing.T, cluster saslCluster) {
+		kafka := cluster.connectAs("kafka")
+		kafka.ok(auth("fence:token")) // Hadoop adds a digest of its own to fence a former leader.
+		kafka.ok(opCreate, "/a", "", creatorACL, 0)
+		want(t, "entries for auth", kafka.ok(opGetACL, "/a").Int(), 2)
+
+		unfinished := cluster.connect(0)
+		unfinished.digestResponse("kafka", "secret")
+		unfinished.expect(codeLoginRequired, get("/"))
+	})
+}
+
+func TestBadSASLRequestsCloseTheConnection(t *testing.T) {
+	log := withSASL(t, false, func(t *testing.T, cluster saslCluster) {
+		first, replaying := cluster.connect(0), cluster.connect(0)
+		recorded := first.digestResponse("kafka", "secret")
+		first.ok(recorded)
+		first.ok(create("/a", 0))
+		first.wantSASLFailure(codeAuthFailed, encode(opSASL, ""))
+		replaying.ok(opSASL, nil)
+		replaying.wantSASLFailure(codeAuthFailed, recorded)
+		cluster.connect(0).wantSASLFailure(codeAuthFailed, recorded)
+		cluster.connect(0).wantSASLFailure(codeMarshallingError, recorded[:20])
+		for _, user := range []string{"ann", "my secret"} {
+			c := cluster.connect(0)
+			c.wantSASLFailure(codeAuthFailed, c.digestResponse(user, "not the secret"))
+		}
+		cluster.wantLogged("rejected the SASL login")
+	})
+	for pattern, n := range map[string]int{
+		`"user":"sasl:kafka".*"op":"create"`: 1, `"unverified_user":"sasl:ann".*"op":"login".*"result":"auth_failed"`: 1, `"op":"login"`: 5, "secret": 0,
+	} {
+		if got := len(regexp.MustCompile(pattern).FindAllString(log, -1)); got != n {
+			t.Errorf("%d lines match %s, want %d in:\n%s", got, pattern, n, log)
+		}
+	}
+}
+
+func TestFailedSASLLoginsAreRateLimited(t *testing.T) {
+	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
+		// try returns the result of a login. A rate-limited client is disconnected without one.
+		try := func(host, user, password string) string {
+			c := cluster.connectOver(cluster.dialFrom(host, 0))
+			c.send(c.digestResponse(user, password))
+			if m := c.next(); m != nil {
+				return map[code]string{codeOK: "accepted", codeAuthFailed: "rejected"}[m.code]
+			}
+			return "limited"
+		}
+		const shared, spraying = "192.0.2.7", "192.0.2.8"
+		want(t, "first login", try(spraying, "admin", "secret"), "accepted")
+		for i := range login.MaxFailedLogins {
+			want(t, "stale password", try(shared, "kafka", "stale"), "rejected")
+			want(t, "another name", try(spraying, fmt.Sprint("user", i), "secret"), "rejected")
+		}
+		want(t, "further guess", try(shared, "kafka", "guess"), "limited")
+		want(t, "correct guess", try(shared, "kafka", "secret"), "limited")
+		want(t, "other user at the same address", try(shared, "ann", "secret"), "accepted")
+		want(t, "same user at another address", try("192.0.2.9", "kafka", "secret"), "accepted")
+		want(t, "correct guess of a name", try(spraying, "ann", "secret"), "limited")
+		want(t, "user who has logged in from there", try(spraying, "admin", "secret"), "accepted")
+		time.Sleep(login.FailedLoginTime)
+		want(t, "after a pause", try(shared, "kafka", "secret"), "accepted")
+
+		guesses := 0
+		for ; guesses < 2*login.MaxFailedUserLogins && try(fmt.Sprint("198.51.100.", guesses), "super", "guess") == "rejected"; guesses++ {
+		}
+		if guesses < login.MaxFailedUserLogins || guesses == 2*login.MaxFailedUserLogins {
+			t.Errorf("%d guesses from different addresses were answered, want about %d", guesses, login.MaxFailedUserLogins)
+		}
+	})
+}
+
+func TestRemovingASASLUserClosesItsConnections(t *testing.T) {
+	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
+		kafka, ann := cluster.connectAs("kafka"), cluster.connectAs("ann")
+		kafka.silent.Store(true)
+		writeJAAS(cluster.jaas, "ann", "bob")
+		kafka.wantClosed(sasl.ReloadInterval + service.RevocationInterval)
+		ann.ok(get("/"))
+		cluster.connectAs("bob")
+	})
+}
