@@ -195,6 +195,10 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/complete/*.go"]
           allow: [$gostd, github.com/alecthomas/kong]
+        access:
+          list-mode: strict
+          files: ["**/cmd/holt/access/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, go.yaml.in/yaml/v3]
         backup:
           list-mode: strict
           files: ["**/cmd/holt/backup/*.go", "!$test"]

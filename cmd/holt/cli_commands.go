@@ -55,6 +55,7 @@ type clientCommands struct {
 	Users  userCmd   `cmd:"" name:"user" group:"access" help:"Manage the users and their groups."`
 	Token  tokenCmd  `cmd:"" group:"access" help:"Create, list and revoke the tokens of a user."`
 	Policy policyCmd `cmd:"" group:"access" exits:"3,6,7" help:"Set the permissions of whole subtrees."`
+	Access accessCmd `cmd:"" group:"access" help:"Keep the users, policies and quotas in a file."`
 	Whoami whoamiCmd `cmd:"" group:"access" exits:"6,7" help:"Print your identities, and your permissions on a path."`
 	Digest digestCmd `cmd:"" group:"access" help:"Print a user's digest for ACLs and HOLT_SUPER."`
 	Certs  certsCmd  `cmd:"" group:"access" help:"Create and renew TLS certificates for development."`

@@ -17,7 +17,8 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Exit statuses. They mean the same in every subcommand except diff, so scripts do not need to parse messages.
+// Exit statuses. They mean the same in every subcommand except diff and access apply --dry-run, so scripts do not need to
+// parse messages.
 const (
 	exitDone         = 0
 	exitFailed       = 1

@@ -21,11 +21,16 @@ const (
 
 // Users lists the accounts, sorted by name. It requires a superuser.
 func (c *Client) Users(ctx context.Context) ([]wire.User, error) {
-	list, err := doJSON[wire.Users](ctx, c, &call{method: http.MethodGet, prefix: usersPrefix, limit: maxUsersResponse})
+	list, err := c.UserList(ctx)
 	if err != nil {
 		return nil, err
 	}
 	return list.Users, nil
+}
+
+// UserList is like Users, but returns the whole response.
+func (c *Client) UserList(ctx context.Context) (*wire.Users, error) {
+	return doJSON[wire.Users](ctx, c, &call{method: http.MethodGet, prefix: usersPrefix, limit: maxUsersResponse})
 }
 
 // maxUsersResponse bounds the JSON of the largest list of accounts.
@@ -53,7 +58,7 @@ func (c *Client) RemoveUser(ctx context.Context, name string) error {
 	return c.removeFromAccounts(ctx, &call{id: name}, NoUser)
 }
 
-// CreateToken creates a token for a user. name is an optional label, and a ttl of 0 means that the token never expires.
+// CreateToken creates a token for a user. name is an optional label, and a ttl of 0 asks for the longest lifetime.
 // The secret is returned only once. After OutcomeUnknown, a token whose secret is lost may exist; Tokens lists it.
 func (c *Client) CreateToken(ctx context.Context, user, name string, ttl time.Duration) (*wire.IssuedToken, error) {
 	request := wire.NewToken{Name: name}

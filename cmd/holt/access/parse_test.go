@@ -1,0 +1,126 @@
+package access
+
+import (
+	"bytes"
+	"strings"
+	"testing"
+	"unicode/utf16"
+)
+
+const cleanFile = `users:
+  ann:
+    groups: [pay, superusers]
+  search:
+    groups: []
+policies:
+  /teams/pay:
+    - group:pay:cdrwa
+    - user:search:r
+quotas:
+  /teams/pay:
+    count: 10000
+    bytes: 1048576
+    hard: true
+`
+
+func mustParse(t *testing.T, text string) *Rules {
+	t.Helper()
+	rules, err := Parse(strings.NewReader(text))
+	if err != nil {
+		t.Fatalf("Parse(%q) = %v", text, err)
+	}
+	return rules
+}
+
+func yamlOf(t *testing.T, r *Rules) string {
+	t.Helper()
+	var b strings.Builder
+	if err := r.WriteYAML(&b); err != nil {
+		t.Fatal(err)
+	}
+	return b.String()
+}
+
+func TestFilesAsPeopleSaveThem(t *testing.T) {
+	var inJSON strings.Builder
+	if err := mustParse(t, cleanFile).WriteJSON(&inJSON); err != nil {
+		t.Fatal(err)
+	}
+	inUTF16 := []byte{0xff, 0xfe}
+	for _, unit := range utf16.Encode([]rune(cleanFile)) {
+		inUTF16 = append(inUTF16, byte(unit), byte(unit>>8))
+	}
+	for name, text := range map[string]string{
+		"clean":            cleanFile,
+		"Windows":          "\ufeff" + strings.ReplaceAll(cleanFile, "\n", "\r\n") + "\x1a",
+		"UTF-16":           string(inUTF16),
+		"document markers": "# Access rules\n---\n" + cleanFile + "---\n",
+		"JSON with tabs":   strings.ReplaceAll(inJSON.String(), "  ", "\t"),
+		"handwritten": `
+quotas: {/teams/pay: {hard: yes, bytes: 1 MiB, count: 10_000}}
+policies:
+    /teams/pay: [group:pay:awrdc, "user:search:r"]  # the team
+users:
+    search:
+    ann: {groups: [superusers, pay]}`,
+	} {
+		if got := yamlOf(t, mustParse(t, text)); got != cleanFile {
+			t.Errorf("%s: the file is read as\n%s", name, got)
+		}
+	}
+}
+
+func TestErrorsNameTheLine(t *testing.T) {
+	for _, tt := range []struct{ old, replacement, want string }{
+		{"policies:", "polices:", `line 6: unknown section "polices"`},
+		{"  search:", "  ann:", `line 4: "ann" is already defined on line 2`},
+		{"  search:", "  'a:b':", "line 4: "},
+		{"groups: []", "password: secret", `line 5: unknown field "password"`},
+		{"groups: []", "groups: pay, ops", "line 5: "},
+		{"groups: []", "groups: [{a: b}]", "line 5: expected a group"},
+		{"    groups: []", "\tgroups: []", "line 5: "},
+		{"groups: []", "groups: [caf\xe9]", "line 5: the line is not UTF-8"},
+		{"  /teams/pay:\n    -", "  teams/pay:\n    -", "line 7: "},
+		{"  /teams/pay:\n    -", "  /teams/pay\u00a0:\n    -", "line 7: the path"},
+		{"    - group:pay:cdrwa\n    - user:search:r\n", "", "line 7: the policy of /teams/pay has no entries"},
+		{"user:search:r", "user:search", "line 9: invalid ACL entry"},
+		{"user:search:r", "user: search", "line 9: expected an entry"},
+		{"user:search:r", "user:search:x", "line 9: "},
+		{"user:search:r", "auth::r", "line 9: the scheme auth"},
+		{"    count: 10000\n    bytes: 1048576\n", "", "line 11: a quota needs a limit"},
+		{"10000", "-1", "line 12: count must be"},
+		{"10000", "10,000", "line 12: count must be"},
+		{"1048576", "much", "line 13: bytes"},
+		{"true", "", "line 14: hard must be"},
+		{"quotas:", "---\nquotas:", "line 10: a second document"},
+		{cleanFile, "# nothing\n", "the file is empty"},
+	} {
+		_, err := Parse(strings.NewReader(strings.Replace(cleanFile, tt.old, tt.replacement, 1)))
+		if err == nil || !strings.HasPrefix(err.Error(), tt.want) {
+			t.Errorf("with %q in place of %q: Parse() = %v, want %s", tt.replacement, tt.old, err, tt.want)
+		}
+	}
+}
+
+// Whatever is accepted can be exported, and the export means the same.
+func FuzzParse(f *testing.F) {
+	f.Add(cleanFile)
+	f.Add("users: {'007': {groups: ['no', '~']}, 'null': , '<<': }\npolicies: {\"/a\\u00a0: #b\": ['user:a:', 'x509:CN=a,O=b c:r']}")
+	f.Add("users: {a: &team {groups: [x]}, b: *team}")
+	f.Fuzz(func(t *testing.T, text string) {
+		rules, err := Parse(strings.NewReader(text))
+		if err != nil {
+			return
+		}
+		var inJSON bytes.Buffer
+		if err := rules.WriteJSON(&inJSON); err != nil {
+			t.Fatal(err)
+		}
+		want := yamlOf(t, rules)
+		for _, exported := range []string{want, inJSON.String()} {
+			if got := yamlOf(t, mustParse(t, exported)); got != want {
+				t.Errorf("the export\n%s\nis read as\n%s", exported, got)
+			}
+		}
+	})
+}

@@ -1,0 +1,78 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"holt/raftfsm/acl"
+)
+
+const teamAccessFile = `users:
+  ann:
+    groups: [superusers]
+  billing:
+    groups: [pay]
+policies:
+  /:
+    - group:superusers:cdrwa
+  /pay:
+    - group:pay:cdrwa
+quotas:
+  /pay:
+    count: 100
+    hard: true
+`
+
+func TestAccessIsKeptInAFile(t *testing.T) {
+	node, file := accountServer(t)
+	t.Setenv("HOLT_USER", "root")
+	t.Setenv("HOLT_PASSWORD_FILE", file("root"))
+	wantNoWrite := func(status int, text string, args ...string) (output string) {
+		t.Helper()
+		before := node.Proposed()
+		out, warnings := ends(t, status, text, append([]string{"access", "apply", "-"}, args...)...)
+		if node.Proposed() != before {
+			t.Errorf("holt access apply %v wrote to the cluster: %s%s", args, out, warnings)
+		}
+		return out + warnings
+	}
+
+	plan := wantNoWrite(exitFailed, teamAccessFile, "--dry-run")
+	wantNoWrite(exitUsage, teamAccessFile+"  /b: {count: many}\n")
+	wantNoWrite(exitUsage, strings.Replace(teamAccessFile, "billing", "root", 1))
+	if out, _ := ends(t, exitDone, "", "access", "apply", file(teamAccessFile)); strings.Count(out, "+ ") != 5 || !strings.HasPrefix(plan, out) {
+		t.Errorf("the dry run printed\n%s\nand the real one\n%s\nwant the same five steps", plan, out)
+	}
+	if out, _ := ends(t, exitDone, "", "access", "export"); out != teamAccessFile {
+		t.Errorf("the export is\n%s\nwant the file", out)
+	}
+	wantNoWrite(exitDone, teamAccessFile, "--dry-run", "--prune")
+
+	// Secrets stay in the cluster, and survive a round trip.
+	digest := acl.DigestOf("old", "secret").String()
+	ends(t, exitDone, "", "policy", "set", "/legacy", digest+":r")
+	ends(t, exitDone, "ann\n", "user", "passwd", "ann")
+	for _, format := range []string{"--json=false", "--json"} {
+		exported, _ := ends(t, exitDone, "", "access", "export", format)
+		if strings.Contains(exported, digest) || !strings.Contains(exported, "digest:old:x:r") {
+			t.Errorf("the export must have the entry without its hash:\n%s", exported)
+		}
+		wantNoWrite(exitDone, exported, "--prune")
+	}
+	if out := wantNoWrite(exitDone, teamAccessFile); !strings.Contains(out, "the policy /legacy is not in the file") {
+		t.Errorf("there is no warning about the unlisted policy: %s", out)
+	}
+
+	t.Setenv("HOLT_USER", "ann")
+	t.Setenv("HOLT_PASSWORD_FILE", file("ann"))
+	if out := wantNoWrite(exitUsage, "users: {billing: }", "--prune"); !strings.Contains(out, "your own account") {
+		t.Errorf("the refusal does not name its reason: %s", out)
+	}
+	const pruned = "users:\n  ann:\n    groups: [ops, superusers]\npolicies:\n  /:\n    - group:ops:r\nquotas: {}\n"
+	if _, warnings := ends(t, exitDone, pruned, "access", "apply", "-", "--prune"); !strings.Contains(warnings, "group:ops gains the read permission on /pay") {
+		t.Errorf("there is no warning about the exposed subtree: %s", warnings)
+	}
+	if out, _ := ends(t, exitDone, "", "access", "export"); out != pruned {
+		t.Errorf("the export is\n%s\nwant\n%s", out, pruned)
+	}
+}
