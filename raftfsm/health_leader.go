@@ -182,7 +182,7 @@ func (m *monitor) reasonToResign(voters []server) (reason string, mayFallSilent 
 	switch {
 	case j.fellBehind() && fit > 0:
 		return string(j.verdict.cause), fit >= quorum
-	case silence >= j.beats(reportBeats) && cannotDial > 0 && fit > 0:
+	case silence >= j.beats(reportBeats) && cannotDial > 0 && m.hasSettledSuccessor(voters):
 		return "a quorum cannot dial this member", fit >= quorum
 	case j.now-max(j.confirmedAt, l.openedAt) >= j.beats(unconfirmedBeats) && othersAreQuorum &&
 		l.callers.silence(voters, n.cfg.Name, quorum) < j.beats(hesitationBeats):
@@ -191,6 +191,18 @@ func (m *monitor) reasonToResign(voters []server) (reason string, mayFallSilent 
 		return "the disk is nearly full", false
 	}
 	return "", false
+}
+
+// hasSettledSuccessor reports whether another voter is fit to lead, and knows it. One whose probes have stopped arriving
+// finds out whether it can dial anyone only when it reports CannotDialLeader.
+func (m *monitor) hasSettledSuccessor(voters []server) bool {
+	return slices.ContainsFunc(voters, func(s server) bool {
+		p, reported := m.judge.peers[s.Name]
+		if !reported || p.UnfitToLead {
+			return false
+		}
+		return p.CannotDialLeader || m.leader.callers.silence([]server{s}, m.node.cfg.Name, 1) < m.judge.beats(hesitationBeats)
+	})
 }
 
 // resign transfers leadership. A transfer needs Raft's main loop, which a stuck Apply or disk may block. If it fails and
