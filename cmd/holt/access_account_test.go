@@ -93,7 +93,11 @@ func TestUserAndTokenSubcommands(t *testing.T) {
 	if _, said := ends(t, exitUsage, "", "token", "revoke", "bot", strings.TrimSpace(token)); strings.Contains(said, token[5:20]) {
 		t.Errorf("the error repeats the token: %s", said)
 	}
-	id := strings.Fields(list)[4]
+	_, row, _ := strings.Cut(list, "\n")
+	if strings.HasSuffix(row, "-\n") {
+		t.Errorf("the token that listed itself has no last use: %s", row)
+	}
+	id := strings.Fields(row)[0]
 	ends(t, exitDone, "", "token", "revoke", "bot", id)
 	ends(t, exitNotFound, "", "token", "revoke", "bot", id)
 	ends(t, exitRefused, "", "get", "/", "--token-file", saved)

@@ -144,7 +144,8 @@ func (r *Rules) parseQuota(path, fields *yaml.Node) error {
 	err := eachField(fields, "the quota of "+path.Value, func(field, value *yaml.Node) (err error) {
 		switch field.Value {
 		case "count":
-			if limits.Count, err = strconv.ParseInt(strings.ReplaceAll(value.Value, "_", ""), 10, 64); err != nil || limits.Count < 0 {
+			digits := strings.TrimSuffix(strings.ReplaceAll(value.Value, "_", ""), ".0")
+			if limits.Count, err = strconv.ParseInt(digits, 10, 64); err != nil || limits.Count < 0 {
 				return errorAt(value, "count must be a whole number such as 10000, not %.100q", value.Value)
 			}
 		case "bytes":

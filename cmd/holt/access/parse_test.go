@@ -57,7 +57,7 @@ func TestFilesAsPeopleSaveThem(t *testing.T) {
 		"document markers": "# Access rules\n---\n" + cleanFile + "---\n",
 		"JSON with tabs":   strings.ReplaceAll(inJSON.String(), "  ", "\t"),
 		"handwritten": `
-quotas: {/teams/pay: {hard: yes, bytes: 1 MiB, count: 10_000}}
+quotas: {/teams/pay: {hard: yes, bytes: 1 MiB, count: 10_000.0}}
 policies:
     /teams/pay: [group:pay:awrdc, "user:search:r"]  # the team
 users:
@@ -78,7 +78,9 @@ func TestErrorsNameTheLine(t *testing.T) {
 		{"groups: []", "password: secret", `line 5: unknown field "password"`},
 		{"groups: []", "groups: pay, ops", "line 5: "},
 		{"groups: []", "groups: [{a: b}]", "line 5: expected a group"},
-		{"    groups: []", "\tgroups: []", "line 5: "},
+		{"    groups: []", "\tgroups: []", "line 5: the line is indented with a tab"},
+		{"count: ", "count:\u00a0", "line 12: the line has a non-breaking space"},
+		{"users:", "@users:", "line 1: "},
 		{"groups: []", "groups: [caf\xe9]", "line 5: the line is not UTF-8"},
 		{"  /teams/pay:\n    -", "  teams/pay:\n    -", "line 7: "},
 		{"  /teams/pay:\n    -", "  /teams/pay\u00a0:\n    -", "line 7: the path"},

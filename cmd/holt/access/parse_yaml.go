@@ -28,7 +28,7 @@ func parseDocument(text string) (*yaml.Node, error) {
 		case errors.Is(err, io.EOF):
 			return top, nil
 		case err != nil:
-			return nil, errors.New(strings.TrimPrefix(err.Error(), "yaml: "))
+			return nil, explainSyntax(text, err)
 		case isNull(document.Content[0]):
 		case top != nil:
 			return nil, errorAt(&document, "a second document begins here; the file must have only one")
@@ -36,6 +36,29 @@ func parseDocument(text string) (*yaml.Node, error) {
 			top = document.Content[0]
 		}
 	}
+}
+
+// explainSyntax adds the likely cause to an error of the library, which may blame a neighboring line and omits line 1.
+func explainSyntax(text string, err error) error {
+	reason := strings.TrimPrefix(err.Error(), "yaml: ")
+	isJSON := strings.HasPrefix(strings.TrimSpace(text), "{")
+	for i, line := range strings.Split(text, "\n") {
+		code, _, _ := strings.Cut(line, "#")
+		switch code = strings.TrimLeft(code, " "); {
+		case strings.HasPrefix(code, "\t") && strings.TrimSpace(code) != "" && !isJSON:
+			return &Error{i + 1, "the line is indented with a tab, but YAML requires spaces"}
+		case strings.Contains(code, ":\u00a0") || strings.HasPrefix(code, "\u00a0"):
+			return &Error{i + 1, "the line has a non-breaking space in place of a space"}
+		case strings.HasPrefix(code, "```"):
+			return &Error{i + 1, "the line is a Markdown fence, which is not part of the file"}
+		case strings.HasPrefix(code, "// "):
+			return &Error{i + 1, "a comment must begin with #"}
+		}
+	}
+	if !strings.HasPrefix(reason, "line ") {
+		return &Error{1, reason}
+	}
+	return errors.New(reason)
 }
 
 func isForbidden(r rune) bool { return r < ' ' && r != '\t' && r != '\r' || r == 0x7f }
