@@ -103,7 +103,7 @@ func (ix *watchIndex) advanceLocked(state *znode.State) {
 				ix.fireRecord(r)
 			}
 		} else {
-			ix.closeWatchers()
+			ix.closeAffectedWatchers(position, state)
 		}
 	}
 	ix.position.Store(uint64(state.Zxid))
@@ -113,15 +113,6 @@ func (ix *watchIndex) advanceLocked(state *znode.State) {
 	}
 	clear(ix.notified)
 	ix.notified = ix.notified[:0]
-}
-
-// closeWatchers closes the connections that may have missed an event. Their clients recover with setWatches.
-func (ix *watchIndex) closeWatchers() {
-	for c := range ix.watchers {
-		if len(c.watches.byKey) > 0 {
-			c.fail(errEventsLost)
-		}
-	}
 }
 
 // fireRecord fires the watches for one transaction, in ZooKeeper's order. The history has one NodeChildrenChanged for
