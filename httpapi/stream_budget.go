@@ -4,20 +4,27 @@ import (
 	"slices"
 	"sync"
 
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
-// fifoBudget is a budget whose claims are granted in FIFO order. Claims for the same message share one allocation. The zero
-// value is ready to use.
+// fifoBudget is a budget that grants each client's claims in FIFO order. Claims for the same message share one allocation,
+// which is charged to the client of the first. The zero value is ready to use.
+//
+// A client whose streams do not read can fill the budget and its queue. The client that holds the least is therefore served
+// first, and a light client may use headroom of a quarter above the limit without waiting.
 type fifoBudget struct {
 	mu    sync.Mutex // guards the fields below, and granted and share in each claim
 	used  int
 	held  map[*service.Message]*allocation
 	queue []*claim // the waiting claims, at most one per stream
+
+	byClient map[limits.ClientID]int // the part of used that each client holds, if it is not 0
 }
 
 // allocation is a granted part of the budget, with the encoded bytes that it accounts for.
 type allocation struct {
+	client  limits.ClientID
 	size    int
 	holders int
 	once    sync.Once
@@ -26,6 +33,7 @@ type allocation struct {
 
 // claim is one stream's request for a part of the budget.
 type claim struct {
+	client  limits.ClientID
 	message *service.Message // nil if the claim cannot be shared
 	size    int
 	granted chan struct{} // closed when the claim is granted; nil if it was granted at once
@@ -34,8 +42,8 @@ type claim struct {
 
 // acquire claims size units of a budget of limit units. A larger claim takes the whole budget. Every claim must be
 // released, even one that has not been granted.
-func (r *fifoBudget) acquire(limit, size int, m *service.Message) *claim {
-	c := &claim{message: m, size: min(size, limit)}
+func (r *fifoBudget) acquire(client limits.ClientID, limit, size int, m *service.Message) *claim {
+	c := &claim{client: client.Key(), message: m, size: min(size, limit)}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.grant(c, limit, len(r.queue) == 0) {
@@ -45,13 +53,14 @@ func (r *fifoBudget) acquire(limit, size int, m *service.Message) *claim {
 	return c
 }
 
-// grant grants c if it can share an existing allocation, or if mayTake is set and it fits. r.mu must be held.
+// grant grants c if it can share an existing allocation, if mayTake is set and it fits, or if its client is light.
+// r.mu must be held.
 func (r *fifoBudget) grant(c *claim, limit int, mayTake bool) bool {
 	if held := r.held[c.message]; held != nil {
 		c.share = held
-	} else if mayTake && r.used+c.size <= limit {
-		c.share = &allocation{size: c.size}
-		r.used += c.size
+	} else if (mayTake && r.used+c.size <= limit) || r.isLight(c, limit) {
+		c.share = &allocation{client: c.client, size: c.size}
+		r.charge(c.client, c.size)
 		if c.message != nil {
 			if r.held == nil {
 				r.held = make(map[*service.Message]*allocation)
@@ -65,22 +74,59 @@ func (r *fifoBudget) grant(c *claim, limit int, mayTake bool) bool {
 	return true
 }
 
+// isLight reports whether the client of c would hold no more than half of what the others hold, and no more than would
+// remain of the budget and its headroom. r.mu must be held.
+func (r *fifoBudget) isLight(c *claim, limit int) bool {
+	held := r.byClient[c.client]
+	return 2*(held+c.size) <= r.used-held && held+c.size <= limit+limit/4-r.used-c.size
+}
+
+// charge adds size, which may be negative, to the units that a client holds. r.mu must be held.
+func (r *fifoBudget) charge(client limits.ClientID, size int) {
+	if r.byClient == nil {
+		r.byClient = make(map[limits.ClientID]int)
+	}
+	r.used += size
+	r.byClient[client] += size
+	if r.byClient[client] == 0 {
+		delete(r.byClient, client)
+	}
+}
+
+// next returns the position in the queue of the first claim of the client that holds the least. r.mu must be held.
+func (r *fifoBudget) next() (at int) {
+	least := r.byClient[r.queue[0].client]
+	for i, c := range r.queue {
+		if least == 0 {
+			break
+		}
+		if c.client != r.queue[at].client && r.byClient[c.client] < least {
+			at, least = i, r.byClient[c.client]
+		}
+	}
+	return at
+}
+
 // release releases a claim and grants the waiting claims that now fit.
 func (r *fifoBudget) release(limit int, c *claim) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if c.share != nil {
 		if c.share.holders--; c.share.holders == 0 {
-			r.used -= c.share.size
+			r.charge(c.share.client, -c.share.size)
 			delete(r.held, c.message)
 		}
 	}
 	if c.share == nil {
 		r.queue = slices.DeleteFunc(r.queue, func(other *claim) bool { return other == c })
 	}
-	for len(r.queue) > 0 && r.grant(r.queue[0], limit, true) {
-		next := r.queue[0]
-		r.queue[0], r.queue = nil, r.queue[1:]
+	for len(r.queue) > 0 {
+		at := r.next()
+		next := r.queue[at]
+		if !r.grant(next, limit, true) {
+			return
+		}
+		r.queue = slices.Delete(r.queue, at, at+1)
 		close(next.granted)
 		if next.message != nil {
 			r.join(limit, next.message)

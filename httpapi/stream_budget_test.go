@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"holt/raftfsm/watch"
+	"holt/sessions/limits"
 )
 
 // TestRoom: places are had in the order they were asked for, by one holder or by all who share one, and come back.
 func TestRoom(t *testing.T) {
 	const limit = 10
 	var r fifoBudget
+	var client limits.ClientID
 	m := &watch.Message{}
 	has := func(c *claim) bool {
 		select {
@@ -21,9 +23,9 @@ func TestRoom(t *testing.T) {
 		}
 	}
 	other := &watch.Message{}
-	first, second := r.acquire(limit, 6, m), r.acquire(limit, 5, other)
-	shares, small := r.acquire(limit, 6, m), r.acquire(limit, 1, nil)
-	huge, sharesSecond := r.acquire(limit, 99, nil), r.acquire(limit, 5, other)
+	first, second := r.acquire(client, limit, 6, m), r.acquire(client, limit, 5, other)
+	shares, small := r.acquire(client, limit, 6, m), r.acquire(client, limit, 1, nil)
+	huge, sharesSecond := r.acquire(client, limit, 99, nil), r.acquire(client, limit, 5, other)
 	for i, want := range []bool{true, false, true, false, false, false} {
 		if c := []*claim{first, second, shares, small, huge, sharesSecond}[i]; has(c) != want {
 			t.Errorf("claim %d has a place: %t", i, !want)
@@ -43,7 +45,7 @@ func TestRoom(t *testing.T) {
 	if !has(second) || !has(small) || has(huge) || !has(sharesSecond) || r.used != 6 {
 		t.Error("places that came back were not given to those who waited, in their order")
 	}
-	later := r.acquire(limit, 1, nil)
+	later := r.acquire(client, limit, 1, nil)
 	if has(later) {
 		t.Error("one who came later did not wait")
 	}
@@ -56,5 +58,29 @@ func TestRoom(t *testing.T) {
 	}
 	if r.used != 0 || len(r.held) != 0 || len(r.queue) != 0 {
 		t.Errorf("left: %s", fmt.Sprint(r.used, len(r.held), len(r.queue)))
+	}
+}
+
+func TestStuckStreamsDoNotHoldUpAnotherClient(t *testing.T) {
+	const limit = 64
+	var r fifoBudget
+	pay, search := limits.ClientID{User: "pay"}, limits.ClientID{User: "search"}
+	var stuck []*claim
+	for range 20 {
+		stuck = append(stuck, r.acquire(search, limit, 16, nil))
+	}
+	small, large := r.acquire(pay, limit, 1, nil), r.acquire(pay, limit, 12, nil)
+	if small.share == nil || large.share != nil || r.used != limit+1 {
+		t.Fatalf("%d units are in use, want the limit and the small claim of the light client", r.used)
+	}
+	r.release(limit, stuck[0])
+	if large.share == nil || stuck[4].share != nil {
+		t.Error("the released units went to the heavy client, want the light one")
+	}
+	for _, c := range append(stuck[1:], small, large) {
+		r.release(limit, c)
+	}
+	if r.used != 0 || len(r.byClient) != 0 {
+		t.Errorf("%d units of %d clients remain, want none", r.used, len(r.byClient))
 	}
 }

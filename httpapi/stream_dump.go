@@ -66,7 +66,7 @@ func (d *dump) addLarge(n *znode.Znode) error {
 	}
 	size := codec.StateBytes(n)
 	room := &d.req.api.streamBudgets.data
-	place := room.acquire(MaxStreamBytes, size, nil)
+	place := room.acquire(d.req.caller.Client(), MaxStreamBytes, size, nil)
 	defer room.release(MaxStreamBytes, place)
 	if err := d.await(place.granted, "waiting for buffer space"); err != nil {
 		return err

@@ -336,7 +336,7 @@ func (s *stream) sendLarge(m *service.Message, size, form int) error {
 	if form == withoutData {
 		room = &s.req.api.streamBudgets.events // Streams that share a claim must use the same encoding.
 	}
-	place := room.acquire(MaxStreamBytes, size, m)
+	place := room.acquire(s.req.caller.Client(), MaxStreamBytes, size, m)
 	defer room.release(MaxStreamBytes, place)
 	if err := s.await(place.granted, "waiting for buffer space"); err != nil {
 		return err
