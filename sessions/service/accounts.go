@@ -229,6 +229,8 @@ func (s *Service) changeAccount(ctx context.Context, c *Caller, change *znode.Ac
 		rejection = noUser(change.User)
 	case res.Code == znode.NodeExists:
 		rejection = &Error{Code: UserExists, Detail: fmt.Sprintf("user %q already has an account", change.User)}
+	case res.Code == znode.QuotaExceeded && res.Ops[0].Limit == znode.ShareLimit:
+		rejection = &Error{Code: TooManyAccounts, Detail: s.QuotaDetail(&res.Ops[0])}
 	case res.Code == znode.QuotaExceeded && change.Action == znode.CreateToken:
 		rejection = &Error{Code: TooManyAccounts, Detail: fmt.Sprintf("an account can have %d tokens, and all accounts together %d; revoke one first",
 			znode.MaxAccountTokens, znode.MaxTokens)}

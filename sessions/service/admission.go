@@ -14,6 +14,8 @@ const (
 	// bytesPerWork and childrenPerWork are the data to replicate and the names to list that cost one unit.
 	bytesPerWork    = 1 << 10
 	childrenPerWork = 100
+	// policiesPerWork is the number of policies, and of KiB in them, that one unit copies.
+	policiesPerWork = 10
 	// maxProbedZnodes bounds the znodes that are counted to estimate the cost of recursive deletes. Beyond it, the
 	// deletes are assumed to be as large as they may be.
 	maxProbedZnodes = 1024
@@ -65,6 +67,8 @@ func (s *Service) estimateWork(txns []znode.Txn) int64 {
 				parents += op.Path.Depth()
 			case op.Kind == znode.Children:
 				listed += s.countChildren(op.Path)
+			case op.Kind == znode.SetPolicy || op.Kind == znode.RemovePolicy:
+				work += s.policyWork()
 			case op.Recursive:
 				deleted += s.countSubtree(op.Path, &probed)
 			}
@@ -73,6 +77,15 @@ func (s *Service) estimateWork(txns []znode.Txn) int64 {
 			min(deleted, znode.MaxTreeDelete)
 	}
 	return int64(work + bytes/bytesPerWork)
+}
+
+// policyWork returns the cost of changing a policy, which copies and hashes the whole table.
+func (s *Service) policyWork() int {
+	state, err := s.reader.State()
+	if err != nil {
+		return 0
+	}
+	return state.Policies.Len()/policiesPerWork + state.Policies.Bytes()/(policiesPerWork*bytesPerWork)
 }
 
 func (s *Service) countChildren(p znode.Path) int {

@@ -177,6 +177,8 @@ func (s *Service) ChangePolicy(ctx context.Context, c *Caller, key string, op zn
 		e.Detail = c.Denied(r).Detail + ", because no policy covers " + op.Path.String()
 	case res.Code == znode.NoNode:
 		e.Code, e.Detail = NoPolicy, "no policy is attached to "+op.Path.String()
+	case res.Code == znode.QuotaExceeded && r.Limit == znode.ShareLimit:
+		e.Detail = s.QuotaDetail(r)
 	case res.Code == znode.QuotaExceeded && r.Path == op.Path:
 		e.Detail = fmt.Sprintf("the cluster can have at most %d policies with a total of %d bytes", znode.MaxPolicies, znode.MaxPolicyBytes)
 	default:

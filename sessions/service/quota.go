@@ -91,6 +91,9 @@ func (s *Service) QuotaDetail(r *znode.OpResult) string {
 		return "the state has reached " + limit + " (HOLT_QUOTA_BYTES), and the reserve for sessions, watches and locks is used up"
 	case znode.SubtreeLimit:
 		return "the write would exceed the hard quota of " + r.Path.String()
+	case znode.ShareLimit:
+		return "the caller has used up its share of the cluster's sessions, watches, policies or tokens, and the rest is kept for " +
+			"other clients; remove some that are no longer needed"
 	}
 	return ""
 }

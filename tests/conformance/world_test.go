@@ -2,6 +2,7 @@ package conformance
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"net"
@@ -37,6 +38,8 @@ type options struct {
 	requireLogin bool
 	// oversized makes the payload exceed dataLimit by one byte. Otherwise it just fits.
 	oversized bool
+	// maxDataBytes replaces dataLimit, unless it is 0.
+	maxDataBytes int
 }
 
 // world is one member that serves both protocols on an in-memory network.
@@ -69,7 +72,7 @@ func withWorld(t *testing.T, o options, scenario func(*world)) {
 		cfg.ServiceConfig.Logger, cfg.HTTPConfig.Logger = log, log
 		cfg.Audit = audit.New(audit.Config{Destination: &w.audit, Logger: log})
 		defer cfg.Audit.Close()
-		cfg.MaxDataBytes = dataLimit
+		cfg.MaxDataBytes = cmp.Or(o.maxDataBytes, dataLimit)
 		cfg.Login = login.Config{
 			Super: acl.DigestOf(superuser, superuser).Name, Users: &w.users, RequireLogin: o.requireLogin, HashCost: bcrypt.MinCost,
 		}
