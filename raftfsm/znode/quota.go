@@ -82,6 +82,7 @@ type Quotas struct {
 	byPath *btree.BTreeG[Quota] // nil until the first quota is set
 	size   int64                // contribution to the size of the state
 	sum    uint64               // sum of the hashes of all quotas
+	hard   int                  // number of hard quotas
 }
 
 // Len returns the number of quotas.
@@ -122,14 +123,23 @@ func (qs *Quotas) set(q Quota) {
 		qs.byPath = newBTree(func(a, b Quota) bool { return a.Path.String() < b.Path.String() })
 	}
 	if old, ok := qs.byPath.Set(q); ok {
-		qs.size, qs.sum = qs.size-old.size(), qs.sum-old.hash()
+		qs.updateTotals(&old, -1)
 	}
-	qs.size, qs.sum = qs.size+q.size(), qs.sum+q.hash()
+	qs.updateTotals(&q, +1)
 }
 
 func (qs *Quotas) remove(q Quota) {
 	qs.byPath.Delete(q)
-	qs.size, qs.sum = qs.size-q.size(), qs.sum-q.hash()
+	qs.updateTotals(&q, -1)
+}
+
+// updateTotals adds q to the totals if sign is +1, and subtracts it if sign is -1.
+func (qs *Quotas) updateTotals(q *Quota, sign int) {
+	qs.size += int64(sign) * q.size()
+	qs.sum += uint64(sign) * q.hash()
+	if q.Hard {
+		qs.hard += sign
+	}
 }
 
 // recounted returns the same quotas with their usage in t under the given rules.

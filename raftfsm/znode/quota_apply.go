@@ -20,6 +20,15 @@ func (op *Op) validateQuota() (err error) {
 
 // setQuota applies a SetQuota op. It needs no undo record, because it is the only op in its transaction.
 func (m *Machine) setQuota(op *Op) OpResult {
+	group := m.groupRoot(op.Path)
+	r := m.changeQuota(op)
+	if m.groupRoot(op.Path) != group {
+		m.regroupVersions(op.Path, group)
+	}
+	return r
+}
+
+func (m *Machine) changeQuota(op *Op) OpResult {
 	q, exists := m.quotas.Get(op.Path)
 	switch {
 	case m.rules < SeventhRules:

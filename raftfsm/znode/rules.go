@@ -31,10 +31,12 @@ const (
 // SetRules switches to r for the following transactions, unless newer rules are already in force. It does not use a
 // zxid.
 func (m *Machine) SetRules(r Rules) {
-	if m.rules < EighthRules && r >= EighthRules { // Long paths and ACLs count from now on.
-		m.quotas = m.quotas.recounted(m.tree, r)
-	}
+	before := m.rules
 	m.rules = max(m.rules, r)
+	if before < EighthRules && r >= EighthRules {
+		m.quotas = m.quotas.recounted(m.tree, r) // Long paths and ACLs count from now on.
+		m.regroupVersions(Root, "")
+	}
 }
 
 // Rules returns the rules for the next transaction.

@@ -3,13 +3,11 @@ package znode
 import (
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // versionIndex holds what the machine derives from the trails. It is not part of the state.
 type versionIndex struct {
-	pools   [numPools]*btree.BTreeG[evictionKey] // the trails whose cost is not 0
+	pools   [numPools]versionPool // the trails whose cost is not 0
 	authors authorCache
 	evicted []evictedDeletion // not yet recorded in the parents' trails
 	// imported holds the trail of the last znode that was created with imported times. The znodes of a batch share it.
@@ -48,13 +46,7 @@ func (m *Machine) resetVersions() {
 	m.versionIndex = newVersionIndex()
 }
 
-func newVersionIndex() versionIndex {
-	index := versionIndex{authors: authorCache{}}
-	for i := range index.pools {
-		index.pools[i] = newBTree(lessEvictionKey)
-	}
-	return index
-}
+func newVersionIndex() versionIndex { return versionIndex{authors: authorCache{}} }
 
 // adjustVersions makes the history follow new settings.
 func (m *Machine) adjustVersions() {
@@ -81,7 +73,7 @@ func (m *Machine) adoptVersions(s *State) {
 		for n := range tree.scan() {
 			t := n.trail()
 			if t.cost() > 0 {
-				m.versionIndex.pools[n.pool()].Set(t.evictionKey())
+				m.versionIndex.pools[n.pool()].charge(m.groupRoot(n.Path()), t.cost()).trails.Set(t.evictionKey())
 			}
 			if !t.earlier.isClipped() { // The machine that produced s may still append to it.
 				clipped := *t
@@ -146,7 +138,7 @@ func (m *Machine) recordChange(c change, s stamp) {
 	t := *old.trail()
 	oldCost := t.cost()
 	before := t.advance(old, s, m.versions.since)
-	saturated := !s.deleted && t.quiet == 0 && m.busyPoolIsSaturated()
+	saturated := !s.deleted && t.quiet == 0 && m.busyPoolIsSaturated(n.Path())
 	if !saturated || oldCost > 0 { // Otherwise the new revision would be dropped at once.
 		m.addRevision(&t, old, before)
 	}
@@ -181,16 +173,17 @@ func (m *Machine) isImplied(n *Znode, t *trail) bool {
 	return t.last == last && t.born == born
 }
 
-// busyPoolIsSaturated reports whether a busy znode could gain a version only at the expense of one that changed within
-// BusyGrace. It then gives up its own oldest version instead. Otherwise, with more busy znodes than fit, each write would
-// evict another znode's versions, which costs as much as the write, and no version would last long enough to be useful.
-func (m *Machine) busyPoolIsSaturated() bool {
+// busyPoolIsSaturated reports whether the busy znode at p could gain a version only at the expense of one in its own group
+// that changed within BusyGrace. It then gives up its own oldest version instead. Otherwise, with more busy znodes than
+// fit, each write would evict another znode's versions, which costs as much as the write, and no version would last long
+// enough to be useful.
+func (m *Machine) busyPoolIsSaturated(p Path) bool {
 	v, budget := &m.versions, m.historyBudget()
 	if v.Bytes() < budget-budget/saturationMargin || v.bytes[busyPool] < slices.Max(v.bytes[:]) {
 		return false
 	}
-	next, _ := m.versionIndex.pools[busyPool].Min()
-	return next.time != 0 && m.time-next.time < BusyGrace
+	next, root := m.versionIndex.pools[busyPool].next()
+	return next.time != 0 && m.time-next.time < BusyGrace && root == m.groupRoot(p)
 }
 
 // saturationMargin is the inverse of the fraction of the budget that may be unused when it counts as full.
@@ -255,14 +248,19 @@ func (m *Machine) reindex(old, n *Znode) {
 		is, to = n.trail(), n.pool()
 		m.versions.add(n, +1)
 	}
+	if was.cost() == 0 && is.cost() == 0 {
+		return
+	}
+	pools, root := &m.versionIndex.pools, m.groupRoot(old.Path())
 	if was.cost() > 0 && is.cost() > 0 && from == to && was.evictionKey().rank == is.evictionKey().rank {
+		pools[to].charge(root, is.cost()-was.cost())
 		return
 	}
 	if was.cost() > 0 {
-		m.versionIndex.pools[from].Delete(was.evictionKey())
+		pools[from].charge(root, -was.cost()).trails.Delete(was.evictionKey())
 	}
 	if is.cost() > 0 {
-		m.versionIndex.pools[to].Load(is.evictionKey()) // Load is Set with a shortcut for the greatest key.
+		pools[to].charge(root, is.cost()).trails.Load(is.evictionKey()) // Load is Set with a shortcut for the greatest key.
 	}
 }
 
@@ -304,7 +302,7 @@ func (m *Machine) evictVersions() {
 // evictFromLargestPool evicts some or all revisions of the first trail in the pool that holds the most bytes.
 func (m *Machine) evictFromLargestPool() {
 	largest := slices.Index(m.versions.bytes[:], slices.Max(m.versions.bytes[:]))
-	key, _ := m.versionIndex.pools[largest].Min()
+	key, _ := m.versionIndex.pools[largest].next()
 	path := Path{key.path}
 	n := m.versions.latest(m.tree, path)
 	if n == nil {

@@ -53,13 +53,12 @@ func (m *Machine) pathsWithVersions(op *Op) (paths []Path) {
 	switch {
 	case !m.versions.Enabled():
 	case op.Recursive:
-		for _, pool := range m.versionIndex.pools {
-			pool.Scan(func(key evictionKey) bool {
-				if covers(op.Path, Path{key.path}) {
-					paths = append(paths, Path{key.path})
+		for i := range m.versionIndex.pools {
+			for p := range m.versionIndex.pools[i].paths() {
+				if covers(op.Path, p) {
+					paths = append(paths, p)
 				}
-				return true
-			})
+			}
 		}
 	case m.versions.latest(m.tree, op.Path) != nil:
 		paths = append(paths, op.Path)

@@ -246,8 +246,8 @@ func TestReadsInThePastAreExactOrRejected(t *testing.T) {
 				}
 				paths := 0
 				for _, pool := range m.subject.versionIndex.pools {
-					if pool != nil {
-						paths += pool.Len()
+					for range pool.paths() {
+						paths++
 					}
 				}
 				if got, reloaded := s.Versions.Paths(), m.reloaded.State().Versions.Paths(); got != paths || reloaded != paths {

@@ -1,0 +1,133 @@
+package znode
+
+import (
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+)
+
+// versionPool orders the trails of one pool for eviction. The zero value is empty.
+//
+// From EighthRules on, each subtree with a hard quota has a group of its own, and eviction takes from the group that holds
+// the most bytes. The churn of one team therefore cannot evict the versions of a team that has few.
+type versionPool struct {
+	groups map[string]*versionGroup // by root
+	ranked *btree.BTreeG[groupRank] // the groups, heaviest first, except for the changes in stale
+	stale  []*versionGroup          // the groups whose size has changed since they were ranked
+}
+
+// versionGroup holds the trails in a pool whose nearest hard quota is the same.
+type versionGroup struct {
+	root   string // the path of that quota, or "" if there is none
+	trails *btree.BTreeG[evictionKey]
+	bytes  int64 // the cost of the trails
+
+	rankedBytes int64 // the size with which the group appears in versionPool.ranked
+	stale       bool
+}
+
+type groupRank struct {
+	bytes int64
+	root  string
+}
+
+func heavierGroup(a, b groupRank) bool {
+	return a.bytes > b.bytes || (a.bytes == b.bytes && a.root < b.root)
+}
+
+// groupRoot returns the root of the group to which the trail of p belongs.
+func (m *Machine) groupRoot(p Path) string {
+	if m.rules < EighthRules || m.quotas.hard == 0 {
+		return ""
+	}
+	if root, ok := m.quotas.nearestHard(p); ok {
+		return root.String()
+	}
+	return ""
+}
+
+// charge adds to the size of the group with the given root, which it creates if necessary, and returns the group.
+func (p *versionPool) charge(root string, bytes int64) *versionGroup {
+	g := p.groups[root]
+	if g == nil {
+		if p.groups == nil {
+			p.groups, p.ranked = make(map[string]*versionGroup), newBTree(heavierGroup)
+		}
+		g = &versionGroup{root: strings.Clone(root), trails: newBTree(lessEvictionKey)}
+		p.groups[g.root] = g
+	}
+	g.bytes += bytes
+	if !g.stale {
+		g.stale = true
+		p.stale = append(p.stale, g)
+	}
+	return g
+}
+
+// next returns the trail to evict from first, and the root of its group. The key is zero if the pool is empty.
+func (p *versionPool) next() (key evictionKey, root string) {
+	if len(p.groups) > 1 || p.groups[""] == nil { // A cluster without hard quotas needs no ranking.
+		p.rank()
+		if len(p.groups) == 0 {
+			return key, ""
+		}
+		heaviest, _ := p.ranked.Min()
+		root = heaviest.root
+	}
+	key, _ = p.groups[root].trails.Min()
+	return key, root
+}
+
+// rank brings ranked up to date, and removes the groups that have become empty.
+func (p *versionPool) rank() {
+	for _, g := range p.stale {
+		p.ranked.Delete(groupRank{g.rankedBytes, g.root})
+		g.rankedBytes, g.stale = g.bytes, false
+		if g.trails.Len() == 0 {
+			delete(p.groups, g.root)
+		} else {
+			p.ranked.Set(groupRank{g.bytes, g.root})
+		}
+	}
+	clear(p.stale)
+	p.stale = p.stale[:0]
+}
+
+// paths yields the paths of all trails in the pool, by group and then in the order of their eviction.
+func (p *versionPool) paths() iter.Seq[Path] {
+	return func(yield func(Path) bool) {
+		more := true
+		for _, root := range slices.Sorted(maps.Keys(p.groups)) {
+			p.groups[root].trails.Scan(func(key evictionKey) bool {
+				more = more && yield(Path{key.path})
+				return more
+			})
+		}
+	}
+}
+
+// regroupVersions moves the trails at and below p from the group with the root from to the groups in which they now
+// belong. It takes time in proportion to the size of that group, which the budget of the history bounds.
+func (m *Machine) regroupVersions(p Path, from string) {
+	for i := range m.versionIndex.pools {
+		pool := &m.versionIndex.pools[i]
+		g := pool.groups[from]
+		if g == nil {
+			continue
+		}
+		for _, key := range g.trails.Items() {
+			path := Path{key.path}
+			if !p.Covers(path) {
+				continue
+			}
+			if to, n := m.groupRoot(path), m.versions.latest(m.tree, path); to != from && n != nil {
+				pool.charge(from, -n.trail().cost()).trails.Delete(key)
+				pool.charge(to, n.trail().cost()).trails.Set(key)
+			}
+		}
+		pool.rank()
+	}
+}
