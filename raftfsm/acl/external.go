@@ -8,7 +8,8 @@ import (
 
 // An external identity is one that another system vouches for: a SASL name, or a user or group with a prefixed name
 // such as k8s:billing. Local names contain no colon, so an external identity can never pass for a local one. External
-// identities may enter the log only from cluster version 9 on.
+// identities may enter the log only from cluster version 9 on. That also applies to a ZooKeeper digest without a user
+// name, which therefore counts as external.
 
 // MaxPrefixedNameBytes limits the length of a prefixed user or group name, including its prefix.
 const MaxPrefixedNameBytes = maxUserBytes
@@ -47,10 +48,10 @@ func (e rawEntry) isExternal() bool {
 	if e.scheme == User || e.scheme == Group {
 		return IsPrefixed(e.name)
 	}
-	return e.scheme == SASL
+	return e.scheme == SASL || (e.scheme == Digest && strings.HasPrefix(e.name, ":"))
 }
 
-// NamesExternal reports whether the list has an entry with the scheme SASL or with a prefixed name.
+// NamesExternal reports whether the list has an entry for an external identity.
 func (l List) NamesExternal() bool {
 	for e := range rawEntries(l.Encoded()) {
 		if e.isExternal() {

@@ -144,7 +144,9 @@ func (id ID) normalize() (ID, error) {
 		if user != "" && hash == masked {
 			return id, fmt.Errorf("the hash of %s is missing; only a caller with the admin permission can read an ACL's password hashes", id.Name)
 		}
-		if user == "" || err != nil || len(sum) != sha256.Size && len(sum) != sha1.Size {
+		// ZooKeeper accepts a login without a user name, so its digests may lack one.
+		valid := len(sum) == sha1.Size || (len(sum) == sha256.Size && user != "")
+		if err != nil || !valid {
 			return id, errors.New("a digest id must be user:hash, where hash is base64(sha256(user:password)) or ZooKeeper's SHA-1 equivalent")
 		}
 	case IP:

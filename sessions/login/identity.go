@@ -39,6 +39,10 @@ type credential struct {
 	use      *lastUse        // set for roleToken
 	table    *znode.Accounts // for roleToken, the table in which the token was found
 	jwt      *JWT            // set for roleJWT
+
+	// These fields are set only by ZooKeeperDigest.
+	oddDigest  string // ZooKeeper's digest ID, which differs from that of user and password
+	quotedUser bool   // whether user is a substitute for a name that is not valid
 }
 
 // namesUser reports whether ACL entries of the scheme user match the login.
@@ -56,6 +60,12 @@ func (c *credential) isSuperuser() bool {
 // appendIDs appends the identities that the login proves. An account's name precedes its digests, which
 // acl.Who.User relies on.
 func (c *credential) appendIDs(ids []acl.ID) []acl.ID {
+	if c.quotedUser {
+		return append(ids, acl.ID{Scheme: acl.Digest, Name: c.oddDigest})
+	}
+	if c.oddDigest != "" {
+		ids = append(ids, acl.ID{Scheme: acl.OldDigest, Name: c.oddDigest})
+	}
 	if c.isKnownByName() {
 		ids = append(ids, acl.ID{Scheme: acl.User, Name: c.user})
 		for _, g := range c.groups {
@@ -222,6 +232,8 @@ func (id *Identity) AuthIDs(sha1 bool) (ids []acl.ID) {
 		c := &id.logins[i]
 		switch {
 		case c.isKnownByName():
+		case c.oddDigest != "":
+			ids = append(ids, acl.ID{Scheme: acl.Digest, Name: c.oddDigest})
 		case sha1:
 			ids = append(ids, acl.ID{Scheme: acl.Digest, Name: acl.OldDigestOf(c.user, c.password).Name})
 		default:

@@ -15,10 +15,15 @@ import (
 // For a session that was imported from ZooKeeper, owner and id are ZooKeeper's session ID and password, and c.Seen must be
 // the client's last zxid.
 //
+// stillWanted, if not nil, must return an error if the client has abandoned its request. It is called after the session's
+// generation has been read, so a client that gives up and connects elsewhere never loses its newer connection.
+//
 // When TakeOverSession returns, each write of an older generation is either in this member's state or will be rejected.
 // The error has the code SessionExpired if a quorum confirms that no live session has this public name and ID, and the
 // code SessionMoved if another connection took the session over at the same time.
-func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Owner, id SessionID, timeout time.Duration) (*znode.Session, error) {
+func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Owner, id SessionID, timeout time.Duration,
+	stillWanted func() error,
+) (*znode.Session, error) {
 	state, err := s.linearizableAndRenew(ctx, nil)
 	if err != nil {
 		return nil, err
@@ -29,6 +34,11 @@ func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Ow
 	}
 	if session == nil {
 		return nil, s.SessionEnded(SessionRef{Key: new(id.Key())}, state.Zxid)
+	}
+	if stillWanted != nil {
+		if err := stillWanted(); err != nil {
+			return nil, err
+		}
 	}
 	// The write carries the generation that it replaces. If it is delayed until the client has connected to yet another
 	// member, it is rejected and cannot take the session away from that newer connection.

@@ -33,9 +33,9 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	old := &service.Caller{Session: &first.Key, Generation: first.Generation()}
 
 	proposed := node.Proposed()
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, service.SessionID{1}, time.Minute)
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, service.SessionID{1}, time.Minute, nil)
 	wantCode("wrong password", err, service.SessionExpired)
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner+1, id, time.Minute)
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner+1, id, time.Minute, nil)
 	wantCode("unknown session", err, service.SessionExpired)
 	if node.Proposed() != proposed {
 		t.Error("a failed takeover was written to the log")
@@ -44,7 +44,7 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	// The old connection has queued this write, but it reaches the log after the takeover.
 	pipeline := service.NewPipeline[int](s, old, func() {})
 	pipeline.Add(0, 0, "", []znode.Op{znode.CreateOp(znode.MustPath("/late"), "", znode.Ephemeral)})
-	second, err := s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Millisecond)
+	second, err := s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Millisecond, nil)
 	if err != nil || second.Timeout != service.DefaultMinSessionTimeout.Milliseconds() {
 		t.Fatalf("the takeover returned %+v, %v", second, err)
 	}
@@ -70,6 +70,6 @@ func TestTakeOverSessionFencesTheOldConnection(t *testing.T) {
 	if res, err := s.EndSession(ctx, current, "", service.SessionRef{Key: current.Session}); err != nil || res.Code != znode.OK {
 		t.Errorf("the new connection cannot close the session: %+v, %v", res, err)
 	}
-	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Minute)
+	_, err = s.TakeOverSession(ctx, &service.Caller{}, first.Owner, id, time.Minute, nil)
 	wantCode("closed session", err, service.SessionExpired)
 }

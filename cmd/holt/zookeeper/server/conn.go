@@ -66,6 +66,7 @@ type conn struct {
 	received      atomic.Int64 // requests
 	answered      atomic.Int64
 	sent          atomic.Int64 // responses and events
+	activity      activity
 
 	closingSession atomic.Bool // whether the executor has begun the client's closeSession
 	sessionClosed  atomic.Bool // whether that request has been applied, so that the remaining output needs no lease

@@ -50,7 +50,7 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 	x.c, x.service, x.zxid = c, c.server.service, c.lastZxid.Load()
 	switch err := x.run(frames); {
 	case err == nil && len(frames) > 0:
-		c.server.stats.observeLatency(c.server.now() - arrived)
+		c.recordAnswered(frames, arrived)
 	case errors.Is(err, errFinalResponse):
 		c.closeAfterResponse()
 	case err != nil:

@@ -86,7 +86,7 @@ func FuzzServer(f *testing.F) {
 		cfg := node.Config().ServiceConfig
 		cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
 		svc := must(service.New(cfg))
-		s := Start(Config{Service: svc, Logger: cfg.Logger}, must(network.Listen("member:2181")))
+		s := Start(Config{Service: svc, Logger: cfg.Logger, Status: func() Status { return Status{} }}, must(network.Listen("member:2181")))
 		defer s.Close()
 		conn := must(network.Dialer("192.0.2.1")(t.Context(), "tcp", "member:2181"))
 		conn.Write(frame(0, int64(0), 60_000, int64(0), nil))

@@ -158,7 +158,7 @@ func (c *conn) awaitLastZxid(z znode.Zxid) error {
 
 func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id service.SessionID, err error) {
 	svc := c.server.service
-	timeout := time.Duration(max(1, r.timeoutMs)) * time.Millisecond
+	timeout := c.server.capTimeout(time.Duration(max(1, r.timeoutMs)) * time.Millisecond)
 	ctx, cancel := context.WithTimeout(c.ctx, min(max(timeout/3, minLeaderWait), HandshakeTimeout/2))
 	defer cancel()
 	if err := c.claim.Wait(ctx, limits.Requests, 1); err != nil {
@@ -171,7 +171,7 @@ func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id ser
 		}
 		caller := c.caller
 		caller.Seen = r.lastZxid
-		session, err = svc.TakeOverSession(ctx, &caller, r.session, id, timeout)
+		session, err = svc.TakeOverSession(ctx, &caller, r.session, id, timeout, c.checkNotAbandoned)
 		return session, id, err
 	}
 	id, res, err := svc.OpenSession(ctx, &c.caller, "", Protocol, timeout)
@@ -182,6 +182,19 @@ func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id ser
 		return nil, id, fmt.Errorf("opening a session was rejected with %s", res.Code)
 	}
 	return res.Ops[0].Session, id, nil
+}
+
+// checkNotAbandoned fails if the client has given up on this connection, for example while the member was paused.
+func (c *conn) checkNotAbandoned() error {
+	if c.out.control.PeerClosed() {
+		return errClosed
+	}
+	return nil
+}
+
+// capTimeout applies Config.MaxSessionTimeout to a session timeout.
+func (s *Server) capTimeout(timeout time.Duration) time.Duration {
+	return min(timeout, cmp.Or(s.cfg.MaxSessionTimeout, timeout))
 }
 
 func appendConnectResponse(b []byte, r *connectRequest, timeoutMs int64, sessionID uint64, id service.SessionID) []byte {

@@ -26,6 +26,9 @@ func (s *Server) sweepRegularly() {
 		case <-s.ctx.Done():
 			return
 		}
+		if s.cfg.Status().Mode != "leader" {
+			s.stats.lastNotLeading.Store(int64(s.now()))
+		}
 		if !s.turnsClientsAway() {
 			s.sweep()
 			continue

@@ -5,6 +5,7 @@ import (
 
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/acl"
+	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 	"holt/sessions/login"
 	"holt/sessions/service"
@@ -12,7 +13,7 @@ import (
 
 // login handles an auth request. As in ZooKeeper, a failure closes the connection and leaves the session alive.
 func (x *executor) login(r *request) error {
-	err := x.c.addLogin(r.path, r.data)
+	err := x.c.addLogin(r.path, r.data, r.null)
 	if err == nil {
 		// The zxid is 0, as in ZooKeeper. A client that reconnects logs in before it restores its watches, and must not
 		// conclude from this response that it has seen the events up to the current state.
@@ -27,19 +28,31 @@ func (x *executor) login(r *request) error {
 	return x.respondAndClose(r.xid, codeAuthFailed)
 }
 
-func (c *conn) addLogin(scheme, credentials string) error {
+func (c *conn) addLogin(scheme, credentials string, null bool) error {
 	switch {
 	case scheme == "ip", scheme == "x509" && c.hasCertificate():
 		return nil // The connection has had these identities from the start.
 	case scheme != "digest":
 		return &login.Error{Detail: "only the scheme digest is supported for a login, and x509 with a client certificate"}
+	case null:
+		return &login.Error{Detail: "the credentials of a digest login must not be null"}
 	}
-	user, password, _ := strings.Cut(credentials, ":")
-	if err := c.server.service.Logins().ResentPassword(c.ctx, &c.caller.Identity, user, password, c.caller.Address); err != nil {
+	if err := c.addDigestLogin(credentials); err != nil {
 		return err
 	}
 	c.loggedIn()
 	return nil
+}
+
+// addDigestLogin adds a digest login. ZooKeeper's identities for unusual credentials wait for cluster version 9, because
+// other members would not grant access to the ACLs that name them.
+func (c *conn) addDigestLogin(credentials string) error {
+	svc := c.server.service
+	if svc.RequireRules("an unusual digest login", znode.EighthRules) == nil {
+		return svc.Logins().ZooKeeperDigest(c.ctx, &c.caller.Identity, credentials, c.caller.Address)
+	}
+	user, password, _ := strings.Cut(credentials, ":")
+	return svc.Logins().ResentPassword(c.ctx, &c.caller.Identity, user, password, c.caller.Address)
 }
 
 // loggedIn applies a new login to the accounting of the connection, and watches it for revocation.
@@ -75,6 +88,9 @@ func (x *executor) rejectAnonymous(r *request, err error) error {
 
 // recordFailure records a denial or a failed login.
 func (x *executor) recordFailure(r *request, err error) {
+	if r.opcode == opAuth || r.opcode == opSASL {
+		x.c.server.stats.failedLogins.Add(1)
+	}
 	x.c.server.log.Debug("denied a ZooKeeper request", "remote", x.c.remote.String(), "request", r.opcode.String(), "error", err)
 	x.service.AuditFailure(&x.c.caller, service.Request{Name: r.opcode.String(), Writes: r.opcode.writes()}, err)
 }

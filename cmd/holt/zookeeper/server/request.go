@@ -72,7 +72,8 @@ func (r *request) decodeBody(d *jute.Decoder) {
 		r.path = d.Text()
 	case opAuth:
 		d.Int() // the type, which is always 0
-		r.path, r.data = d.Text(), d.Text()
+		r.path = d.Text()
+		r.decodeData(d)
 	case opSASL:
 		r.decodeData(d)
 	case opMulti, opMultiRead:

@@ -42,6 +42,10 @@ type Config struct {
 	Version string
 	// Words are the four-letter words that clients may use, as CheckWords accepts them. Nil selects the default.
 	Words []string
+	// DataDir is the member's data directory, which the four-letter words describe.
+	DataDir string
+	// MaxSessionTimeout, if not 0, caps the timeout of this port's sessions. The service's range still applies.
+	MaxSessionTimeout time.Duration
 	// TLS, if not nil, is called for each connection, so that certificates can be rotated.
 	TLS func() *tls.Config
 	// Plaintext also accepts clients without TLS, although TLS is set.
@@ -84,6 +88,7 @@ func Start(cfg Config, l net.Listener) *Server {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.watches.init()
+	s.stats.traceMask.Store(defaultTraceMask)
 	s.open.Go(s.accept)
 	s.background.Go(s.renewSessions)
 	s.background.Go(s.followState)

@@ -12,22 +12,77 @@ type counters struct {
 	sent     atomic.Int64 // responses and events
 	events   atomic.Int64
 
-	// A latency is the time from reading a group of requests until their last response has been sent.
-	latencies    atomic.Int64
-	totalLatency atomic.Int64
-	maxLatency   atomic.Int64
-	minLatency   atomic.Int64 // 0 until there is one
+	failedLogins atomic.Int64
+	latency      latencyStats
+
+	// The fields below serve only the four-letter words.
+	receivedAtReset, sentAtReset atomic.Int64
+	traceMask                    atomic.Int64
+	lastNotLeading               atomic.Int64 // the last sweep at which this member was not the leader, on the clock of Server.now
 }
 
-func (c *counters) observeLatency(d time.Duration) {
-	c.latencies.Add(1)
-	c.totalLatency.Add(int64(d))
-	for old := c.maxLatency.Load(); int64(d) > old && !c.maxLatency.CompareAndSwap(old, int64(d)); {
-		old = c.maxLatency.Load()
+// latencyStats summarizes latencies. A latency is the time from reading a group of requests until their last response
+// has been sent.
+type latencyStats struct {
+	count, total, most atomic.Int64
+	least              atomic.Int64 // 0 until there is one
+}
+
+func (l *latencyStats) observe(d time.Duration) {
+	l.count.Add(1)
+	l.total.Add(int64(d))
+	for old := l.most.Load(); int64(d) > old && !l.most.CompareAndSwap(old, int64(d)); {
+		old = l.most.Load()
 	}
-	for old := c.minLatency.Load(); (old == 0 || int64(d) < old) && !c.minLatency.CompareAndSwap(old, int64(d)); {
-		old = c.minLatency.Load()
+	for old := l.least.Load(); (old == 0 || int64(d) < old) && !l.least.CompareAndSwap(old, int64(d)); {
+		old = l.least.Load()
 	}
+}
+
+func (l *latencyStats) summary() (least, mean, most time.Duration) {
+	return time.Duration(l.least.Load()), time.Duration(l.total.Load() / max(1, l.count.Load())), time.Duration(l.most.Load())
+}
+
+func (l *latencyStats) reset() {
+	for _, n := range []*atomic.Int64{&l.count, &l.total, &l.most, &l.least} {
+		n.Store(0)
+	}
+}
+
+// activity holds the statistics of one connection that the word cons shows.
+type activity struct {
+	lastOp, lastXid              atomic.Int32
+	lastResponse                 atomic.Int64 // on the clock of Server.now
+	lastLatency                  atomic.Int64
+	latency                      latencyStats
+	receivedAtReset, sentAtReset atomic.Int64
+}
+
+// recordAnswered records that frames, which arrived at the given time, have been answered.
+func (c *conn) recordAnswered(frames []byte, arrived time.Duration) {
+	now, a := c.server.now(), &c.activity
+	c.server.stats.latency.observe(now - arrived)
+	a.latency.observe(now - arrived)
+	a.lastLatency.Store(int64(now - arrived))
+	a.lastResponse.Store(int64(now))
+	var last []byte
+	for len(frames) > 0 {
+		last, frames = cutFrame(frames)
+	}
+	a.lastOp.Store(int32(opcodeOf(last)))
+	if xid := xidOf(last); xid >= 0 {
+		a.lastXid.Store(xid)
+	}
+}
+
+// wallTime converts a time on the clock of Server.now.
+func (s *Server) wallTime(nanoseconds int64) time.Time {
+	return s.started.Add(time.Duration(nanoseconds))
+}
+
+// leaderUptime returns for how long this member has been the leader, to within sweepInterval.
+func (s *Server) leaderUptime() time.Duration {
+	return s.now() - time.Duration(s.stats.lastNotLeading.Load())
 }
 
 // Stats is a snapshot of a server's statistics. Totals count from its start.
@@ -46,10 +101,8 @@ type Stats struct {
 // Stats returns the current statistics.
 func (s *Server) Stats() Stats {
 	c := &s.stats
-	stats := Stats{
-		Sent: c.sent.Load(), Events: c.events.Load(), MinLatency: time.Duration(c.minLatency.Load()), MaxLatency: time.Duration(c.maxLatency.Load()),
-		MeanLatency: time.Duration(c.totalLatency.Load() / max(1, c.latencies.Load())),
-	}
+	stats := Stats{Sent: c.sent.Load(), Events: c.events.Load()}
+	stats.MinLatency, stats.MeanLatency, stats.MaxLatency = c.latency.summary()
 	for _, n := range s.Requests() {
 		stats.Received += n
 	}

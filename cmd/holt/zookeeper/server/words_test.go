@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,25 +27,34 @@ func TestFourLetterWords(t *testing.T) {
 		c.ok(multi(opMulti, create("/open", znode.Ephemeral), encode(opCreate, "/hidden", "", creatorACL, znode.Ephemeral)))
 		c.ok(watching(opGetData, "/open"))
 		c.ok(watching(opGetData, "/hidden"))
+		c.ok(watching(opGetChildren, "/"))
 		synctest.Wait() // A response is counted after it has been sent.
 		const version = `Zookeeper version: 3\.9\.3-holt, built on \d\d/\d\d/\d{4} \d\d:\d\d UTC\n`
 		// The client keeps pinging, and the response to a ping may be waiting for the session's renewal.
-		const summary = `Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d\nOutstanding: [01]\nZxid: 0x2\nMode: leader\nNode count: 3\n`
+		const summary = `Latency min/avg/max: \d+/[\d.]+/\d+\nReceived: \d+\nSent: \d+\nConnections: \d\nOutstanding: [01]\nZxid: 0x2\nMode: leader\nNode count: 7\nProposal sizes last/min/max: -1/-1/-1\n`
+		const asker = ` /192.0.2.1:0\[0\]\(queued=0,recved=1,sent=0\)\n`
+		const deadline = `\d expire at \w{3} \w{3} \d\d [\d:]{8} UTC \d{4}:\n`
 		for word, pattern := range map[string]string{
 			"ruok": `imok`,
 			"isro": `rw`,
 			"srvr": version + summary,
-			"stat": version + `Clients:\n /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+\)\n\n` + summary,
-			"cons": ` /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+,sid=0x1,est=\d+,to=6000,lzxid=0x2\)\n\n`,
-			"mntr": `zk_version\t3.9.3-holt.*\nzk_server_state\tleader\n(zk_\w+\t[\d.]+\n)+zk_watch_count\t2\nzk_ephemerals_count\t2\n(zk_\w+\t\d+\n)+` +
-				`zk_synced_followers\t2\n(zk_\w+\t\d+\n)+`,
-			"conf": `clientPort=2181\n(\w+=\d+\n)+minSessionTimeout=2000\nmaxSessionTimeout=3600000\nserverId=1\n`,
-			"envi": `Environment:\nzookeeper.version=3.9.3-holt.*\nholt.version=test\n(.+=.+\n)+`,
+			"stat": version + `Clients:\n /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+\)\n(` + asker + `)+\n` + summary,
+			"cons": ` /192.0.2.1:0\[1\]\(queued=[01],recved=\d+,sent=\d+,sid=0x1,lop=(GETC|PING),est=\d+,to=6000,lcxid=0x5,lzxid=0x2,` +
+				`lresp=\d+,llat=\d+,minlat=\d+,avglat=\d+,maxlat=\d+\)\n(` + asker + `)+\n`,
+			"mntr": `zk_version\t3.9.3-holt.*\nzk_server_state\tleader\nzk_peer_state\tleading - broadcast\n(zk_\w+\t-?[\d.]+\n)+` +
+				`zk_synced_followers\t2\n(zk_\w+\t-?[\d.]+\n)+zk_watch_count\t3\nzk_ephemerals_count\t2\n(zk_\w+\t-?[\d.]+\n)+`,
+			"conf": `clientPort=2181\n(\w+=.+\n)+minSessionTimeout=2000\nmaxSessionTimeout=3600000\n(\w+=.+\n)+membership: \nversion=0`,
+			"envi": `Environment:\nzookeeper.version=3.9.3-holt.*\n(.+=.+\n)+holt.version=test\n`,
+			"dirs": `datadir_size: 0\nlogdir_size: 0\n`,
+			"gtmk": `306`,
 			"wchs": `1 connections watching 2 paths\nTotal watches:2\n`,
 			"wchc": `0x1\n\t/open\n\n`,
 			"wchp": `/open\n\t0x1\n\n`,
-			"dump": `ephemeral nodes dump:\nSessions with Ephemerals \(1\):\n0x1:\n\t/open\n\n`,
-			"kill": `kill is not executed because it is not in the whitelist.\n`,
+			"dump": `SessionTracker dump:\nSession Sets \(1\)/\(1\):\n` + deadline + `\t0x1\n` +
+				`ephemeral nodes dump:\nSessions with Ephemerals \(1\):\n0x1:\n\t/open\n` +
+				`Connections dump:\nConnections Sets \(2\)/\(\d\):\n` + deadline + `\tip: /192.0.2.1:0 sessionId: 0x1\n` +
+				deadline + `(\tip: /192.0.2.1:0 sessionId: 0x0\n)+`,
+			"kill": ``,
 		} {
 			if got := cluster.word(0, word); !regexp.MustCompile("^" + pattern + "$").MatchString(got) {
 				t.Errorf("%s: got %q, want %s", word, got, pattern)
@@ -55,7 +65,7 @@ func TestFourLetterWords(t *testing.T) {
 
 func TestTheDefaultWordsRevealNoPathsAndReportAMissingLeader(t *testing.T) {
 	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
-		for _, word := range []string{"stat", "cons", "dump", "wchs", "wchc", "wchp"} {
+		for _, word := range []string{"stat", "cons", "dump", "wchs", "wchc", "wchp", "srst", "crst", "stmk", "dirs"} {
 			want(t, word, cluster.word(0, word), fmt.Sprintf("%s is not executed because it is not in the whitelist.\n", word))
 		}
 		cluster.Isolate(0)
@@ -63,4 +73,38 @@ func TestTheDefaultWordsRevealNoPathsAndReportAMissingLeader(t *testing.T) {
 		want(t, "ruok", cluster.word(0, "ruok"), "imok")
 		want(t, "srvr", cluster.word(0, "srvr"), "This ZooKeeper instance is not currently serving requests\n")
 	})
+}
+
+func TestResettingTheWordsStatisticsLeavesTheMetricsAlone(t *testing.T) {
+	withCluster(t, setup{server: func(c *Config) { c.Words = []string{"*"} }}, func(t *testing.T, cluster *testCluster) {
+		handshake(t, cluster.dial(0), &client{timeout: time.Hour}).ok(set("/", "")) // This client sends no ping.
+		synctest.Wait()
+		want(t, "srst", cluster.word(0, "srst"), "Server stats reset.\n")
+		want(t, "crst", cluster.word(0, "crst"), "Connection stats reset.\n")
+		for _, text := range []string{"(queued=0,recved=0,sent=0)", "max: 0/0.0/0\nReceived: 0\nSent: 0\n"} {
+			if got := cluster.word(0, "stat"); !strings.Contains(got, text) {
+				t.Errorf("stat = %q, want it to contain %q", got, text)
+			}
+		}
+		want(t, "requests in the metrics", cluster.members[0].server.Stats().Received, 1)
+		want(t, "stmk", cluster.word(0, "stmk"+string(encode(int64(42)))), "42")
+		want(t, "gtmk", cluster.word(0, "gtmk"), "42")
+	})
+}
+
+func TestTheDefaultWordsRevealNoDirectoriesOrHosts(t *testing.T) {
+	for _, chosen := range [][]string{nil, {"conf"}} {
+		dir := t.TempDir()
+		withCluster(t, setup{server: func(c *Config) {
+			c.Words, c.DataDir = chosen, dir
+			c.Status = func() Status {
+				return Status{Mode: "follower", ServerID: 1, Peers: []Peer{{Name: "m1", Address: "[2001:db8::1]:7071", Voter: true}}}
+			}
+		}}, func(t *testing.T, cluster *testCluster) {
+			conf := cluster.word(0, "conf")
+			want(t, "conf shows the directory", strings.Contains(conf, dir), chosen != nil)
+			want(t, "conf shows the address", strings.Contains(conf, "server.1=[2001:db8::1]:7071:7071:participant\n"), chosen != nil)
+			want(t, "conf shows the name", strings.Contains(conf, "server.1=m1:7071:7071:participant\n"), chosen == nil)
+		})
+	}
 }
