@@ -160,6 +160,9 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 	if err == nil {
 		err = state.Restorable()
 	}
+	if err == nil && step.Import {
+		err = state.Importable()
+	}
 	switch {
 	case err != nil:
 		f.log.Error("failed to decode a restored backup", "error", err)
@@ -170,17 +173,35 @@ func (f *fsm) endRestore(step *command.RestoreStep) *znode.Result {
 		return f.stepResult(stepTooLarge)
 	case step.GuardAccess && f.machine.State().AccessDroppedBy(state) != nil:
 		return f.stepResult(stepDropsAccess)
+	case step.Import:
+		return f.endImport(state)
 	}
 	restore := f.machine.Restore
 	if step.WithAccess {
 		restore = f.machine.RestoreWithAccess
 	}
-	for _, s := range restore(state) {
-		f.changes = append(f.changes, command.SessionChange{Session: s, Kind: command.SessionClosed})
-	}
+	f.noteSessions(restore(state), command.SessionClosed)
 	f.size.makeDue()
 	f.log.Warn("restored a backup: the tree was replaced, all sessions have ended", "zxid", f.machine.Zxid(), "from_zxid", state.Zxid, "znodes", state.Tree.Len())
 	return f.stepResult(znode.OK)
+}
+
+// endImport replaces the current state with the imported one. The leader starts the leases of its sessions only when it
+// publishes that state, so each has a full timeout however long the import took.
+func (f *fsm) endImport(state *znode.State) *znode.Result {
+	ended, opened := f.machine.Import(state)
+	f.noteSessions(ended, command.SessionClosed)
+	f.noteSessions(opened, command.SessionOpened)
+	f.size.makeDue()
+	f.log.Warn("imported the state of ZooKeeper: the tree and the sessions were replaced",
+		"zxid", f.machine.Zxid(), "from_zxid", state.Zxid, "znodes", state.Tree.Len(), "sessions", len(opened))
+	return f.stepResult(znode.OK)
+}
+
+func (f *fsm) noteSessions(sessions []*znode.Session, kind command.ChangeKind) {
+	for _, s := range sessions {
+		f.changes = append(f.changes, command.SessionChange{Session: s, Kind: kind})
+	}
 }
 
 func (f *fsm) dropStaging() {

@@ -62,6 +62,18 @@ func (n *Node) RestoreGuardingAccess(ctx context.Context, s *znode.State, replac
 	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, GuardAccess: current.Rules >= znode.EighthRules})
 }
 
+// Import is like Restore for a state that was converted from ZooKeeper's files, whose sessions stay alive. See
+// znode.Machine.Import.
+func (n *Node) Import(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	if err := s.Importable(); err != nil {
+		return 0, fmt.Errorf("%w: %w", command.ErrUnreadable, err)
+	}
+	if rules := n.progress.latest.Load().state.Rules; rules < znode.EighthRules {
+		return 0, fmt.Errorf("%w: an exact import %s", command.ErrOldMember, command.NeedsVersion(znode.EighthRules, rules))
+	}
+	return n.restoreState(ctx, s, command.RestoreStep{Kind: command.RestoreEnd, Replace: replace, Import: true})
+}
+
 // restoreState restores s. end is the last step, without its ID and number.
 func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.RestoreStep) (znode.Zxid, error) {
 	if err := s.Restorable(); err != nil {
@@ -78,7 +90,9 @@ func (n *Node) restoreState(ctx context.Context, s *znode.State, end command.Res
 	if s.Tree.Guarded() && rules < znode.FourthRules {
 		return 0, fmt.Errorf("%w: a backup with ACLs %s", command.ErrOldMember, command.NeedsVersion(znode.FourthRules, rules))
 	}
-	s = s.Plain() // some members may read only the plain format
+	if !end.Import {
+		s = s.Plain() // some members may read only the plain format
+	}
 	if s.Rules > rules {
 		return 0, fmt.Errorf("%w: the backup %s", command.ErrOldMember, command.NeedsVersion(s.Rules, rules))
 	}

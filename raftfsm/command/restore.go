@@ -29,6 +29,8 @@ type RestoreStep struct {
 	WithAccess bool
 	// GuardAccess makes RestoreEnd fail if it would drop access rules of the backup. It requires znode.EighthRules.
 	GuardAccess bool
+	// Import makes RestoreEnd use znode.Machine.Import. It requires znode.EighthRules.
+	Import bool
 	// Data holds the next bytes of the encoded and compressed state, for RestorePiece.
 	Data string
 }
@@ -65,6 +67,7 @@ const (
 	restoreReplace = 1 << iota
 	restoreWithAccess
 	restoreGuardAccess
+	restoreImport
 )
 
 func (s *RestoreStep) validate() error {
@@ -74,7 +77,7 @@ func (s *RestoreStep) validate() error {
 		return fmt.Errorf("unknown restore step %d", s.Kind)
 	case piece != (len(s.Data) > 0) || len(s.Data) > MaxPieceBytes:
 		return fmt.Errorf("invalid data length %d for restore step %d", len(s.Data), s.Kind)
-	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess || s.GuardAccess) && s.Kind != RestoreEnd:
+	case s.Number > 0 && !piece && s.Kind != RestoreEnd, (s.Replace || s.WithAccess || s.GuardAccess || s.Import) && s.Kind != RestoreEnd:
 		return fmt.Errorf("restore step %d has fields that it does not support", s.Kind)
 	}
 	return nil
@@ -91,6 +94,9 @@ func (s *RestoreStep) append(b []byte) []byte {
 	if s.GuardAccess {
 		flags |= restoreGuardAccess
 	}
+	if s.Import {
+		flags |= restoreImport
+	}
 	b = append(b, byte(s.Kind), flags)
 	b = append(b, s.ID[:]...)
 	b = binary.AppendUvarint(b, s.Number)
@@ -105,11 +111,11 @@ func (s *RestoreStep) size() int {
 func (r *reader) restore() *RestoreStep {
 	s := &RestoreStep{Kind: RestoreKind(r.byte())}
 	flags := r.byte()
-	if flags > restoreReplace|restoreWithAccess|restoreGuardAccess {
+	if flags > restoreReplace|restoreWithAccess|restoreGuardAccess|restoreImport {
 		r.bad = true
 	}
 	s.Replace, s.WithAccess = flags&restoreReplace != 0, flags&restoreWithAccess != 0
-	s.GuardAccess = flags&restoreGuardAccess != 0
+	s.GuardAccess, s.Import = flags&restoreGuardAccess != 0, flags&restoreImport != 0
 	copy(s.ID[:], r.take(len(s.ID)))
 	s.Number = r.num()
 	s.Data = r.str()

@@ -321,7 +321,7 @@ func checkStat(n *Znode, flag byte, newest Zxid) string {
 		return fmt.Sprintf("was modified but has version %d", n.version)
 	case m != nil && (m.children > m.created || m.created > math.MaxInt64/2):
 		return fmt.Sprintf("has %d children, but only %d were ever created", m.children, m.created)
-	case flag&flagOwner != 0 && (m == nil || m.owner == 0 || Zxid(m.owner) >= n.czxid):
+	case flag&flagOwner != 0 && (m == nil || m.owner == 0):
 		return "has an invalid owner"
 	case flag&flagOwner != 0 && m.created > 0:
 		return "is ephemeral but has had children"

@@ -127,6 +127,9 @@ func (d *decoder) linkEphemerals() error {
 		if d.sessions.Get(n.Owner()) == nil {
 			return corrupt("znode %q belongs to session %s, which is not alive", n.Path(), n.Owner())
 		}
+		if Zxid(n.Owner()) >= n.czxid && !d.sessions.Imported(n.Owner()) {
+			return corrupt("znode %q has an invalid owner", n.Path())
+		}
 		d.sessions.addEphemeral(n.Owner(), n.Path())
 	}
 	return nil

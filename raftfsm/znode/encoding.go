@@ -159,12 +159,8 @@ func (e *encoder) byte(b byte)  { e.write([]byte{b}) }
 func (e *encoder) num(n uint64) { e.write(binary.AppendUvarint(nil, n)) }
 func (e *encoder) str(s string) { e.write([]byte(s)) }
 
-func (e *encoder) node(n *Znode) {
-	var flag byte
-	dir := n.dir()
-	if dir == e.dir {
-		flag |= flagSameDir
-	}
+// flags returns the flags that describe n itself, which are all except flagSameDir.
+func (n *Znode) flags() (flag byte) {
 	if !n.isPlain() {
 		flag |= flagExtra
 	}
@@ -182,6 +178,14 @@ func (e *encoder) node(n *Znode) {
 	}
 	if n.null {
 		flag |= flagNull
+	}
+	return flag
+}
+
+func (e *encoder) node(n *Znode) {
+	flag, dir := n.flags(), n.dir()
+	if dir == e.dir {
+		flag |= flagSameDir
 	}
 	b := append(e.buf[:0], flag)
 	if flag&flagSameDir == 0 {

@@ -20,6 +20,7 @@ var optionalSections = []optionalSection{
 	versionsSection,
 	generationsSection,
 	clientOutcomesSection,
+	importedSection,
 }
 
 func (e *encoder) optionalSections(s *State) {

@@ -22,7 +22,7 @@ type importedSessions struct {
 }
 
 // sectionImported is the tag of importedSection, and the prefix of the hash of importedSessions.
-const sectionImported = 20
+const sectionImported = 24
 
 func newImportedSessions(sourceZxid Zxid, first Owner, ids []uint64) *importedSessions {
 	t := &importedSessions{sourceZxid: sourceZxid, first: first, ids: ids}

@@ -25,6 +25,7 @@ var terminationArguments = map[string]string{
 	"btree_leaf.go search":                 "the interval, which is halved",
 	"decoding_sessions.go chunk":           "the bytes left to read, of which each iteration reads at least one",
 	"history.go After":                     "the remaining bytes; a record has at least three",
+	"import_sessions.go unusedOwner":       "the imported IDs that are at least z",
 	"outcomes_queue.go all":                "the remaining bytes; an outcome has at least 32",
 	"outcomes_table.go trim":               "the number of outcomes",
 	"path.go checkPath":                    "the remaining names",

@@ -43,6 +43,16 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	if m.zxid > s.Zxid {
 		tree = tree.recreateChanged(m.tree, z)
 	}
+	ended = m.replaceTree(tree, z, now)
+	m.restoreQuotas(s, false)
+	m.restoreMissingAccess(s)
+	m.overage = m.bytesOverQuota()
+	return ended
+}
+
+// replaceTree continues with tree at the zxid z and the time now. It ends all sessions and returns them, and discards the
+// history, the previous versions and the stored outcomes. The caller must recount the quotas.
+func (m *Machine) replaceTree(tree *Tree, z Zxid, now int64) (ended []*Session) {
 	table := newSessions()
 	for _, t := range m.sessions.tombstones {
 		table.addTombstone(t)
@@ -60,9 +70,6 @@ func (m *Machine) Restore(s *State) (ended []*Session) {
 	m.history.resetTo(z)
 	m.history.restored = z
 	m.resetVersions()
-	m.restoreQuotas(s, false)
-	m.restoreMissingAccess(s)
-	m.overage = m.bytesOverQuota()
 	return ended
 }
 

@@ -31,6 +31,7 @@ func (s *State) Lift(z Zxid) *State {
 // that only know FirstRules can decode it, unless the tree has ACLs or null data, or s has any accessParts.
 func (s *State) Plain() *State {
 	plain := *s
+	plain.forgetImport()
 	plain.Rules = FirstRules
 	plain.Settings, plain.overage, plain.Outcomes = Settings{}, 0, Outcomes{}
 	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {

@@ -135,7 +135,7 @@ func (v *verifier) finish() error {
 }
 
 func (s *Sessions) intact() bool {
-	var sum uint64
+	sum := s.imported.hash()
 	var size int64
 	indexed := true
 	for session := range s.All(0) {

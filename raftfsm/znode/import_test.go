@@ -1,0 +1,128 @@
+package znode
+
+import (
+	"errors"
+	"testing"
+)
+
+const (
+	importedZxid = 5<<32 + 9
+	// The IDs of sessions from servers with the IDs 1 and 200. The second is negative in Java.
+	lowSessionID, highSessionID = 0x01000000aa000001, 0xc8000000bb000002
+)
+
+// sourceState returns a lock with two entries as a member receives it. The sessions include any further IDs.
+func sourceState(t *testing.T, ids ...uint64) *State {
+	t.Helper()
+	timeouts := map[uint64]int64{lowSessionID: 4000, highSessionID: 30_000}
+	for _, id := range ids {
+		timeouts[id] = 4000
+	}
+	b, err := NewImportBuilder(importedZxid, timeouts, 900)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, z := range []ImportedZnode{
+		{Path: Root, Pzxid: 2, Created: 1, Children: 1},
+		{Path: path("/lock"), Czxid: 2, Mzxid: 3, Pzxid: importedZxid, Created: 7, Children: 2, Container: true, Preserved: Preserved{4, 1, 10, 20}},
+		{Path: path("/lock/n5"), Czxid: 8, Mzxid: 8, Pzxid: 8, Session: highSessionID},
+		{Path: path("/lock/n6"), Czxid: importedZxid, Mzxid: importedZxid, Pzxid: importedZxid, Session: lowSessionID, Data: []byte("x")},
+	} {
+		if err := b.Add(&z); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := b.SetQuota(path("/lock"), QuotaLimits{Count: 9, Bytes: Unlimited}); err != nil {
+		t.Fatal(err)
+	}
+	s := decode(t, encode(t, b.State()))
+	if err := s.Importable(); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func TestImportKeepsStatsAndSessions(t *testing.T) {
+	r := newRigByNewRules(t).at(1000)
+	early := r.open("early")
+	r.do(SetQuotaOp(path("/other"), QuotaLimits{Count: 1, Bytes: Unlimited}))
+	ended, opened := r.Import(sourceState(t))
+	r.wantReloadable()
+	if len(ended) != 1 || ended[0].Owner != early || len(opened) != 2 || opened[1].Timeout != 30_000 {
+		t.Fatalf("Import() ended %v and opened %v", ended, opened)
+	}
+	r.wantStat("/lock", Stat{Version: 4, Cversion: 12, Aversion: 1, Czxid: 2, Mzxid: 3, Pzxid: importedZxid, Ctime: 10, Mtime: 20, NumChildren: 2})
+	s := decode(t, r.encoded())
+	holder := s.Tree.Get(path("/lock/n5")).Owner()
+	if s.Sessions.ZooKeeperID(holder) != highSessionID || s.Sessions.ImportedOwner(highSessionID) != holder || s.Sessions.Imported(early) {
+		t.Errorf("the holder %s has the ID %#x", holder, s.Sessions.ZooKeeperID(holder))
+	}
+	if q, _ := s.Quotas.Get(path("/lock")); s.Quotas.Len() != 2 || q.Used != (Usage{3, 1}) {
+		t.Errorf("there are %d quotas, and that of /lock is %+v", s.Quotas.Len(), q)
+	}
+	if s.Zxid < importedZxid+16<<32 || s.Zxid >= 1<<53 {
+		t.Errorf("the import continues at zxid %#x", s.Zxid)
+	}
+	r.do(KillSessionOp(holder))
+	r.wantReloadable()
+	if r.has("/lock/n5") || !r.has("/lock/n6") {
+		t.Error("ending the holder's session did not delete exactly its znode")
+	}
+	r.wantNext("/lock/n", "/lock/n0000000007")
+}
+
+func TestNewSessionsAvoidImportedIDs(t *testing.T) {
+	const next = importedZxid + spareImportZxids + 6 // after the four sessions and the import itself
+	r := newRigByNewRules(t)
+	r.Import(sourceState(t, next, next+1))
+	if r.Zxid() != next-1 {
+		t.Fatalf("the import has zxid %d, want %d", r.Zxid(), next-1)
+	}
+	if o := r.open("new"); o != next+2 {
+		t.Errorf("the new session is %s, want s%d", o, next+2)
+	}
+	r.wantReloadable()
+}
+
+func TestASecondImportEndsTheSessionsOfTheFirst(t *testing.T) {
+	r := newRigByNewRules(t)
+	_, first := r.Import(sourceState(t))
+	_, second := r.Import(sourceState(t))
+	r.wantReloadable()
+	if r.sessions.EndedByKey(first[0].Key) == nil || r.sessions.ByKey(second[0].Key) == nil {
+		t.Error("the sessions of the two imports share a key")
+	}
+}
+
+func TestABackupWithImportedSessionsCanBeRestoredButNotImported(t *testing.T) {
+	r := newRigByNewRules(t)
+	r.Import(sourceState(t))
+	backup := decode(t, r.encoded())
+	if err := backup.Importable(); !errors.Is(err, ErrNotRestorable) {
+		t.Errorf("Importable() = %v, want %v", err, ErrNotRestorable)
+	}
+	plain := decode(t, encode(t, backup.Plain()))
+	r.Restore(plain)
+	r.wantReloadable()
+	if _, _, imported := r.sessions.ImportGap(); plain.Format() >= formatDigest || imported || r.has("/lock/n5") || !r.has("/lock") {
+		t.Errorf("a restore in format %d kept imported sessions or lost the tree", plain.Format())
+	}
+}
+
+func TestTheDigestCoversImportedIDs(t *testing.T) {
+	a, b := newRigByNewRules(t), newRigByNewRules(t)
+	a.Import(sourceState(t, 1))
+	b.Import(sourceState(t, 2))
+	if a.Digest() == b.Digest() {
+		t.Error("states with different session IDs have the same digest")
+	}
+}
+
+// wantReloadable checks that the state passes the verification of the encoder and the decoder.
+func (r *rig) wantReloadable() {
+	r.Helper()
+	if got := decode(r.TB, r.encoded()).Digest(); got != r.Digest() {
+		r.Errorf("the reloaded state has the digest %s, want %s", got, r.Digest())
+	}
+	r.wantCounts()
+}
