@@ -41,6 +41,8 @@ type Config struct {
 	// RestoreGuardingAccess replaces Restore for another cluster's backup with access rules, unless the request has
 	// keep_access=true. It fails with command.ErrDropsAccess. If it is nil, Restore is used.
 	RestoreGuardingAccess Restorer
+	// Import replaces Restore if the request has exact_import=true.
+	Import Restorer
 	// Connections adds the connections of another protocol to the descriptions of sessions. It may be nil.
 	Connections ConnectionFinder
 

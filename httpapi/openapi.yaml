@@ -3144,6 +3144,13 @@ paths:
             Keeps the cluster's policies, accounts and quotas even if that drops some of another cluster's backup. Without this
             parameter or `with_access`, such a restore is rejected with 409 `access_conflict`, which lists them.
           schema: {type: boolean}
+        - name: exact_import
+          in: query
+          description: |
+            The body is not a backup, but the state of a ZooKeeper server as `holt import --exact` converts it. Its
+            sessions and ephemeral znodes stay alive, every znode keeps its stat, and its quotas are added to the
+            cluster's. It needs cluster version 9, and excludes `with_access` and `keep_access`.
+          schema: {type: boolean}
         - {$ref: "#/components/parameters/HoltSession"}
       requestBody:
         required: true

@@ -72,7 +72,7 @@ func (a *API) route() {
 
 	a.on("POST", "/v1/sync", endpoint{handle: a.postSync})
 	a.on("GET", "/v1/snapshot", endpoint{superOnly: true, role: service.BackupRole, handle: a.getSnapshot, params: []string{"consistency"}})
-	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace", "with_access", "keep_access"}})
+	a.on("PUT", "/v1/snapshot", endpoint{superOnly: true, handle: a.putSnapshot, takesBody: true, params: []string{"replace", "with_access", "keep_access", "exact_import"}})
 	a.on("GET", "/v1/cluster", endpoint{handle: a.getCluster, lane: statusLane, params: []string{"verbose"}})
 	a.on("POST", "/v1/cluster/members", endpoint{superOnly: true, forMembers: true, handle: a.postMember, lane: operatorLane, takesBody: true})
 	a.on("DELETE", "/v1/cluster/members/{id}", endpoint{superOnly: true, handle: a.deleteMember, lane: operatorLane})

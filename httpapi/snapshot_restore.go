@@ -46,7 +46,14 @@ func (a *API) putSnapshot(req *request) error {
 	if withAccess && keepAccess {
 		return badArguments("with_access and keep_access exclude each other")
 	}
-	if a.cfg.Restore == nil || withAccess && a.cfg.RestoreWithAccess == nil {
+	exact, err := req.query.flag("exact_import")
+	if err != nil {
+		return err
+	}
+	if exact && (withAccess || keepAccess) {
+		return badArguments("exact_import excludes with_access and keep_access")
+	}
+	if a.cfg.Restore == nil || (withAccess && a.cfg.RestoreWithAccess == nil) || (exact && a.cfg.Import == nil) {
 		return notAvailable("restoring a snapshot")
 	}
 	replace, err := req.query.flag("replace")
@@ -63,6 +70,11 @@ func (a *API) putSnapshot(req *request) error {
 	}
 	if err := req.requireAlive(); err != nil {
 		return err
+	}
+	if exact {
+		if err := a.service.RequireRules("an exact import", znode.EighthRules); err != nil {
+			return err
+		}
 	}
 	if err := req.countAsStream(); err != nil {
 		return err
@@ -85,6 +97,9 @@ func (a *API) putSnapshot(req *request) error {
 	}
 	if err := a.service.CheckRestore(req.r.Context(), &req.caller, s); err != nil {
 		return err
+	}
+	if exact {
+		return req.importExact(s, replace)
 	}
 	return req.restore(s, replace, withAccess, keepAccess)
 }
@@ -139,9 +154,6 @@ func badBackup(err error) *problem {
 
 // restore restores s and takes ownership of it.
 func (req *request) restore(s *znode.State, replace, withAccess, keepAccess bool) error {
-	req.setWriteDeadline(time.Now().Add(MaxRestoreWait + req.api.cfg.AnswerTimeout))
-	ctx, cancel := context.WithTimeout(req.r.Context(), MaxRestoreWait)
-	defer cancel()
 	done := wire.Restored{From: uint64(s.Zxid), Znodes: int64(s.Tree.Len() - s.Sessions.NumEphemerals())}
 	restore := req.api.cfg.Restore
 	if withAccess {
@@ -158,6 +170,22 @@ func (req *request) restore(s *znode.State, replace, withAccess, keepAccess bool
 			restore = guarded
 		}
 	}
+	return req.replaceState(restore, s, replace, &done)
+}
+
+// importExact imports s, which was converted from the files of ZooKeeper, and takes ownership of it.
+func (req *request) importExact(s *znode.State, replace bool) error {
+	if err := s.Importable(); err != nil {
+		return badBackup(err)
+	}
+	return req.replaceState(req.api.cfg.Import, s, replace, &wire.Restored{From: uint64(s.Zxid), Znodes: int64(s.Tree.Len())})
+}
+
+// replaceState passes s to restore, and responds with done.
+func (req *request) replaceState(restore Restorer, s *znode.State, replace bool, done *wire.Restored) error {
+	req.setWriteDeadline(time.Now().Add(MaxRestoreWait + req.api.cfg.AnswerTimeout))
+	ctx, cancel := context.WithTimeout(req.r.Context(), MaxRestoreWait)
+	defer cancel()
 	z, err := restore(ctx, s, replace)
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
 	switch {
@@ -185,7 +213,7 @@ func (req *request) restore(s *znode.State, replace, withAccess, keepAccess bool
 	}
 	done.Zxid = uint64(z)
 	req.setZxid(z)
-	return req.writeValue(http.StatusOK, &done)
+	return req.writeValue(http.StatusOK, done)
 }
 
 // maxDroppedNames limits the names that an access conflict lists for each of policies, accounts and quotas.

@@ -101,10 +101,13 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_ZOOKEEPER_ADDR":       values(notAddresses...),
 		"HOLT_ZOOKEEPER_WORDS":      values("RUOK", "ruok,kill"),
 		"HOLT_ZOOKEEPER_PLAINTEXT":  values(notBools...),
-		"HOLT_ACCESS_LOG":           values(notBools...),
-		"HOLT_AUDIT_LOG":            values("/dev/null/audit.log", "/", `"audit.log"`, "~/audit.log"),
-		"HOLT_CORS_ORIGINS":         values("app.example", "https://app.example/page", "https://*.example", "null"),
-		"HOLT_TRUSTED_PROXIES":      values("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "fe80::1%eth0"),
+
+		"HOLT_ZOOKEEPER_AWAIT_IMPORT": values(notBools...),
+
+		"HOLT_ACCESS_LOG":      values(notBools...),
+		"HOLT_AUDIT_LOG":       values("/dev/null/audit.log", "/", `"audit.log"`, "~/audit.log"),
+		"HOLT_CORS_ORIGINS":    values("app.example", "https://app.example/page", "https://*.example", "null"),
+		"HOLT_TRUSTED_PROXIES": values("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "fe80::1%eth0"),
 	}
 }
 

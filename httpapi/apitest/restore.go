@@ -25,6 +25,14 @@ func (n *Node) RestoreGuardingAccess(ctx context.Context, s *znode.State, replac
 	return n.Restore(ctx, s, replace)
 }
 
+// Import is like Restore for a state that was converted from the files of ZooKeeper.
+func (n *Node) Import(ctx context.Context, s *znode.State, replace bool) (znode.Zxid, error) {
+	return n.restore(ctx, s, replace, func(m *znode.Machine, s *znode.State) []*znode.Session {
+		ended, _ := m.Import(s)
+		return ended
+	})
+}
+
 func (n *Node) restore(ctx context.Context, s *znode.State, replace bool, apply func(*znode.Machine, *znode.State) []*znode.Session) (znode.Zxid, error) {
 	if !n.wait(ctx, nil, func() bool { return !n.faults.Hold }) {
 		return 0, command.ErrNoLeader

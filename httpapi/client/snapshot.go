@@ -77,6 +77,12 @@ func (c *Client) RestoreKeepingAccess(ctx context.Context, backup io.Reader, rep
 	return c.restore(ctx, backup, replace, url.Values{"keep_access": {"true"}})
 }
 
+// ImportExact is like Restore for the state of a ZooKeeper server, as holt import --exact converts it. The sessions in that
+// state stay alive.
+func (c *Client) ImportExact(ctx context.Context, state io.Reader, replace bool) (*wire.Restored, error) {
+	return c.restore(ctx, state, replace, url.Values{"exact_import": {"true"}})
+}
+
 func (c *Client) restore(ctx context.Context, backup io.Reader, replace bool, query url.Values) (*wire.Restored, error) {
 	q := &call{method: http.MethodPut, prefix: snapshotPath, write: true, limit: MaxJSONAnswer, query: query}
 	if replace {

@@ -55,7 +55,7 @@ func (m *member) openServer() error {
 	}
 	api, err := httpapi.New(httpapi.Config{
 		Service: clients, Cluster: clusterAdapter{m.node, m.registration}, Restore: m.node.Restore, Logger: m.log,
-		RestoreWithAccess: m.node.RestoreWithAccess, RestoreGuardingAccess: m.node.RestoreGuardingAccess,
+		RestoreWithAccess: m.node.RestoreWithAccess, RestoreGuardingAccess: m.node.RestoreGuardingAccess, Import: m.node.Import,
 		AllowedHosts: m.hosts(), CORSOrigins: m.cfg.CORSOrigins, TrustedProxies: trusted, AccessLog: m.cfg.AccessLog,
 		RequirePrecondition:       m.cfg.RequirePrecondition != preconditionOptional,
 		RequirePreconditionInTxns: m.cfg.RequirePrecondition == preconditionInTxns,

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"os"
 	"strings"
 	"syscall"
@@ -25,6 +24,9 @@ func (c Config) checkZooKeeper() error {
 		return fmt.Errorf("HOLT_ZOOKEEPER_WORDS: %w", err)
 	}
 	addr := c.ZooKeeperAddr
+	if addr == "" && c.ZooKeeperAwaitImport {
+		return errors.New("HOLT_ZOOKEEPER_AWAIT_IMPORT requires HOLT_ZOOKEEPER_ADDR")
+	}
 	if addr == "" {
 		return nil
 	}
@@ -42,7 +44,7 @@ func (m *member) openZooKeeper(clients *service.Service) error {
 	if m.cfg.ZooKeeperAddr == "" {
 		return nil
 	}
-	l, err := net.Listen("tcp", m.cfg.ZooKeeperAddr)
+	l, err := m.listenForZooKeeper()
 	if err != nil {
 		return fmt.Errorf("HOLT_ZOOKEEPER_ADDR: %w", err)
 	}
