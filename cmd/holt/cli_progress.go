@@ -67,6 +67,19 @@ func (p *progress) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// step replaces the line with a description of the current step.
+func (p *progress) step(text string) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.ended {
+		p.shown = time.Now()
+		fmt.Fprintf(p.w, "%sholt %s: %s", clearLine, p.subcommand, oneLine(text))
+	}
+}
+
 // clearLine moves the cursor to the start of the line and erases the line.
 const clearLine = "\r\x1b[K"
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"slices"
 
 	"holt/cmd/holt/plural"
 	"holt/cmd/holt/zookeeper"
@@ -18,16 +19,17 @@ type importCmd struct {
 	clientFlags
 	sessionFlags
 	keyFlags
-	Path          string  `arg:"" help:"The destination of the export's root. The other znodes keep their paths relative to the root." completes:"znode"`
-	Input         *string `short:"i" xor:"from" placeholder:"FILE" help:"The export file (default: standard input, also written as -)." completes:"file"`
-	FromZookeeper *string `xor:"from" placeholder:"SOURCE" help:"Import from ZooKeeper: a snapshot file, a data directory, or a live ensemble as host:port[,host:port...][/path]."`
-	LogDir        string  `placeholder:"DIR" help:"The directory of ZooKeeper's transaction logs (dataLogDir), if it differs from the data directory." completes:"file"`
-	DropACLs      bool    `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs. Anyone can read and write the imported znodes."`
-	Replace       bool    `help:"Overwrite the data and ACLs of existing znodes. By default they are kept."`
-	Parents       bool    `help:"Create the missing parents of PATH."`
-	Preserve      bool    `help:"Keep versions, times and null data, and lift the zxid above the source's, as programs written for ZooKeeper require. Only the superuser may do this."`
-	AllowMissing  bool    `help:"Exit with status 0 even if part of a ZooKeeper tree could not be imported or changed while it was read. Required if ACLs contain identities that holt does not support; those entries are dropped."`
-	DryRun        bool    `help:"Change nothing, and print the znodes that would be created (+), changed (~) or kept despite a difference (=)."`
+	Path          string   `arg:"" help:"The destination of the export's root. The other znodes keep their paths relative to the root." completes:"znode"`
+	Input         *string  `short:"i" xor:"from" placeholder:"FILE" help:"The export file (default: standard input, also written as -)." completes:"file"`
+	FromZookeeper []string `xor:"from" sep:"none" placeholder:"SOURCE" help:"Import from ZooKeeper: a snapshot file, a data directory, or a live ensemble as host:port[,host:port...][/path]. With --exact, a data directory or a zoo.cfg, repeated for each server."`
+	Exact         bool     `help:"Replace the whole tree with the state of a stopped ZooKeeper ensemble in one atomic step, including all zxids, sessions and ephemerals. With --dry-run, report what would block the switch."`
+	LogDir        []string `sep:"none" placeholder:"DIR" help:"The directory of ZooKeeper's transaction logs (dataLogDir), if it differs from the data directory. With --exact, repeat it for each server." completes:"file"`
+	DropACLs      bool     `name:"drop-acls" help:"Import a ZooKeeper tree without its ACLs. Anyone can read and write the imported znodes."`
+	Replace       bool     `help:"Overwrite the data and ACLs of existing znodes. By default they are kept."`
+	Parents       bool     `help:"Create the missing parents of PATH."`
+	Preserve      bool     `help:"Keep versions, times and null data, and lift the zxid above the source's, as programs written for ZooKeeper require. Only the superuser may do this."`
+	AllowMissing  bool     `help:"Exit with status 0 even if part of a ZooKeeper tree could not be imported or changed while it was read. Required if ACLs contain identities that holt does not support; those entries are dropped."`
+	DryRun        bool     `help:"Change nothing, and print the znodes that would be created (+), changed (~) or kept despite a difference (=)."`
 
 	ZookeeperUser         string `placeholder:"NAME" help:"Log in to a live ensemble with the digest scheme."`
 	ZookeeperPasswordFile string `placeholder:"FILE" help:"The file that contains the password of --zookeeper-user (default: prompt on the terminal)." completes:"file"`
@@ -42,7 +44,11 @@ the znode's children.
 
 An import is not atomic: it applies the lines in order, in many transactions. If it is interrupted, run it again, and it
 continues with the znodes that are still missing. When the input is a file, holt retries automatically on the next
-member. It cannot do that with standard input.`
+member. It cannot do that with standard input.
+
+With --exact, the import is atomic instead, and ZooKeeper's clients keep their sessions, locks and watches if they reach
+holt within their session timeout. It needs the superuser, and an empty tree or --replace. Start the members with
+HOLT_ZOOKEEPER_AWAIT_IMPORT=true, check with --dry-run, stop all ZooKeeper servers, and then import their files.`
 }
 
 // Run imports the subtree.
@@ -50,12 +56,17 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	if err := checkPath(cmd.Path); err != nil {
 		return err
 	}
-	for _, source := range []*string{cmd.Input, cmd.FromZookeeper} {
-		if source != nil && *source == "" { // probably an unset shell variable, so do not fall back to standard input
-			return usagef("--input and --from-zookeeper must not be empty")
-		}
+	// An empty source is probably an unset shell variable, so do not fall back to standard input.
+	if (cmd.Input != nil && *cmd.Input == "") || slices.Contains(cmd.FromZookeeper, "") {
+		return usagef("--input and --from-zookeeper must not be empty")
 	}
-	if cmd.FromZookeeper == nil && (cmd.DropACLs || cmd.AllowMissing || cmd.LogDir != "") {
+	if cmd.Exact {
+		return cmd.importExact(ctx, con)
+	}
+	if len(cmd.FromZookeeper) > 1 && !cmd.JSON {
+		fmt.Fprintln(con.err, "without --exact, only the last --from-zookeeper is read")
+	}
+	if cmd.FromZookeeper == nil && (cmd.DropACLs || cmd.AllowMissing || lastValue(cmd.LogDir) != "") {
 		return usagef("--drop-acls, --allow-missing and --log-dir require --from-zookeeper")
 	}
 	password, err := cmd.zookeeperPassword(ctx, con)
@@ -72,18 +83,18 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	var done *client.Loaded
+	shown := con.progress("import", false)
 	load := func(open func() (io.ReadCloser, error)) error {
-		if cmd.DryRun {
-			return cmd.compare(ctx, con, writer, open)
-		}
-		shown := con.progress("import", false)
 		defer shown.end()
+		if cmd.DryRun {
+			return cmd.compare(ctx, con, writer, open, shown)
+		}
 		done, err = writer.LoadTree(ctx, cmd.Path, awaitFirstByte(open, shown), client.LoadOptions{Replace: cmd.Replace, Parents: cmd.Parents, Preserve: cmd.Preserve})
 		return err
 	}
 	var from *zookeeper.Report
 	if cmd.FromZookeeper != nil {
-		from, err = cmd.fromZookeeper(ctx, con, password, load)
+		from, err = cmd.fromZookeeper(ctx, con, password, shown, load)
 	} else {
 		err = load(cmd.open(con))
 	}
@@ -97,6 +108,17 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 		return errLeftOut
 	}
 	return err
+}
+
+// progressZnodes is the number of znodes between two updates of the progress line.
+const progressZnodes = 1000
+
+// lastValue returns the last value of a repeated flag, or "".
+func lastValue(values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	return values[len(values)-1]
 }
 
 // errLeftOut means that an import finished without some of the source. The details have already been printed.
@@ -156,7 +178,7 @@ func (cmd *importCmd) zookeeperPassword(ctx context.Context, con *console) (stri
 }
 
 // fromZookeeper passes a ZooKeeper tree to load, and reports the parts that could not be imported.
-func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password string, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
+func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password string, shown *progress, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type read struct {
@@ -171,9 +193,14 @@ func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password 
 		r, w := io.Pipe()
 		ended := make(chan read, 1)
 		go func() {
-			report, err := zookeeper.Read(ctx, *cmd.FromZookeeper, w, zookeeper.Options{
-				DropACLs: cmd.DropACLs, NarrowACLs: cmd.AllowMissing, Into: cmd.Path, LogDir: cmd.LogDir, Timeout: cmd.Timeout,
-				Preserve: cmd.Preserve, User: cmd.ZookeeperUser, Password: password})
+			report, err := zookeeper.Read(ctx, lastValue(cmd.FromZookeeper), w, zookeeper.Options{
+				DropACLs: cmd.DropACLs, NarrowACLs: cmd.AllowMissing, Into: cmd.Path, LogDir: lastValue(cmd.LogDir), Timeout: cmd.Timeout,
+				Preserve: cmd.Preserve, User: cmd.ZookeeperUser, Password: password,
+				Progress: func(pass int, znodes int64) {
+					if pass == 1 && znodes%progressZnodes == 0 { // The second pass shows as the bytes that it produces.
+						shown.step(fmt.Sprintf("surveyed %d znodes", znodes))
+					}
+				}})
 			w.CloseWithError(err)
 			ended <- read{report, err}
 		}()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
@@ -13,6 +14,9 @@ import (
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
+
+// maxSampledChanges limits the changes that a dry run from ZooKeeper prints.
+const maxSampledChanges = 20
 
 // existingZnode is the part of a live znode that a dry run needs. Keeping these in a map lets the export be in any
 // order that a real import accepts.
@@ -26,12 +30,12 @@ type existingZnode struct {
 
 // compare implements --dry-run. It parses the export with the server's own reader and prints the changes that an import
 // would make.
-func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Client, open func() (io.ReadCloser, error)) error {
+func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Client, open func() (io.ReadCloser, error), shown *progress) error {
 	into, err := znode.ParsePath(cmd.Path)
 	if err != nil {
 		return usageError{err}
 	}
-	in, err := awaitFirstByte(open, nil)() // before reading the live tree, whose stream would time out meanwhile
+	in, err := awaitFirstByte(open, shown)() // before reading the live tree, whose stream would time out meanwhile
 	if err != nil {
 		return err
 	}
@@ -45,6 +49,12 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 		return err
 	}
 	var made, changed, same, kept, skipped int64
+	// The changes of a ZooKeeper tree are mostly new znodes, so only a sample is printed, once the progress line has ended.
+	var sample []treeChange
+	sampled := cmd.FromZookeeper != nil && !cmd.JSON
+	if !sampled {
+		shown.end()
+	}
 	export := httpapi.NewTreeReader(in, into, int(limits.DataBytes))
 	export.Preserve = cmd.Preserve
 	for {
@@ -80,10 +90,13 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 				change.Change = "kept"
 			}
 		}
-		if cmd.JSON {
+		switch {
+		case cmd.JSON:
 			err = writeJSON(con.out, change)
-		} else {
+		case !sampled:
 			err = con.printChange(change)
+		case len(sample) < maxSampledChanges:
+			sample = append(sample, change)
 		}
 		if err != nil {
 			return err
@@ -91,6 +104,15 @@ func (cmd *importCmd) compare(ctx context.Context, con *console, c *client.Clien
 	}
 	if cmd.JSON {
 		return nil
+	}
+	shown.end()
+	for _, change := range sample {
+		if err := con.printChange(change); err != nil {
+			return err
+		}
+	}
+	if more := made + changed + kept - int64(len(sample)); sampled && more > 0 {
+		fmt.Fprintf(con.out, "and %d more; --json lists them all\n", more)
 	}
 	_, err = io.WriteString(con.out, importSummary(made, changed, same, kept, skipped)+"\n")
 	return err

@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -49,6 +50,8 @@ type Server struct {
 	Config string
 	// ClassPath selects the version of ZooKeeper for the next start. The default is Debian's.
 	ClassPath string
+	// JavaFlags are passed to Java at the next start. The default suits small trees.
+	JavaFlags []string
 
 	t          testing.TB
 	id         int    // the server's myid in a Quorum; 0 for a standalone server
@@ -74,6 +77,7 @@ func New(t testing.TB, properties ...string) *Server {
 	dir := t.TempDir()
 	s := &Server{Addr: freeAddr(t), Dir: filepath.Join(dir, "data"), t: t, log: filepath.Join(dir, "log"),
 		Config: filepath.Join(dir, "zoo.cfg"), ClassPath: Jar + ":" + loggerJar,
+		JavaFlags: []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"},
 		properties: append([]string{"zookeeper.extendedTypesEnabled=true", "zookeeper.admin.enableServer=false",
 			"zookeeper.forceSync=no"}, properties...)} // The tests never crash the machine.
 	t.Cleanup(func() {
@@ -134,7 +138,7 @@ func (s *Server) launch() {
 		s.t.Fatal(err)
 	}
 	defer out.Close()
-	args := []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
+	args := slices.Clone(s.JavaFlags)
 	for _, p := range s.properties {
 		args = append(args, "-D"+p)
 	}

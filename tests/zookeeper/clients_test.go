@@ -227,13 +227,17 @@ func testCClient(t *testing.T, c *zktest.Cluster) {
 	awaitDeleted(t, c, "/me")
 }
 
-func runCurator(t *testing.T, c *zktest.Cluster, scenario string) *zktest.Program {
+func curatorClassPath(t *testing.T) string {
 	var jars []string
 	for _, name := range []string{"curator-recipes", "curator-framework", "curator-client", "zookeeper", "guava", "slf4j-api", "slf4j-simple"} {
 		jars = append(jars, requireFile(t, "/usr/share/java/"+name+".jar", "libcurator-recipes-java"))
 	}
+	return strings.Join(jars, ":")
+}
+
+func runCurator(t *testing.T, c *zktest.Cluster, scenario string) *zktest.Program {
 	return c.Run("Curator", []string{"JDK_JAVA_OPTIONS=" + javaFlags + " -Dorg.slf4j.simpleLogger.defaultLogLevel=warn"},
-		"java", "-cp", strings.Join(jars, ":"), testdata("Recipes.java"), c.ConnectString(), scenario)
+		"java", "-cp", curatorClassPath(t), testdata("Recipes.java"), c.ConnectString(), scenario)
 }
 
 func testCuratorRecipes(t *testing.T, c *zktest.Cluster) {

@@ -56,8 +56,17 @@ func (i identity) String() string {
 // converted, either because holt does not support its scheme or because the ensemble masked its password hash. Such
 // entries are omitted, so the result never grants more than the original.
 func (a *acl) convert() (entries []wire.ACLEntry, whole bool) {
+	l, whole := a.list()
+	for e := range l.Entries() {
+		entries = append(entries, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})
+	}
+	return entries, whole
+}
+
+// list is like convert, but returns the ACL as the state stores it.
+func (a *acl) list() (l guard.List, whole bool) {
 	if a == nil {
-		return []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: "cdrwa"}}, true
+		return guard.List{}, true
 	}
 	whole = !a.missing
 	var all []guard.Entry
@@ -75,10 +84,8 @@ func (a *acl) convert() (entries []wire.ACLEntry, whole bool) {
 	}
 	l, err := guard.NewList(all)
 	if err != nil { // No entries remain, or the list exceeds holt's limits.
-		return []wire.ACLEntry{{Scheme: "world", ID: "anyone", Perms: ""}}, false
+		l, _ = guard.NewList([]guard.Entry{{ID: guard.ID{Scheme: guard.World, Name: guard.Anyone}}})
+		return l, false
 	}
-	for e := range l.Entries() {
-		entries = append(entries, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})
-	}
-	return entries, whole
+	return l, whole
 }

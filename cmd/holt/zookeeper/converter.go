@@ -144,10 +144,15 @@ func (m *converter) count(f *sourceZnode) {
 
 // skipReason returns the reason that a znode cannot be migrated, or "".
 func (m *converter) skipReason(f *sourceZnode) string {
-	if f.size > znode.MaxDataBytes {
-		return fmt.Sprintf("its data is %d bytes; the limit is %d", f.size, znode.MaxDataBytes)
+	return unstorableReason(m.target(f.path), f.size)
+}
+
+// unstorableReason returns the reason that holt cannot store a znode with this path and size of data, or "".
+func unstorableReason(path string, size int64) string {
+	if size > znode.MaxDataBytes {
+		return fmt.Sprintf("its data is %d bytes; the limit is %d", size, znode.MaxDataBytes)
 	}
-	if _, err := znode.ParsePath(m.target(f.path)); err != nil {
+	if _, err := znode.ParsePath(path); err != nil {
 		return err.Error()
 	}
 	return ""

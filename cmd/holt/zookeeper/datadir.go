@@ -88,7 +88,7 @@ func readDataDir(ctx context.Context, dir, logDir string, notes *notes) (*tree, 
 // newestSnapshot reads the newest intact snapshot.
 func newestSnapshot(ctx context.Context, dir string, snapshots []file, notes *notes) (*tree, error) {
 	if len(snapshots) == 0 {
-		return nil, fmt.Errorf("%s has no snapshot (snapshot.*), so it is not a ZooKeeper data directory", dir)
+		return nil, noSnapshotError(dir)
 	}
 	var failed []error
 	for _, s := range slices.Backward(snapshots[max(0, len(snapshots)-maxTried):]) {
@@ -106,12 +106,21 @@ func newestSnapshot(ctx context.Context, dir string, snapshots []file, notes *no
 	return nil, errors.Join(failed...)
 }
 
-// listFiles returns the files whose names match, sorted by zxid. It looks in dir/version-2 if that exists, and
-// otherwise in dir.
-func listFiles(dir string, name *regexp.Regexp) ([]file, error) {
+func noSnapshotError(dir string) error {
+	return fmt.Errorf("%s has no snapshot (snapshot.*), so it is not a ZooKeeper data directory", dir)
+}
+
+// filesDir returns dir/version-2 if that exists, and otherwise dir.
+func filesDir(dir string) string {
 	if inner := filepath.Join(dir, versionDir); isDir(inner) {
-		dir = inner
+		return inner
 	}
+	return dir
+}
+
+// listFiles returns the files in filesDir(dir) whose names match, sorted by zxid.
+func listFiles(dir string, name *regexp.Regexp) ([]file, error) {
+	dir = filesDir(dir)
 	all, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err

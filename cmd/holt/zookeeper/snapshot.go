@@ -94,8 +94,7 @@ func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 	readHeader(d, snapshotMagic)
 	t := newTree()
 	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
-		t.sessions[d.Long()] = struct{}{}
-		d.Int() // session timeout
+		t.openSession(d.Long(), d.Int())
 	}
 	acls := readACLs(d)
 	if err := readNodes(ctx, d, t, acls); err != nil {
@@ -163,13 +162,11 @@ func readNode(d *decoder, t *tree, acls map[int64]*acl) *node {
 	n := &node{}
 	n.data, n.size = d.data()
 	number := d.Long()
-	n.czxid = d.Long()
-	mzxid := d.Long()
+	n.czxid, n.mzxid = d.Long(), d.Long()
 	n.ctime, n.mtime = d.Long(), d.Long()
 	n.version, n.created, n.aversion = d.Int(), d.Int(), d.Int()
-	n.owner = d.Long()
-	pzxid := d.Long()
-	t.newest = max(t.newest, uint64(n.czxid), uint64(mzxid), uint64(pzxid))
+	n.owner, n.pzxid = d.Long(), d.Long()
+	t.newest = max(t.newest, uint64(n.czxid), uint64(n.mzxid), uint64(n.pzxid))
 	var ok bool
 	if n.acl, ok = acls[number]; !ok {
 		n.acl = &acl{missing: true, number: number}

@@ -19,6 +19,8 @@ type node struct {
 	acl      *acl             // nil means world:anyone:cdrwa
 	owner    int64
 	czxid    int64
+	mzxid    int64
+	pzxid    int64
 	created  int32 // children ever created: the cversion that ZooKeeper stores
 	metadata
 }
@@ -30,6 +32,9 @@ type tree struct {
 	root       *node
 	ephemerals map[int64]map[string]struct{} // paths by session; may include deleted znodes
 	sessions   map[int64]struct{}            // IDs that are known to be sessions
+	timeouts   map[int64]int32               // milliseconds, by the ID of each live session
+	digest     loggedDigest                  // what the last transaction says about the tree
+	newEpochs  int                           // how often the replay moved on to another epoch
 	zxid       uint64                        // the last transaction that the tree is guaranteed to contain
 	newest     uint64                        // the highest zxid in any znode of the snapshot
 	replayed   int64                         // transactions applied from logs
@@ -39,7 +44,11 @@ type tree struct {
 }
 
 func newTree() *tree {
-	return &tree{ephemerals: map[int64]map[string]struct{}{}, sessions: map[int64]struct{}{}}
+	return &tree{ephemerals: map[int64]map[string]struct{}{}, sessions: map[int64]struct{}{}, timeouts: map[int64]int32{}}
+}
+
+func (t *tree) openSession(id int64, timeout int32) {
+	t.sessions[id], t.timeouts[id] = struct{}{}, timeout
 }
 
 func (t *tree) isSession(id int64) bool {
@@ -107,7 +116,7 @@ func (t *tree) create(path string, n *node, created int32) {
 	if created == -1 {
 		created = parent.created + 1
 	}
-	parent.created = max(parent.created, created)
+	parent.created, parent.pzxid = max(parent.created, created), max(parent.pzxid, n.czxid)
 	if old := parent.children[name]; old == nil {
 		t.attach(parent, path, name, n)
 	} else if old.acl != nil && old.acl.missing && old.czxid == n.czxid {
@@ -116,29 +125,31 @@ func (t *tree) create(path string, n *node, created int32) {
 }
 
 // remove replays a delete. Any children came from later transactions, so they are removed too and will be replayed.
-func (t *tree) remove(path string) {
+func (t *tree) remove(path string, zxid uint64) {
 	dir, name := splitPath(path)
 	parent := t.find(dir)
-	if name == "" || parent == nil || parent.children[name] == nil {
+	if name == "" || parent == nil {
 		return
 	}
-	if owner := parent.children[name].owner; owner != 0 {
-		delete(t.ephemerals[owner], path)
+	parent.pzxid = max(parent.pzxid, int64(zxid)) // The snapshot may lack the child and still have the earlier pzxid.
+	if n := parent.children[name]; n != nil && n.owner != 0 {
+		delete(t.ephemerals[n.owner], path)
 	}
 	delete(parent.children, name)
 }
 
 // closeSession deletes the paths listed in the transaction and all other ephemeral znodes of the session.
-func (t *tree) closeSession(id int64, paths []string) {
+func (t *tree) closeSession(id int64, paths []string, zxid uint64) {
 	for _, p := range paths {
-		t.remove(p)
+		t.remove(p, zxid)
 	}
 	for p := range t.ephemerals[id] {
 		if n := t.find(p); n != nil && n.owner == id {
-			t.remove(p)
+			t.remove(p, zxid)
 		}
 	}
 	delete(t.ephemerals, id)
+	delete(t.timeouts, id)
 }
 
 // walk calls visit for each znode, with parents first and siblings sorted by name. visit reports whether to descend
@@ -172,14 +183,19 @@ const limitName = "zookeeper_limits"
 const quotaPath = systemPath + "/quota"
 
 // quotas returns up to MaxListed paths that have a quota.
-func (t *tree) quotas() []string {
-	var paths []string
+func (t *tree) quotas() (paths []string) {
+	t.eachQuota(func(path, _ string) { appendLimited(&paths, path) })
+	return paths
+}
+
+// eachQuota calls visit with the path and the limits of each quota.
+func (t *tree) eachQuota(visit func(path, limits string)) {
 	var below func(path string, n *node)
 	below = func(path string, n *node) {
 		for _, name := range slices.Sorted(maps.Keys(n.children)) {
 			if name == limitName {
-				appendLimited(&paths, "/"+strings.TrimPrefix(path, "/"))
-			} else if len(paths) < MaxListed {
+				visit("/"+strings.TrimPrefix(path, "/"), string(n.children[name].data))
+			} else {
 				below(path+"/"+name, n.children[name])
 			}
 		}
@@ -187,5 +203,4 @@ func (t *tree) quotas() []string {
 	if n := t.find(quotaPath); n != nil {
 		below("", n)
 	}
-	return paths
 }

@@ -23,6 +23,9 @@ const (
 // digestBytes is the size of the version and tree digest that ZooKeeper 3.6 and later append to a transaction.
 const digestBytes = 12
 
+// errorCodeBytes is the size of the body of a failed transaction.
+const errorCodeBytes = 4
+
 // epochShift splits a zxid into the leader's epoch and a counter, which starts at 1 and has no gaps.
 const epochShift = 32
 
@@ -34,16 +37,18 @@ type header struct {
 	kind    int32
 }
 
+func (d *decoder) header() (h header) {
+	h.session = d.Long()
+	d.Int() // cxid
+	h.zxid, h.time, h.kind = uint64(d.Long()), d.Long(), d.Int()
+	return h
+}
+
 // applyRecord replays one logged transaction, unless the tree already contains it. A gap in the zxids is an error,
 // because the missing changes would otherwise be lost silently.
 func (t *tree) applyRecord(record []byte) error {
 	d := newDecoder(record)
-	var h header
-	h.session = d.Long()
-	d.Int() // cxid
-	h.zxid = uint64(d.Long())
-	h.time = d.Long()
-	h.kind = d.Int()
+	h := d.header()
 	if d.Err() != nil {
 		return d.Err()
 	}
@@ -53,8 +58,14 @@ func (t *tree) applyRecord(record []byte) error {
 	if missing := t.missingBefore(h.zxid); missing != 0 {
 		return missingError(missing, t.zxid)
 	}
-	if err := t.apply(h, record[len(record)-d.Left():], true); err != nil {
+	if err := t.apply(h, d, true); err != nil {
 		return fmt.Errorf("transaction %#x: %w", h.zxid, err)
+	}
+	if t.digest = (loggedDigest{}); d.Left() == digestBytes {
+		t.digest = loggedDigest{d.Int(), uint64(d.Long())}
+	}
+	if h.zxid>>epochShift != t.zxid>>epochShift {
+		t.newEpochs++
 	}
 	t.zxid = h.zxid
 	t.replayed++
@@ -98,21 +109,20 @@ func missingError(zxid, last uint64) error {
 }
 
 // apply replays a transaction. If topLevel is false, it is one op of a multi and must not be a multi itself.
-func (t *tree) apply(h header, body []byte, topLevel bool) error {
-	d := newDecoder(body)
+func (t *tree) apply(h header, d *decoder, topLevel bool) error {
 	switch h.kind {
 	case txnCreate, txnCreate2, txnCreateContainer, txnCreateTTL:
 		t.applyCreate(h, d)
 	case txnDelete, txnDeleteContainer:
 		if path := d.Text(); d.Err() == nil {
-			t.remove(path)
+			t.remove(path, h.zxid)
 		}
 	case txnSetData, txnReconfig:
 		path := d.Text()
 		data, size := d.data()
 		version := d.Int()
 		if n := t.find(path); n != nil && d.Err() == nil {
-			n.data, n.size, n.version, n.mtime = data, size, version, h.time
+			n.data, n.size, n.version, n.mtime, n.mzxid = data, size, version, h.time, int64(h.zxid)
 		}
 	case txnSetACL:
 		path, a, aversion := d.Text(), d.acl(), d.Int()
@@ -120,10 +130,12 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 			n.acl, n.aversion = a, aversion
 		}
 	case txnCreateSession:
-		t.sessions[h.session] = struct{}{}
+		t.openSession(h.session, d.Int())
 	case txnCloseSession:
-		t.closeSession(h.session, closedPaths(body))
-	case txnError, txnCheck: // These change nothing.
+		t.closeSession(h.session, d.closedPaths(), h.zxid)
+	case txnError: // A failed write changes nothing.
+		d.Skip(min(d.Left(), errorCodeBytes))
+	case txnCheck:
 	case txnMulti:
 		if !topLevel {
 			return fmt.Errorf("%w: a multi transaction contains another multi", ErrCorrupt)
@@ -138,7 +150,7 @@ func (t *tree) apply(h header, body []byte, topLevel bool) error {
 // applyCreate replays any of the four create transactions.
 func (t *tree) applyCreate(h header, d *decoder) {
 	path := d.Text()
-	n := &node{czxid: int64(h.zxid), metadata: metadata{ctime: h.time, mtime: h.time}}
+	n := &node{czxid: int64(h.zxid), mzxid: int64(h.zxid), pzxid: int64(h.zxid), metadata: metadata{ctime: h.time, mtime: h.time}}
 	n.data, n.size = d.data()
 	n.acl = d.acl()
 	switch h.kind {
@@ -184,23 +196,23 @@ func (t *tree) applyMulti(h header, d *decoder) error {
 		return d.Err()
 	}
 	for _, o := range ops {
-		if err := t.apply(header{h.session, h.zxid, h.time, o.kind}, o.body, false); err != nil {
+		if err := t.apply(header{h.session, h.zxid, h.time, o.kind}, newDecoder(o.body), false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// closedPaths returns the paths that a closeSession transaction deletes. ZooKeeper did not log them before 3.6. Such a
+// closedPaths reads the paths that a closeSession transaction deletes. ZooKeeper did not log them before 3.6. Such a
 // body may still hold a digest, which does not parse as a list of paths.
-func closedPaths(body []byte) []string {
-	d := newDecoder(body)
-	var paths []string
-	for n := d.Count(); n > 0 && d.Err() == nil; n-- {
-		paths = append(paths, d.Text())
+func (d *decoder) closedPaths() (paths []string) {
+	list := *d
+	for n := list.Count(); n > 0 && list.Err() == nil; n-- {
+		paths = append(paths, list.Text())
 	}
-	if d.Err() != nil || d.Left() != 0 && d.Left() != digestBytes {
+	if list.Err() != nil || list.Left() != 0 && list.Left() != digestBytes {
 		return nil
 	}
+	*d = list
 	return paths
 }

@@ -27,12 +27,17 @@ var errPartial = errors.New("the last transaction is incomplete")
 // replayFile replays the transactions of a log that are newer than t.zxid. partial reports that the last record is
 // incomplete.
 func replayFile(ctx context.Context, path string, t *tree) (partial bool, err error) {
+	return scanLogFile(path, func(r io.Reader) error { return replay(ctx, r, t) })
+}
+
+// scanLogFile passes a log to scan. partial reports that the last record is incomplete.
+func scanLogFile(path string, scan func(io.Reader) error) (partial bool, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return false, err
 	}
 	defer f.Close()
-	err = replay(ctx, f, t)
+	err = scan(f)
 	if errors.Is(err, errPartial) {
 		return true, nil
 	}
@@ -42,8 +47,14 @@ func replayFile(ctx context.Context, path string, t *tree) (partial bool, err er
 	return false, nil
 }
 
-// replay replays a log. ZooKeeper preallocates log files, so zeros mark the end.
+// replay replays a log.
 func replay(ctx context.Context, r io.Reader, t *tree) error {
+	return eachRecord(ctx, r, &t.zxid, t.applyRecord)
+}
+
+// eachRecord calls visit for each transaction of a log. last is the zxid that visit has reached, for error messages.
+// ZooKeeper preallocates log files, so zeros mark the end.
+func eachRecord(ctx context.Context, r io.Reader, last *uint64, visit func(record []byte) error) error {
 	in := bufio.NewReaderSize(r, readBuffer)
 	if head, _ := in.Peek(len(gzipMagic)); bytes.Equal(head, gzipMagic) {
 		z, err := gzip.NewReader(in)
@@ -65,11 +76,11 @@ func replay(ctx context.Context, r io.Reader, t *tree) error {
 		record, err := readRecord(in, d)
 		switch {
 		case errors.Is(err, ErrCorrupt):
-			return fmt.Errorf("after transaction %#x: %w", t.zxid, err)
+			return fmt.Errorf("after transaction %#x: %w", *last, err)
 		case err != nil || record == nil:
 			return err
 		}
-		if err := t.applyRecord(record); err != nil {
+		if err := visit(record); err != nil {
 			return err
 		}
 	}

@@ -1,0 +1,82 @@
+package zookeeper
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/magiconair/properties"
+)
+
+// maxConfigBytes limits the size of a zoo.cfg.
+const maxConfigBytes = 1 << 20
+
+// zooConfig holds the settings of a zoo.cfg. A nil *zooConfig has none.
+type zooConfig struct {
+	values map[string]string
+}
+
+// readZooConfig reads a zoo.cfg, which is a Java properties file. It must name a dataDir.
+func readZooConfig(path string) (*zooConfig, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	text, err := io.ReadAll(io.LimitReader(f, maxConfigBytes+1))
+	switch {
+	case err != nil:
+		return nil, err
+	case len(text) > maxConfigBytes || bytes.IndexByte(text, 0) >= 0:
+		return nil, fmt.Errorf("%s is neither a data directory nor a zoo.cfg in UTF-8 or Latin-1 of at most %d bytes", path, maxConfigBytes)
+	}
+	loader := properties.Loader{Encoding: properties.UTF8, DisableExpansion: true}
+	if !utf8.Valid(text) {
+		loader.Encoding = properties.ISO_8859_1
+	}
+	parsed, err := loader.LoadBytes(bytes.TrimPrefix(text, []byte("\ufeff")))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	c := &zooConfig{values: map[string]string{}}
+	for key, value := range parsed.Map() {
+		c.values[key] = strings.TrimSpace(value)
+	}
+	if c.values["dataDir"] == "" {
+		return nil, fmt.Errorf("%s does not set dataDir, so it is not a zoo.cfg", path)
+	}
+	return c, nil
+}
+
+// value returns a setting, or "".
+func (c *zooConfig) value(key string) string {
+	if c == nil {
+		return ""
+	}
+	return c.values[key]
+}
+
+// number returns a positive numeric setting, or else the default.
+func (c *zooConfig) number(key string, otherwise int64) int64 {
+	if n, err := strconv.ParseInt(c.value(key), 10, 32); err == nil && n > 0 {
+		return n
+	}
+	return otherwise
+}
+
+// voters returns the number of voting servers, which is 1 for a standalone server.
+func (c *zooConfig) voters() (n int, known bool) {
+	if c == nil || c.value("dynamicConfigFile") != "" {
+		return 0, false
+	}
+	for key, value := range c.values {
+		if strings.HasPrefix(key, "server.") && !strings.Contains(value, ":observer") {
+			n++
+		}
+	}
+	return max(n, 1), true
+}
