@@ -4,7 +4,7 @@ package wire
 type QuotaLimits struct {
 	// Count limits the number of znodes in the subtree, including its root.
 	Count *int64 `json:"count,omitempty"`
-	// Bytes limits the total size of their data.
+	// Bytes limits the total size of their data, and of the part of each path and ACL beyond 256 bytes.
 	Bytes *int64 `json:"bytes,omitempty"`
 	// Hard rejects writes that would exceed a limit. A soft quota only causes a warning.
 	Hard bool `json:"hard"`

@@ -68,26 +68,38 @@ func (i *Item) MoveTo(ctx context.Context, queue string) (string, error) {
 	if err != nil {
 		return "", i.claimError(err)
 	}
-	// The queue is created separately, so that it does not get the item's ACL.
-	if _, err = c.Stat(ctx, queue, client.Local); errors.Is(err, client.NoNode) {
-		_, err = c.CreateAs(ctx, queue, nil, client.Making{Parents: true, ACL: i.queue.ACL})
-		if err = ignoreCode(err, client.NodeExists); err != nil {
-			return "", err
-		}
+	ops, err := i.ensureQueue(ctx, queue)
+	if err != nil {
+		return "", err
 	}
+	ops = append(ops, client.DeleteOp(i.Path, client.Any()))
 	create := client.CreateOp(queue+"/"+itemPrefix, i.Data, client.Making{Mode: client.PersistentSequential})
 	if create.ACL, err = json.Marshal(acl.ACL); err != nil {
 		return "", err
 	}
-	done, err := i.releaseWith(ctx, client.DeleteOp(i.Path, client.Any()), create)
+	done, err := i.releaseWith(ctx, append(ops, create)...)
 	if errors.Is(err, client.InvalidACL) {
 		create.ACL = json.RawMessage(`[{"scheme":"auth","id":"","perms":"cdrwa"}]`)
-		done, err = i.releaseWith(ctx, client.DeleteOp(i.Path, client.Any()), create)
+		done, err = i.releaseWith(ctx, append(ops, create)...)
 	}
 	if err != nil {
 		return "", err
 	}
 	return done.Results[len(done.Results)-1].Path, nil
+}
+
+// ensureQueue creates a queue unless it exists. The queue has an op of its own, so that it does not get the item's ACL. If
+// a quota is full, ensureQueue returns that op instead, for the transaction that frees the space of the claim.
+func (i *Item) ensureQueue(ctx context.Context, queue string) (deferred []wire.Op, err error) {
+	c, how := i.queue.session.Client(), client.Making{Parents: true, ACL: i.queue.ACL}
+	if _, err := c.Stat(ctx, queue, client.Local); !errors.Is(err, client.NoNode) {
+		return nil, nil // Any other error recurs in the transaction, if it matters.
+	}
+	_, err = c.CreateAs(ctx, queue, nil, how)
+	if errors.Is(err, client.QuotaExceeded) {
+		return []wire.Op{client.CreateOp(queue, nil, how)}, nil
+	}
+	return nil, ignoreCode(err, client.NodeExists)
 }
 
 // releaseWith deletes the claim and applies ops in the same transaction.
