@@ -9,13 +9,14 @@ import { visible } from "./path.js"
 const perms = /** @type {[string, string][]} */ ([["r", "Read"], ["w", "Edit data"], ["c", "Create children"], ["d", "Delete children"], ["a", "Edit ACL"]])
 const kinds = /** @type {[string, string, string][]} */ ([["world", "Everyone", ""], ["user", "User", "user name"], ["group", "Group", "group name"],
   ["auth", "Me (the signed-in user)", ""], ["ip", "IP address or range", "10.0.0.0/8"],
-  ["digest", "User and password hash", "user:hash, as printed by holt digest"], ["x509", "Client certificate", "CN=name"]])
+  ["digest", "User and password hash", "user:hash, as printed by holt digest"], ["x509", "Client certificate", "CN=name"],
+  ["sasl", "SASL login", "name, such as kafka"]])
 
 /** Describes the identity that an ACL entry applies to. @param {Entry} e */
 export function identityLabel({ scheme, id }) {
   if (scheme === "world") return "Everyone"
   if (scheme === "digest") return `User ${id.replace(/:.*/s, "")} (digest)`
-  return `${{ user: "User", group: "Group", ip: "Address", x509: "Certificate", auth: "Me" }[scheme] || scheme} ${id}`.trim()
+  return `${{ user: "User", group: "Group", ip: "Address", x509: "Certificate", sasl: "SASL", auth: "Me" }[scheme] || scheme} ${id}`.trim()
 }
 
 /** Describes an ACL in one line. @param {Acl} acl */
