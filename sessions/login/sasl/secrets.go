@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"unicode"
 
 	"holt/raftfsm/acl"
 )
@@ -45,6 +46,9 @@ func loadSecrets(path string) (*secrets, error) {
 
 // readFile reads a file and adds it to the digest.
 func (s *secrets) readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // Reloading a pipe would block forever.
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -149,8 +153,11 @@ func (s *secrets) addKeytab(m jaasModule) error {
 	return nil
 }
 
-// CheckName returns an error if an ACL entry of the scheme sasl cannot contain name.
+// CheckName returns an error if name cannot be the name of a SASL login.
 func CheckName(name string) error {
+	if strings.ContainsFunc(name, unicode.IsControl) {
+		return errors.New("the name is not valid: it contains a control character")
+	}
 	if _, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.SASL, Name: name}, Perms: acl.Read}}); err != nil {
 		return fmt.Errorf("the name is not valid: %w", err)
 	}
