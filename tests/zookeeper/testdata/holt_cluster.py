@@ -6,7 +6,7 @@ import kazoo.testing.harness
 
 # The tests that do not apply to holt, by a part of their pytest ID. Tests that use no server are left out too.
 NOT_APPLICABLE = {
-    "test_sasl.py": "holt does not support SASL.",
+    "test_sasl.py": "It reconfigures the servers for each test. TestSASLLoginsOfRealClients covers SASL.",
     "::TestReconfig::": "Membership is changed with holt cluster, and reconfig is rejected.",
     "::TestReadOnlyMode::": "A member without a quorum does not offer read-only sessions.",
     "test_build.py": "It checks the environment of kazoo's own CI.",
