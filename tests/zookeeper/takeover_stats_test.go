@@ -27,11 +27,11 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 	var clients []*rawClient
 	if harness.Long() {
 		quorum := ensemble.NewQuorum(t, 3, properties...).Start()
-		servers, clients = quorum.Servers, runRandomSequences(t, quorum.Addrs(), 100, 4)
-		clients = append(clients, runRandomSequences(t, quorum.Start().Addrs(), 0, 12)...)
+		servers, clients = quorum.Servers, runLiveSequences(t, quorum.Addrs(), 100, 4)
+		clients = append(clients, runLiveSequences(t, quorum.Start().Addrs(), 0, 12)...)
 	} else {
 		servers = []*ensemble.Server{ensemble.Start(t, properties...)}
-		clients = runRandomSequences(t, []string{servers[0].Addr}, 0, 3)
+		clients = runLiveSequences(t, []string{servers[0].Addr}, 0, 3)
 	}
 	x := prepareTakeover(t, servers...)
 	createUnusualZnodes(t, servers[0].Client())
@@ -76,14 +76,14 @@ func TestExactImportKeepsEveryStatAndSession(t *testing.T) {
 	}
 }
 
-// runRandomSequences runs n sequences, each in its own subtree, and returns their clients.
-func runRandomSequences(t *testing.T, addrs []string, firstSeed, n uint64) (clients []*rawClient) {
+// runLiveSequences runs n sequences, each in its own subtree, and returns their clients with the sessions still open.
+func runLiveSequences(t *testing.T, addrs []string, firstSeed, n uint64) (clients []*rawClient) {
 	var running sync.WaitGroup
 	for seed := firstSeed; seed < firstSeed+n; seed++ {
 		s := newTarget(t, addrs)
 		clients = append(clients, s.clients[:]...)
 		running.Go(func() {
-			if err := runRandomSequence(s, newGenerator(seed, fmt.Sprintf("/seed-%d", seed))); err != nil {
+			if err := runLiveSequence(s, newGenerator(seed, fmt.Sprintf("/seed-%d", seed))); err != nil {
 				t.Errorf("seed %d: %v", seed, err)
 			}
 		})
@@ -94,7 +94,7 @@ func runRandomSequences(t *testing.T, addrs []string, firstSeed, n uint64) (clie
 	return clients
 }
 
-func runRandomSequence(s *target, g *generator) error {
+func runLiveSequence(s *target, g *generator) error {
 	for i := range s.clients {
 		if err := s.connect(i); err != nil {
 			return err
