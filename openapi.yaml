@@ -3627,7 +3627,7 @@ paths:
 components:
   securitySchemes:
     login: {type: http, scheme: basic, description: "A user name, and that user's password or token."}
-    token: {type: http, scheme: bearer, description: "A token of an account."}
+    token: {type: http, scheme: bearer, description: "A token of an account, or a JWT of an issuer in `HOLT_JWT_ISSUERS_FILE`. Either also works as the password in Basic."}
   parameters:
     userName:
       name: name

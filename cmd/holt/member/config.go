@@ -58,8 +58,10 @@ type Config struct {
 	BackupGroup  string        `envconfig:"HOLT_BACKUP_GROUP" help:"A group that may save backups, which contain all data, without being superusers." placeholder:"GROUP"`
 	TokenTTLMax  time.Duration `envconfig:"HOLT_TOKEN_TTL_MAX" name:"token-ttl-max" help:"Longest lifetime of a new token, and the lifetime of one that asks for none. [unlimited]" placeholder:"DURATION"`
 
+	JWTIssuersFile string `envconfig:"HOLT_JWT_ISSUERS_FILE" name:"jwt-issuers-file" reads:"path" help:"YAML or JSON file of the issuers whose JWTs are accepted as logins. It is reloaded when it changes." placeholder:"FILE" completes:"file"`
+
 	UsersFile    string `envconfig:"HOLT_USERS_FILE" reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
-	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA."`
+	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE or HOLT_TLS_CLIENT_CA."`
 
 	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts, but not to restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`

@@ -12,6 +12,7 @@ import (
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
 	"holt/sessions/login"
+	"holt/sessions/login/jwt"
 	"holt/sessions/service"
 )
 
@@ -28,8 +29,8 @@ func (c Config) checkLogins() error {
 	if c.TokenTTLMax != 0 && c.TokenTTLMax < time.Second {
 		return fmt.Errorf("HOLT_TOKEN_TTL_MAX must be at least 1s, not %s", c.TokenTTLMax)
 	}
-	if c.RequireLogin && c.Super == "" && c.UsersFile == "" && c.TLSClientCA == "" {
-		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
+	if c.RequireLogin && c.Super == "" && c.UsersFile == "" && c.JWTIssuersFile == "" && c.TLSClientCA == "" {
+		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
 	}
 	return nil
 }
@@ -46,9 +47,19 @@ func (m *member) openUsers() (err error) {
 	return nil
 }
 
+func (m *member) openJWTIssuers() (err error) {
+	if m.cfg.JWTIssuersFile == "" {
+		return nil
+	}
+	if m.jwts, err = jwt.Open(m.cfg.JWTIssuersFile, m.log); err != nil {
+		return configError{fmt.Errorf("HOLT_JWT_ISSUERS_FILE: %w%s", err, setting.PathHint(m.cfg.JWTIssuersFile))}
+	}
+	return nil
+}
+
 // warnIfUnauthenticated logs a warning if other machines can reach the member and no authentication is configured.
 func (m *member) warnIfUnauthenticated() {
-	if m.cfg.Super != "" || m.cfg.UsersFile != "" || m.cfg.TLSClientCA != "" {
+	if m.cfg.Super != "" || m.cfg.UsersFile != "" || m.cfg.TLSClientCA != "" || m.cfg.RequireLogin {
 		return
 	}
 	for _, port := range [][2]string{{"http", m.cfg.HTTPAddr}, {"zookeeper", m.cfg.ZooKeeperAddr}} {

@@ -30,6 +30,7 @@ import (
 	"holt/raftfsm/znode"
 	"holt/sessions"
 	"holt/sessions/audit"
+	"holt/sessions/login/jwt"
 	"holt/sessions/service"
 )
 
@@ -52,7 +53,8 @@ type member struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 
-	users        *users.List // if nil, any user name and password are accepted
+	users        *users.List   // if nil, any user name and password are accepted
+	jwts         *jwt.Verifier // nil if no JWTs are accepted
 	metrics      *metrics
 	certificates certificates
 	backups      *backup.Scheduler // nil if backups are disabled
@@ -106,7 +108,7 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	}
 	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
+	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openJWTIssuers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}
@@ -149,6 +151,9 @@ func (m *member) serve() error {
 	m.wg.Go(func() { m.service.RecordTokenUses(m.ctx) })
 	m.wg.Go(func() { m.notifier.run(m.ctx, m.status, m.alive) })
 	m.wg.Go(func() { m.registration.run(m.ctx) })
+	if m.jwts != nil {
+		m.wg.Go(func() { m.jwts.Run(m.ctx) })
+	}
 	if m.backups != nil {
 		m.wg.Go(func() { m.backups.Run(m.ctx) })
 	}

@@ -19,6 +19,9 @@ func (m *member) newService() (*service.Service, error) {
 	if m.users != nil {
 		logins.Users = m.users
 	}
+	if m.jwts != nil {
+		logins.JWTs = m.jwts
+	}
 	_, logins.MemberPassword = m.cfg.memberLogin()
 	if m.cfg.PeerSecret == "" && m.certificates.members != nil {
 		logins.MemberCAs = func() *x509.CertPool { return m.certificates.members.Now().Roots }

@@ -27,6 +27,10 @@ const (
 // saslPrefix is reserved, because logs show the user of a SASL login as sasl:NAME.
 const saslPrefix = "sasl:"
 
+// syntaxHint names the usual causes of syntax errors, which the YAML parser describes only in its own terms.
+const syntaxHint = `look for tabs, non-breaking spaces and comments that do not start with #; ` +
+	`a value that ends with a colon needs quotes, as in prefix: "k8s:"`
+
 // bom is the byte-order mark, which Windows editors put at the start of a file.
 const bom = "\ufeff"
 
@@ -88,10 +92,8 @@ func parseList(text []byte) ([]*yaml.Node, error) {
 			return nil, errors.New("the file is empty; to trust no issuer, write []")
 		case errors.Is(err, io.EOF):
 			return list.Content, nil
-		case err != nil && strings.Contains(err.Error(), "mapping values are not allowed"): // The library has no error types.
-			return nil, fmt.Errorf(`%w; a value that ends with a colon needs quotes, as in prefix: "k8s:"`, err)
 		case err != nil:
-			return nil, err
+			return nil, fmt.Errorf("%w; %s", err, syntaxHint)
 		}
 		switch root := document.Content[0]; {
 		case isNull(root):
