@@ -2,15 +2,19 @@ package client_test
 
 import (
 	"errors"
+	"fmt"
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/httpapi/apitest"
 	"holt/httpapi/client"
+	"holt/sessions/login"
 	"holt/sessions/login/jwt/jwttest"
 )
 
@@ -43,5 +47,67 @@ func TestAJWTIsReplacedBeforeItExpires(t *testing.T) {
 	_, err := connect(t, client.Config{Endpoints: []string{server.URL}, Token: sign("ann", -time.Hour)}).WhoAmI(t.Context())
 	if !errors.Is(err, client.AuthFailed) || !strings.Contains(err.Error(), "the JWT expired at") {
 		t.Errorf("WhoAmI() = %v, want the reason for the rejection", err)
+	}
+}
+
+// A leader, a candidate and an observer outlive ten JWTs, each of which ends their open requests.
+//
+//holt:slow
+func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
+	const lifetime = time.Minute
+	for _, c := range []struct {
+		name         string
+		rotation     time.Duration
+		failedLogins bool
+	}{
+		{"at 80 percent of the lifetime", lifetime * 8 / 10, false},
+		{"after members have begun to reject the JWT", lifetime + login.JWTClockTolerance + 5*time.Second, true},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				ctx, key, file := t.Context(), jwttest.NewKey("k"), filepath.Join(t.TempDir(), "token")
+				var failures atomic.Int64
+				cluster := newMemCluster(t, func(cfg *apitest.Config) {
+					cfg.Login.JWTs, cfg.Login.OnFailure = jwttest.Verifier(t, jwttest.WriteIssuers(t, key)), func(bool) { failures.Add(1) }
+					cfg.Login.RequireLogin = true
+				})
+				issue := func() {
+					jwttest.WriteFile(t, file, key.Sign("billing", jwttest.Claims{"exp": time.Now().Add(lifetime).Unix()}))
+				}
+				issue()
+				cfg := client.Config{Endpoints: []string{"a", "b", "c"}, TokenFile: file}
+				leader, candidate := must(cluster.connect(t, cfg).OpenSession(ctx, 30*time.Second)), must(cluster.connect(t, cfg).OpenSession(ctx, 30*time.Second))
+				defer leader.Leave()
+				defer candidate.Leave()
+				must(leader.Election("/leader").Campaign(ctx, []byte("first")))
+				var wg sync.WaitGroup
+				wg.Go(func() {
+					if _, err := candidate.Election("/leader").Campaign(ctx, []byte("second")); err != nil {
+						t.Errorf("Campaign() = %v", err)
+					}
+				})
+				var observed []string
+				wg.Go(func() {
+					for l, err := range cluster.connect(t, cfg).Leaders(ctx, "/leader") {
+						observed = append(observed, fmt.Sprint(string(l.Data), " ", err))
+						if err != nil || string(l.Data) == "second" {
+							return
+						}
+					}
+				})
+				for range 10 {
+					time.Sleep(c.rotation)
+					issue()
+				}
+				time.Sleep(lifetime / 2)
+				if err := errors.Join(leader.Err(), candidate.Err(), leader.Close(ctx)); err != nil {
+					t.Errorf("a session was lost: %v", err)
+				}
+				wg.Wait()
+				if got, want := strings.Join(observed, ", "), "first <nil>, second <nil>"; got != want || (failures.Load() > 0) != c.failedLogins {
+					t.Errorf("the observer saw %q after %d failed logins, want %q", got, failures.Load(), want)
+				}
+			})
+		})
 	}
 }

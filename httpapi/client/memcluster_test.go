@@ -36,11 +36,14 @@ type memMember struct {
 	conns []net.Conn
 }
 
-func newMemCluster(t *testing.T) *memCluster {
+func newMemCluster(t *testing.T, options ...func(*apitest.Config)) *memCluster {
 	c := &memCluster{node: apitest.NewNode(), members: map[string]*memMember{}}
 	c.password.Store("old")
 	cfg := c.node.Config()
 	cfg.AllowedHosts, cfg.Login.Users = []string{"*"}, c
+	for _, option := range options {
+		option(&cfg)
+	}
 	api, err := cfg.NewAPI()
 	if err != nil {
 		t.Fatal(err)
