@@ -61,6 +61,7 @@ test-long: install
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install"
 	./tests/install-minio
+	./tests/install-kubernetes
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
 
