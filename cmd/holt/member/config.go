@@ -61,7 +61,13 @@ type Config struct {
 	JWTIssuersFile string `envconfig:"HOLT_JWT_ISSUERS_FILE" name:"jwt-issuers-file" reads:"path" help:"YAML or JSON file of the issuers whose JWTs are accepted as logins. It is reloaded when it changes." placeholder:"FILE" completes:"file"`
 
 	UsersFile    string `envconfig:"HOLT_USERS_FILE" reads:"path" help:"File of the users who can log in, as written by holt user add. It is reloaded when it changes. Without it, any user name and password are accepted as an identity." placeholder:"FILE" completes:"file"`
-	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE or HOLT_TLS_CLIENT_CA."`
+	RequireLogin bool   `envconfig:"HOLT_REQUIRE_LOGIN" help:"Reject anonymous requests, except for /livez, /readyz and the web UI's files. Requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE, HOLT_SASL_JAAS_FILE or HOLT_TLS_CLIENT_CA."`
+
+	SASLJAASFile        string   `envconfig:"HOLT_SASL_JAAS_FILE" reads:"path" name:"sasl-jaas-file" help:"JAAS file whose section Server configures SASL logins on the ZooKeeper port: DIGEST-MD5, Kerberos or both. The file and its keytab are reloaded when they change." placeholder:"FILE" completes:"file"`
+	SASLSuperusers      []string `envconfig:"HOLT_SASL_SUPERUSERS" name:"sasl-superusers" help:"SASL names that bypass all ACLs. [none]" placeholder:"NAME"`
+	KerberosRules       string   `envconfig:"HOLT_KERBEROS_RULES" reads:"lines" help:"The auth_to_local rules that give the short name of a Kerberos principal. [DEFAULT]" placeholder:"RULES"`
+	KerberosRemoveHost  bool     `envconfig:"HOLT_KERBEROS_REMOVE_HOST" help:"Omit the host of a Kerberos principal from its SASL name."`
+	KerberosRemoveRealm bool     `envconfig:"HOLT_KERBEROS_REMOVE_REALM" help:"Omit the realm of a Kerberos principal from its SASL name."`
 
 	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts, but not to restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
 	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`

@@ -29,8 +29,11 @@ func (c Config) checkLogins() error {
 	if c.TokenTTLMax != 0 && c.TokenTTLMax < time.Second {
 		return fmt.Errorf("HOLT_TOKEN_TTL_MAX must be at least 1s, not %s", c.TokenTTLMax)
 	}
-	if c.RequireLogin && c.Super == "" && c.UsersFile == "" && c.JWTIssuersFile == "" && c.TLSClientCA == "" {
-		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
+	if _, err := c.saslConfig(); err != nil {
+		return err
+	}
+	if c.RequireLogin && c.SASLJAASFile == "" && c.Super == "" && c.UsersFile == "" && c.JWTIssuersFile == "" && c.TLSClientCA == "" {
+		return errors.New("HOLT_REQUIRE_LOGIN requires HOLT_SUPER, HOLT_USERS_FILE, HOLT_JWT_ISSUERS_FILE, HOLT_SASL_JAAS_FILE or HOLT_TLS_CLIENT_CA to authenticate clients")
 	}
 	return nil
 }

@@ -31,6 +31,7 @@ import (
 	"holt/sessions"
 	"holt/sessions/audit"
 	"holt/sessions/login/jwt"
+	"holt/sessions/login/sasl"
 	"holt/sessions/service"
 )
 
@@ -55,6 +56,7 @@ type member struct {
 
 	users        *users.List   // if nil, any user name and password are accepted
 	jwts         *jwt.Verifier // nil if no JWTs are accepted
+	sasl         *sasl.Server  // nil if SASL is not offered
 	metrics      *metrics
 	certificates certificates
 	backups      *backup.Scheduler // nil if backups are disabled
@@ -108,7 +110,7 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	}
 	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openJWTIssuers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
+	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openSASL, m.openJWTIssuers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
 		if err := open(); err != nil {
 			return nil, startError(errors.Join(err, m.close()))
 		}

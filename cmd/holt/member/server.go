@@ -22,6 +22,9 @@ func (m *member) newService() (*service.Service, error) {
 	if m.jwts != nil {
 		logins.JWTs = m.jwts
 	}
+	if m.sasl != nil {
+		logins.SASL = m.sasl
+	}
 	_, logins.MemberPassword = m.cfg.memberLogin()
 	if m.cfg.PeerSecret == "" && m.certificates.members != nil {
 		logins.MemberCAs = func() *x509.CertPool { return m.certificates.members.Now().Roots }

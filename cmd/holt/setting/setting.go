@@ -18,6 +18,7 @@ import (
 const (
 	readsName   = "name"   // the consumer decides whether quotes are valid
 	readsLine   = "line"   // free text, in which quotes are kept
+	readsLines  = "lines"  // free text that may span lines; taken verbatim
 	readsPath   = "path"   // taken verbatim; see OddPath
 	readsSize   = "size"   // an integer that counts bytes; see ParseSize
 	readsSecret = "secret" // taken verbatim
@@ -52,7 +53,7 @@ func Read(text, reads string, field reflect.Value) error {
 // give it the documented meaning: " 010" becomes "10", "yes" becomes "true", "1d" becomes "24h0m0s", and "a, b,"
 // becomes "a,b". It rejects control characters and misplaced quotes, but not every value that cannot be parsed.
 func Normalize(text, reads string, t reflect.Type) (string, error) {
-	if reads == readsPath || reads == readsSecret {
+	if reads == readsPath || reads == readsSecret || reads == readsLines {
 		return text, nil
 	}
 	if t.Kind() == reflect.Slice {
