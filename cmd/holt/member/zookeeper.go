@@ -50,7 +50,7 @@ func (m *member) openZooKeeper(clients *service.Service) error {
 	}
 	cfg := zookeeper.Config{
 		Service: clients, Logger: m.log, Status: m.zooKeeperStatus, Version: m.process.Version, Words: m.cfg.ZooKeeperWords,
-		Plaintext: m.cfg.ZooKeeperPlaintext || m.cfg.TLSOptional, Files: fileDescriptors,
+		Plaintext: m.cfg.ZooKeeperPlaintext || m.cfg.TLSOptional, Files: fileDescriptors, DataDir: m.cfg.DataDir,
 	}
 	if m.certificates.clients != nil {
 		forHTTP := m.clientTLS().Config
@@ -90,6 +90,7 @@ func (m *member) zooKeeperStatus() zookeeper.Status {
 	status := zookeeper.Status{Mode: "observer"}
 	voters := 0
 	for i, member := range cluster.Members {
+		status.Peers = append(status.Peers, zookeeper.Peer{Name: member.Name, Address: member.RaftAddr, Voter: member.Voter})
 		if member.Voter {
 			voters++
 		}
