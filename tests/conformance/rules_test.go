@@ -124,6 +124,8 @@ func checkLearnsNothingMore(t *testing.T, _ *row, o *outcome) { wantNoSecret(t, 
 
 func checkAuditLine(t *testing.T, r *row, o *outcome) {
 	switch changed := o.changedZnodes(); {
+	case r.audit == "login": // Only a failed login is recorded.
+		wantAudit(t, o, audit.Record{Op: r.audit, Result: "auth_failed", User: o.user, Protocol: r.request.protocol()})
 	case r.audit != "":
 		wantAudit(t, o, audit.Record{Op: r.audit, Result: audit.ResultOK, User: o.user, Protocol: r.request.protocol()})
 	case len(changed) > 0:

@@ -61,7 +61,7 @@ func zookeeperRows() []row {
 		{request: call("whoAmI", 107), access: unaffected},
 		{request: call("reconfig", 16).answered("reconfig_disabled"), access: unaffected},
 		{request: call("auth", opAuth, 0, "digest", ordinary+":"+ordinary), access: unaffected, exempt: beforeLogin},
-		{request: call("sasl", 102, "").answered("auth_failed"), access: unaffected, exempt: beforeLogin},
+		{request: call("sasl", 102, "").answered("auth_failed"), access: unaffected, audit: "login", exempt: beforeLogin},
 		{request: call("closeSession", -11), access: unaffected, audit: "close_session", exempt: beforeLogin},
 
 		{request: word("dump"), access: filtered, exempt: ofWords},
