@@ -17,6 +17,9 @@ const (
 	closeTime = 8 * time.Second
 )
 
+// stalledClientTime is how long the shutdown waits for a client that does not read its response.
+const stalledClientTime = 2 * time.Second
+
 // stop transfers leadership, waits for in-flight requests and closes all components.
 func (m *member) stop() error {
 	ctx, cancel := context.WithTimeout(m.ctx, transferTimeout)
@@ -27,6 +30,7 @@ func (m *member) stop() error {
 	m.api.EndStreams() // clients resume their streams on another member
 	ctx, cancel = context.WithTimeout(m.ctx, drainTime)
 	defer cancel()
+	m.wg.Go(func() { m.service.Limits().CloseStalled(ctx, stalledClientTime) })
 	m.drainZooKeeper(ctx)
 	if err := m.server.Shutdown(ctx); err != nil {
 		m.log.Warn("aborted in-flight requests at shutdown", "error", err)

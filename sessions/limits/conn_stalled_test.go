@@ -1,0 +1,62 @@
+package limits
+
+import (
+	"net"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/peer/peertest"
+	"holt/raftfsm/socket"
+)
+
+// bufferedConn is a connection with a simulated send buffer.
+type bufferedConn struct {
+	net.Conn
+	socket.Control
+	buffered func() int
+	closed   atomic.Bool
+}
+
+func (c *bufferedConn) Unacknowledged() int { return c.buffered() }
+
+func (c *bufferedConn) Close() error {
+	c.closed.Store(true)
+	return nil
+}
+
+func (c *bufferedConn) RemoteAddr() net.Addr { return peertest.Addr("192.0.2.1:1") }
+
+// oneConnListener accepts the same connection each time.
+type oneConnListener struct {
+	net.Listener
+	conn net.Conn
+}
+
+func (l oneConnListener) Accept() (net.Conn, error) { return l.conn, nil }
+
+func TestCloseStalledSparesIdleAndSlowClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table, err := New(Config{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		start := time.Now()
+		conns := map[string]*bufferedConn{
+			"idle":    {buffered: func() int { return 0 }},
+			"slow":    {buffered: func() int { return 1000 - int(time.Since(start).Seconds()) }},
+			"stalled": {buffered: func() int { return 1000 }},
+		}
+		for _, c := range conns {
+			table.Listen(oneConnListener{conn: c}).Accept()
+		}
+		go table.CloseStalled(t.Context(), 2*time.Second)
+		time.Sleep(3 * time.Second)
+		for name, c := range conns {
+			if closed := c.closed.Load(); closed != (name == "stalled") {
+				t.Errorf("the %s connection was closed: %v", name, closed)
+			}
+		}
+	})
+}
