@@ -18,6 +18,7 @@ type poll struct {
 	final    bool      // whether the latest attempt covered the rest of the wait
 	started  bool      // whether an attempt has reached a member without being rejected
 	rejected time.Time // when the login first failed; zero if it has not
+	refused  *identity // the credentials that were rejected then
 }
 
 // outageGrace is how long a waiting request of the session, which may be nil, outlasts a transient error. It exceeds the
@@ -47,6 +48,9 @@ func (c *Client) attemptPoll(ctx context.Context, q *call, endpoint string) (*re
 	case !c.credentials.mayRotate(err):
 		q.poll.started = q.poll.started || err.Code() != Throttled
 	case c.pollEstablished(q):
+		if q.identity != q.poll.refused { // Several short-lived credentials can expire during one poll.
+			q.poll.rejected, q.poll.refused = time.Time{}, q.identity
+		}
 		c.awaitRotation(err, &q.poll.rejected, c.session)
 	}
 	return a, err

@@ -111,3 +111,28 @@ func TestAnElectionSurvivesTenJWTRotations(t *testing.T) {
 		})
 	}
 }
+
+// Each JWT is accepted for less time than a long poll lasts, so one poll is ended several times.
+func TestALongPollOutlivesShortJWTs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		key, file := jwttest.NewKey("k"), filepath.Join(t.TempDir(), "token")
+		cluster := newMemCluster(t, func(cfg *apitest.Config) { cfg.Login.JWTs = jwttest.Verifier(t, jwttest.WriteIssuers(t, key)) })
+		issue := func() {
+			jwttest.WriteFile(t, file, key.Sign("billing", jwttest.AcceptedUntil(time.Now().Add(25*time.Second))))
+		}
+		issue()
+		c := cluster.connect(t, client.Config{Endpoints: []string{"a"}, TokenFile: file})
+		var wg sync.WaitGroup
+		defer wg.Wait()
+		wg.Go(func() {
+			for range 20 {
+				time.Sleep(4 * time.Second)
+				issue()
+			}
+			must(c.Put(t.Context(), "/ready", nil, client.CreateOnly()))
+		})
+		if _, err := c.Await(t.Context(), "/ready", "", time.Hour); err != nil {
+			t.Errorf("Await() = %v", err)
+		}
+	})
+}
