@@ -61,7 +61,9 @@ func newLeaseTable(s *znode.Sessions, now time.Duration) *leaseTable {
 	return t
 }
 
-func (l *lease) timeout() time.Duration { return time.Duration(l.session.Timeout) * time.Millisecond }
+func (l *lease) timeout() time.Duration {
+	return time.Duration(l.session.LeaseTimeout()) * time.Millisecond
+}
 
 func (t *leaseTable) deadline(l *lease) time.Duration {
 	at := l.renewed
@@ -91,7 +93,7 @@ func (t *leaseTable) open(s *znode.Session, now time.Duration) *lease {
 	l := t.leases[s.Key]
 	if l == nil {
 		l = &lease{session: s, renewed: now}
-		if longest := s.LongestTimeout(); longest > s.Timeout { // An earlier leader may have granted such a lease.
+		if longest := s.LongestTimeout(); longest > s.LeaseTimeout() { // An earlier leader may have granted such a lease.
 			t.promised[l] = now + time.Duration(longest)*time.Millisecond
 		}
 		t.leases[s.Key] = l

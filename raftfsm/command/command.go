@@ -174,7 +174,7 @@ func (c *Command) Size() int {
 			op := &c.Txns[i].Ops[j]
 			n += 32 + len(op.Path.String()) + op.Bytes() + 20*len(op.If)
 			if op.Session != nil {
-				n += sessionOpBytes + len(op.Session.Label.Name) + len(op.Session.Label.From)
+				n += sessionOpBytes + len(op.Session.Label.Name) + len(op.Session.Label.From) + len(op.Session.Login.User.Name)
 			}
 			if op.Preserved != nil {
 				n += preservedBytes

@@ -32,11 +32,17 @@ const (
 	opPreserved = 0x10 // the versions and times of an imported znode follow
 )
 
+// Flags in the byte that holds the reason of a SessionOp.
+const (
+	sessionLogin = 0x80 // the user and the deadline of a znode.Login follow
+	sessionAwait = 0x40 // znode.Login.Await is set; it requires sessionLogin
+)
+
 // preservedBytes is an upper bound on the size of an encoded znode.Preserved.
 const preservedBytes = 4 * binary.MaxVarintLen64
 
-// sessionOpBytes is an upper bound on the size of an encoded SessionOp, excluding the text of its label.
-const sessionOpBytes = len(znode.SessionKey{}) + 4*binary.MaxVarintLen64 + 2*binary.MaxVarintLen16 + 2 + len(znode.Seal{})
+// sessionOpBytes is an upper bound on the size of an encoded SessionOp, excluding the text of its label and its user.
+const sessionOpBytes = len(znode.SessionKey{}) + 5*binary.MaxVarintLen64 + 3*binary.MaxVarintLen16 + 3 + len(znode.Seal{})
 
 func appendOp(b []byte, op *znode.Op) []byte {
 	var flags byte
@@ -114,7 +120,18 @@ func appendSessionOp(b []byte, s *znode.SessionOp, mode, flags byte) []byte {
 	b = binary.AppendUvarint(b, uint64(s.Timeout))
 	b = binary.AppendUvarint(b, s.Term)
 	b = binary.AppendUvarint(b, uint64(s.Used))
-	b = append(b, byte(s.Reason), byte(s.Watch))
+	reason := byte(s.Reason)
+	if s.Login != (znode.Login{}) {
+		reason |= sessionLogin
+	}
+	if s.Login.Await {
+		reason |= sessionAwait
+	}
+	b = append(b, reason, byte(s.Watch))
+	if reason&sessionLogin != 0 {
+		b = appendString(append(b, byte(s.Login.User.Source)), s.Login.User.Name)
+		b = binary.AppendUvarint(b, uint64(s.Login.Deadline))
+	}
 	if flags&opSeal != 0 {
 		b = append(b, s.Seal[:]...)
 	}
@@ -207,7 +224,14 @@ func (r *reader) sessionOp(mode, flags byte) *znode.SessionOp {
 	s := &znode.SessionOp{}
 	copy(s.Key[:], r.take(len(s.Key)))
 	s.Owner, s.Timeout, s.Term, s.Used = znode.Owner(r.num()), int64(r.num()), r.num(), znode.Zxid(r.num())
-	s.Reason, s.Watch = znode.Reason(r.byte()), znode.WatchMode(r.byte())
+	reason := r.byte()
+	s.Reason, s.Watch = znode.Reason(reason), znode.WatchMode(r.byte())
+	if reason&sessionLogin != 0 {
+		s.Reason &^= sessionLogin | sessionAwait
+		s.Login.User = znode.SessionUser{Source: znode.UserSource(r.byte()), Name: r.str()}
+		s.Login.Await, s.Login.Deadline = reason&sessionAwait != 0, int64(r.num())
+		r.bad = r.bad || s.Login == znode.Login{} // An empty login is never encoded.
+	}
 	if flags&opSeal != 0 {
 		copy(s.Seal[:], r.take(len(s.Seal)))
 	}

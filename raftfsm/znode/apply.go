@@ -67,6 +67,8 @@ func (m *Machine) applyOp(op *Op, z Zxid) OpResult {
 		return m.reportReplaced(op, m.setQuota)
 	case TakeOver:
 		return m.takeOver(op)
+	case SetLogin:
+		return m.setLogin(op)
 	case EraseHistory:
 		return m.eraseHistory(op)
 	case LiftZxid:

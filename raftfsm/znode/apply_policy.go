@@ -159,6 +159,7 @@ func (m *Machine) changePolicy(op *Op) OpResult {
 	if !m.policiesWithinShare(changed, op.Path) {
 		return exceeded(ShareLimit, op.Path)
 	}
+	m.recordPolicyChange(op.Path)
 	m.policies, m.dirty = changed, true
 	return OpResult{}
 }

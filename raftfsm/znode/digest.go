@@ -145,6 +145,9 @@ func (s *Session) hash() uint64 {
 	if s.takeovers != 0 || s.earlierTimeout != 0 {
 		h.add(s.takeovers, uint64(s.earlierTimeout))
 	}
+	if s.hasLogin() {
+		h.add(xxhash.Sum64String(s.User.Name), s.loginFlags(), uint64(s.LoginDeadline), s.loginTerm)
+	}
 	return h.sum()
 }
 

@@ -105,7 +105,8 @@ func TestEveryFieldIsInTheDigest(t *testing.T) {
 		everyField(t, tt.of, tt.hash, tt.skip)
 	}
 	s, e := &Session{}, &Tombstone{}
-	everyField(t, s, s.hash, "Label")
+	everyField(t, s, s.hash, "Label User")
+	everyField(t, &s.User, s.hash, "")
 	everyField(t, &s.Label, s.hash, "")
 	everyField(t, e, e.hash, "")
 	hashes := map[uint64]string{n.hash(): "a znode"}

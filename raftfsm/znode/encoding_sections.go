@@ -19,6 +19,8 @@ var optionalSections = []optionalSection{
 	{sectionAccounts, hasAccounts, (*encoder).accounts, (*decoder).accounts},
 	versionsSection,
 	generationsSection,
+	loginsSection,
+	formerPoliciesSection,
 	clientOutcomesSection,
 	importedSection,
 }

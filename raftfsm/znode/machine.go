@@ -208,6 +208,12 @@ func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 			r.refuse(len(txn.Ops))
 			return r
 		}
+		if m.takeoverIsOverdue(txn) { // Without Result.Session, the transaction does not count as a renewal.
+			m.session = nil
+			r.Ops = append(r.Ops, OpResult{Code: NoAuth, Path: Root, Denial: &Denial{}})
+			r.refuse(len(txn.Ops))
+			return r
+		}
 		r.Session = m.session
 	}
 	sizeBefore := m.tree.size

@@ -1,6 +1,7 @@
 package znode
 
 import (
+	"cmp"
 	"fmt"
 
 	"holt/raftfsm/acl"
@@ -72,6 +73,8 @@ const (
 	ChangeAccount
 	// RecordTokenUse notes when tokens were last used. It must be the only op in its transaction. See RecordTokenUseOp.
 	RecordTokenUse
+	// SetLogin records the login of the transaction's session. It requires EighthRules. See SetLoginOp.
+	SetLogin
 	kinds
 )
 
@@ -88,6 +91,7 @@ var kindNames = [kinds]string{Create: "create", Put: "put", Set: "set", Delete: 
 
 	ChangeAccount:  "change_account",
 	RecordTokenUse: "record_token_use",
+	SetLogin:       "set_login",
 }
 
 func (k Kind) String() string {
@@ -239,7 +243,7 @@ func (op *Op) Reads() bool { return op.Kind == Get || op.Kind == Children || op.
 
 // isSessionOp reports whether the op manages a session or its watches, and so must be alone in its transaction.
 func (op *Op) isSessionOp() bool {
-	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard || op.Kind == TakeOver
+	return op.Kind >= OpenSession && op.Kind <= RemoveWatch || op.Kind == Heard || op.Kind == TakeOver || op.Kind == SetLogin
 }
 
 // isExclusive reports whether the op must be alone in its transaction. Such an op is never rolled back.
@@ -339,7 +343,7 @@ func (op *Op) validateSession() error {
 		return fmt.Errorf("%s takes neither data nor a precondition", op.Kind)
 	case (op.Kind == OpenSession || op.Kind == TakeOver) && (s.Timeout < MinSessionTimeout || s.Timeout > MaxSessionTimeout):
 		return fmt.Errorf("invalid session timeout of %d ms: it must be from %d to %d", s.Timeout, MinSessionTimeout, MaxSessionTimeout)
-	case op.Kind == CloseSession && (s.Reason == 0 || s.Reason >= reasons):
+	case op.Kind == CloseSession && s.Reason == 0, s.Reason >= reasons:
 		return fmt.Errorf("unknown reason %d for closing a session", s.Reason)
 	case op.Kind == CloseSession && (s.Reason == Expired) != (s.Term != 0):
 		return fmt.Errorf("a term is required to expire a session and is not allowed for any other reason")
@@ -352,7 +356,7 @@ func (op *Op) validateSession() error {
 	case op.Kind != OpenSession && s.Label != Label{}:
 		return fmt.Errorf("%s takes no label", op.Kind)
 	}
-	return s.Label.Validate()
+	return cmp.Or(s.Label.Validate(), op.validateLogin())
 }
 
 // Txn is a transaction. Its ops are applied in order and atomically, with one zxid and one timestamp. Each op sees the
@@ -403,7 +407,7 @@ func (t *Txn) validateSession(op *Op) error {
 	switch {
 	case op.isExclusive() && len(t.Ops) > 1:
 		return fmt.Errorf("%s must be the only op in its transaction", op.Kind)
-	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver):
+	case t.Session == nil && (op.Mode.Ephemeral() || op.Kind == AddWatch || op.Kind == RemoveWatch || op.Kind == Heard || op.Kind == TakeOver || op.Kind == SetLogin):
 		return fmt.Errorf("this %s op requires a session", op.Kind)
 	case t.Generation != 0 && (t.Once != nil || t.Session == nil && op.Kind != CloseSession):
 		return fmt.Errorf("%s takes a generation only within a session and without an idempotency key", op.Kind)

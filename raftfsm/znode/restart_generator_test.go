@@ -56,7 +56,7 @@ var opGenerators = map[Kind]opGenerator{
 		g.counter++
 		op := OpenSessionOp(key(fmt.Sprint(g.counter)), 5000)
 		op.Session.Label.Name = pick(g.rng, "", "worker")
-		return op
+		return withLogin(op, g.login())
 	}},
 	CloseSession: {4, func(g *txnGenerator) Op {
 		s := g.liveSession()
@@ -102,7 +102,8 @@ var opGenerators = map[Kind]opGenerator{
 		p := Root.Child(g.name()).Child(g.name())
 		return pick(g.rng, SetQuotaOp(p, limits), RemoveQuotaOp(p), RemoveQuotaOp(p))
 	}},
-	TakeOver:     {2, func(g *txnGenerator) Op { return TakeOverOp(1000 + g.rng.Int64N(9000)) }},
+	TakeOver:     {2, func(g *txnGenerator) Op { return withLogin(TakeOverOp(1000+g.rng.Int64N(9000)), g.login()) }},
+	SetLogin:     {2, func(g *txnGenerator) Op { return SetLoginOp(g.login()) }},
 	LiftZxid:     {1, func(g *txnGenerator) Op { return LiftZxidOp(g.machine.zxid + Zxid(g.rng.IntN(1000))) }},
 	EraseHistory: {4, func(g *txnGenerator) Op { return EraseHistoryOp(g.path(), g.rng.IntN(2) == 0) }},
 	SetPolicy:    {1, func(g *txnGenerator) Op { return SetPolicyOp(g.path(), g.acl()) }},
@@ -126,6 +127,11 @@ var opGenerators = map[Kind]opGenerator{
 		use := func() TokenUse { return TokenUse{TokenHash{byte(g.rng.IntN(4))}, g.machine.now - g.rng.Int64N(100)} }
 		return RecordTokenUseOp([]TokenUse{use(), use(), use()})
 	}},
+}
+
+func (g *txnGenerator) login() Login {
+	user := NewSessionUser(g.name(), pick(g.rng, CertificateUser, LocalUser, ExternalUser))
+	return pick(g.rng, Login{}, Login{User: user}, Login{Await: true}, Login{Await: true, Deadline: 1 + g.machine.now})
 }
 
 // The names differ in length, because the cost of a trail depends on the length of its path.

@@ -36,7 +36,15 @@ type Session struct {
 	// Used is the zxid of the session's last transaction that changed the state, or the zxid that opened it.
 	Used  Zxid
 	Label Label
+	// User is the verified user that opened the session, or else the first that logged in on one of its connections.
+	User SessionUser
+	// LoginDeadline, if not 0, is the time after which the session cannot be taken over, because a login has failed or is
+	// required and none has succeeded since. It is in milliseconds since the Unix epoch.
+	LoginDeadline int64
+	// Provisional marks a session that was opened without the login that its member requires, and has had none since.
+	Provisional bool
 
+	loginTerm      uint64 // the term in which LoginDeadline was set
 	takeovers      uint64 // see Generation
 	earlierTimeout int64  // the longest timeout before the last takeover; see LongestTimeout
 }
@@ -95,6 +103,8 @@ type SessionOp struct {
 	Seal Seal
 	// Label is the label for OpenSession.
 	Label Label
+	// Login is the login for OpenSession, TakeOver and SetLogin.
+	Login Login
 }
 
 // Seal is a session ID encrypted with the idempotency key of the request that opened the session. It lets a retry with

@@ -14,11 +14,11 @@ func (s *Session) Generation() Generation { return FirstGeneration + Generation(
 
 // LongestTimeout returns the longest timeout that the session has ever had, in milliseconds. A lease that was granted
 // before a takeover shortened the timeout may still be running, and it cannot last longer than this.
-func (s *Session) LongestTimeout() int64 { return max(s.Timeout, s.earlierTimeout) }
+func (s *Session) LongestTimeout() int64 { return max(s.LeaseTimeout(), s.earlierTimeout) }
 
 // TakeOverOp returns an op that starts the next generation of the transaction's session and sets its timeout in
 // milliseconds. It must be the only op in its transaction. If the transaction has a generation, the op is a
-// compare-and-swap on it.
+// compare-and-swap on it. After the session's LoginDeadline, the op is rejected with NoAuth and renews nothing.
 func TakeOverOp(timeout int64) Op { return Op{Kind: TakeOver, Session: &SessionOp{Timeout: timeout}} }
 
 // takeOver applies a TakeOver op. The updated session is stored by markSessionUsed and returned in Result.Session.
@@ -28,6 +28,11 @@ func (m *Machine) takeOver(op *Op) OpResult {
 	}
 	s := *m.session
 	s.takeovers, s.earlierTimeout, s.Timeout = s.takeovers+1, s.LongestTimeout(), op.Session.Timeout
+	if s.LoginDeadline != 0 { // A client that cannot log in must not gain time by asking for a longer timeout.
+		s.Timeout = min(s.Timeout, m.session.Timeout)
+	}
+	s.Provisional = s.Provisional && op.Session.Login.Await
+	m.recordLogin(&s, op.Session.Login)
 	m.session, m.dirty = &s, true
 	return OpResult{}
 }

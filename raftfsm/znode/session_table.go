@@ -23,6 +23,8 @@ type Sessions struct {
 	imported   *importedSessions         // nil unless the tree comes from an exact import
 	size       int64                     // contribution to the size of the state
 	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
+
+	provisional *btree.BTreeG[*Session] // the provisional sessions, by address and owner
 }
 
 type keyEntry struct {
@@ -55,6 +57,9 @@ func newSessions() *Sessions {
 			return cmp.Or(strings.Compare(a.Path.String(), b.Path.String()), cmp.Compare(a.Mode, b.Mode), cmp.Compare(a.Owner, b.Owner)) < 0
 		}),
 		spent: newBTree(lessSpent),
+		provisional: newBTree(func(a, b *Session) bool {
+			return cmp.Or(strings.Compare(a.Label.From, b.Label.From), cmp.Compare(a.Owner, b.Owner)) < 0
+		}),
 	}
 }
 
@@ -63,7 +68,7 @@ func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
 		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), tombstones: s.tombstones,
 		ephemerals: s.ephemerals.Copy(), byOwner: s.byOwner.Copy(), byPath: s.byPath.Copy(),
-		spent: s.spent.Copy(), imported: s.imported, size: s.size, sum: s.sum,
+		spent: s.spent.Copy(), provisional: s.provisional.Copy(), imported: s.imported, size: s.size, sum: s.sum,
 	}
 }
 
@@ -146,12 +151,21 @@ func (s *Sessions) open(n *Session) {
 	s.keys.Set(keyEntry{n.Key, n.Owner, n})
 	s.size += n.size()
 	s.sum += n.hash()
+	if n.Provisional {
+		s.provisional.Set(n)
+	}
 }
 
 // update replaces a live session with n.
 func (s *Sessions) update(n *Session) {
 	if old, ok := s.live.Set(n); ok {
 		s.sum -= old.hash()
+		if old.Provisional {
+			s.provisional.Delete(old)
+		}
+	}
+	if n.Provisional {
+		s.provisional.Set(n)
 	}
 	s.keys.Set(keyEntry{n.Key, n.Owner, n})
 	s.sum += n.hash()
@@ -162,6 +176,9 @@ func (s *Sessions) end(t *Tombstone) {
 	if gone, ok := s.live.Delete(&Session{Owner: t.Owner}); ok {
 		s.size -= gone.size()
 		s.sum -= gone.hash()
+		if gone.Provisional {
+			s.provisional.Delete(gone)
+		}
 	}
 	s.addTombstone(t)
 }

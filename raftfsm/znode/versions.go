@@ -37,6 +37,8 @@ type Versions struct {
 	bytes   [numPools]int64 // the cost of the trails in each pool
 	paths   int             // the number of trails whose cost is not 0
 	sum     uint64          // the sum of the hashes of all trails
+
+	policies *formerPolicies // the policies under which the versions were written
 }
 
 // Moment is the position of a transaction, both as a zxid and as a time in milliseconds since the Unix epoch. Neither
@@ -79,7 +81,7 @@ func (v *Versions) hash() uint64 {
 		return 0
 	}
 	var h hasher
-	h.add(sectionVersions, uint64(v.since.Zxid), uint64(v.since.Time), v.sum)
+	h.add(sectionVersions, uint64(v.since.Zxid), uint64(v.since.Time), v.sum+v.policies.digestSum())
 	return h.sum()
 }
 
