@@ -1,0 +1,184 @@
+package zookeeper
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+const firstEpoch = 1 << epochShift
+
+// serverDir returns the directory of a server that opened session 7 and then created n ephemeral znodes in epoch 1.
+func serverDir(t *testing.T, n int, files ...string) string {
+	dir := t.TempDir()
+	txns := []string{txnOf(7, firstEpoch+1, txnCreateSession, num(int32(9000)))}
+	for i := 1; i <= n; i++ {
+		txns = append(txns, txnOf(7, firstEpoch+1+int64(i), txnCreate, createBody(fmt.Sprint("/n", i), "", true, int32(i))))
+	}
+	put(t, dir, "snapshot.0", snapshotOf(nil, root(0)))
+	put(t, dir, "log.100000001", logOf(txns...))
+	for i := 0; i < len(files); i += 2 {
+		put(t, dir, files[i], files[i+1])
+	}
+	return dir
+}
+
+// readExact returns the state as a member would decode it, and the findings as lines.
+func readExact(t *testing.T, paths ...string) (*znode.State, string, error) {
+	t.Helper()
+	var sources []Source
+	for _, path := range paths {
+		sources = append(sources, Source{Path: path})
+	}
+	state, report, err := ReadExact(t.Context(), sources, ExactOptions{})
+	if err != nil {
+		return nil, "", err
+	}
+	var encoded bytes.Buffer
+	if err = state.Encode(&encoded); err == nil {
+		state, err = znode.DecodeState(&encoded)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	var findings strings.Builder
+	for _, f := range report.Findings {
+		fmt.Fprintf(&findings, "%s: %s\n", f.Severity, f.Text)
+	}
+	return state, findings.String(), nil
+}
+
+func wantLines(t *testing.T, findings string, want ...string) {
+	t.Helper()
+	for _, text := range want {
+		if !strings.Contains(findings, text) {
+			t.Errorf("the findings lack %q:\n%s", text, findings)
+		}
+	}
+}
+
+func TestReadExactUsesTheNewestServer(t *testing.T) {
+	behind, newest := serverDir(t, 1), serverDir(t, 3)
+	for name, tt := range map[string]struct {
+		dirs       []string
+		ephemerals int
+		warning    string
+	}{
+		"in any position":           {[]string{behind, newest, serverDir(t, 2)}, 3, ""},
+		"a deposed leader":          {[]string{newest, serverDir(t, 2, "currentEpoch", "2")}, 2, ""},
+		"a last log without a txn":  {[]string{behind, serverDir(t, 2, "log.100000004", logOf())}, 2, ""},
+		"only one":                  {[]string{behind}, 1, "may have been behind the others; its last zxid is 0x100000002"},
+		"the same one by two names": {[]string{behind, filepath.Join(behind, versionDir)}, 1, "only one server"},
+	} {
+		state, findings, err := readExact(t, tt.dirs...)
+		if err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := state.Sessions.NumEphemerals(); got != tt.ephemerals || state.Sessions.Get(1).Timeout != 9000 {
+			t.Errorf("%s: %d ephemerals of %+v, want %d", name, got, state.Sessions.Get(1), tt.ephemerals)
+		}
+		if strings.Contains(findings, "warning") != (tt.warning != "") || !strings.Contains(findings, tt.warning) {
+			t.Errorf("%s: the findings are\n%swant the warning %q", name, findings, tt.warning)
+		}
+	}
+}
+
+func TestReadExactRejectsIncompleteFiles(t *testing.T) {
+	withoutLogs := t.TempDir()
+	snapshot := put(t, withoutLogs, "snapshot.0", snapshotOf(nil, root(0)))
+	gap := logOf(txnOf(7, firstEpoch+9, txnDelete, text("/n1")))
+	fuzzy := snapshotOf(nil, root(1), open1("/late", "", firstEpoch+5))
+	for want, paths := range map[string][]string{
+		"has no transaction logs":      {serverDir(t, 1), withoutLogs},
+		"0x100000003 is missing":       {serverDir(t, 1, "log.100000009", gap)},
+		"0x100000005 is missing":       {serverDir(t, 1, "snapshot.100000002", fuzzy)},
+		"alone is not the whole state": {snapshot},
+		"ZooKeeper data directory":     {t.TempDir()},
+		"not a running ensemble":       {"zk1.invalid:2181"},
+		"is not an epoch":              {serverDir(t, 1, "currentEpoch", "one")},
+	} {
+		if _, _, err := readExact(t, paths...); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("ReadExact() = %v, want an error with %q", err, want)
+		}
+	}
+
+	// The zxids cannot show that a log with the end of epoch 1 is missing.
+	nextEpoch := logOf(txnOf(7, 2*firstEpoch+1, txnDelete, text("/n1")+num(int32(digestVersion))+num(int64(12345))))
+	_, findings, _ := readExact(t, serverDir(t, 1, "log.200000001", nextEpoch))
+	wantLines(t, findings, "blocker: the tree in", "a log file is probably missing")
+}
+
+func TestReadExactNoticesARunningServer(t *testing.T) {
+	dir := serverDir(t, 1)
+	_, _, err := ReadExact(t.Context(), []Source{{Path: dir}}, ExactOptions{Progress: func(step string) {
+		if strings.HasPrefix(step, "converting") {
+			put(t, dir, "log.100000003", logOf(txnOf(7, firstEpoch+3, txnDelete, text("/n1"))))
+		}
+	}})
+	if err == nil || !strings.Contains(err.Error(), "still running") {
+		t.Errorf("ReadExact() = %v, want an error about the running server", err)
+	}
+}
+
+func TestPreflightHasOneLineForEachKindOfProblem(t *testing.T) {
+	znodes := []persisted{root(0), {path: "/orphan", acl: openACLNumber, owner: 99}, {path: "/unused", acl: openACLNumber, owner: -1 << 63},
+		{path: "/overflowed", acl: openACLNumber, created: -5}, open1("/holt", "", 0), open1("/holt/child", "", 0),
+		open1(systemPath, "", 0), open1(systemPath+"/custom", "", 0), open1(quotaPath, "", 0)}
+	for name, limits := range map[string]string{
+		"soft": "count=5,bytes=-1", "hard": "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", "empty": "count=-1,bytes=-1", "broken": "five",
+	} {
+		znodes = append(znodes, open1(quotaPath+"/"+name, "", 0), open1(quotaPath+"/"+name+"/"+limitName, limits, 0))
+	}
+	var txns []string
+	for i := range 100 {
+		plugin := num(int32(1)) + num(int32(31)) + text("plugin") + text("ann")
+		txns = append(txns, txnOf(7, int64(i+1), txnCreate, text(fmt.Sprintf("/p%02d", i))+text("")+plugin+num(false)+num(int32(i))))
+	}
+	dir := t.TempDir()
+	put(t, dir, "snapshot.0", snapshotOf(nil, znodes...))
+	put(t, dir, "log.1", logOf(txns...))
+	state, findings, err := readExact(t, dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantLines(t, findings, `blocker: holt cannot store 2 znodes`, `"/holt" (`, `"/zookeeper/custom" (`,
+		`blocker: holt cannot represent some ACL entries of 100 znodes`, `"/p02" (plugin:ann:cdrwa) and 97 more`,
+		`already ended: "/orphan"`, `affects 1 znode: "/unused"`, `sign bit: "/overflowed"`, `"/broken" (five)`, `enforceQuota=true: "/hard"`)
+	if lines := strings.Count(findings, "\n"); lines > 10 {
+		t.Errorf("the findings have %d lines", lines)
+	}
+	soft, _ := state.Quotas.Get(znode.MustPath("/soft"))
+	hard, _ := state.Quotas.Get(znode.MustPath("/hard"))
+	if state.Quotas.Len() != 2 || soft.QuotaLimits != (znode.QuotaLimits{Count: 5, Bytes: -1}) || hard.QuotaLimits != (znode.QuotaLimits{Count: -1, Bytes: 9, Hard: true}) {
+		t.Errorf("there are %d quotas, with %+v and %+v", state.Quotas.Len(), soft, hard)
+	}
+	if state.Tree.Get(znode.MustPath("/p00")).ACL().IsOpen() {
+		t.Error("a znode whose ACL cannot be represented is open to everyone")
+	}
+}
+
+func TestPreflightTranslatesZooCfg(t *testing.T) {
+	data, logs := t.TempDir(), serverDir(t, 1)
+	put(t, data, "snapshot.0", snapshotOf(nil, root(0)))
+	config := filepath.Join(t.TempDir(), "zoo.cfg")
+	lines := []string{"\ufeffdataDir = " + data + " ", "dataLogDir: " + logs, "# clientPort=1", "clientPort 2181", "tickTime=2000", "initLimit=5",
+		"server.1=a:2888:3888", "server.2=b:2888:3888", "server.3=c:2888:3888", `4lw.commands.whitelist=ruok, \`, "  mntr",
+		"ssl.keyStore.password=hunter2", "reconfigEnabled=false", "localSessionsEnabled=true", "invented=${x}"}
+	if err := os.WriteFile(config, []byte(strings.Join(lines, "\r\n")), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, findings, err := readExact(t, config)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantLines(t, findings, "only one server", "HOLT_ZOOKEEPER_ADDR=0.0.0.0:2181", "MIN=4s", "MAX=40s", "HOLT_ZOOKEEPER_WORDS=ruok,mntr\n",
+		"ssl.keyStore.password: set HOLT_TLS_CERT", "warning: localSessionsEnabled", "setting: invented: holt has no equivalent")
+	if strings.Contains(findings, "hunter2") || strings.Contains(findings, "reconfig") {
+		t.Errorf("the findings reveal a password or list a disabled feature:\n%s", findings)
+	}
+}

@@ -1,0 +1,120 @@
+package server
+
+import (
+	"testing"
+	"time"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/service"
+)
+
+// sourceZxid is the last zxid of the imported files.
+const sourceZxid = 3<<32 + 7
+
+// zooKeeperClients returns clients with the passwords that Java computes for their IDs. The import contains the sessions of
+// the first two. The holder's ID is negative, as those of a server with an ID above 127 are.
+func zooKeeperClients() (holder, waiter, expired *client) {
+	newClient := func(id uint64, password string) *client {
+		return &client{session: int64(id), password: password, timeout: testTimeout, lastZxid: sourceZxid}
+	}
+	return newClient(0xc8000000bb000002, "\xcc\x9d\x5b\x75\x57\x60\x24\x48\x36\x5b\x7b\xca\x91\xd1\xb0\xd1"),
+		newClient(0x01000000aa000001, "\x05\x9e\xc9\x93\x37\x1c\x26\x76\x15\x89\x2a\xab\x0c\x6d\x5c\x9f"),
+		newClient(0x0100000000000077, "\x23\xe4\xe5\x48\x74\x6b\x03\xc2\xa2\x59\x16\xc9\xd5\x46\x84\xb6")
+}
+
+// importLock imports the ephemeral znodes /holder and /waiter through a follower, if there is one.
+func (c *testCluster) importLock(replace bool) {
+	c.t.Helper()
+	holder, waiter, _ := zooKeeperClients()
+	timeouts := map[uint64]int64{uint64(holder.session): testTimeout.Milliseconds(), uint64(waiter.session): testTimeout.Milliseconds()}
+	b := must(znode.NewImportBuilder(sourceZxid, timeouts, 0))
+	for _, z := range []znode.ImportedZnode{
+		{Path: znode.Root, Pzxid: 6, Created: 2, Children: 2},
+		{Path: znode.MustPath("/holder"), Czxid: 5, Mzxid: 5, Pzxid: 5, Session: uint64(holder.session)},
+		{Path: znode.MustPath("/waiter"), Czxid: 6, Mzxid: 6, Pzxid: 6, Session: uint64(waiter.session)},
+	} {
+		if err := b.Add(&z); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	node := c.members[c.Len()-1].node
+	c.Eventually("the cluster is at version 9", func() bool { return must(node.State()).Rules >= znode.EighthRules })
+	must(node.Import(c.t.Context(), b.State(), replace))
+}
+
+func TestAnImportedSessionHasOneFullTimeoutToReconnect(t *testing.T) {
+	withCluster(t, threeMembers, func(t *testing.T, cluster *testCluster) {
+		time.Sleep(2 * testTimeout) // The time before the import must not count.
+		cluster.importLock(false)
+		time.Sleep(testTimeout - 100*time.Millisecond)
+		_, waiter, _ := zooKeeperClients()
+		c := handshake(t, cluster.dial(1), waiter)
+		want(t, "session", c.session, waiter.session)
+		want(t, "password", c.password, waiter.password)
+		c.ok(opSetWatches, int64(sourceZxid), 1, "/holder", 0, 1, "/")
+		c.wantEvents()
+
+		time.Sleep(2 * time.Second) // The holder never returns.
+		want(t, "children", c.ok(opGetChildren, "/", false).names(), "waiter zookeeper")
+		c.wantEvents("NodeDeleted /holder", "NodeChildrenChanged /")
+		holder, _, _ := zooKeeperClients()
+		want(t, "timeout of the expired session", handshake(t, cluster.dial(0), holder).timeout, 0)
+	})
+}
+
+func TestAnEarlyClientIsNotToldThatItsSessionExpired(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		holder, _, expired := zooKeeperClients()
+		for _, holder.lastZxid = range []int64{sourceZxid, 0} { // A client that has only sent pings has seen no zxid.
+			if handshake(t, cluster.dial(0), holder) != nil {
+				t.Errorf("a client with the zxid %#x got a response before the import", holder.lastZxid)
+			}
+		}
+		fresh := cluster.connect(0)
+		cluster.importLock(false)
+		want(t, "session", handshake(t, cluster.dial(0), holder).session, holder.session)
+		want(t, "timeout of a session that ZooKeeper had ended", handshake(t, cluster.dial(0), expired).timeout, 0)
+		fresh.wantClosed(testTimeout)
+		want(t, "timeout of a session from before the import", handshake(t, cluster.dial(0), fresh).timeout, 0)
+	})
+}
+
+func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		cluster.importLock(false)
+		holder, _, unknown := zooKeeperClients()
+		for _, c := range []*client{holder, unknown} {
+			if c.lastZxid++; handshake(t, cluster.dial(0), c) != nil {
+				t.Errorf("session %#x got a response", c.session)
+			}
+		}
+		cluster.wantLogged("the imported files end at 0x300000007")
+		holder.lastZxid = 4 << 32 // The other servers held an election.
+		c := handshake(t, cluster.dial(0), holder)
+		c.ok(del("/holder"))
+
+		// A second import would give the lock back to this client, after another one may have acquired it.
+		cluster.importLock(true)
+		c.wantClosed(testTimeout)
+		if handshake(t, cluster.dial(0), c) != nil {
+			t.Error("a client that had used the first import got a response")
+		}
+	})
+}
+
+func TestAGuessablePasswordOpensOnlyItsImportedSession(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		cluster.importLock(false)
+		holder, waiter, _ := zooKeeperClients()
+		sessions := cluster.latest(0).Sessions
+		if sessions.ByKey(service.SessionID([]byte(holder.password)).Key()) != nil {
+			t.Error("the password is a session ID that works over HTTP")
+		}
+		for _, wrong := range []*client{
+			{session: holder.session, password: waiter.password},
+			{session: int64(sessions.ImportedOwner(uint64(holder.session))), password: holder.password},
+		} {
+			want(t, "timeout after a wrong password", handshake(t, cluster.dial(0), wrong).timeout, 0)
+		}
+	})
+}
