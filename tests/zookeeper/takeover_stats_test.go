@@ -113,6 +113,7 @@ func runLiveSequence(s *target, g *generator) error {
 		frames, err := s.clients[i].pipeline(requests...)
 		if err == nil && closes {
 			s.clients[i].forgetSession()
+			s.clients[i].lastZxid = 0 // Otherwise a server that lags would refuse the new session.
 			err = s.connect(i)
 		}
 		if err != nil {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os/exec"
 	"testing"
+	"time"
 
 	"holt/tests/ensemble"
 	"holt/tests/harness"
@@ -51,6 +52,9 @@ func (x *takeover) switchOver() {
 	x.t.Helper()
 	for _, s := range x.servers {
 		s.Kill()
+		if response := zktest.Word(s.Addr, "ruok"); response != "" {
+			x.t.Errorf("a client reached holt before the import, and got %q", response)
+		}
 	}
 	x.t.Log(x.runImport())
 	for _, m := range x.Members {
@@ -124,9 +128,11 @@ func TestSolrContinuesAfterATakeover(t *testing.T) {
 	index(1)
 	before := x.childOwners("/solr/live_nodes")
 	x.switchOver()
+	switched := time.Now()
 	index(2)
 	// The overseer learns of this request through a watch that it set on ZooKeeper.
 	second.awaitResponse(collections+"CREATE&name=films&numShards=1&replicationFactor=2", "", "success")
+	t.Logf("Solr indexed a document and created a collection within %v of the switch", time.Since(switched))
 	if after := x.childOwners("/solr/live_nodes"); len(after) != 2 || !maps.Equal(after, before) {
 		t.Errorf("the live nodes have the sessions %v, want %v", after, before)
 	}

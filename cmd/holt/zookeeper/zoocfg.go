@@ -38,6 +38,7 @@ func readZooConfig(path string) (*zooConfig, error) {
 	if !utf8.Valid(text) {
 		loader.Encoding = properties.ISO_8859_1
 	}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")) // The library does not continue a line that ends in CRLF.
 	parsed, err := loader.LoadBytes(bytes.TrimPrefix(text, []byte("\ufeff")))
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/znode"
+)
+
+func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
+	s := serve(t)
+	dir := filepath.Join("testdata", "zookeeper-exact") // /holt, 30 other znodes and the ephemeral /lock
+	exact := func(exit int, flags ...string) string {
+		t.Helper()
+		out, said := ends(t, exit, "", append([]string{"import", "/", "--exact", "--from-zookeeper", dir}, flags...)...)
+		return out + said
+	}
+	before := s.State().Zxid
+	for _, step := range []struct{ printed, want string }{
+		{exact(exitLeftOut, "--dry-run"), "blocker: the cluster's tree is not empty"},
+		{exact(exitLeftOut, "--replace"), `blocker: holt cannot store 1 znode, and would leave out any descendants too: "/holt"`},
+		{exact(exitDone, "--replace", "--allow-missing", "--dry-run"), "warning: only one server was read"},
+		{exact(remedyOf("not_empty").exit, "--allow-missing"), "--replace discards its znodes"},
+		{exact(exitUsage, "--log-dir", dir, "--log-dir", dir), "once for each --from-zookeeper"},
+		{exact(exitUsage, "--idempotency-key", "k"), "no idempotency key"},
+	} {
+		if !strings.Contains(step.printed, step.want) {
+			t.Errorf("the import printed %q, want %q", step.printed, step.want)
+		}
+	}
+	ends(t, exitUsage, "", "import", "/app", "--exact", "--from-zookeeper", dir)
+	ends(t, exitUsage, "", "import", "/", "--exact")
+	if s.State().Zxid != before {
+		t.Fatal("a blocked import or a dry run changed the cluster")
+	}
+
+	out := exact(exitDone, "--replace", "--allow-missing", "--json")
+	state := s.State()
+	if !strings.HasPrefix(out, fmt.Sprintf(`{"zxid":%d,`, state.Zxid)) || !strings.Contains(out, `"sessions":1,"ephemerals":1,`) {
+		t.Errorf("the import printed %s", out)
+	}
+	if lock := state.Tree.Get(znode.MustPath("/lock")); dataAt(s, "/app") != "(none)" || lock == nil || state.Sessions.Get(lock.Owner()) == nil {
+		t.Error("the import did not replace the tree and the sessions")
+	}
+}
+
+func TestADryRunFromZooKeeperPrintsOnlyASample(t *testing.T) {
+	serve(t)
+	args := []string{"import", "/new", "--from-zookeeper", filepath.Join("testdata", "zookeeper-exact"), "--dry-run"}
+	if out, _ := ends(t, exitDone, "", args...); strings.Count(out, "+ /new") != maxSampledChanges || !strings.Contains(out, "and 12 more") {
+		t.Errorf("the dry run printed:\n%s", out)
+	}
+	if out, _ := ends(t, exitDone, "", append(args, "--json")...); strings.Count(out, "\n") != maxSampledChanges+12 {
+		t.Errorf("the dry run with --json printed:\n%s", out)
+	}
+}
