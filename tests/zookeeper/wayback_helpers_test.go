@@ -24,6 +24,9 @@ import (
 // rootPassword is the password of the superuser root.
 const rootPassword = "root's secret"
 
+// rootDigest is the matching value of HOLT_SUPER.
+var rootDigest = acl.DigestOf("root", rootPassword).Name
+
 // superuserCLI runs holt's command line as the superuser of one cluster.
 type superuserCLI struct {
 	t   *testing.T
@@ -33,7 +36,7 @@ type superuserCLI struct {
 // startWithSuperuser starts n members with a superuser and the variables in env.
 func startWithSuperuser(t *testing.T, n int, env harness.Env) (*zktest.Cluster, *superuserCLI) {
 	cli := newSuperuserCLI(t)
-	all := harness.Env{"HOLT_SUPER": acl.DigestOf("root", rootPassword).Name}
+	all := harness.Env{"HOLT_SUPER": rootDigest}
 	maps.Copy(all, env)
 	c := zktest.Start(t, bin, n, all)
 	cli.connectTo(c)
