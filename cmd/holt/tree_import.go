@@ -69,7 +69,10 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	if cmd.FromZookeeper == nil && (cmd.DropACLs || cmd.AllowMissing || lastValue(cmd.LogDir) != "") {
 		return usagef("--drop-acls, --allow-missing and --log-dir require --from-zookeeper")
 	}
-	password, err := cmd.zookeeperPassword(ctx, con)
+	if cmd.FromZookeeper == nil && cmd.ZookeeperUser != "" {
+		return usagef("--zookeeper-user requires --from-zookeeper")
+	}
+	password, err := con.zookeeperPassword(ctx, cmd.ZookeeperUser, cmd.ZookeeperPasswordFile)
 	if err != nil {
 		return err
 	}
@@ -158,23 +161,6 @@ func awaitFirstByte(open func() (io.ReadCloser, error), shown *progress) func() 
 			io.Closer
 		}{r, from}, nil
 	}
-}
-
-// zookeeperPassword returns the password of --zookeeper-user, or "" if there is no such user.
-func (cmd *importCmd) zookeeperPassword(ctx context.Context, con *console) (string, error) {
-	switch {
-	case cmd.ZookeeperUser == "" && cmd.ZookeeperPasswordFile == "":
-		return "", nil
-	case cmd.ZookeeperUser == "" || cmd.FromZookeeper == nil:
-		return "", usagef("logging in to ZooKeeper requires --zookeeper-user and --from-zookeeper")
-	case cmd.ZookeeperPasswordFile != "":
-		return passwordIn(cmd.ZookeeperPasswordFile)
-	}
-	password, err := con.askPassword(ctx, "ZooKeeper password for "+cmd.ZookeeperUser+": ")
-	if errors.Is(err, errNoTerminal) {
-		err = usagef("--zookeeper-user needs --zookeeper-password-file when there is no terminal to prompt on")
-	}
-	return password, err
 }
 
 // fromZookeeper passes a ZooKeeper tree to load, and reports the parts that could not be imported.
