@@ -15,8 +15,9 @@ import (
 // different passwords.
 type Passwords map[string][]string
 
-// ParsePasswords parses lines of the form user:password. It ignores empty lines and those that start with #. Spaces are
-// part of a password. An error never contains the text of a line.
+// ParsePasswords parses lines of the form user:password. It ignores empty lines and those that start with #. A space at
+// either end of a password is an error, because it is more likely a slip that would lock the user out. An error never
+// contains the text of a line.
 func ParsePasswords(text string) (Passwords, error) {
 	passwords := Passwords{}
 	text = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text)
@@ -28,6 +29,9 @@ func ParsePasswords(text string) (Passwords, error) {
 		user, password, _ := strings.Cut(line, ":")
 		if password == "" || guard.CheckUser(user) != "" || user != strings.TrimSpace(user) {
 			return nil, fmt.Errorf("line %d is not user:password", i+1)
+		}
+		if password != strings.TrimSpace(password) {
+			return nil, fmt.Errorf("the password in line %d begins or ends with a space", i+1)
 		}
 		passwords[user] = append(passwords[user], password)
 	}

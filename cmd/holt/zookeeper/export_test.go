@@ -208,12 +208,12 @@ func TestExportWritesAllFilesOrNone(t *testing.T) {
 }
 
 func TestParsePasswords(t *testing.T) {
-	got, err := ParsePasswords("\ufeff# comment\r\nann:a:b \r\n\n  bob:#1\rann:second")
-	if want := (Passwords{"ann": {"a:b ", "second"}, "bob": {"#1"}}); err != nil || !maps.EqualFunc(got, want, slices.Equal) {
+	got, err := ParsePasswords("\ufeff# comment\r\nann:a: b\r\n\n  bob:#1\rann:second")
+	if want := (Passwords{"ann": {"a: b", "second"}, "bob": {"#1"}}); err != nil || !maps.EqualFunc(got, want, slices.Equal) {
 		t.Errorf("ParsePasswords() = %q, %v, want %q", got, err, want)
 	}
-	for _, line := range []string{"hunter2", "ann:", ":hunter2", "ann :hunter2", "a\x00n:hunter2"} {
-		if _, err := ParsePasswords("bob:x\n" + line); err == nil || err.Error() != "line 2 is not user:password" {
+	for _, line := range []string{"hunter2", "ann:", ":hunter2", "ann :hunter2", "ann: hunter2", "ann:hunter2 ", "a\x00n:hunter2"} {
+		if _, err := ParsePasswords("bob:x\n" + line); err == nil || !strings.Contains(err.Error(), "line 2") || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("ParsePasswords(%q) = %v, want an error for line 2", line, err)
 		}
 	}
