@@ -15,7 +15,6 @@ import (
 
 	"github.com/go-zookeeper/zk"
 
-	"holt/raftfsm/acl"
 	"holt/tests/ensemble"
 	"holt/tests/harness"
 	"holt/tests/zookeeper/zktest"
@@ -25,7 +24,7 @@ import (
 const rootPassword = "root's secret"
 
 // rootDigest is the matching value of HOLT_SUPER.
-var rootDigest = acl.DigestOf("root", rootPassword).Name
+const rootDigest = "root:f/SIHorAPwGbYNfgnKqMFGw9Ry9jKaWEqDnbvxNnsUA="
 
 // superuserCLI runs holt's command line as the superuser of one cluster.
 type superuserCLI struct {
