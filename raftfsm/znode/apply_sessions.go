@@ -51,6 +51,9 @@ func (m *Machine) openSession(op *Op, z Zxid) OpResult {
 	if !m.fits((&Session{Label: op.Session.Label}).size(), newSessionShare) {
 		return exceeded(ReserveLimit, Root)
 	}
+	if s := (Session{Label: op.Session.Label, User: op.Session.Login.User}); !m.sessionsWithinShare(&s, s.holding()) {
+		return exceeded(ShareLimit, Root)
+	}
 	t := m.mutableSessions()
 	t.evictTombstones(m.now-TombstoneTime, m.retention.tombstones)
 	s := &Session{Key: k, Owner: Owner(z), Timeout: op.Session.Timeout, Opened: m.now, Used: z, Provisional: provisional}
@@ -121,6 +124,9 @@ func (m *Machine) addWatch(op *Op) OpResult {
 		}
 		if !m.fits(w.size(), m.sessionShare(w.Owner)) {
 			return exceeded(ReserveLimit, op.Path)
+		}
+		if !m.sessionsWithinShare(m.session, w.holding()) {
+			return exceeded(ShareLimit, op.Path)
 		}
 		m.mutableSessions().watch(w)
 		c.watches++

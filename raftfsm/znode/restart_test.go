@@ -89,6 +89,9 @@ func (r *restartRun) step() {
 		r.Fatalf("after a restart, the digest is %s and the sizes are %d and %v; want %s, %d and %v",
 			b.Digest(), b.liveBytes(), b.versions.bytes, a.Digest(), a.liveBytes(), a.versions.bytes)
 	}
+	if !holdingsAreCurrent(a.sessions) {
+		r.Fatal("the holdings of the clients differ from a new count")
+	}
 	if a.VersionFaults()+b.VersionFaults() > 0 {
 		r.Fatal("an eviction of previous versions made no progress")
 	}

@@ -26,6 +26,9 @@ func (m *Machine) takeOver(op *Op) OpResult {
 	if m.rules < SeventhRules {
 		return refused(BadArguments, Root, nil) // The proposer should have checked the rules.
 	}
+	if !m.loginWithinShare(op.Session.Login) {
+		return exceeded(ShareLimit, Root)
+	}
 	s := *m.session
 	s.takeovers, s.earlierTimeout, s.Timeout = s.takeovers+1, s.LongestTimeout(), op.Session.Timeout
 	if s.LoginDeadline != 0 { // A client that cannot log in must not gain time by asking for a longer timeout.

@@ -154,6 +154,9 @@ func (m *Machine) setLogin(op *Op) OpResult {
 	if m.rules < EighthRules {
 		return refused(BadArguments, Root, nil) // The proposer should have checked the rules.
 	}
+	if !m.loginWithinShare(op.Session.Login) {
+		return exceeded(ShareLimit, Root)
+	}
 	s := *m.session
 	m.recordLogin(&s, op.Session.Login)
 	if s != *m.session {

@@ -25,6 +25,7 @@ type Sessions struct {
 	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
 
 	provisional *btree.BTreeG[*Session] // the provisional sessions, by address and owner
+	holdings    *holdings               // nil until countHoldings is called, and in a copy
 }
 
 type keyEntry struct {
@@ -149,6 +150,7 @@ func (s *Sessions) WatchesAt(p Path) iter.Seq[*Watch] {
 func (s *Sessions) open(n *Session) {
 	s.live.Set(n)
 	s.keys.Set(keyEntry{n.Key, n.Owner, n})
+	s.holdings.open(n)
 	s.size += n.size()
 	s.sum += n.hash()
 	if n.Provisional {
@@ -160,6 +162,7 @@ func (s *Sessions) open(n *Session) {
 func (s *Sessions) update(n *Session) {
 	if old, ok := s.live.Set(n); ok {
 		s.sum -= old.hash()
+		s.holdings.update(old, n)
 		if old.Provisional {
 			s.provisional.Delete(old)
 		}
@@ -180,6 +183,7 @@ func (s *Sessions) end(t *Tombstone) {
 			s.provisional.Delete(gone)
 		}
 	}
+	s.holdings.end(t.Owner)
 	s.addTombstone(t)
 }
 
@@ -215,6 +219,7 @@ func (s *Sessions) watch(w *Watch) bool {
 	}
 	s.byOwner.Set(w)
 	s.byPath.Set(w)
+	s.holdings.add(w.Owner, w.holding())
 	s.size += w.size()
 	s.sum += w.hash()
 	return true
@@ -225,6 +230,7 @@ func (s *Sessions) unwatch(w *Watch) bool {
 	gone, ok := s.byOwner.Delete(w)
 	s.byPath.Delete(w)
 	if ok {
+		s.holdings.add(gone.Owner, gone.holding().negated())
 		s.size -= gone.size()
 		s.sum -= gone.hash()
 	}

@@ -90,12 +90,14 @@ func (m *Machine) keepSpent(before *History, r *Record) {
 }
 
 func (m *Machine) keepOneSpent(w SpentWatch) {
-	if m.sessions.Get(w.Owner) == nil {
+	session := m.sessions.Get(w.Owner)
+	if session == nil {
 		return
 	}
 	t, c := m.mutableSessions(), m.usageOf(w.Owner)
 	if _, again := t.spent.Get(w); !again {
-		if c.watches >= MaxSessionWatches || t.numCounted() >= MaxWatches || !m.fits(w.size(), m.sessionShare(w.Owner)) {
+		tooMany := c.watches >= MaxSessionWatches || t.numCounted() >= MaxWatches
+		if tooMany || !m.fits(w.size(), m.sessionShare(w.Owner)) || !m.sessionsWithinShare(session, w.holding()) {
 			w = SpentWatch{Watch{Owner: w.Owner}, 0, w.Zxid}
 		} else {
 			c.watches++
@@ -140,15 +142,18 @@ func (s *Sessions) numCounted() int { return s.byOwner.Len() + s.spent.Len() }
 // keepSpent stores w, replacing an earlier firing of the same watch.
 func (s *Sessions) keepSpent(w SpentWatch) {
 	if old, ok := s.spent.Set(w); ok {
+		s.holdings.add(old.Owner, old.holding().negated())
 		s.size -= old.size()
 		s.sum -= old.hash()
 	}
+	s.holdings.add(w.Owner, w.holding())
 	s.size += w.size()
 	s.sum += w.hash()
 }
 
 func (s *Sessions) forgetSpent(w SpentWatch) {
 	if old, ok := s.spent.Delete(w); ok {
+		s.holdings.add(old.Owner, old.holding().negated())
 		s.size -= old.size()
 		s.sum -= old.hash()
 	}
