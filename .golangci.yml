@@ -200,6 +200,10 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/access/*.go", "!$test"]
           allow: [$gostd, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, go.yaml.in/yaml/v3]
+        diagnosis:
+          list-mode: strict
+          files: ["**/cmd/holt/diagnosis/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/plural, holt/httpapi/wire, holt/raftfsm$, holt/raftfsm/command, holt/raftfsm/znode]
         backup:
           list-mode: strict
           files: ["**/cmd/holt/backup/*.go", "!$test"]
@@ -210,6 +214,7 @@ linters:
           allow:
             - $gostd
             - holt/cmd/holt/backup
+            - holt/cmd/holt/diagnosis
             - holt/cmd/holt/setting
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper/server
@@ -226,6 +231,7 @@ linters:
             - holt/web
             - github.com/kelseyhightower/envconfig
             - github.com/prometheus/client_golang/prometheus
+            - github.com/prometheus/common/expfmt
         users:
           list-mode: strict
           files: ["**/cmd/holt/users/*.go", "!$test"]

@@ -83,6 +83,8 @@ type Config struct {
 	Metrics Metrics
 	// MetricsHandler serves /metrics. If it is nil, the route responds with 501.
 	MetricsHandler http.Handler
+	// Diagnoser serves /v1/diagnosis. If it is nil, those routes respond with 501.
+	Diagnoser Diagnoser
 	// UI serves the web UI. If it is nil, its routes respond with 501.
 	UI UI
 }

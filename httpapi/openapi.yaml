@@ -3412,6 +3412,69 @@ paths:
         "429": {$ref: "#/components/responses/Throttled"}
         "500": {$ref: "#/components/responses/Internal"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/diagnosis:
+    get:
+      operationId: getDiagnosis
+      tags: [operating]
+      summary: Find out what is wrong with the cluster
+      description: |
+        Asks every member and runs all checks. It needs no quorum, and waits at most about two seconds. If the cluster has a
+        superuser, the caller must be one or belong to the group in `HOLT_MONITOR_GROUP`.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The findings, the worst first.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Diagnosis"}
+              example: {findings: [{check: fault_tolerance, severity: warning, member: "", since: "2026-03-02T09:14:07Z", summary: "the cluster has two voters, so it stops if either fails", action: start another member with HOLT_JOIN}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/diagnosis/bundle:
+    get:
+      operationId: getBundle
+      tags: [operating]
+      summary: Download an archive for a bug report
+      description: |
+        The archive has the findings, and the status, settings, metrics, recent log lines and profiles of every reachable member.
+        It has no znode data and no secret. The request needs the same permission as a membership change, or the group in
+        `HOLT_MONITOR_GROUP`, and takes a few seconds.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: A gzipped tar archive.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+            Content-Disposition: {$ref: "#/components/headers/ContentDisposition"}
+          content:
+            application/gzip:
+              schema: {type: string, contentMediaType: application/gzip}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/limits:
     get:
       operationId: getLimits
@@ -5509,11 +5572,29 @@ components:
       additionalProperties: false
       properties:
         id: {type: string, maxLength: 255, description: "The name of the voter that should become the leader, or empty to choose the most up-to-date voter."}
+    Diagnosis:
+      type: object
+      additionalProperties: false
+      required: [findings]
+      properties:
+        findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+    Finding:
+      type: object
+      additionalProperties: false
+      required: [check, severity, member, since, summary, action]
+      properties:
+        check: {type: string, description: "The name of the check, such as `fault_tolerance`. Later releases may add checks."}
+        severity: {type: string, enum: [info, warning, critical], description: "`info` may be intended, `warning` needs attention, and `critical` means that requests fail or that data is at risk."}
+        member: {type: string, description: "The member that the finding concerns, or empty for the whole cluster."}
+        since: {type: string, format: date-time, description: "When the condition began or, if that is unknown, when the responding member first noticed it."}
+        summary: {type: string, description: "What is wrong, and why."}
+        action: {type: string, description: "What to do next. Commands are enclosed in single quotes."}
     ClusterReport:
       type: object
       additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
+        may_diagnose: {type: boolean, description: "Present and true if the caller may use `GET /v1/diagnosis`."}
         name: {type: string, description: "The name of the member that sent the response."}
         cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}
         leader: {type: string, description: "The name of the leader, or empty if there is none."}

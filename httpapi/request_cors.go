@@ -59,7 +59,7 @@ func (req *request) checkOrigin() (preflight bool, err error) {
 	switch req.access = req.grantAccess(); {
 	case req.access == defaultAccess && req.api.origins.Check(req.r) != nil:
 		return false, foreignPage(req.r)
-	case req.access == anonymousAccess && req.endpoint.superOnly:
+	case req.access == anonymousAccess && (req.endpoint.superOnly || req.endpoint.forOperators):
 		return false, newProblem(wire.CrossOrigin, "a page of another origin may not use the superuser's routes unless HOLT_CORS_ORIGINS lists that origin by name")
 	case req.access == defaultAccess || !preflight:
 		return false, nil

@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// AccessLogMessage is the message of each line of the access log.
+const AccessLogMessage = "request"
+
 // MaxRequestIDBytes bounds an X-Request-Id.
 const MaxRequestIDBytes = 64
 
@@ -78,7 +81,7 @@ func (req *request) logAccess(took time.Duration) {
 		attrs = append(attrs, slog.String("client", client.String()))
 	}
 	attrs = req.appendCaller(attrs)
-	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, "request", attrs...)
+	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, AccessLogMessage, attrs...)
 }
 
 // countingWriter is a ResponseWriter that counts the bytes of the body.

@@ -101,7 +101,7 @@ func (req *request) logIn(header string) error {
 // isDiagnostic reports whether the request must work while the member is catching up. Its login is not reused for
 // other requests, because it may have been checked without the accounts.
 func (req *request) isDiagnostic() bool {
-	return req.endpoint.uncounted || req.endpoint.route == "/v1/cluster"
+	return req.endpoint.uncounted || req.endpoint.forOperators || req.endpoint.route == "/v1/cluster"
 }
 
 func errAuthorization() error {

@@ -79,6 +79,8 @@ func (a *API) route() {
 	a.on("POST", "/v1/cluster/leader", endpoint{superOnly: true, handle: a.postLeader, lane: operatorLane, takesBody: true})
 	a.on("POST", "/v1/cluster/upgrade", endpoint{superOnly: true, handle: a.postUpgrade, lane: operatorLane})
 	a.on("GET", "/v1/clients", endpoint{superOnly: true, role: service.MonitorRole, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
+	a.on("GET", "/v1/diagnosis", endpoint{handle: a.getDiagnosis, lane: operatorLane, forOperators: true})
+	a.on("GET", "/v1/diagnosis/bundle", endpoint{handle: a.getBundle, lane: operatorLane, forOperators: true})
 	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits, lane: operatorLane})
 
 	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})
@@ -107,6 +109,7 @@ type endpoint struct {
 	streams        bool   // an event stream: counts as a stream, and does not wait for events
 	belowRoot      bool   // the route does not exist for the root znode
 	superOnly      bool   // guarded by Service.RequireRole
+	forOperators   bool   // like superOnly, but the handler checks the caller, and works before the member has caught up
 	revealsNoState bool   // the response reveals nothing about the tree, so it need not wait for events
 
 	role service.Role // the role that may use it despite superOnly

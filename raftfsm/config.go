@@ -55,6 +55,10 @@ type Config struct {
 	Streams func() int
 	// UploadsBackup, which may be nil, is reported too, so that members can take turns.
 	UploadsBackup func() bool
+	// Inspect, which may be nil, answers Node.Inspect for any member. It must return soon after ctx ends.
+	Inspect func(ctx context.Context, topic string) ([]byte, error)
+	// Elected, which may be nil, is called whenever this member learns of a leader. It must not block.
+	Elected func(leader string, term uint64)
 
 	// Heartbeat is approximately how long a follower waits for its leader before it starts an election. The election
 	// and leader lease timeouts are derived from it. A sole voter does not wait. The default is DefaultHeartbeat.

@@ -24,8 +24,9 @@ const (
 	kindAppend    = 9  // call, ordered: Raft's AppendEntries
 	kindCommitted = 10 // one-way, ordered: a commit notice
 	// Kinds 11 to 15 are reserved.
-	kindChange = 16 // call: a membership change for the leader
-	kindMember = 17 // call: whether the caller is a member
+	kindChange  = 16 // call: a membership change for the leader
+	kindMember  = 17 // call: whether the caller is a member
+	kindInspect = 18 // call: a member's report on a topic, for a diagnosis
 )
 
 // Reasons for which a leader rejects a forwarded command.

@@ -63,6 +63,9 @@ func (n *Node) observe() {
 // logLeader logs and counts a change of leader.
 func (n *Node) logLeader(r role) {
 	n.counts.leader(r.leader != "", time.Now())
+	if r.leader != "" && n.cfg.Elected != nil {
+		n.cfg.Elected(r.leader, r.term)
+	}
 	if r.leader == "" {
 		n.log.Warn("no leader", "term", r.term)
 	} else {

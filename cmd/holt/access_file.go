@@ -100,7 +100,7 @@ func (cmd *accessApplyCmd) planAndApply(ctx context.Context, con *console) error
 		if err != nil {
 			return err
 		}
-		if err := cmd.printPlan(con.out, plan); err != nil {
+		if err := errors.Join(cmd.printPlan(con.out, plan), con.flush()); err != nil {
 			return err
 		}
 		warnAboutPlan(ctx, c, con.err, plan)
@@ -158,9 +158,6 @@ func (cmd *accessApplyCmd) printPlan(w io.Writer, plan *access.Plan) (err error)
 		if err != nil {
 			return err
 		}
-	}
-	if buffered, ok := w.(interface{ Flush() error }); ok { // The plan must be visible before its steps and warnings.
-		return buffered.Flush()
 	}
 	return err
 }

@@ -45,6 +45,7 @@ type clientCommands struct {
 	Diff     diffCmd     `cmd:"" group:"trees" help:"Compare two subtrees, live or exported."`
 
 	Status   statusCmd   `cmd:"" group:"cluster" exits:"6,7" help:"Show the state of every member."`
+	Doctor   doctorCmd   `cmd:"" group:"cluster" exits:"6,7,11" help:"Say what is wrong with the cluster and what to do."`
 	Top      topCmd      `cmd:"" group:"cluster" exits:"6,7" help:"Show the clients that put the most load on the cluster."`
 	Health   healthCmd   `cmd:"" group:"cluster" help:"Run a health check against a member."`
 	Cluster  clusterCmd  `cmd:"" group:"cluster" exits:"3,5,6,7" help:"List and change the members, or transfer leadership."`

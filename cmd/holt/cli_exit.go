@@ -31,6 +31,7 @@ const (
 	exitUnusable     = 8
 	exitTransient    = 9
 	exitLeftOut      = 10
+	exitFindings     = 11
 )
 
 // exitStatus documents one exit status.
@@ -52,6 +53,7 @@ var exitStatuses = []exitStatus{
 	{exitUnusable, "The data directory is damaged or belongs to another member, the disk failed, or the member's state has diverged."},
 	{exitTransient, "The member could not start because of a transient error, such as an address in use."},
 	{exitLeftOut, "The subcommand finished, but left out some znodes or ACLs. The message has the details."},
+	{exitFindings, "holt doctor has a warning or a critical finding."},
 	{124, "The supervised command was stopped because the session might have expired."},
 	{125, "holt failed to supervise the command, or timed out while waiting to start it."},
 	{126, "The supervised command could not be executed."},

@@ -19,7 +19,8 @@ type statusCmd struct{ clientFlags }
 
 // Help returns the detailed description for --help.
 func (*statusCmd) Help() string {
-	return "If the cluster is not healthy, holt describes the problems on standard error and exits with status 1."
+	return "If the cluster is not healthy, holt describes the problems on standard error and exits with status 1.\n" +
+		"It also prints the warnings of 'holt doctor' there, which do not affect the exit status."
 }
 
 // Run prints the state of all members, and returns any problems as an error.
@@ -34,9 +35,12 @@ func (cmd *statusCmd) Run(ctx context.Context, con *console) error {
 		return err
 	}
 	if cmd.JSON {
-		err = writeJSON(con.out, report)
-	} else {
-		err = con.writeStatus(report, time.Now())
+		err = writeJSON(con.out, struct {
+			*wire.ClusterReport
+			Findings []wire.Finding `json:"findings,omitempty"`
+		}{report, statusFindings(ctx, c, report)})
+	} else if err = errors.Join(con.writeStatus(report, time.Now()), con.flush()); err == nil {
+		printStatusFindings(con, statusFindings(ctx, c, report))
 	}
 	if problems := clusterProblems(report); err == nil && problems != nil {
 		err = errors.New(strings.Join(problems, "; "))

@@ -29,7 +29,11 @@ func (c *Client) Snapshot(ctx context.Context, w io.Writer) (int64, error) {
 
 // Backup is like Snapshot, but also returns the zxid of the state.
 func (c *Client) Backup(ctx context.Context, w io.Writer) (zxid uint64, n int64, err error) {
-	q := &call{method: http.MethodGet, prefix: snapshotPath, stream: true}
+	return c.download(ctx, &call{method: http.MethodGet, prefix: snapshotPath, stream: true}, "snapshot", w)
+}
+
+// download copies the body of a streamed response to w. what names it in an error.
+func (c *Client) download(ctx context.Context, q *call, what string, w io.Writer) (zxid uint64, n int64, err error) {
 	a, err := c.do(ctx, q)
 	if err != nil {
 		return 0, 0, err
@@ -39,7 +43,7 @@ func (c *Client) Backup(ctx context.Context, w io.Writer) (zxid uint64, n int64,
 	n, err = io.Copy(out, &idleTimeoutReader{r: a.stream, timeout: transferIdleTimeout})
 	switch {
 	case out.err != nil:
-		return a.zxid, n, fmt.Errorf("writing the snapshot: %w", out.err)
+		return a.zxid, n, fmt.Errorf("writing the %s: %w", what, out.err)
 	case err != nil:
 		return a.zxid, n, noResponseError(q, a.endpoint, true, err)
 	}

@@ -147,6 +147,8 @@ type ClusterReport struct {
 	StateSize
 	ClusterVersion int    `json:"cluster_version,omitempty"`
 	Lineage        string `json:"lineage,omitempty"`
+	// MayDiagnose means that the member has GET /v1/diagnosis and that the caller may use it.
+	MayDiagnose bool `json:"may_diagnose,omitempty"`
 }
 
 // MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.

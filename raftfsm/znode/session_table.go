@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"iter"
+	"slices"
 	"strings"
 
 	"github.com/tidwall/btree"
@@ -98,6 +99,17 @@ func (s *Sessions) EndedByKey(k SessionKey) *Tombstone {
 		return s.Ended(found.owner)
 	}
 	return nil
+}
+
+// NewestEnded yields the tombstones of the sessions that have ended recently, the newest first.
+func (s *Sessions) NewestEnded() iter.Seq[*Tombstone] {
+	return func(yield func(*Tombstone) bool) {
+		for _, t := range slices.Backward(s.tombstones) {
+			if !yield(t) {
+				return
+			}
+		}
+	}
 }
 
 // Len returns the number of live sessions.

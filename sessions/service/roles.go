@@ -12,7 +12,7 @@ type Role uint8
 const (
 	// SuperuserRole is the role of all operations on the whole cluster. No other group can be given it.
 	SuperuserRole Role = iota
-	// MonitorRole may read the status of the cluster, its top clients and the metrics of all quotas, but no znode data.
+	// MonitorRole may read the status and the diagnosis of the cluster, its top clients and the metrics of all quotas, but no znode data.
 	MonitorRole
 	// BackupRole may save backups.
 	BackupRole
@@ -65,6 +65,28 @@ func (s *Service) RequireRole(c *Caller, r Role) error {
 	if err != nil && r != SuperuserRole && ErrorOf(err).Code == NoAuth {
 		return &Error{Code: NoAuth, Detail: "permission denied for " + c.Identity.String() +
 			": only the superuser (HOLT_SUPER) and the group in " + roleVariables[r] + " may do this"}
+	}
+	return err
+}
+
+// AuthorizeDiagnosis decides who may read the findings about the cluster, and whether they may name paths and clients. It
+// works before this member has caught up.
+//
+// A cluster without a superuser has no MonitorRole once it has an ACL, so anybody may read its findings without those details.
+func (s *Service) AuthorizeDiagnosis(c *Caller) (detailed bool, err error) {
+	err = s.RequireRole(c, MonitorRole)
+	if err != nil && s.logins.HasSuperuser() {
+		return false, err
+	}
+	return err == nil, nil
+}
+
+// AuthorizeBundle requires MonitorRole for the logs and settings of the members. A member that has neither a superuser nor a
+// quorum cannot know whether the cluster has ACLs. It admits only a caller on its own machine, who could read its log anyway.
+func (s *Service) AuthorizeBundle(c *Caller) error {
+	err := s.RequireRole(c, MonitorRole)
+	if err != nil && ErrorOf(err).Code != NoAuth && c.Identity.Peer.IsLoopback() && c.Address.IsLoopback() {
+		return nil
 	}
 	return err
 }

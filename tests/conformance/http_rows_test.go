@@ -124,6 +124,8 @@ func httpRows() []row {
 		{request: h("POST /v1/cluster/leader"), access: superuserOnly, audit: "transfer_leadership"},
 		{request: h("POST /v1/cluster/upgrade"), access: superuserOnly, audit: "upgrade_cluster"},
 		{request: h("GET /v1/clients"), access: superuserOnly},
+		{request: h("GET /v1/diagnosis"), access: superuserOnly},
+		{request: h("GET /v1/diagnosis/bundle"), access: superuserOnly},
 		{request: h("GET /v1/limits"), access: unaffected},
 
 		{request: h("GET /livez"), access: unaffected, exempt: public},

@@ -55,7 +55,7 @@ func explainSyntax(text string, err error) error {
 			return &Error{i + 1, "a comment must begin with #"}
 		}
 	}
-	if !strings.HasPrefix(reason, "line ") {
+	if !strings.HasPrefix(reason, "line ") && !strings.HasPrefix(reason, "unknown anchor") {
 		return &Error{1, reason}
 	}
 	return errors.New(reason)

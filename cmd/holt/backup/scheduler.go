@@ -48,7 +48,7 @@ type Config struct {
 	// Succeeded receives each time at which the store is known to have held the current state. Failed is called for
 	// each failed attempt.
 	Succeeded func(time.Time)
-	Failed    func()
+	Failed    func(error)
 	Logger    *slog.Logger
 	// Now returns the wall-clock time. The default is time.Now.
 	Now func() time.Time
@@ -135,7 +135,7 @@ func (s *Scheduler) runOnce(ctx context.Context, local *znode.State) (next time.
 		return next
 	}
 	if ctx.Err() == nil { // Otherwise the member is shutting down.
-		s.cfg.Failed()
+		s.cfg.Failed(err)
 		s.cfg.Logger.Error("failed to write a scheduled backup", "dir", s.cfg.Store.Path(""), "zxid", uint64(local.Zxid), "error", err)
 	}
 	return s.cfg.Now().Add(min(s.cfg.Every, retryInterval))

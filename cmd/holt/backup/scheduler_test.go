@@ -71,7 +71,7 @@ func (c *testCluster) start(shared bool, setUp func(*testMember)) *testMember {
 	}
 	m.scheduler = NewScheduler(Config{
 		Member: m, Store: m, Shared: shared, Every: m.every, Keep: 3, Recipients: m.recipients, Logger: slog.New(slog.DiscardHandler),
-		Failed:    func() { c.locked(func() { m.failures++ }) },
+		Failed:    func(error) { c.locked(func() { m.failures++ }) },
 		Succeeded: func(at time.Time) { c.locked(func() { m.lastSuccess = at }) },
 		Now:       func() time.Time { return time.Now().Add(m.clockOffset) },
 	})

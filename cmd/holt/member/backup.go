@@ -55,7 +55,14 @@ func (m *member) openBackups() error {
 	}
 	cfg := backup.Config{
 		Member: backedUpMember{m}, Shared: backup.IsRemote(m.cfg.BackupDir), Every: m.cfg.BackupEvery, Keep: m.cfg.BackupKeep, Logger: m.log,
-		Failed: failures.Inc, Succeeded: func(at time.Time) { lastSuccess.Set(float64(at.Unix())) },
+		Failed: func(err error) {
+			failures.Inc()
+			m.recorder.BackupFailed(err)
+		},
+		Succeeded: func(at time.Time) {
+			lastSuccess.Set(float64(at.Unix()))
+			m.recorder.BackedUp(at)
+		},
 	}
 	cfg.Recipients, _ = backup.ParseRecipients(m.cfg.BackupRecipients) // checkBackups has validated them.
 	var err error

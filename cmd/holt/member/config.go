@@ -54,7 +54,7 @@ type Config struct {
 
 	Super string `envconfig:"HOLT_SUPER" help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 
-	MonitorGroup string        `envconfig:"HOLT_MONITOR_GROUP" help:"A group that may read the top clients and the metrics of all quotas without being superusers." placeholder:"GROUP"`
+	MonitorGroup string        `envconfig:"HOLT_MONITOR_GROUP" help:"A group that may read the diagnosis, the top clients and the metrics of all quotas without being superusers." placeholder:"GROUP"`
 	BackupGroup  string        `envconfig:"HOLT_BACKUP_GROUP" help:"A group that may save backups, which contain all data, without being superusers." placeholder:"GROUP"`
 	TokenTTLMax  time.Duration `envconfig:"HOLT_TOKEN_TTL_MAX" name:"token-ttl-max" help:"Longest lifetime of a new token, and the lifetime of one that asks for none. [unlimited]" placeholder:"DURATION"`
 

@@ -79,7 +79,7 @@ func (m *member) openDataDir() error {
 		}
 	}
 	m.folder, err = raftfsm.OpenFolder(raftfsm.FolderConfig{
-		Dir: m.cfg.DataDir, Name: name, Members: members, Join: join, Logger: m.log, Fatal: m.onDiskFailure, ObserveAppend: m.metrics.observeAppend,
+		Dir: m.cfg.DataDir, Name: name, Members: members, Join: join, Logger: m.log, Fatal: m.onDiskFailure, ObserveAppend: m.observeAppend,
 	})
 	var pathErr *fs.PathError
 	switch {

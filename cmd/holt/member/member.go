@@ -17,9 +17,12 @@ import (
 	"os"
 	"os/signal"
 	"sync"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"holt/cmd/holt/backup"
+	"holt/cmd/holt/diagnosis"
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
 	zookeeper "holt/cmd/holt/zookeeper/server"
@@ -58,6 +61,8 @@ type member struct {
 	jwts         *jwt.Verifier // nil if no JWTs are accepted
 	sasl         *sasl.Server  // nil if SASL is not offered
 	metrics      *metrics
+	recentLog    *diagnosis.RecentLog
+	recorder     *diagnosis.Recorder
 	certificates certificates
 	backups      *backup.Scheduler // nil if backups are disabled
 	folder       *raftfsm.Folder
@@ -68,6 +73,7 @@ type member struct {
 	node         *raftfsm.Node
 	reaper       *reaper.Reaper
 	registration *registration
+	doctor       *diagnosis.Doctor
 	service      *service.Service
 	api          *httpapi.API
 	server       *http.Server
@@ -76,6 +82,9 @@ type member struct {
 	profiles     *profiles         // nil if profiling is disabled
 	notifier     *notifier         // nil if there is no service manager
 	wg           sync.WaitGroup    // goroutines that exit when ctx is done
+
+	serving     atomic.Bool   // all components are open
+	inspections chan struct{} // holds a value for each part of a bundle that is being produced
 }
 
 // Run serves until the process receives SIGTERM or SIGINT, or until the member fails. KindOf classifies the error.
@@ -108,7 +117,9 @@ func open(cfg Config, p Process, log *slog.Logger) (*member, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &member{cfg: cfg, process: p, log: log, metrics: metrics}
+	m := &member{cfg: cfg, process: p, metrics: metrics}
+	m.recentLog, m.recorder, m.inspections = &diagnosis.RecentLog{}, diagnosis.NewRecorder(time.Now), make(chan struct{}, maxInspections)
+	m.log = slog.New(slog.NewMultiHandler(log.Handler(), m.recentLog.Handler(httpapi.AccessLogMessage)))
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	for _, open := range []func() error{m.checkPaths, m.openCertificates, m.openUsers, m.openSASL, m.openJWTIssuers, m.openBackups, m.openAuditFile, m.openDataDir, m.openAuditLog, m.openNode, m.openServer} {
 		if err := open(); err != nil {
@@ -144,6 +155,8 @@ func (m *member) serve() error {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
+	m.serving.Store(true)
+	m.wg.Go(func() { m.doctor.Run(m.ctx) })
 	served := make(chan error, 1)
 	go func() { served <- m.server.Serve(m.listener) }()
 	m.wg.Go(func() { paceGC(m.ctx, m.historyHeadroom) })

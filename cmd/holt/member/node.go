@@ -4,7 +4,9 @@ import (
 	"errors"
 	"net"
 	"strings"
+	"time"
 
+	"holt/cmd/holt/diagnosis"
 	"holt/raftfsm"
 	"holt/raftfsm/peer"
 	"holt/raftfsm/reaper"
@@ -44,12 +46,14 @@ func (m *member) openNode() error {
 		Name: m.folder.Name, Members: m.folder.Members, Joined: m.folder.Joined, RaftAdvertise: self.RaftAddr, Storage: &m.folder.Storage, Mux: mux,
 		Logger: m.log, Heartbeat: m.cfg.Heartbeat, SnapshotBytes: m.cfg.SnapshotBytes, FreeBytes: free, DiskReserve: m.cfg.DiskReserve,
 		Capacity: m.cfg.capacity(), DigestEvery: m.cfg.DigestEvery, HoldUpgrade: m.cfg.Upgrade == manualUpgrade, Fatal: m.onDiverged,
+		Inspect: m.inspect, Elected: m.recorder.Elected,
 		UploadsBackup: m.uploadsBackup, Version: m.process.Version, Streams: func() int { n, _ := m.hub.Streams(); return n },
 	})
 	if err != nil {
 		return errors.Join(err, mux.Close())
 	}
 	m.leases.Start(m.node)
+	m.doctor = diagnosis.NewDoctor(m.node, time.Now)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Logger: m.log, Reaped: m.metrics.observeReaped})
 	m.metrics.registerNode(m.node, m.leases, m.folder.Dir)
 	m.metrics.registry.MustRegister(quotaCollector{m.node}, m.historyGauge())

@@ -70,6 +70,7 @@ func (m *member) openServer() error {
 			Members: raftfsm.MaxMembers, Voters: raftfsm.MaxVoters,
 		},
 		Connections: m.zooKeeperConnection, Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
+		Diagnoser: m.doctor,
 	})
 	if err != nil {
 		return err

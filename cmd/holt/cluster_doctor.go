@@ -1,0 +1,123 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"holt/cmd/holt/atomicfile"
+	"holt/cmd/holt/plural"
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+)
+
+type doctorCmd struct {
+	clientFlags
+	All    bool   `help:"Also print the notes, which describe choices that may be intended."`
+	Bundle string `placeholder:"FILE" completes:"file" help:"Also write an archive (.tar.gz) for a bug report. It has the status, settings, metrics, recent log lines and profiles of every reachable member, and no znode data or secret."`
+}
+
+// Help returns the detailed description for --help.
+func (*doctorCmd) Help() string {
+	return `Prints what is wrong, the worst first, with the next step for each. It works without a quorum. If the cluster has a
+superuser, you must be one or belong to the group in HOLT_MONITOR_GROUP.`
+}
+
+// Run prints the findings, and fails if any is worse than a note.
+func (cmd *doctorCmd) Run(ctx context.Context, con *console) error {
+	if cmd.Bundle == stdio {
+		return usagef("--bundle needs a file, because the findings go to standard output")
+	}
+	return cmd.withClient(func(c *client.Client) error {
+		diagnosis, err := c.Diagnose(ctx)
+		if err != nil {
+			return err
+		}
+		problems := withoutNotes(diagnosis.Findings)
+		if cmd.JSON {
+			err = writeJSON(con.out, diagnosis)
+		} else {
+			err = cmd.printFindings(con, diagnosis.Findings, problems)
+		}
+		if err == nil && cmd.Bundle != "" {
+			err = cmd.saveBundle(ctx, con, c)
+		}
+		if err == nil && len(problems) > 0 {
+			return childStatus(exitFindings)
+		}
+		return err
+	})
+}
+
+func withoutNotes(findings []wire.Finding) []wire.Finding {
+	return slices.DeleteFunc(slices.Clone(findings), func(f wire.Finding) bool { return f.Severity == wire.Info })
+}
+
+var severityColours = map[wire.Severity]colour{wire.Critical: red, wire.Warning: yellow, wire.Info: green}
+
+func (cmd *doctorCmd) printFindings(con *console, all, problems []wire.Finding) error {
+	shown, notes := problems, ""
+	if cmd.All {
+		shown = all
+	} else if n := len(all) - len(problems); n > 0 {
+		notes = fmt.Sprintf(" (--all shows %s)", plural.Count(n, "note"))
+	}
+	var out strings.Builder
+	if len(problems) == 0 {
+		out.WriteString("all is well" + notes + "\n")
+	}
+	for _, f := range shown {
+		if out.Len() > 0 {
+			out.WriteString("\n")
+		}
+		heading := con.painted(severityColours[f.Severity], oneLine(strings.ToUpper(string(f.Severity))))
+		fmt.Fprintf(&out, "%s %s, since %s (%s ago)\n  %s\n  next: %s\n", heading, oneLine(f.Check),
+			f.Since.Format(time.RFC3339), age(time.Since(f.Since)), printable(f.Summary), printable(f.Action))
+	}
+	_, err := io.WriteString(con.out, out.String())
+	return err
+}
+
+func (cmd *doctorCmd) saveBundle(ctx context.Context, con *console, c *client.Client) error {
+	if err := con.flush(); err != nil { // The bundle takes seconds.
+		return err
+	}
+	if err := atomicfile.Write(cmd.Bundle, func(w io.Writer) error { return c.Bundle(ctx, w) }); err != nil {
+		return err
+	}
+	if !cmd.JSON {
+		fmt.Fprintf(con.err, "wrote %s; it names paths, users and addresses, so look through it before you share it\n", printable(cmd.Bundle))
+	}
+	return nil
+}
+
+// statusFindings returns the findings for holt status, or nil if they are unavailable. It never fails, so that the exit
+// status depends only on the report.
+func statusFindings(ctx context.Context, c *client.Client, report *wire.ClusterReport) []wire.Finding {
+	if !report.MayDiagnose {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, statusFindingsTimeout)
+	defer cancel()
+	diagnosis, err := c.Diagnose(ctx)
+	if err != nil {
+		return nil
+	}
+	return withoutNotes(diagnosis.Findings)
+}
+
+// statusFindingsTimeout limits how much longer holt status takes because of the findings.
+const statusFindingsTimeout = 3 * time.Second
+
+// printStatusFindings prints one line for each finding, after the table.
+func printStatusFindings(con *console, findings []wire.Finding) {
+	for _, f := range findings {
+		fmt.Fprintf(con.err, "%s: %s\n", oneLine(string(f.Severity)), printable(f.Summary))
+	}
+	if len(findings) > 0 {
+		fmt.Fprintln(con.err, "run 'holt doctor' for the next steps")
+	}
+}

@@ -1,0 +1,214 @@
+package diagnosis
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"holt/cmd/holt/plural"
+	"holt/httpapi/wire"
+	"holt/raftfsm/command"
+)
+
+const (
+	// slowSync is the median duration of an append above which a disk is slow.
+	slowSync = 100 * time.Millisecond
+	// More than maxRecentElections elections within electionWindow are frequent. A rolling restart causes fewer.
+	maxRecentElections = 4
+	electionWindow     = 10 * time.Minute
+	// maxClockSkew is by how much a clock may differ from the others.
+	maxClockSkew = time.Second
+)
+
+// voters returns the names of all voters, of those that did not respond, and of those that work.
+func (e *Examination) voters() (all, silent, working []string) {
+	for i := range e.Members {
+		m := &e.Members[i]
+		if !m.Voter {
+			continue
+		}
+		all = append(all, m.Name)
+		if m.Report == nil {
+			silent = append(silent, m.Name)
+		} else if m.Report.Ready && m.health().Level == command.Healthy {
+			working = append(working, m.Name)
+		}
+	}
+	return all, silent, working
+}
+
+// health returns the judgment of a reachable member. An older release does not judge itself, and counts as healthy.
+func (m *Member) health() command.Health {
+	if m.Report.Health == nil {
+		return command.Health{}
+	}
+	return m.Report.Health.Health
+}
+
+// hasQuorum reports whether the examining member knows a leader and reaches a quorum.
+func (e *Examination) hasQuorum() bool {
+	all, silent, _ := e.voters()
+	return e.Status.Leader != "" && len(all)-len(silent) > len(all)/2
+}
+
+func checkQuorum(e *Examination, r *reporter) {
+	all, silent, _ := e.voters()
+	switch self, quorum := e.Status.Name, len(all)/2+1; {
+	case len(all) == 0:
+		r.add(wire.Critical, self, "%s has not joined a cluster yet", self).
+			advise("read the log of %s, and check that the members in its HOLT_JOIN are running", self)
+	case len(all)-len(silent) < quorum:
+		r.add(wire.Critical, "", "%s reaches only %d of %d voters and needs %d, so its writes fail; %s cannot be reached",
+			self, len(all)-len(silent), len(all), quorum, list(silent)).
+			advise("start %s, or repair the network; if they have moved, see 'holt readdress --help', and if they are lost for good, 'holt recover --help'", list(silent))
+	case e.Status.Leader == "":
+		r.add(wire.Critical, "", "there is no leader, so writes fail, although %s reaches a quorum of the voters", self).
+			advise("if this lasts, check that every member can reach every other, and read their logs: 'holt doctor --bundle holt-bundle.tar.gz' collects them")
+	}
+}
+
+func checkReachability(e *Examination, r *reporter) {
+	for i := range e.Members {
+		m := &e.Members[i]
+		if m.Report != nil {
+			continue
+		}
+		f := r.add(wire.Warning, m.Name, "%s does not respond to %s at %s", m.Name, e.Status.Name, m.RaftAddr).
+			advise("start holt on %s and read its log", m.Name)
+		if e.hasQuorum() {
+			f.Action += "; if its machine or disk is lost, replace it or run 'holt cluster remove " + shellWord(m.Name) + "'"
+		}
+	}
+}
+
+// remedies says what to do about each cause for which a member makes no progress.
+var remedies = map[command.HealthCause]string{
+	command.CauseNoQuorum:          "check the network between %s and the other members",
+	command.CauseLeaderUnreachable: "check the firewall and the route from %s to the leader's Raft address",
+	command.CauseBehind:            "check the disk, the CPU and the network of %s; it returns to service when it has caught up",
+	command.CauseDiskStalled:       "repair the disk of %s or free space on it; the member returns to service by itself",
+	command.CauseApplyStuck:        "run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report, then restart %s",
+}
+
+func checkProgress(e *Examination, r *reporter) {
+	for m := range e.reachable {
+		h := m.health()
+		if h.Level == command.Healthy || h.Cause == command.CauseNoQuorum && !e.hasQuorum() { // checkQuorum explains the latter.
+			continue
+		}
+		severity, effect := wire.Warning, "has sent its clients to the other members"
+		if h.Level == command.Stalled {
+			severity, effect = wire.Critical, "makes no progress, and no other member does better"
+		}
+		remedy, known := remedies[h.Cause]
+		if !known {
+			remedy = "read the log of %s"
+		}
+		r.add(severity, m.Name, "%s %s (%s)", m.Name, effect, h).advise(remedy, m.Name).Since = m.localTime(time.UnixMilli(h.Since))
+	}
+}
+
+func checkLag(e *Examination, r *reporter) {
+	for m := range e.reachable {
+		switch {
+		case m.health().Level != command.Healthy || !e.hasQuorum(): // Other checks name the cause.
+		case !m.Report.Ready:
+			r.add(wire.Warning, m.Name, "%s has not caught up since it started, and serves no clients", m.Name).
+				advise("wait until 'holt status' shows it as ready, and read its log if its zxid does not rise").
+				Since = e.Now.Add(-time.Duration(m.Report.UptimeMs) * time.Millisecond)
+		case m.Report.AppliedIndex < e.SettledIndex:
+			r.add(wire.Warning, m.Name, "%s is more than %s behind the other members, so its local reads are stale", m.Name, roughly(maxLag)).
+				advise("check the disk, the CPU and the network of %s; 'holt status' shows its lag", m.Name)
+		}
+	}
+}
+
+func checkFaultTolerance(e *Examination, r *reporter) {
+	all, _, working := e.voters()
+	const addVoter = "start another member with HOLT_JOIN"
+	grow := addVoter
+	if i := slices.IndexFunc(e.Members, func(m Member) bool { return m.Observer && m.Report != nil }); i >= 0 {
+		grow = "run 'holt cluster promote " + shellWord(e.Members[i].Name) + "', or " + addVoter
+	}
+	switch {
+	case len(all) == 1:
+		r.add(wire.Info, "", "the cluster has one voter, so it stops if %s fails", all[0]).advise("for production, grow it to three voters: %s", grow)
+	case len(all) == 2:
+		r.add(wire.Warning, "", "the cluster has two voters, so it stops if either fails").advise("%s", grow)
+	case e.hasQuorum() && len(working) <= len(all)/2+1:
+		others := slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(working, name) })
+		r.add(wire.Warning, "", "only %d of %d voters work, so one more failure stops the cluster", len(working), len(all)).
+			advise("repair or replace %s, and restart no other member until 'holt status' succeeds", list(others))
+	}
+}
+
+func checkDigests(e *Examination, r *reporter) {
+	for m := range e.withFacts {
+		if m.Facts.DigestDisputed {
+			r.add(wire.Critical, "", "the members' states differ and no majority agrees, so clients may read different data from different members").
+				advise("keep a copy of each data directory and run 'holt doctor --bundle holt-bundle.tar.gz' for a bug report; " +
+					"then restore a backup with 'holt snapshot restore FILE --replace'")
+			return
+		}
+	}
+}
+
+func checkDiskSpace(e *Examination, r *reporter) {
+	const remedy = "free space in the data directory's file system on %s, or enlarge it"
+	for m := range e.reachable {
+		switch free := m.Report.DiskFree; {
+		case m.Report.DiskFull:
+			r.add(wire.Critical, m.Name, "the disk of %s has only %s free, so only deletes are accepted while it leads", m.Name, byteSize(free)).advise(remedy, m.Name)
+		case m.Facts != nil && free != 0 && free/2 < m.Facts.DiskReserve:
+			r.add(wire.Warning, m.Name, "the disk of %s has %s free, and HOLT_DISK_RESERVE stops writes at %s", m.Name, byteSize(free), byteSize(m.Facts.DiskReserve)).
+				advise(remedy, m.Name)
+		}
+	}
+}
+
+func checkSyncs(e *Examination, r *reporter) {
+	for m := range e.withFacts {
+		if m.Facts.TypicalSync > slowSync {
+			r.add(wire.Warning, m.Name, "the disk of %s takes %s to sync an append to the log, which delays writes", m.Name, roughly(m.Facts.TypicalSync)).
+				advise("find what else uses that disk, or move the data directory of %s to a faster one", m.Name)
+		}
+	}
+}
+
+func checkElections(e *Examination, r *reporter) {
+	firstSeen := make(map[uint64]time.Time) // by term
+	for m := range e.withFacts {
+		for i, election := range m.Facts.Elections {
+			at := m.localTime(election.Time)
+			if i == 0 { // A member's first leader may have been elected long before it started.
+				continue
+			}
+			if earlier, ok := firstSeen[election.Term]; !ok || at.Before(earlier) {
+				firstSeen[election.Term] = at
+			}
+		}
+	}
+	maps.DeleteFunc(firstSeen, func(_ uint64, at time.Time) bool { return e.Now.Sub(at) > electionWindow })
+	if len(firstSeen) > maxRecentElections {
+		r.add(wire.Warning, "", "there were %s in the last %s, and each interrupts writes", plural.Count(len(firstSeen), "election"), roughly(electionWindow)).
+			advise("look for restarts in the column UP of 'holt status', and for a starved CPU, a slow disk or a lossy network; on a slow network, raise HOLT_HEARTBEAT").
+			Since = slices.MinFunc(slices.Collect(maps.Values(firstSeen)), time.Time.Compare)
+	}
+}
+
+// checkClocks compares each clock with the median, because the wrong one may be the examining member's own.
+func checkClocks(e *Examination, r *reporter) {
+	members := slices.SortedFunc(e.withFacts, func(a, b *Member) int { return cmp.Compare(a.ClockOffset, b.ClockOffset) })
+	for m := range e.withFacts {
+		median := members[len(members)/2]
+		skew, direction := m.ClockOffset-median.ClockOffset, "ahead of"
+		if skew < 0 {
+			direction = "behind"
+		}
+		if skew.Abs() > maxClockSkew+m.ClockError+median.ClockError {
+			r.add(wire.Warning, m.Name, "the clock of %s is %s %s that of %s, which affects TTLs, tokens and timestamps", m.Name, roughly(skew.Abs()), direction, median.Name).
+				advise("synchronize the clocks with NTP; 'timedatectl timesync-status' shows its state on %s", m.Name)
+		}
+	}
+}

@@ -1,0 +1,170 @@
+package diagnosis
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"holt/httpapi/wire"
+)
+
+const (
+	// A backup is overdue after two periods and backupGrace, in which a large one can be written.
+	backupGrace = 10 * time.Minute
+	// A certificate is reported in the last quarter of its life, but no earlier than certificateWarning before its end.
+	// Issuers renew when a third is left. It is critical in the last tenth, but no earlier than certificateAlarm.
+	certificateWarning = 14 * 24 * time.Hour
+	certificateAlarm   = 24 * time.Hour
+)
+
+func checkBackups(e *Examination, r *reporter) {
+	scheduled, unknown := false, false
+	for i := range e.Members {
+		m := &e.Members[i]
+		unknown = unknown || m.Facts == nil
+		if m.Facts == nil || m.Facts.Backups == nil {
+			continue
+		}
+		scheduled = true
+		switch b := m.Facts.Backups; {
+		case !b.FailingSince.IsZero():
+			f := r.add(wire.Warning, m.Name, "the scheduled backups of %s fail", m.Name).
+				advise("repair HOLT_BACKUP_DIR on %s, which tries again within a minute; meanwhile run 'holt snapshot save FILE'", m.Name)
+			f.Since, f.detail = m.localTime(b.FailingSince), b.Error
+		case m.Facts.Now.Sub(b.Current) > 2*b.Every+backupGrace:
+			r.add(wire.Warning, m.Name, "%s has completed no backup for %s, although HOLT_BACKUP_EVERY is %s", m.Name, roughly(m.Facts.Now.Sub(b.Current)), b.Every).
+				advise("check whether HOLT_BACKUP_DIR hangs on %s; meanwhile run 'holt snapshot save FILE'", m.Name).Since = m.localTime(b.Current.Add(b.Every))
+		}
+	}
+	if !scheduled && !unknown {
+		r.add(wire.Info, "", "no member takes scheduled backups").advise("set HOLT_BACKUP_DIR and HOLT_BACKUP_EVERY, unless a job runs 'holt snapshot save'")
+	}
+}
+
+func checkCertificates(e *Examination, r *reporter) {
+	for m := range e.withFacts {
+		for _, c := range m.Facts.Certificates {
+			life, left := c.NotAfter.Sub(c.NotBefore), c.NotAfter.Sub(m.Facts.Now)
+			warnAt := min(certificateWarning, life/4)
+			severity, when := wire.Warning, "expires in "+roughly(left)
+			switch {
+			case left > warnAt:
+				continue
+			case left <= 0:
+				severity, when = wire.Critical, "expired "+roughly(-left)+" ago"
+			case left <= min(certificateAlarm, life/10):
+				severity = wire.Critical
+			}
+			f := r.add(severity, m.Name, "the certificate in %s of %s %s", c.Variable, m.Name, when).
+				advise("replace the file, which needs no restart; 'holt certs DIRECTORY' renews the certificates that it has created")
+			f.subject, f.Since = c.Variable, c.NotAfter.Add(-warnAt)
+		}
+	}
+}
+
+func checkOpenAddresses(e *Examination, r *reporter) {
+	var open []string
+	var member string
+	for m := range e.withFacts {
+		if len(m.Facts.OpenAddresses) > 0 {
+			open, member = append(open, m.Name+" on "+strings.Join(m.Facts.OpenAddresses, " and ")), m.Name
+		}
+	}
+	if len(open) > 1 {
+		member = ""
+	}
+	if len(open) > 0 {
+		r.add(wire.Warning, member, "anybody who can reach the cluster has full access without a login: %s", strings.Join(open, ", ")).
+			advise("set HOLT_SUPER to the output of 'holt digest root' and HOLT_REQUIRE_LOGIN=true on every member, or listen on loopback only")
+	}
+}
+
+// groupMembers describes the members by the values that they have, as in "a on m1 and m2; b on m3". It returns "" if
+// they all have the same.
+func groupMembers(byValue map[string][]string) string {
+	if len(byValue) < 2 {
+		return ""
+	}
+	var groups []string
+	for _, value := range slices.Sorted(maps.Keys(byValue)) {
+		groups = append(groups, value+" on "+list(byValue[value]))
+	}
+	return strings.Join(groups, "; ")
+}
+
+func checkVersions(e *Examination, r *reporter) {
+	byRelease, byBoth := map[string][]string{}, map[string][]string{}
+	for m := range e.reachable {
+		release := cmp.Or(m.Report.Version, "an unknown release")
+		both := fmt.Sprintf("%s with cluster version %d", release, max(m.Report.LogVersion, 1))
+		byRelease[release], byBoth[both] = append(byRelease[release], m.Name), append(byBoth[both], m.Name)
+	}
+	if groups := cmp.Or(groupMembers(byRelease), groupMembers(byBoth)); groups != "" {
+		r.add(wire.Warning, "", "the members run different releases: %s", groups).
+			advise("finish the upgrade by restarting one member at a time, and wait for 'holt status' to succeed in between")
+	}
+}
+
+func checkUpgrade(e *Examination, r *reporter) {
+	current, supported := e.Status.ClusterVersion, uint8(255)
+	var holders []string
+	for m := range e.reachable {
+		supported = min(supported, m.Report.LogVersion)
+		if m.Report.HoldsUpgrade {
+			holders = append(holders, m.Name)
+		}
+	}
+	if current != 0 && supported > current && len(holders) > 0 {
+		r.add(wire.Warning, "", "HOLT_UPGRADE=manual on %s holds the cluster at version %d, so the features of version %d are unavailable", list(holders), current, supported).
+			advise("when you no longer need the way back, run 'holt cluster upgrade'")
+	}
+}
+
+// sharedSettings must have the same value on all members, because a client may use any of them. For sharedFiles, whose
+// paths may differ, only the presence is compared.
+var (
+	sharedSettings = []string{
+		"HOLT_REQUIRE_LOGIN", "HOLT_MONITOR_GROUP", "HOLT_BACKUP_GROUP", "HOLT_TOKEN_TTL_MAX", "HOLT_MAX_DATA_BYTES", "HOLT_REQUIRE_PRECONDITION",
+		"HOLT_SESSION_TIMEOUT_MIN", "HOLT_SESSION_TIMEOUT_MAX", "HOLT_HEARTBEAT", "HOLT_DIGEST_EVERY", "HOLT_QUOTA_BYTES", "HOLT_HISTORY_BYTES",
+	}
+	sharedFiles = []string{"HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_TLS_CLIENT_CA", "HOLT_AUDIT_LOG", "HOLT_BACKUP_RECIPIENTS"}
+)
+
+// SharedSettings returns the variables that must agree on all members.
+func SharedSettings() []string { return slices.Concat(sharedSettings, sharedFiles) }
+
+func checkSettings(e *Examination, r *reporter) {
+	report := func(variable string, byValue map[string][]string) {
+		if groups := groupMembers(byValue); groups != "" {
+			f := r.add(wire.Warning, "", "the members differ in %s", variable).
+				advise("give %s the same value on every member, and restart them one at a time", variable)
+			f.subject, f.detail = variable, groups
+		}
+	}
+	for _, variable := range SharedSettings() {
+		byValue := map[string][]string{}
+		for m := range e.withFacts {
+			value, known := m.Facts.Settings[variable]
+			if value != "" && slices.Contains(sharedFiles, variable) {
+				value = "set"
+			}
+			if value = cmp.Or(value, "unset"); known {
+				byValue[value] = append(byValue[value], m.Name)
+			}
+		}
+		report(variable, byValue)
+	}
+
+	names, byName := map[string]string{"": "unset"}, map[string][]string{} // A fingerprint would help to guess the password.
+	for m := range e.withFacts {
+		if names[m.Facts.Superuser] == "" {
+			names[m.Facts.Superuser] = fmt.Sprintf("digest %d", len(names))
+		}
+		name := names[m.Facts.Superuser]
+		byName[name] = append(byName[name], m.Name)
+	}
+	report("HOLT_SUPER", byName)
+}

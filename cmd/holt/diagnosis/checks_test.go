@@ -1,0 +1,165 @@
+package diagnosis
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/raftfsm"
+	"holt/raftfsm/znode"
+)
+
+// healthy returns an examination of three members without any finding.
+func healthy(machine *znode.Machine) *Examination {
+	now := time.Unix(1_800_000_000, 0)
+	e := &Examination{Now: now, Status: raftfsm.Status{Name: "m1", Leader: "m1", ClusterVersion: 9}, State: machine.State(), SettledIndex: 100}
+	for _, name := range []string{"m1", "m2", "m3"} {
+		e.Members = append(e.Members, Member{
+			MemberStatus: raftfsm.MemberStatus{Member: raftfsm.Member{Name: name}, Voter: true},
+			Report:       &raftfsm.Report{Ready: true, AppliedIndex: 100, DiskFree: 2000, Version: "v1", LogVersion: 9},
+			Facts: &Facts{
+				Now: now, DiskReserve: 1000, Backups: &Backups{Every: time.Hour, Current: now.Add(-2 * time.Hour)}, Superuser: "fingerprint",
+				Settings: map[string]string{"HOLT_MAX_DATA_BYTES": "1024", "HOLT_USERS_FILE": "/etc/" + name, "HOLT_NAME": name},
+			},
+		})
+	}
+	return e
+}
+
+func describe(e *Examination, detailed bool) string {
+	var lines []string
+	for _, f := range publish(examine(e), detailed) {
+		lines = append(lines, fmt.Sprintf("%s %s: %s", f.Severity, f.Check, f.Summary))
+	}
+	return strings.Join(lines, "\n")
+}
+
+func TestChecksOfOneMember(t *testing.T) {
+	const day = 24 * time.Hour
+	certificate := func(life, left time.Duration) func(*Member) {
+		return func(m *Member) {
+			m.Facts.Certificates = []Certificate{{"HOLT_TLS_CERT", m.Facts.Now.Add(left - life), m.Facts.Now.Add(left)}}
+		}
+	}
+	for _, tt := range []struct {
+		change func(*Member)
+		want   string
+	}{
+		{func(*Member) {}, ""},
+		{func(m *Member) { m.Facts = nil }, ""},
+		{func(m *Member) { m.Report.AppliedIndex = 99 }, "warning member_lagging: m2 is more than 5.0 s behind"},
+		{func(m *Member) { m.Facts.DigestDisputed = true }, "critical digest: "},
+		{func(m *Member) { m.Report.DiskFree = 1999 }, "warning disk_space: the disk of m2 has 2.0 KiB free"},
+		{func(m *Member) { m.Report.DiskFull = true }, "critical disk_space: "},
+		{func(m *Member) { m.Report.DiskFree = 0 }, ""},
+		{func(m *Member) { m.Facts.TypicalSync = 250 * time.Millisecond }, "warning slow_disk: the disk of m2 takes 250 ms"},
+		{func(m *Member) { m.ClockOffset, m.ClockError = 1400*time.Millisecond, 500*time.Millisecond }, ""},
+		{func(m *Member) { m.Facts.Backups.Current = m.Facts.Now.Add(-3 * time.Hour) }, "warning backups: m2 has completed no backup for 3 hours"},
+		{func(m *Member) { m.Facts.OpenAddresses = []string{":7070"} }, "warning open_cluster: "},
+		{func(m *Member) { m.Facts.Throttling.Rejections = minRejections - 1 }, ""},
+		{func(m *Member) { m.Report.LogVersion = 8 }, "warning mixed_versions: the members run different releases: v1 with cluster version 8 on m2;"},
+		{func(m *Member) { m.Facts.Settings["HOLT_USERS_FILE"] = "" }, "warning settings: the members differ in HOLT_USERS_FILE: set on m1 and m3; unset on m2"},
+		{func(m *Member) { delete(m.Facts.Settings, "HOLT_MAX_DATA_BYTES") }, ""},
+		{func(m *Member) { m.Facts.Superuser = "other" }, "warning settings: the members differ in HOLT_SUPER: digest 1 on m1 and m3; digest 2 on m2"},
+		{certificate(90*day, 15*day), ""},
+		{certificate(90*day, 13*day), "warning certificate: the certificate in HOLT_TLS_CERT of m2 expires in 13 days"},
+		{certificate(90*day, 20*time.Hour), "critical certificate: "},
+		{certificate(day, 8*time.Hour), ""},
+		{certificate(day, 5*time.Hour), "warning certificate: "},
+		{certificate(day, -3*time.Hour), "critical certificate: the certificate in HOLT_TLS_CERT of m2 expired 3 hours ago"},
+	} {
+		e := healthy(znode.NewMachine())
+		tt.change(&e.Members[1])
+		if got := describe(e, true); !strings.HasPrefix(got, tt.want) || strings.Contains(got, "\n") || tt.want == "" && got != "" {
+			t.Errorf("findings:\n%s\nwant: %s", got, tt.want)
+		}
+	}
+}
+
+func TestDetailsNeedAPermission(t *testing.T) {
+	machine := znode.NewMachine()
+	machine.SetRules(znode.NewestRules)
+	for i := range maxQuotaFindings + 2 {
+		path, err := znode.ParsePath(fmt.Sprintf("/planted'%d", i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		machine.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path, "")}})
+		machine.Apply(&znode.Txn{Ops: []znode.Op{znode.SetQuotaOp(path, znode.QuotaLimits{Count: 1, Bytes: znode.Unlimited, Hard: true})}})
+	}
+	e := healthy(machine)
+	facts := e.Members[0].Facts
+	facts.Throttling = Throttling{Rejections: minRejections, Clients: []string{"planted-user"}}
+	facts.Backups.FailingSince, facts.Backups.Error = e.Now, "planted-bucket is full"
+	facts.Settings["HOLT_MAX_DATA_BYTES"] = "planted-value"
+	if got := describe(e, true); strings.Count(got, "planted") != maxQuotaFindings+3 || !strings.Contains(got, "2 quotas beyond") {
+		t.Errorf("detailed findings:\n%s\nwant all details, and the number of the other quotas", got)
+	}
+	if got := describe(e, false); strings.Contains(got, "planted") || strings.Count(got, "warning") != 3 {
+		t.Errorf("public findings:\n%s\nwant three, without details", got)
+	}
+	for _, f := range publish(examine(e), true) {
+		if strings.Contains(f.Action, "planted") {
+			t.Errorf("the action %q has a path that a shell would interpret", f.Action)
+		}
+	}
+}
+
+func TestTheRecorderForgetsWhatHasPassed(t *testing.T) {
+	now := time.Unix(1_800_000_000, 0)
+	r := NewRecorder(func() time.Time { return now })
+	for range maxSyncs {
+		r.Synced(time.Second)
+	}
+	r.Rejected(20)
+	r.BackupFailed(errors.New("first"))
+	began := now
+	now = now.Add(throttleMemory)
+	r.Rejected(25)
+	r.BackupFailed(errors.New("second"))
+	if f := r.Facts(time.Hour); f.TypicalSync != time.Second || f.Throttling.Rejections != 25 || f.Throttling.Since != began ||
+		f.Backups.FailingSince != began || f.Backups.Error != "second" {
+		t.Errorf("facts = %+v with %+v, want all three faults, dated by their beginning", f, f.Backups)
+	}
+	now = now.Add(syncMemory)
+	r.Rejected(25)
+	r.BackedUp(now)
+	if f := r.Facts(time.Hour); f.TypicalSync != 0 || f.Throttling.Rejections != 0 || !f.Backups.FailingSince.IsZero() {
+		t.Errorf("facts = %+v with %+v, want no fault", f, f.Backups)
+	}
+}
+
+func TestTheRecentLogIsBounded(t *testing.T) {
+	var recent RecentLog
+	log := slog.New(recent.Handler("request")).With("member", "m1")
+	for _, padding := range []int{0, 2 * maxLogLineBytes} {
+		for i := range maxLogLines + 10 {
+			log.Info("kept", "n", i, "padding", strings.Repeat("x", padding/(1+i%50)))
+		}
+		log.Info("request")
+		log.Debug("detail")
+		text := string(recent.Bytes())
+		if len(text) > maxLogBytes || strings.Count(text, "\n") > maxLogLines || !strings.Contains(text, fmt.Sprint("n=", maxLogLines+9)) {
+			t.Errorf("the log has %d bytes in %d lines, or lacks the last", len(text), strings.Count(text, "\n"))
+		}
+		if strings.Contains(text, "request") || strings.Contains(text, "detail") {
+			t.Error("the log has a request or a debug line")
+		}
+	}
+}
+
+func TestTheManualDescribesEveryCheck(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/diagnosis.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range checks {
+		if !strings.Contains(string(page), "\n| `"+c.name+"` |") {
+			t.Errorf("docs/diagnosis.md has no row for the check %s", c.name)
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package diagnosis_test
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/cmd/holt/diagnosis"
+	"holt/httpapi/wire"
+	"holt/raftfsm"
+	"holt/raftfsm/command"
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+)
+
+// clinic is a simulated cluster in which every member has a Recorder and a Doctor.
+type clinic struct {
+	*raftfsmtest.Cluster
+	t       *testing.T
+	doctors [raftfsmtest.MaxMembers]atomic.Pointer[diagnosis.Doctor]
+	skew    [raftfsmtest.MaxMembers]atomic.Int64
+	// configure, if not nil, changes how a member starts.
+	configure func(member int, a *raftfsmtest.Attachment)
+}
+
+func story(t *testing.T, cfg raftfsmtest.Config, configure func(int, *raftfsmtest.Attachment), tell func(*clinic)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &clinic{t: t, configure: configure}
+		cfg.Attach = c.attach
+		c.Cluster = raftfsmtest.New(t, cfg)
+		c.WaitReady()
+		time.Sleep(5 * time.Second)
+		tell(c)
+	})
+}
+
+func (c *clinic) attach(member int) raftfsmtest.Attachment {
+	now := func() time.Time { return time.Now().Add(time.Duration(c.skew[member].Load())) }
+	recorder := diagnosis.NewRecorder(now)
+	ctx, cancel := context.WithCancel(context.Background())
+	var node atomic.Pointer[raftfsm.Node]
+	a := raftfsmtest.Attachment{
+		Version: "v2", Now: now, Elected: recorder.Elected, Closed: cancel,
+		Inspect: func(context.Context, string) ([]byte, error) {
+			facts := recorder.Facts(0)
+			if n := node.Load(); n != nil {
+				facts.DigestDisputed = n.Stats().DigestDisputed
+			}
+			return json.Marshal(facts)
+		},
+		Opened: func(n *raftfsm.Node) {
+			node.Store(n)
+			doctor := diagnosis.NewDoctor(n, now)
+			c.doctors[member].Store(doctor)
+			go doctor.Run(ctx)
+		},
+	}
+	if c.configure != nil {
+		c.configure(member, &a)
+	}
+	return a
+}
+
+// want checks the findings of a member, other than notes. Each is given as the check, the severity and any member.
+func (c *clinic) want(member int, want ...string) []wire.Finding {
+	c.t.Helper()
+	findings := c.doctors[member].Load().Diagnose(context.Background(), true)
+	findings = slices.DeleteFunc(findings, func(f wire.Finding) bool { return f.Severity == wire.Info })
+	var got []string
+	for _, f := range findings {
+		got = append(got, strings.TrimSpace(fmt.Sprint(f.Check, " ", f.Severity, " ", f.Member)))
+		if f.Summary == "" || f.Action == "" || f.Since.IsZero() || strings.Contains(f.Summary+f.Action, "%!") {
+			c.t.Errorf("the finding %+v is incomplete", f)
+		}
+	}
+	if !slices.Equal(got, want) {
+		c.t.Fatalf("findings = %+v, want %q\n%s", findings, want, c.Describe())
+	}
+	return findings
+}
+
+func (c *clinic) write(member int, op znode.Op) {
+	c.t.Helper()
+	if r, err := c.Node(member).Propose(c.t.Context(), &znode.Txn{Ops: []znode.Op{op}}); err != nil || r.Code != znode.OK {
+		c.t.Fatalf("Propose(%s) = %+v, %v", op.Kind, r, err)
+	}
+}
+
+func (c *clinic) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestMembersFailUntilTheQuorumIsLost(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		leader, followers := c.Leader(), c.Followers()
+		first, second := c.Name(followers[0]), c.Name(followers[1])
+		c.want(leader)
+
+		crashed := time.Now()
+		c.Crash(followers[0])
+		time.Sleep(time.Minute)
+		findings := c.want(leader, "member_unreachable warning "+first, "fault_tolerance warning")
+		if late := findings[0].Since.Sub(crashed); late < -time.Second || late > 12*time.Second {
+			c.t.Errorf("the finding is dated %s after the crash, want at most one period of examinations", late)
+		}
+
+		c.Crash(followers[1])
+		time.Sleep(time.Minute)
+		noQuorum := []string{"quorum critical", "member_unreachable warning " + first, "member_unreachable warning " + second}
+		c.want(leader, noQuorum...)
+		c.Crash(leader)
+		c.Start(leader) // It has no state now.
+		time.Sleep(time.Minute)
+		c.want(leader, noQuorum...)
+
+		c.Start(followers[0])
+		c.Start(followers[1])
+		time.Sleep(time.Minute)
+		c.want(leader)
+	})
+}
+
+func TestTwoVotersAreAWarningUntilAnObserverIsPromoted(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		leader, observer := c.Leader(), c.Followers()[0]
+		status := c.Node(leader).Status()
+		m := status.Members[slices.IndexFunc(status.Members, func(m raftfsm.MemberStatus) bool { return m.Name == c.Name(observer) })]
+		spec := command.MemberSpec{Name: m.Name, RaftAddr: m.RaftAddr, URL: m.URL}
+		c.check(c.Node(leader).AddMember(c.t.Context(), spec))
+		if f := c.want(leader, "fault_tolerance warning")[0]; !strings.Contains(f.Action, "'holt cluster promote "+m.Name+"'") {
+			c.t.Errorf("action = %q, want the promotion of %s", f.Action, m.Name)
+		}
+		spec.Voter = true
+		c.check(c.Node(leader).AddMember(c.t.Context(), spec))
+		time.Sleep(time.Minute)
+		c.want(leader)
+	})
+}
+
+func TestASickMemberIsNamedWithItsCause(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		leader, sick := c.Leader(), c.Followers()[0]
+		c.Disk(sick).Slow(30 * time.Second)
+		c.write(leader, znode.PutOp(znode.Root, "x"))
+		time.Sleep(20 * time.Second)
+		for _, asked := range []int{leader, sick} {
+			if f := c.want(asked, "member_sick warning "+c.Name(sick), "fault_tolerance warning")[0]; !strings.Contains(f.Summary, "disk_stalled") {
+				c.t.Errorf("summary = %q, want the cause disk_stalled", f.Summary)
+			}
+		}
+		c.Disk(sick).Slow(0)
+		time.Sleep(time.Minute)
+		c.want(leader)
+	})
+}
+
+//holt:slow
+func TestFrequentElectionsAreForgottenAfterTenMinutes(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		for range 5 {
+			c.want(0)
+			c.check(c.Node(c.WaitLeader()).Transfer(c.t.Context(), ""))
+			time.Sleep(10 * time.Second)
+		}
+		c.want(0, "frequent_elections warning")
+		time.Sleep(10 * time.Minute)
+		c.want(0)
+	})
+}
+
+func TestTheWrongClockIsNamedEvenByItsOwnMember(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		for _, skew := range []time.Duration{3 * time.Second, -time.Hour} {
+			c.skew[1].Store(int64(skew))
+			c.want(0, "clock_skew warning "+c.Name(1))
+			c.want(1, "clock_skew warning "+c.Name(1))
+		}
+		c.skew[1].Store(int64(900 * time.Millisecond))
+		c.want(0)
+	})
+}
+
+func TestAnUpgradeIsFollowedToItsEnd(t *testing.T) {
+	var upgraded [3]atomic.Bool
+	configure := func(member int, a *raftfsmtest.Attachment) {
+		if a.HoldUpgrade = upgraded[member].Load(); !a.HoldUpgrade {
+			a.Version, a.LogVersion, a.Inspect = "v1", command.VersionOf(znode.SeventhRules), nil
+		}
+	}
+	story(t, raftfsmtest.Config{}, configure, func(c *clinic) {
+		for member := range upgraded {
+			c.Crash(member)
+			upgraded[member].Store(true)
+			c.Start(member)
+			time.Sleep(30 * time.Second)
+			if member < 2 {
+				c.want(0, "mixed_versions warning")
+			}
+		}
+		c.want(0, "upgrade_held warning")
+		c.check(c.Node(0).Upgrade(c.t.Context()))
+		time.Sleep(time.Second)
+		c.want(0)
+	})
+}
+
+//holt:slow
+func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		leader := c.Leader()
+		for i := range 30 {
+			c.write(leader, znode.OpenSessionOp(znode.SessionKey{byte(i + 1)}, 10_000))
+		}
+		state, err := c.Node(leader).State()
+		c.check(err)
+		for i, session := range slices.Collect(state.Sessions.All(0))[:21] {
+			c.want(leader)
+			if i < 10 {
+				c.write(leader, znode.CloseSessionOp(session.Key))
+			} else {
+				c.write(leader, znode.ExpireSessionOp(session.Owner, session.Used, c.Node(leader).Status().Term))
+			}
+		}
+		c.want(leader, "session_expiry warning")
+		time.Sleep(5 * time.Minute)
+		c.want(leader)
+	})
+}

@@ -1,0 +1,154 @@
+package member
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"runtime/pprof"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/expfmt"
+
+	"holt/cmd/holt/diagnosis"
+	"holt/raftfsm/certs"
+	"holt/sessions/limits"
+)
+
+const (
+	// maxThrottledClients limits the clients that a finding names.
+	maxThrottledClients = 3
+	// maxInspections limits the parts of bundles that a member produces at once. One may hang on a sick disk.
+	maxInspections = 4
+)
+
+// inspect implements raftfsm.Config.Inspect.
+func (m *member) inspect(ctx context.Context, topic string) ([]byte, error) {
+	if !m.serving.Load() { // Other members can call as soon as the node is open.
+		return nil, errors.New("the member is starting")
+	}
+	if topic == diagnosis.TopicFacts {
+		return json.Marshal(m.facts())
+	}
+	select {
+	case m.inspections <- struct{}{}:
+	default:
+		return nil, errors.New("the member is busy with other bundles")
+	}
+	var part bytes.Buffer
+	done := make(chan error, 1)
+	go func() {
+		defer func() { <-m.inspections }()
+		done <- m.writeBundlePart(ctx, &part, topic)
+	}()
+	select {
+	case err := <-done:
+		return part.Bytes(), err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// writeBundlePart writes profiles only in the binary format, which has stacks and counts. The text format of goroutines
+// would also have the arguments of their functions.
+func (m *member) writeBundlePart(ctx context.Context, w *bytes.Buffer, topic string) error {
+	switch topic {
+	case diagnosis.TopicSettings:
+		w.WriteString(m.cfg.environmentFile())
+		return nil
+	case diagnosis.TopicLog:
+		w.Write(m.recentLog.Bytes())
+		return nil
+	case diagnosis.TopicMetrics:
+		families, err := m.metrics.registry.Gather()
+		for _, family := range families {
+			_, _ = expfmt.MetricFamilyToText(w, family) // The registry has validated them, and a Buffer does not fail.
+		}
+		return err
+	case diagnosis.TopicGoroutines:
+		return pprof.Lookup("goroutine").WriteTo(w, 0)
+	case diagnosis.TopicHeap:
+		return pprof.Lookup("heap").WriteTo(w, 0)
+	case diagnosis.TopicCPU:
+		if err := pprof.StartCPUProfile(w); err != nil {
+			return err
+		}
+		defer pprof.StopCPUProfile()
+		select {
+		case <-time.After(diagnosis.CPUProfileTime):
+		case <-ctx.Done():
+		}
+		return nil
+	}
+	return fmt.Errorf("unknown topic %.100q", topic)
+}
+
+// facts waits for neither the disk nor the node.
+func (m *member) facts() *diagnosis.Facts {
+	table := m.service.Limits()
+	var rejections int64
+	for pool := range limits.Pools() {
+		rejections += table.Usage(pool).Rejections
+	}
+	m.recorder.Rejected(rejections)
+
+	f := m.recorder.Facts(m.cfg.BackupEvery)
+	f.Settings, f.OpenAddresses, f.DiskReserve = m.cfg.publicSettings(), m.cfg.openAddresses(), m.cfg.DiskReserve
+	f.DigestDisputed = m.node.Stats().DigestDisputed
+	if m.cfg.Super != "" {
+		sum := sha256.Sum256([]byte(m.cfg.Super))
+		f.Superuser = hex.EncodeToString(sum[:])
+	}
+	if f.Throttling.Rejections > 0 {
+		f.Throttling.Clients = mostThrottled(table.Clients())
+	}
+	f.Certificates = slices.Concat(
+		describeCertificates(m.certificates.clients, "HOLT_TLS_CERT", "HOLT_TLS_CLIENT_CA"),
+		describeCertificates(m.certificates.members, "HOLT_PEER_TLS_CERT", "HOLT_PEER_TLS_CA"))
+	return f
+}
+
+func mostThrottled(clients []limits.ClientUsage) (names []string) {
+	clients = slices.DeleteFunc(clients, func(c limits.ClientUsage) bool { return c.Rejections.Total == 0 })
+	slices.SortFunc(clients, func(a, b limits.ClientUsage) int { return cmp.Compare(b.Rejections.Rate, a.Rejections.Rate) })
+	for _, c := range clients[:min(len(clients), maxThrottledClients)] {
+		names = append(names, c.ID.String())
+	}
+	return names
+}
+
+// describeCertificates returns the certificate, and the CA that expires last. An older CA stays in the file during a rotation.
+func describeCertificates(kept *certs.Kept, certVariable, caVariable string) (all []diagnosis.Certificate) {
+	if kept == nil {
+		return nil
+	}
+	set := kept.Now()
+	if set.Cert != nil {
+		all = append(all, diagnosis.Certificate{Variable: certVariable, NotBefore: set.Cert.Leaf.NotBefore, NotAfter: set.Cert.Leaf.NotAfter})
+	}
+	if len(set.CAs) > 0 {
+		ca := slices.MaxFunc(set.CAs, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+		all = append(all, diagnosis.Certificate{Variable: caVariable, NotBefore: ca.NotBefore, NotAfter: ca.NotAfter})
+	}
+	return all
+}
+
+// observeAppend records one append to the Raft log.
+func (m *member) observeAppend(took time.Duration, entries, bytes int) {
+	m.metrics.observeAppend(took, entries, bytes)
+	m.recorder.Synced(took)
+}
+
+// openAddresses returns the addresses on which other machines may do everything without a login.
+func (c Config) openAddresses() []string {
+	if c.Super != "" || c.RequireLogin {
+		return nil
+	}
+	return slices.DeleteFunc([]string{c.HTTPAddr, c.ZooKeeperAddr}, func(addr string) bool { return addr == "" || isLoopback(addr) })
+}

@@ -1,0 +1,69 @@
+package httpapi
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"time"
+
+	"holt/httpapi/wire"
+	"holt/sessions/limits"
+)
+
+// Diagnoser finds out what is wrong with the cluster. Its methods need no quorum, and wait only briefly for a member.
+type Diagnoser interface {
+	// Diagnose returns the findings, the worst first. Unless detailed is set, they name no path, client or setting's value.
+	Diagnose(ctx context.Context, detailed bool) []wire.Finding
+	// WriteBundle writes a gzipped tar archive for a bug report.
+	WriteBundle(ctx context.Context, w io.Writer) error
+}
+
+// getDiagnosis handles GET /v1/diagnosis.
+func (a *API) getDiagnosis(req *request) error {
+	detailed, err := a.service.AuthorizeDiagnosis(&req.caller)
+	if err != nil {
+		return err
+	}
+	if err := req.requireAlive(); err != nil {
+		return err
+	}
+	if a.cfg.Diagnoser == nil {
+		return notAvailable("the diagnosis")
+	}
+	findings := a.cfg.Diagnoser.Diagnose(req.r.Context(), detailed)
+	req.setOwnZxid()
+	return req.writeValue(http.StatusOK, &wire.Diagnosis{Findings: append([]wire.Finding{}, findings...)})
+}
+
+// mayDiagnose reports whether the caller would get a response from GET /v1/diagnosis.
+func (req *request) mayDiagnose() bool {
+	_, err := req.api.service.AuthorizeDiagnosis(&req.caller)
+	return err == nil && req.api.cfg.Diagnoser != nil
+}
+
+// getBundle handles GET /v1/diagnosis/bundle. The checksum of gzip exposes a truncated download.
+func (a *API) getBundle(req *request) error {
+	if err := a.service.AuthorizeBundle(&req.caller); err != nil {
+		return err
+	}
+	if err := req.requireAlive(); err != nil {
+		return err
+	}
+	if a.cfg.Diagnoser == nil {
+		return notAvailable("the diagnosis")
+	}
+	if !req.head {
+		if err := req.claim.Acquire(limits.Backups, 1); err != nil {
+			return err
+		}
+	}
+	req.setOwnZxid()
+	h := req.Header()
+	h["Content-Type"], h["Cache-Control"], h["X-Content-Type-Options"] = []string{"application/gzip"}, noStore, noSniff
+	h["Content-Disposition"] = []string{`attachment; filename="holt-bundle-` + time.Now().UTC().Format("20060102T150405Z") + `.tar.gz"`}
+	req.WriteHeader(http.StatusOK)
+	if req.head {
+		return nil
+	}
+	return a.cfg.Diagnoser.WriteBundle(req.r.Context(), pieceWriter{req})
+}
