@@ -54,7 +54,7 @@ func (l *deferredListener) Accept() (net.Conn, error) {
 		if l.ready() {
 			err := l.bind()
 			if err == nil {
-				l.log.Info("opened the ZooKeeper port", "zookeeper", l.Addr().String())
+				l.log.Info("serving ZooKeeper clients", "zookeeper", l.Addr().String())
 				break
 			}
 			if time.Since(warned) >= bindWarningInterval && l.ctx.Err() == nil {

@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"strings"
+
+	"holt/cmd/holt/zookeeper/server"
 )
 
 // ZooKeeper's default tickTime in milliseconds, and its default bounds of a session timeout in ticks.
@@ -55,6 +57,24 @@ func matchesKey(keys, key string) bool {
 	return slices.ContainsFunc(strings.Fields(keys), func(k string) bool { return k == key || strings.HasSuffix(k, ".") && strings.HasPrefix(key, k) })
 }
 
+// checkWords translates the list of four-letter words.
+func (p *Preflight) checkWords() {
+	var known, unknown []string
+	for _, word := range strings.Fields(strings.ReplaceAll(p.config.value("4lw.commands.whitelist"), ",", " ")) {
+		if server.CheckWords([]string{word}) == nil {
+			known = append(known, word)
+		} else {
+			unknown = append(unknown, word)
+		}
+	}
+	if known != nil {
+		p.Add(Setting, "4lw.commands.whitelist: set HOLT_ZOOKEEPER_WORDS=%s", strings.Join(known, ","))
+	}
+	if unknown != nil {
+		p.Add(Warning, "4lw.commands.whitelist: holt does not answer %.300s", strings.Join(unknown, ", "))
+	}
+}
+
 // checkConfig adds the settings of zoo.cfg with their equivalents.
 func (p *Preflight) checkConfig() {
 	c := p.config
@@ -69,9 +89,7 @@ func (p *Preflight) checkConfig() {
 	tick := c.number("tickTime", defaultTickMs)
 	p.Add(Setting, "tickTime, minSessionTimeout, maxSessionTimeout: set HOLT_SESSION_TIMEOUT_MIN=%v and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=%v",
 		milliseconds(c.number("minSessionTimeout", minSessionTicks*tick)), milliseconds(c.number("maxSessionTimeout", maxSessionTicks*tick)))
-	if words := c.value("4lw.commands.whitelist"); words != "" {
-		p.Add(Setting, "4lw.commands.whitelist: set HOLT_ZOOKEEPER_WORDS=%s", strings.ReplaceAll(words, " ", ""))
-	}
+	p.checkWords()
 	found := make([][]string, len(equivalents))
 	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(c.values)) {
