@@ -254,6 +254,7 @@ linters:
           allow:
             - $gostd
             - holt/cmd/holt/atomicfile
+            - holt/cmd/holt/access
             - holt/cmd/holt/backup
             - holt/cmd/holt/bench
             - holt/cmd/holt/complete

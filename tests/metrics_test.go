@@ -13,8 +13,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"holt/httpapi/client"
+	"holt/httpapi/wire"
 	"holt/tests/harness"
 	"holt/tests/needs"
 )
@@ -90,6 +92,10 @@ func TestMetricsAreWhatTheManualSaysAndNamedByTheRules(t *testing.T) {
 	if _, err := m.Client().Put(t.Context(), "/secretpath", []byte("x"), client.Any()); err != nil {
 		t.Fatal(err)
 	}
+	harness.Eventually(t, time.Minute, "a quota is set", func() bool {
+		_, err := m.Client().SetQuota(t.Context(), "/limited", wire.QuotaLimits{Count: new(int64(1))})
+		return err == nil
+	})
 	_, _, said := m.Get("/metrics")
 	if out := promtool(t, said, "check", "metrics"); strings.TrimSpace(out) != "" {
 		t.Errorf("promtool finds:\n%s", out)
