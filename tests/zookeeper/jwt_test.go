@@ -1,0 +1,74 @@
+package zookeeper
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/sessions/login/jwt/jwttest"
+	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
+)
+
+// Each client adds eleven JWTs to one connection, and resends them all after its member is killed. By then, all but the
+// last have expired.
+//
+//holt:long
+func TestClientsSurviveTenJWTRotationsAndAFailover(t *testing.T) {
+	const lifetime, rotation = 6 * time.Second, 2 * time.Second
+	const root = "root:hQGiqqixK7L/dR10Eg82ID1r0ekqL0aINabgHUTzfCE=" // The password is "root".
+	key := jwttest.NewKey("k")
+	sign := func(lifetime time.Duration) string {
+		return key.Sign("billing", jwttest.AcceptedUntil(time.Now().Add(lifetime)))
+	}
+	for name, start := range map[string]func(*testing.T, *zktest.Cluster) *zktest.Program{
+		"kazoo": func(t *testing.T, c *zktest.Cluster) *zktest.Program {
+			requireKazoo(t)
+			return c.Run("kazoo", nil, python, "-u", testdata("kazoo_jwt.py"), c.ConnectString())
+		},
+		"Java": func(t *testing.T, c *zktest.Cluster) *zktest.Program {
+			jar := requireFile(t, "/usr/share/java/zookeeper.jar", "libzookeeper-java")
+			return c.Run("java", nil, "java", "-cp", jar, testdata("JwtClient.java"), c.ConnectString())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SUPER": root, "HOLT_JWT_ISSUERS_FILE": jwttest.WriteIssuers(t, key)})
+			program := start(t, c)
+			program.Expect("connected")
+			program.Ask(sign(lifetime), "added")
+			program.Ask("create", "created")
+			for range 9 {
+				time.Sleep(rotation)
+				program.Ask(sign(lifetime), "added")
+			}
+			program.Ask(sign(time.Hour), "added")
+			time.Sleep(lifetime + time.Second)
+			program.Ask("check", "owner after 0 disconnections")
+
+			var connected *harness.Member
+			for _, m := range c.Members {
+				if !strings.Contains(zktest.Word(zktest.Addr(m), "mntr"), "zk_watch_count\t0\n") {
+					connected = m
+				}
+			}
+			if connected == nil {
+				t.Fatal("no member reports the client's watch")
+			}
+			admin, err := client.New(client.Config{Endpoints: c.URLs(0), User: "root", Password: "root"})
+			check(t, err)
+			defer admin.Close()
+			_, err = admin.Transfer(t.Context(), connected.Name)
+			check(t, err)
+			connected.Kill()
+			program.Expect("connected")
+			program.Ask("check", "owner after")
+			for _, m := range c.Members {
+				if m != connected && m.Sum("holt_http_logins_failed_total") != 0 {
+					t.Errorf("member %s counted a failed login", m.Name)
+				}
+			}
+		})
+	}
+}
