@@ -192,13 +192,14 @@ func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
 // Every relative link in the manual points to an existing file.
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
+	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.
 	readme, design := readFile(t, "README.md"), readFile(t, "raftfsm/DESIGN.md")
 	for _, page := range allPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(string(text), ""), -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}

@@ -45,6 +45,7 @@ func nonsenses() map[string][]nonsense {
 	notNumbers := []string{"many", "1.5", "1e-3", "0x", "99999999999999999999"}
 	notTimes := []string{"500", "soon", "1 month", "10000000h", "-1s"}
 	notBools := []string{"perhaps", "2", "ja"}
+	zooKeeperPort := []string{"HOLT_ZOOKEEPER_ADDR=127.0.0.1:0"}
 	return map[string][]nonsense{
 		"HOLT_NAME":           append(values(long, "two words", "line\nline", `"m1"`), nonsense{"m9", []string{"HOLT_CLUSTER=" + aList}, "HOLT_CLUSTER"}),
 		"HOLT_HTTP_ADDR":      values(notAddresses...),
@@ -103,6 +104,12 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_ZOOKEEPER_PLAINTEXT":  values(notBools...),
 
 		"HOLT_ZOOKEEPER_AWAIT_IMPORT": values(notBools...),
+
+		"HOLT_SASL_JAAS_FILE":        {{"jaas.conf", nil, "HOLT_ZOOKEEPER_ADDR"}, {"/no/such/file", zooKeeperPort, "/no/such/file"}, {"SHORT", zooKeeperPort, "line 1"}},
+		"HOLT_SASL_SUPERUSERS":       {{"admin", nil, "HOLT_SASL_JAAS_FILE"}},
+		"HOLT_KERBEROS_RULES":        {{"RULE:[1:$2]\nDEFAULT", append(zooKeeperPort, "HOLT_SASL_JAAS_FILE=jaas.conf"), "rule 1"}},
+		"HOLT_KERBEROS_REMOVE_HOST":  {{value: "perhaps"}, {"true", nil, "HOLT_SASL_JAAS_FILE"}},
+		"HOLT_KERBEROS_REMOVE_REALM": {{value: "perhaps"}, {"true", nil, "HOLT_SASL_JAAS_FILE"}},
 
 		"HOLT_ACCESS_LOG":      values(notBools...),
 		"HOLT_AUDIT_LOG":       values("/dev/null/audit.log", "/", `"audit.log"`, "~/audit.log"),

@@ -13,7 +13,7 @@ import (
 func (c Config) saslConfig() (sasl.Config, error) {
 	cfg := sasl.Config{JAASFile: c.SASLJAASFile, Names: sasl.Names{RemoveHost: c.KerberosRemoveHost, RemoveRealm: c.KerberosRemoveRealm}}
 	if c.SASLJAASFile == "" && (len(c.SASLSuperusers) > 0 || c.KerberosRules != "" || c.KerberosRemoveHost || c.KerberosRemoveRealm) {
-		return cfg, errors.New("HOLT_SASL_SUPERUSERS and the HOLT_KERBEROS settings require HOLT_SASL_JAAS_FILE")
+		return cfg, errors.New("HOLT_SASL_SUPERUSERS, HOLT_KERBEROS_RULES, HOLT_KERBEROS_REMOVE_HOST and HOLT_KERBEROS_REMOVE_REALM require HOLT_SASL_JAAS_FILE")
 	}
 	if c.SASLJAASFile != "" && c.ZooKeeperAddr == "" {
 		return cfg, errors.New("HOLT_SASL_JAAS_FILE requires HOLT_ZOOKEEPER_ADDR, because SASL is offered only on the ZooKeeper port")

@@ -79,7 +79,7 @@ func (op opcode) writes() bool {
 
 // waits reports whether a request with this opcode may have to wait for a quorum, a password hash or a long scan.
 func (op opcode) waits() bool {
-	return op.writes() || op == opSync || op == opCloseSession || op == opAuth || op == opGetAllChildrenNumber
+	return op.writes() || op == opSync || op == opCloseSession || op == opAuth || op == opSASL || op == opGetAllChildrenNumber
 }
 
 // code is the result of a request. The numbers are those of ZooKeeper's KeeperException.Code.
