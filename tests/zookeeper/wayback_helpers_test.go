@@ -146,17 +146,17 @@ func requireEqualTrees(t *testing.T, what string, got, want map[string]clientVie
 	}
 }
 
-// runRandomSequence sends random requests for one subtree, and closes its sessions. It returns the last zxid.
-func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) (zxid int64) {
+// runRandomSequence sends random requests for one subtree, and closes its sessions. All sessions use the same server,
+// because a stale read would make the sequence depend on timing.
+func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) {
 	t.Helper()
-	side, random := newTarget(t, addrs), newGenerator(seed, root)
+	side, random := newTarget(t, []string{addrs[seed%uint64(len(addrs))]}), newGenerator(seed, root)
 	send := func(client int, requests ...rawRequest) {
 		frames, err := side.clients[client].pipeline(requests...)
 		check(t, err)
 		for _, f := range frames {
 			if f.event == 0 {
 				random.learn(f.request, &f.result)
-				zxid = max(zxid, f.zxid)
 			}
 		}
 	}
@@ -172,7 +172,6 @@ func runRandomSequence(t *testing.T, addrs []string, seed uint64, root string) (
 	for i := range numSessions {
 		send(i, rawRequest{op: opCloseSession})
 	}
-	return zxid
 }
 
 // requireHealthyLogs fails if a server has found that its tree differs from the leader's, or has rejected a snapshot.
