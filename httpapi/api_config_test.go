@@ -22,7 +22,7 @@ func TestInvalidConfigsAreRejected(t *testing.T) {
 		{"Sessions", func(c *apitest.Config) { c.Sessions = nil }},
 		{"Hub", func(c *apitest.Config) { c.Hub = nil }},
 		{"Logger", func(c *apitest.Config) { c.Logger = nil }},
-		{"1048577", func(c *apitest.Config) { c.MaxDataBytes = znode.MaxDataBytes + 1 }},
+		{"16777217", func(c *apitest.Config) { c.MaxDataBytes = znode.MaxDataBytes + 1 }},
 		{"-1", func(c *apitest.Config) { c.MaxDataBytes = -1 }},
 		{"-7 requests", func(c *apitest.Config) { c.Limits.MaxRequests = -7 }},
 		{"-3 streams", func(c *apitest.Config) { c.Limits.MaxStreams = -3 }},

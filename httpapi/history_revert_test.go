@@ -136,14 +136,14 @@ func TestARevertThatFailsHalfwayCanBeRepeated(t *testing.T) {
 			}
 			return nil
 		}
-		if p := s.do("POST /v1/revert?to=3&recursive=true").fails(second.status, second.code); p.Applied == nil || *p.Applied != znode.MaxTxnOps {
+		if p := s.do("POST /v1/revert?to=3&recursive=true").fails(second.status, second.code); p.Applied == nil || *p.Applied != znode.LegacyTxnOps {
 			t.Errorf("the problem is %+v", p)
 		}
 		if second.code == wire.BadVersion {
 			s.do("GET /v1/znodes/2000").says("concurrent")
 		}
 	}
-	if done := read[wire.Reverted](s.do("POST /v1/revert?to=3&recursive=true").is(200)); done.Updated != 3000-2*znode.MaxTxnOps || s.contents() != want {
+	if done := read[wire.Reverted](s.do("POST /v1/revert?to=3&recursive=true").is(200)); done.Updated != 3000-2*znode.LegacyTxnOps || s.contents() != want {
 		t.Errorf("the tree is not restored after %d more updates", done.Updated)
 	}
 }

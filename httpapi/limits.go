@@ -17,13 +17,23 @@ func (a *API) getLimits(req *request) error {
 		return err
 	}
 	req.setOwnZxid()
-	return req.writeValue(http.StatusOK, &wire.Limits{
+	l := a.newestLimits()
+	if now, err := req.current(); err == nil && now.Unchecked().Rules < znode.EighthRules {
+		l.PathBytes, l.DataBytes = znode.LegacyPathBytes, min(l.DataBytes, znode.LegacyDataBytes)
+		l.TxnOps, l.TxnBytes, l.SessionEphemerals = znode.LegacyTxnOps, znode.LegacyTxnBytes, znode.LegacySessionEphemerals
+	}
+	return req.writeValue(http.StatusOK, l)
+}
+
+// newestLimits returns the limits of this member at the newest cluster version.
+func (a *API) newestLimits() *wire.Limits {
+	return &wire.Limits{
 		PathBytes:          znode.MaxPathBytes,
 		PathDepth:          znode.MaxPathDepth,
 		DataBytes:          int64(a.settings.MaxDataBytes),
-		TxnOps:             znode.MaxTxnOps,
-		TxnBytes:           znode.MaxTxnBytes,
-		TxnBodyBytes:       MaxTxnBodyBytes,
+		TxnOps:             MaxTxnOps,
+		TxnBytes:           int64(a.service.TxnLimits(true).Bytes),
+		TxnBodyBytes:       int64(a.txnBodyLimit()),
 		PreconditionTags:   znode.MaxTags,
 		HeaderBytes:        MaxHeaderBytes,
 		Requests:           a.limits.Limit(limits.Requests),
@@ -78,13 +88,13 @@ func (a *API) getLimits(req *request) error {
 		ContainerGraceMs:    znode.ContainerGrace,
 		ContainerLingerMs:   znode.ContainerLinger,
 		Pipelines:           limits.MaxPipelines,
-		PipelineLineBytes:   MaxPipelineLineBytes,
+		PipelineLineBytes:   int64(a.txnBodyLimit()),
 		PipelineIDBytes:     MaxPipelineIDBytes,
 		PipelineWholeBytes:  MaxPipelineWholeBytes,
 		PipelineIdleMs:      a.cfg.PipelineIdle.Milliseconds(),
 		TreeReads:           limits.MaxTreeReads,
 		TreeRate:            MinTreeRate,
-		TreeLineBytes:       MaxTreeLineBytes,
+		TreeLineBytes:       int64(jsonLimit(MaxTreeLineBytes, a.service.DataLimit())),
 		TreeLoadOps:         MaxLoadOps,
 		TreeLoadBytes:       MaxLoadBytes,
 		TreeLoadMinBytes:    MinLoadBytes,
@@ -104,5 +114,5 @@ func (a *API) getLimits(req *request) error {
 		FailedUserLogins:  login.MaxFailedUserLogins,
 		FailedUserLoginMs: login.FailedUserLoginTime.Milliseconds(),
 		PasswordChecks:    login.MaxPasswordChecks,
-	})
+	}
 }

@@ -47,7 +47,7 @@ func (f *lockFixture) fill(entries int, mode string) {
 	var key znode.SessionKey
 	var owner znode.Owner
 	for i := range entries {
-		if i%(znode.MaxSessionEphemerals*5/6+1) == 0 {
+		if i%(znode.LegacySessionEphemerals*5/6+1) == 0 {
 			f.sessions++
 			id := fmt.Appendf(nil, "%016d", f.sessions)
 			key, f.session = sha256.Sum256(id), hex.EncodeToString(id)

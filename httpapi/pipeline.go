@@ -17,7 +17,7 @@ import (
 
 // Limits on a pipeline.
 const (
-	// MaxPipelineLineBytes bounds one line. A longer line is rejected and skipped.
+	// MaxPipelineLineBytes bounds one line under the default data limit. A longer line is rejected and skipped.
 	MaxPipelineLineBytes = MaxTxnBodyBytes
 	// MaxPipelineSkipBytes bounds the length of a line that is skipped. A longer line ends the pipeline.
 	MaxPipelineSkipBytes = 4 * MaxPipelineLineBytes

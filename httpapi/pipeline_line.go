@@ -22,10 +22,6 @@ type lineWrite struct {
 
 // parseLine fills in l and returns the line's transaction. For an invalid line, it sets l.refused instead.
 func (req *request) parseLine(l *inputLine, text string) (w lineWrite) {
-	if err := checkJSONCounts(text); err != nil {
-		l.id, l.refused = findID(text), problemOf(err)
-		return w
-	}
 	var line wire.PipelineLine
 	if !codec.ScanPipelineLine(text, &line) {
 		line = wire.PipelineLine{}
@@ -67,7 +63,7 @@ func (req *request) parseLineTxn(l *inputLine, line *wire.PipelineLine, w *lineW
 	case !l.many:
 		op, err := req.parseOp(&line.Op)
 		if err == nil {
-			err = req.api.checkOpSize(&op, new(int))
+			err = req.api.checkOpSize(&op, new(znode.TxnSize))
 		}
 		if err != nil {
 			return err

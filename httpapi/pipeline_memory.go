@@ -18,7 +18,7 @@ type lineMemory struct {
 
 // reserveLongLine reserves enough for the longest line. Reserving it piece by piece would let many pipelines each hold a
 // part of the pool while they all wait for more.
-func (m *lineMemory) reserveLongLine() error { return m.raiseCredit(MaxPipelineLineBytes) }
+func (m *lineMemory) reserveLongLine() error { return m.raiseCredit(m.req.api.txnBodyLimit()) }
 
 // reserveLine assigns n bytes to a line. The writer releases them.
 func (m *lineMemory) reserveLine(n int) error {

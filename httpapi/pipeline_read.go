@@ -12,7 +12,8 @@ import (
 
 // read parses lines and adds them to the pipeline until the input ends.
 func (p *pipeline) read() {
-	in := &lineReader{r: p.req.r.Body, limit: MaxPipelineLineBytes, skip: MaxPipelineSkipBytes}
+	limit := p.req.api.txnBodyLimit()
+	in := &lineReader{r: p.req.r.Body, limit: limit, skip: limit + MaxPipelineSkipBytes - MaxPipelineLineBytes}
 	memory := &lineMemory{pipeline: p}
 	if p.whole != nil {
 		in.r = p.whole // The reservation for the body covers its lines.
@@ -25,6 +26,25 @@ func (p *pipeline) read() {
 	}
 	for p.readLine(in, memory) {
 	}
+}
+
+// reserveAndParse is like parseLine, but first reserves the memory for a line with many ops. An error ends the pipeline.
+func (p *pipeline) reserveAndParse(l *inputLine, text string, memory *lineMemory) (w lineWrite, err error) {
+	var decoded int
+	p.req.computeIfLarge(len(text), func() {
+		if decoded, err = checkJSONCounts(text); err != nil {
+			l.id, l.refused = findID(text), problemOf(err)
+		}
+	})
+	if err != nil {
+		return w, nil
+	}
+	if err := memory.reserveLine(decoded); err != nil {
+		return w, err
+	}
+	l.reserved += decoded
+	p.req.computeIfLarge(len(text), func() { w = p.req.parseLine(l, text) })
+	return w, nil
 }
 
 // readLine adds the next line to the pipeline, and reports whether more may follow.
@@ -51,12 +71,15 @@ func (p *pipeline) readLine(in *lineReader, memory *lineMemory) bool {
 	var w lineWrite
 	switch text, ok := p.lineJSON(line, in.number); {
 	case err != nil:
-		l.refused = tooLargeProblem("the line has more than "+strconv.Itoa(MaxPipelineLineBytes)+" bytes", MaxPipelineLineBytes, -1)
+		l.refused = tooLargeProblem("the line has more than "+strconv.Itoa(in.limit)+" bytes", in.limit, -1)
 	case !ok:
 		p.finishAt(gapProblem(in.number), in)
 		return false
 	default:
-		p.req.computeIfLarge(size, func() { w = p.req.parseLine(&l, string(text)) })
+		if w, err = p.reserveAndParse(&l, string(text), memory); err != nil {
+			p.finishAt(err, in)
+			return false
+		}
 	}
 	memory.trim()
 	if !p.writes.Add(l, size, w.key, w.ops) {
@@ -115,7 +138,7 @@ func (p *pipeline) inputEnd(err error, in *lineReader) error {
 	case err == io.EOF:
 		return nil
 	case errors.Is(err, errEndless):
-		return tooLargeProblem("line "+strconv.FormatUint(in.number, 10)+" is too long to be skipped", MaxPipelineLineBytes, -1)
+		return tooLargeProblem("line "+strconv.FormatUint(in.number, 10)+" is too long to be skipped", in.limit, -1)
 	case errors.Is(err, os.ErrDeadlineExceeded) && in.begun:
 		return badArguments("the rest of line " + strconv.FormatUint(in.number, 10) + " did not arrive within " + req.api.cfg.BodyTimeout.String())
 	case errors.Is(err, os.ErrDeadlineExceeded):

@@ -203,8 +203,8 @@ func (req *request) readResultBytes(op *znode.Op, n *znode.Znode) int {
 // reserveForReads reserves memory for the response to a transaction before it is proposed. It estimates the results from
 // the current state.
 func (req *request) reserveForReads(ops []znode.Op) error {
-	size, data := 0, 0
-	for i := 0; i < len(ops) && data <= znode.MaxReadBytes; i++ {
+	size, data, limit := 0, 0, znode.MaxReadBytes
+	for i := 0; i < len(ops) && data <= limit; i++ {
 		if !ops[i].Reads() {
 			continue
 		}
@@ -214,8 +214,11 @@ func (req *request) reserveForReads(ops []znode.Op) error {
 		}
 		if n := now.Unchecked().Tree.Get(ops[i].Path); n != nil {
 			result := req.readResultBytes(&ops[i], n)
+			if len(n.Data()) > znode.DefaultDataBytes {
+				limit = znode.MaxLargeReadBytes
+			}
 			size, data = size+result, data+min(result, max(len(n.Data()), int(n.NumChildren())))
 		}
 	}
-	return req.reserveResponse(min(size, 6*znode.MaxReadBytes))
+	return req.reserveResponse(min(size, 6*limit))
 }

@@ -11,11 +11,14 @@ import (
 	"unsafe"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 	"holt/sessions/limits"
+	"holt/sessions/service"
 )
 
 const (
-	// MaxTxnBodyBytes bounds the JSON of a transaction. It allows for the largest data in base64, with its paths.
+	// MaxTxnBodyBytes bounds the JSON of a transaction under the default data limit. It allows for the most data in
+	// base64, with its paths. See jsonLimit.
 	MaxTxnBodyBytes = 16 << 20
 	// MaxDrainBytes is the amount of an oversized body that is read and discarded, because a client that is still
 	// sending may not receive the rejection. If the body's limit is larger, that much is discarded instead. If more
@@ -28,6 +31,15 @@ const (
 	// drainTime bounds the wait for the rest of a rejected request.
 	drainTime = time.Second
 )
+
+// jsonLimit returns the limit on a JSON document that has the limit base under the default data limit. It grows by enough
+// for the larger value, of which each byte can take six as an escape.
+func jsonLimit(base int, data service.DataLimit) int {
+	return base + 6*max(int(data)-znode.DefaultDataBytes, 0)
+}
+
+// txnBodyLimit returns the limit on the JSON of a transaction, which is also that on a line of a pipeline.
+func (a *API) txnBodyLimit() int { return jsonLimit(MaxTxnBodyBytes, a.service.DataLimit()) }
 
 // body reads a request body of at most limit bytes. The body must arrive before the read deadline that serve has set,
 // or a slow client could hold a request slot indefinitely.
@@ -110,7 +122,7 @@ func (req *request) throttled(err error, read int) *problem {
 		return hangUp(p)
 	}
 	req.releaseBody()
-	if !req.discardInTurn(MaxTxnBodyBytes + 1) {
+	if !req.discardInTurn(int64(req.api.txnBodyLimit()) + 1) {
 		return hangUp(p)
 	}
 	return p

@@ -222,7 +222,7 @@ func TestLimitsOfNetHTTP(t *testing.T) {
 		}
 	}
 	c := s.dial()
-	c.say("GET /v1/znodes/"+strings.Repeat("%61", znode.MaxPathBytes-1)+" HTTP/1.1", "Host: localhost", "")
+	c.say("GET /v1/znodes/"+strings.Repeat("%61", znode.LegacyPathBytes-1)+" HTTP/1.1", "Host: localhost", "")
 	c.hear("GET").fails(404, wire.NoNode) // the longest path fits in, all of it escaped
 }
 
@@ -253,7 +253,7 @@ func TestUnencryptedHTTP2(t *testing.T) {
 	s.client = &http.Client{Transport: newContract(t, transport)}
 	s.do("PUT /v1/znodes/a\n\nx").is(201).has("ETag", `"0.1"`)
 	s.do("GET /v1/znodes/a").is(200).says("x")
-	s.do("PUT /v1/znodes/a\n\n"+strings.Repeat("x", znode.MaxDataBytes+1)).fails(413, wire.TooLarge)
+	s.do("PUT /v1/znodes/a\n\n"+strings.Repeat("x", znode.DefaultDataBytes+1)).fails(413, wire.TooLarge)
 	s.do("PUT /v1/znodes/a\nIf-Match: 7").fails(412, wire.BadVersion)
 	s.do("GET /v1/znodes/a").is(200)
 }

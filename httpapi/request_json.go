@@ -4,27 +4,40 @@ import (
 	"strconv"
 	"strings"
 
-	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 )
 
-// maxJSONValues bounds the values in one JSON document. It allows for a transaction in which every op has all fields and
-// the longest ACL. The size of a document is not enough of a bound, because two bytes can decode to a whole op.
-const maxJSONValues = znode.MaxTxnOps * (16 + 4*acl.MaxEntries)
+// MaxTxnOps limits the ops of a transaction over HTTP, where it may have an idempotency key.
+const MaxTxnOps = znode.MaxKeyedTxnWork
 
-// checkJSONCounts rejects a document with too many ops or values before it is decoded. It allocates nothing, and leaves
-// all other errors to the decoder.
-func checkJSONCounts(text string) error {
-	if len(text) < 2*znode.MaxTxnOps {
-		return nil
+const (
+	// The values in one JSON document are limited to maxJSONValues, or to maxOpValues for each op if that is more. The
+	// size of a document is not enough of a bound, because two bytes can decode to a whole op.
+	maxJSONValues = 272 << 10
+	maxOpValues   = 16
+	// A document with more than freeOps ops reserves decodedOpBytes for each op and decodedValueBytes for each value,
+	// which they take from decoding until the response has been sent.
+	freeOps           = 1024
+	decodedOpBytes    = 512
+	decodedValueBytes = 32
+)
+
+// checkJSONCounts rejects a document with too many ops or values before it is decoded, and otherwise returns the memory
+// to reserve for its ops. It allocates nothing, and leaves all other errors to the decoder.
+func checkJSONCounts(text string) (decodedBytes int, err error) {
+	if len(text) < 2*freeOps {
+		return 0, nil
 	}
-	switch ops, values := countJSON(text); {
-	case ops > znode.MaxTxnOps:
-		return tooManyOps(ops)
-	case values > maxJSONValues:
-		return tooLargeProblem("the JSON has more than "+strconv.Itoa(maxJSONValues)+" values", maxJSONValues, int64(values))
+	ops, values := countJSON(text)
+	switch limit := max(maxJSONValues, ops*maxOpValues); {
+	case ops > MaxTxnOps:
+		return 0, tooManyOps(ops)
+	case values > limit:
+		return 0, tooLargeProblem("the JSON has more than "+strconv.Itoa(limit)+" values", limit, int64(values))
+	case ops > freeOps:
+		return ops*decodedOpBytes + values*decodedValueBytes, nil
 	}
-	return nil
+	return 0, nil
 }
 
 // countJSON returns the number of elements in the top-level fields ops and txn, and the number of values at any depth.
@@ -72,5 +85,5 @@ func stringEnd(text string, start int) int {
 }
 
 func tooManyOps(n int) *problem {
-	return tooLargeProblem("a transaction can have at most "+strconv.Itoa(znode.MaxTxnOps)+" ops", znode.MaxTxnOps, int64(n))
+	return tooLargeProblem("a transaction can have at most "+strconv.Itoa(MaxTxnOps)+" ops", MaxTxnOps, int64(n))
 }

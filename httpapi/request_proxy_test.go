@@ -122,7 +122,7 @@ func TestBodiesThatAreMeantOtherwise(t *testing.T) {
 // Whoever sends up to twice as much as is taken hears why it is refused, whatever the reason, and does not lose the connection.
 func TestWhoSendsTooMuchHearsOfIt(t *testing.T) {
 	s := start(t)
-	much := strings.Repeat("x", 2*znode.MaxDataBytes)
+	much := strings.Repeat("x", 2*znode.DefaultDataBytes)
 	for request, status := range map[string]int{
 		"POST /v1/txn HTTP/1.1\r\nContent-Type: application/json": 413,
 		"PUT /v1/znodes/a HTTP/1.1":                               413,

@@ -161,6 +161,11 @@ func (req *request) detailedRejection(ops []znode.Op, hasKey bool, res *znode.Re
 		return p
 	case res.Code == znode.TooLarge && op.Kind == znode.Delete:
 		return req.tooManyZnodes(op.Path, res)
+	case res.Code == znode.TooLarge && op.Kind == znode.SetACL:
+		p := req.rejection(res)
+		p.Limit = new(int64(znode.MaxACLChangeBytes))
+		p.Detail = "one transaction can set the ACLs of znodes with at most " + strconv.Itoa(znode.MaxACLChangeBytes) + " bytes of data"
+		return p
 	case res.Code == znode.TooLarge && !op.Reads():
 		p := req.rejection(res)
 		limit := int64(znode.MaxParents)
@@ -219,7 +224,10 @@ func problemOf(err error) *problem {
 	p.Path, p.Zxid, p.hasZxid, p.Reason, p.Done = e.Path, uint64(e.Zxid), e.HasZxid, e.Reason, e.Applied
 	p.Denial, p.cause = wireDenial(e.Denial), err
 	if e.Limit > 0 {
-		p.Limit, p.Size = &e.Limit, &e.Size
+		p.Limit = &e.Limit
+	}
+	if e.Size > 0 {
+		p.Size = &e.Size
 	}
 	if e.Oldest != nil {
 		p.Oldest = &wire.Moment{Zxid: uint64(e.Oldest.Zxid), Time: e.Oldest.Time}

@@ -66,7 +66,6 @@ func TestWhatIsNotKnownIsRefused(t *testing.T) {
 		{"GET /v1/children/a?prefix=a/b", 400, wire.BadArguments},
 		{"GET /v1/children/a?after=%2F", 400, wire.BadArguments},
 		{"GET /v1/children/a?prefix=%ff", 400, wire.BadArguments},
-		{"GET /v1/children/a?after=" + strings.Repeat("x", 4097), 400, wire.BadArguments},
 		{"GET /v1/children/a?include=", 400, wire.BadArguments},
 		{"GET /v1/children/a?include=acls", 400, wire.BadArguments},
 		{"GET /v1/children/a?include=stat,stat", 400, wire.BadArguments},

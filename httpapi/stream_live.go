@@ -244,7 +244,7 @@ func (s *stream) sendBatch(taken takenBatch) error {
 		if err := s.sendMessage(m); err != nil {
 			return err
 		}
-		s.position = m.Zxid
+		s.position = max(s.position, m.Zxid) // A reset has moved it further.
 		if s.done {
 			return s.flush()
 		}
@@ -287,6 +287,8 @@ func (s *stream) sendMessage(m *service.Message) error {
 	switch {
 	case err != nil:
 		return err
+	case block == nil && size > codec.MaxMessageBytes:
+		return s.restartLagged() // No client could read the message, and each would ask for it again and again.
 	case block == nil:
 		return s.sendLarge(m, size, s.form())
 	}

@@ -182,9 +182,9 @@ func TestInitial(t *testing.T) {
 // forget makes the history forget all there was.
 func (w *world) forget() {
 	w.t.Helper()
-	long := "/" + strings.Repeat("l", znode.MaxPathBytes-1)
+	long := "/" + strings.Repeat("l", znode.LegacyPathBytes-1)
 	w.run(nil, znode.PutOp(znode.MustPath(long), ""))
-	ops := make([]znode.Op, znode.MaxTxnOps)
+	ops := make([]znode.Op, znode.LegacyTxnOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(znode.MustPath(long), "")
 	}

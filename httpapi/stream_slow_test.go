@@ -69,11 +69,11 @@ func TestRoomForLargeMessages(t *testing.T) {
 		now, _ := w.State()
 		zxid := strconv.FormatUint(uint64(now.Zxid), 10)
 		var ops []znode.Op
-		for range znode.MaxTxnOps {
+		for range znode.LegacyTxnOps {
 			ops = append(ops, znode.SetOp(big, ""))
 		}
 		w.run(nil, ops...)
-		fit := httpapi.MaxStreamBytes / (znode.MaxTxnOps * len(path))
+		fit := httpapi.MaxStreamBytes / (znode.LegacyTxnOps * len(path))
 		given, waiting := 0, 0
 		for range clients {
 			conn := w.rawWatch("/v1/watch?recursive=true&since=" + zxid)

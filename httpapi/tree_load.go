@@ -69,7 +69,8 @@ func (a *API) putTree(req *request) error {
 		return err
 	}
 	defer req.readUntilEnding()()
-	l.lines = newTreeLines(&l.body)
+	l.lines = newTreeLines(&l.body, a.service.DataLimit())
+	l.lines.reserve = func(size int) error { return req.reserveBody(size - size%MaxTreeLineBytes + MaxTreeLineBytes) }
 	if err := l.run(); err != nil {
 		return l.problem(err)
 	}

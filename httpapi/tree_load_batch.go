@@ -66,15 +66,18 @@ type batchOutcome struct {
 // add appends an op, and first proposes the batch if it is full. Batch boundaries depend only on the lines, so a
 // repeated load with the same idempotency key has the same batches.
 func (l *treeLoad) add(op znode.Op) error {
-	b := l.batch
-	if len(b.ops) > b.setupOps && (len(b.ops)-b.setupOps >= MaxLoadOps || b.bytes+len(op.Data) > MaxLoadBytes) {
+	b, bytes := l.batch, len(op.Data)
+	if size := znode.SizeOf([]znode.Op{op}); size.ExceedsLegacyLimits() {
+		bytes = size.Bytes + size.PathBytes // Shorter paths and ACLs fit into a transaction in any case.
+	}
+	if len(b.ops) > b.setupOps && (len(b.ops)-b.setupOps >= MaxLoadOps || b.bytes+bytes > MaxLoadBytes) {
 		if err := l.propose(); err != nil {
 			return err
 		}
 		b = l.batch
 	}
 	b.ops = append(b.ops, op)
-	b.bytes += len(op.Data)
+	b.bytes += bytes
 	return nil
 }
 

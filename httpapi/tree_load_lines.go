@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// MaxTreeLineBytes bounds one line of a tree load. It allows for fully escaped data, the longest path and a stat.
+	// MaxTreeLineBytes bounds one line of a tree load under the default data limit. It allows for fully escaped data,
+	// the longest path and a stat.
 	MaxTreeLineBytes = 8 << 20
 	// MinLoadBytes is the amount of a body that must arrive within each BodyTimeout while the server is reading. A
 	// client that sends an occasional byte could otherwise hold its slot forever.
@@ -28,13 +29,18 @@ var errLongLine = errors.New("line too long")
 
 // treeLines splits a body into lines.
 type treeLines struct {
-	r    *bufio.Reader
-	long []byte // holds a line that exceeds the read buffer
-	n    int64  // the number of the last line, counted from 1
-	err  error  // the error that ended the body
+	r     *bufio.Reader
+	limit int    // on the size of a line
+	long  []byte // holds a line that exceeds the read buffer
+	n     int64  // the number of the last line, counted from 1
+	err   error  // the error that ended the body
+
+	reserve func(size int) error // if not nil, is called while a line grows beyond MaxTreeLineBytes
 }
 
-func newTreeLines(r io.Reader) *treeLines { return &treeLines{r: bufio.NewReaderSize(r, lineBuffer)} }
+func newTreeLines(r io.Reader, data service.DataLimit) *treeLines {
+	return &treeLines{r: bufio.NewReaderSize(r, lineBuffer), limit: jsonLimit(MaxTreeLineBytes, data)}
+}
 
 // intact reports whether the body is intact so far, so that sending it again would produce the same lines.
 func (t *treeLines) intact() bool { return t.err == nil || t.err == io.EOF || t.err == errLongLine }
@@ -71,8 +77,13 @@ func (t *treeLines) line() ([]byte, error) {
 	}
 	t.long = append(t.long[:0], line...)
 	for err == bufio.ErrBufferFull {
-		if line, err = t.r.ReadSlice('\n'); len(t.long)+len(line) > MaxTreeLineBytes {
+		if line, err = t.r.ReadSlice('\n'); len(t.long)+len(line) > t.limit {
 			return nil, errLongLine
+		}
+		if size := len(t.long) + len(line); size > MaxTreeLineBytes && t.reserve != nil {
+			if err := t.reserve(size); err != nil {
+				return nil, err
+			}
 		}
 		t.long = append(t.long, line...)
 	}
@@ -122,7 +133,7 @@ func (p *slowBody) ending() bool {
 // parseTreeLine converts a line to a Load op for the path in the line. An ephemeral znode gets no op, because sessions
 // are not imported.
 func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeLine, err error) {
-	if err := checkJSONCounts(text); err != nil {
+	if _, err := checkJSONCounts(text); err != nil {
 		return l, err
 	}
 	var in wire.TreeLine

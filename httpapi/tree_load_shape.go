@@ -79,7 +79,7 @@ type TreeZnode struct {
 
 // NewTreeReader returns a reader for a load at target, on a server that accepts maxData bytes per znode.
 func NewTreeReader(r io.Reader, target znode.Path, maxData int) *TreeReader {
-	return &TreeReader{lines: newTreeLines(r), shape: treeShape{target: target}, maxData: maxData}
+	return &TreeReader{lines: newTreeLines(r, service.DataLimit(maxData)), shape: treeShape{target: target}, maxData: maxData}
 }
 
 // Next returns the next znode, or io.EOF after the last one. ProblemOf describes any other error.
@@ -130,7 +130,9 @@ func (t *treeLines) lineProblem(err error) *problem {
 	var p *problem
 	switch {
 	case errors.Is(err, errLongLine):
-		p = hangUp(tooLargeProblem(at+"the line has more than "+strconv.Itoa(MaxTreeLineBytes)+" bytes", MaxTreeLineBytes, -1))
+		p = hangUp(tooLargeProblem(at+"the line has more than "+strconv.Itoa(t.limit)+" bytes", t.limit, -1))
+	case isFull(err):
+		p = hangUp(problemOf(err))
 	case !t.intact():
 		p = hangUp(badArguments(at + "the body was interrupted: " + err.Error()))
 	default:

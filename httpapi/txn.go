@@ -15,7 +15,7 @@ import (
 // postTxn handles POST /v1/txn, which applies several ops atomically.
 func (a *API) postTxn(req *request) error {
 	var body wire.Txn
-	if err := req.decode(&body, MaxTxnBodyBytes, `{"ops":[{"op":"set","path":"/a","data":"x"}]}`); err != nil {
+	if err := req.decode(&body, a.txnBodyLimit(), `{"ops":[{"op":"set","path":"/a","data":"x"}]}`); err != nil {
 		return err
 	}
 	var ops []znode.Op
@@ -79,10 +79,15 @@ func (req *request) decode(v any, limit int, form string) error {
 	if err != nil {
 		return err
 	}
+	var decoded int
+	req.computeIfLarge(len(body), func() { decoded, err = checkJSONCounts(body) })
+	if err == nil {
+		err = req.reserveBody(len(body) + decoded/2) // reserveBody doubles its argument.
+	}
+	if err != nil {
+		return err
+	}
 	req.computeIfLarge(len(body), func() {
-		if err = checkJSONCounts(body); err != nil {
-			return
-		}
 		if err = wire.Decode(body, v); err != nil {
 			err = badArguments("the body is not valid JSON for this route: " + err.Error() + "; expected JSON such as " + form)
 		}
@@ -104,15 +109,15 @@ func (req *request) parseTxn(ops []wire.Op) ([]znode.Op, error) {
 	switch n := len(ops); {
 	case n == 0:
 		return nil, badArguments("a transaction must have at least one op")
-	case n > znode.MaxTxnOps:
+	case n > MaxTxnOps:
 		return nil, tooManyOps(n)
 	}
 	parsed := make([]znode.Op, len(ops))
-	bytes := 0
+	var size znode.TxnSize
 	for i := range ops {
 		op, err := req.parseOp(&ops[i])
 		if err == nil {
-			err = req.api.checkOpSize(&op, &bytes)
+			err = req.api.checkOpSize(&op, &size)
 		}
 		if err != nil {
 			return nil, opProblem(i, err)
@@ -133,14 +138,11 @@ func opProblem(i int, err error) *problem {
 	return p
 }
 
-// checkOpSize enforces the data limits of an op and of its transaction, whose running total is *sum.
-func (a *API) checkOpSize(op *znode.Op, sum *int) error {
+// checkOpSize enforces the limits of an op and of its transaction, whose running total is *size.
+func (a *API) checkOpSize(op *znode.Op, size *znode.TxnSize) error {
 	if err := a.service.CheckOpData(op); err != nil {
 		return err
 	}
-	if *sum += op.Bytes(); *sum > znode.MaxTxnBytes {
-		return tooLargeProblem("the data of the transaction has more than "+strconv.Itoa(znode.MaxTxnBytes)+" bytes",
-			znode.MaxTxnBytes, -1)
-	}
-	return nil
+	size.Add(op)
+	return a.service.CheckTxnSize(size, true) // Over HTTP, any transaction may have an idempotency key.
 }

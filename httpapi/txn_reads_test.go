@@ -69,7 +69,7 @@ func TestATransactionThatOnlyReadsChangesNothing(t *testing.T) {
 // TestReadsInATransactionHaveALimit, and another where the outcome is to be kept.
 func TestReadsInATransactionHaveALimit(t *testing.T) {
 	s := start(t)
-	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", znode.MaxDataBytes)).is(201)
+	s.do("PUT /v1/znodes/a\n\n" + strings.Repeat("x", znode.DefaultDataBytes)).is(201)
 	s.do("PUT /v1/znodes/b\n\n" + strings.Repeat("\xff", znode.MaxKeptReadBytes)).is(201)
 	get := `{"op":"get","path":"/a"}`
 	s.do(txn(get, get, get, get)).is(200)

@@ -162,7 +162,7 @@ func TestBadTransactions(t *testing.T) {
 		{`{"ops":[{"op":"set_acl","path":"/a","acl":{"scheme":"world"}}]}`, 400, wire.BadArguments},
 		{`{"ops":[{"op":"set_acl","path":"/a"}]}`, 400, wire.BadArguments},
 		{`{"ops":[` + big(1001) + `]}`, 413, wire.TooLarge},
-		{`{"ops":[` + big(1) + strings.Repeat(","+big(1), 1024) + `]}`, 413, wire.TooLarge},
+		{`{"ops":[` + big(1) + strings.Repeat(","+big(1), httpapi.MaxTxnOps) + `]}`, 413, wire.TooLarge},
 	} {
 		p := s.do("POST /v1/txn\n\n"+c.body).fails(c.status, c.code)
 		if strings.Contains(p.Detail, "0123456789abcdef") {

@@ -126,16 +126,12 @@ func TestASessionHasItsLimits(t *testing.T) {
 	s.do("HEAD /v1/sessions/" + o.Owner).is(200)
 
 	s.do("PUT /v1/znodes/dir").is(201)
-	s.fill(key, znode.MaxSessionEphemerals, func(i int) znode.Op {
+	s.fill(key, znode.LegacySessionEphemerals, func(i int) znode.Op {
 		return znode.CreateOp(znode.MustPath("/dir/"+strconv.Itoa(i)), "", znode.Ephemeral)
 	})
-	if p := s.do("POST /v1/znodes/dir/more?mode=ephemeral"+as(o)).fails(507, wire.QuotaExceeded); !strings.Contains(p.Detail, "session_ephemerals") {
-		t.Errorf("one ephemeral too many: %s", p.Detail)
-	}
 	s.do("POST /v1/znodes/dir/more" + as(o)).is(201)
-	s.do("DELETE /v1/znodes/dir/7").is(204)
 	s.do("POST /v1/znodes/dir/e?mode=ephemeral_sequential" + as(o)).is(201)
-	if got := read[wire.Session](s.do("GET /v1/sessions/" + o.Owner).is(200)); len(got.Ephemerals) != znode.MaxSessionEphemerals {
+	if got := read[wire.Session](s.do("GET /v1/sessions/" + o.Owner).is(200)); len(got.Ephemerals) != znode.LegacySessionEphemerals+1 {
 		t.Errorf("%d ephemerals", len(got.Ephemerals))
 	}
 	s.do("DELETE /v1/sessions/" + o.ID).is(204)

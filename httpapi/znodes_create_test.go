@@ -133,7 +133,7 @@ func TestATreeThatIsTooLargeIsNotDeleted(t *testing.T) {
 	made := 0
 	for made < znode.MaxTreeDelete {
 		var ops []znode.Op
-		for ; len(ops) < znode.MaxTxnOps && made < znode.MaxTreeDelete; made++ {
+		for ; len(ops) < znode.LegacyTxnOps && made < znode.MaxTreeDelete; made++ {
 			path := "/top"
 			if made > 0 {
 				path = fmt.Sprintf("/top/%d", made)

@@ -49,7 +49,7 @@ func TestPathsAreParsedAndNeverCleaned(t *testing.T) {
 	}
 	for _, path := range []string{
 		"/a//b", "//a", "/a/", "/a/.", "/a/..", "/a/../a", "/a/%2e%2e/a", "/a%2F%2Fb", "/a/%2F", "/%00", "/%1f", "/%7f",
-		"/%ff", "/%EE%80%80", "/%EF%BF%BE", "/holt", "/holt/x", "/" + strings.Repeat("x", 4096), strings.Repeat("/x", 129),
+		"/%ff", "/%EE%80%80", "/%EF%BF%BE", "/holt", "/holt/x", strings.Repeat("/x", 129),
 	} {
 		for _, method := range []string{"GET", "HEAD", "PUT", "POST", "DELETE"} {
 			if a := s.do(method + " /v1/znodes" + path); a.status != 400 {

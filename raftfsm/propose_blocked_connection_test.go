@@ -22,7 +22,7 @@ func TestAFullConnectionToALostLeaderDoesNotHoldUpTheNext(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var wg sync.WaitGroup
 		c.Isolate(old)
-		large := strings.Repeat("x", znode.MaxDataBytes)
+		large := strings.Repeat("x", znode.DefaultDataBytes)
 		start := time.Now()
 		for _, f := range followers {
 			for range 24 {

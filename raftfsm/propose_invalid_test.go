@@ -12,11 +12,11 @@ import (
 // check before that point.
 func TestWhatCannotBeDecodedIsNotProposed(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
-		mega := strings.Repeat("x", znode.MaxDataBytes)
+		mega := strings.Repeat("x", znode.DefaultDataBytes)
 		put := func(data string) znode.Op { return znode.PutOp(path("/a"), data) }
 		for name, ops := range map[string][]znode.Op{
 			"no ops":            nil,
-			"too many ops":      make([]znode.Op, znode.MaxTxnOps+1),
+			"too many ops":      make([]znode.Op, znode.LegacyTxnOps+1),
 			"no kind":           {{}},
 			"too much data":     {put(mega + "x")},
 			"too much together": {put(mega), put(mega), put(mega), put(mega), put("x")},

@@ -13,10 +13,10 @@ import (
 func TestTheLargestTransactionGoesThroughAFollower(t *testing.T) {
 	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		f := c.Followers()[0]
-		name := "/" + strings.Repeat("x", znode.MaxPathBytes-6)
-		ops := make([]znode.Op, znode.MaxTxnOps)
+		name := "/" + strings.Repeat("x", znode.LegacyPathBytes-6)
+		ops := make([]znode.Op, znode.LegacyTxnOps)
 		for i := range ops {
-			ops[i] = znode.CreateOp(path(fmt.Sprintf("%s%05d", name, i)), strings.Repeat("d", znode.MaxTxnBytes/znode.MaxTxnOps), znode.Persistent)
+			ops[i] = znode.CreateOp(path(fmt.Sprintf("%s%05d", name, i)), strings.Repeat("d", znode.LegacyTxnBytes/znode.LegacyTxnOps), znode.Persistent)
 		}
 		must(t, c, f, ops...)
 		tags := make([]znode.Tag, znode.MaxTags)

@@ -83,6 +83,9 @@ func (ps *proposals) start(cmd *command.Command) (*proposal, error) {
 	cmd.Seq = ps.next.Add(1)
 	p := &proposal{seq: cmd.Seq, grows: cmd.Grows(), done: make(chan outcome, 1)}
 	p.body = cmd.Append(make([]byte, 0, cmd.Size()))
+	if len(p.body) > command.MaxCommandBytes {
+		return nil, fmt.Errorf("proposing: the command is %d bytes; the limit is %d", len(p.body), command.MaxCommandBytes)
+	}
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	if len(ps.open) >= MaxProposals || ps.bytes+len(p.body) > MaxProposalBytes {

@@ -90,7 +90,7 @@ func TestQuotasAndSettingsSurviveCrashesSnapshotsAndRestores(t *testing.T) {
 
 		huge := znode.NewMachine()
 		for i := range 3 {
-			huge.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path(fmt.Sprint("/", i)), strings.Repeat("x", znode.MaxDataBytes))}})
+			huge.Apply(&znode.Txn{Ops: []znode.Op{znode.PutOp(path(fmt.Sprint("/", i)), strings.Repeat("x", znode.DefaultDataBytes))}})
 		}
 		if _, err := c.Node(1).Restore(context.Background(), huge.State(), true); !errors.Is(err, znode.ErrStateTooLarge) {
 			t.Errorf("restoring an oversized backup returned %v", err)

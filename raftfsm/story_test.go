@@ -215,7 +215,7 @@ func clearAll(t *testing.T, c *raftfsmtest.Cluster) {
 	for n := range s.Tree.Children(znode.Root, "") {
 		all = append(all, znode.DeleteOp(n.Path()))
 	}
-	for ops := range slices.Chunk(all, znode.MaxTxnOps) {
+	for ops := range slices.Chunk(all, znode.LegacyTxnOps) {
 		must(t, c, l, ops...)
 	}
 }

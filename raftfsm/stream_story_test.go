@@ -86,7 +86,7 @@ func flood(t *testing.T, c *served, through int) {
 	t.Helper()
 	long := path("/" + strings.Repeat("x", 4000))
 	must(t, c.Cluster, through, znode.PutOp(long, ""))
-	ops := make([]znode.Op, znode.MaxTxnOps)
+	ops := make([]znode.Op, znode.LegacyTxnOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(long, "")
 	}

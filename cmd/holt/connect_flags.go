@@ -23,7 +23,7 @@ const (
 
 	// maxInput is the maximum size in bytes of data read from a file or standard input. Servers enforce a lower limit;
 	// this one guards against endless input.
-	maxInput = 16 << 20
+	maxInput = 40 << 20
 )
 
 // clientFlags are the flags of every subcommand that connects to a cluster.

@@ -133,7 +133,7 @@ func TestMoveNeverLosesAConcurrentWrite(t *testing.T) {
 func TestCopyIsAtomicUpToTheLimitsOfATransaction(t *testing.T) {
 	s := serve(t)
 	_, id, _ := holt(t.Context(), "", "session", "open")
-	addChildren(s, "/many", znode.MaxTxnOps/2-1, "v")
+	addChildren(s, "/many", znode.LegacyTxnOps/2-1, "v")
 	expectRun(t, 0, `"znodes":512,"atomic":true`, "mv /many /b --atomic --json --session "+id)
 	expectRun(t, 0, "", "create /b/more")
 	expectRun(t, exitRefused, "omit --atomic", "mv /b /c --atomic")

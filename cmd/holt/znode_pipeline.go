@@ -90,8 +90,8 @@ func (cmd *pipelineCmd) advise(err error) error {
 		" (lines that were already applied are skipped)", *cmd.IdempotencyKey}
 }
 
-// maxLine is the maximum length of an input line in bytes. It matches the server's limit.
-const maxLine = 16 << 20
+// maxLine is the maximum length of an input line in bytes. It allows for the largest value in base64.
+const maxLine = 40 << 20
 
 // sendLines sends every line of in that is not blank.
 func sendLines(p *client.Pipeline, in io.Reader) error {

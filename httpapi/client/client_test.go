@@ -208,7 +208,7 @@ func TestTransactionsAndTheRest(t *testing.T) {
 	if cl, err := c.Cluster(ctx); err != nil || cl.Leader != "n1" || len(cl.Members) != 1 {
 		t.Errorf("Cluster = %+v, %v", cl, err)
 	}
-	if l, err := c.Limits(ctx); err != nil || l.DataBytes != znode.MaxDataBytes {
+	if l, err := c.Limits(ctx); err != nil || l.DataBytes != znode.DefaultDataBytes {
 		t.Errorf("Limits = %v, %v", l, err)
 	}
 	var b bytes.Buffer

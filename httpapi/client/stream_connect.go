@@ -148,11 +148,23 @@ type streamBody struct {
 	err   error         // the error that ended the body
 }
 
+// readToLineEnd reads until p contains a newline or is full. The library searches the whole incomplete message after
+// each read, so passing on every packet of a long line would take quadratic time.
+func (b *streamBody) readToLineEnd(p []byte) (n int, err error) {
+	for {
+		timer := time.AfterFunc(streamIdleTimeout, func() { b.abort(errStreamIdle) })
+		more, err := b.ReadCloser.Read(p[n:])
+		timer.Stop()
+		ended := bytes.IndexByte(p[n:n+more], '\n') >= 0
+		if n += more; ended || n == len(p) || err != nil {
+			return n, err
+		}
+	}
+}
+
 func (b *streamBody) Read(p []byte) (int, error) {
 	if b.mark == nil {
-		timer := time.AfterFunc(streamIdleTimeout, func() { b.abort(errStreamIdle) })
-		n, err := b.ReadCloser.Read(p)
-		timer.Stop()
+		n, err := b.readToLineEnd(p)
 		if err == nil {
 			return n, nil
 		}

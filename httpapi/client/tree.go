@@ -27,7 +27,7 @@ const (
 	maskedTrailer = "Holt-Masked"
 	ndjson        = "application/x-ndjson"
 	// MaxTreeLine is the maximum length of one line of a tree, in bytes.
-	MaxTreeLine = 8 << 20
+	MaxTreeLine = 40 << 20
 	// transferIdleTimeout is how long a bulk transfer may make no progress. It is longer than the member's own timeouts
 	// for a leader and for the client.
 	transferIdleTimeout = 90 * time.Second

@@ -159,15 +159,23 @@ func appendEventData(b []byte, n *znode.Znode) []byte {
 	return strconv.AppendInt(b, n.Version(), 10)
 }
 
+// MaxMessageBytes is the size of the largest message that may be sent. It is a little less than the client libraries read.
+const MaxMessageBytes = 60 << 20
+
 // MessageBytes returns a slight overestimate of the number of bytes that AppendMessage appends for the same arguments.
+// It stops counting beyond MaxMessageBytes.
 func MessageBytes(m *watch.Message, now *znode.State) int {
-	size := 0
-	for i := range m.Events {
+	size := len("id: \n"+`data: {"zxid":,"events":[]}`+"\n\n") + 2*maxNumberBytes
+	for i := 0; i < len(m.Events) && size <= MaxMessageBytes; i++ {
 		e := &m.Events[i]
-		size += len(e.Path.String()) + eventBytes
+		size += escapedBytes(e.Path.String()) + eventBytes
+		if e.Watch != 0 {
+			size += len(`,"watch":""`) + len(e.Watch.String())
+		}
 		if now == nil || !hasData(e.Type) {
 			continue
 		}
+		size += len(`,,"version":`) + maxNumberBytes
 		if n := writtenZnode(now, e, m.Zxid); n != nil {
 			size += valueBytes(n.Data())
 		}
@@ -175,5 +183,8 @@ func MessageBytes(m *watch.Message, now *znode.State) int {
 	return size
 }
 
-// eventBytes is an upper bound on the size of an event without its path and data.
-const eventBytes = 160
+const (
+	// eventBytes is an upper bound on the size of an event without its path, watch and data.
+	eventBytes     = len(`{"type":"NodeDeleted","path":"","cause":"session_expired"},`)
+	maxNumberBytes = 20
+)

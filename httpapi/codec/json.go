@@ -5,18 +5,25 @@ import (
 	"unicode/utf8"
 
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 )
 
 // AppendValue appends the data and encoding fields.
 func AppendValue(b []byte, data string) []byte {
 	b = append(b, `"data":`...)
-	if utf8.ValidString(data) {
+	if isText(data) {
 		b = AppendString(b, data)
 		return append(b, `,"encoding":"`+wire.UTF8+`"`...)
 	}
 	b = append(b, '"')
 	b = base64.StdEncoding.AppendEncode(b, []byte(data))
 	return append(b, `","encoding":"`+wire.Base64+`"`...)
+}
+
+// isText reports whether data is sent as a JSON string instead of in base64. A value above the default limit is not if
+// escapes would more than double its size, so that even the largest value stays well within what clients read.
+func isText(data string) bool {
+	return utf8.ValidString(data) && (len(data) <= znode.DefaultDataBytes || escapedBytes(data) <= 2*len(data))
 }
 
 // AppendString appends s as a JSON string. It must be valid UTF-8.
@@ -49,10 +56,15 @@ func AppendString(b []byte, s string) []byte {
 
 // valueBytes returns the number of bytes that AppendValue appends for data.
 func valueBytes(data string) int {
-	if !utf8.ValidString(data) {
+	if !isText(data) {
 		return base64.StdEncoding.EncodedLen(len(data)) + len(`"data":"","encoding":""`) + len(wire.Base64)
 	}
-	size := len(data) + len(`"data":"","encoding":""`) + len(wire.UTF8)
+	return escapedBytes(data) + len(`"data":"","encoding":""`) + len(wire.UTF8)
+}
+
+// escapedBytes returns the size of data in a JSON string, without the quotes.
+func escapedBytes(data string) int {
+	size := len(data)
 	for i := 0; i < len(data); i++ {
 		switch c := data[i]; {
 		case c == '"' || c == '\\' || c == '\n' || c == '\r' || c == '\t':

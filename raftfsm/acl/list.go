@@ -5,16 +5,19 @@ import (
 	"fmt"
 	"iter"
 	"net/netip"
-	"slices"
 	"unique"
 )
 
 // Limits of an ACL.
 const (
 	// MaxEntries limits the number of entries.
-	MaxEntries = 64
+	MaxEntries = 1024
 	// MaxListBytes limits the size of the encoding.
-	MaxListBytes = 8 << 10
+	MaxListBytes = 64 << 10
+
+	// The limits before cluster version 9.
+	legacyEntries   = 64
+	legacyListBytes = 8 << 10
 )
 
 // Entry grants permissions to an identity.
@@ -39,7 +42,7 @@ func NewList(entries []Entry) (List, error) {
 		return List{}, fmt.Errorf("the ACL has %d entries; it must have 1 to %d", len(entries), MaxEntries)
 	}
 	var b []byte
-	seen := make([]Entry, 0, len(entries))
+	seen := make(map[Entry]bool)
 	for _, e := range entries {
 		var err error
 		if e.ID, err = e.normalize(); err != nil {
@@ -48,10 +51,10 @@ func NewList(entries []Entry) (List, error) {
 		if e.Perms > All {
 			return List{}, errors.New("unknown permissions")
 		}
-		if slices.Contains(seen, e) {
+		if seen[e] {
 			continue
 		}
-		seen = append(seen, e)
+		seen[e] = true
 		b = appendEntry(b, e.Scheme, e.Perms, e.encodedName())
 	}
 	if len(b) > MaxListBytes {
@@ -82,6 +85,18 @@ func (id ID) encodedName() string {
 
 // IsOpen reports whether l is the open list, world:anyone:cdrwa.
 func (l List) IsOpen() bool { return l == List{} }
+
+// ExceedsLegacyLimits reports whether l is too long for the members that do not support cluster version 9.
+func (l List) ExceedsLegacyLimits() bool {
+	s := l.Encoded()
+	if len(s) > legacyListBytes {
+		return true
+	}
+	for n := 0; s != "" && n < legacyEntries; n++ {
+		_, s = cutEntry(s)
+	}
+	return s != ""
+}
 
 // Encoded returns the encoding used in the log and in snapshots. It is "" for the open list.
 func (l List) Encoded() string {

@@ -38,7 +38,7 @@ func TestHandMadeBatches(t *testing.T) {
 		}
 		return txns
 	}
-	mib := op{kind: 1, path: "/a", data: strings.Repeat("x", znode.MaxDataBytes)}
+	mib := op{kind: 1, path: "/a", data: strings.Repeat("x", znode.DefaultDataBytes)}
 	for _, tt := range []struct {
 		name  string
 		ok    bool
@@ -109,7 +109,7 @@ func nums(n uint64) []byte { return binary.AppendUvarint(nil, n) }
 
 // The largest batch that can be made is within the limit of what is read.
 func TestLargestBatchFits(t *testing.T) {
-	p := znode.MustPath("/" + strings.Repeat("x", znode.MaxPathBytes-1))
+	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
 	tags := slices.Repeat([]znode.Tag{{Version: -1, Czxid: math.MaxUint64}}, znode.MaxTags)
 	ann := key(1)
 	c := &Command{Origin: math.MaxUint64, Seq: math.MaxUint64}
@@ -117,7 +117,7 @@ func TestLargestBatchFits(t *testing.T) {
 		id := acl.ID{Scheme: acl.X509, Name: strings.Repeat(string(rune('a'+i%2)), acl.MaxIDBytes)}
 		txn := znode.Txn{Session: &ann, Who: who(id, id, id, id)}
 		for range MaxBatchOps / MaxBatchTxns {
-			txn.Ops = append(txn.Ops, znode.SetOp(p, strings.Repeat("x", znode.MaxTxnBytes/MaxBatchOps), tags...))
+			txn.Ops = append(txn.Ops, znode.SetOp(p, strings.Repeat("x", znode.LegacyTxnBytes/MaxBatchOps), tags...))
 		}
 		txn.Once = znode.NewOnce("k", &txn)
 		c.Txns = append(c.Txns, txn)
@@ -129,7 +129,7 @@ func TestLargestBatchFits(t *testing.T) {
 	if got := decoded(t, b); !same(got, c) {
 		t.Error("it reads as another")
 	}
-	if len(c.Txns) != MaxBatchTxns || len(b) < MaxCommandBytes*9/10 {
+	if len(c.Txns) != MaxBatchTxns || len(b) < 2*MaxBatchBytes {
 		t.Errorf("it is not the largest: %d transactions, %d bytes", len(c.Txns), len(b))
 	}
 }

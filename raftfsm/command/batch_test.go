@@ -75,8 +75,8 @@ func TestBatchesCutShortOrTooLong(t *testing.T) {
 		{"a transaction more", of(MaxBatchTxns+1, 1, 1), false},
 		{"as many ops as can be", of(2, MaxBatchOps/2, 1), true},
 		{"two ops more", of(2, MaxBatchOps/2+1, 1), false},
-		{"as much data as can be", of(4, 1, znode.MaxTxnBytes/4), true},
-		{"too much data", of(5, 1, znode.MaxTxnBytes/4), false},
+		{"as much data as can be", of(4, 1, znode.LegacyTxnBytes/4), true},
+		{"too much data", of(5, 1, znode.LegacyTxnBytes/4), false},
 	} {
 		if err := tt.c.Validate(); (err == nil) != tt.ok {
 			t.Errorf("%s: %v", tt.name, err)

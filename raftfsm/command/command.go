@@ -17,10 +17,13 @@ const (
 	SoftEntryBytes = 512 << 10
 	// MaxBatchTxns limits the number of transactions in one command.
 	MaxBatchTxns = 256
-	// MaxBatchOps limits the total number of ops in one command.
-	MaxBatchOps = znode.MaxTxnOps
-	// MaxCommandBytes limits the size of an encoded command, including data, paths and headers.
-	MaxCommandBytes = znode.MaxTxnBytes + MaxBatchOps*(znode.MaxPathBytes+znode.MaxTags*20+64) + MaxBatchTxns*(txnHeadBytes+whoBytes+authorBytes)
+	// MaxBatchOps and MaxBatchBytes limit the total number of ops, and the total size of their data and ACLs, in a
+	// command with several transactions. A single transaction is subject only to znode.TxnLimits.
+	MaxBatchOps   = znode.LegacyTxnOps
+	MaxBatchBytes = znode.LegacyTxnBytes
+	// MaxCommandBytes limits the size of an encoded command. It allows for the most data and paths that a transaction
+	// can have, and 30 bytes for each of the most ops, which is more than an op from a client needs on average.
+	MaxCommandBytes = 2*znode.MaxLargeTxnBytes + 30*znode.MaxTxnWork
 )
 
 // Origin is a random number that identifies one run of a member's process. Together with Command.Seq it identifies a
@@ -217,10 +220,11 @@ func (c *Command) Validate() error {
 		}
 	}
 	switch {
+	case len(c.Txns) == 1:
 	case ops > MaxBatchOps:
 		return fmt.Errorf("the batch has %d ops; the limit is %d", ops, MaxBatchOps)
-	case data > znode.MaxTxnBytes:
-		return fmt.Errorf("the batch has %d bytes of data; the limit is %d", data, znode.MaxTxnBytes)
+	case data > MaxBatchBytes:
+		return fmt.Errorf("the batch has %d bytes of data; the limit is %d", data, MaxBatchBytes)
 	}
 	return nil
 }
@@ -251,7 +255,7 @@ func (c *Command) Decode(b []byte) error {
 		return malformed("invalid transaction count %d", n)
 	}
 	c.resizeTxns(int(n))
-	ops, data := 0, 0
+	ops := 0
 	before := &znode.Txn{}
 	for i := range c.Txns {
 		t := &c.Txns[i]
@@ -260,14 +264,8 @@ func (c *Command) Decode(b []byte) error {
 		if err := r.ops(t); err != nil {
 			return err
 		}
-		if ops += len(t.Ops); ops > MaxBatchOps {
+		if ops += len(t.Ops); n > 1 && ops > MaxBatchOps {
 			return malformed("more than %d ops", MaxBatchOps)
-		}
-		for j := range t.Ops {
-			data += t.Ops[j].Bytes()
-		}
-		if data > znode.MaxTxnBytes {
-			return malformed("more than %d bytes of data", znode.MaxTxnBytes)
 		}
 	}
 	return c.finishDecode(&r)
@@ -290,6 +288,9 @@ func (c *Command) Release() {
 	for i := range c.Txns {
 		t := &c.Txns[i]
 		clear(t.Ops)
+		if cap(t.Ops) > MaxBatchOps {
+			t.Ops = nil
+		}
 		*t = znode.Txn{Ops: t.Ops[:0]}
 	}
 	c.Restore = nil

@@ -165,7 +165,7 @@ func TestHandMadeCommands(t *testing.T) {
 		}
 		return ops
 	}
-	mib := strings.Repeat("x", znode.MaxDataBytes)
+	mib := strings.Repeat("x", znode.DefaultDataBytes)
 	for _, tt := range []struct {
 		name  string
 		ok    bool
@@ -179,11 +179,12 @@ func TestHandMadeCommands(t *testing.T) {
 		{"ops beyond what was said", false, handMade(1, 1, create, create)},
 		{"fewer ops than said", false, handMade(1, 2, create)},
 		{"as many ops as can be", true, handMade(1, 1024, many(1024, create)...)},
-		{"an op more", false, handMade(1, 1025, many(1025, create)...)},
+		{"more ops than in a batch", true, handMade(1, 1025, many(1025, create)...)},
+		{"too many ops", false, handMade(1, znode.MaxTxnWork+1, create)},
 		{"a number of ops that no memory holds", false, handMade(1, math.MaxUint64, create)},
 		{"4 MiB of data", true, handMade(1, 4, many(4, op{kind: 1, path: "/a", data: mib})...)},
-		{"a byte more", false, handMade(1, 5, append(many(4, op{kind: 1, path: "/a", data: mib}), op{kind: 1, path: "/a", data: "x"})...)},
-		{"data larger than a znode's", false, handMade(1, 1, op{kind: 1, path: "/a", data: mib + "x"})},
+		{"too much data", false, handMade(1, 18, append(many(17, op{kind: 1, path: "/a", data: mib}), op{kind: 1, path: "/a", data: "x"})...)},
+		{"data larger than a znode's", false, handMade(1, 1, op{kind: 1, path: "/a", data: strings.Repeat(mib, 16) + "x"})},
 
 		{"kind of op 0", false, handMade(1, 1, op{path: "/a"})},
 		{"an unknown kind of op", false, handMade(1, 1, op{kind: 17, path: "/a"})},
@@ -231,14 +232,14 @@ func TestCommandLargerThanAnyIsRefused(t *testing.T) {
 
 // The largest command that can be made is within the limit of what is read.
 func TestLargestCommandFits(t *testing.T) {
-	p := znode.MustPath("/" + strings.Repeat("x", znode.MaxPathBytes-1))
+	p := znode.MustPath("/" + strings.Repeat("x", znode.LegacyPathBytes-1))
 	tags := make([]znode.Tag, znode.MaxTags)
 	for i := range tags {
 		tags[i] = znode.Tag{Version: -1, Czxid: math.MaxUint64}
 	}
 	c := &Command{Origin: math.MaxUint64, Seq: math.MaxUint64, Txns: make([]znode.Txn, 1)}
-	for range znode.MaxTxnOps {
-		c.Txns[0].Ops = append(c.Txns[0].Ops, znode.SetOp(p, strings.Repeat("x", znode.MaxTxnBytes/znode.MaxTxnOps), tags...))
+	for range znode.LegacyTxnOps {
+		c.Txns[0].Ops = append(c.Txns[0].Ops, znode.SetOp(p, strings.Repeat("x", znode.LegacyTxnBytes/znode.LegacyTxnOps), tags...))
 	}
 	b := c.Append(nil)
 	if len(b) > MaxCommandBytes || len(b) > c.Size() {

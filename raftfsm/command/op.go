@@ -148,7 +148,7 @@ func appendString(b []byte, s string) []byte {
 // ops reads the ops of a transaction.
 func (r *reader) ops(t *znode.Txn) error {
 	n := r.num()
-	if n == 0 || n > znode.MaxTxnOps {
+	if n == 0 || n > znode.MaxTxnWork {
 		return malformed("invalid op count %d", n)
 	}
 	if uint64(cap(t.Ops)) < n {

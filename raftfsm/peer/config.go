@@ -30,7 +30,7 @@ const (
 	RequestStallTimeout = time.Second
 
 	// MaxFrame is the maximum length in bytes of a frame, excluding its length field.
-	MaxFrame = 10 << 20
+	MaxFrame = 65 << 20
 	// MaxPayload is the maximum length in bytes of the payload of a request, a response or a push.
 	MaxPayload = MaxFrame - maxFrameHead
 	// MaxErrorText is the maximum length in bytes of the text of a RemoteError.

@@ -35,7 +35,7 @@ func TestCatchingUpIsCheap(t *testing.T) {
 	big := r.long()
 	from := r.Zxid()
 	for range 3 {
-		r.do(repeated(znode.MaxTxnOps, write(big))...) // 4 MB each
+		r.do(repeated(znode.LegacyTxnOps, write(big))...) // 4 MB each
 	}
 	r.publish()
 	heap := func() uint64 {
@@ -63,8 +63,8 @@ func TestCatchingUpIsCheap(t *testing.T) {
 // once, and everybody is given its own all the same.
 func TestManyLargeMessages(t *testing.T) {
 	for name, tt := range map[string]struct{ subs, events int }{
-		"bytes": {40, znode.MaxTxnOps - 40}, // 4 MB each
-		"sets":  {200, znode.MaxTxnOps - 200},
+		"bytes": {40, znode.LegacyTxnOps - 40}, // 4 MB each
+		"sets":  {200, znode.LegacyTxnOps - 200},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t)

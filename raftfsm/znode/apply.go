@@ -112,7 +112,7 @@ func (m *Machine) create(op *Op, z Zxid) OpResult {
 	n.acl, n.null = op.ACL, op.Null
 	switch {
 	case op.Mode.Ephemeral():
-		if m.usageOf(m.session.Owner).ephemerals >= MaxSessionEphemerals {
+		if m.usageOf(m.session.Owner).ephemerals >= m.rules.SessionEphemerals() {
 			return refused(QuotaExceeded, p, nil)
 		}
 		n.extra = &znodeExtra{pzxid: z, owner: m.session.Owner}
@@ -160,7 +160,10 @@ func (m *Machine) createParents(op *Op, z Zxid) (*Znode, OpResult) {
 	case above.Owner() != 0:
 		return nil, refused(NoChildrenForEphemerals, above.Path(), above)
 	}
-	if m.parents += len(missing); m.parents > MaxParents {
+	for _, p := range missing {
+		m.parents += 1 + (len(p.String())-1)/LegacyPathBytes
+	}
+	if m.parents > MaxParents {
 		return nil, refused(TooLarge, missing[0], nil)
 	}
 	for i := len(missing) - 1; i >= 0; i-- {
@@ -292,6 +295,9 @@ func (m *Machine) read(op *Op) OpResult {
 		return m.deniedByACL(n, acl.Read)
 	case op.Kind == Get:
 		m.readBytes += len(n.Data())
+		if len(n.Data()) > DefaultDataBytes && m.readLimit == MaxReadBytes { // Only EighthRules have such values.
+			m.readLimit = MaxLargeReadBytes
+		}
 	case op.Kind == Children:
 		// Every name costs at least one byte, so a very large directory is rejected without being scanned.
 		if left := int64(m.readLimit - m.readBytes); n.NumChildren() <= left {

@@ -4,11 +4,11 @@ import "holt/raftfsm/acl"
 
 // allowed reports whether the ACL of n grants the permissions p to the caller. For an open znode it costs one comparison.
 func (m *Machine) allowed(n *Znode, p acl.Perms) bool {
-	return n.acl.IsOpen() || n.acl.Allows(m.caller, p)
+	return n.acl.IsOpen() || m.listAllows(n.acl, p)
 }
 
 // allowedAt is like allowed for the znode at p. It returns true if there is no such znode.
-func (m *Machine) allowedAt(p Path, perms acl.Perms) bool { return m.aclAt(p).Allows(m.caller, perms) }
+func (m *Machine) allowedAt(p Path, perms acl.Perms) bool { return m.listAllows(m.aclAt(p), perms) }
 
 // aclAt returns the ACL of the znode at p, or the open list if there is no such znode. It skips the lookup if the tree
 // has no ACLs.
@@ -60,6 +60,9 @@ func (m *Machine) setACL(op *Op) OpResult {
 		return m.deniedByACL(n, acl.Admin)
 	case !n.matchesACLVersion(op.If):
 		return refused(BadVersion, op.Path, n)
+	}
+	if m.aclChangeBytes += len(n.Data()); m.aclChangeBytes > MaxACLChangeBytes {
+		return refused(TooLarge, op.Path, n)
 	}
 	return OpResult{Znode: m.changeACL(n, op.ACL)}
 }

@@ -50,11 +50,15 @@ func (m *Machine) recordHistory(z Zxid) {
 			m.fireWatches(i, e)
 		}
 	}
-	if len(r.Told) > maxTold {
+	limits := m.retention
+	if m.rules >= EighthRules {
+		limits.largeEventBytes = MaxLargeRecordBytes
+	}
+	if len(r.Told) > maxTold || r.eventBytes() > MaxLargeRecordBytes {
 		m.history.resetTo(z)
 	} else {
 		slices.SortFunc(r.Told, compareTold)
-		m.history.add(r, &m.retention)
+		m.history.add(r, &limits)
 	}
 	if m.rules >= SecondRules && m.history.floor > before.floor {
 		m.keepSpent(&before, r)

@@ -136,12 +136,12 @@ func TestDeleteOnceChildrenAreGone(t *testing.T) {
 // What is behind a znode must not keep the request it came in alive, nor change with it.
 func TestDataIsCopied(t *testing.T) {
 	r := newRig(t)
-	r.do(createWith("/a", strings.Repeat("x", MaxDataBytes)), createWith("/b", ""))
+	r.do(createWith("/a", strings.Repeat("x", DefaultDataBytes)), createWith("/b", ""))
 	a, b := r.tree.Get(path("/a")), r.tree.Get(path("/b"))
-	if len(a.Data()) != MaxDataBytes || b.Data() != "" || r.tree.Bytes() != MaxDataBytes {
+	if len(a.Data()) != DefaultDataBytes || b.Data() != "" || r.tree.Bytes() != DefaultDataBytes {
 		t.Errorf("data of %d and %d bytes, %d together", len(a.Data()), len(b.Data()), r.tree.Bytes())
 	}
-	if a.Stat().DataLength != MaxDataBytes || a.Path().String() != "/a" || a.Name() != "a" {
+	if a.Stat().DataLength != DefaultDataBytes || a.Path().String() != "/a" || a.Name() != "a" {
 		t.Errorf("path %s, stat %+v", a.Path(), a.Stat())
 	}
 }

@@ -49,15 +49,15 @@ func BenchmarkCloseSession(b *testing.B) {
 			b.Fatal("something is left")
 		}
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/MaxSessionEphemerals, "ns/znode")
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/LegacySessionEphemerals, "ns/znode")
 }
 
 // fill gives a session all the ephemerals it can have.
 func fill(b *testing.B, m *Machine, name string) {
 	txn := of(name)
-	for i := range MaxSessionEphemerals {
+	for i := range LegacySessionEphemerals {
 		txn.Ops = append(txn.Ops, fleeting(fmt.Sprintf("/service/%s-instance-%05d", name, i)))
-		if len(txn.Ops) == MaxTxnOps || i == MaxSessionEphemerals-1 {
+		if len(txn.Ops) == LegacyTxnOps || i == LegacySessionEphemerals-1 {
 			mustApply(b, m, txn)
 			txn.Ops = txn.Ops[:0]
 		}
@@ -80,13 +80,13 @@ func BenchmarkMemory(b *testing.B) {
 						fill(b, r.Machine, name)
 						continue
 					}
-					for j := range MaxSessionEphemerals {
+					for j := range LegacySessionEphemerals {
 						r.do(create(fmt.Sprintf("/service/%s-instance-%05d", name, j)))
 					}
 				}
 				r.history = History{} // which is bounded, and not theirs
 				r.Machine = FromState(r.State())
-				b.ReportMetric(float64(liveHeap()-before)/(sessions*MaxSessionEphemerals), "heap-B/znode")
+				b.ReportMetric(float64(liveHeap()-before)/(sessions*LegacySessionEphemerals), "heap-B/znode")
 				runtime.KeepAlive(r)
 			}
 		})

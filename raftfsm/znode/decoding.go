@@ -257,8 +257,15 @@ func (d *decoder) text(n *Znode, dir string, buf *[]byte) error {
 		return err
 	}
 	*buf = append(append(append((*buf)[:0], dir...), '/'), name...)
+	pathLimit, dataLimit := MaxPathBytes, MaxDataBytes
+	if d.version < formatDigest {
+		pathLimit, dataLimit = LegacyPathBytes, LegacyDataBytes
+	}
+	if len(*buf) > pathLimit {
+		return corrupt("a path of %d bytes exceeds the limit of %d", len(*buf), pathLimit)
+	}
 	n.pathLen = uint16(len(*buf))
-	data, err := d.str(MaxDataBytes)
+	data, err := d.str(dataLimit)
 	if err != nil {
 		return err
 	}
@@ -402,6 +409,11 @@ func (d *decoder) str(limit int) ([]byte, error) {
 }
 
 func (d *decoder) bytes(n int) ([]byte, error) {
+	if n > d.r.Size() {
+		b := make([]byte, n)
+		_, err := io.ReadFull(d.r, b)
+		return b, err
+	}
 	b, err := d.r.Peek(n)
 	if err == nil {
 		_, err = d.r.Discard(n)

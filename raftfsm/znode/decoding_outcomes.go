@@ -71,7 +71,7 @@ func (d *decoder) outcomeQueue(s *State, client clientKey) error {
 
 // maxOneOutcomeBytes is an upper bound on the size of one outcome: a stat and a sequence number for each op, plus the
 // data that the ops read.
-const maxOneOutcomeBytes = MaxTxnOps*256 + 2*MaxKeptReadBytes + MaxPathBytes
+const maxOneOutcomeBytes = MaxKeyedTxnWork*256 + 2*MaxKeptReadBytes + MaxPathBytes
 
 // checkOutcome decodes and validates an outcome from untrusted bytes.
 func checkOutcome(b []byte, s *State) (one outcome, ok bool) {

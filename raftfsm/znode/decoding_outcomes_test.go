@@ -71,8 +71,8 @@ func TestCraftedOutcomes(t *testing.T) {
 		{"no ops", false, one(done(0))},
 		{"fewer ops than said", false, one(done(2, nothing))},
 		{"more ops than said", false, one(done(1, nothing, nothing))},
-		{"as many ops as can be", true, one(done(MaxTxnOps, bytes.Repeat(nothing, MaxTxnOps)))},
-		{"more ops than can be", false, one(done(MaxTxnOps+1, bytes.Repeat(nothing, MaxTxnOps+1)))},
+		{"as many ops as can be", true, one(done(MaxKeyedTxnWork, bytes.Repeat(nothing, MaxKeyedTxnWork)))},
+		{"more ops than can be", false, one(done(MaxKeyedTxnWork+1, bytes.Repeat(nothing, MaxKeyedTxnWork+1)))},
 		{"an unknown code", false, one(refusal(codes, 1, 0, nothing))},
 		{"a refusal", true, one(refusal(codes-1, 3, 2, nothing))},
 		{"a refusal of an op that is not there", false, one(refusal(NoNode, 3, 3, nothing))},
@@ -104,7 +104,7 @@ func TestCraftedOutcomes(t *testing.T) {
 		{"elsewhere at no path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("a"))))},
 		{"elsewhere at an empty path", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(""))))},
 		{"elsewhere with a slash behind", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text("/a/"))))},
-		{"elsewhere too far", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(long(4097)))))},
+		{"elsewhere too far", false, one(refusal(NoNode, 1, 0, said(keptOtherPath, 0, text(long(MaxPathBytes+1)))))},
 		{"a session", true, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 32))))},
 		{"a session without its seal", false, one(done(1, said(keptSession, 0, make([]byte, 32), nums(5, 100, 7), make([]byte, 31))))},
 		{"how many were deleted", true, one(done(1, said(keptDeleted|keptFound, 0, stat, nums(3))))},
@@ -188,7 +188,7 @@ func lookInto(body []byte, ops int) {
 	if !c.outcome(r, 9, ops) {
 		return
 	}
-	if len(r.Ops) > MaxTxnOps || ops >= 0 && len(r.Ops) != ops {
+	if len(r.Ops) > MaxKeyedTxnWork || ops >= 0 && len(r.Ops) != ops {
 		panic("it is read as too many ops")
 	}
 	for i := range r.Ops {

@@ -153,7 +153,10 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 		return nil, err
 	}
 	h := &History{floor: Zxid(d.num())}
-	at := h.floor
+	at, limits := h.floor, defaultRetention
+	if d.version >= formatDigest {
+		limits.largeEventBytes = MaxLargeRecordBytes
+	}
 	full := d.count(MaxHistoryRecords)
 	for i := uint64(0); i <= full; i++ {
 		c, err := d.chunk(at, newest)
@@ -163,7 +166,8 @@ func (d *decoder) history(newest Zxid) (*History, error) {
 		at = c.last
 		h.bytes += len(c.b)
 		h.records += c.records
-		if h.bytes > MaxHistoryBytes || h.records > MaxHistoryRecords {
+		h.large += c.largeBytes()
+		if !h.within(&limits) {
 			return nil, corrupt("the history exceeds its size limit")
 		}
 		switch {
@@ -191,7 +195,7 @@ func (d *decoder) restored(h *History) error {
 
 func (d *decoder) chunk(at, newest Zxid) (*chunk, error) {
 	c := &chunk{base: Zxid(d.num()), last: Zxid(d.num()), records: int(min(d.num(), math.MaxInt32))}
-	size := d.count(MaxHistoryBytes)
+	size := d.count(MaxLargeRecordBytes)
 	if d.bad != nil {
 		return nil, d.bad
 	}

@@ -101,8 +101,8 @@ func TestCraftedStates(t *testing.T) {
 		{"a longer path", false, crafted(9, 2, root(1), leaf("=", long(4097)[1:], "", 1))},
 		{"a name longer than a path", false, crafted(9, 2, root(1), leaf("=", long(4098)[1:], "", 1))},
 		{"a directory longer than a path", false, crafted(9, 2, root(1), leaf(long(4097), "x", "", 1))},
-		{"the largest data", true, crafted(9, 1, leaf("=", "", strings.Repeat("x", MaxDataBytes), 0))},
-		{"larger data", false, crafted(9, 1, leaf("=", "", strings.Repeat("x", MaxDataBytes+1), 0))},
+		{"the largest data", true, crafted(9, 1, leaf("=", "", strings.Repeat("x", DefaultDataBytes), 0))},
+		{"larger data", false, crafted(9, 1, leaf("=", "", strings.Repeat("x", DefaultDataBytes+1), 0))},
 
 		{"set", true, crafted(9, 2, root(1), a().set(2, 1))},
 		{"set when it was made", true, crafted(9, 2, root(1), a().set(1, 1))},

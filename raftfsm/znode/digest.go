@@ -87,12 +87,15 @@ func (h *hasher) add(nums ...uint64) {
 
 func (h *hasher) sum() uint64 { return xxhash.Sum64(h.b[:h.n]) }
 
-// hash covers every field of the znode. It runs twice for each change, so the fields are laid out by hand; using hasher
-// takes twice as long.
-func (n *Znode) hash() uint64 {
+// hash covers every field of the znode.
+func (n *Znode) hash() uint64 { return n.hashWith(nil) }
+
+// hashWith is hash with a cache, which may be nil. It runs twice for each change, so the fields are laid out by hand; using
+// hasher takes twice as long.
+func (n *Znode) hashWith(cache *hashCache) uint64 {
 	var b [14 * 8]byte
 	le := binary.LittleEndian
-	le.PutUint64(b[0:], xxhash.Sum64String(n.text))
+	le.PutUint64(b[0:], cache.sum(n.text))
 	le.PutUint64(b[8:], uint64(n.pathLen))
 	if n.null {
 		b[15] = 1 // pathLen does not reach this byte.
@@ -104,7 +107,7 @@ func (n *Znode) hash() uint64 {
 	le.PutUint64(b[48:], uint64(n.version))
 	m := n.extra
 	if n.isPlain() {
-		return n.hashACL(xxhash.Sum64(b[:7*8]))
+		return n.hashACL(xxhash.Sum64(b[:7*8]), cache)
 	}
 	le.PutUint64(b[56:], uint64(m.pzxid))
 	le.PutUint64(b[64:], m.created)
@@ -113,17 +116,17 @@ func (n *Znode) hash() uint64 {
 	le.PutUint64(b[88:], uint64(m.owner))
 	le.PutUint64(b[96:], uint64(m.ttl))
 	le.PutUint64(b[104:], uint64(m.emptied))
-	return n.hashACL(xxhash.Sum64(b[:]))
+	return n.hashACL(xxhash.Sum64(b[:]), cache)
 }
 
 // hashACL mixes the ACL into the hash of the other fields. An open ACL leaves the hash unchanged, so the digest stays
 // comparable with members that predate ACLs.
-func (n *Znode) hashACL(rest uint64) uint64 {
+func (n *Znode) hashACL(rest uint64, cache *hashCache) uint64 {
 	if n.acl.IsOpen() {
 		return rest
 	}
 	var h hasher
-	h.add(hashList, rest, xxhash.Sum64String(n.acl.Encoded()))
+	h.add(hashList, rest, cache.sum(n.acl.Encoded()))
 	return h.sum()
 }
 

@@ -47,8 +47,8 @@ const (
 	sectionRules    = 7
 	sectionDigest   = 255
 
-	// bufferBytes is the size of the read buffer. The data of any znode fits in it.
-	bufferBytes = 2 * MaxDataBytes
+	// bufferBytes is the size of the read buffer. A longer field is read into memory of its own.
+	bufferBytes = 2 * DefaultDataBytes
 	// writeBufferBytes is the size of the write buffer, which is small enough to stay in the CPU's cache.
 	writeBufferBytes = 256 << 10
 )

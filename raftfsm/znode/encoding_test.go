@@ -171,7 +171,7 @@ func TestEqualStatesAreEqualBytes(t *testing.T) {
 // The largest data fits whatever the alignment of the reader's buffer.
 func TestLargeDataRoundTrip(t *testing.T) {
 	r := newRig(t)
-	full := strings.Repeat("0123456789abcdef", MaxDataBytes/16)
+	full := strings.Repeat("0123456789abcdef", DefaultDataBytes/16)
 	r.do(createWith("/a", full), createWith("/b", "x"), createWith("/c", full), createWith("/"+strings.Repeat("d", 4095), full))
 	s := decode(t, r.encoded())
 	for _, p := range []string{"/a", "/c"} {
@@ -179,7 +179,7 @@ func TestLargeDataRoundTrip(t *testing.T) {
 			t.Errorf("the data of %s changed", p)
 		}
 	}
-	if s.Tree.Bytes() != 3*MaxDataBytes+1 {
+	if s.Tree.Bytes() != 3*DefaultDataBytes+1 {
 		t.Errorf("%d bytes of data", s.Tree.Bytes())
 	}
 }
@@ -256,7 +256,7 @@ func (w *room) Write(b []byte) (int, error) {
 func TestEncodeGivesTheWritersError(t *testing.T) {
 	r := newRig(t)
 	for _, p := range []string{"/a", "/b", "/c", "/d", "/e"} {
-		r.do(createWith(p, strings.Repeat("x", MaxDataBytes)))
+		r.do(createWith(p, strings.Repeat("x", DefaultDataBytes)))
 	}
 	size := len(r.encoded())
 	for _, n := range []int{0, 1, bufferBytes - 1, bufferBytes, size - 5, size - 4, size - 1} {

@@ -116,7 +116,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	r.open("bob")
 	r.by("ann", fleeting("/a"), fleeting("/b"))
 	c := r.usageOf(ann)
-	c.ephemerals = MaxSessionEphemerals - 1
+	c.ephemerals = LegacySessionEphemerals - 1
 	r.by("ann", fleeting("/c"))
 
 	// The count is not the table's now: compare by hand.
@@ -134,7 +134,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	if res := r.Apply(of("ann", remove("/a"), fleeting("/d"), fleeting("/e"))); res.Code != QuotaExceeded || res.Failed != 2 {
 		t.Errorf("two for one: %s at op %d", res.Code, res.Failed)
 	}
-	if c.ephemerals != MaxSessionEphemerals || !r.has("/a") || r.has("/d") {
+	if c.ephemerals != LegacySessionEphemerals || !r.has("/a") || r.has("/d") {
 		t.Errorf("after that it has %d", c.ephemerals)
 	}
 	r.by("ann", create("/stays"))
@@ -142,7 +142,7 @@ func TestEphemeralsOfASessionAreBounded(t *testing.T) {
 	r.by("ann", remove("/a"), fleeting("/d"))
 	r.do(remove("/b"))
 	r.by("ann", fleeting("/e"))
-	if c.ephemerals != MaxSessionEphemerals {
+	if c.ephemerals != LegacySessionEphemerals {
 		t.Errorf("it has %d", c.ephemerals)
 	}
 }
@@ -152,12 +152,12 @@ func TestTheMostEphemeralsGoInOneTransaction(t *testing.T) {
 	r := newRig(t)
 	ann := r.open("ann")
 	txn := of("ann")
-	for len(txn.Ops) < MaxTxnOps {
+	for len(txn.Ops) < LegacyTxnOps {
 		txn.Ops = append(txn.Ops, fleetingNumbered("/"))
 	}
 	made := 0
-	for made < MaxSessionEphemerals {
-		txn.Ops = txn.Ops[:min(MaxTxnOps, MaxSessionEphemerals-made)]
+	for made < LegacySessionEphemerals {
+		txn.Ops = txn.Ops[:min(LegacyTxnOps, LegacySessionEphemerals-made)]
 		if res := r.Apply(txn); res.Code != OK {
 			t.Fatalf("%d made, then %s", made, res.Code)
 		}
@@ -173,16 +173,16 @@ func TestTheMostEphemeralsGoInOneTransaction(t *testing.T) {
 	z := r.Zxid()
 	r.do(CloseSessionOp(key("ann")))
 	rec := r.last()
-	if r.Zxid() != z+1 || r.tree.Len() != 1 || rec == nil || len(rec.Events) != MaxSessionEphemerals+2 {
+	if r.Zxid() != z+1 || r.tree.Len() != 1 || rec == nil || len(rec.Events) != LegacySessionEphemerals+2 {
 		t.Fatalf("%d transactions, %d znodes are left", r.Zxid()-z, r.tree.Len())
 	}
-	for i, e := range rec.Events[:MaxSessionEphemerals] {
+	for i, e := range rec.Events[:LegacySessionEphemerals] {
 		if want := fmt.Sprintf("NodeDeleted /%010d closed", i); e.text() != want {
 			t.Fatalf("event %d is %s, want %s", i, e.text(), want)
 		}
 	}
 	r.wantTold(ann, "SessionEnded closed")
-	r.wantStat("/", Stat{Pzxid: z + 1, Cversion: 2 * MaxSessionEphemerals})
+	r.wantStat("/", Stat{Pzxid: z + 1, Cversion: 2 * LegacySessionEphemerals})
 }
 
 // Refused, a transaction leaves ephemerals, their index and their counts as they were.

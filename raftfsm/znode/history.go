@@ -17,6 +17,11 @@ const (
 	MaxHistoryBytes = 16 << 20
 	// MaxHistoryRecords limits the number of records.
 	MaxHistoryRecords = 100_000
+	// MaxLargeRecordBytes is a separate budget, from EighthRules on, for the chunks of more than largeChunkBytes. The
+	// record of a huge transaction, such as the end of a session with 200,000 ephemeral znodes, would otherwise evict all
+	// others and then itself, and every client with a watch would lose its place.
+	MaxLargeRecordBytes = 128 << 20
+	largeChunkBytes     = MaxHistoryBytes / 2
 
 	// A chunk is closed once it reaches either limit. Records are evicted a whole chunk at a time.
 	chunkBytes   = 64 << 10
@@ -34,6 +39,7 @@ type History struct {
 	floor   Zxid // the history is complete for all zxids above floor
 	bytes   int
 	records int
+	large   int // the part of bytes that is in chunks of more than largeChunkBytes
 
 	restored Zxid // zxid of the last restore, or 0
 }
@@ -143,6 +149,9 @@ func (h *History) add(r *Record, limits *retention) {
 	t := &h.tail
 	t.addSeekPoint()
 	before := len(t.b)
+	if size := r.eventBytes(); size > chunkBytes { // Growing step by step would copy a large record many times.
+		t.b = slices.Grow(t.b, size+4*len(r.Events))
+	}
 	t.b = r.encode(t.b, t.last)
 	t.crc = crc32.Update(t.crc, castagnoli, t.b[before:])
 	t.last = r.Zxid
@@ -152,7 +161,38 @@ func (h *History) add(r *Record, limits *retention) {
 	}
 	h.records++
 	h.bytes += len(t.b) - before
-	h.trim(limits.eventBytes, limits.eventRecords)
+	h.large += t.largeBytes() // The chunk was small before, or it would have been closed.
+	h.trim(limits)
+}
+
+// largeBytes returns the size of the chunk if it is a large one, and otherwise 0.
+func (c *chunk) largeBytes() int {
+	if len(c.b) > largeChunkBytes {
+		return len(c.b)
+	}
+	return 0
+}
+
+// within reports whether the history is within the limits.
+func (h *History) within(limits *retention) bool {
+	if h.records > limits.eventRecords {
+		return false
+	}
+	return h.bytes <= limits.eventBytes || h.large <= limits.largeEventBytes && h.bytes-h.large <= limits.eventBytes
+}
+
+// eventBytes returns a lower bound on the size of the encoded record that is cheap to compute.
+func (r *Record) eventBytes() (size int) {
+	var last acl.List
+	for i := range r.Events {
+		e := &r.Events[i]
+		size += len(e.Path.String())
+		if !e.ACL.IsOpen() && e.ACL != last {
+			size += len(e.ACL.Encoded())
+			last = e.ACL
+		}
+	}
+	return size
 }
 
 // resetTo discards all records and moves the floor to z. It is used for a transaction that cannot have a record.
@@ -160,10 +200,10 @@ func (h *History) resetTo(z Zxid) {
 	*h = History{floor: z, tail: chunk{base: z, last: z}, restored: h.restored}
 }
 
-// trim evicts the oldest chunks until the history is within both limits.
-func (h *History) trim(bytes, records int) {
+// trim evicts the oldest chunks until the history is within the limits.
+func (h *History) trim(limits *retention) {
 	for range len(h.full) + 1 {
-		if h.bytes <= bytes && h.records <= records {
+		if h.within(limits) {
 			return
 		}
 		c := h.tail
@@ -174,6 +214,7 @@ func (h *History) trim(bytes, records int) {
 		}
 		h.floor = c.last
 		h.bytes -= len(c.b)
+		h.large -= c.largeBytes()
 		h.records -= c.records
 	}
 }

@@ -111,8 +111,8 @@ func small(z Zxid) *Record {
 
 // wide is a record of about so many bytes.
 func wide(z Zxid, bytes int) *Record {
-	p := Path{long(MaxPathBytes)}
-	return &Record{Zxid: z, Events: slices.Repeat([]Event{{Type: NodeDataChanged, Path: p}}, bytes/(MaxPathBytes+3))}
+	p := Path{long(LegacyPathBytes)}
+	return &Record{Zxid: z, Events: slices.Repeat([]Event{{Type: NodeDataChanged, Path: p}}, bytes/(LegacyPathBytes+3))}
 }
 
 // consistent holds the sums of a history to what is in it.
@@ -199,7 +199,7 @@ func TestGiantRecords(t *testing.T) {
 	}
 	t.Log("one that is larger than all of it cannot be kept, nor what was before it")
 	before := h
-	h.add(wide(6002, MaxHistoryBytes+2*MaxPathBytes), &defaultRetention)
+	h.add(wide(6002, MaxHistoryBytes+2*LegacyPathBytes), &defaultRetention)
 	consistent(t, &h)
 	if h.Floor() != 6002 || h.Len() != 0 || h.Bytes() != 0 {
 		t.Errorf("it leaves %d records, floor %d", h.Len(), h.Floor())
@@ -217,7 +217,7 @@ func TestATransactionThatTellsTooMuch(t *testing.T) {
 	r := newRig(t)
 	r.do(create("/a"), create("/a/b"))
 	var names []string
-	for i := range maxTold/(MaxTxnOps-2) + 1 {
+	for i := range maxTold/(LegacyTxnOps-2) + 1 {
 		names = append(names, fmt.Sprint("session ", i))
 	}
 	r.open(names...)
@@ -233,10 +233,10 @@ func TestATransactionThatTellsTooMuch(t *testing.T) {
 	if rec := r.last(); rec == nil || len(rec.Told) != 10*len(names) {
 		t.Fatal("what fits is not in the history")
 	}
-	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, MaxTxnOps))
+	txn := transaction(slices.Repeat([]Op{set("/a/b", "")}, LegacyTxnOps))
 	txn.Ops[0] = remove("/a/b")
 	txn.Ops[1] = create("/a/b")
-	txn.Ops[MaxTxnOps-1] = set("/a", "")
+	txn.Ops[LegacyTxnOps-1] = set("/a", "")
 	r.Apply(txn)
 	h := r.State().History
 	consistent(t, &h)

@@ -124,7 +124,7 @@ func TestTreeDeleteIsBounded(t *testing.T) {
 		top := fmt.Sprint("/", i)
 		ops := []Op{create(top)}
 		for j := range most {
-			if ops = append(ops, create(fmt.Sprintf("%s/%d", top, j))); len(ops) == MaxTxnOps || j == most-1 {
+			if ops = append(ops, create(fmt.Sprintf("%s/%d", top, j))); len(ops) == LegacyTxnOps || j == most-1 {
 				r.do(ops...)
 				ops = nil
 			}
@@ -162,7 +162,7 @@ func TestParentsAreBounded(t *testing.T) {
 
 func TestReadsAreBounded(t *testing.T) {
 	r := newRig(t)
-	full := strings.Repeat("x", MaxDataBytes)
+	full := strings.Repeat("x", DefaultDataBytes)
 	r.do(createWith("/full", full), createWith("/small", "x"), createWith("/kept", full[:MaxKeptReadBytes]), create("/dir"))
 	get := GetOp(path("/full"))
 	r.do(get, get, get, get, ExistsOp(path("/full")))
@@ -189,7 +189,7 @@ func TestReadsAreBounded(t *testing.T) {
 	const count = MaxKeptReadBytes / (nameOverhead + 10)
 	ops := []Op{}
 	for range count {
-		if ops = append(ops, numbered("/dir/")); len(ops) == MaxTxnOps {
+		if ops = append(ops, numbered("/dir/")); len(ops) == LegacyTxnOps {
 			r.do(ops...)
 			ops = nil
 		}
@@ -218,13 +218,13 @@ func TestLongestOutcome(t *testing.T) {
 	zxid := Zxid(1 << 62)
 	r.zxid = zxid // far on, so that numbers are long
 	txn := transaction(nil)
-	for range MaxTxnOps / 2 {
+	for range LegacyTxnOps / 2 {
 		txn.Ops = append(txn.Ops, numbered("/n"), RaiseOp(Root, MaxCreated))
 	}
 	if res := r.applyOnce("numbers", txn); res.Code != OK {
 		t.Fatal(res.Code)
 	}
-	wide := strings.Repeat("d", MaxPathBytes-3)
+	wide := strings.Repeat("d", LegacyPathBytes-3)
 	if res := r.once("elsewhere", create("/"+wide+"/x")); res.Code != NoNode {
 		t.Fatal(res.Code)
 	}

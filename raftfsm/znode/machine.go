@@ -49,6 +49,9 @@ type Machine struct {
 	parents      int          // missing parents created
 	readBytes    int          // bytes returned by reads
 	readLimit    int          // limit on readBytes
+
+	permissions    map[permissionCheck]bool // see listAllows
+	aclChangeBytes int                      // counts against MaxACLChangeBytes
 }
 
 // State is an immutable view of the machine after some transaction.
@@ -90,6 +93,8 @@ type retention struct {
 	eventBytes, eventRecords int
 	outcomes, outcomeBytes   int
 	tombstones               int
+	// largeEventBytes is the separate budget of large chunks of the history. If it is 0, they count like the others.
+	largeEventBytes int
 }
 
 var defaultRetention = retention{
@@ -160,6 +165,7 @@ func (m *Machine) Advance(now int64, term uint64) { m.now, m.term = max(m.time, 
 // transaction again.
 func (m *Machine) Apply(txn *Txn) *Result {
 	m.resetTxn()
+	defer m.dropCaches()
 	m.caller, m.readLimit = txn.Who, MaxReadBytes
 	if txn.Once != nil {
 		if kept, ok := m.lookupOutcome(txn.Once.Key); ok {
@@ -233,7 +239,7 @@ func (m *Machine) applyOps(txn *Txn, z Zxid) *Result {
 // resetTxn clears the per-transaction fields.
 func (m *Machine) resetTxn() {
 	m.session, m.dirty, m.undo, m.events, m.endedSession = nil, false, m.undo[:0], m.events[:0], 0
-	m.deleted, m.parents, m.readBytes = 0, 0, 0
+	m.deleted, m.parents, m.readBytes, m.aclChangeBytes = 0, 0, 0, 0
 	if len(m.childEvents) > maxRetainedChildEvents {
 		m.childEvents = nil
 	}

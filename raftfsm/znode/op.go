@@ -2,6 +2,7 @@ package znode
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"holt/raftfsm/acl"
@@ -235,7 +236,7 @@ func (op *Op) Grows() bool {
 	return false
 }
 
-// Bytes returns the size of the op's data and ACL, which counts against MaxTxnBytes.
+// Bytes returns the size of the op's data and ACL, which counts against TxnLimits.Bytes.
 func (op *Op) Bytes() int { return len(op.Data) + len(op.ACL.Encoded()) }
 
 // Reads reports whether the op is a read that returns a result.
@@ -380,13 +381,19 @@ type Txn struct {
 // Validate returns an error if the transaction must not be written to the log. A committed transaction that cannot be
 // decoded would stop every member that tries to apply it.
 func (t *Txn) Validate() error {
-	if n := len(t.Ops); n == 0 || n > MaxTxnOps {
-		return fmt.Errorf("the transaction has %d ops; it must have 1 to %d", n, MaxTxnOps)
+	if len(t.Ops) == 0 {
+		return errors.New("the transaction has no ops")
+	}
+	size, limits := SizeOf(t.Ops), TxnLimitsFor(MaxDataBytes)
+	if t.Once != nil {
+		limits.Work = MaxKeyedTxnWork
+	}
+	if err := limits.Check(&size); err != nil {
+		return err
 	}
 	if err := t.Author.Validate(); err != nil {
 		return err
 	}
-	bytes := 0
 	for i := range t.Ops {
 		if err := t.Ops[i].Validate(); err != nil {
 			return fmt.Errorf("op %d: %w", i, err)
@@ -394,10 +401,6 @@ func (t *Txn) Validate() error {
 		if err := t.validateSession(&t.Ops[i]); err != nil {
 			return fmt.Errorf("op %d: %w", i, err)
 		}
-		bytes += t.Ops[i].Bytes()
-	}
-	if bytes > MaxTxnBytes {
-		return fmt.Errorf("the transaction has %d bytes of data; the limit is %d", bytes, MaxTxnBytes)
 	}
 	return nil
 }

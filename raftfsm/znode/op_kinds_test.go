@@ -102,10 +102,14 @@ func TestValidateOfTransactions(t *testing.T) {
 		txn  *Txn
 	}{
 		{"no ops", false, transaction(nil)},
-		{"as many ops as can be", true, transaction(many(1024, check("/")))},
-		{"an op more", false, transaction(many(1025, check("/")))},
-		{"as much data as can be", true, transaction(many(4, largest))},
-		{"more data", false, transaction(append(many(4, largest), createWith("/b", "x")))},
+		{"the most ops with a key", true, keyed(transaction(many(MaxKeyedTxnWork, check("/"))))},
+		{"too many ops with a key", false, keyed(transaction(many(MaxKeyedTxnWork+1, check("/"))))},
+		{"as many ops without a key", true, transaction(many(MaxKeyedTxnWork+1, check("/")))},
+		{"the most work", true, transaction(many(MaxTxnWork/ChildrenOpWork, ChildrenOp(a)))},
+		{"too much work", false, transaction(append(many(MaxTxnWork/ChildrenOpWork, ChildrenOp(a)), check("/")))},
+		{"the most data", true, transaction([]Op{largest, createWith("/b", largest.Data[:MaxLargeTxnBytes-MaxDataBytes])})},
+		{"too much data", false, transaction([]Op{largest, createWith("/b", largest.Data[:MaxLargeTxnBytes-MaxDataBytes+1])})},
+		{"too many bytes of paths", false, transaction(many(MaxLargeTxnBytes/MaxPathBytes+1, check(long(MaxPathBytes))))},
 		{"a malformed op among others", false, transaction([]Op{check("/"), brief("/a", 0)})},
 		{"reads and writes", true, transaction([]Op{create("/a"), GetOp(a), remove("/a"), ExistsOp(a), CheckSessionOp(7)})},
 		{"a check of its own session", true, of("ann", CheckSessionOp(0), create("/a"))},

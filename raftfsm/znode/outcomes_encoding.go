@@ -97,7 +97,7 @@ func appendKeptZnode(b []byte, n *Znode, z Zxid) []byte {
 func (c *checkedReader) outcome(r *Result, z Zxid, ops int) bool {
 	r.Code = Code(c.byte())
 	n := c.num()
-	if c.bad || r.Code >= codes || r.Code == RolledBack || n == 0 || n > MaxTxnOps || ops >= 0 && n != uint64(ops) {
+	if c.bad || r.Code >= codes || r.Code == RolledBack || n == 0 || n > MaxKeyedTxnWork || ops >= 0 && n != uint64(ops) {
 		return false
 	}
 	if r.Code == OK {

@@ -14,7 +14,7 @@ func aged(bytes bool) *State {
 	s.History = History{}
 	if bytes {
 		for z := Zxid(1); s.History.Bytes() < MaxHistoryBytes-2*chunkBytes; z++ {
-			s.History.add(wide(z, chunkBytes-MaxPathBytes), &defaultRetention)
+			s.History.add(wide(z, chunkBytes-LegacyPathBytes), &defaultRetention)
 		}
 	} else {
 		for z := Zxid(1); s.History.Len() < MaxHistoryRecords-5; z++ {
@@ -45,7 +45,7 @@ func TestMachinesForgetAlike(t *testing.T) {
 			if byBytes && rapid.Bool().Draw(t, "wide") {
 				txn = &Txn{}
 				for range 16 {
-					txn.Ops = append(txn.Ops, create(long(MaxPathBytes)), remove(long(MaxPathBytes)))
+					txn.Ops = append(txn.Ops, create(long(LegacyPathBytes)), remove(long(LegacyPathBytes)))
 				}
 			}
 			compareResult(t, m.Apply(txn), tw, txn)

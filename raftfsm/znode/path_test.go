@@ -42,8 +42,8 @@ func TestParsePath(t *testing.T) {
 		{"a lone continuation byte", "/a\x80", "/aé"},
 		{"a rune cut short", "/a\xf0\x9f\x98", "/a😀"},
 		{"an overlong slash", "/a\xc0\xafb", "/a/b"},
-		{"4,097 bytes", long(4097), long(4096)},
-		{"4,097 bytes of two-byte runes", "/" + strings.Repeat("é", 2048), "/" + strings.Repeat("é", 2047) + "x"},
+		{"65,536 bytes", long(65536), long(65535)},
+		{"65,536 bytes of two-byte runes", "/" + strings.Repeat("é", 32767) + "x", "/" + strings.Repeat("é", 32767)},
 		{"129 levels", levels(129), levels(128)},
 		{"holt", "/holt", "/holts"},
 		{"below holt", "/holt/a", "/a/holt"},
@@ -115,7 +115,7 @@ func TestParsePrefix(t *testing.T) {
 		{"/a/.", "/a", "/a/.0000000000"},
 		{"/a/..", "/a", "/a/..0000000000"},
 		{"/holt", "/", "/holt0000000000"},
-		{long(4076), "/", long(4076) + "0000000000"},
+		{long(MaxPathBytes - 20), "/", long(MaxPathBytes-20) + "0000000000"},
 		{levels(127) + "/", levels(127), levels(127) + "/0000000000"},
 	} {
 		p, err := ParsePrefix(tt.in)
@@ -131,7 +131,7 @@ func TestParsePrefix(t *testing.T) {
 		}
 	}
 	for _, in := range []string{
-		"", "a", "//", "/a//", "/./", "/../a", "/holt/", "/holt/a", "/a\x00", "/a\xe2\x82", "/\ue000", long(4077), levels(128) + "/",
+		"", "a", "//", "/a//", "/./", "/../a", "/holt/", "/holt/a", "/a\x00", "/a\xe2\x82", "/\ue000", long(MaxPathBytes - 19), levels(128) + "/",
 	} {
 		if p, err := ParsePrefix(in); err == nil {
 			t.Errorf("prefix %.40q was accepted as %.40q", in, p)

@@ -37,7 +37,7 @@ func (s *State) Plain() *State {
 	if s.Tree.HasNullData() || s.Tree.namesUsers() || len(s.AccessParts()) > 0 {
 		plain.Rules = SeventhRules // No older format can store these.
 	}
-	if s.namesExternal() || s.Accounts.hasUsedTokens() {
+	if s.namesExternal() || s.Accounts.hasUsedTokens() || s.exceedsLegacyLimits() {
 		plain.Rules = EighthRules
 	}
 	plain.Versions = Versions{}

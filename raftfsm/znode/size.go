@@ -235,7 +235,7 @@ func exceeded(l Limit, p Path) OpResult { return OpResult{Code: QuotaExceeded, P
 var ErrStateTooLarge = errors.New("the backup exceeds the size limit of the state")
 
 // maxBufferBytes is an upper bound on the encoded size of the parts of a state that do not count towards its size.
-const maxBufferBytes = MaxHistoryBytes + MaxOutcomeBytes + 16<<20
+const maxBufferBytes = MaxHistoryBytes + MaxLargeRecordBytes + MaxOutcomeBytes + 16<<20
 
 // maxBackupSize returns the size of the largest tree that may be restored. It includes the reserve, so that a backup of
 // a full tree can be restored.

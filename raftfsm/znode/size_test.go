@@ -81,7 +81,7 @@ func TestLeakingClientsCannotTakeTheWholeReserve(t *testing.T) {
 func TestSessionsAndLocksWorkInAStateThatWasAlreadyTooLarge(t *testing.T) {
 	r := limitedRig(t, 0)
 	for i := range 5 {
-		r.do(createWith(fmt.Sprint("/big", i), strings.Repeat("x", MaxDataBytes)))
+		r.do(createWith(fmt.Sprint("/big", i), strings.Repeat("x", DefaultDataBytes)))
 	}
 	r.SetSettings(Settings{QuotaBytes: 100_000})
 	r.Machine = FromState(decode(t, r.encoded()))
@@ -137,7 +137,7 @@ func TestAReplayedRejectionNamesItsLimit(t *testing.T) {
 func TestDecodeBackupStopsEarlyInAnOversizedTree(t *testing.T) {
 	r := limitedRig(t, 0)
 	for i := range 12 {
-		r.do(createWith(fmt.Sprint("/big", i), strings.Repeat("x", MaxDataBytes)))
+		r.do(createWith(fmt.Sprint("/big", i), strings.Repeat("x", DefaultDataBytes)))
 	}
 	small, large := Settings{QuotaBytes: 1 << 20}, Settings{QuotaBytes: 12 << 20}
 	in := bytes.NewReader(r.encoded())

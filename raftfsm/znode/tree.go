@@ -24,6 +24,8 @@ type Tree struct {
 	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 
 	digestUsers *btree.Map[string, int] // number of digest entries for each user name; may be nil if there are none
+
+	hashes hashCache // for set and remove; not shared with copies
 }
 
 // dueAt is an entry in the expiry index.
@@ -135,9 +137,9 @@ func (t *Tree) walk(n *Znode, yield func(*Znode) bool) bool {
 // set stores n and returns the znode that it replaced, or nil.
 func (t *Tree) set(n *Znode) (old *Znode) {
 	old = t.znodes.set(n)
-	t.updateTotals(n, +1)
+	t.updateTotals(n, +1, &t.hashes)
 	if old != nil {
-		t.updateTotals(old, -1)
+		t.updateTotals(old, -1, &t.hashes)
 		t.unindexExpiry(old)
 	}
 	t.indexExpiry(n)
@@ -147,17 +149,17 @@ func (t *Tree) set(n *Znode) (old *Znode) {
 
 func (t *Tree) remove(n *Znode) {
 	if gone := t.znodes.delete(n.sortKey()); gone != nil {
-		t.updateTotals(gone, -1)
+		t.updateTotals(gone, -1, &t.hashes)
 		t.unindexExpiry(gone)
 		t.countDigests(gone.acl, -1)
 	}
 }
 
 // updateTotals adds n to the tree's totals if sign is +1, and subtracts it if sign is -1.
-func (t *Tree) updateTotals(n *Znode, sign int) {
+func (t *Tree) updateTotals(n *Znode, sign int, cache *hashCache) {
 	t.bytes += int64(sign * len(n.Data()))
 	t.size += int64(sign) * n.size()
-	t.sum += uint64(sign) * n.hash()
+	t.sum += uint64(sign) * n.hashWith(cache)
 	if !n.acl.IsOpen() {
 		t.guarded += sign
 	}
@@ -199,6 +201,6 @@ func (t *Tree) load(n *Znode) {
 	}
 	t.znodes.load(n, packed)
 	t.countDigests(n.acl, +1)
-	t.updateTotals(n, +1)
+	t.updateTotals(n, +1, nil)
 	t.indexExpiry(n)
 }

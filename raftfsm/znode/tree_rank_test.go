@@ -78,9 +78,9 @@ func BenchmarkPageInTheMiddle(b *testing.B) {
 	m := NewMachine()
 	m.Advance(1, 1)
 	mustApply(b, m, &Txn{Ops: []Op{create("/p")}})
-	for i := 0; i < children; i += MaxTxnOps {
+	for i := 0; i < children; i += LegacyTxnOps {
 		txn := &Txn{}
-		for j := i; j < min(i+MaxTxnOps, children); j++ {
+		for j := i; j < min(i+LegacyTxnOps, children); j++ {
 			txn.Ops = append(txn.Ops, create(fmt.Sprintf("/p/%09d", j)))
 		}
 		mustApply(b, m, txn)

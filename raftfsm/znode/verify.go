@@ -81,7 +81,7 @@ func (v *verifier) subtree(n btreeNode, low, high *sortKey, proceed func() bool)
 
 // znode adds a znode of the tree to the totals.
 func (v *verifier) znode(n *Znode) {
-	v.tree.updateTotals(n, +1)
+	v.tree.updateTotals(n, +1, nil)
 	v.require(n.sortKey() == keyOf(n.Path()), "znodes")
 	if owner := n.Owner(); owner != 0 {
 		_, indexed := v.state.Sessions.ephemerals.Get(ephemeral{owner, n.Path()})

@@ -15,12 +15,12 @@ import (
 // flood does so much that the history forgets all there was, and nothing that anybody here watches.
 func flood(t testing.TB, m *Machine) {
 	before := m.Zxid()
-	far := Path{"/flood/" + strings.Repeat("f", MaxPathBytes-len("/flood/"))}
-	ops := make([]Op, 0, MaxTxnOps)
-	for len(ops) < MaxTxnOps {
+	far := Path{"/flood/" + strings.Repeat("f", LegacyPathBytes-len("/flood/"))}
+	ops := make([]Op, 0, LegacyTxnOps)
+	for len(ops) < LegacyTxnOps {
 		ops = append(ops, CreateOp(far, "", Persistent), DeleteOp(far))
 	}
-	for range MaxHistoryBytes/(MaxTxnOps*MaxPathBytes) + 2 {
+	for range MaxHistoryBytes/(LegacyTxnOps*LegacyPathBytes) + 2 {
 		if r := m.Apply(transaction(ops)); r.Code != OK {
 			t.Fatalf("the flood is refused: %s", r.Code)
 		}

@@ -58,6 +58,9 @@ const (
 	// separate, so that a client's ordinary writes do not queue behind its expensive ones. See BeginWrite.
 	SmallWrites
 	LargeWrites
+	// MultiOps counts the ops of long ZooKeeper multis, from before they are decoded until they have been answered. They
+	// cannot use Bytes, because connections that hold their frames there would wait for each other.
+	MultiOps
 	// LiveLeases and UnknownLeases count the sessions in bulk renewals that wait for the leader. A renewal that names
 	// mostly sessions which this member does not know counts against UnknownLeases.
 	LiveLeases
@@ -97,7 +100,12 @@ const (
 	// about an eighth of a second to apply.
 	MaxWriteWork = 20_000
 
-	maxConnectionWatches = 1_000_000
+	// multiOpBytes is the memory that a unit of MultiOps stands for. The pool is as large as Bytes.
+	multiOpBytes = 512
+	// ConnectionWatches has one unit for each connectionWatchBytes of the limit of Bytes, but at least
+	// minConnectionWatches.
+	connectionWatchBytes = 128
+	minConnectionWatches = 1_000_000
 	// With their headroom, these pools stay below the limits of the event hub and of the queue of renewals, and leave
 	// room there for streams with one path and for renewals of one session.
 	maxStreamPaths   = 768 << 10
@@ -162,9 +170,10 @@ func New(cfg Config) (*Table, error) {
 		Drains:            withHeadroom(4, 4),
 		InitialStates:     withHeadroom(MaxInitialStates, 0),
 		StreamPaths:       withHeadroom(maxStreamPaths, 0),
-		ConnectionWatches: withHeadroom(maxConnectionWatches, 0),
+		ConnectionWatches: withHeadroom(max(cfg.MaxBytes/connectionWatchBytes, minConnectionWatches), 0),
 		SmallWrites:       withHeadroom(minSmallWrites, 0),
 		LargeWrites:       withHeadroom(minLargeWrites, 0),
+		MultiOps:          withHeadroom(cmp.Or(cfg.MaxBytes, DefaultMaxBytes)/multiOpBytes, 0),
 		LiveLeases:        withHeadroom(maxLiveLeases, 0),
 		UnknownLeases:     withHeadroom(maxUnknownLeases, 0),
 		RenewalLane:       withHeadroom(4096, 0),

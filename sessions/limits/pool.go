@@ -23,6 +23,7 @@ var poolNames = [numPools]struct{ name, units string }{
 	ConnectionWatches: {"connection_watches", "watches of connections"},
 	SmallWrites:       {"small_writes", "units of work in pending writes"},
 	LargeWrites:       {"large_writes", "units of work in pending large writes"},
+	MultiOps:          {"multi_ops", "ops in long multi requests"},
 	LiveLeases:        {"live_leases", "pending renewals"},
 	UnknownLeases:     {"unknown_leases", "pending renewals of unknown sessions"},
 	RenewalLane:       {"renewal_lane", "reserved requests for renewals"},

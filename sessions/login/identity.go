@@ -12,7 +12,8 @@ import (
 )
 
 // MaxLogins limits the logins of one Identity. A ZooKeeper client may log in several times on one connection.
-const MaxLogins = 8
+// Each write carries all of them into the log, and a digest login takes two of the acl.MaxIDs identities.
+const MaxLogins = 30
 
 // role says how the user name of a credential was verified.
 type role uint8

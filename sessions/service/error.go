@@ -53,7 +53,7 @@ type Error struct {
 	Applied bool
 	// Oldest is a state in which the read would succeed, for the code HistoryExpired. It is nil if no history is kept.
 	Oldest *znode.Moment
-	// Limit is the data limit that was exceeded, and Size is the size of the data. Both are in bytes, or 0.
+	// Limit is the limit on the size of a write that was exceeded, and Size is that size. Either may be 0 if it is unknown.
 	Limit, Size int64
 
 	// audited means that the error describes a rejected transaction, which is already in the audit log.

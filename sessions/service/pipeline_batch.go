@@ -18,9 +18,6 @@ const (
 	listWork = znode.MaxTreeDelete / 20
 )
 
-// The largest transaction must fit in a batch, or it could never be proposed.
-const _ = uint(command.MaxBatchOps - znode.MaxTxnOps)
-
 // Batch is a sequence of requests whose transactions are proposed together. It is never empty.
 type Batch[T any] struct {
 	service  *Service
@@ -87,7 +84,7 @@ func (b *Batch[T]) Zxid() znode.Zxid {
 func (b *Batch[T]) add(request T, size int, txn *znode.Txn) bool {
 	work, data := workOf(txn)
 	full := len(b.requests) == maxBatchRequests || b.size+size > maxBatchBytes || b.work+work > maxBatchWork ||
-		len(b.txns) == command.MaxBatchTxns || len(b.ops)+len(txn.Ops) > command.MaxBatchOps || b.data+data > znode.MaxTxnBytes
+		len(b.txns) == command.MaxBatchTxns || len(b.ops)+len(txn.Ops) > command.MaxBatchOps || b.data+data > command.MaxBatchBytes
 	if full && len(b.requests) > 0 {
 		return false
 	}

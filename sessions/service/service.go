@@ -46,7 +46,8 @@ type Config struct {
 
 // Settings are the sizes and timeouts that apply to every protocol. A zero selects the default.
 type Settings struct {
-	// MaxDataBytes bounds the data of a znode. The default and the maximum are znode.MaxDataBytes.
+	// MaxDataBytes bounds the data of a znode. The default is znode.DefaultDataBytes, and the maximum is
+	// znode.MaxDataBytes. The limits of transactions and requests grow with it.
 	MaxDataBytes int
 	// WriteWait bounds the wait for the outcome of a write.
 	WriteWait time.Duration
@@ -124,7 +125,7 @@ func (s *Service) Limits() *limits.Table { return s.limits }
 
 func (s Settings) withDefaults() Settings {
 	return Settings{
-		MaxDataBytes:      cmp.Or(s.MaxDataBytes, znode.MaxDataBytes),
+		MaxDataBytes:      cmp.Or(s.MaxDataBytes, znode.DefaultDataBytes),
 		WriteWait:         cmp.Or(s.WriteWait, DefaultWriteWait),
 		ZxidWait:          cmp.Or(s.ZxidWait, DefaultZxidWait),
 		LinearWait:        cmp.Or(s.LinearWait, DefaultLinearWait),

@@ -174,6 +174,9 @@ func (s *Service) proposeWithRetries(ctx context.Context, c *Caller, txns []znod
 // propose is the only place where a client's transactions are handed to the log.
 func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, patient bool) ([]*znode.Result, error) {
 	for i := range txns {
+		if err := s.CheckTxnSize(new(znode.SizeOf(txns[i].Ops)), txns[i].Once != nil); err != nil {
+			return nil, err
+		}
 		if txns[i].NeedsSeventhRules() { // An older member would stop at such an entry.
 			if err := s.RequireRules("this operation", znode.SeventhRules); err != nil {
 				return nil, err

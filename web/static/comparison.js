@@ -13,7 +13,7 @@ import { precedes, compareTrees, absolutePath, Side } from "./tree-diff.js"
 /** @typedef {"a" | "b"} SideName */
 
 export const MAX_DIFFERENCES = 100000 // the maximum number of listed differences; further ones are only counted
-const LINE_LIMIT = 8 << 20 // bytes, the same limit as for any export
+const LINE_LIMIT = 40 << 20 // bytes, the same limit as for any export
 const TIMEOUT = 600000 // ms to read one tree
 const SLICE = 8 // ms of work before yielding to the browser
 const MAX_LATER_CHANGES = 100000 // the maximum number of remembered changes made after the comparison

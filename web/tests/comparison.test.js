@@ -82,7 +82,7 @@ test("what is no export is told, with its line", async () => {
   const s = sample(), line = (path, more) => JSON.stringify({ path, mode: "persistent", data: "", encoding: "utf8", ...more }) + "\n"
   for (const [text, want] of [
     ["", /empty/], ["nonsense", /f, line 1: .*Not a line of an export/], [line("/x") + "\n" + line("/y"), /line 3: \/y is not below \/x/], [line("/x") + line("/x/b") + line("/x/a"), /line 3: .*out of order/],
-    [line("/x", { data: undefined }), /data is missing/], [line("/x", { mode: "odd" }), /mode "odd"/], [line("/x", { ttl_ms: "0" }), /ttl_ms/], [line("/x") + "z".repeat(9 << 20), /too long/],
+    [line("/x", { data: undefined }), /data is missing/], [line("/x", { mode: "odd" }), /mode "odd"/], [line("/x", { ttl_ms: "0" }), /ttl_ms/], [line("/x") + "z".repeat(41 << 20), /too long/],
   ]) await assert.rejects(compared(s, "/a", new FileSource(new File([text], "f"))), (err) => want.test(err.detail), String(want))
   await assert.rejects(compared(s, "/a", "/none"), { code: "no_node" })
 })

@@ -11,6 +11,9 @@ const (
 	// By default, an eighth of the member's memory may be in flight, within these bounds. The lower bound also applies to
 	// HOLT_MAX_BYTES_IN_FLIGHT, so that the largest request and its response always fit.
 	minBytesInFlight, maxDefaultBytesInFlight = 64 << 20, 512 << 20
+	// valuesInFlight keeps the default large enough for a raised HOLT_MAX_DATA_BYTES. JSON can take six times the size of
+	// a value, and a body reserves twice its own size.
+	valuesInFlight = 16
 	// connectionMemory is the memory used by one idle connection, in bytes.
 	connectionMemory = 32 << 10
 )
@@ -21,6 +24,7 @@ func (c Config) admissionLimits(files, memory uint64) limits.Config {
 	l := limits.Config{MaxRequests: c.MaxRequests, MaxStreams: c.MaxStreams, MaxBytes: c.MaxBytesInFlight}
 	if l.MaxBytes == 0 && memory > 0 {
 		l.MaxBytes = int64(min(max(memory/8, minBytesInFlight), maxDefaultBytesInFlight))
+		l.MaxBytes = max(l.MaxBytes, int64(c.MaxDataBytes)*valuesInFlight)
 	}
 	// Every stream and request can have its own connection, and idle connections may use an eighth of the memory.
 	connections := max(uint64(c.MaxStreams+c.MaxRequests)*3/2, memory/8/connectionMemory)

@@ -69,7 +69,7 @@ type Config struct {
 	KerberosRemoveHost  bool     `envconfig:"HOLT_KERBEROS_REMOVE_HOST" help:"Omit the host of a Kerberos principal from its SASL name."`
 	KerberosRemoveRealm bool     `envconfig:"HOLT_KERBEROS_REMOVE_REALM" help:"Omit the realm of a Kerberos principal from its SASL name."`
 
-	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It also applies to reverts, but not to restores. It cannot be raised above the default. [1048576]" placeholder:"N"`
+	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It can be raised to 16 MiB, and the limits of requests and transactions grow with it. It also applies to reverts, but not to restores. [1048576]" placeholder:"N"`
 	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
 	MaxBytesInFlight    int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" reads:"size" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
 	AllowedHosts        []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
@@ -110,7 +110,7 @@ type Config struct {
 
 func defaults() Config {
 	return Config{
-		Voter: true, HTTPAddr: "127.0.0.1:7070", RaftAddr: "127.0.0.1:7071", DataDir: DefaultDataDir, MaxDataBytes: znode.MaxDataBytes,
+		Voter: true, HTTPAddr: "127.0.0.1:7070", RaftAddr: "127.0.0.1:7071", DataDir: DefaultDataDir, MaxDataBytes: znode.DefaultDataBytes,
 		MaxRequests: limits.DefaultMaxRequests, MaxStreams: limits.DefaultMaxStreams, SessionTimeoutMin: service.DefaultMinSessionTimeout,
 		SessionTimeoutMax: service.DefaultMaxSessionTimeout, WriteWait: service.DefaultWriteWait, Heartbeat: raftfsm.DefaultHeartbeat,
 		SnapshotBytes: raftfsm.SnapshotBytes, DiskReserve: raftfsm.DefaultDiskReserve, DigestEvery: raftfsm.DefaultDigestEvery, LogLevel: "info", LogFormat: "text",

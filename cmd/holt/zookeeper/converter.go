@@ -2,6 +2,7 @@ package zookeeper
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -144,6 +145,9 @@ func (m *converter) count(f *sourceZnode) {
 
 // skipReason returns the reason that a znode cannot be migrated, or "".
 func (m *converter) skipReason(f *sourceZnode) string {
+	if limit := cmp.Or(m.opt.MaxDataBytes, znode.DefaultDataBytes); f.size > limit && f.size <= znode.MaxDataBytes {
+		return fmt.Sprintf("its data is %d bytes; the limit is %d unless HOLT_MAX_DATA_BYTES is raised", f.size, limit)
+	}
 	return unstorableReason(m.target(f.path), f.size)
 }
 

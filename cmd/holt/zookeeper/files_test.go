@@ -286,7 +286,7 @@ func TestLogsInAFolderOfTheirOwn(t *testing.T) {
 }
 
 func TestWhatCannotBeMovedIsLeftOutWithWhatIsBelow(t *testing.T) {
-	large := strings.Repeat("x", znode.MaxDataBytes)
+	large := strings.Repeat("x", znode.DefaultDataBytes)
 	deep := strings.Repeat("/d", znode.MaxPathDepth)
 	znodes := []persisted{root(0), open1("/big", large+"x", 1), open1("/big/below", "", 1), open1("/fits", large, 1),
 		open1("/holt", "", 1), open1("/holt/x", "", 1), open1("/bad\x01", "", 1), open1("/zookeeper", "", 1), open1("/zookeeper/quota", "", 1),
@@ -295,8 +295,11 @@ func TestWhatCannotBeMovedIsLeftOutWithWhatIsBelow(t *testing.T) {
 		znodes = append(znodes, open1(p, "", 1))
 	}
 	source := put(t, t.TempDir(), "snapshot.5", snapshotOf(nil, znodes...))
+	if raised := readAll(t, source, Options{MaxDataBytes: znode.MaxDataBytes}); raised.report.SkippedRoots != 3 {
+		t.Errorf("with a raised limit, %d subtrees are left out, want 3", raised.report.SkippedRoots)
+	}
 	m := readAll(t, source, Options{})
-	if len(m.order) != 2+znode.MaxPathDepth || len(m.lines["/fits"].Data) != znode.MaxDataBytes || m.order[len(m.order)-2] != deep {
+	if len(m.order) != 2+znode.MaxPathDepth || len(m.lines["/fits"].Data) != znode.DefaultDataBytes || m.order[len(m.order)-2] != deep {
 		t.Errorf("%d lines, the last of %q", len(m.order), m.order[len(m.order)-2:])
 	}
 	if m.report.SkippedRoots != 4 || len(m.report.Skipped) != 4 || !m.has("quota on /fits") {

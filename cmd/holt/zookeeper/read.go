@@ -29,6 +29,9 @@ type Options struct {
 	LogDir string
 	// Timeout limits the time to open a session with a live ensemble. The default is 30 seconds.
 	Timeout time.Duration
+	// MaxDataBytes is the data limit of the target cluster. A larger znode is reported and left out. The default is
+	// znode.DefaultDataBytes.
+	MaxDataBytes int64
 	// Preserve adds versions, times, null data and the source's zxid to the lines, for an import with preserve=true.
 	Preserve bool
 	// User and Password are digest credentials for a live ensemble. If User is empty, the ensemble is read anonymously.

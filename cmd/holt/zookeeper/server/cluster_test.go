@@ -27,6 +27,7 @@ type setup struct {
 	capacity   raftfsm.Capacity
 	service    func(*service.Config)
 	logsErrors bool
+	logVersion uint8 // 0 selects the newest
 	server     func(*Config)
 	listener   func(context.Context, net.Listener) net.Listener
 }
@@ -122,7 +123,7 @@ func (c *testCluster) attach(i int) raftfsmtest.Attachment {
 		m.server = Start(serverCfg, listener)
 		c.members[i] = m
 	}
-	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Capacity: c.setup.capacity, Opened: opened, Closed: func() {
+	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Capacity: c.setup.capacity, LogVersion: c.setup.logVersion, Opened: opened, Closed: func() {
 		m.server.Close()
 		hub.Close()
 		leases.Close()

@@ -6,12 +6,16 @@ import (
 	"io"
 	"sync"
 
+	"holt/raftfsm/znode"
 	"holt/sessions/limits"
 )
 
 const (
 	// MaxFrameBytes limits a request, as ZooKeeper's jute.maxbuffer does by default. A longer one closes the connection.
+	// See frameLimit for members with a higher data limit.
 	MaxFrameBytes = 1<<20 - 1
+	// frameSlackBytes is the room for the longest path and ACL in a request with the largest value.
+	frameSlackBytes = 256 << 10
 
 	// prefixBytes is the size of the length that precedes every frame.
 	prefixBytes = 4
@@ -26,18 +30,28 @@ const (
 
 var busyBuffers = sync.Pool{New: func() any { return new([busyBufferBytes]byte) }}
 
+// frameLimit returns the limit on a request for a member that accepts dataBytes in a znode.
+func frameLimit(dataBytes int) int {
+	if dataBytes <= znode.DefaultDataBytes {
+		return MaxFrameBytes
+	}
+	return dataBytes + frameSlackBytes
+}
+
 // badFrameError reports a length prefix that is out of range.
-type badFrameError int32
+type badFrameError struct{ length, limit int }
 
 func (e badFrameError) Error() string {
-	return fmt.Sprintf("a request has the length %d; it must be from %d to %d bytes", int32(e), headerBytes, MaxFrameBytes)
+	return fmt.Sprintf("a request has the length %d; it must be from %d to %d bytes, a limit that grows with HOLT_MAX_DATA_BYTES",
+		e.length, headerBytes, e.limit)
 }
 
 // frameReader splits the input of a connection into frames.
 type frameReader struct {
-	src     io.Reader
-	claim   *limits.Claim                  // is charged for any buffer other than idle
-	acquire func(limits.Pool, int64) error // waits for units of claim
+	src       io.Reader
+	dataBytes int                            // the limit on the data of a znode; see frameLimit
+	claim     *limits.Claim                  // is charged for any buffer other than idle
+	acquire   func(limits.Pool, int64) error // waits for units of claim
 
 	buf        []byte // idle, a pooled buffer, or a larger one for a single frame
 	start, end int    // buf[start:end] has been read but not returned
@@ -49,7 +63,7 @@ type frameReader struct {
 func (r *frameReader) next() ([]byte, error) {
 	for {
 		unread := r.buf[r.start:r.end]
-		complete, partial, err := scanFrames(unread)
+		complete, partial, err := scanFrames(unread, frameLimit(r.dataBytes))
 		if complete > 0 {
 			r.start += complete
 			return unread[:complete], nil
@@ -70,11 +84,11 @@ func (r *frameReader) next() ([]byte, error) {
 
 // scanFrames returns the total size of the complete frames at the start of b, and the size of the frame that follows
 // them if its prefix is there.
-func scanFrames(b []byte) (complete, partial int, err error) {
+func scanFrames(b []byte, limit int) (complete, partial int, err error) {
 	for len(b)-complete >= prefixBytes {
 		n := int32(binary.BigEndian.Uint32(b[complete:]))
-		if n < headerBytes || n > MaxFrameBytes {
-			return complete, 0, badFrameError(n)
+		if n < headerBytes || int(n) > limit {
+			return complete, 0, badFrameError{int(n), limit}
 		}
 		if size := prefixBytes + int(n); size > len(b)-complete {
 			return complete, size, nil

@@ -64,13 +64,13 @@ func FuzzDecoder(f *testing.F) {
 			for len(frames) > 0 {
 				var one []byte
 				one, frames = cutFrame(frames)
-				if r := decodeRequest(one[prefixBytes:]); r.xid != xidOf(one) || r.opcode != opcodeOf(one) || len(r.items) > znode.MaxTxnOps+1 {
+				if r := decodeRequest(one[prefixBytes:]); r.xid != xidOf(one) || r.opcode != opcodeOf(one) || len(r.items) > maxShortItems {
 					t.Fatalf("%q was decoded as %+v", one, r)
 				}
 				decodeConnectRequest(one[prefixBytes:])
 			}
 		}
-		if complete, _, _ := scanFrames(input); !bytes.Equal(read, input[:complete]) {
+		if complete, _, _ := scanFrames(input, MaxFrameBytes); !bytes.Equal(read, input[:complete]) {
 			t.Fatalf("read %d bytes of frames, want the first %d of the input", len(read), complete)
 		}
 	})
@@ -93,7 +93,7 @@ func FuzzServer(f *testing.F) {
 		if readFrame(conn) == nil {
 			t.Fatalf("no handshake: %s", log)
 		}
-		complete, _, _ := scanFrames(input)
+		complete, _, _ := scanFrames(input, MaxFrameBytes)
 		go conn.Write(append(slices.Clone(input[:complete]), frame(0, opCloseSession)...))
 		for frames := input[:complete]; len(frames) > 0; {
 			response := readFrame(conn)

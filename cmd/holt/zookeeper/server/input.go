@@ -33,6 +33,7 @@ type requestGroup struct {
 // readRequests reads and dispatches requests until the input ends, and then releases the connection. It returns early
 // if another goroutine has taken over; see yieldReading.
 func (c *conn) readRequests() {
+	c.in.dataBytes = c.server.service.Settings().MaxDataBytes
 	for {
 		frames, err := c.in.next()
 		if bad, ok := errors.AsType[badFrameError](err); ok {

@@ -65,21 +65,26 @@ func TestRequestsAboveALimitAreRejectedAndLoggedByName(t *testing.T) {
 		}
 		c.ok(set("/", strings.Repeat("x", 100_000)))
 		rejected("HOLT_MAX_DATA_BYTES", set("/", strings.Repeat("x", 100_001)))
-		c.ok(multi(opMulti, slices.Repeat([]encoded{encode(opCheck, "/", -1)}, znode.MaxTxnOps)...))
-		rejected("ops in one request", multi(opMulti, slices.Repeat([]encoded{set("/", "")}, znode.MaxTxnOps+1)...))
-		rejected("bytes in one response", multi(opMultiRead, slices.Repeat([]encoded{get("/")}, 200)...))
+		rejected("bytes in one response", multi(opMultiRead, slices.Repeat([]encoded{get("/")}, MaxMultiReadBytes/100_000+1)...))
 
-		for first := 0; first < MaxConnectionWatches; first += 50_000 {
-			paths := make([]string, 50_000)
+		// The client's other connections hold most of the pool. This one gets the rest, which is not limited otherwise.
+		const watches = 260_000
+		table := cluster.members[0].service.Limits()
+		var elsewhere limits.Claim
+		table.Open(&elsewhere, cluster.members[0].server.sessionConns()[0].caller.Client(), time.Now())
+		defer elsewhere.Close()
+		want(t, "filling the pool", elsewhere.Acquire(limits.ConnectionWatches, table.Limit(limits.ConnectionWatches)-watches), nil)
+		for first := 0; first < watches; first += 52_000 {
+			paths := make([]string, 52_000)
 			for i := range paths {
 				paths[i] = fmt.Sprint("/", first+i)
 			}
 			c.ok(opSetWatches, int64(0), nil, paths, nil)
 		}
 		c.expect(codeNoNode, watching(opExists, "/0")) // The connection already has this watch.
-		rejected("watches of one connection", watching(opExists, "/other"))
+		rejected("connection_watches", watching(opExists, "/other"))
 		c.expect(codeBadArguments, opAddWatch, "/", 0)
-		want(t, "units of the watch pool", cluster.members[0].service.Limits().InUse(limits.ConnectionWatches), MaxConnectionWatches)
+		want(t, "units of the watch pool", table.InUse(limits.ConnectionWatches), table.Limit(limits.ConnectionWatches))
 		c.send(encode(opSetWatches, int64(0), nil, []string{"/other"}, nil))
 		c.wantClosed(0)
 	})
@@ -94,7 +99,7 @@ func TestAClientThatFallsTooFarBehindItsEventsIsDisconnected(t *testing.T) {
 		defer release()
 		slow.send(create("/a", 0)) // Events wait behind this write.
 		synctest.Wait()
-		member.server.watches.queuedEvents.Add(MaxEvents) // Other connections have used up the member's limit.
+		member.server.watches.queuedEvents.Add(eventsPerWatch * member.service.Limits().Limit(limits.ConnectionWatches)) // Other connections have used up the member's limit.
 		for range reservedEvents + 1 {
 			prompt.ok(set("/", ""))
 		}

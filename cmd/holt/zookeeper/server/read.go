@@ -11,7 +11,10 @@ import (
 )
 
 // MaxMultiReadBytes limits the response to a multiRead. A larger one is replaced by an error, never cut short.
-const MaxMultiReadBytes = 16 << 20
+const MaxMultiReadBytes = 4 * znode.MaxDataBytes
+
+// multiReadItemBytes is the size of a result in a multiRead, without its data or children.
+const multiReadItemBytes = 81
 
 // target is the result of looking up the path of a read.
 type target struct {
@@ -143,13 +146,13 @@ func (x *executor) appendChildren(t *target) error {
 
 // multiRead serves all items from one state. As in ZooKeeper, each item succeeds or fails alone and sets no watch.
 func (x *executor) multiRead(r *request) error {
-	if len(r.items) > znode.MaxTxnOps {
-		return x.respond(r.xid, x.exceeded(r, "ops in one request", znode.MaxTxnOps))
+	if r.rest != nil {
+		return x.handleLong(r, x.multiRead)
 	}
 	targets, size := make([]target, len(r.items)), 0
 	for i := range r.items {
 		targets[i] = x.find(&r.items[i])
-		size += responseBytes(r.items[i].opcode, &targets[i])
+		size += multiReadItemBytes + responseBytes(r.items[i].opcode, &targets[i])
 	}
 	if err := x.reserveOutput(min(size, MaxMultiReadBytes)); err != nil {
 		return err

@@ -1,6 +1,8 @@
 package server
 
 import (
+	"math"
+
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
@@ -20,7 +22,8 @@ type request struct {
 	argument int32 // the expected version, the create mode, or the type or mode of a watch
 	ttl      int64
 	acl      requestACL
-	items    []request     // at most znode.MaxTxnOps + 1, which is enough to reject the request
+	items    []request     // of a multi or multiRead
+	rest     *jute.Decoder // if not nil, holds the items after the first maxShortItems; see handleLong
 	watches  *watchesToSet // for setWatches
 }
 
@@ -77,7 +80,9 @@ func (r *request) decodeBody(d *jute.Decoder) {
 	case opSASL:
 		r.decodeData(d)
 	case opMulti, opMultiRead:
-		r.decodeItems(d)
+		if !r.decodeItems(d, maxShortItems) {
+			r.rest = new(*d)
+		}
 	case opSetWatches:
 		r.watches = decodeWatchesToSet(d, 3)
 	case opSetWatches2:
@@ -90,22 +95,30 @@ func (r *request) decodeData(d *jute.Decoder) {
 	r.data, r.null = string(data), null
 }
 
-func (r *request) decodeItems(d *jute.Decoder) {
-	for len(r.items) <= znode.MaxTxnOps {
+// decodeRest decodes the remaining items of a long request.
+func (r *request) decodeRest() {
+	r.decodeItems(r.rest, math.MaxInt) // Each item consumes input.
+	r.malformed, r.rest = r.rest.Err() != nil, nil
+}
+
+// decodeItems decodes items until the request has limit of them. It returns false if more may follow.
+func (r *request) decodeItems(d *jute.Decoder, limit int) (complete bool) {
+	for len(r.items) < limit {
 		op, done := opcode(d.Int()), d.Bool()
 		d.Int() // the result, which a request does not have
 		if done || d.Err() != nil {
-			return
+			return true
 		}
 		isRead := op == opGetData || op == opGetChildren
 		isWrite := op.creates() || op == opDelete || op == opSetData || op == opCheck
 		if r.opcode == opMulti && !isWrite || r.opcode == opMultiRead && !isRead {
 			d.Corrupt("opcode %d is not allowed in %s", op, r.opcode)
-			return
+			return true
 		}
 		r.items = append(r.items, request{opcode: op})
 		r.items[len(r.items)-1].decodeBody(d)
 	}
+	return false
 }
 
 func decodeACL(d *jute.Decoder) (l requestACL) {

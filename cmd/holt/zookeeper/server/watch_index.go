@@ -12,15 +12,13 @@ import (
 	"holt/sessions/limits"
 )
 
-// Limits on watches and on the events that wait to be sent.
+// The watches of all connections are limited by limits.ConnectionWatches. The events that wait to be sent are limited in
+// proportion: one connection may have as many as the pool has units, so that all of its watches can fire at once. All
+// connections together may have eventsPerWatch times as many, except that each can always have reservedEvents. A
+// connection that exceeds either limit is closed.
 const (
-	// MaxConnectionWatches limits the watches of one connection. Those of all are limited by limits.ConnectionWatches.
-	MaxConnectionWatches = 250_000
-	// MaxConnectionEvents limits the unsent events of one connection, and MaxEvents those of all connections that have
-	// more than reservedEvents. A connection that exceeds either limit is closed.
-	MaxConnectionEvents = 2 * MaxConnectionWatches
-	MaxEvents           = 2_000_000
-	reservedEvents      = 256
+	eventsPerWatch = 2
+	reservedEvents = 256
 )
 
 var (
@@ -54,6 +52,7 @@ type watch struct {
 // connWatches is the part of the watchIndex that belongs to one connection.
 type connWatches struct {
 	byKey     map[watchKey]*watch
+	maxEvents int64  // the limit of limits.ConnectionWatches; set with the first watch
 	lastEvent uint64 // the serial number of the latest event that was queued for the connection
 	notified  bool   // whether the connection is in watchIndex.notified
 }
@@ -193,7 +192,8 @@ func (ix *watchIndex) fire(e *event, at znode.Path, kind watchKind) {
 func (ix *watchIndex) queueEvent(c *conn, e *event) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if n := len(c.events); n >= MaxConnectionEvents || n >= reservedEvents && ix.queuedEvents.Load() >= MaxEvents {
+	n, limit := int64(len(c.events)), c.watches.maxEvents
+	if n >= limit || (n >= reservedEvents && ix.queuedEvents.Load() >= eventsPerWatch*limit) {
 		return false
 	}
 	c.events = append(c.events, *e)
@@ -229,10 +229,11 @@ func (ix *watchIndex) addLocked(c *conn, key watchKey) bool {
 	switch {
 	case own[key] != nil:
 		return true
-	case len(own) >= MaxConnectionWatches || !c.claim.TryAcquire(limits.ConnectionWatches, watchUnits(key)):
+	case !c.claim.TryAcquire(limits.ConnectionWatches, watchUnits(key)):
 		return false
 	case own == nil:
 		c.watches.byKey = map[watchKey]*watch{}
+		c.watches.maxEvents = c.server.service.Limits().Limit(limits.ConnectionWatches)
 		ix.watchers[c] = struct{}{}
 	}
 	list := ix.lists[key.kind]

@@ -6,11 +6,12 @@ import (
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // errTooManyWatches closes a connection whose watches cannot be restored. Clients ignore the result of setWatches, so
 // an error code would leave them waiting for events that never come.
-var errTooManyWatches = errors.New("the client's watches exceed the limit for one connection or for this member")
+var errTooManyWatches = errors.New("the client's watches exceed its share of the pool connection_watches")
 
 // withWatches calls do while the watch index and the view are at the same zxid. A watch that do sets therefore fires
 // for exactly the changes that the view does not contain.
@@ -31,7 +32,7 @@ func (x *executor) withWatches(do func(*watchIndex)) error {
 
 func (x *executor) tooManyWatches(r *request) code {
 	x.c.claim.CountRejection()
-	return x.exceeded(r, "watches of one connection, or the client's share of the pool connection_watches", MaxConnectionWatches)
+	return x.exceeded(r, "the client's share of the pool connection_watches", int(x.service.Limits().Limit(limits.ConnectionWatches)))
 }
 
 // findAndWatch is like find, and sets a one-shot watch if the read succeeds. exists also watches a missing znode.

@@ -27,11 +27,14 @@ func (x *executor) canJoinBatch(r *request) bool {
 		return false
 	}
 	path, err := znode.ParsePath(r.path)
-	return err == nil && !path.IsRoot() && !inSystemTree(path)
+	return err == nil && len(r.path) <= znode.LegacyPathBytes && !path.IsRoot() && !inSystemTree(path)
 }
 
 // addToBatch translates a request and adds it to the batch. If the batch is full, it is applied first.
 func (x *executor) addToBatch(r *request, frame []byte) error {
+	if r.rest != nil {
+		return x.handleLong(r, func(r *request) error { return x.addToBatch(r, frame) })
+	}
 	w := pendingWrite{frame: frame, items: r.items, rejectedItem: -1}
 	x.ops = x.ops[:0]
 	if r.opcode == opMulti {
@@ -50,25 +53,36 @@ func (x *executor) addToBatch(r *request, frame []byte) error {
 
 // translateMulti sets x.ops to the ops of a multi.
 func (x *executor) translateMulti(r *request, w *pendingWrite) {
-	if len(r.items) > znode.MaxTxnOps {
-		w.rejected = x.exceeded(r, "ops in one request", znode.MaxTxnOps)
-		return
-	}
-	bytes := 0
+	var size znode.TxnSize
 	for i := range r.items {
 		if w.rejected = x.translate(&r.items[i]); w.rejected != codeOK {
 			// The first failure counts, and one of the earlier items may fail too. To find out, they are proposed with an
 			// op that always fails: no session has this name.
 			if w.rejectedItem = i; i > 0 {
 				x.ops = append(x.ops, znode.CheckSessionOp(math.MaxInt64))
+				size.Add(&x.ops[i])
+			}
+			if x.checkSize(r, &size) != codeOK {
+				x.ops, w.rejected, w.rejectedItem = x.ops[:0], codeBadArguments, -1
 			}
 			return
 		}
-		if bytes += x.ops[i].Bytes(); bytes > znode.MaxTxnBytes { // The scheme auth can expand to large ACLs.
-			x.ops, w.rejected = x.ops[:0], x.exceeded(r, "bytes in one transaction", znode.MaxTxnBytes)
+		size.Add(&x.ops[i])
+		if w.rejected = x.checkSize(r, &size); w.rejected != codeOK {
+			x.ops = x.ops[:0]
 			return
 		}
 	}
+}
+
+// checkSize returns the code for a transaction of the given size. Whatever fits into a request is within the limits of
+// the newest cluster version, unless the scheme auth expands to megabytes of ACLs.
+func (x *executor) checkSize(r *request, size *znode.TxnSize) code {
+	if err := x.service.CheckTxnSize(size, false); err != nil {
+		x.c.warn("rejected a ZooKeeper request that exceeds a limit", "request", r.opcode.String(), "limit", service.ErrorOf(err).Detail)
+		return codeBadArguments
+	}
+	return codeOK
 }
 
 // translate appends the op for a request to x.ops, or returns the code with which the request is rejected.
@@ -79,7 +93,7 @@ func (x *executor) translate(r *request) code {
 		return result
 	case x.service.CheckOpData(&op) != nil:
 		return x.exceeded(r, "HOLT_MAX_DATA_BYTES", x.service.Settings().MaxDataBytes)
-	case op.Validate() != nil:
+	case op.Validate() != nil, x.checkSize(r, new(znode.SizeOf([]znode.Op{op}))) != codeOK:
 		return codeBadArguments
 	case inSystemTree(op.Path) && (!op.Mode.Sequential() || inSystemTree(op.Path.Parent())):
 		if result := systemWriteCode(r, &op); result != codeOK {

@@ -1,0 +1,39 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"holt/raftfsm/znode"
+)
+
+// Each event of a transaction carries the znode's final data, so this message would have two gigabytes.
+func TestAMessageThatNoClientCouldReadBecomesAReset(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, path := newWorld(t, newPipes()), znode.MustPath("/a")
+		w.do("create /a")
+		conn := w.rawWatch("/v1/watch/a?include=data")
+		defer conn.Close()
+		res, err := http.ReadResponse(bufio.NewReader(conn), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		events := &eventReader{r: bufio.NewReader(res.Body)}
+		expect := func(name string) {
+			t.Helper()
+			if e, err := events.next(); err != nil || e.name != name {
+				t.Fatalf("got the event %q and the error %v, want the event %q", e.name, err, name)
+			}
+		}
+		expect("open")
+		w.run(nil, append(slices.Repeat([]znode.Op{znode.SetOp(path, "")}, 2000), znode.SetOp(path, strings.Repeat("x", 1<<20)))...)
+		expect("reset")
+		expect("open")
+		w.do("set /a next")
+		expect("message")
+	})
+}

@@ -1,0 +1,252 @@
+package znode
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/raftfsm/acl"
+)
+
+// addressList returns a list with n entries, of which only the last applies to an anonymous caller.
+func addressList(t testing.TB, n int) acl.List {
+	t.Helper()
+	var entries []acl.Entry
+	for i := range n - 1 {
+		entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.IP, Name: fmt.Sprintf("10.0.%d.%d", i/256, i%256)}, Perms: acl.All})
+	}
+	l, err := acl.NewList(append(entries, acl.Entry{ID: acl.ID{Scheme: acl.World, Name: acl.Anyone}, Perms: acl.Read | acl.Create}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+func newRigWith(t testing.TB, rules Rules) *rig {
+	r := &rig{t, NewMachine()}
+	r.SetRules(rules)
+	return r
+}
+
+func createWithACL(p string, l acl.List) Op {
+	op := create(p)
+	op.ACL = l
+	return op
+}
+
+// The limits are those of cluster version 8, whose members stop at an entry that exceeds one.
+func TestTransactionsBeyondTheLegacyLimitsAreRecognized(t *testing.T) {
+	mib := createWith("/a", strings.Repeat("x", 1<<20))
+	subjects := func(n int) (entries []acl.Entry) {
+		for i := range n {
+			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.X509, Name: fmt.Sprintf("CN=%01017d", i)}, Perms: acl.All})
+		}
+		return entries
+	}
+	wide := func(n int) Op {
+		l, err := acl.NewList(subjects(n))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return createWithACL("/a", l)
+	}
+	for name, tt := range map[string]struct{ within, beyond []Op }{
+		"ops":         {slices.Repeat([]Op{ChildrenOp(Root)}, 1024), slices.Repeat([]Op{check("/")}, 1025)},
+		"value":       {[]Op{mib}, []Op{createWith("/a", mib.Data+"x")}},
+		"total data":  {[]Op{mib, mib, mib, mib}, []Op{mib, mib, mib, mib, createWith("/b", "x")}},
+		"path":        {[]Op{check(long(4096))}, []Op{check("/"), check(long(4097)), check("/")}},
+		"prefix":      {[]Op{numbered(long(4076))}, []Op{numbered(long(4077))}},
+		"watch":       {[]Op{watch(long(4096), ExistsWatch)}, []Op{watch(long(4097), ExistsWatch)}},
+		"ACL entries": {[]Op{createWithACL("/a", addressList(t, 64))}, []Op{createWithACL("/a", addressList(t, 65))}},
+		"ACL bytes":   {[]Op{wide(8)}, []Op{wide(9)}},
+	} {
+		within, beyond := SizeOf(tt.within), SizeOf(tt.beyond)
+		if within.ExceedsLegacyLimits() || !beyond.ExceedsLegacyLimits() {
+			t.Errorf("%s: ExceedsLegacyLimits() = %v at the limit and %v beyond it", name, within.ExceedsLegacyLimits(), beyond.ExceedsLegacyLimits())
+		}
+		if err := TxnLimitsFor(DefaultDataBytes).Check(&within); err != nil {
+			t.Errorf("%s: the default limits reject what cluster version 8 accepts: %v", name, err)
+		}
+	}
+}
+
+// A restore sends the backup in the oldest format that can hold it.
+func TestABackupBeyondTheLegacyLimitsNeedsEighthRules(t *testing.T) {
+	superuser, _ := acl.NewWho(acl.ID{Scheme: acl.Super})
+	for name, txn := range map[string]*Txn{
+		"value":  transaction([]Op{createWith("/a", strings.Repeat("x", MaxDataBytes))}),
+		"path":   transaction([]Op{create(long(MaxPathBytes))}),
+		"ACL":    transaction([]Op{createWithACL("/a", addressList(t, acl.MaxEntries))}),
+		"policy": {Who: superuser, Ops: []Op{SetPolicyOp(path("/a"), addressList(t, 65))}},
+		"quota":  transaction([]Op{SetQuotaOp(path(long(4097)), QuotaLimits{Count: 1, Bytes: 1})}),
+		"watch":  of("ann", watch(long(4097), ExistsWatch)),
+	} {
+		r := newRigWith(t, EighthRules)
+		r.open("ann")
+		if rules := r.State().Plain().Rules; rules != FirstRules {
+			t.Fatalf("a small backup needs rules %d", rules)
+		}
+		if res := r.Apply(r.accepted(txn)); res.Code != OK {
+			t.Fatalf("%s: Apply() = %v", name, res.Code)
+		}
+		plain := r.State().Plain()
+		if plain.Rules != EighthRules {
+			t.Errorf("%s: the backup needs rules %d, want EighthRules", name, plain.Rules)
+		}
+		if decode(t, encode(t, plain)).Digest() != plain.Digest() || decode(t, r.encoded()).Digest() != r.Digest() {
+			t.Errorf("%s: the state changed in a snapshot", name)
+		}
+	}
+}
+
+func TestTheLimitOnEphemeralsFollowsTheRules(t *testing.T) {
+	for rules, limit := range map[Rules]int{SeventhRules: 10_000, EighthRules: MaxSessionEphemerals} {
+		r := newRigWith(t, rules)
+		r.usageOf(r.open("ann")).ephemerals = limit - 1
+		r.by("ann", fleeting("/last"))
+		if res := r.Apply(of("ann", fleeting("/excess"))); res.Code != QuotaExceeded {
+			t.Errorf("rules %d: ephemeral number %d got %v, want %v", rules, limit+1, res.Code, QuotaExceeded)
+		}
+	}
+}
+
+//holt:slow
+func TestAHugeRecordEvictsNoEventsFromEighthRulesOn(t *testing.T) {
+	for rules, kept := range map[Rules]bool{SeventhRules: false, EighthRules: true} {
+		r := newRigWith(t, rules)
+		r.open("ann")
+		for i := range MaxHistoryBytes/4000 + 1 {
+			r.by("ann", fleeting(fmt.Sprintf("/%04000d", i)))
+		}
+		before := r.Zxid()
+		r.do(create("/before"))
+		r.do(CloseSessionOp(key("ann")))
+		r.do(create("/after"))
+		restarted := &rig{t, FromState(decode(t, r.encoded()))}
+		if _, whole := restarted.history.After(before); whole != kept {
+			t.Errorf("rules %d: the history reaches back beyond the end of the session: %v, want %v", rules, whole, kept)
+		}
+		// A member that restarted evicts the record at the same position as one that did not.
+		flood := slices.Repeat([]Op{put(long(4000), "")}, 1000)
+		for range 6 {
+			r.do(flood...)
+			restarted.do(flood...)
+			if r.history.floor != restarted.history.floor || r.history.large != restarted.history.large {
+				t.Fatalf("rules %d: the floor is %d, but %d after a restart", rules, r.history.floor, restarted.history.floor)
+			}
+		}
+		if r.history.Bytes() > MaxHistoryBytes {
+			t.Errorf("rules %d: the history still has %d bytes", rules, r.history.Bytes())
+		}
+	}
+}
+
+func TestLargeRecordsHaveABudget(t *testing.T) {
+	limits := defaultRetention
+	limits.largeEventBytes = 20 << 20
+	var h History
+	for z := range Zxid(4) {
+		h.add(wide(z+1, 9<<20), &limits)
+	}
+	if h.Floor() != 2 || h.Len() != 2 {
+		t.Errorf("the history has %d records after zxid %d, want the last 2", h.Len(), h.Floor())
+	}
+}
+
+func TestATransactionCanReadTheLargestValue(t *testing.T) {
+	r := newRigWith(t, EighthRules)
+	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)), createWith("/small", strings.Repeat("x", DefaultDataBytes)))
+	large, small := GetOp(path("/large")), GetOp(path("/small"))
+	r.do(small, small, large, small, small)
+	r.refuses(TooLarge, "/large", large, large)
+	r.refuses(TooLarge, "/small", small, small, small, small, small)
+}
+
+func TestChangesOfACLsCountByTheDataOfTheirZnodes(t *testing.T) {
+	r := newRigWith(t, EighthRules)
+	r.do(createWith("/large", strings.Repeat("x", MaxDataBytes)))
+	ops := slices.Repeat([]Op{SetACLOp(path("/large"), acl.List{})}, MaxACLChangeBytes/MaxDataBytes+1)
+	r.refuses(TooLarge, "/large", ops...)
+	r.do(ops[1:]...)
+}
+
+func TestMissingParentsCountByTheirLength(t *testing.T) {
+	r := newRigWith(t, EighthRules)
+	ops := func(prefix string) (ops []Op) {
+		for i := range 10 {
+			op := create(fmt.Sprint(prefix, i, strings.Repeat("/p", 100)))
+			op.Parents = true
+			ops = append(ops, op)
+		}
+		return ops
+	}
+	r.do(ops("/short")...)
+	if res := r.try(ops(long(60_000))...); res.Code != TooLarge {
+		t.Errorf("creating 60 MB of parents got %v, want %v", res.Code, TooLarge)
+	}
+}
+
+func TestCachedChecksAndHashesChangeNoResult(t *testing.T) {
+	r := newRigWith(t, EighthRules)
+	parent := createWithACL("/dir", addressList(t, 500))
+	parent.Data = strings.Repeat("x", 5000)
+	r.do(parent, create("/dir/a"), create("/dir/b"), createWith("/other", parent.Data), set("/other", strings.Repeat("y", 5000)))
+	if res := r.try(create("/dir/c"), remove("/dir/a")); res.Code != NoAuth || res.Failed != 1 {
+		t.Errorf("a delete after a permitted create got %v at op %d, want %v", res.Code, res.Failed, NoAuth)
+	}
+	listed, _ := acl.NewWho(acl.ID{Scheme: acl.IP, Name: "10.0.1.1"})
+	if res := r.Apply(&Txn{Who: listed, Ops: []Op{remove("/dir/a")}}); res.Code != OK {
+		t.Errorf("a listed caller got %v after another one was denied", res.Code)
+	}
+	if err := r.State().Verify(func() bool { return true }); err != nil {
+		t.Error(err)
+	}
+}
+
+// BenchmarkLongTransaction measures an op of a long multi. Its cost should hardly depend on the parent.
+func BenchmarkLongTransaction(b *testing.B) {
+	const n = 25_000
+	for name, parent := range map[string]Op{
+		"plain": create("/dir"), "data": createWith("/dir", strings.Repeat("x", MaxDataBytes)),
+	} {
+		b.Run(name, func(b *testing.B) {
+			r := newRigWith(b, EighthRules)
+			r.do(parent)
+			var creates, deletes []Op
+			for i := range n {
+				p := fmt.Sprint("/dir/", i)
+				creates, deletes = append(creates, create(p)), append(deletes, remove(p))
+			}
+			for b.Loop() {
+				mustApply(b, r.Machine, transaction(creates))
+				mustApply(b, r.Machine, transaction(deletes))
+			}
+			b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/(2*n), "ns/znode")
+		})
+	}
+}
+
+// BenchmarkCloseLargeSession ends a session with 200,000 locks, under one parent or, as in Hive, under one parent each.
+func BenchmarkCloseLargeSession(b *testing.B) {
+	const n = 200_000
+	for name, format := range map[string]string{"flat": "/hive/default/sales/day=%07d-LOCK", "nested": "/hive/default/sales/day=%07d/LOCK-SHARED-0000000000"} {
+		b.Run(name, func(b *testing.B) {
+			r := newRigWith(b, EighthRules)
+			r.SetSettings(Settings{HistoryBytes: 64 << 20})
+			r.open("ann")
+			for i := range n {
+				op := fleeting(fmt.Sprintf(format, i))
+				op.Parents = true
+				mustApply(b, r.Machine, of("ann", op))
+			}
+			full := r.State()
+			for b.Loop() {
+				b.StopTimer()
+				m := FromState(full)
+				b.StartTimer()
+				mustApply(b, m, transaction([]Op{CloseSessionOp(key("ann"))}))
+			}
+		})
+	}
+}
