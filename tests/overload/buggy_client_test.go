@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"holt/httpapi/wire"
+	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
 )
 
 const (
@@ -28,9 +30,9 @@ const (
 	retryPause = 100 * time.Millisecond
 )
 
-// startBuggyClient runs a bug with the given number of workers against the member at addr, until stop is called.
-func startBuggyClient(t *testing.T, b bug, workers int, addr string) (stop func()) {
-	cmd := exec.Command(os.Args[0], addr, strconv.Itoa(workers))
+// startBuggyClient runs a bug with the given number of workers against a member, until stop is called.
+func startBuggyClient(t *testing.T, b bug, workers int, m *harness.Member) (stop func()) {
+	cmd := exec.Command(os.Args[0], m.HTTPAddr, strconv.Itoa(workers), zktest.Addr(m))
 	cmd.Env, cmd.Stderr = append(os.Environ(), bugVariable+"="+b.name), os.Stderr
 	if _, err := cmd.StdinPipe(); err != nil { // The pipe closes if the test process dies.
 		t.Fatal(err)
@@ -51,7 +53,7 @@ func startBuggyClient(t *testing.T, b bug, workers int, addr string) (stop func(
 // runBuggyClient is the main function of the buggy client's process. It returns when standard input is closed.
 func runBuggyClient(name string) {
 	workers, _ := strconv.Atoi(os.Args[2])
-	c := &buggyClient{addr: os.Args[1], dialer: dialerFrom(buggyAddress)}
+	c := &buggyClient{addr: os.Args[1], zooKeeperAddr: os.Args[3], dialer: dialerFrom(buggyAddress)}
 	c.http1 = &http.Transport{DialContext: c.dialer.DialContext, MaxIdleConnsPerHost: workers, DisableCompression: true}
 	c.http2 = &http.Transport{DialContext: c.dialer.DialContext, Protocols: new(http.Protocols), DisableCompression: true}
 	c.http2.Protocols.SetUnencryptedHTTP2(true)
@@ -79,10 +81,11 @@ func dialerFrom(address string) *net.Dialer {
 
 // buggyClient sends requests without any of the Go client's care.
 type buggyClient struct {
-	addr         string
-	dialer       *net.Dialer
-	http1, http2 *http.Transport
-	serial       atomic.Int64
+	addr          string
+	zooKeeperAddr string
+	dialer        *net.Dialer
+	http1, http2  *http.Transport
+	serial        atomic.Int64
 }
 
 // unique returns a new name on each call.

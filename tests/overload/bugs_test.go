@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
@@ -32,6 +33,8 @@ type bug struct {
 	unthrottled bool
 	// fillsTree is set if the state must be full afterwards.
 	fillsTree bool
+	// largestValues raises HOLT_MAX_DATA_BYTES to its maximum. Such a member needs twice the memory when scaled down.
+	largestValues bool
 	// long is set if the bug is tried only in the long tests.
 	long bool
 }
@@ -137,6 +140,24 @@ var bugs = []bug{
 		}
 	}},
 
+	{name: "failing transactions of the most ops", long: true, workers: [2]int{50, 200}, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {
+		txn := txnOf(httpapi.MaxTxnOps, func(i int) string { return fmt.Sprintf(`{"op":"create","path":"/%d"}`, i%(httpapi.MaxTxnOps-1)) })
+		return func() bool { return c.postJSON("/v1/txn", txn) }
+	}},
+	{name: "the longest multis", workers: [2]int{40, 400}, needsBig: true, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {
+		return c.repeatOverZooKeeper(failingMulti(1<<20 - 1))
+	}},
+	{name: "multis of 16 MiB", long: true, largestValues: true, workers: [2]int{10, 50}, needsBig: true, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {
+		return c.repeatOverZooKeeper(failingMulti(16 << 20))
+	}},
+	{name: "concurrent 16 MiB writes", long: true, largestValues: true, workers: [2]int{20, 200}, sort: "load", start: func(c *buggyClient) func() bool {
+		data := []byte(strings.Repeat(megabyte, 16))
+		return func() bool { return c.do(c.http1, "PUT", "/v1/znodes/largest", data) }
+	}},
+	{name: "unread responses of 16 MiB", long: true, largestValues: true, workers: [2]int{50, 500}, sort: "load", start: func(c *buggyClient) func() bool {
+		c.do(c.http1, "PUT", "/v1/znodes/largest", make([]byte, 16<<20))
+		return c.neverRead("/v1/znodes/largest?format=json")
+	}},
 	{name: "bodies that trickle in", long: true, workers: [2]int{250, 5000}, sort: "load", start: func(c *buggyClient) func() bool {
 		head := c.head("PUT", "/v1/znodes/slow", "Content-Length: 1048576")
 		return func() bool { return c.stall(head+megabyte[:100<<10], []byte("x"), time.Second) }

@@ -20,6 +20,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
 )
 
 // scale holds the resources of a member and the length of a test.
@@ -76,6 +77,9 @@ func TestOneBuggyClientOnThreeMembers(t *testing.T) {
 }
 
 func tryBug(t *testing.T, b bug, s scale, members int) {
+	if b.largestValues && s.index == scaledDown.index {
+		s.memory *= 2
+	}
 	cluster := newCluster(t, b, s, members)
 	target := cluster.Leader()
 	if index := slices.IndexFunc(bugs, func(other bug) bool { return other.name == b.name }); members > 1 && index%2 == 0 {
@@ -92,7 +96,7 @@ func tryBug(t *testing.T, b bug, s scale, members int) {
 	}
 	peak := watchMemory(t, cluster.Members...)
 
-	stopBug := startBuggyClient(t, b, b.workers[s.index], target.HTTPAddr)
+	stopBug := startBuggyClient(t, b, b.workers[s.index], target)
 	awaitCulprit(t, cluster, b)
 	time.Sleep(s.lasts)
 	var stopping sync.WaitGroup
@@ -129,7 +133,11 @@ func newCluster(t *testing.T, b bug, s scale, members int) *harness.Cluster {
 	if s.index == scaledDown.index && b.smallQuota != "" {
 		env["HOLT_QUOTA_BYTES"] = b.smallQuota
 	}
-	cluster := bin.NewCluster(t, members, env)
+	if b.largestValues {
+		env["HOLT_MAX_DATA_BYTES"] = "16MiB"
+		delete(env, "HOLT_QUOTA_BYTES")
+	}
+	cluster := zktest.New(t, bin, bin.NewCluster(t, members, env)).Cluster
 	for _, m := range cluster.Members {
 		s.start(m)
 	}

@@ -203,7 +203,7 @@ func TestATruthThatContradictsItselfIsRefused(t *testing.T) {
 func TestAWitnessThatMissedSomethingSaysSo(t *testing.T) {
 	m := znode.NewMachine()
 	data := strings.Repeat("x", 4000)
-	ops := make([]znode.Op, znode.MaxTxnOps)
+	ops := make([]znode.Op, znode.LegacyTxnOps)
 	for i := range ops {
 		ops[i] = znode.SetOp(znode.MustPath("/"+data), "")
 	}

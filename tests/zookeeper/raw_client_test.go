@@ -28,7 +28,7 @@ const (
 	modePersistent, modeRecursive          = 0, 1
 	removeChildren, removeData, removeAny  = 1, 2, 3
 	permRead, permAdmin, permAll           = 1, 16, 31
-	anyVersion, eventXid, maxResponseBytes = -1, -1, 1 << 20
+	anyVersion, eventXid, maxResponseBytes = -1, -1, 32 << 20
 )
 
 // The lists of a client's watches, in the order of a setWatches2 request.

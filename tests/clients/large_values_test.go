@@ -1,0 +1,49 @@
+package clients
+
+import (
+	"testing"
+
+	"holt/tests/harness"
+)
+
+// Each program writes the largest value, alone and in a transaction, and reads it back directly and from a watch.
+var largeValuePrograms = map[string][]string{
+	"python": {"-c", `
+import sys, holt
+with holt.Client(sys.argv[1], timeout=120) as client, client.watch("/python") as watch:
+    for byte in b'\0', b'"', b'\xff':
+        value = byte * (16 << 20)
+        client.put("/python", value)
+        assert client.get("/python").data == value and next(watch).data == value
+        client.transaction().set("/python", value).commit()
+        assert next(watch).data == value
+`},
+	"typescript": {"--input-type=module", "-e", `
+import assert from "node:assert";
+import { Client } from "holt-client";
+const client = new Client({ endpoints: [process.argv[1]], timeout: 120_000 });
+const watch = (await client.watch("/typescript"))[Symbol.asyncIterator]();
+for (const byte of [0, 0x22, 0xff]) {
+  const value = Buffer.alloc(16 << 20, byte);
+  await client.put("/typescript", value);
+  assert(value.equals((await client.get("/typescript")).data) && value.equals((await watch.next()).value.data));
+  await client.transaction().set("/typescript", value).commit();
+  assert(value.equals((await watch.next()).value.data));
+}
+await client.close();
+`},
+}
+
+//holt:long
+func TestClientsCarryTheLargestValues(t *testing.T) {
+	requirePackages(t)
+	m := bin.NewCluster(t, 1, harness.Env{"HOLT_MAX_DATA_BYTES": "16MiB"}).Start().Members[0]
+	for language, args := range largeValuePrograms {
+		t.Run(language, func(t *testing.T) {
+			interpreter := map[string]string{"python": python(), "typescript": "node"}[language]
+			if out, err := command(t, nil, interpreter, append(args, m.URL)...).CombinedOutput(); err != nil {
+				t.Errorf("%v: %.2000s", err, out)
+			}
+		})
+	}
+}
