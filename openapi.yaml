@@ -941,7 +941,8 @@ paths:
       description: |
         Lists the retained changes of a persistent znode, newest first. The znode may have been deleted. A change is listed
         only if the caller has the read permission in the ACL of its version, in the current policy and, if the znode
-        exists, in its current ACL. The error is `history_expired` if the cluster keeps no history.
+        exists, in its current ACL. The policy under which the version was replaced or deleted must allow reading too. The
+        error is `history_expired` if the cluster keeps no history.
       parameters:
         - {$ref: "#/components/parameters/descendants"}
         - {$ref: "#/components/parameters/deletedChildren"}
@@ -2260,15 +2261,16 @@ paths:
         - name: text
           in: query
           description: |
-            Lists only sessions that have this text in their public name, display name or address, or in the path of one
-            of their ephemeral znodes. Case is ignored in all alphabets.
+            Lists only sessions that have this text in their public name, display name, user or address, or in the path of
+            one of their ephemeral znodes. Case is ignored in all alphabets.
           schema: {type: string, minLength: 1, maxLength: 256}
+        - {name: user, in: query, schema: {type: string, minLength: 1}, description: "Lists only the sessions of this user. The request counts as a search."}
         - name: sort
           in: query
           description: |
-            The sort key: `opened`, `name`, `from`, `timeout` or `ephemerals` (the number of ephemeral znodes). A
+            The sort key: `opened`, `name`, `user`, `from`, `timeout` or `ephemerals` (the number of ephemeral znodes). A
             leading `-` sorts in descending order.
-          schema: {type: string, pattern: "^-?(opened|name|from|timeout|ephemerals)$"}
+          schema: {type: string, pattern: "^-?(opened|name|user|from|timeout|ephemerals)$"}
           example: name
         - name: include
           in: query
@@ -2302,7 +2304,7 @@ paths:
     delete:
       operationId: deleteSessions
       tags: [sessions]
-      summary: Kill the sessions with an address or a name
+      summary: Kill the sessions with an address, a name or a user
       description: |
         Kills the sessions that match all given parameters, oldest first. At least one parameter is required. It
         requires the same permission as a membership change. The request stops after about two seconds; repeat it if
@@ -2310,6 +2312,7 @@ paths:
       parameters:
         - {name: from, in: query, schema: {type: string}, description: "The IP address from which the sessions were opened, or a CIDR range."}
         - {name: name, in: query, schema: {type: string, minLength: 1}, description: "The exact name of the sessions."}
+        - {name: user, in: query, schema: {type: string, minLength: 1}, description: "The user of the sessions."}
         - {$ref: "#/components/parameters/HoltZxid"}
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -2407,7 +2410,8 @@ paths:
       description: |
         A successful response means that the leader has recorded the renewal and a quorum has confirmed its leadership.
         An error other than 410 says nothing about the session, and the request can be retried on any member. Unlike
-        other responses, this one can overtake the session's events, because it reveals nothing about the tree.
+        other responses, this one can overtake the session's events, because it reveals nothing about the tree. A session
+        whose user was removed is not renewed, whatever the credentials of the request: the error is 401 until it expires.
       parameters:
         - {$ref: "#/components/parameters/HoltSession"}
       responses:
@@ -5086,6 +5090,11 @@ components:
     SessionLabel:
       description: The display name that the client gave its session. It is absent if the client gave none.
       type: string
+    SessionUser:
+      description: |
+        The verified user that opened the session or, on the ZooKeeper port, first logged in to it. For a client that has
+        only a certificate, it is the certificate's subject. It is absent for an anonymous client, and below cluster version 9.
+      type: string
     SessionFrom:
       description: |
         The IP address from which the session was opened. It is absent if, at that time, a member ran a version that
@@ -5135,6 +5144,13 @@ components:
             id: {$ref: "#/components/schemas/SessionID"}
             code: {type: string, enum: [session_expired]}
             reason: {$ref: "#/components/schemas/KeepaliveResult1Reason"}
+        - type: object
+          description: The session was not renewed, because its user was removed or its logins keep failing. It is left to expire.
+          additionalProperties: false
+          required: [id, code]
+          properties:
+            id: {$ref: "#/components/schemas/SessionID"}
+            code: {type: string, enum: [auth_failed]}
     Session:
       type: object
       additionalProperties: false
@@ -5146,6 +5162,7 @@ components:
         opened: {type: integer, minimum: 0, description: "When the session was opened, in milliseconds since the Unix epoch."}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
+        user: {$ref: "#/components/schemas/SessionUser"}
         ephemerals: {type: array, items: {type: string}, description: "The paths of the session's ephemeral znodes, sorted."}
         watches:
           type: array
@@ -5183,6 +5200,7 @@ components:
               opened: {type: integer, minimum: 0}
               name: {$ref: "#/components/schemas/SessionLabel"}
               from: {$ref: "#/components/schemas/SessionFrom"}
+              user: {$ref: "#/components/schemas/SessionUser"}
               connection: {$ref: "#/components/schemas/SessionConnection"}
               holds:
                 type: object
@@ -5230,6 +5248,7 @@ components:
         holder: {type: string}
         name: {$ref: "#/components/schemas/SessionLabel"}
         from: {$ref: "#/components/schemas/SessionFrom"}
+        user: {$ref: "#/components/schemas/SessionUser"}
         mode: {$ref: "#/components/schemas/LockPlaceMode"}
         limit: {type: integer, minimum: 1}
         fencing_token: {$ref: "#/components/schemas/Zxid"}

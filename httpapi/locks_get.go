@@ -90,7 +90,7 @@ func appendLockEntry(b []byte, n *znode.Znode, session *znode.Session, p queue.P
 		b = codec.AppendValue(append(b, ','), n.Data())
 	}
 	if session != nil {
-		b = appendLabel(b, session.Label)
+		b = appendLabel(b, session)
 	}
 	return append(b, '}')
 }

@@ -55,8 +55,8 @@ func (a *API) route() {
 	a.on("DELETE", "/v1/locks/*", endpoint{belowRoot: true, handle: a.deleteLock, keyed: true, params: []string{"holder", "fencing_token"}})
 
 	a.on("POST", "/v1/sessions", endpoint{handle: a.postSession, keyed: true, params: []string{"timeout", "name"}})
-	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "sort", "include"}})
-	a.on("DELETE", "/v1/sessions", endpoint{superOnly: true, handle: a.deleteSessions, lane: operatorLane, params: []string{"from", "name"}})
+	a.on("GET", "/v1/sessions", endpoint{handle: a.getSessions, lane: operatorLane, params: []string{"consistency", "limit", "after", "text", "user", "sort", "include"}})
+	a.on("DELETE", "/v1/sessions", endpoint{superOnly: true, handle: a.deleteSessions, lane: operatorLane, params: []string{"from", "name", "user"}})
 	a.on("GET", "/v1/sessions/{id}", endpoint{handle: a.getSession, lane: operatorLane, params: []string{"consistency"}})
 	a.on("DELETE", "/v1/sessions/{id}", endpoint{handle: a.deleteSession, lane: operatorLane, keyed: true})
 	a.on("POST", keepaliveRoute, endpoint{handle: a.postSessionKeepalive, lane: renewalLane, revealsNoState: true})

@@ -140,16 +140,20 @@ func appendSessionRow(b []byte, s *znode.Session, leases []command.Lease) []byte
 	} else {
 		b = strconv.AppendInt(b, max(0, leases[0].ExpiresIn), 10)
 	}
-	return appendLabel(strconv.AppendInt(append(b, `,"opened":`...), s.Opened, 10), s.Label)
+	return appendLabel(strconv.AppendInt(append(b, `,"opened":`...), s.Opened, 10), s)
 }
 
-// appendLabel appends the fields name and from, unless they are empty.
-func appendLabel(b []byte, l znode.Label) []byte {
+// appendLabel appends the fields name, from and user, unless they are empty.
+func appendLabel(b []byte, s *znode.Session) []byte {
+	l := &s.Label
 	if l.Name != "" {
 		b = codec.AppendString(append(b, `,"name":`...), l.Name)
 	}
 	if l.From != "" {
 		b = codec.AppendString(append(b, `,"from":`...), l.From)
+	}
+	if s.User.Name != "" {
+		b = codec.AppendString(append(b, `,"user":`...), s.User.Name)
 	}
 	return b
 }

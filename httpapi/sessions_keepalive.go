@@ -96,7 +96,7 @@ func keepaliveResult(id string, l *command.Lease) wire.KeepaliveResult {
 		k := renewal(l)
 		return wire.KeepaliveResult{ID: id, Kept: &k}
 	}
-	e := service.EndedError(l.Reason)
+	e := service.LeaseError(l)
 	return wire.KeepaliveResult{ID: id, Code: wire.Code(e.Code), Reason: e.Reason}
 }
 

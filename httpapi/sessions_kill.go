@@ -8,9 +8,13 @@ import (
 	"holt/sessions/service"
 )
 
-// deleteSessions handles DELETE /v1/sessions, which kills the sessions with a given address or name.
+// deleteSessions handles DELETE /v1/sessions, which kills the sessions with a given address, name or user.
 func (a *API) deleteSessions(req *request) error {
-	var filter service.SessionFilter
+	user, err := req.userParameter()
+	if err != nil {
+		return err
+	}
+	filter := service.SessionFilter{User: user}
 	var given bool
 	if filter.Name, given = req.query.get("name"); given && filter.Name == "" {
 		return badArguments("name must not be empty")
@@ -29,6 +33,15 @@ func (a *API) deleteSessions(req *request) error {
 	}
 	req.setOwnZxid()
 	return req.writeValue(http.StatusOK, &wire.SessionsKilled{Killed: killed, Remaining: remaining})
+}
+
+// userParameter returns the user whose sessions the request selects, or "" if it names none.
+func (req *request) userParameter() (string, error) {
+	user, given := req.query.get("user")
+	if given && user == "" {
+		return "", badArguments("user must not be empty")
+	}
+	return user, nil
 }
 
 // parseAddressRange parses an IP address or a CIDR range. It returns the zero Prefix if text is neither.

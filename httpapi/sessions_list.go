@@ -27,6 +27,7 @@ type sessionList struct {
 
 	limit      int
 	text       *needle // nil selects all sessions
+	user       string  // "" selects all sessions
 	sort       string
 	descending bool
 	after      sessionRank // zero for the first page
@@ -82,11 +83,14 @@ func (l *sessionList) read() (err error) {
 		}
 		l.text = &n
 	}
+	if l.user, err = l.req.userParameter(); err != nil {
+		return err
+	}
 	l.sort = "opened"
 	if v, ok := q.get("sort"); ok {
 		l.sort, l.descending = strings.CutPrefix(v, "-")
-		if !slices.Contains([]string{"opened", "name", "from", "timeout", "ephemerals"}, l.sort) {
-			return badArguments("sort must be opened, name, from, timeout or ephemerals, with an optional - prefix for descending order, not " + quoted(v))
+		if !slices.Contains([]string{"opened", "name", "user", "from", "timeout", "ephemerals"}, l.sort) {
+			return badArguments("sort must be opened, name, user, from, timeout or ephemerals, with an optional - prefix for descending order, not " + quoted(v))
 		}
 	}
 	if v, ok := q.get("after"); ok {
@@ -107,7 +111,7 @@ func (l *sessionList) read() (err error) {
 // counts as a search.
 func (l *sessionList) first(n int) ([]sessionRank, error) {
 	asStored := l.sort == "opened" && !l.descending
-	if !asStored || l.text != nil {
+	if !asStored || l.text != nil || l.user != "" {
 		if err := l.req.claim.Acquire(limits.Searches, 1); err != nil {
 			return nil, err
 		}
@@ -152,6 +156,8 @@ func (l *sessionList) key(s *znode.Session) string {
 	switch l.sort {
 	case "name":
 		return strings.ToLower(s.Label.Name)
+	case "user":
+		return strings.ToLower(s.User.Name)
 	case "from":
 		addr, _ := netip.ParseAddr(s.Label.From) // A session without an address sorts first.
 		bytes := addr.As16()
@@ -165,10 +171,14 @@ func (l *sessionList) key(s *znode.Session) string {
 	return ""
 }
 
-// matches reports whether the text occurs in the session's name, public name or address, or in the path of one of its
-// ephemerals.
+// matches reports whether the session has the selected user, and the text occurs in its name, user, public name or
+// address, or in the path of one of its ephemerals.
 func (l *sessionList) matches(s *znode.Session) bool {
-	if l.text == nil || l.text.in(s.Label.Name) >= 0 || l.text.in(s.Label.From) >= 0 || l.text.in(s.Owner.String()) >= 0 {
+	if l.user != "" && s.User.Name != l.user {
+		return false
+	}
+	hasText := func(field string) bool { return l.text.in(field) >= 0 }
+	if l.text == nil || hasText(s.Label.Name) || hasText(s.User.Name) || hasText(s.Label.From) || hasText(s.Owner.String()) {
 		return true
 	}
 	for p := range l.state.Ephemerals(service.SessionRef{}, s.Owner) {

@@ -250,11 +250,11 @@ interface Token { id: string; name?: string; created: string; expires?: string }
 
 // Sessions, watches and the cluster.
 
-interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; holds?: { ephemerals: number; first: string[] }
+interface Session { owner: string; timeout_ms: number; expires_in_ms: number | null; opened: number; name?: string; from?: string; user?: string; holds?: { ephemerals: number; first: string[] }
   connection?: { member: string; address: string; opened: number; watches: number } // set if a ZooKeeper client is connected to this member
 }
 interface LockEntry {
-  path: string; owner: string; name?: string; from?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
+  path: string; owner: string; name?: string; from?: string; user?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
   data?: string; encoding?: "utf8" | "base64"
 }
 interface SessionDetail extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }

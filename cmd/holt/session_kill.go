@@ -14,11 +14,12 @@ type sessionKillCmd struct {
 	Owner string  `arg:"" optional:"" help:"The session's public name, such as s17. This is the ephemeral_owner of its znodes."`
 	From  *string `placeholder:"ADDRESS" help:"End all sessions that were opened from this IP address or CIDR range."`
 	Name  *string `placeholder:"NAME" help:"End all sessions with exactly this label, as given with --session-name."`
+	Of    *string `placeholder:"USER" help:"End all sessions of this user."`
 }
 
 // Help returns the detailed description for --help.
 func (*sessionKillCmd) Help() string {
-	return "With both --from and --name, a session must match both. 'holt session ls -l' shows the addresses and labels."
+	return "A session must match all of --from, --name and --of that are given. 'holt session ls -l' shows the addresses, labels and users."
 }
 
 // Run ends the session or the matching sessions.
@@ -56,13 +57,17 @@ func (cmd *sessionKillCmd) filter() (f client.SessionFilter, err error) {
 	if cmd.Name != nil {
 		f.Name = *cmd.Name
 	}
-	switch bulk := cmd.From != nil || cmd.Name != nil; {
-	case cmd.From != nil && f.From == "", cmd.Name != nil && f.Name == "": // An unset shell variable must not widen the selection.
-		return f, usagef("--from and --name must not be empty")
+	if cmd.Of != nil {
+		f.User = *cmd.Of
+	}
+	isEmpty := func(flag *string) bool { return flag != nil && *flag == "" }
+	switch bulk := f != (client.SessionFilter{}); {
+	case isEmpty(cmd.From), isEmpty(cmd.Name), isEmpty(cmd.Of): // An unset shell variable must not widen the selection.
+		return f, usagef("--from, --name and --of must not be empty")
 	case bulk && cmd.Owner != "":
-		return f, usagef("pass either a session's public name or --from and --name, not both")
+		return f, usagef("pass either a session's public name or --from, --name and --of, not both")
 	case !bulk && cmd.Owner == "":
-		return f, usagef("no session given; pass its public name, --from or --name")
+		return f, usagef("no session given; pass its public name, --from, --name or --of")
 	case !bulk && !isOwner(cmd.Owner):
 		return f, usagef("expected a session's public name, such as s17; use 'holt session close' to end a session by ID")
 	}

@@ -10,17 +10,25 @@ import (
 
 type sessionLsCmd struct {
 	clientFlags
-	Long        bool `short:"l" help:"Also show each session's client address and label."`
-	Connections bool `short:"c" help:"Also show the member that each ZooKeeper client is connected to, and its number of watches. This asks every member in --endpoints, or all members with --discover."`
+	Of          *string `placeholder:"USER" help:"List only the sessions of this user."`
+	Long        bool    `short:"l" help:"Also show each session's client address and label."`
+	Connections bool    `short:"c" help:"Also show the member that each ZooKeeper client is connected to, and its number of watches. This asks every member in --endpoints, or all members with --discover."`
 }
 
 // Help returns the detailed description for --help.
 func (*sessionLsCmd) Help() string {
-	return "The columns are the public name, the timeout, the time until the session expires, and the time it was opened."
+	return "The columns are the public name, the timeout, the time until the session expires, and the time it was opened. " +
+		"A line ends with user=NAME if the session has a user, and with from=ADDRESS if it belongs to a ZooKeeper client."
 }
 
 // Run prints one line per session, page by page.
 func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
+	var user string
+	if cmd.Of != nil {
+		if user = *cmd.Of; user == "" {
+			return usagef("--of must not be empty")
+		}
+	}
 	c, err := cmd.connect()
 	if err != nil {
 		return err
@@ -32,7 +40,7 @@ func (cmd *sessionLsCmd) Run(ctx context.Context, con *console) error {
 			return err
 		}
 	}
-	for s, err := range c.Sessions(ctx) {
+	for s, err := range c.SessionsOf(ctx, user) {
 		if err != nil {
 			return err
 		}
@@ -56,6 +64,12 @@ func (cmd *sessionLsCmd) line(s *wire.SessionRow) string {
 	}
 	if cmd.Long {
 		line += fmt.Sprintf("  %-15s  %s", cmp.Or(s.From, "-"), cmp.Or(s.Name, "-"))
+	}
+	if s.User != "" {
+		line += "  user=" + oneLine(s.User)
+	}
+	if s.Name == zooKeeperSessionName && s.From != "" && !cmd.Long {
+		line += "  from=" + s.From
 	}
 	return line
 }
@@ -101,6 +115,12 @@ func writeSession(con *console, s *wire.Session) error {
 	lines := []line{{"owner", s.Owner}, {"timeout", span(&s.TimeoutMs)}, {"expires_in", span(s.ExpiresInMs)}, {"opened", stamp(s.Opened)}}
 	if s.Name != "" {
 		lines = append(lines, line{"name", s.Name})
+	}
+	if s.User != "" {
+		lines = append(lines, line{"user", oneLine(s.User)})
+	}
+	if s.Name == zooKeeperSessionName && s.From != "" {
+		lines = append(lines, line{"from", s.From})
 	}
 	if c := s.Connection; c != nil {
 		lines = append(lines, line{"connection", c.Address + " to " + c.Member})

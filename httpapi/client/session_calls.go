@@ -20,7 +20,7 @@ type Renewal struct {
 	Timeout   time.Duration
 	ExpiresIn time.Duration // measured from the time of the request
 	Next      time.Duration // when the next renewal is due
-	Err       error         // nil if the session was renewed, SessionExpired if it has ended
+	Err       error         // nil if the session was renewed, SessionExpired if it has ended, AuthFailed if its user has lost access
 }
 
 func keepaliveCall(id SessionID) *call {
@@ -65,6 +65,9 @@ func (c *Client) keepaliveAll(ctx context.Context, ids []SessionID, limit time.D
 		}
 		e := sessionEndedError("the session has ended: "+r.Reason, nil)
 		e.Problem.Code, e.Problem.Reason = r.Code, r.Reason
+		if r.Code == wire.AuthFailed {
+			e.Problem.Status, e.Problem.Detail = http.StatusUnauthorized, "the session is no longer renewed, because its user has lost access"
+		}
 		out[i].Err = e
 	}
 	return out, a.sent, nil
@@ -79,8 +82,17 @@ func (c *Client) Session(ctx context.Context, ownerOrID string) (*wire.Session, 
 // Sessions iterates over all sessions in order of owner, reading them page by page. It stops after the last session or
 // the first error.
 func (c *Client) Sessions(ctx context.Context) iter.Seq2[wire.SessionRow, error] {
+	return c.SessionsOf(ctx, "")
+}
+
+// SessionsOf is like Sessions, but yields only the sessions of a user, unless user is "". Sessions have users from
+// cluster version 9.
+func (c *Client) SessionsOf(ctx context.Context, user string) iter.Seq2[wire.SessionRow, error] {
 	return func(yield func(wire.SessionRow, error) bool) {
 		v := url.Values{"limit": {strconv.Itoa(DefaultPage)}}
+		if user != "" {
+			v.Set("user", user)
+		}
 		for {
 			in, err := doJSON[wire.Sessions](ctx, c, &call{method: http.MethodGet, prefix: sessionsPrefix, query: v, limit: MaxJSONAnswer})
 			if err != nil {

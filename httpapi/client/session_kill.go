@@ -12,6 +12,7 @@ import (
 type SessionFilter struct {
 	From string // the IP address from which the session was opened, or a CIDR range that contains it
 	Name string // the name that the session was given when it was opened
+	User string // the verified user of the session; it requires cluster version 9
 }
 
 // KillSessions ends all sessions that match the filter when it is called, and returns their number. Sessions that are
@@ -24,6 +25,9 @@ func (c *Client) KillSessions(ctx context.Context, f SessionFilter) (killed int,
 	}
 	if f.Name != "" {
 		query.Set("name", f.Name)
+	}
+	if f.User != "" {
+		query.Set("user", f.User)
 	}
 	// Each request kills the oldest matches. Stopping at the initial number ends the loop even if a client keeps
 	// opening sessions.

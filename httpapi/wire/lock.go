@@ -38,4 +38,5 @@ type LockPlace struct {
 	Encoding     string `json:"encoding"`
 	Name         string `json:"name,omitempty"` // the session's display name
 	From         string `json:"from,omitempty"` // the IP address from which the session was opened
+	User         string `json:"user,omitempty"` // the verified user of the session
 }

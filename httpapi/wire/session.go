@@ -34,6 +34,7 @@ type Session struct {
 	Opened      int64    `json:"opened"`
 	Name        string   `json:"name,omitempty"` // the display name that the client chose
 	From        string   `json:"from,omitempty"` // the IP address from which the session was opened
+	User        string   `json:"user,omitempty"` // the verified user that opened the session or first logged in to it
 	Ephemerals  []string `json:"ephemerals"`
 	Watches     []Watch  `json:"watches"`
 	// Connection is set if the session is connected to the ZooKeeper port of the member that responded.
@@ -48,6 +49,7 @@ type SessionRow struct {
 	Opened      int64  `json:"opened"`
 	Name        string `json:"name,omitempty"`
 	From        string `json:"from,omitempty"`
+	User        string `json:"user,omitempty"`
 	Holds       *Holds `json:"holds,omitempty"` // set only with include=holds
 
 	Connection *SessionConnection `json:"connection,omitempty"`

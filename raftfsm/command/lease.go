@@ -6,8 +6,11 @@ import "holt/raftfsm/znode"
 type Lease struct {
 	// Owner is the session's public name, or 0 if the session is unknown.
 	Owner znode.Owner
-	// Alive reports whether the session can still be used. Once false, it never becomes true again.
+	// Alive reports whether the session can still be used. Once false, it never becomes true again, unless Refused is set.
 	Alive bool
+	// Refused means that the member did not ask the leader, because the session's user has lost access. All other fields
+	// are then zero.
+	Refused bool
 	// Timeout is the timeout of a live session in milliseconds.
 	Timeout int64
 	// ExpiresIn is the time in milliseconds for which the session is certain to stay alive without a renewal. It is

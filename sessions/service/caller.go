@@ -32,7 +32,8 @@ type Caller struct {
 	// SHA1Digests makes the scheme auth expand to ZooKeeper's SHA-1 digests, which its clients compare with their own.
 	SHA1Digests bool
 
-	reverting bool // the writes are those of a revert
+	reverting   bool        // the writes are those of a revert
+	earlierWait earlierWait // set by TakeOverSession
 }
 
 // Permissions returns all permissions that an ACL grants to the caller.

@@ -11,10 +11,13 @@ import (
 // visiblePart returns the part of m that the caller may see through the filter f, or nil if there is none. If nothing
 // is hidden, it returns m itself, so that subscribers keep sharing its encoding.
 func (v View) visiblePart(m *Message, f *Filter) *Message {
-	if !v.state.Guarded() && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
+	isGuarded := v.state.Guarded() || v.state.PoliciesChangedAfter(m.Zxid)
+	if !isGuarded && !slices.ContainsFunc(m.Events, func(e znode.Event) bool { return !e.ACL.IsOpen() }) {
 		return m
 	}
-	hidden := func(e znode.Event) bool { return !v.canSeeEvent(&e, f) }
+	hidden := func(e znode.Event) bool {
+		return !v.canSeeEvent(&e, f) || e.Type != znode.SessionEnded && !v.mayReplayEvent(e.Path, m.Zxid)
+	}
 	if !slices.ContainsFunc(m.Events, hidden) {
 		return m
 	}

@@ -108,15 +108,23 @@ func (l *changeLister) visit(t znode.Timeline, hidden znode.Zxid) {
 func (l *changeLister) addChanges(t znode.Timeline, hidden znode.Zxid) {
 	// A version that was replaced within its own transaction was never visible, so the ACLs that replaced it apply too.
 	var denied *znode.Zxid
+	ended := l.view.Zxid // when the version at i was replaced or deleted
 	for i := t.Len() - 1; i >= 0; i-- {
 		c := t.Change(i)
 		position := positionOf(&c)
+		if c.Deleted {
+			ended = c.Zxid
+		}
+		closed := !l.view.couldReadAt(l.view.state, t.Path(), ended)
+		if endsValue(&c) {
+			ended = c.Zxid
+		}
 		switch {
 		case hidden > 0 && c.Zxid <= hidden || l.end != nil && l.end.precedes(position):
 			return
 		case !l.view.aclAllows(c.Znode, acl.Read):
 			denied = new(c.Zxid)
-		case denied != nil && *denied == c.Zxid:
+		case closed, denied != nil && *denied == c.Zxid:
 		case l.query.Deleted && c.Kind != znode.Delete:
 		case l.query.Before == nil || l.query.Before.precedes(position):
 			if l.found = append(l.found, c); len(l.found) > 2*l.query.Limit+2*znode.MaxTxnOps {

@@ -37,8 +37,8 @@ func (s *Service) ReadIncluding(ctx context.Context, c *Caller, consistency Cons
 // contains nothing else, and its zxid is that of v, which must come from ReadIncluding.
 //
 // The caller may read a past znode only if its ACL at that time, the current policy and, if a znode exists at its path
-// now, that znode's ACL all allow it. The errors are NoAuth, NoNode, HistoryExpired, and BadArguments for an ephemeral
-// znode.
+// now, that znode's ACL all allow it. So must the policy under which that version was replaced or deleted. The errors are
+// NoAuth, NoNode, HistoryExpired, and BadArguments for an ephemeral znode.
 func (v View) Past(path znode.Path, at znode.At, scope znode.Scope) (View, error) {
 	past, err := v.past(path, at, scope)
 	if err != nil {
@@ -70,6 +70,9 @@ func (v View) past(path znode.Path, at znode.At, scope znode.Scope) (View, error
 				path, describeAt(at), e.Oldest.Zxid, formatTime(e.Oldest.Time))
 		}
 		return v, e.at(v.Zxid)
+	}
+	if v.state.PoliciesChangedAfter(0) {
+		v.selection = &pastSelection{v.state, at}
 	}
 	state := *v.state
 	state.Tree, v.state = tree, &state

@@ -145,6 +145,9 @@ func (p *revertPlanner) restore(old, parent *znode.Znode) error {
 	if err := p.require(path, old, acl.Read); err != nil {
 		return err
 	}
+	if p.past.isClosedByFormerPolicy(path) {
+		return p.past.deniedByFormerPolicy(path)
+	}
 	ops, err := p.opsToRestore(old, parent)
 	if err == nil {
 		err = p.add(ops...)

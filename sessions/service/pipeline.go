@@ -41,7 +41,7 @@ type Pipeline[T any] struct {
 func NewPipeline[T any](s *Service, c *Caller, beforeWait func()) *Pipeline[T] {
 	c.Identity.Who() // Fill the cache before several goroutines share the Caller.
 	if c.Session != nil {
-		s.sessions.Touch(*c.Session)
+		s.touchUnlessRefused(*c.Session)
 	}
 	p := &Pipeline[T]{
 		service: s, caller: c, beforeWait: beforeWait, filling: &Batch[T]{service: s},

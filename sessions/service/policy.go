@@ -14,6 +14,9 @@ const NoPolicy Code = "no_policy"
 // PolicyAllows reports whether the policy in effect at a path grants the permissions to the caller. It returns true if
 // there is no such policy.
 func (v View) PolicyAllows(path znode.Path, p acl.Perms) bool {
+	if v.isClosedByFormerPolicy(path) {
+		return false
+	}
 	if v.state.Policies == nil {
 		return true
 	}
@@ -26,7 +29,10 @@ func (v View) RequirePolicy(path znode.Path, p acl.Perms) error {
 	if v.PolicyAllows(path, p) {
 		return nil
 	}
-	return v.caller.denied(path, v.state.Policies.Deny(v.caller.Identity.Who(), path, p)).at(v.Zxid)
+	if denial := v.state.Policies.Deny(v.caller.Identity.Who(), path, p); denial != nil {
+		return v.caller.denied(path, denial).at(v.Zxid)
+	}
+	return v.deniedByFormerPolicy(path)
 }
 
 // PolicyPermissions returns all permissions that the policy in effect at a path grants to the caller.

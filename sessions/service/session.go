@@ -103,6 +103,9 @@ func (s *Service) checkSession(ctx context.Context, c *Caller, state *znode.Stat
 func (s *Service) touch(ctx context.Context, state *znode.State, key znode.SessionKey) (znode.Owner, error) {
 	if state != nil {
 		if live := state.Sessions.ByKey(key); live != nil {
+			if err := s.requireRenewable(state, live); err != nil {
+				return 0, err
+			}
 			s.sessions.Touch(key)
 			return live.Owner, nil
 		}
@@ -165,7 +168,7 @@ func (s *Service) Renew(ctx context.Context, c *Caller) (command.Lease, error) {
 	return s.renew(ctx, *c.Session)
 }
 
-// RenewAll renews many sessions and returns their leases in the same order. An ended session is not an error.
+// RenewAll renews many sessions and returns their leases in the same order. An ended or refused session is not an error.
 func (s *Service) RenewAll(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
 	if len(keys) == 0 {
 		return nil, nil
@@ -185,13 +188,13 @@ func onlyLease(leases []command.Lease, err error) (command.Lease, error) {
 	case err != nil:
 		return command.Lease{}, err
 	case !leases[0].Alive:
-		return leases[0], EndedError(leases[0].Reason)
+		return leases[0], LeaseError(&leases[0])
 	}
 	return leases[0], nil
 }
 
 func (s *Service) keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
-	leases, err := s.sessions.Keepalive(ctx, keys)
+	leases, err := s.keepaliveUnlessRefused(ctx, keys)
 	if err == nil {
 		s.leases.record(keys, leases)
 	}

@@ -22,6 +22,9 @@ func (s *Service) RenewAfterPause(ctx context.Context, c *Caller, pause time.Dur
 	if live == nil {
 		return s.Renew(ctx, c)
 	}
+	if err := s.requireRenewable(state, live); err != nil {
+		return command.Lease{}, err
+	}
 	keys, limit := []znode.SessionKey{*c.Session}, s.settings.LinearWait
 	delay := min(renewalDelay(pause, time.Duration(live.Timeout)*time.Millisecond), limit/4)
 	leases, err := s.sessions.KeepaliveWithin(ctx, keys, delay, s.keepaliveTimer.after(limit))

@@ -25,10 +25,14 @@ const (
 type SessionFilter struct {
 	From netip.Prefix // contains the address from which the session was opened
 	Name string       // equals the session's name
+	User string       // equals the session's user
 }
 
 func (f SessionFilter) matches(s *znode.Session) bool {
 	if f.Name != "" && s.Label.Name != f.Name {
+		return false
+	}
+	if f.User != "" && s.User.Name != f.User {
 		return false
 	}
 	if !f.From.IsValid() {
@@ -46,7 +50,7 @@ func (s *Service) EndSessions(ctx context.Context, c *Caller, f SessionFilter) (
 		return 0, 0, err
 	}
 	if f == (SessionFilter{}) {
-		return 0, 0, &Error{Code: BadArguments, Detail: "an address or a name is required to select the sessions"}
+		return 0, 0, &Error{Code: BadArguments, Detail: "an address, a name or a user is required to select the sessions"}
 	}
 	v, err := s.Read(ctx, c, Linearizable)
 	if err != nil {

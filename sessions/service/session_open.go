@@ -31,7 +31,8 @@ func (s *Service) OpenSession(ctx context.Context, c *Caller, key, name string, 
 	if key != "" {
 		op.Session.Seal = seal(key, id)
 	}
-	res, err := s.Write(ctx, c, key, op)
+	op.Session.Login = s.loginOf(c)
+	res, err := s.writeOpenSession(ctx, c, key, op)
 	if err == nil && res.Code == znode.OK && key != "" {
 		// An earlier request with the same key may have opened the session, under another ID.
 		opened := &res.Ops[0]

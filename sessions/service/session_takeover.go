@@ -10,7 +10,8 @@ import (
 )
 
 // TakeOverSession binds a session to a new connection, sets its timeout and renews it. The timeout is clamped as in
-// OpenSession. The caller must then use the key and the generation of the returned session.
+// OpenSession. The caller must then use the key and the generation of the returned session, and pass the same c to
+// LogIn.
 //
 // For a session that was imported from ZooKeeper, owner and id are ZooKeeper's session ID and password, and c.Seen must be
 // the client's last zxid.
@@ -20,7 +21,8 @@ import (
 //
 // When TakeOverSession returns, each write of an older generation is either in this member's state or will be rejected.
 // The error has the code SessionExpired if a quorum confirms that no live session has this public name and ID, and the
-// code SessionMoved if another connection took the session over at the same time.
+// code SessionMoved if another connection took the session over at the same time. It has the code AuthFailed if the
+// session is left to expire because its user has lost access; the client must then get no response.
 func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Owner, id SessionID, timeout time.Duration,
 	stillWanted func() error,
 ) (*znode.Session, error) {
@@ -44,9 +46,14 @@ func (s *Service) TakeOverSession(ctx context.Context, c *Caller, owner znode.Ow
 	// member, it is rejected and cannot take the session away from that newer connection.
 	previous := *c
 	previous.Session, previous.Generation = &session.Key, session.Generation()
-	res, err := s.Write(ctx, &previous, "", znode.TakeOverOp(s.clampSessionTimeout(timeout).Milliseconds()))
+	op := znode.TakeOverOp(s.clampSessionTimeout(timeout).Milliseconds())
+	op.Session.Login = s.takeoverLogin(c, session)
+	res, err := s.Write(ctx, &previous, "", op)
 	if err != nil {
 		return nil, err
+	}
+	if res.Code == znode.NoAuth {
+		return nil, errLoginOverdue
 	}
 	if res.Code != znode.OK {
 		return nil, fmt.Errorf("taking over session %s was rejected with %s", owner, res.Code)

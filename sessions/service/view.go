@@ -14,6 +14,8 @@ type View struct {
 
 	state  *znode.State
 	caller *Caller
+	// selection is set in a view of the past if a policy has ever changed.
+	selection *pastSelection
 }
 
 // newView returns the caller's view of a state, which is nil after an error.
@@ -109,7 +111,7 @@ func (v View) Scan(top znode.Path, after string) iter.Seq2[*znode.Znode, bool] {
 	return func(yield func(*znode.Znode, bool) bool) {
 		dirs := listableDirs{view: v, top: top}
 		for n := range v.state.Tree.Within(top, after) {
-			visible := !v.state.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
+			visible := !v.Guarded() || n.Path() == top || v.Can(n, acl.Read) && dirs.listable(n.Path().Parent())
 			if !yield(n, visible) {
 				return
 			}

@@ -30,7 +30,7 @@ func (v View) Totals() Totals {
 func (v View) Rules() znode.Rules { return v.state.Rules }
 
 // Guarded reports whether any znode has an ACL or any policy exists. If not, every caller may read every znode.
-func (v View) Guarded() bool { return v.state.Guarded() }
+func (v View) Guarded() bool { return v.state.Guarded() || v.selection != nil }
 
 // VersionsSince returns the state from which previous versions of znodes are kept.
 func (v View) VersionsSince() znode.Moment { return v.state.Versions.Since() }

@@ -38,6 +38,9 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 			return err
 		}
 	}
+	if err := s.requireWritable(state, c, &txns[0].Ops[0]); err != nil {
+		return err
+	}
 	if state.Versions.Enabled() {
 		c.setAuthor(txns)
 	}

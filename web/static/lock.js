@@ -16,7 +16,8 @@ const columns = ["Position", "Session", "Joined", "Token", "Znode"]
 
 /** @param {LockEntry} p */
 const row = (p) => h("tr", null, h("th", { scope: "row" }),
-  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, elidedName(p.name))),
+  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, elidedName(p.name)),
+    p.user && h("div", null, "user ", elidedName(p.user))),
   cell(age(p.since)), cell(String(p.fencing_token)), cell(shortZnodeLink(p.path, base(p.path)), h("div", { class: "quiet" })))
 
 /** Updates the cells that can change while an entry stays in the queue.

@@ -18,7 +18,7 @@ const DEBOUNCE = 250 // ms after a keystroke in the filter
 const FILTER_MAX = 256 // characters
 
 /** The sort orders, keyed by the server's parameter values. */
-const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", from: "Address", "-ephemerals": "Most ephemerals", timeout: "Shortest timeout" }
+const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", user: "User", from: "Address", "-ephemerals": "Most ephemerals", timeout: "Shortest timeout" }
 
 const endReasons = /** @type {Record<string, string>} */ ({
   expired: "It was not renewed in time.",
@@ -97,7 +97,7 @@ function detail(app, owner, ended, close) {
     if (!last) fill(body, facts, connection, h("div", { class: "pair" }, held.element, awaited.element, ephemerals.element, watches.element))
     last = s
     button.hidden = app.readOnly()
-    fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
+    fill(facts, s.name && [h("strong", null, pathText(s.name)), h("br")], s.user && ["User ", pathText(s.user), ". "], "Opened ", moment(s.opened), s.from && ` from ${s.from}`, ". Its timeout is ", duration(s.timeout_ms), "; without a renewal it expires in ", left, ".")
     countdown(left, s.expires_in_ms)
     fill(connection, connectionDetails(app, s))
     connection.hidden = !connection.textContent
@@ -139,7 +139,7 @@ function updateRow(row, s) {
     : h("div", null, shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
   reconcile(holdsCell, [...first.filter((path) => roleOf(path) !== "waiting"), ...more], key, line)
   reconcile(waitsCell, first.filter((path) => roleOf(path) === "waiting"), key, line)
-  fill(nameCell, s.name && elidedName(s.name), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
+  fill(nameCell, s.name && elidedName(s.name), s.user && h("div", null, "user ", elidedName(s.user)), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
   countdown(expiresCell, expires_in_ms)
   return row
 }
@@ -148,7 +148,7 @@ function updateRow(row, s) {
 export function sessionsView(app, address) {
   const query = () => Object.fromEntries(["text", "sort", "after"].map((name) => [name, address.query.get(name) || undefined]))
   const url = () => app.api.url("/v1/sessions", undefined, { limit: PAGE, include: "holds", ...query() })
-  const filter = input(query().text || "", { type: "search", maxlength: FILTER_MAX, placeholder: "name, address or path", size: 26, oninput: () => {
+  const filter = input(query().text || "", { type: "search", maxlength: FILTER_MAX, placeholder: "name, user, address or path", size: 26, oninput: () => {
     clearTimeout(typing)
     typing = window.setTimeout(applyFilter, DEBOUNCE)
   } })

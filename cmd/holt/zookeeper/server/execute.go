@@ -54,7 +54,7 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 	case errors.Is(err, errFinalResponse):
 		c.closeAfterResponse()
 	case err != nil:
-		c.fail(err)
+		c.failAfterRevocation(err)
 	}
 	x.batch.Reset()
 	clear(x.ops[:cap(x.ops)])

@@ -169,9 +169,9 @@ func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id ser
 		if len(r.password) == len(id) { // Otherwise the ID stays zero, which is wrong too.
 			id = service.SessionID(r.password)
 		}
-		caller := c.caller
-		caller.Seen = r.lastZxid
-		session, err = svc.TakeOverSession(ctx, &caller, r.session, id, timeout, c.checkNotAbandoned)
+		c.caller.Seen = r.lastZxid
+		session, err = svc.TakeOverSession(ctx, &c.caller, r.session, id, timeout, c.checkNotAbandoned)
+		c.caller.Seen = 0 // It concerns only the takeover.
 		return session, id, err
 	}
 	id, res, err := svc.OpenSession(ctx, &c.caller, "", Protocol, timeout)

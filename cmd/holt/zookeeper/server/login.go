@@ -13,7 +13,7 @@ import (
 
 // login handles an auth request. As in ZooKeeper, a failure closes the connection and leaves the session alive.
 func (x *executor) login(r *request) error {
-	err := x.c.addLogin(r.path, r.data, r.null)
+	err := x.service.LogIn(x.c.ctx, &x.c.caller, func() error { return x.c.addLogin(r.path, r.data, r.null) })
 	if err == nil {
 		// The zxid is 0, as in ZooKeeper. A client that reconnects logs in before it restores its watches, and must not
 		// conclude from this response that it has seen the events up to the current state.
@@ -76,7 +76,14 @@ func (c *conn) closeOnRevocation() {
 	if c.stopRevocation != nil {
 		c.stopRevocation()
 	}
-	c.stopRevocation = c.server.service.OnRevoked(&c.caller, c.fail)
+	c.stopRevocation = c.server.service.OnRevoked(&c.caller, func(err error) { go c.failAfterRevocation(err) })
+}
+
+// failAfterRevocation is fail for an error that may be a revocation. The session must be waiting for a login before its
+// client can reconnect.
+func (c *conn) failAfterRevocation(err error) {
+	c.server.service.NoteRevocation(&c.caller, err)
+	c.fail(err)
 }
 
 // rejectAnonymous answers a request that needed a login first.

@@ -9,7 +9,12 @@ import (
 // alive, and the zxid of every response is 0.
 func (x *executor) sasl(r *request) error {
 	c := x.c
-	token, done, err := x.service.Logins().SASL(&c.sasl, &c.caller.Identity, []byte(r.data), c.caller.Address)
+	var token []byte
+	var done bool
+	err := x.service.LogIn(c.ctx, &c.caller, func() (err error) {
+		token, done, err = x.service.Logins().SASL(&c.sasl, &c.caller.Identity, []byte(r.data), c.caller.Address)
+		return err
+	})
 	if err != nil {
 		x.recordFailure(r, err)
 		if service.ErrorOf(err).Code != service.AuthFailed {

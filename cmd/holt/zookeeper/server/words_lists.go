@@ -141,12 +141,21 @@ func (w *wordResponse) dump() {
 	w.WriteString("Connections dump:\nConnections ")
 	deadlines, conns := expirySets{}, w.sortedConns()
 	for _, c := range conns {
-		deadlines.add(w.server.wallTime(c.lastHeard.Load()).Add(c.timeout), fmt.Sprintf("ip: /%s sessionId: %#x", c.remote, c.sessionID))
+		deadlines.add(w.server.wallTime(c.lastHeard.Load()).Add(c.timeout), w.describeConnection(c))
 	}
 	for _, addr := range w.sessionlessAddrs(conns) {
 		deadlines.add(time.Now().Add(HandshakeTimeout), fmt.Sprintf("ip: /%s sessionId: 0x0", addr))
 	}
 	deadlines.writeTo(w)
+}
+
+// describeConnection returns the line of a connection in dump. It ends with the session's user, if there is one.
+func (w *wordResponse) describeConnection(c *conn) string {
+	line := fmt.Sprintf("ip: /%s sessionId: %#x", c.remote, c.sessionID)
+	if session := w.view.Session(c.session.Owner); session != nil && session.User.Name != "" {
+		line += " user: " + session.User.Name
+	}
+	return line
 }
 
 // dumpSessions lists the sessions of the cluster. As in ZooKeeper, the leader shows when they expire, and the other

@@ -1,0 +1,287 @@
+package server
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holt/raftfsm/raftfsmtest"
+	"holt/raftfsm/znode"
+	"holt/sessions/login"
+	"holt/sessions/service"
+)
+
+// editableUsers is a users file that can change. Its hashes are the passwords, and comparing one takes hashTime.
+type editableUsers struct {
+	passwords sync.Map
+	hashTime  time.Duration
+	hashed    atomic.Int64
+}
+
+func (u *editableUsers) Hash(user string) string {
+	password, _ := u.passwords.Load(user)
+	hash, _ := password.(string)
+	return hash
+}
+
+func (u *editableUsers) Fits(hash, password string) bool {
+	u.hashed.Add(1)
+	time.Sleep(u.hashTime)
+	return hash != "" && hash == password
+}
+
+// setup returns a cluster that has the users ann and bob, whose password is pw.
+func (u *editableUsers) setup(s setup, requireLogin bool) setup {
+	u.passwords.Store("ann", "pw")
+	u.passwords.Store("bob", "pw")
+	s.service = func(c *service.Config) { c.Login.Users, c.Login.RequireLogin = u, requireLogin }
+	return s
+}
+
+// logIn sends the logins one at a time, and reports whether all of them succeeded.
+func (c *client) logIn(logins ...string) bool {
+	for _, credentials := range logins {
+		c.send(auth(credentials))
+		if m := c.next(); m == nil || m.code != codeOK {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *testCluster) sessionOf(cl *client) *znode.Session {
+	return c.latest(0).Sessions.Get(znode.Owner(cl.session))
+}
+
+// reconnection is the behavior of a client that wants to keep its session.
+type reconnection struct {
+	logins  []string      // sent on each connection
+	timeout time.Duration // requested in each handshake, if not 0
+	// eager makes the client open a new connection every time, although the previous one is still open.
+	eager bool
+}
+
+// untilExpired reconnects to the members in turn until the session has expired, or for five timeouts. It returns how long
+// that took, and for how long the client had heard nothing by then.
+func (r reconnection) untilExpired(cluster *testCluster, c *client) (took, unheard time.Duration) {
+	began, isOpen := time.Now(), func() bool {
+		select {
+		case m := <-c.messages:
+			return m != nil
+		default:
+			return true
+		}
+	}
+	var heard int64
+	for n := 0; cluster.sessionOf(c) != nil && time.Since(began) < 5*testTimeout; n++ {
+		if r.eager || !isOpen() {
+			previous := &client{timeout: max(r.timeout, testTimeout), session: c.session, password: c.password}
+			if next := handshake(cluster.t, cluster.dial(n%cluster.Len()), previous); next != nil && next.session != 0 {
+				c, heard = next, time.Now().UnixNano()
+				c.logIn(r.logins...)
+			}
+		}
+		time.Sleep(250 * time.Millisecond)
+		heard = max(heard, c.lastHeard.Load())
+	}
+	return time.Since(began), time.Since(time.Unix(0, heard))
+}
+
+//holt:slow
+func TestTheSessionOfARevokedClientExpiresAfterItHasNoticed(t *testing.T) {
+	type revocation func(*testCluster, *editableUsers, *service.IssuedToken)
+	removeAccount := func(c *testCluster, _ *editableUsers, _ *service.IssuedToken) {
+		must(c.members[0].service.RemoveUser(c.t.Context(), c.superuser(), "pay"))
+	}
+	revokeToken := func(c *testCluster, _ *editableUsers, token *service.IssuedToken) {
+		must(c.members[0].service.RevokeToken(c.t.Context(), c.superuser(), "pay", token.Hash.ID()))
+	}
+	removeFromFile := func(_ *testCluster, u *editableUsers, _ *service.IssuedToken) { u.passwords.Delete("ann") }
+	changePassword := func(_ *testCluster, u *editableUsers, _ *service.IssuedToken) { u.passwords.Store("ann", "new") }
+	const withToken = "pay:TOKEN"
+
+	for _, tt := range []struct {
+		name         string
+		requireLogin bool
+		login        string
+		revoke       revocation
+		then         reconnection
+	}{
+		{"removed account", true, withToken, removeAccount, reconnection{logins: []string{withToken}}},
+		{"removed account, another user logs in", true, withToken, removeAccount, reconnection{logins: []string{"bob:pw"}}},
+		{"removed from the file, anonymous", false, "ann:pw", removeFromFile, reconnection{}},
+		{"revoked token", false, withToken, revokeToken, reconnection{logins: []string{withToken}}},
+		{"revoked token, anonymous", false, withToken, revokeToken, reconnection{}},
+		{"stale password, only handshakes", true, "ann:pw", changePassword, reconnection{eager: true}},
+		{"stale password, longer timeout", true, "ann:pw", changePassword, reconnection{logins: []string{"ann:pw"}, timeout: time.Hour}},
+		{"stale password after a good login", true, "ann:pw", changePassword, reconnection{logins: []string{"bob:pw", "ann:pw"}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			users := &editableUsers{}
+			withCluster(t, users.setup(threeMembers, tt.requireLogin), func(t *testing.T, cluster *testCluster) {
+				admin, root := cluster.members[0].service, cluster.superuser()
+				must(admin.SetUser(t.Context(), root, "pay", service.UserUpdate{}))
+				token := must(admin.CreateToken(t.Context(), root, "pay", "", 0))
+				if tt.login == withToken {
+					tt.login = "pay:" + token.Secret
+				}
+				if len(tt.then.logins) > 0 && tt.then.logins[0] == withToken {
+					tt.then.logins = []string{tt.login}
+				}
+				c := cluster.connect(1)
+				c.ok(auth(tt.login))
+				c.ok(create("/leader", znode.Ephemeral))
+				want(t, "user", cluster.sessionOf(c).User, znode.SessionUser{Name: tt.login[:3], Source: znode.LocalUser})
+
+				tt.revoke(cluster, users, token)
+				took, unheard := tt.then.untilExpired(cluster, c)
+				if took > 2*testTimeout || unheard < 2*testTimeout/3 {
+					t.Errorf("the session lasted for %v, and its client had heard nothing for %v; want at most %v and at least %v",
+						took, unheard, 2*testTimeout, 2*testTimeout/3)
+				}
+			})
+		})
+	}
+}
+
+func TestARotationKeepsTheSession(t *testing.T) {
+	users := &editableUsers{}
+	withCluster(t, users.setup(threeMembers, true), func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(auth("ann:pw"))
+		c.ok(create("/leader", znode.Ephemeral))
+		for n, old := 0, "pw"; n < 4; n++ {
+			password := fmt.Sprint("pw", n)
+			users.passwords.Store("ann", password)
+			c.wantClosed(time.Second)
+			c = handshake(t, cluster.dial(n%3), c)
+			c.expect(codeAuthFailed, auth("ann:"+old)) // The client learns the new password only later.
+			time.Sleep(testTimeout / 2)
+			c, old = handshake(t, cluster.dial((n+1)%3), c), password
+			c.ok(auth("ann:" + password))
+		}
+		time.Sleep(3 * testTimeout)
+		c.ok(get("/leader"))
+	})
+}
+
+func TestAClientThatNeedsNoLoginKeepsItsSession(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, false), func(t *testing.T, cluster *testCluster) {
+		mistaken, loggedOut := cluster.connect(0), cluster.connect(0)
+		mistaken.expect(codeAuthFailed, auth("ann:wrong"))
+		loggedOut.ok(auth("ann:pw"))
+		mistaken, loggedOut = handshake(t, cluster.dial(0), mistaken), handshake(t, cluster.dial(0), loggedOut)
+		time.Sleep(3 * testTimeout)
+		mistaken.ok(get("/"))
+		loggedOut.ok(get("/"))
+	})
+}
+
+func TestASessionThatNeverLogsInIsShortLived(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
+		open := func() *client { return handshake(t, cluster.dial(0), &client{timeout: time.Hour}) }
+		silent, reconnecting, loggedIn := open(), open(), open()
+		loggedIn.ok(auth("ann:pw"))
+		const lease = znode.MaxProvisionalTime * time.Millisecond
+		if took, _ := (reconnection{timeout: time.Hour, eager: true}).untilExpired(cluster, reconnecting); took > 2*lease {
+			t.Errorf("the session that reconnects lasted for %v, want at most %v", took, 2*lease)
+		}
+		want(t, "the silent session", cluster.sessionOf(silent), nil)
+		time.Sleep(time.Minute)
+		want(t, "timeout after a login", loggedIn.timeout, time.Hour)
+		loggedIn.ok(get("/"))
+	})
+}
+
+//holt:slow
+func TestSessionsThatNeverLogInShareASmallBudget(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
+		var wg sync.WaitGroup
+		for range znode.MaxProvisionalSessions/2 + 50 {
+			wg.Go(func() { handshake(t, cluster.dialFrom("192.0.2.66", 0), &client{timeout: 9 * time.Second}) })
+		}
+		wg.Wait()
+		want(t, "sessions of one address", cluster.latest(0).Sessions.Len(), znode.MaxProvisionalSessions/2)
+		cluster.connect(0).ok(auth("ann:pw"))
+	})
+}
+
+// Like go-zookeeper, these clients do not ping during a login, and reconnect if it takes two thirds of their timeout.
+//
+//holt:slow
+func TestWaitingForAHashDoesNotCostASession(t *testing.T) {
+	const accounts = 20
+	clients := make([]*client, 400)
+	if os.Getenv("HOLT_TEST_LONG") != "" {
+		clients = make([]*client, 2000)
+	}
+	users := &editableUsers{}
+	withCluster(t, users.setup(setup{raft: raftfsmtest.Config{Members: 2}}, true), func(t *testing.T, cluster *testCluster) {
+		credentials := func(i int) string { return fmt.Sprintf("user%d:pw", i%accounts) }
+		for i := range accounts {
+			users.passwords.Store(fmt.Sprint("user", i), "pw")
+		}
+		var wg sync.WaitGroup
+		for i := range clients {
+			wg.Go(func() {
+				clients[i] = handshake(t, cluster.dial(0), &client{timeout: testTimeout})
+				clients[i].logIn(credentials(i))
+			})
+		}
+		wg.Wait()
+
+		// The other member has verified no password yet. It needs three timeouts for them, however many it hashes at once.
+		users.hashTime = 3 * testTimeout * time.Duration(min(accounts, max(1, runtime.GOMAXPROCS(0)/2))) / accounts
+		users.hashed.Store(0)
+		var back atomic.Int64
+		for i, c := range clients {
+			wg.Go(func() {
+				for range 10 {
+					if c = handshake(t, cluster.dial(1), c); c == nil || c.session == 0 {
+						return
+					}
+					c.silent.Store(true)
+					c.send(auth(credentials(i)))
+					select {
+					case m := <-c.messages:
+						if m != nil && m.code == codeOK {
+							back.Add(1)
+						}
+						return
+					case <-time.After(2 * testTimeout / 3):
+						c.conn.Close()
+					}
+				}
+			})
+		}
+		wg.Wait()
+		want(t, "clients that are back", back.Load(), int64(len(clients)))
+		want(t, "hashes", users.hashed.Load(), accounts)
+	})
+}
+
+func TestAStalePasswordDoesNotLockOutItsAddress(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
+		for range 3 * login.MaxFailedLogins {
+			cluster.connect(0).expect(codeAuthFailed, auth("ann:stale"))
+		}
+		cluster.connect(0).ok(auth("bob:pw"))
+		cluster.connect(0).ok(auth("root:secret"))
+	})
+}
+
+func TestDumpNamesTheUserOfAConnection(t *testing.T) {
+	allWords := setup{server: func(c *Config) { c.Words = []string{"*"} }}
+	withCluster(t, new(editableUsers).setup(allWords, false), func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(auth("ann:pw"))
+		if got, line := cluster.word(0, "dump"), fmt.Sprintf("sessionId: %#x user: ann\n", c.session); !strings.Contains(got, line) {
+			t.Errorf("dump = %q, want it to contain %q", got, line)
+		}
+	})
+}
