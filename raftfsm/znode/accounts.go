@@ -71,10 +71,10 @@ func (a *Account) Token(h TokenHash) *Token {
 
 // Accounts is an immutable table of accounts. A nil *Accounts is the empty table.
 type Accounts struct {
-	byName  *btree.Map[string, *Account]
-	byToken *btree.Map[string, *Account] // keyed by the bytes of the TokenHash
-	bytes   int                          // total size of the encoded accounts
-	sum     uint64                       // sum of the hashes of the encoded accounts
+	byName  sortedMap[string, *Account]
+	byToken sortedMap[string, *Account] // keyed by the bytes of the TokenHash
+	bytes   int                         // total size of the encoded accounts
+	sum     uint64                      // sum of the hashes of the encoded accounts
 }
 
 // Any reports whether an account exists or has existed.
@@ -110,7 +110,7 @@ func (t *Accounts) ByToken(h TokenHash) *Account {
 func (t *Accounts) All() iter.Seq[*Account] {
 	return func(yield func(*Account) bool) {
 		if t != nil {
-			t.byName.Scan(func(_ string, a *Account) bool { return a.Removed || yield(a) })
+			mapOf(t.byName).Scan(func(_ string, a *Account) bool { return a.Removed || yield(a) })
 		}
 	}
 }
@@ -139,7 +139,7 @@ func (t *Accounts) clone() *Accounts {
 	if t == nil {
 		return &Accounts{byName: new(btree.Map[string, *Account]), byToken: new(btree.Map[string, *Account])}
 	}
-	return &Accounts{byName: t.byName.Copy(), byToken: t.byToken.Copy(), bytes: t.bytes, sum: t.sum}
+	return &Accounts{byName: mapOf(t.byName).Copy(), byToken: mapOf(t.byToken).Copy(), bytes: t.bytes, sum: t.sum}
 }
 
 // put stores a, in place of any record with its name.

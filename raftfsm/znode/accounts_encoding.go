@@ -142,7 +142,7 @@ func hasAccounts(s *State) bool { return s.Accounts.Any() }
 
 func (e *encoder) accounts(s *State) {
 	e.num(uint64(s.Accounts.byName.Len()))
-	s.Accounts.byName.Scan(func(_ string, a *Account) bool {
+	mapOf(s.Accounts.byName).Scan(func(_ string, a *Account) bool {
 		e.buf = appendAccount(e.buf[:0], a)
 		e.num(uint64(len(e.buf)))
 		e.write(e.buf)

@@ -123,7 +123,7 @@ func (m *Machine) fireWatches(i int, e Event) {
 func (m *Machine) fireRecursiveWatches(i int, p Path) {
 	for !p.IsRoot() {
 		p = p.Parent()
-		m.sessions.byPath.Ascend(&Watch{Path: p, Mode: PersistentRecursive}, func(w *Watch) bool {
+		treeOf(m.sessions.byPath).Ascend(&Watch{Path: p, Mode: PersistentRecursive}, func(w *Watch) bool {
 			if w.Mode != PersistentRecursive || w.Path.String() != p.String() {
 				return false
 			}

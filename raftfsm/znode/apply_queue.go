@@ -21,7 +21,7 @@ func (m *Machine) enqueue(op *Op, z Zxid) OpResult {
 // number, or nil.
 func (m *Machine) findQueueEntry(p Prefix) (found *Znode) {
 	from := ephemeral{m.session.Owner, Path(p)}
-	m.sessions.ephemerals.Ascend(from, func(e ephemeral) bool {
+	treeOf(m.sessions.ephemerals).Ascend(from, func(e ephemeral) bool {
 		number, ok := strings.CutPrefix(e.path.String(), p.String())
 		if !ok || e.owner != from.owner {
 			return false

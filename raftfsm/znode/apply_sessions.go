@@ -140,7 +140,7 @@ func (m *Machine) addWatch(op *Op) OpResult {
 
 func (m *Machine) removeWatch(op *Op) OpResult {
 	var found []*Watch
-	m.sessions.byOwner.Ascend(&Watch{Owner: m.session.Owner, Path: op.Path}, func(w *Watch) bool {
+	treeOf(m.sessions.byOwner).Ascend(&Watch{Owner: m.session.Owner, Path: op.Path}, func(w *Watch) bool {
 		if w.Owner != m.session.Owner || w.Path.String() != op.Path.String() {
 			return false
 		}

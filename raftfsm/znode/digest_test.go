@@ -19,9 +19,9 @@ func recounted(m *Machine) Digest {
 		nodes += n.hash()
 		count++
 	}
-	m.sessions.live.Scan(func(s *Session) bool { sessions += s.hash(); return true })
-	m.sessions.ended.Scan(func(t *Tombstone) bool { sessions += t.hash(); return true })
-	m.sessions.byPath.Scan(func(w *Watch) bool { sessions += w.hash(); return true })
+	treeOf(m.sessions.live).Scan(func(s *Session) bool { sessions += s.hash(); return true })
+	treeOf(m.sessions.ended).Scan(func(t *Tombstone) bool { sessions += t.hash(); return true })
+	treeOf(m.sessions.byPath).Scan(func(w *Watch) bool { sessions += w.hash(); return true })
 	for q := range m.State().Outcomes.queues() {
 		for _, encoded := range q.all() {
 			sessions += xxhash.Sum64(encoded) * uint64(q.client)

@@ -234,7 +234,7 @@ func (e *encoder) appendACL(b []byte, l acl.List) []byte {
 func (e *encoder) sessions(s *Sessions, labels bool) {
 	e.byte(sectionSessions)
 	e.num(uint64(s.live.Len()))
-	s.live.Scan(func(n *Session) bool {
+	treeOf(s.live).Scan(func(n *Session) bool {
 		e.write(n.Key[:])
 		e.write(appendNums(e.buf[:0], uint64(n.Owner), uint64(n.Timeout), uint64(n.Opened), uint64(n.Used)))
 		if labels {
@@ -248,7 +248,7 @@ func (e *encoder) sessions(s *Sessions, labels bool) {
 		e.write(appendNums(e.buf[:0], uint64(t.Owner), uint64(t.Reason), uint64(t.Zxid), uint64(t.Time)))
 	}
 	e.num(uint64(s.byOwner.Len()))
-	s.byOwner.Scan(func(w *Watch) bool {
+	treeOf(s.byOwner).Scan(func(w *Watch) bool {
 		b := appendNums(e.buf[:0], uint64(w.Owner), uint64(w.Mode))
 		e.write(appendString(b, w.Path.String()))
 		return e.err == nil
@@ -281,7 +281,7 @@ func (e *encoder) rules(s *State) {
 	e.byte(sectionRules)
 	e.num(uint64(s.Rules))
 	e.num(uint64(s.Sessions.spent.Len()))
-	s.Sessions.spent.Scan(func(w SpentWatch) bool {
+	treeOf(s.Sessions.spent).Scan(func(w SpentWatch) bool {
 		b := appendNums(e.buf[:0], uint64(w.Owner), uint64(w.Mode), uint64(w.Type), uint64(w.Zxid))
 		e.write(appendString(b, w.Path.String()))
 		return e.err == nil

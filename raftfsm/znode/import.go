@@ -70,7 +70,7 @@ func (s *State) forgetImport() {
 		return
 	}
 	tree, sessions := s.Tree.Copy(), s.Sessions.Copy()
-	s.Sessions.ephemerals.Scan(func(e ephemeral) bool {
+	treeOf(s.Sessions.ephemerals).Scan(func(e ephemeral) bool {
 		if sessions.Imported(e.owner) {
 			n := tree.Get(e.path).withOwner(e.owner)
 			n.czxid, n.mzxid, n.extra.pzxid = s.Zxid, s.Zxid, s.Zxid

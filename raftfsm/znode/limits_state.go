@@ -20,6 +20,6 @@ func (s *State) exceedsLegacyLimits() bool {
 		}
 	}
 	found := false
-	s.Sessions.byOwner.Scan(func(w *Watch) bool { found = long(w.Path); return !found })
+	treeOf(s.Sessions.byOwner).Scan(func(w *Watch) bool { found = long(w.Path); return !found })
 	return found
 }

@@ -126,9 +126,9 @@ func FromState(s *State) *Machine {
 	}
 	m.adoptVersions(s)
 	m.sessions.tombstones = slices.Clip(m.sessions.tombstones)
-	m.sessions.ephemerals.Scan(func(e ephemeral) bool { m.usageOf(e.owner).ephemerals++; return true })
-	m.sessions.byOwner.Scan(func(w *Watch) bool { m.usageOf(w.Owner).watches++; return true })
-	m.sessions.spent.Scan(func(w SpentWatch) bool {
+	treeOf(m.sessions.ephemerals).Scan(func(e ephemeral) bool { m.usageOf(e.owner).ephemerals++; return true })
+	treeOf(m.sessions.byOwner).Scan(func(w *Watch) bool { m.usageOf(w.Owner).watches++; return true })
+	treeOf(m.sessions.spent).Scan(func(w SpentWatch) bool {
 		if w.Mode != AnyWatch {
 			m.usageOf(w.Owner).watches++
 		}

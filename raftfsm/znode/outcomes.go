@@ -9,7 +9,7 @@ import (
 // Outcomes holds the results of recent transactions that had an idempotency key, in one queue for each client. An
 // Outcomes value is immutable; outcomes that are stored later are not visible through it. The zero value is empty.
 type Outcomes struct {
-	byClient *btree.Map[clientKey, *outcomeQueue] // only queues that are not empty; may be nil
+	byClient sortedMap[clientKey, *outcomeQueue] // only queues that are not empty; may be nil
 	outcomeTotals
 }
 
@@ -37,7 +37,7 @@ func (o *Outcomes) Bytes() int { return o.bytes }
 func (o *Outcomes) queues() iter.Seq[*outcomeQueue] {
 	return func(yield func(*outcomeQueue) bool) {
 		if o.byClient != nil {
-			o.byClient.Scan(func(_ clientKey, q *outcomeQueue) bool { return yield(q) })
+			mapOf(o.byClient).Scan(func(_ clientKey, q *outcomeQueue) bool { return yield(q) })
 		}
 	}
 }

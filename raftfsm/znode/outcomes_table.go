@@ -20,7 +20,7 @@ type outcomeTable struct {
 	byExpiry queueHeap                // first the queue whose oldest outcome expires first
 	byWeight queueHeap                // first the heaviest queue
 
-	published btree.Map[clientKey, *outcomeQueue] // copies of the queues, except for the changes in stale
+	published sortedMap[clientKey, *outcomeQueue] // copies of the queues, except for the changes in stale
 	stale     []*liveQueue                        // the queues that have changed since the last call of view
 }
 
@@ -34,7 +34,8 @@ type liveQueue struct {
 // newOutcomeTable returns a table that continues from o. It does not modify o.
 func newOutcomeTable(o *Outcomes) *outcomeTable {
 	t := &outcomeTable{
-		queues: make(map[clientKey]*liveQueue), byKey: make(map[[16]byte]outcomePos, o.count),
+		published: new(btree.Map[clientKey, *outcomeQueue]),
+		queues:    make(map[clientKey]*liveQueue), byKey: make(map[[16]byte]outcomePos, o.count),
 		byExpiry: queueHeap{slot: 0}, byWeight: queueHeap{slot: 1},
 	}
 	for stored := range o.queues() {
@@ -65,7 +66,7 @@ func (t *outcomeTable) view() Outcomes {
 	if t.count == 0 {
 		return Outcomes{}
 	}
-	return Outcomes{byClient: t.published.Copy(), outcomeTotals: t.outcomeTotals}
+	return Outcomes{byClient: mapOf(t.published).Copy(), outcomeTotals: t.outcomeTotals}
 }
 
 // find returns the most recent outcome that is stored under key.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/cespare/xxhash/v2"
-	"github.com/tidwall/btree"
 )
 
 const (
@@ -79,10 +78,10 @@ func (q Quota) hash() uint64 {
 // Quotas is the set of subtree quotas with their usage. The zero value is empty. As with Tree, one goroutine may modify
 // it while others read its copies.
 type Quotas struct {
-	byPath *btree.BTreeG[Quota] // nil until the first quota is set
-	size   int64                // contribution to the size of the state
-	sum    uint64               // sum of the hashes of all quotas
-	hard   int                  // number of hard quotas
+	byPath sortedSet[Quota] // nil until the first quota is set
+	size   int64            // contribution to the size of the state
+	sum    uint64           // sum of the hashes of all quotas
+	hard   int              // number of hard quotas
 }
 
 // Len returns the number of quotas.
@@ -105,7 +104,7 @@ func (qs *Quotas) Get(p Path) (q Quota, ok bool) {
 func (qs *Quotas) All() iter.Seq[Quota] {
 	return func(yield func(Quota) bool) {
 		if qs.byPath != nil {
-			qs.byPath.Scan(yield)
+			treeOf(qs.byPath).Scan(yield)
 		}
 	}
 }
@@ -113,7 +112,7 @@ func (qs *Quotas) All() iter.Seq[Quota] {
 // copy returns a copy-on-write copy in O(1) time.
 func (qs Quotas) copy() Quotas {
 	if qs.byPath != nil {
-		qs.byPath = qs.byPath.Copy()
+		qs.byPath = treeOf(qs.byPath).Copy()
 	}
 	return qs
 }

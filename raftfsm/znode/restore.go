@@ -82,7 +82,7 @@ func (m *Machine) Now() int64 { return m.now }
 // dropEphemerals deletes the ephemeral znodes of all the given sessions at zxid z.
 func (t *Tree) dropEphemerals(of *Sessions, z Zxid, now int64) {
 	gone := make(map[Path]int) // deleted children per parent
-	of.ephemerals.Scan(func(e ephemeral) bool {
+	treeOf(of.ephemerals).Scan(func(e ephemeral) bool {
 		t.remove(t.Get(e.path))
 		gone[e.path.Parent()]++
 		return true

@@ -30,7 +30,7 @@ func missingPolicies(own, backup *State) (paths []string) {
 
 // missingAccounts includes the records of removed accounts, which keep their names from logging in.
 func missingAccounts(own, backup *State) (names []string) {
-	for _, a := range backup.Accounts.byName.Values() {
+	for _, a := range mapOf(backup.Accounts.byName).Values() {
 		if kept := own.Accounts.Lookup(a.Name); kept == nil || !bytes.Equal(appendCredentials(nil, kept, 0), appendCredentials(nil, a, 0)) {
 			names = append(names, a.Name)
 		}

@@ -172,7 +172,7 @@ func (s *Sessions) AdmitsProvisional(from string) bool {
 		return n < MaxProvisionalSessions
 	}
 	held := 0
-	s.provisional.Ascend(&Session{Label: Label{From: from}}, func(other *Session) bool {
+	treeOf(s.provisional).Ascend(&Session{Label: Label{From: from}}, func(other *Session) bool {
 		if other.Label.From == from {
 			held++
 		}

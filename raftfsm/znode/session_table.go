@@ -6,27 +6,25 @@ import (
 	"iter"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // Sessions is the session table: the live sessions with their ephemeral znodes and watches, and the tombstones of
 // recently ended sessions. As with Tree, one goroutine may modify it while any number of others read its copies.
 type Sessions struct {
-	live       *btree.BTreeG[*Session]   // by owner
-	keys       *btree.BTreeG[keyEntry]   // live and ended sessions, by key
-	ended      *btree.BTreeG[*Tombstone] // by owner
-	tombstones []*Tombstone              // oldest first; only appended to and trimmed from the front
-	ephemerals *btree.BTreeG[ephemeral]  // by owner, path
-	byOwner    *btree.BTreeG[*Watch]     // by owner, path, mode
-	byPath     *btree.BTreeG[*Watch]     // by path, mode, owner
-	spent      *btree.BTreeG[SpentWatch] // by owner, path, mode
-	imported   *importedSessions         // nil unless the tree comes from an exact import
-	size       int64                     // contribution to the size of the state
-	sum        uint64                    // sum of the hashes of all sessions, tombstones, watches and spent watches
+	live       sortedSet[*Session]   // by owner
+	keys       sortedSet[keyEntry]   // live and ended sessions, by key
+	ended      sortedSet[*Tombstone] // by owner
+	tombstones []*Tombstone          // oldest first; only appended to and trimmed from the front
+	ephemerals sortedSet[ephemeral]  // by owner, path
+	byOwner    sortedSet[*Watch]     // by owner, path, mode
+	byPath     sortedSet[*Watch]     // by path, mode, owner
+	spent      sortedSet[SpentWatch] // by owner, path, mode
+	imported   *importedSessions     // nil unless the tree comes from an exact import
+	size       int64                 // contribution to the size of the state
+	sum        uint64                // sum of the hashes of all sessions, tombstones, watches and spent watches
 
-	provisional *btree.BTreeG[*Session] // the provisional sessions, by address and owner
-	holdings    *holdings               // nil until countHoldings is called, and in a copy
+	provisional sortedSet[*Session] // the provisional sessions, by address and owner
+	holdings    *holdings           // nil until countHoldings is called, and in a copy
 }
 
 type keyEntry struct {
@@ -38,10 +36,6 @@ type keyEntry struct {
 type ephemeral struct {
 	owner Owner
 	path  Path
-}
-
-func newBTree[T any](less func(a, b T) bool) *btree.BTreeG[T] {
-	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true, Degree: degree})
 }
 
 func newSessions() *Sessions {
@@ -68,9 +62,9 @@ func newSessions() *Sessions {
 // Copy returns a copy-on-write copy of the table in O(1) time.
 func (s *Sessions) Copy() *Sessions {
 	return &Sessions{
-		live: s.live.Copy(), keys: s.keys.Copy(), ended: s.ended.Copy(), tombstones: s.tombstones,
-		ephemerals: s.ephemerals.Copy(), byOwner: s.byOwner.Copy(), byPath: s.byPath.Copy(),
-		spent: s.spent.Copy(), provisional: s.provisional.Copy(), imported: s.imported, size: s.size, sum: s.sum,
+		live: treeOf(s.live).Copy(), keys: treeOf(s.keys).Copy(), ended: treeOf(s.ended).Copy(), tombstones: s.tombstones,
+		ephemerals: treeOf(s.ephemerals).Copy(), byOwner: treeOf(s.byOwner).Copy(), byPath: treeOf(s.byPath).Copy(),
+		spent: treeOf(s.spent).Copy(), provisional: treeOf(s.provisional).Copy(), imported: s.imported, size: s.size, sum: s.sum,
 	}
 }
 
@@ -124,14 +118,14 @@ func (s *Sessions) NumWatches() int { return s.byOwner.Len() }
 // All yields the live sessions whose owner is greater than after, oldest first.
 func (s *Sessions) All(after Owner) iter.Seq[*Session] {
 	return func(yield func(*Session) bool) {
-		s.live.Ascend(&Session{Owner: after + 1}, yield)
+		treeOf(s.live).Ascend(&Session{Owner: after + 1}, yield)
 	}
 }
 
 // Ephemerals yields the paths of a session's ephemeral znodes, sorted.
 func (s *Sessions) Ephemerals(o Owner) iter.Seq[Path] {
 	return func(yield func(Path) bool) {
-		s.ephemerals.Ascend(ephemeral{o, Root}, func(e ephemeral) bool { return e.owner == o && yield(e.path) })
+		treeOf(s.ephemerals).Ascend(ephemeral{o, Root}, func(e ephemeral) bool { return e.owner == o && yield(e.path) })
 	}
 }
 
@@ -139,7 +133,7 @@ func (s *Sessions) Ephemerals(o Owner) iter.Seq[Path] {
 func (s *Sessions) EphemeralsBelow(o Owner, p Path) iter.Seq[Path] {
 	below := p.Child("")
 	return func(yield func(Path) bool) {
-		s.ephemerals.Ascend(ephemeral{o, below}, func(e ephemeral) bool {
+		treeOf(s.ephemerals).Ascend(ephemeral{o, below}, func(e ephemeral) bool {
 			return e.owner == o && strings.HasPrefix(e.path.s, below.s) && yield(e.path)
 		})
 	}
@@ -148,14 +142,14 @@ func (s *Sessions) EphemeralsBelow(o Owner, p Path) iter.Seq[Path] {
 // Watches yields a session's watches, by path, then mode.
 func (s *Sessions) Watches(o Owner) iter.Seq[*Watch] {
 	return func(yield func(*Watch) bool) {
-		s.byOwner.Ascend(&Watch{Owner: o}, func(w *Watch) bool { return w.Owner == o && yield(w) })
+		treeOf(s.byOwner).Ascend(&Watch{Owner: o}, func(w *Watch) bool { return w.Owner == o && yield(w) })
 	}
 }
 
 // WatchesAt yields the watches that are set at a path, by mode, then session.
 func (s *Sessions) WatchesAt(p Path) iter.Seq[*Watch] {
 	return func(yield func(*Watch) bool) {
-		s.byPath.Ascend(&Watch{Path: p}, func(w *Watch) bool { return w.Path.String() == p.String() && yield(w) })
+		treeOf(s.byPath).Ascend(&Watch{Path: p}, func(w *Watch) bool { return w.Path.String() == p.String() && yield(w) })
 	}
 }
 

@@ -232,8 +232,8 @@ func TestSessionsAreBounded(t *testing.T) {
 	for i := range Owner(MaxSessions - 1) {
 		k[0], k[1], k[2] = byte(i>>16), byte(i>>8), byte(i)
 		live := &Session{Key: k, Owner: i + 1, Timeout: 1000}
-		s.live.Load(live)
-		s.keys.Load(keyEntry{k, i + 1, live})
+		treeOf(s.live).Load(live)
+		treeOf(s.keys).Load(keyEntry{k, i + 1, live})
 	}
 	r.zxid = MaxSessions
 	r.open("ann")

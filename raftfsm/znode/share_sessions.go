@@ -57,8 +57,8 @@ func (s *Sessions) countHoldings() *holdings {
 	for session := range s.All(0) {
 		h.open(session)
 	}
-	s.byOwner.Scan(func(w *Watch) bool { h.add(w.Owner, w.holding()); return true })
-	s.spent.Scan(func(w SpentWatch) bool { h.add(w.Owner, w.holding()); return true })
+	treeOf(s.byOwner).Scan(func(w *Watch) bool { h.add(w.Owner, w.holding()); return true })
+	treeOf(s.spent).Scan(func(w SpentWatch) bool { h.add(w.Owner, w.holding()); return true })
 	s.holdings = h
 	return h
 }

@@ -2,8 +2,6 @@ package znode
 
 import (
 	"iter"
-
-	"github.com/tidwall/btree"
 )
 
 // degree is the degree of the general B-trees. Degrees from 16 to 32 were the fastest for batches of writes.
@@ -16,14 +14,14 @@ const minPackedZnodes = 10_000
 // copy-on-write: one goroutine may modify a tree while any number of others read its copies.
 type Tree struct {
 	znodes  znodeBTree
-	bytes   int64                // total size of the data
-	size    int64                // contribution to the size of the state
-	guarded int                  // number of znodes whose ACL is not open
-	nulls   int                  // number of znodes whose data is null
-	sum     uint64               // sum of the hashes of all znodes
-	due     *btree.BTreeG[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
+	bytes   int64            // total size of the data
+	size    int64            // contribution to the size of the state
+	guarded int              // number of znodes whose ACL is not open
+	nulls   int              // number of znodes whose data is null
+	sum     uint64           // sum of the hashes of all znodes
+	due     sortedSet[dueAt] // childless containers and TTL znodes by expiry; nil until the first one
 
-	digestUsers *btree.Map[string, int] // number of digest entries for each user name; may be nil if there are none
+	digestUsers sortedMap[string, int] // number of digest entries for each user name; may be nil if there are none
 
 	hashes hashCache // for set and remove; not shared with copies
 }
@@ -84,10 +82,10 @@ func (t *Tree) HasNullData() bool { return t.nulls > 0 }
 func (t *Tree) Copy() *Tree {
 	c := &Tree{znodes: t.znodes.copy(), bytes: t.bytes, size: t.size, guarded: t.guarded, nulls: t.nulls, sum: t.sum}
 	if t.due != nil {
-		c.due = t.due.Copy()
+		c.due = treeOf(t.due).Copy()
 	}
 	if t.digestUsers != nil && t.digestUsers.Len() > 0 {
-		c.digestUsers = t.digestUsers.Copy()
+		c.digestUsers = mapOf(t.digestUsers).Copy()
 	}
 	return c
 }
@@ -96,7 +94,7 @@ func (t *Tree) Copy() *Tree {
 func (t *Tree) Due(now int64) iter.Seq[*Znode] {
 	return func(yield func(*Znode) bool) {
 		if t.due != nil {
-			t.due.Scan(func(d dueAt) bool { return d.due <= now && yield(d.n) })
+			treeOf(t.due).Scan(func(d dueAt) bool { return d.due <= now && yield(d.n) })
 		}
 	}
 }

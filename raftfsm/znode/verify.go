@@ -146,11 +146,11 @@ func (s *Sessions) intact() bool {
 	for _, t := range s.tombstones {
 		sum += t.hash()
 	}
-	for _, w := range s.byOwner.Items() {
+	for _, w := range treeOf(s.byOwner).Items() {
 		sum += w.hash()
 		size += w.size()
 	}
-	s.spent.Scan(func(w SpentWatch) bool {
+	treeOf(s.spent).Scan(func(w SpentWatch) bool {
 		sum += w.hash()
 		size += w.size()
 		return true
@@ -180,7 +180,7 @@ func (t *Accounts) intact() bool {
 	}
 	var recounted Accounts
 	indexed := true
-	for _, a := range t.byName.Values() {
+	for _, a := range mapOf(t.byName).Values() {
 		recounted.updateTotals(a, +1)
 		indexed = indexed && t.Lookup(a.Name) == a
 		for _, token := range a.Tokens {

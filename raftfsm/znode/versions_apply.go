@@ -260,7 +260,7 @@ func (m *Machine) reindex(old, n *Znode) {
 		pools[from].charge(root, -was.cost()).trails.Delete(was.evictionKey())
 	}
 	if is.cost() > 0 {
-		pools[to].charge(root, is.cost()).trails.Load(is.evictionKey()) // Load is Set with a shortcut for the greatest key.
+		treeOf(pools[to].charge(root, is.cost()).trails).Load(is.evictionKey()) // Load is Set with a shortcut for the greatest key.
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/tidwall/btree"
 )
 
 // versionPool orders the trails of one pool for eviction. The zero value is empty.
@@ -15,14 +13,14 @@ import (
 // the most bytes. The churn of one team therefore cannot evict the versions of a team that has few.
 type versionPool struct {
 	groups map[string]*versionGroup // by root
-	ranked *btree.BTreeG[groupRank] // the groups, heaviest first, except for the changes in stale
+	ranked sortedSet[groupRank]     // the groups, heaviest first, except for the changes in stale
 	stale  []*versionGroup          // the groups whose size has changed since they were ranked
 }
 
 // versionGroup holds the trails in a pool whose nearest hard quota is the same.
 type versionGroup struct {
 	root   string // the path of that quota, or "" if there is none
-	trails *btree.BTreeG[evictionKey]
+	trails sortedSet[evictionKey]
 	bytes  int64 // the cost of the trails
 
 	rankedBytes int64 // the size with which the group appears in versionPool.ranked
@@ -74,10 +72,10 @@ func (p *versionPool) next() (key evictionKey, root string) {
 		if len(p.groups) == 0 {
 			return key, ""
 		}
-		heaviest, _ := p.ranked.Min()
+		heaviest, _ := treeOf(p.ranked).Min()
 		root = heaviest.root
 	}
-	key, _ = p.groups[root].trails.Min()
+	key, _ = treeOf(p.groups[root].trails).Min()
 	return key, root
 }
 
@@ -101,7 +99,7 @@ func (p *versionPool) paths() iter.Seq[Path] {
 	return func(yield func(Path) bool) {
 		more := true
 		for _, root := range slices.Sorted(maps.Keys(p.groups)) {
-			p.groups[root].trails.Scan(func(key evictionKey) bool {
+			treeOf(p.groups[root].trails).Scan(func(key evictionKey) bool {
 				more = more && yield(Path{key.path})
 				return more
 			})
@@ -118,7 +116,7 @@ func (m *Machine) regroupVersions(p Path, from string) {
 		if g == nil {
 			continue
 		}
-		for _, key := range g.trails.Items() {
+		for _, key := range treeOf(g.trails).Items() {
 			path := Path{key.path}
 			if !p.Covers(path) {
 				continue

@@ -10,7 +10,7 @@ func (s *Sessions) NumCountedWatches() int { return s.numCounted() }
 func (s *Sessions) WatchOwners() iter.Seq[Owner] {
 	return func(yield func(Owner) bool) {
 		more := true
-		s.byOwner.Scan(func(w *Watch) bool { more = yield(w.Owner); return more })
-		s.spent.Scan(func(w SpentWatch) bool { return more && yield(w.Owner) })
+		treeOf(s.byOwner).Scan(func(w *Watch) bool { more = yield(w.Owner); return more })
+		treeOf(s.spent).Scan(func(w SpentWatch) bool { return more && yield(w.Owner) })
 	}
 }

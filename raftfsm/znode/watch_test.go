@@ -293,7 +293,7 @@ func TestWatchesOfAllAreBounded(t *testing.T) {
 	r.open("ann")
 	s := r.mutableSessions()
 	for i := range Owner(MaxWatches - 1) {
-		s.byOwner.Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // the other index is not asked
+		treeOf(s.byOwner).Load(&Watch{Mode: PersistentWatch, Owner: 2 + i}) // the other index is not asked
 	}
 	if res := r.Apply(of("ann", watch("/", DataWatch))); res.Code != OK {
 		t.Errorf("the last watch that fits: %s", res.Code)
