@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"holt/raftfsm/acl"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -81,5 +82,78 @@ func TestUnusualDigestLoginsAreNoWayAroundRequiredLogins(t *testing.T) {
 		for _, credentials := range []string{"root", "", ":secret", "root\n:secret", "root:secret\xff"} {
 			cluster.connect(0).expect(codeAuthFailed, auth(credentials))
 		}
+	})
+}
+
+// Curator calls exists on every ancestor before it creates the parents of a lock.
+func TestExistsSucceedsOnTheAncestorsOfAGrant(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		admin, c := cluster.connect(0), cluster.connect(0)
+		admin.ok(auth("root:secret"))
+		c.ok(auth("billing:pw"))
+		billing := acl.DigestOf("billing", "pw")
+		dropBox := must(acl.NewList([]acl.Entry{{ID: billing, Perms: acl.Create}}))
+		for path, policy := range map[string]acl.List{
+			"/": onlyFor(acl.DigestOf("ops", "pw")), "/teams/pay": onlyFor(billing), "/future/pay": onlyFor(billing), "/inbox": dropBox,
+			"/other/search": onlyFor(acl.DigestOf("search", "pw")),
+		} {
+			cluster.write(znode.SetPolicyOp(znode.MustPath(path), policy))
+		}
+		admin.ok(opCreate, "/teams", "secret", creatorACL, 0)
+		admin.ok(multi(opMulti, create("/teams/pay", 0), create("/teams/payroll", 0), create("/other", 0), create("/team", 0), create("/inbox", 0)))
+		admin.ok(set("/teams", "changed"))
+
+		got := c.ok(watching(opExists, "/teams")).stat()
+		want(t, "stat", got, stat{Czxid: got.Czxid, Mzxid: got.Czxid, Pzxid: got.Czxid, Ctime: got.Ctime, Mtime: got.Ctime})
+		c.ok(opExists, "/", false)
+		c.ok(opExists, "/inbox", false)
+		c.expect(codeNoNode, watching(opExists, "/future"))
+		want(t, "watches", cluster.members[0].server.Stats().Watches, 0)
+		for _, path := range []string{"/teams/payroll", "/teams/missing", "/team", "/other", "/other/search"} {
+			c.expect(codeNoAuth, opExists, path, false)
+		}
+		for _, request := range []encoded{get("/teams"), encode(opGetChildren, "/teams", false), encode(opGetACL, "/teams")} {
+			c.expect(codeNoAuth, request)
+		}
+		cluster.connect(0).expect(codeNoAuth, opExists, "/teams", false)
+
+		c.send(create("/teams/pay/a", 0), encode(opExists, "/teams", false), create("/teams/pay/b", 0))
+		for range 3 {
+			want(t, "code in a pipeline", c.response().code, codeOK)
+		}
+	})
+}
+
+func TestNamesThatJavaCannotUseAreNotCreated(t *testing.T) {
+	const name = "/launch-\U0001F680"
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		for _, mode := range []znode.Mode{znode.Persistent, znode.EphemeralSequential, znode.Container} {
+			c.expect(codeBadArguments, create(name, mode))
+		}
+		c.wantBody(c.ok(multi(opMulti, create("/a", 0), create(name, 0))), failedItems(codeOK, codeBadArguments))
+		c.ok(create("/\u2603", 0))
+
+		cluster.write(znode.CreateOp(znode.MustPath(name), "from HTTP", znode.Persistent))
+		want(t, "data", c.ok(get(name)).Text(), "from HTTP")
+		c.ok(multi(opMulti, set(name, "x"), create(name+"/child", 0), del(name+"/child"), del(name)))
+		c.expect(codeNoNode, get(name))
+	})
+}
+
+func TestCheckNeedsTheReadPermission(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		owner, stranger := cluster.connect(0), cluster.connect(0)
+		owner.ok(auth("owner:pw"))
+		owner.ok(opCreate, "/private", "", creatorACL, 0)
+		for _, version := range []int{anyVersion, 0, 7} {
+			stranger.wantBody(stranger.ok(multi(opMulti, encode(opCheck, "/private", version))), failedItems(codeNoAuth))
+			stranger.wantBody(stranger.ok(multi(opMulti, encode(opCheck, "/missing", version))), failedItems(codeNoNode))
+		}
+		owner.wantBody(owner.ok(multi(opMulti, encode(opCheck, "/private", anyVersion))), opCheck, false, codeOK, endOfItems)
+		writeOnly := encode(opCreate, "/new", "", 1, 2, "world", "anyone", 0)
+		checkNew := encode(opCheck, "/new", anyVersion)
+		owner.wantBody(owner.ok(multi(opMulti, writeOnly, checkNew)), failedItems(codeOK, codeNoAuth))
+		owner.wantBody(owner.ok(multi(opMulti, create("/new", 0), checkNew)), opCreate, false, codeOK, "/new", opCheck, false, codeOK, endOfItems)
 	})
 }

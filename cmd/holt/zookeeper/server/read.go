@@ -73,6 +73,9 @@ func (t *target) stat(view service.View) znode.Stat {
 
 // read handles exists, getData, getChildren, getChildren2 and getACL.
 func (x *executor) read(r *request) (err error) {
+	if answered, err := x.answerProbe(r); answered {
+		return err
+	}
 	var t target
 	if !r.watch {
 		t = x.find(r)

@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"math"
+	"strings"
 
 	"holt/cmd/holt/zookeeper/jute"
 	"holt/raftfsm/acl"
@@ -27,6 +28,9 @@ func (x *executor) canJoinBatch(r *request) bool {
 		return false
 	}
 	path, err := znode.ParsePath(r.path)
+	if err == nil && r.opcode == opExists && x.view.Require(path, acl.Read) != nil {
+		return false // Apply would deny what answerProbe may allow.
+	}
 	return err == nil && len(r.path) <= znode.LegacyPathBytes && !path.IsRoot() && !inSystemTree(path)
 }
 
@@ -123,7 +127,7 @@ func (x *executor) newOp(r *request) (op znode.Op, result code) {
 	case opDelete:
 		op = znode.DeleteOp(path, x.expect(r, path)...)
 	case opCheck:
-		op = znode.CheckOp(path, x.expect(r, path)...)
+		op = x.newCheckOp(r, path)
 	case opGetData:
 		op = znode.GetOp(path)
 	default:
@@ -149,9 +153,27 @@ func (x *executor) newCreateOp(r *request) (op znode.Op, result code) {
 	if err != nil {
 		return op, x.badPath(err)
 	}
+	if name := r.path[strings.LastIndexByte(r.path, '/')+1:]; strings.ContainsFunc(name, needsSurrogates) {
+		return op, x.badPath(&znode.PathError{Path: r.path, Reason: "ZooKeeper's clients cannot use a name with characters above U+FFFF"})
+	}
 	op.Null, op.TTL = r.null, max(0, r.ttl) // Clients send -1 for a mode without a TTL.
 	op.ACL, result = x.newACL(&r.acl)
 	return op, result
+}
+
+// needsSurrogates reports whether Java needs two UTF-16 units for a character. Its client throws an exception for such a
+// path, so one such child would break the caches and recursive deletes of every client that lists the parent.
+func needsSurrogates(r rune) bool { return r > 0xffff }
+
+// newCheckOp returns the op for a check. In ZooKeeper it needs the read permission even if it accepts any version, which
+// a Check op does not. A Get op does, but counts against the limit on reads, so it is used only where that may matter.
+func (x *executor) newCheckOp(r *request, path znode.Path) znode.Op {
+	if r.argument == anyVersion && !inSystemTree(path) {
+		if n := x.view.Unchecked().Tree.Get(path); n == nil || !x.view.Can(n, acl.Read) {
+			return znode.GetOp(path)
+		}
+	}
+	return znode.CheckOp(path, x.expect(r, path)...)
 }
 
 // badPath logs why a path is invalid, because holt has limits on paths that ZooKeeper does not have.
