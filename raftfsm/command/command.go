@@ -187,10 +187,11 @@ func (c *Command) Size() int {
 	return n
 }
 
-// Grows reports whether the command can make the state larger.
+// Grows reports whether the command can make the state larger, so that a nearly full disk must reject it. Opening a session
+// does not count: a ZooKeeper client needs one even to read or delete, and the number of sessions is limited.
 func (c *Command) Grows() bool {
 	for i := range c.Txns {
-		if c.Txns[i].Grows() {
+		if txn := &c.Txns[i]; txn.Grows() && txn.Ops[0].Kind != znode.OpenSession {
 			return true
 		}
 	}
