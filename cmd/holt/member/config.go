@@ -69,15 +69,16 @@ type Config struct {
 	KerberosRemoveHost  bool     `envconfig:"HOLT_KERBEROS_REMOVE_HOST" help:"Omit the host of a Kerberos principal from its SASL name."`
 	KerberosRemoveRealm bool     `envconfig:"HOLT_KERBEROS_REMOVE_REALM" help:"Omit the realm of a Kerberos principal from its SASL name."`
 
-	MaxDataBytes        int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It can be raised to 16 MiB, and the limits of requests and transactions grow with it. It also applies to reverts, but not to restores. [1048576]" placeholder:"N"`
-	MaxRequests         int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
-	MaxBytesInFlight    int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" reads:"size" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
-	AllowedHosts        []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
-	RequirePrecondition precondition  `envconfig:"HOLT_REQUIRE_PRECONDITION" help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
-	MaxStreams          int           `envconfig:"HOLT_MAX_STREAMS" help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
-	SessionTimeoutMin   time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MIN" help:"Minimum session timeout. A shorter requested timeout is raised to this value. [2s]" placeholder:"DURATION"`
-	SessionTimeoutMax   time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MAX" help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
-	WriteWait           time.Duration `envconfig:"HOLT_WRITE_WAIT" help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
+	MaxDataBytes               int           `envconfig:"HOLT_MAX_DATA_BYTES" reads:"size" help:"Maximum size of a znode's data, in bytes. It can be raised to 16 MiB, and the limits of requests and transactions grow with it. It also applies to reverts, but not to restores. [1048576]" placeholder:"N"`
+	MaxRequests                int           `envconfig:"HOLT_MAX_REQUESTS" help:"Maximum number of concurrent requests. [4096]" placeholder:"N"`
+	MaxBytesInFlight           int64         `envconfig:"HOLT_MAX_BYTES_IN_FLIGHT" reads:"size" help:"Memory for the bodies of requests and responses in flight, in bytes. At least 67108864. [an eighth of the memory, from 64 to 512 MiB]" placeholder:"N"`
+	AllowedHosts               []string      `envconfig:"HOLT_ALLOWED_HOSTS" help:"Additional host names to accept in the Host header. * accepts any name. [localhost, this machine's addresses, the hosts in member URLs]" placeholder:"NAME"`
+	RequirePrecondition        precondition  `envconfig:"HOLT_REQUIRE_PRECONDITION" help:"Reject overwrites and deletes that have no If-Match or If-None-Match. The value all also rejects ops in transactions and pipelines that have no version, czxid or check of their path."`
+	MaxStreams                 int           `envconfig:"HOLT_MAX_STREAMS" help:"Maximum number of concurrent event streams and long polls. They do not count towards HOLT_MAX_REQUESTS. [20000]" placeholder:"N"`
+	SessionTimeoutMin          time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MIN" help:"Minimum session timeout. A shorter requested timeout is raised to this value. [2s]" placeholder:"DURATION"`
+	SessionTimeoutMax          time.Duration `envconfig:"HOLT_SESSION_TIMEOUT_MAX" help:"Maximum session timeout. A longer requested timeout is lowered to this value. [1h]" placeholder:"DURATION"`
+	ZooKeeperSessionTimeoutMax time.Duration `envconfig:"HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX" name:"zookeeper-session-timeout-max" help:"Maximum session timeout on the ZooKeeper port alone. ZooKeeper's own default is 40s. [HOLT_SESSION_TIMEOUT_MAX]" placeholder:"DURATION"`
+	WriteWait                  time.Duration `envconfig:"HOLT_WRITE_WAIT" help:"How long a request waits for the outcome of its write. [10s]" placeholder:"DURATION"`
 
 	QuotaBytes   setting.Size `envconfig:"HOLT_QUOTA_BYTES" help:"Maximum size of the state, such as 512MiB. Writes that would exceed it are rejected. The smallest value of any member applies. [up to a quarter of the memory]" placeholder:"SIZE"`
 	HistoryBytes setting.Size `envconfig:"HOLT_HISTORY_BYTES" help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [an eighth of the quota, up to 256MiB]" placeholder:"SIZE"`
@@ -106,6 +107,7 @@ type Config struct {
 
 	CORSOrigins    []string `envconfig:"HOLT_CORS_ORIGINS" name:"cors-origins" help:"Origins whose web pages may use the API, such as https://app.example. * allows anonymous reads from any page. [none]" placeholder:"ORIGIN"`
 	TrustedProxies []string `envconfig:"HOLT_TRUSTED_PROXIES" help:"Addresses and CIDR ranges of proxies whose X-Forwarded-For header is trusted. The header is used only for the access and audit logs, the session list, fair shares and the rate limit on failed logins." placeholder:"CIDR"`
+	ProxyProtocol  bool     `envconfig:"HOLT_PROXY_PROTOCOL" help:"Accept PROXY protocol headers from HOLT_TRUSTED_PROXIES on the HTTP and ZooKeeper ports. The address in a header replaces the proxy's everywhere, including in ACLs."`
 }
 
 func defaults() Config {

@@ -31,6 +31,7 @@ func (c Config) check() error {
 	for _, check := range []func() error{
 		c.checkAddrs, c.checkLogins, c.checkBackups, c.checkURLs, c.checkLimits, c.checkCapacity, c.checkTimes, c.checkMembers, c.checkTLS, c.checkSecret, c.checkJoin, c.checkLogAndUI,
 		c.checkZooKeeper,
+		c.checkProxyProtocol,
 	} {
 		if err := check(); err != nil {
 			return err

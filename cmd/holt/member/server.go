@@ -83,7 +83,7 @@ func (m *member) openServer() error {
 	if err != nil {
 		return err
 	}
-	l = clients.Limits().Listen(l)
+	l = clients.Limits().Listen(m.withProxyProtocol(l))
 	m.listener = httpapi.Listener(l)
 	if m.certificates.clients != nil {
 		m.listener = httpapi.SecureListener(l, m.clientTLS())

@@ -23,6 +23,9 @@ func (c Config) checkZooKeeper() error {
 	if err := zookeeper.CheckWords(c.ZooKeeperWords); err != nil {
 		return fmt.Errorf("HOLT_ZOOKEEPER_WORDS: %w", err)
 	}
+	if limit := c.ZooKeeperSessionTimeoutMax; limit != 0 && limit < c.SessionTimeoutMin {
+		return fmt.Errorf("HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX (%v) must not be less than HOLT_SESSION_TIMEOUT_MIN (%v)", limit, c.SessionTimeoutMin)
+	}
 	addr := c.ZooKeeperAddr
 	if addr == "" && c.ZooKeeperAwaitImport {
 		return errors.New("HOLT_ZOOKEEPER_AWAIT_IMPORT requires HOLT_ZOOKEEPER_ADDR")
@@ -51,6 +54,7 @@ func (m *member) openZooKeeper(clients *service.Service) error {
 	cfg := zookeeper.Config{
 		Service: clients, Logger: m.log, Status: m.zooKeeperStatus, Version: m.process.Version, Words: m.cfg.ZooKeeperWords,
 		Plaintext: m.cfg.ZooKeeperPlaintext || m.cfg.TLSOptional, Files: fileDescriptors, DataDir: m.cfg.DataDir,
+		MaxSessionTimeout: m.cfg.ZooKeeperSessionTimeoutMax,
 	}
 	if m.certificates.clients != nil {
 		forHTTP := m.clientTLS().Config
@@ -60,7 +64,7 @@ func (m *member) openZooKeeper(clients *service.Service) error {
 			return c
 		}
 	}
-	m.zookeeper = zookeeper.Start(cfg, l)
+	m.zookeeper = zookeeper.Start(cfg, m.withProxyProtocol(l))
 	m.metrics.registry.MustRegister(zooKeeperCollector{m.zookeeper})
 	m.log.Info("serving ZooKeeper clients", "zookeeper", l.Addr().String())
 	return nil
