@@ -115,6 +115,7 @@ func TestSASLNamesMatchACLsAndPolicies(t *testing.T) {
 func TestSASLSatisfiesRequiredLogins(t *testing.T) {
 	withSASL(t, true, func(t *testing.T, cluster saslCluster) {
 		kafka := cluster.connectAs("kafka")
+		want(t, "user of the session", cluster.latest(0).Sessions.Get(znode.Owner(kafka.session)).User.Name, "sasl:kafka")
 		kafka.ok(auth("fence:token")) // Hadoop adds a digest of its own to fence a former leader.
 		kafka.ok(opCreate, "/a", "", creatorACL, 0)
 		want(t, "entries for auth", kafka.ok(opGetACL, "/a").Int(), 2)

@@ -187,7 +187,7 @@ func (x *executor) newACL(l *requestACL) (acl.List, code) {
 	case l.open:
 		return acl.List{}, codeOK
 	case l.invalid:
-		x.c.warn("rejected an ACL from a ZooKeeper client", "error", "it has too many entries, or an unsupported scheme such as sasl")
+		x.c.warn("rejected an ACL from a ZooKeeper client", "error", "it has too many entries, or an unknown scheme")
 		return acl.List{}, codeInvalidACL
 	}
 	list, err := x.service.NewACL(&x.c.caller, l.entries)
