@@ -112,8 +112,8 @@ func continueZnode(t *testing.T, conn *zk.Conn, at string, version int32) (strin
 //
 //holt:long
 func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
-	c, cli := startWithSuperuser(t, 1, nil)
-	large := strings.Repeat("x", 1<<20)
+	c, cli := startWithSuperuser(t, 1, harness.Env{"HOLT_MAX_DATA_BYTES": fmt.Sprint(5 << 20)})
+	large := strings.Repeat("x", 5<<20) // By default, ZooKeeper cannot load a snapshot with such a znode.
 	for _, command := range []string{
 		"create /box --mode container", "create /box/item", "create /lasting --ttl 100h",
 		"create /teams/hard/a 12345 --parents", "quota set /teams/hard --count 3 --hard", "quota set /teams/hard/a --count 1",
@@ -149,8 +149,8 @@ func TestExportedLifetimesAndQuotasWorkOnZooKeeper(t *testing.T) {
 	if name, err := conn.Create("/lock/n-", nil, zk.FlagSequence, openACL); name != "/lock/n-0000000001" {
 		t.Errorf("the next lock entry is %q (%v), want number 1", name, err)
 	}
-	if _, err := conn.Set("/large", []byte(large), 0); err != nil {
-		t.Errorf("rewriting the largest znode: %v", err)
+	if _, err := conn.Set("/large", []byte(large[:1<<20]), 0); err != nil { // The client library cannot send much more.
+		t.Errorf("writing more than the default jute.maxbuffer: %v", err)
 	}
 
 	for at, want := range map[string]string{
