@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"holt/cmd/holt/zookeeper/server"
@@ -13,7 +14,7 @@ import (
 // ZooKeeper's default tickTime in milliseconds, and its default bounds of a session timeout in ticks.
 const defaultTickMs, minSessionTicks, maxSessionTicks = 3000, 2, 20
 
-// equivalent says what takes the place of some settings of zoo.cfg.
+// equivalent describes holt's replacement for some settings of zoo.cfg.
 type equivalent struct {
 	keys     string // separated by spaces; a key that ends in "." is a prefix
 	when     string // if not empty, the setting matters only with this value
@@ -85,6 +86,11 @@ func (p *Preflight) checkConfig() {
 	if port := cmp.Or(c.value("clientPort"), c.value("secureClientPort")); port != "" {
 		addr := net.JoinHostPort(cmp.Or(c.value("clientPortAddress"), c.value("secureClientPortAddress"), "0.0.0.0"), port)
 		p.Add(Setting, "clientPort: set HOLT_ZOOKEEPER_ADDR=%s and HOLT_ZOOKEEPER_AWAIT_IMPORT=true", addr)
+	}
+	for _, key := range []string{"tickTime", "minSessionTimeout", "maxSessionTimeout"} {
+		if _, err := strconv.ParseInt(c.value(key), 10, 32); err != nil && c.value(key) != "" {
+			p.Add(Warning, "%s: %.50q is not a number, so the default is assumed", key, c.value(key))
+		}
 	}
 	tick := c.number("tickTime", defaultTickMs)
 	p.Add(Setting, "tickTime, minSessionTimeout, maxSessionTimeout: set HOLT_SESSION_TIMEOUT_MIN=%v and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=%v",
