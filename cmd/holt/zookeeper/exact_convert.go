@@ -183,6 +183,12 @@ func (c *exactConverter) summarize(s *znode.State) {
 	p.Znodes, p.DataBytes, p.StateBytes = int64(s.Tree.Len()), s.Tree.Bytes(), s.Size()
 	p.Ephemerals, p.Quotas = int64(s.Sessions.NumEphemerals()), int64(s.Quotas.Len())
 	p.Schemes = slices.Sorted(maps.Keys(c.schemes))
+	if c.schemes["sasl"] && !c.dropACLs {
+		p.Add(Setting, "ACLs use the scheme sasl: set HOLT_SASL_JAAS_FILE, or those clients cannot log in")
+	}
+	if c.schemes["x509"] && !c.dropACLs {
+		p.Add(Setting, "ACLs use the scheme x509: set HOLT_TLS_CLIENT_CA, or those clients cannot log in")
+	}
 	for _, kind := range []struct {
 		severity Severity
 		found    examples

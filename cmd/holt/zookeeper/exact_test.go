@@ -166,8 +166,8 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 	data, logs := t.TempDir(), serverDir(t, 1)
 	put(t, data, "snapshot.0", snapshotOf(nil, root(0)))
 	config := filepath.Join(t.TempDir(), "zoo.cfg")
-	lines := []string{"\ufeffdataDir = " + data + " ", "dataLogDir: " + logs, "# clientPort=1", "clientPort 2181", "tickTime=2000", "initLimit=5",
-		"server.1=a:2888:3888", "server.2=b:2888:3888", "server.3=c:2888:3888", `4lw.commands.whitelist=ruok, \`, "  mntr",
+	lines := []string{"\ufeffdataDir = " + data + " ", "dataLogDir: " + logs, "# clientPort=1", "clientPort 2181", "tickTime=2000", "initLimit=5", "minSessionTimeout=1 # comment",
+		"server.1=a:2888:3888", "server.2=b:2888:3888", "server.3=c:2888:3888", `4lw.commands.whitelist=ruok, \`, "  mntr,nope",
 		"ssl.keyStore.password=hunter2", "reconfigEnabled=false", "localSessionsEnabled=true", "invented=${x}"}
 	if err := os.WriteFile(config, []byte(strings.Join(lines, "\r\n")), 0o600); err != nil {
 		t.Fatal(err)
@@ -177,7 +177,7 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLines(t, findings, "only one server", "HOLT_ZOOKEEPER_ADDR=0.0.0.0:2181", "MIN=4s", "MAX=40s", "HOLT_ZOOKEEPER_WORDS=ruok,mntr\n",
-		"ssl.keyStore.password: set HOLT_TLS_CERT", "warning: localSessionsEnabled", "setting: invented: holt has no equivalent")
+		"ssl.keyStore.password: set HOLT_TLS_CERT", "warning: localSessionsEnabled", "does not answer nope", "is not a number", "setting: invented: holt has no equivalent")
 	if strings.Contains(findings, "hunter2") || strings.Contains(findings, "reconfig") {
 		t.Errorf("the findings reveal a password or list a disabled feature:\n%s", findings)
 	}
