@@ -66,7 +66,9 @@ func (m *member) openZooKeeper(clients *service.Service) error {
 	}
 	m.zookeeper = zookeeper.Start(cfg, m.withProxyProtocol(l))
 	m.metrics.registry.MustRegister(zooKeeperCollector{m.zookeeper})
-	m.log.Info("serving ZooKeeper clients", "zookeeper", l.Addr().String())
+	if !m.cfg.ZooKeeperAwaitImport { // Otherwise the listener logs this once it has bound the address.
+		m.log.Info("serving ZooKeeper clients", "zookeeper", l.Addr().String())
+	}
 	return nil
 }
 
