@@ -5498,7 +5498,7 @@ components:
       additionalProperties: false
       properties:
         count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
-        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree. If absent, the size is unlimited."}
+        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
         hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
     Quota:
       description: The quota of a subtree, with its usage.
@@ -5508,10 +5508,10 @@ components:
       properties:
         path: {type: string, description: "The path to which the quota is attached."}
         count: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum number of znodes in the subtree, including its root. If absent, the number is unlimited."}
-        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree. If absent, the size is unlimited."}
+        bytes: {type: integer, minimum: 0, maximum: 9007199254740991, description: "The maximum total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes. If absent, the size is unlimited."}
         hard: {type: boolean, description: "Whether writes that would exceed a limit are rejected. Otherwise the quota is soft."}
         used_count: {type: integer, minimum: 0, description: "The number of znodes in the subtree."}
-        used_bytes: {type: integer, minimum: 0, description: "The total size of the data in the subtree."}
+        used_bytes: {type: integer, minimum: 0, description: "The total size of the data in the subtree, and of the part of each path and ACL beyond 256 bytes."}
         exceeded: {type: boolean, description: "Whether the usage is above a limit."}
     Quotas:
       description: A list of quotas, sorted by path.

@@ -6,12 +6,15 @@ import (
 	"holt/raftfsm/znode"
 )
 
-// setAuthor names the caller as the author of its transactions. It must be called only if previous versions are being
-// kept. They are kept only under SeventhRules, so an author never reaches a member that cannot decode it.
-func (c *Caller) setAuthor(txns []znode.Txn) {
+// setAuthor names the caller as the author of its transactions. The state needs the author for the previous versions of
+// znodes, and to charge a stored outcome to its client. Both imply SeventhRules, so an author never reaches a member that
+// cannot decode it.
+func (c *Caller) setAuthor(state *znode.State, txns []znode.Txn) {
 	var author znode.Author
 	for i := range txns {
-		if !slices.ContainsFunc(txns[i].Ops, mayChangePersistentZnodes) {
+		storesOutcome := txns[i].Once != nil && state.Rules >= znode.EighthRules
+		storesVersion := state.Versions.Enabled() && slices.ContainsFunc(txns[i].Ops, mayChangePersistentZnodes)
+		if !storesOutcome && !storesVersion {
 			continue
 		}
 		if author == "" {

@@ -127,5 +127,8 @@ func (s *Service) setLogin(ctx context.Context, c *Caller, l znode.Login) error 
 	if err != nil {
 		return err
 	}
+	if res := results[0]; res.Code == znode.QuotaExceeded { // The user has used up its share of sessions.
+		return &Error{Code: Code(res.Code.String()), Detail: s.QuotaDetail(&res.Ops[0])}
+	}
 	return s.sessionError(&txns[0], results[0])
 }

@@ -41,9 +41,7 @@ func (s *Service) prepare(ctx context.Context, c *Caller, txns []znode.Txn, repe
 	if err := s.requireWritable(state, c, &txns[0].Ops[0]); err != nil {
 		return err
 	}
-	if state.Versions.Enabled() {
-		c.setAuthor(txns)
-	}
+	c.setAuthor(state, txns)
 	if state.Guarded() || !repeatable && state.Rules >= znode.FourthRules {
 		for i := range txns {
 			txns[i].Who = c.Identity.Who()
