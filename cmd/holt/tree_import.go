@@ -97,7 +97,11 @@ func (cmd *importCmd) Run(ctx context.Context, con *console) error {
 	}
 	var from *zookeeper.Report
 	if cmd.FromZookeeper != nil {
-		from, err = cmd.fromZookeeper(ctx, con, password, shown, load)
+		var maxData int64
+		if limits, err := c.Limits(ctx); err == nil { // The load reports a cluster that cannot be reached.
+			maxData = limits.DataBytes
+		}
+		from, err = cmd.fromZookeeper(ctx, con, password, maxData, shown, load)
 	} else {
 		err = load(cmd.open(con))
 	}
@@ -164,7 +168,7 @@ func awaitFirstByte(open func() (io.ReadCloser, error), shown *progress) func() 
 }
 
 // fromZookeeper passes a ZooKeeper tree to load, and reports the parts that could not be imported.
-func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password string, shown *progress, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
+func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password string, maxData int64, shown *progress, load func(func() (io.ReadCloser, error)) error) (*zookeeper.Report, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	type read struct {
@@ -181,7 +185,7 @@ func (cmd *importCmd) fromZookeeper(ctx context.Context, con *console, password 
 		go func() {
 			report, err := zookeeper.Read(ctx, lastValue(cmd.FromZookeeper), w, zookeeper.Options{
 				DropACLs: cmd.DropACLs, NarrowACLs: cmd.AllowMissing, Into: cmd.Path, LogDir: lastValue(cmd.LogDir), Timeout: cmd.Timeout,
-				Preserve: cmd.Preserve, User: cmd.ZookeeperUser, Password: password,
+				Preserve: cmd.Preserve, MaxDataBytes: maxData, User: cmd.ZookeeperUser, Password: password,
 				Progress: func(pass int, znodes int64) {
 					if pass == 1 && znodes%progressZnodes == 0 { // The second pass shows as the bytes that it produces.
 						shown.step(fmt.Sprintf("surveyed %d znodes", znodes))

@@ -91,13 +91,7 @@ func (m *Machine) closeSession(op *Op, z Zxid) OpResult {
 		t.unwatch(w)
 	}
 	m.forgetSpent(s.Owner, z)
-	var paths []Path
-	for p := range t.Ephemerals(s.Owner) {
-		paths = append(paths, p)
-	}
-	for _, p := range paths {
-		m.unlink(m.tree.Get(p), z, so.Reason)
-	}
+	m.unlinkEphemerals(s.Owner, z, so.Reason)
 	m.appendEvent(Event{Type: SessionEnded, Cause: so.Reason})
 	m.endedSession = s.Owner
 	t.end(&Tombstone{Key: s.Key, Owner: s.Owner, Reason: so.Reason, Zxid: z, Time: m.now})

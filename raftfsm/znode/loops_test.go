@@ -15,6 +15,8 @@ var terminationArguments = map[string]string{
 	"accounts_use.go tokenUses":            "the remaining bytes; a use has at least 33, and an error discards the rest",
 	"apply.go createParents":               "the depth of the path",
 	"apply_acl.go newEvent":                "the depth of the path",
+	"apply_close.go leadingSiblings":       "the remaining paths",
+	"apply_close.go unlinkEphemerals":      "the remaining paths; a run of siblings has at least one",
 	"apply_events.go fireRecursiveWatches": "the depth of the path",
 	"btree.go at":                          "the height of the node",
 	"btree.go countUpTo":                   "the height of the node",

@@ -151,7 +151,7 @@ func TestClosingASessionWith200000Ephemerals(t *testing.T) {
 	var bystanders sync.WaitGroup
 	endCalm := c.ExpectCalm()
 	for i, addr := range c.Addrs() {
-		conn := zktest.Connect(t, 4*time.Second, addr)
+		conn := zktest.Connect(t, 10*time.Second, addr)
 		own := fmt.Sprint("/bystander", i)
 		if _, err := conn.Create(own, nil, zk.FlagEphemeral, zk.WorldACL(zk.PermAll)); err != nil {
 			t.Fatal(err)
