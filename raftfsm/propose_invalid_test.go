@@ -1,6 +1,7 @@
 package raftfsm_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,13 +14,14 @@ import (
 func TestWhatCannotBeDecodedIsNotProposed(t *testing.T) {
 	story(t, raftfsmtest.Config{Members: 1}, func(t *testing.T, c *raftfsmtest.Cluster) {
 		mega := strings.Repeat("x", znode.DefaultDataBytes)
+		largest := strings.Repeat("x", znode.MaxDataBytes)
 		put := func(data string) znode.Op { return znode.PutOp(path("/a"), data) }
 		for name, ops := range map[string][]znode.Op{
 			"no ops":            nil,
-			"too many ops":      make([]znode.Op, znode.LegacyTxnOps+1),
+			"too much work":     slices.Repeat([]znode.Op{znode.ChildrenOp(znode.Root)}, znode.MaxTxnWork/znode.ChildrenOpWork+1),
 			"no kind":           {{}},
-			"too much data":     {put(mega + "x")},
-			"too much together": {put(mega), put(mega), put(mega), put(mega), put("x")},
+			"too much data":     {put(largest + "x")},
+			"too much together": {put(largest), put(mega), put("x")},
 			"too many tags":     {znode.SetOp(path("/a"), "", make([]znode.Tag, znode.MaxTags+1)...)},
 			"a mode of later":   {znode.CreateOp(path("/a"), "", znode.Ephemeral)},
 		} {

@@ -74,7 +74,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_SUPER":                values("root", "root:secret", ":"+strings.Repeat("A", 43)+"=", "root:D/InIHSb7yEEbrWz8b9l71RjZJU="),
 		"HOLT_USERS_FILE":           {{value: "/no/such/file"}, {value: "/proc"}, {"SHORT", nil, "line 1"}},
 		"HOLT_REQUIRE_LOGIN":        append(values(notBools...), nonsense{"true", nil, "HOLT_USERS_FILE"}),
-		"HOLT_MAX_DATA_BYTES":       values(append(notNumbers, "0", "-1", "1048577")...),
+		"HOLT_MAX_DATA_BYTES":       values(append(notNumbers, "0", "-1", "16777217")...),
 		"HOLT_MAX_BYTES_IN_FLIGHT":  values(append(notNumbers, "67108863", "-1")...),
 		"HOLT_MAX_REQUESTS":         values(append(notNumbers, "0", "-1")...),
 		"HOLT_ALLOWED_HOSTS":        values("http://host", "a b", ":7070", "host/path", "good,b\x07d"),

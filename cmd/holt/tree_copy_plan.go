@@ -18,6 +18,8 @@ import (
 const (
 	// maxCopyBytes limits the size of a subtree, measured as an export, that cp and mv hold in memory.
 	maxCopyBytes = 1 << 30
+	// maxCopyOps limits the ops in one transaction of a copy, so that it does not delay the writes of other clients.
+	maxCopyOps = 1024
 	// sequenceDigits is the length of the number that ends a sequential name.
 	sequenceDigits = 10
 )
@@ -122,7 +124,7 @@ func (p *copyPlan) batches(ops []wire.Op) (all [][]wire.Op) {
 	start, data, body := 0, 0, envelope
 	for i, op := range ops {
 		opData, opBody := dataBytes(op), len(mustMarshal(op))+len(",")
-		full := int64(i-start) == p.limits.TxnOps || int64(data+opData) > p.limits.TxnBytes || int64(body+opBody) > p.limits.TxnBodyBytes
+		full := int64(i-start) == min(p.limits.TxnOps, maxCopyOps) || int64(data+opData) > p.limits.TxnBytes || int64(body+opBody) > p.limits.TxnBodyBytes
 		if full && i > start {
 			all = append(all, ops[start:i])
 			start, data, body = i, 0, envelope

@@ -73,7 +73,11 @@ type changeLister struct {
 	query ChangesQuery
 	found []znode.Change
 	end   *ChangePosition // the position of the last change in the page, once it is known that others follow
+	kept  int             // the length of found after the last truncation, which never splits the changes of one path and zxid
 }
+
+// truncateSlack is the least number of changes that are collected between two truncations.
+const truncateSlack = 2048
 
 // visit adds the changes of t and, depending on the query, of its descendants. The changes up to the zxid hidden belong
 // to the descendants of a deleted znode that the caller could not list.
@@ -127,8 +131,9 @@ func (l *changeLister) addChanges(t znode.Timeline, hidden znode.Zxid) {
 		case closed, denied != nil && *denied == c.Zxid:
 		case l.query.Deleted && c.Kind != znode.Delete:
 		case l.query.Before == nil || l.query.Before.precedes(position):
-			if l.found = append(l.found, c); len(l.found) > 2*l.query.Limit+2*znode.MaxTxnOps {
+			if l.found = append(l.found, c); len(l.found) > 2*max(l.query.Limit, l.kept)+truncateSlack {
 				l.truncate()
+				l.kept = len(l.found)
 			}
 		}
 		if l.query.Deleted && c.Kind == znode.Delete {

@@ -16,9 +16,9 @@ const (
 	// MaxKillTime is how long EndSessions keeps starting new groups of sessions.
 	MaxKillTime = 2 * time.Second
 	// A group of sessions is ended concurrently. Its size is limited so that it cannot delay other writes for longer
-	// than one large session does.
+	// than a large recursive delete does. A larger session is ended on its own.
 	maxKillGroup    = 128
-	maxKillHoldings = znode.MaxSessionEphemerals
+	maxKillHoldings = 10_000
 )
 
 // SessionFilter selects the sessions that match all of its nonzero fields.

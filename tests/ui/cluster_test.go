@@ -17,7 +17,7 @@ func TestTheClusterIsSeen(t *testing.T) {
 	p.Find("table", "Members")
 	p.See("The member is ready to serve requests.", "Requests", "Latency", "Transactions")
 	p.Click("Summary DisclosureTriangle button", "Limits")
-	p.See("txn_ops", "1,024")
+	p.See("txn_ops", "65,536")
 	p.AxeInBoth("the cluster")
 	p.See("curl '" + followers[0].URL + "/v1/cluster?verbose=true'")
 
