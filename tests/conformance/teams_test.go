@@ -173,7 +173,7 @@ func runTeams(w *world, rng *rand.Rand) {
 
 // HOLT_TEST_SEED selects a seed, and HOLT_TEST_LONG runs more of them.
 func TestOneTeamCannotHarmAnother(t *testing.T) {
-	first, last := uint64(0), uint64(1)
+	var first, last uint64
 	if os.Getenv("HOLT_TEST_LONG") != "" {
 		last = 19
 	}
