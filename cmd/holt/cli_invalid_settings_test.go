@@ -115,6 +115,9 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_AUDIT_LOG":       values("/dev/null/audit.log", "/", `"audit.log"`, "~/audit.log"),
 		"HOLT_CORS_ORIGINS":    values("app.example", "https://app.example/page", "https://*.example", "null"),
 		"HOLT_TRUSTED_PROXIES": values("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "fe80::1%eth0"),
+		"HOLT_PROXY_PROTOCOL":  values(append(notBools, "true")...),
+
+		"HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": values(append(notTimes, "1s")...),
 	}
 }
 
