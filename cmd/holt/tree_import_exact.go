@@ -9,6 +9,7 @@ import (
 
 	"holt/cmd/holt/plural"
 	"holt/cmd/holt/zookeeper"
+	"holt/cmd/holt/zookeeper/server"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm/acl"
@@ -58,7 +59,9 @@ func (cmd *importCmd) importExact(ctx context.Context, con *console) error {
 	c := cmd.as(conn)
 	shown := con.progress("import", false)
 	defer shown.end()
-	state, report, err := zookeeper.ReadExact(ctx, sources, zookeeper.ExactOptions{DropACLs: cmd.DropACLs, Rehearsal: cmd.DryRun, Progress: shown.step})
+	state, report, err := zookeeper.ReadExact(ctx, sources, zookeeper.ExactOptions{
+		DropACLs: cmd.DropACLs, Rehearsal: cmd.DryRun, CheckWords: server.CheckWords, Progress: shown.step,
+	})
 	if err != nil {
 		return err
 	}

@@ -50,7 +50,7 @@ type Config struct {
 	ZooKeeperWords     []string `envconfig:"HOLT_ZOOKEEPER_WORDS" name:"zookeeper-words" help:"Four-letter words that the ZooKeeper port answers without a login. * allows all. [ruok, isro, srvr, mntr, conf and envi; only ruok and isro with HOLT_REQUIRE_LOGIN]" placeholder:"WORD"`
 	ZooKeeperPlaintext bool     `envconfig:"HOLT_ZOOKEEPER_PLAINTEXT" name:"zookeeper-plaintext" help:"Also accept clients without TLS on the ZooKeeper port when HOLT_TLS_CERT is set."`
 
-	ZooKeeperAwaitImport bool `envconfig:"HOLT_ZOOKEEPER_AWAIT_IMPORT" name:"zookeeper-await-import" help:"Open the ZooKeeper port only once holt import --exact or a restore has finished. Until then, ZooKeeper itself can use the address."`
+	ZooKeeperAwaitImport bool `envconfig:"HOLT_ZOOKEEPER_AWAIT_IMPORT" name:"zookeeper-await-import" help:"Open the ZooKeeper port only once an exact import or a restore has finished. Until then, ZooKeeper itself can use the address."`
 
 	Super string `envconfig:"HOLT_SUPER" help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
 

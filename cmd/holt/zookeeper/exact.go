@@ -15,6 +15,8 @@ type ExactOptions struct {
 	DropACLs bool
 	// Rehearsal accepts the files of a running server, and a zoo.cfg whose data directory is on another machine.
 	Rehearsal bool
+	// CheckWords, if not nil, returns an error for four-letter words that the ZooKeeper port does not support.
+	CheckWords func([]string) error
 	// Progress, if not nil, is called with a description of each step as it begins.
 	Progress func(step string)
 }
@@ -56,7 +58,7 @@ func ReadExact(ctx context.Context, sources []Source, opt ExactOptions) (*znode.
 			return nil, nil, err
 		}
 	}
-	p.checkConfig()
+	p.checkConfig(opt)
 	return state, p, nil
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"holt/cmd/holt/zookeeper/server"
 	"holt/raftfsm/znode"
 )
 
@@ -35,7 +36,7 @@ func readExact(t *testing.T, paths ...string) (*znode.State, string, error) {
 	for _, path := range paths {
 		sources = append(sources, Source{Path: path})
 	}
-	state, report, err := ReadExact(t.Context(), sources, ExactOptions{})
+	state, report, err := ReadExact(t.Context(), sources, ExactOptions{CheckWords: server.CheckWords})
 	if err != nil {
 		return nil, "", err
 	}

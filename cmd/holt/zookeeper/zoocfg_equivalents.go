@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"holt/cmd/holt/zookeeper/server"
 )
 
 // ZooKeeper's default tickTime in milliseconds, and its default bounds of a session timeout in ticks.
@@ -59,10 +57,10 @@ func matchesKey(keys, key string) bool {
 }
 
 // checkWords translates the list of four-letter words.
-func (p *Preflight) checkWords() {
+func (p *Preflight) checkWords(check func([]string) error) {
 	var known, unknown []string
 	for _, word := range strings.Fields(strings.ReplaceAll(p.config.value("4lw.commands.whitelist"), ",", " ")) {
-		if server.CheckWords([]string{word}) == nil {
+		if check == nil || check([]string{word}) == nil {
 			known = append(known, word)
 		} else {
 			unknown = append(unknown, word)
@@ -77,7 +75,7 @@ func (p *Preflight) checkWords() {
 }
 
 // checkConfig adds the settings of zoo.cfg with their equivalents.
-func (p *Preflight) checkConfig() {
+func (p *Preflight) checkConfig(opt ExactOptions) {
 	c := p.config
 	if c == nil {
 		p.Add(Setting, "pass zoo.cfg to --from-zookeeper to list its settings with their equivalents")
@@ -95,7 +93,7 @@ func (p *Preflight) checkConfig() {
 	tick := c.number("tickTime", defaultTickMs)
 	p.Add(Setting, "tickTime, minSessionTimeout, maxSessionTimeout: set HOLT_SESSION_TIMEOUT_MIN=%v and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=%v",
 		milliseconds(c.number("minSessionTimeout", minSessionTicks*tick)), milliseconds(c.number("maxSessionTimeout", maxSessionTicks*tick)))
-	p.checkWords()
+	p.checkWords(opt.CheckWords)
 	found := make([][]string, len(equivalents))
 	var unknown []string
 	for _, key := range slices.Sorted(maps.Keys(c.values)) {
