@@ -133,12 +133,13 @@ func (s *Service) writeOpenSession(ctx context.Context, c *Caller, key string, o
 	}
 	hasRoom := func() bool {
 		state, err := s.reader.State()
-		return err != nil || state.Sessions.AdmitsProvisional(op.Session.Label.From)
+		return err != nil || state.Sessions.Len() < znode.MaxSessions && state.Sessions.AdmitsProvisional(op.Session.Label.From)
 	}
 	for deadline := time.Now().Add(s.settings.WriteWait); ctx.Err() == nil && time.Now().Before(deadline); {
 		if hasRoom() {
 			// Other sessions may have taken the room while this one was in flight.
-			if res, err := s.Write(ctx, c, key, op); err != nil || res.Code != znode.QuotaExceeded || hasRoom() {
+			res, err := s.Write(ctx, c, key, op)
+			if err != nil || res.Code != znode.QuotaExceeded || res.Ops[0].Limit != znode.CountLimit {
 				return res, err
 			}
 		}

@@ -147,7 +147,7 @@ func TestEveryRuleHoldsForEveryRequest(t *testing.T) {
 			if t.Failed() {
 				return
 			}
-			for _, rule := range slices.Concat(rules, budgetRules) {
+			for _, rule := range slices.Concat(rules, budgetRules, revocationRules) {
 				applies := rule.applies == nil || rule.applies(&r, &allowed)
 				if _, exempt := r.exempt[rule.name]; exempt || !applies {
 					continue
