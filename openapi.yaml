@@ -3496,7 +3496,7 @@ paths:
           content:
             application/json:
               schema: {$ref: "#/components/schemas/Limits"}
-              example: {path_bytes: 4096, path_depth: 128, data_bytes: 1048576, txn_ops: 1024, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, bytes_in_flight: 268435456, connections: 33405, queue_wait_ms: 2000, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 10000, session_name_bytes: 128, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
+              example: {path_bytes: 65535, path_depth: 128, data_bytes: 1048576, txn_ops: 65536, txn_bytes: 4194304, txn_body_bytes: 16777216, precondition_tags: 16, header_bytes: 32768, requests: 4096, bytes_in_flight: 268435456, connections: 33405, queue_wait_ms: 2000, concurrent_streams: 250, drain_bytes: 4194304, waiting_writes: 16384, waiting_write_bytes: 134217728, disk_reserve_bytes: 268435456, header_timeout_ms: 5000, idle_timeout_ms: 120000, body_timeout_ms: 30000, answer_timeout_ms: 60000, write_wait_ms: 10000, zxid_wait_ms: 5000, linearizable_wait_ms: 5000, sessions: 250000, session_ephemerals: 500000, session_name_bytes: 128, session_watches: 10000, watches: 1000000, keepalives: 10000, page_rows: 10000, streams: 20000, stream_paths: 1024, all_stream_paths: 1048576, initial_streams: 64, stream_bytes: 67108864, history_records: 100000, history_bytes: 16777216, session_timeout_min_ms: 2000, session_timeout_max_ms: 3600000, session_timeout_default_ms: 30000, ended_session_ms: 3600000, poll_wait_ms: 300000, stream_bookmark_ms: 15000, stream_life_ms: 3600000, stream_write_timeout_ms: 10000, idempotency_key_bytes: 128, outcomes: 500000, outcome_bytes: 134217728, outcome_ms: 600000, tree_delete: 10000, missing_parents: 10000, txn_read_bytes: 4194304, kept_read_bytes: 65536, ttl_ms: 1099511627775, container_grace_ms: 300000, container_linger_ms: 10000, tree_reads: 16, tree_rate: 16384, tree_line_bytes: 8388608, tree_load_ops: 256, tree_load_bytes: 524288, tree_load_min_bytes: 1024, tree_load_wait_ms: 30000, finds: 8, find_text_bytes: 256, find_ms: 30000, batch_txns: 256, batch_ops: 1024, restore_bytes: 8589934592, restore_wait_ms: 600000, members: 63, voters: 9, failed_logins: 10, failed_login_ms: 1000, failed_user_logins: 100, failed_user_login_ms: 100, password_checks: 256}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "410": {$ref: "#/components/responses/Gone"}
@@ -3854,12 +3854,12 @@ components:
       name: after
       in: query
       description: Returns only children whose names sort after this value.
-      schema: {type: string, maxLength: 4096, pattern: "^[^/]*$"}
+      schema: {type: string, maxLength: 65535, pattern: "^[^/]*$"}
     prefix:
       name: prefix
       in: query
       description: Returns only children whose names begin with this value.
-      schema: {type: string, maxLength: 4096, pattern: "^[^/]*$"}
+      schema: {type: string, maxLength: 65535, pattern: "^[^/]*$"}
     include:
       name: include
       in: query
@@ -3914,7 +3914,7 @@ components:
       name: after
       in: query
       description: Continues a search. Pass the value of `next` from the last line of the previous response.
-      schema: {type: string, maxLength: 4096, pattern: "^(/|$)"}
+      schema: {type: string, maxLength: 65535, pattern: "^(/|$)"}
     preserve:
       name: preserve
       in: query
@@ -4848,7 +4848,7 @@ components:
       additionalProperties: false
       required: [ops]
       properties:
-        ops: {type: array, minItems: 1, maxItems: 1024, items: {$ref: "#/components/schemas/Op"}}
+        ops: {type: array, minItems: 1, maxItems: 65536, items: {$ref: "#/components/schemas/Op"}}
     Op:
       description: |
         One operation of a transaction. The accepted fields depend on `op`.
@@ -5024,7 +5024,7 @@ components:
       properties:
         id: {description: "An identifier that is repeated in the result: any string, number or boolean whose JSON text is at most `pipeline_id_bytes` long.", oneOf: [{type: string}, {type: number}, {type: boolean}]}
         idempotency_key: {type: string, minLength: 1, maxLength: 128}
-        txn: {type: array, minItems: 1, maxItems: 1024, items: {$ref: "#/components/schemas/Op"}}
+        txn: {type: array, minItems: 1, maxItems: 65536, items: {$ref: "#/components/schemas/Op"}}
     PipelineResult:
       description: |
         The result of one pipeline line. On success, `code` is `ok`, and the line has `result` for a single op or
