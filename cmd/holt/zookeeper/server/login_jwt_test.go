@@ -40,7 +40,7 @@ func TestASessionSurvivesTenJWTRotationsAndAFailover(t *testing.T) {
 	key, failures := jwttest.NewKey("first"), new(atomic.Int64)
 	issuers := jwttest.WriteIssuers(t, key)
 	trustingJWTs(t, issuers, failures, func(t *testing.T, cluster *testCluster) {
-		leader := cluster.Leader()
+		leader := cluster.WaitLeader()
 		c := cluster.connect(leader)
 		var logins []encoded
 		rotate := func() {
@@ -51,11 +51,12 @@ func TestASessionSurvivesTenJWTRotationsAndAFailover(t *testing.T) {
 		c.ok(opCreate, "/pay", "", creatorACL, znode.Ephemeral)
 		for i := range 10 {
 			time.Sleep(2 * time.Second)
-			if i == 3 { // The issuer replaces its key, and later retires the old one.
+			switch i {
+			case 3: // The issuer replaces its key, and later retires the old one.
 				next := jwttest.NewKey("second")
 				jwttest.WriteKeys(t, issuers, key, next)
 				key = next
-			} else if i == 7 {
+			case 7:
 				jwttest.WriteKeys(t, issuers, key)
 			}
 			rotate()
@@ -65,7 +66,14 @@ func TestASessionSurvivesTenJWTRotationsAndAFailover(t *testing.T) {
 		c.ok(logins[len(logins)-1])
 
 		cluster.Stop(leader)
-		c = handshake(t, cluster.dial(cluster.Leader()), c)
+		survivor := cluster.WaitLeader(leader)
+		cluster.Eventually("another member resumes the session", func() bool {
+			resumed := handshake(t, cluster.dial(survivor), c)
+			if resumed != nil {
+				c = resumed
+			}
+			return resumed != nil
+		})
 		for _, i := range rand.Perm(len(logins)) {
 			c.ok(logins[i])
 		}
