@@ -5597,13 +5597,18 @@ components:
       required: [findings]
       properties:
         findings: {type: array, items: {$ref: "#/components/schemas/Finding"}}
+    Severity:
+      type: string
+      description: "`info` may be intended, `warning` needs attention, and `critical` means that requests fail or that data is at risk."
+      enum: &Severity [info, warning, critical]
+      x-extensible-enum: *Severity
     Finding:
       type: object
       additionalProperties: false
       required: [check, severity, member, since, summary, action]
       properties:
         check: {type: string, description: "The name of the check, such as `fault_tolerance`. Later releases may add checks."}
-        severity: {type: string, enum: [info, warning, critical], description: "`info` may be intended, `warning` needs attention, and `critical` means that requests fail or that data is at risk."}
+        severity: {$ref: "#/components/schemas/Severity"}
         member: {type: string, description: "The member that the finding concerns, or empty for the whole cluster."}
         since: {type: string, format: date-time, description: "When the condition began or, if that is unknown, when the responding member first noticed it."}
         summary: {type: string, description: "What is wrong, and why."}

@@ -64,6 +64,8 @@ var walks = map[string][]string{
 	"DELETE /v1/sessions/{id}":      {"/v1/sessions/s999999"},
 	"GET /v1/watches":               {"*/v1/watches", "/v1/watches?path=/vault"},
 	"GET /v1/clients":               {"/v1/clients"},
+	"GET /v1/diagnosis":             {"/v1/diagnosis"},
+	"GET /v1/diagnosis/bundle":      {"/v1/diagnosis/bundle"},
 	"GET /v1/streams":               {"/v1/streams"},
 	"POST /v1/sync":                 {"/v1/sync"},
 	"PUT /v1/snapshot":              {"/v1/snapshot\n\nnone"},

@@ -111,6 +111,11 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_KERBEROS_REMOVE_HOST":  {{value: "perhaps"}, {"true", nil, "HOLT_SASL_JAAS_FILE"}},
 		"HOLT_KERBEROS_REMOVE_REALM": {{value: "perhaps"}, {"true", nil, "HOLT_SASL_JAAS_FILE"}},
 
+		"HOLT_MONITOR_GROUP":    values("ops,dev", "on call"),
+		"HOLT_BACKUP_GROUP":     values("ops,dev", "on call"),
+		"HOLT_TOKEN_TTL_MAX":    values(append(notTimes, "1ms")...),
+		"HOLT_JWT_ISSUERS_FILE": values("/no/such/file"),
+
 		"HOLT_ACCESS_LOG":      values(notBools...),
 		"HOLT_AUDIT_LOG":       values("/dev/null/audit.log", "/", `"audit.log"`, "~/audit.log"),
 		"HOLT_CORS_ORIGINS":    values("app.example", "https://app.example/page", "https://*.example", "null"),

@@ -2,11 +2,11 @@ package member
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"fmt"
 	"slices"
 	"strings"
 
-	"github.com/cespare/xxhash/v2"
 	"github.com/prometheus/client_golang/prometheus"
 
 	"holt/raftfsm/znode"
@@ -71,6 +71,6 @@ func pathLabel(p znode.Path) string {
 	if len(path) <= maxPathLabelBytes {
 		return path
 	}
-	suffix := fmt.Sprintf("...%016x", xxhash.Sum64String(path))
+	suffix := fmt.Sprintf("...%.8x", sha256.Sum256([]byte(path)))
 	return strings.ToValidUTF8(path[:maxPathLabelBytes-len(suffix)], "") + suffix
 }
