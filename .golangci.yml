@@ -187,7 +187,7 @@ linters:
         zookeeper-server:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/server/*.go", "!$test"]
-          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
+          allow: [$gostd, holt/cmd/holt/zookeeper/jute, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/socket, holt/raftfsm/znode, holt/sessions/limits, holt/sessions/login, holt/sessions/service]
         setting:
           list-mode: strict
           files: ["**/cmd/holt/setting/*.go", "**/cmd/holt/atomicfile/*.go", "!$test"]

@@ -20,7 +20,7 @@ func helpText(t *testing.T, args string) string {
 }
 
 func TestHelpListsOnlyTheExitStatusesThatApply(t *testing.T) {
-	const all = "0 1 2 3 4 5 6 7 8 9 10 124 125 126 127"
+	const all = "0 1 2 3 4 5 6 7 8 9 10 11 124 125 126 127"
 	for args, want := range map[string]string{
 		"": "", "--help": "", "help": all, "get --help": "3 6 7", "serve --help": "8 9", "version --help": "",
 		"session ls --help": "6 7", "session open --help": "5 6 7", "snapshot verify --help": "",
