@@ -16,6 +16,7 @@ const examplesTime = 4 * time.Minute
 
 // Every example under docs/ prints what its page shows. Each page runs as one bash script in an empty directory, with holt
 // on the PATH and a new member at the default address. A page whose first command is "holt serve" starts its own member.
+// The tutorial instead begins where the README's tour ends.
 func TestTheExamplesOfTheManual(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob(filepath.Join(bin.Root, "docs", "*.md"))
@@ -32,7 +33,10 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 		commands += len(steps)
 		t.Run(name, func(t *testing.T) {
 			setUp := "PATH=" + filepath.Dir(bin.Path) + ":$PATH\n"
-			if !strings.HasPrefix(steps[0].Command, "holt serve") {
+			switch {
+			case name == "tutorial.md":
+				setUp = afterTheTour(t)
+			case !strings.HasPrefix(steps[0].Command, "holt serve"):
 				setUp += startMember(t, "holt serve")
 			}
 			runExamples(t, name, t.TempDir(), setUp, steps, examplesTime)
@@ -41,6 +45,17 @@ func TestTheExamplesOfTheManual(t *testing.T) {
 	if commands < 100 {
 		t.Errorf("found only %d commands in the manual", commands)
 	}
+}
+
+// afterTheTour returns shell commands that leave the shell as the README's tour does: holt is in the current directory but
+// not on the PATH, and the member has applied the tour's writes. Temporary files go to a directory of the test.
+func afterTheTour(t *testing.T) string {
+	t.Helper()
+	lines := []string{fmt.Sprintf("export TMPDIR=%q; ln -s %q holt", t.TempDir(), bin.Path), startMember(t, "./holt serve")}
+	for _, step := range tour.Steps(readFile(t, "README.md")) {
+		lines = append(lines, step.Command)
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 // startMember returns shell commands that run serve in the background and wait until the member is ready. The member is not

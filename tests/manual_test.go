@@ -193,7 +193,7 @@ func TestTheRoutesInTheManualAreInTheContractAndTheReverse(t *testing.T) {
 func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 	link := regexp.MustCompile(`\]\(([^)#]+)[^)]*\)`)
 	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.
-	readme, design := readFile(t, "README.md"), readFile(t, "raftfsm/DESIGN.md")
+	design := readFile(t, "raftfsm/DESIGN.md")
 	for _, page := range allPages(t) {
 		text, err := os.ReadFile(page)
 		if err != nil {
@@ -207,10 +207,7 @@ func TestTheLinksOfTheManualLeadSomewhere(t *testing.T) {
 				t.Errorf("%s links to %s: %v", filepath.Base(page), m[1], err)
 			}
 		}
-		dir, name := filepath.Base(filepath.Dir(page)), filepath.Base(page)
-		if dir == "docs" && !strings.Contains(readme, "(docs/"+name+")") {
-			t.Errorf("the README does not lead to docs/%s", name)
-		}
+		name := filepath.Base(page)
 		if filepath.Dir(page) == filepath.Join(bin.Root, "docs", "design") && !strings.Contains(design, "(../docs/design/"+name+")") {
 			t.Errorf("DESIGN.md does not link to docs/design/%s", name)
 		}

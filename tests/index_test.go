@@ -1,0 +1,45 @@
+package tests
+
+import (
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
+)
+
+func TestEveryPageIsInTheIndex(t *testing.T) {
+	index := readFile(t, "docs/README.md")
+	for _, page := range allPages(t) {
+		name := filepath.Base(page)
+		if filepath.Dir(page) != filepath.Join(bin.Root, "docs") || name == "README.md" {
+			continue
+		}
+		if !strings.Contains(index, "]("+name+") |") {
+			t.Errorf("docs/README.md has no row for docs/%s", name)
+		}
+	}
+}
+
+func TestEveryErrorCodeIsInTheTroubleshootingIndex(t *testing.T) {
+	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(bin.Root, "openapi.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	codes := spec.Components.Schemas["Code"].Value.Enum
+	var listed []any
+	for _, row := range rows(t, readFile(t, "docs/troubleshooting.md"), "| code | what to do |") {
+		listed = append(listed, row[0])
+	}
+	for _, code := range codes {
+		if !slices.Contains(listed, code) {
+			t.Errorf("docs/troubleshooting.md has no row for the error code %s", code)
+		}
+	}
+	for _, code := range listed {
+		if !slices.Contains(codes, code) {
+			t.Errorf("docs/troubleshooting.md lists %s, which is not an error code in openapi.yaml", code)
+		}
+	}
+}
