@@ -118,13 +118,14 @@ func TestInstalledFromThePackage(t *testing.T) {
 func checkLinks(t *testing.T, dir string) {
 	t.Helper()
 	link := regexp.MustCompile(`\]\(([^)#:]+)[)#]`)
+	code := regexp.MustCompile("`[^`\n]*`") // Code may look like a link.
 	checked := 0
 	for _, page := range named(t, dir, ".md") {
 		text, err := os.ReadFile(page)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, m := range link.FindAllStringSubmatch(string(text), -1) {
+		for _, m := range link.FindAllStringSubmatch(code.ReplaceAllString(string(text), ""), -1) {
 			checked++
 			if _, err := os.Stat(filepath.Join(filepath.Dir(page), m[1])); err != nil {
 				t.Errorf("%s links to %s, which is not installed", filepath.Base(page), m[1])
