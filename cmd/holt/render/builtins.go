@@ -6,7 +6,6 @@ import (
 	"reflect"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"text/template"
 )
@@ -31,11 +30,20 @@ func strictBuiltins() template.FuncMap {
 
 		outputFunction:   func(value any) (any, error) { return value, checkPresent(value) },
 		optionalFunction: optionalField,
+		spellingFunction: spellingOfZero,
 	}
 }
 
+// spellingOfZero lets len and slice see the characters of a number such as 0.0, as they do for other numbers.
+func spellingOfZero(value any) any {
+	if zero, ok := value.(zeroNumber); ok {
+		return zero.spelling()
+	}
+	return value
+}
+
 func checkPresent(values ...any) error {
-	if slices.ContainsFunc(values, func(value any) bool { return value == nil }) {
+	if slices.ContainsFunc(values, isMissing) {
 		return errMissingValue
 	}
 	return nil
@@ -53,16 +61,23 @@ func rejectingMissing(format func(...any) string) func(...any) (string, error) {
 // formatComplaint matches the start of the text that fmt writes in place of an operand that it cannot format.
 var formatComplaint = regexp.MustCompile(`%!.?\([\w.*<\[\]]*`)
 
+// starWidth matches a verb whose width or precision is an operand, as in %*d.
+var starWidth = regexp.MustCompile(`%[-+# \d.\[\]]*\*`)
+
 // printf is fmt.Sprintf, except that a format that does not fit its operands is an error.
 func printf(format string, values ...any) (string, error) {
 	if err := checkPresent(values...); err != nil {
 		return "", err
 	}
 	operands := slices.Clone(values)
-	for i, value := range values {
-		// JSON does not distinguish 1 from 1.0, so an integer must accept %f too. A * width needs a plain integer.
-		if n, ok := value.(int64); ok && !strings.Contains(format, "*") {
-			operands[i] = number(strconv.FormatInt(n, 10))
+	// JSON does not distinguish 1 from 1.0, so an integer must accept %f too, and so must the constant that is its default.
+	// A * width needs a plain integer.
+	if !starWidth.MatchString(strings.ReplaceAll(format, "%%", "")) {
+		for i, value := range values {
+			switch value.(type) {
+			case int, int64:
+				operands[i] = number(fmt.Sprint(value))
+			}
 		}
 	}
 	text := fmt.Sprintf(format, operands...)
@@ -74,13 +89,13 @@ func printf(format string, values ...any) (string, error) {
 	return text, nil
 }
 
-// optionalField is `or (index …) FALLBACK` with a constant boolean or number. A stored false or 0 is not replaced by a
-// fallback of its own type.
+// optionalField replaces `or VALUE FALLBACK` where FALLBACK is a default. A stored false or 0 is not replaced by a fallback
+// of its own type, and false is not replaced by "true".
 func optionalField(value, fallback any) any {
 	_, valueIsNumber := exactValue(value)
 	_, fallbackIsNumber := exactValue(fallback)
 	sameType := valueIsNumber && fallbackIsNumber || reflect.TypeOf(value) == reflect.TypeOf(fallback)
-	if isTrue, _ := template.IsTrue(value); isTrue || sameType {
+	if isTrue, _ := template.IsTrue(value); isTrue || sameType || value == false && fallback == "true" {
 		return value
 	}
 	return fallback
@@ -100,6 +115,9 @@ func equalsAny(a any, candidates ...any) (bool, error) {
 }
 
 func equal(a, b any) (bool, error) {
+	if a == unsetVariable("") && b == "" || a == "" && b == unsetVariable("") {
+		return true, nil
+	}
 	if isAbsent(a) || isAbsent(b) {
 		return isAbsent(a) && isAbsent(b), nil
 	}

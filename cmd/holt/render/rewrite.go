@@ -10,6 +10,7 @@ import (
 const (
 	outputFunction   = "output"
 	optionalFunction = "optionalField"
+	spellingFunction = "spelling"
 )
 
 // textLastFunctions take the text as their last argument. confd and Go's strings package take it first.
@@ -18,7 +19,8 @@ var textLastFunctions = []string{"split", "contains", "hasPrefix", "hasSuffix", 
 // rewriteTree adds the checks for which text/template has no option, to node and everything below it:
 //
 //   - The value of an action passes through outputFunction, so that a missing value fails instead of printing "<no value>".
-//   - `or (index …) CONSTANT`, the idiom for an optional field, calls optionalFunction.
+//   - `or (index …) CONSTANT`, the idiom for an optional field, calls optionalFunction. So does `or $variable true`.
+//   - The operand of len and slice passes through spellingFunction.
 //   - A call with its arguments in confd's order is an error, since it would silently give a different result.
 func rewriteTree(tree *parse.Tree, node parse.Node) error {
 	var children []parse.Node
@@ -39,8 +41,7 @@ func rewriteTree(tree *parse.Tree, node parse.Node) error {
 		children = []parse.Node{node.Node}
 	case *parse.ActionNode:
 		if len(node.Pipe.Decl) == 0 { // An assignment prints nothing.
-			check := parse.NewIdentifier(outputFunction).SetTree(tree).SetPos(node.Pos)
-			node.Pipe.Cmds = append(node.Pipe.Cmds, &parse.CommandNode{NodeType: parse.NodeCommand, Pos: node.Pos, Args: []parse.Node{check}})
+			node.Pipe.Cmds = append(node.Pipe.Cmds, newCall(tree, node.Pos, outputFunction))
 		}
 		children = []parse.Node{node.Pipe}
 	case *parse.PipeNode:
@@ -50,9 +51,21 @@ func rewriteTree(tree *parse.Tree, node parse.Node) error {
 		if err := rewriteCall(tree, node.Cmds[0]); err != nil {
 			return err
 		}
+		var commands []*parse.CommandNode
 		for _, command := range node.Cmds {
 			children = append(children, command.Args...)
+			function, ok := command.Args[0].(*parse.IdentifierNode)
+			switch {
+			case !ok || function.Ident != "len" && function.Ident != "slice":
+			case len(command.Args) > 1:
+				call := newCall(tree, command.Pos, spellingFunction, command.Args[1])
+				command.Args[1] = &parse.PipeNode{NodeType: parse.NodePipe, Pos: command.Pos, Cmds: []*parse.CommandNode{call}}
+			case len(commands) > 0:
+				commands = append(commands, newCall(tree, command.Pos, spellingFunction))
+			}
+			commands = append(commands, command)
 		}
+		node.Cmds = commands
 	}
 	for _, child := range children {
 		if err := rewriteTree(tree, child); err != nil {
@@ -62,6 +75,11 @@ func rewriteTree(tree *parse.Tree, node parse.Node) error {
 	return nil
 }
 
+func newCall(tree *parse.Tree, pos parse.Pos, function string, args ...parse.Node) *parse.CommandNode {
+	name := parse.NewIdentifier(function).SetTree(tree).SetPos(pos)
+	return &parse.CommandNode{NodeType: parse.NodeCommand, Pos: pos, Args: append([]parse.Node{name}, args...)}
+}
+
 // rewriteCall handles the first command of a pipeline, which is the only one whose arguments are all written out.
 func rewriteCall(tree *parse.Tree, call *parse.CommandNode) error {
 	function, ok := call.Args[0].(*parse.IdentifierNode)
@@ -69,16 +87,26 @@ func rewriteCall(tree *parse.Tree, call *parse.CommandNode) error {
 		return nil
 	}
 	first, last := call.Args[1], call.Args[2]
-	switch last.Type() {
-	case parse.NodeBool, parse.NodeNumber:
-		if inner, ok := first.(*parse.PipeNode); ok && function.Ident == "or" && inner.Cmds[len(inner.Cmds)-1].Args[0].String() == "index" {
-			function.Ident = optionalFunction
-		}
-	case parse.NodeString:
-		if first.Type() != parse.NodeString && slices.Contains(textLastFunctions, function.Ident) {
-			location, _ := tree.ErrorContext(call)
-			return fmt.Errorf("template: %s: %s takes the text last: write %s | %s %s", location, function, first, function, last)
-		}
+	switch {
+	case function.Ident == "or" && isOptionalField(first, last):
+		function.Ident = optionalFunction
+	case last.Type() == parse.NodeString && first.Type() != parse.NodeString && slices.Contains(textLastFunctions, function.Ident):
+		location, _ := tree.ErrorContext(call)
+		return fmt.Errorf("template: %s: %s takes the text last: write %s | %s %s, or %[5]s | %[4]s %[3]s if the constant is the text",
+			location, function, first, function, last)
 	}
 	return nil
+}
+
+// isOptionalField reports whether `or VALUE FALLBACK` is the idiom for a default rather than a condition.
+func isOptionalField(value, fallback parse.Node) bool {
+	isTrue := fallback.String() == "true" || fallback.String() == `"true"`
+	switch value := value.(type) {
+	case *parse.PipeNode:
+		isConstant := fallback.Type() == parse.NodeBool || fallback.Type() == parse.NodeNumber
+		return (isTrue || isConstant) && value.Cmds[len(value.Cmds)-1].Args[0].String() == "index"
+	case *parse.VariableNode:
+		return isTrue && len(value.Ident) == 1
+	}
+	return false
 }

@@ -80,7 +80,7 @@ func lookUpEnv(name string) any {
 	if value, ok := os.LookupEnv(name); ok {
 		return value
 	}
-	return nil
+	return unsetVariable("")
 }
 
 // split is strings.Split, except that an empty text has no parts.

@@ -17,8 +17,18 @@ import (
 // errMissingValue is the error for an attempt to write a missing value.
 var errMissingValue = errors.New(`the value is missing; for an optional value, add "| default VALUE"`)
 
+// unsetVariable is the result of env for a variable that is not set. It is a missing value, but it equals "", because
+// templates written for consul-template and confd test for it in that way.
+type unsetVariable string
+
+// MarshalJSON implements json.Marshaler.
+func (unsetVariable) MarshalJSON() ([]byte, error) { return nil, errMissingValue }
+
 // jsonNull is the JSON value null. It is false in a condition, and prints as null.
 type jsonNull []struct{}
+
+// String implements fmt.Stringer.
+func (jsonNull) String() string { return "null" }
 
 // Format implements fmt.Formatter.
 func (jsonNull) Format(f fmt.State, verb rune) {
@@ -32,7 +42,14 @@ func (jsonNull) Format(f fmt.State, verb rune) {
 type nullText string
 
 // number is a JSON number in its original spelling. A float64 would print in exponent form or lose digits.
+// Templates may call the methods of json.Number on it, as in .ratio.Float64.
 type number string
+
+// String returns the original spelling.
+func (n number) String() string { return string(n) }
+
+// Float64 returns the nearest float64.
+func (n number) Float64() (float64, error) { return json.Number(n).Float64() }
 
 // MarshalJSON implements json.Marshaler.
 func (n number) MarshalJSON() ([]byte, error) { return []byte(n), nil }
@@ -40,6 +57,10 @@ func (n number) MarshalJSON() ([]byte, error) { return []byte(n), nil }
 // Format implements fmt.Formatter. Verbs for text print the original spelling, and verbs for numbers the exact value.
 func (n number) Format(f fmt.State, verb rune) {
 	var operand any = string(n)
+	if verb == 's' || verb == 'q' || verb == 'v' && strings.ContainsAny(string(n), ".eE") {
+		fmt.Fprintf(f, fmt.FormatString(f, verb), operand) // without computing the value, which is slow for 1e999999
+		return
+	}
 	exact, ok := new(big.Rat).SetString(string(n))
 	switch {
 	case !ok:
@@ -49,7 +70,6 @@ func (n number) Format(f fmt.State, verb rune) {
 			const fractionBits = 256
 			operand = new(big.Float).SetPrec(uint(exact.Num().BitLen()) + fractionBits).SetRat(exact)
 		}
-	case verb == 's' || verb == 'q' || verb == 'v' && exact.RatString() != string(n):
 	case !exact.IsInt():
 		operand, verb = string(n), 'd' // makes fmt report the verb as wrong, which it would not do for %x
 	case exact.Num().IsInt64():
@@ -66,6 +86,12 @@ type zeroNumber []byte
 
 func (z zeroNumber) spelling() number { return number(z[:cap(z)]) }
 
+// String returns the original spelling.
+func (z zeroNumber) String() string { return z.spelling().String() }
+
+// Float64 returns zero.
+func (z zeroNumber) Float64() (float64, error) { return z.spelling().Float64() }
+
 // MarshalJSON implements json.Marshaler.
 func (z zeroNumber) MarshalJSON() ([]byte, error) { return z.spelling().MarshalJSON() }
 
@@ -76,10 +102,8 @@ func (z zeroNumber) Format(f fmt.State, verb rune) { z.spelling().Format(f, verb
 // constant 0.1 in a template equals 0.1 in JSON.
 func exactValue(value any) (exact *big.Rat, ok bool) {
 	switch value.(type) {
-	case int, int64, uint8, float64:
+	case int, int64, uint8, float64, number:
 		return new(big.Rat).SetString(fmt.Sprint(value))
-	case number:
-		return new(big.Rat).SetString(fmt.Sprintf("%s", value))
 	case zeroNumber:
 		return new(big.Rat), true
 	}
@@ -88,8 +112,12 @@ func exactValue(value any) (exact *big.Rat, ok bool) {
 
 // parseJSON parses one JSON value.
 func parseJSON(text string) (value any, err error) {
+	restore := func(s string) string { return s }
 	if !utf8.ValidString(text) {
-		return nil, errors.New("invalid JSON: the text is not UTF-8")
+		if strings.Contains(text, "\xf4\x8f") || strings.Contains(strings.ToLower(text), `\udbff`) { // may be an escaped byte
+			return nil, errors.New("invalid JSON: the text is not UTF-8")
+		}
+		text, restore = escapeInvalidBytes(text), restoreInvalidBytes
 	}
 	decoder := json.NewDecoder(strings.NewReader(strings.TrimPrefix(text, "\ufeff")))
 	decoder.UseNumber()
@@ -99,12 +127,41 @@ func parseJSON(text string) (value any, err error) {
 	if _, err := decoder.Token(); err != io.EOF {
 		return nil, errors.New("invalid JSON: unexpected text after the value")
 	}
-	return forTemplate(value), nil
+	return forTemplate(value, restore), nil
 }
 
-// forTemplate adapts a decoded JSON value in place.
-func forTemplate(value any) any {
+// escapedBytes is the start of the private-use characters that carry bytes through the JSON decoder. The decoder would
+// replace the bytes that are not UTF-8, such as the accented letters of Latin-1.
+const escapedBytes = 0x10fe00
+
+func escapeInvalidBytes(text string) string {
+	var escaped strings.Builder
+	for i, r := range text {
+		if r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd") {
+			r = escapedBytes + rune(text[i])
+		}
+		escaped.WriteRune(r)
+	}
+	return escaped.String()
+}
+
+func restoreInvalidBytes(text string) string {
+	var restored []byte
+	for _, r := range text {
+		if r >= escapedBytes {
+			restored = append(restored, byte(r-escapedBytes))
+		} else {
+			restored = utf8.AppendRune(restored, r)
+		}
+	}
+	return string(restored)
+}
+
+// forTemplate adapts a decoded JSON value, and passes its strings through restore.
+func forTemplate(value any, restore func(string) string) any {
 	switch value := value.(type) {
+	case string:
+		return restore(value)
 	case nil:
 		return jsonNull(nil)
 	case json.Number:
@@ -116,12 +173,14 @@ func forTemplate(value any) any {
 		}
 		return number(value)
 	case map[string]any:
+		adapted := make(map[string]any, len(value))
 		for key, item := range value {
-			value[key] = forTemplate(item)
+			adapted[restore(key)] = forTemplate(item, restore)
 		}
+		return adapted
 	case []any:
 		for i, item := range value {
-			value[i] = forTemplate(item)
+			value[i] = forTemplate(item, restore)
 		}
 	}
 	return value
@@ -157,10 +216,12 @@ func parseNumber(text string) (any, error) {
 
 func parseInt(text string) (int64, error) { return strconv.ParseInt(strings.TrimSpace(text), 10, 64) }
 
+func isMissing(value any) bool { return value == nil || value == unsetVariable("") }
+
 // isAbsent reports whether a value is missing or null.
 func isAbsent(value any) bool {
 	_, isNull := value.(jsonNull)
-	return value == nil || isNull
+	return isMissing(value) || isNull
 }
 
 // defaultValue returns value, or fallback if value is missing or null.
