@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -11,6 +12,8 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"holt/cmd/holt/leash"
@@ -97,14 +100,18 @@ func (cmd *onceCmd) Run(ctx context.Context, con *console) error {
 	return cmd.runWithLease(ctx, &cmd.clientFlags, cmd.Command, leaseRequest{acquire: claim})
 }
 
-// checkStartable fails if the program is missing or not executable. Giving the turn back afterwards is not enough, because
-// the other hosts call at the same moment and would already have skipped the job.
+// checkStartable fails if the program or its interpreter is missing or not executable. Giving the turn back afterwards is
+// not enough, because the other hosts call at the same moment and would already have skipped the job.
 func checkStartable(command []string) error {
 	args, err := programArgs(command)
 	if err != nil {
 		return err
 	}
-	switch _, err := exec.LookPath(args[0]); {
+	program, err := exec.LookPath(args[0])
+	if err == nil {
+		err = checkInterpreter(program)
+	}
+	switch {
 	case err == nil || errors.Is(err, exec.ErrDot):
 		return nil
 	case errors.Is(err, exec.ErrNotFound) || errors.Is(err, fs.ErrNotExist):
@@ -112,6 +119,30 @@ func checkStartable(command []string) error {
 	default:
 		return advisedStatus{err, exitNotExecutable}
 	}
+}
+
+// checkInterpreter looks for the programs that the #! line of a script names. It accepts a file that it cannot judge.
+func checkInterpreter(script string) error {
+	f, err := os.Open(script)
+	if err != nil {
+		return nil // A binary may be executable without being readable.
+	}
+	defer f.Close()
+	first, _ := bufio.NewReader(f).ReadSlice('\n')
+	line, isScript := strings.CutPrefix(string(first), "#!")
+	// The kernel treats a carriage return as part of a name.
+	words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t\n", r) })
+	if !isScript || len(words) == 0 || !filepath.IsAbs(words[0]) {
+		return nil
+	}
+	_, err = exec.LookPath(words[0])
+	if err == nil && filepath.Base(words[0]) == "env" && len(words) == 2 && words[1][0] != '-' && os.Getenv("PATH") != "" {
+		_, err = exec.LookPath(words[1])
+	}
+	if err != nil {
+		return fmt.Errorf("the interpreter of %s: %w", script, err)
+	}
+	return nil
 }
 
 // isDue reports whether a run may follow the last one, which is nil if there was none.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"time"
+	_ "time/tzdata" // Many container images have no time zone database, which CRON_TZ needs.
 
 	cron "github.com/netresearch/go-cron"
 )
@@ -51,28 +52,43 @@ func (s *schedule) UnmarshalText(text []byte) error {
 // slightly early.
 func (s schedule) timeOf(call time.Time) time.Time {
 	call = call.In(s.spec.Location)
-	next := s.spec.Next(call)
-	latest, coming := s.acrossClockChange(s.spec.Prev(next)), s.acrossClockChange(next)
+	next := s.step(call, s.spec.Next)
+	latest, coming := s.acrossGap(s.step(next, s.spec.Prev)), s.acrossGap(next)
 	if coming.Sub(call) <= min(coming.Sub(latest)/earlyStartDivisor, maxEarlyCall) {
 		return coming.UTC()
 	}
 	return latest.UTC()
 }
 
-// acrossClockChange moves a scheduled time to where the cron daemon runs it when daylight saving time begins or ends. A
-// job with fixed hours runs at the moment of the change if its time is skipped, and only once if its time is repeated.
-func (s schedule) acrossClockChange(t time.Time) time.Time {
-	change, _ := t.ZoneBounds()
-	_, offset := t.Zone()
-	_, earlierOffset := change.Add(-time.Second).Zone()
-	shift := time.Duration(offset-earlierOffset) * time.Second
-	switch {
-	case s.spec.Hour&everyHour == everyHour || t.Sub(change) >= shift.Abs():
-		return t
-	case shift < 0:
-		return t.Add(shift)
-	case s.spec.Hour&(1<<t.Hour()) == 0: // The library has moved a skipped time by the length of the gap.
+// step returns the scheduled time next to t in one direction. It passes over the times that repeat when daylight saving
+// time ends, since a job with fixed hours runs only at their first occurrence.
+func (s schedule) step(t time.Time, direction func(time.Time) time.Time) time.Time {
+	for {
+		t = direction(t)
+		if _, shift := s.clockChangeBefore(t); shift >= 0 { // A repeated hour contains a limited number of times.
+			return t
+		}
+	}
+}
+
+// acrossGap moves a time that is skipped when daylight saving time begins to the moment of the change, which is when the
+// cron daemon runs a job with fixed hours. The library has moved such a time by the length of the gap.
+func (s schedule) acrossGap(t time.Time) time.Time {
+	if change, shift := s.clockChangeBefore(t); shift > 0 && s.spec.Hour&(1<<t.Hour()) == 0 {
 		return change
 	}
 	return t
+}
+
+// clockChangeBefore returns the clock change that affects a scheduled time. The shift is 0 if there is none, which is always
+// the case for a job that runs every hour.
+func (s schedule) clockChangeBefore(t time.Time) (change time.Time, shift time.Duration) {
+	change, _ = t.ZoneBounds()
+	_, offset := t.Zone()
+	_, earlierOffset := change.Add(-time.Second).Zone()
+	shift = time.Duration(offset-earlierOffset) * time.Second
+	if s.spec.Hour&everyHour == everyHour || t.Sub(change) >= shift.Abs() {
+		return time.Time{}, 0
+	}
+	return change, shift
 }

@@ -25,6 +25,8 @@ func TestScheduleAssignsEachCallToOneTime(t *testing.T) {
 		{"skipped hour, when cron calls", berlin + "30 2 * * *", "2026-03-29 01:00:01", "2026-03-29 01:00:00"},
 		{"repeated hour, first", berlin + "30 2 * * *", "2026-10-25 00:30:00", "2026-10-25 00:30:00"},
 		{"repeated hour, second", berlin + "30 2 * * *", "2026-10-25 01:30:00", "2026-10-25 00:30:00"},
+		{"last time before the repeated hour", berlin + "0,30 2 * * *", "2026-10-25 00:30:01", "2026-10-25 00:30:00"},
+		{"retry before the repeated hour", berlin + "*/20 1-3 * * *", "2026-10-25 00:50:00", "2026-10-25 00:40:00"},
 		{"repeated hour, hourly job", berlin + "30 * * * *", "2026-10-25 01:30:00", "2026-10-25 01:30:00"},
 	} {
 		var s schedule
@@ -66,11 +68,19 @@ func TestOnceLateRunDoesNotCancelTheNextScheduledRun(t *testing.T) {
 func TestOnceKeepsTheTurnIfTheJobCannotStart(t *testing.T) {
 	t.Parallel()
 	e := newScriptEnv(t, "")
-	e.write("no-interpreter", "#!/no/such/shell\n")
-	if err := os.Chmod(filepath.Join(e.dir, "no-interpreter"), 0o700); err != nil {
-		t.Fatal(err)
+	for name, text := range map[string]string{
+		"no-interpreter": "#!/no/such/shell\n", "crlf": "#!/bin/sh\r\n", "env": "#! /usr/bin/env no-such-shell\n",
+		"wrong-format": "\x00", "good": "#!/usr/bin/env sh\necho ran\n",
+	} {
+		e.write(name, text)
+		if err := os.Chmod(filepath.Join(e.dir, name), 0o700); err != nil {
+			t.Fatal(err)
+		}
 	}
-	for _, program := range []string{"no-such-program", "./program"} {
+	if _, out := e.run("holt once /good --every 1h -- ./good"); out != "ran\n" {
+		t.Errorf("a valid script printed %q, want it to run", out)
+	}
+	for _, program := range []string{"no-such-program", "./program", "./no-interpreter", "./crlf", "./env"} {
 		if status, _ := e.run("holt once /new --every 1h -- " + program); status < exitNotExecutable || dataAt(e.server, "/new") != "(none)" {
 			t.Errorf("%s: exit status %d and the record %s, want 126 or 127 and no record", program, status, dataAt(e.server, "/new"))
 		}
@@ -81,7 +91,7 @@ func TestOnceKeepsTheTurnIfTheJobCannotStart(t *testing.T) {
 	}
 	for _, path := range []string{"/new", "/crashed"} {
 		once := "holt once " + path + " --every 1s -- "
-		if status, out := e.run(once + "./no-interpreter"); status < exitNotExecutable {
+		if status, out := e.run(once + "./wrong-format"); status < exitNotExecutable {
 			t.Errorf("%s: exit status %d, %q, want 126 or 127", path, status, out)
 		}
 		if _, out := e.run(once + "sh -c 'echo ran; exit 127'"); !strings.HasPrefix(out, "ran") {
