@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -57,9 +58,13 @@ func (cmd *editCmd) Run(ctx context.Context, con *console) error {
 		}
 		return errors.Join(editorErr, os.Remove(file))
 	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("nothing was written: %w", err)
+	}
 	var written *client.Written
 	if err = cmp.Or(editorErr, err); err == nil {
-		written, err = cmd.as(c).Put(ctx, cmd.Path, edited, client.Tag(z.Tag))
+		// The terminal also sends holt an interrupt that was meant for the editor, such as Ctrl-G in Emacs.
+		written, err = cmd.as(c).Put(context.WithoutCancel(ctx), cmd.Path, edited, client.Tag(z.Tag))
 	}
 	if err != nil {
 		return withDraft(err, file)
@@ -93,6 +98,9 @@ func readDraft(file string, original []byte, con *console) ([]byte, error) {
 	edited, err := dataOf("@"+file, con)
 	if rest, ok := bytes.CutSuffix(edited, []byte("\n")); ok && !bytes.HasSuffix(original, []byte("\n")) {
 		edited = rest
+		if !bytes.HasSuffix(original, []byte("\r")) {
+			edited = bytes.TrimSuffix(edited, []byte("\r"))
+		}
 	}
 	return edited, err
 }
@@ -111,7 +119,8 @@ func withDraft(err error, file string) error {
 // it may start a window or a server that should outlive holt.
 func runEditor(con *console, file string) error {
 	editor := cmp.Or(os.Getenv("EDITOR"), os.Getenv("VISUAL"))
-	process := exec.Command("/bin/sh", "-c", cmp.Or(editor, "vi")+` "$1"`, "sh", file)
+	// The trap leaves it to the editor to decide what an interrupt means.
+	process := exec.Command("/bin/sh", "-c", "trap : INT; "+cmp.Or(editor, "vi")+` "$1"`, "sh", file)
 	if runtime.GOOS == "windows" {
 		process = exec.Command(cmp.Or(editor, "notepad"), file)
 	}

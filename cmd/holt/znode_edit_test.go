@@ -16,6 +16,9 @@ func TestEditWritesWithCompareAndSwap(t *testing.T) {
 		{"a change", "old\n", `grep -q old "${1%.json}.json" && echo new >"$1"`, exitDone, "new\n", ""},
 		{"an editor that renames and adds a newline", "old", `echo new >next; mv next "$1"`, exitDone, "new", ""},
 		{"no change", "old", `holt set /a.json theirs; echo >>"$1"`, exitDone, "theirs", ""},
+		{"an editor that adds a Windows newline", "a\r\nb", `printf 'a\r\nc\r\n' >"$1"`, exitDone, "a\r\nc", ""},
+		{"an editor that handles an interrupt", "old", `kill -INT $PPID "$(cat pid)"; holt get /a.json; echo new >"$1"`, exitDone, "new", ""},
+		{"a deleted file", "old", `rm "$1"`, exitFailed, "old", ""},
 		{"a concurrent write", "old", `holt set /a.json theirs; echo mine >"$1"`, exitPrecondition, "theirs", "mine\n"},
 		{"a recreated znode", "old", `holt rm /a.json; holt set /a.json theirs; echo mine >"$1"`, exitPrecondition, "theirs", "mine\n"},
 		{"a failed editor", "old", `echo mine >"$1"; exit 1`, exitFailed, "old", "mine\n"},
@@ -23,13 +26,13 @@ func TestEditWritesWithCompareAndSwap(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			e := newScriptEnv(t, test.editor)
 			put(e.server, "/a.json", test.stored)
-			status, out := e.run(`env TMPDIR="$PWD" EDITOR='sh program' holt edit /a.json`)
+			status, out := e.run(`env TMPDIR="$PWD" EDITOR='sh program' sh -c 'echo $$ >pid; exec holt edit /a.json'`)
 			if got := dataAt(e.server, "/a.json"); status != test.status || got != test.want {
 				t.Errorf("exit status %d and data %q, want %d and %q; output: %s", status, got, test.status, test.want, out)
 			}
 			drafts, _ := filepath.Glob(filepath.Join(e.dir, "holt-edit-*"))
 			draft := strings.Join(drafts, "")
-			if fileText(draft) != test.draft || !strings.Contains(out, draft) {
+			if fileText(draft) != test.draft || !strings.Contains(out, draft) || draft == "" && strings.Contains(out, "your changes") {
 				t.Errorf("the file %q holds %q, want %q and its name in the output %q", draft, fileText(draft), test.draft, out)
 			}
 		})
