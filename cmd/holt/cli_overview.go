@@ -60,7 +60,7 @@ var synonyms = map[string]string{
 	"rm": "del remove rmdir", "rm --recursive": "deleteall rmr", "cp": "copy", "mv": "move rename", "txn": "multi transaction",
 	"history": "log", "revert": "undo rollback", "render": "template", "once": "cron", "session": "lease sessions",
 	"acl get": "getacl", "acl set": "setacl chmod", "quota set": "setquota", "quota ls": "listquota quotas",
-	"user": "users auth", "policy": "role policies",
+	"user": "users auth", "policy": "role policies", "doctor": "diagnose debug",
 }
 
 // withSuggestion replaces a parse error if the first argument is a synonym of a subcommand, or the second word of one.

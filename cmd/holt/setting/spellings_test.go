@@ -53,6 +53,7 @@ func TestParseTime(t *testing.T) {
 		"2026-01-05T23:00:00.000Z", "2026-01-06T01:00:00+0200", "2026-01-05 23:00:00+00:00", "2026-01-05 23:00:00 +0000 UTC",
 		"2026-01-06 00:00:00,000", "2026-01-06 00:00", "2026-01-06", "Mon Jan 05 23:00:00 UTC 2026", "Tue Jan  6 00:00:00 CET 2026",
 		"Mon, 05 Jan 2026 23:00:00 GMT", "Mon, 05 Jan 2026 18:00:00 -0500", "Tue 2026-01-06 00:00:00 CET", "@1767654000", "2d", "-48h", "2 days ago",
+		"Mon Jan  5 11:00:00 PM UTC 2026", "Tue 06 Jan 2026 12:00:00 AM CET", "Mon  5 Jan 23:00:00 UTC 2026", "20260105T230000Z",
 	} {
 		if got, err := ParseTime(text, now); !got.Equal(want) || err != nil {
 			t.Errorf("ParseTime(%q) = %v, %v, want %v", text, got, err, want)

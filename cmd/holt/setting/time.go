@@ -16,6 +16,7 @@ var timeLayouts = []string{
 	"2006-01-02T15:04Z07:00",
 	"2006-01-02T15:04:05",
 	"2006-01-02T15:04",
+	"20060102T150405Z0700",          // the names of scheduled backups
 	"2006-01-02 15:04:05Z07:00",     // date --rfc-3339
 	"2006-01-02 15:04:05 Z0700",     // git, stat
 	"2006-01-02 15:04:05 -0700 MST", // Go
@@ -24,10 +25,13 @@ var timeLayouts = []string{
 	time.DateTime,                 // ZooKeeper's log
 	"2006-01-02 15:04",
 	time.DateOnly,
-	time.UnixDate,                    // date, zkCli.sh
-	"Mon Jan _2 15:04:05 2006 -0700", // git log
-	time.RFC1123Z,                    // date -R, kubectl describe
-	time.RFC1123,                     // HTTP
+	time.UnixDate,                     // date, zkCli.sh
+	"Mon Jan _2 03:04:05 PM MST 2006", // date in the locale en_US
+	"Mon 02 Jan 2006 03:04:05 PM MST", // the same with glibc 2.31
+	"Mon _2 Jan 15:04:05 MST 2006",    // date in the locale en_GB
+	"Mon Jan _2 15:04:05 2006 -0700",  // git log
+	time.RFC1123Z,                     // date -R, kubectl describe
+	time.RFC1123,                      // HTTP
 }
 
 // ParseTime parses the value of any flag that takes a time. That is a date with an optional time of day, @ followed by
