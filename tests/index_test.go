@@ -1,12 +1,13 @@
 package tests
 
 import (
+	"encoding/json"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/getkin/kin-openapi/openapi3"
+	"github.com/oasdiff/yaml"
 )
 
 func TestEveryPageIsInTheIndex(t *testing.T) {
@@ -23,12 +24,20 @@ func TestEveryPageIsInTheIndex(t *testing.T) {
 }
 
 func TestEveryErrorCodeIsInTheTroubleshootingIndex(t *testing.T) {
-	spec, err := openapi3.NewLoader().LoadFromFile(filepath.Join(bin.Root, "openapi.yaml"))
+	text, err := yaml.YAMLToJSON([]byte(readFile(t, "openapi.yaml")))
 	if err != nil {
 		t.Fatal(err)
 	}
-	codes := spec.Components.Schemas["Code"].Value.Enum
-	var listed []any
+	var spec struct {
+		Components struct {
+			Schemas struct{ Code struct{ Enum []string } }
+		}
+	}
+	if err := json.Unmarshal(text, &spec); err != nil {
+		t.Fatal(err)
+	}
+	codes := spec.Components.Schemas.Code.Enum
+	var listed []string
 	for _, row := range rows(t, readFile(t, "docs/troubleshooting.md"), "| code | what to do |") {
 		listed = append(listed, row[0])
 	}
