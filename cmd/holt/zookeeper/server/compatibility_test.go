@@ -155,5 +155,21 @@ func TestCheckNeedsTheReadPermission(t *testing.T) {
 		checkNew := encode(opCheck, "/new", anyVersion)
 		owner.wantBody(owner.ok(multi(opMulti, writeOnly, checkNew)), failedItems(codeOK, codeNoAuth))
 		owner.wantBody(owner.ok(multi(opMulti, create("/new", 0), checkNew)), opCreate, false, codeOK, "/new", opCheck, false, codeOK, endOfItems)
+		deleteNew := encode(opDelete, "/new", anyVersion)
+		owner.wantBody(owner.ok(multi(opMulti, deleteNew, writeOnly, checkNew)), failedItems(codeOK, codeOK, codeNoAuth))
+		owner.wantBody(owner.ok(multi(opMulti, deleteNew, create("/new", 0), deleteNew, checkNew)), failedItems(codeOK, codeOK, codeOK, codeNoNode))
+	})
+}
+
+func TestChecksOfANewZnodeDoNotCountAsReads(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		const size = 500_000
+		items := []encoded{encode(opCreate, "/large", strings.Repeat("x", size), openACL, znode.Persistent)}
+		for range znode.MaxReadBytes/size + 1 {
+			items = append(items, encode(opCheck, "/large", anyVersion))
+		}
+		c := cluster.connect(0)
+		c.ok(multi(opMulti, items...))
+		c.ok(opExists, "/large", false)
 	})
 }

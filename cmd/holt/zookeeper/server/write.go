@@ -3,6 +3,7 @@ package server
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strings"
 
 	"holt/cmd/holt/zookeeper/jute"
@@ -58,6 +59,10 @@ func (x *executor) addToBatch(r *request, frame []byte) error {
 // translateMulti sets x.ops to the ops of a multi.
 func (x *executor) translateMulti(r *request, w *pendingWrite) {
 	var size znode.TxnSize
+	var created createdPaths
+	if slices.ContainsFunc(r.items, func(item request) bool { return item.opcode == opCheck && item.argument == anyVersion }) {
+		created = createdPaths{}
+	}
 	for i := range r.items {
 		if w.rejected = x.translate(&r.items[i]); w.rejected != codeOK {
 			// The first failure counts, and one of the earlier items may fail too. To find out, they are proposed with an
@@ -71,11 +76,30 @@ func (x *executor) translateMulti(r *request, w *pendingWrite) {
 			}
 			return
 		}
+		if created != nil {
+			created.follow(&x.ops[i])
+		}
 		size.Add(&x.ops[i])
 		if w.rejected = x.checkSize(r, &size); w.rejected != codeOK {
 			x.ops = x.ops[:0]
 			return
 		}
+	}
+}
+
+// createdPaths holds the znodes that the earlier items of a multi have created and not deleted again.
+type createdPaths map[znode.Path]bool
+
+// follow records the effect of the next op of the multi. If the op checks any version of one of these znodes, the view
+// has misled newCheckOp. The znode is certain to exist, so the op becomes an Exists, which tests only the permission.
+func (c createdPaths) follow(op *znode.Op) {
+	switch {
+	case op.Kind == znode.Create && !op.Mode.Sequential():
+		c[op.Path] = true
+	case op.Kind == znode.Delete:
+		delete(c, op.Path)
+	case (op.Kind == znode.Check || op.Kind == znode.Get) && len(op.If) == 0 && c[op.Path]:
+		*op = znode.ExistsOp(op.Path)
 	}
 }
 
