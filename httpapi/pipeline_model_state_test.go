@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"strings"
@@ -100,6 +101,7 @@ func (d *drawer) carryOut(y *try, holder string) verdict {
 	}
 	if y.key != "" {
 		txn.Once = znode.NewOnce(y.key, &txn)
+		txn.Author = znode.NewAuthor("", false, netip.MustParseAddr("127.0.0.1")) // The outcome is charged to this client.
 	}
 	over := holder != "" && d.machine.State().Sessions.ByKey(*txn.Session) == nil
 	res := d.machine.Apply(&txn)

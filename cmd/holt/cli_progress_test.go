@@ -32,7 +32,7 @@ func TestLongVerbsShowOnATerminalHowFarTheyAre(t *testing.T) {
 		{"snapshot save " + backup, `(\r\x1b\[Kholt snapshot save: [0-9.]+ (B|KiB))+\r\x1b\[K[0-9]+ bytes, .*\n`},
 		{"import /new -i " + export, `(\r\x1b\[Kholt import: [0-9]+ B of [0-9]+ B \([0-9]+ %\))+\r\x1b\[K`},
 		{"snapshot restore --replace " + backup, `(\r\x1b\[Kholt snapshot restore: [0-9.]+ (B|KiB) of [0-9.]+ (B|KiB) \([0-9]+ %\))+\r\x1b\[K`},
-		{"import /new --dry-run -i " + export, ""},
+		{"import /new --dry-run -i " + export, `(\r\x1b\[Kholt import: [0-9]+ B of [0-9]+ B \([0-9]+ %\))+\r\x1b\[K`},
 		{"export /app --json -o " + export, `{.*}\n`},
 	} {
 		if said := onTerminal(t, c.args); !regexp.MustCompile(`\A` + c.says + `\z`).MatchString(said) {
