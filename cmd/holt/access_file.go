@@ -186,6 +186,6 @@ func warnAboutPlan(ctx context.Context, c *client.Client, w io.Writer, plan *acc
 		warnLine(w, "the %s %s is not in the file, and stays unless you add --prune", step.Kind, printable(step.Name))
 	}
 	if more := len(plan.Unlisted) - len(named); more > 0 {
-		warnLine(w, "so do %d more; --prune --dry-run lists them", more)
+		warnLine(w, "the file also omits %d more; --prune --dry-run lists them all", more)
 	}
 }

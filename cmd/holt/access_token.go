@@ -22,7 +22,7 @@ type tokenCreateCmd struct {
 	clientFlags
 	Account string   `arg:"" name:"name" help:"The user that the token logs in as. The user must have an account."`
 	Label   string   `name:"name" placeholder:"TEXT" help:"A label that identifies the token in 'holt token ls'."`
-	TTL     lifetime `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 12h or 90d. Without it, the token lives as long as the cluster allows, by default for ever."`
+	TTL     lifetime `name:"ttl" placeholder:"DURATION" help:"The token's lifetime, such as 12h or 90d. Without it, the token lives as long as the cluster allows, by default forever."`
 }
 
 // Help returns the detailed description for --help.

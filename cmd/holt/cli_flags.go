@@ -47,6 +47,7 @@ func subcommandFirst(program *kong.Node, args []string) []string {
 		}
 		subcommand = subcommand.Children[i]
 	}
+	end = max(end, flags+1) // An unknown subcommand moves too, so that the error is about it and not about a valid flag.
 	return slices.Concat(args[flags:end], args[:flags], args[end:])
 }
 

@@ -62,6 +62,7 @@ func TestUnknownCommandsGetASuggestion(t *testing.T) {
 	tryAll(t, []verbCase{
 		{args: "backup file", exit: exitUsage, err: "'holt snapshot save'"},
 		{args: "help backup", exit: exitUsage, err: "'holt snapshot save'"},
+		{args: "--timeout 5s backup", exit: exitUsage, err: "'holt snapshot save'"},
 		{args: "diagnose", exit: exitUsage, err: "'holt doctor'"},
 		{args: "getAcl /app", exit: exitUsage, err: "'holt acl get'"},
 		{args: "transfer", exit: exitUsage, err: "'holt cluster transfer'"},

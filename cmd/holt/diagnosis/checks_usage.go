@@ -63,7 +63,7 @@ func checkQuotas(e *Examination, r *reporter) {
 		f.subject, f.private = q.Path.String(), true
 	}
 	if more := found - maxQuotaFindings; more > 0 {
-		r.add(wire.Warning, "", "%s beyond these %d are exceeded or nearly full", plural.Count(more, "quota"), maxQuotaFindings).
+		r.add(wire.Warning, "", "this list omits %s at or near the limit", plural.Count(more, "more quota")).
 			advise("run 'holt quota ls'").private = true
 	}
 }

@@ -92,7 +92,7 @@ func rewriteCall(tree *parse.Tree, call *parse.CommandNode) error {
 		function.Ident = optionalFunction
 	case last.Type() == parse.NodeString && first.Type() != parse.NodeString && slices.Contains(textLastFunctions, function.Ident):
 		location, _ := tree.ErrorContext(call)
-		return fmt.Errorf("template: %s: %s takes the text last: write %s | %s %s, or %[5]s | %[4]s %[3]s if the constant is the text",
+		return fmt.Errorf("template: %s: %s takes the text last: write %s | %s %s, or pipe in the constant if that is the text",
 			location, function, first, function, last)
 	}
 	return nil
