@@ -96,7 +96,7 @@ func TestDetailsNeedAPermission(t *testing.T) {
 	facts.Throttling = Throttling{Rejections: minRejections, Clients: []string{"planted-user"}}
 	facts.Backups.FailingSince, facts.Backups.Error = e.Now, "planted-bucket is full"
 	facts.Settings["HOLT_MAX_DATA_BYTES"] = "planted-value"
-	if got := describe(e, true); strings.Count(got, "planted") != maxQuotaFindings+3 || !strings.Contains(got, "2 quotas beyond") {
+	if got := describe(e, true); strings.Count(got, "planted") != maxQuotaFindings+3 || !strings.Contains(got, "omits 2 more quotas") {
 		t.Errorf("detailed findings:\n%s\nwant all details, and the number of the other quotas", got)
 	}
 	if got := describe(e, false); strings.Contains(got, "planted") || strings.Count(got, "warning") != 3 {
