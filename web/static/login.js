@@ -5,10 +5,11 @@ import { prefix } from "./settings.js"
 /** Returns the Authorization header for a user and a password. @param {string} user @param {string} password */
 export const basicAuth = (user, password) => "Basic " + btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${password}`)))
 
-/** Returns the user name in a Basic Authorization header, or "". @param {string} login */
+/** Returns the user name in a Basic Authorization header, or "". Before a JWT, it may contain colons. @param {string} login */
 export function userOf(login) {
   const bytes = Uint8Array.from(atob(login.replace("Basic ", "")), (c) => c.charCodeAt(0))
-  return new TextDecoder().decode(bytes).replace(/:.*/s, "")
+  const text = new TextDecoder().decode(bytes)
+  return text.match(/^(.*):e[\w-]{15,}\.[\w-]+\.[\w-]+$/s)?.[1] ?? text.replace(/:.*/s, "")
 }
 
 /** Returns the login that was saved before the tab was reloaded. */
