@@ -99,6 +99,8 @@ type Identity struct {
 	sasl       *saslLogin        // the SASL login, or nil
 	memberCert *x509.Certificate // set if the client is a member by its peer certificate
 	who        acl.Who           // cached by Who
+
+	sentExpiredJWT bool // set by ResentPassword
 }
 
 // add adds a login, unless the identity already has it. A JWT replaces any other JWT of its user.

@@ -72,7 +72,9 @@ func (a *Authenticator) jwtIn(user, password string) string {
 	if a.cfg.JWTs == nil {
 		return ""
 	}
-	for _, s := range [...]string{password, user} {
+	// Protocols split a login at its first colon, so the password of sso:ann begins with the rest of that name.
+	afterName := password[strings.LastIndexByte(password, ':')+1:]
+	for _, s := range [...]string{afterName, password, user} {
 		if s = strings.TrimSpace(s); IsJWT(s) {
 			return s
 		}
@@ -81,7 +83,7 @@ func (a *Authenticator) jwtIn(user, password string) string {
 }
 
 // ResentPassword is like Password, for a protocol whose clients send all their earlier logins again on each new
-// connection, and give up for good if one fails. An expired JWT leaves id unchanged, and is not an error.
+// connection, and give up for good if one fails. An expired JWT adds no login, and is not an error.
 func (a *Authenticator) ResentPassword(ctx context.Context, id *Identity, user, password string, from netip.Addr) error {
 	token := a.jwtIn(user, password)
 	if token == "" {
@@ -89,10 +91,14 @@ func (a *Authenticator) ResentPassword(ctx context.Context, id *Identity, user, 
 	}
 	err := a.addJWT(ctx, id, token)
 	if rejection, ok := errors.AsType[*Error](err); ok && rejection.Expired {
+		id.sentExpiredJWT = true
 		return nil
 	}
 	return a.countFailure(err)
 }
+
+// HasOnlyExpiredJWTs reports whether ResentPassword has ignored an expired JWT, and the client has no verified identity.
+func (id *Identity) HasOnlyExpiredJWTs() bool { return id.sentExpiredJWT && !id.Verified() }
 
 // logInWithJWT verifies a JWT and adds its user to id. A signature cannot be guessed, so failures need no rate limit.
 func (a *Authenticator) logInWithJWT(ctx context.Context, id *Identity, token string) error {

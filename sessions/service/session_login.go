@@ -55,6 +55,10 @@ func (s *Service) LogIn(ctx context.Context, c *Caller, verify func() error) err
 		s.excuseLogin(ctx, c)
 	case user.Name != "" && (live.LoginDeadline != 0 || user.Replaces(live.User)):
 		return s.setLogin(ctx, c, znode.Login{User: user})
+	case c.Identity.HasOnlyExpiredJWTs() && live.User.Name != "" && live.LoginDeadline == 0:
+		// The JWT expired while its client was disconnected. The connection stays open, and a valid JWT may follow, so
+		// this write must not be left in flight as that of a failure may be.
+		return s.setLogin(ctx, c, znode.Login{Await: true})
 	}
 	return err
 }

@@ -276,7 +276,7 @@ func TestAJWTIsValidWithinTheClockTolerance(t *testing.T) {
 func TestTheUserNameBesideAJWTIsIgnored(t *testing.T) {
 	key := jwttest.NewKey("k")
 	m, token := newMember(t, jwttest.WriteIssuers(t, key)), key.Sign("ann", nil)
-	for _, c := range [][2]string{{"bob", token}, {"", token}, {"sso:ann", token + "\n"}, {login.MemberUser, token}, {token, ""}} {
+	for _, c := range [][2]string{{"bob", token}, {"", token}, {"sso:ann", token + "\n"}, {login.MemberUser, token}, {token, ""}, {"sso", "ann:" + token}} {
 		var id login.Identity
 		if err := m.Password(t.Context(), &id, c[0], c[1], netip.Addr{}); err != nil || identities(&id) != "user:sso:ann" {
 			t.Errorf("Password(%.12q, %.12q) = %v with the identities %q", c[0], c[1], err, identities(&id))

@@ -113,3 +113,36 @@ func TestAnExpiredJWTClosesItsConnectionAndThenGrantsNothing(t *testing.T) {
 		}
 	})
 }
+
+// No member sees these JWTs expire, because the clients are disconnected at that time.
+func TestResendingOnlyExpiredJWTsDoesNotKeepASession(t *testing.T) {
+	key, verifier, s := jwttest.NewKey("k"), new(struct{ login.JWTVerifier }), threeMembers
+	issuers := jwttest.WriteIssuers(t, key)
+	s.service = func(c *service.Config) { c.Login.JWTs = verifier }
+	withCluster(t, s, func(t *testing.T, cluster *testCluster) {
+		verifier.JWTVerifier = jwttest.Verifier(t, issuers)
+		stale, renewed := cluster.connect(0), cluster.connect(0)
+		expired, valid := "x:"+signForPay(key, 2*time.Second), "x:"+signForPay(key, time.Hour)
+		for _, c := range []*client{stale, renewed} {
+			c.ok(auth(expired))
+			_ = c.conn.Close()
+		}
+		time.Sleep(3 * time.Second)
+
+		renewed = handshake(t, cluster.dial(1), renewed)
+		for _, credentials := range []string{expired, valid, expired} {
+			renewed.ok(auth(credentials))
+		}
+		neverLoggedIn := cluster.connect(1)
+		neverLoggedIn.ok(auth(expired))
+
+		took, unheard := reconnection{logins: []string{expired}}.untilExpired(cluster, stale)
+		if took > 2*testTimeout || unheard < 2*testTimeout/3 {
+			t.Errorf("the session lasted for %v, and its client had heard nothing for %v; want at most %v and at least %v",
+				took, unheard, 2*testTimeout, 2*testTimeout/3)
+		}
+		time.Sleep(testTimeout)
+		renewed.ok(get("/"))
+		neverLoggedIn.ok(get("/"))
+	})
+}
