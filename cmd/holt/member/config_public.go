@@ -21,6 +21,7 @@ func (c Config) publicSettings() map[string]string {
 	if name, _, isSet := strings.Cut(c.Super, ":"); isSet {
 		c.Super = name + ":" + secret(c.Super).String()
 	}
+	c.KerberosRules = strings.Join(strings.Fields(c.KerberosRules), " ") // Each value is shown on one line.
 	settings := make(map[string]string)
 	for field, value := range reflect.ValueOf(c).Fields() {
 		var text string

@@ -1,6 +1,7 @@
 package member
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -20,5 +21,19 @@ func TestPublicSettingsHaveNoSecret(t *testing.T) {
 		if !strings.Contains(file, variable+"=") {
 			t.Errorf("the diagnosis compares %s, which is not a setting", variable)
 		}
+	}
+}
+
+// A client can connect to any member, and must get the same identities from each.
+func TestTheDiagnosisComparesTheSettingsOfExternalIdentities(t *testing.T) {
+	settings := Config{KerberosRules: "\n\tRULE:[1:$1]\r\n\tDEFAULT\n"}.publicSettings()
+	for variable := range settings {
+		external := strings.Contains(variable, "_JWT_") || strings.Contains(variable, "_SASL_") || strings.Contains(variable, "_KERBEROS_")
+		if external && !slices.Contains(diagnosis.SharedSettings(), variable) {
+			t.Errorf("the diagnosis does not compare %s", variable)
+		}
+	}
+	if got, want := settings["HOLT_KERBEROS_RULES"], "RULE:[1:$1] DEFAULT"; got != want {
+		t.Errorf("HOLT_KERBEROS_RULES = %q, want %q", got, want)
 	}
 }
