@@ -17,15 +17,15 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          description: "Restart the member. If its disk is lost, remove it with holt cluster remove and let a new member join."
+          description: "Restart the member. If its disk is lost, start it with an empty data directory and HOLT_REPLACE=true."
 
       - alert: HoltNoSpareMember
-        expr: count by (job) (holt_raft_has_leader{job="holt"} == 1) <= floor(max by (job) (holt_voters) / 2) + 1 and max by (job) (holt_voters) >= 3
+        expr: count by (job) (holt_raft_has_leader{job="holt"} == 1) <= floor(max by (job) (holt_voters) / 2) + 1 and max by (job) (holt_voters) >= 2
         for: 5m
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.job }} will lose quorum if one more member fails"
-          description: "Restart or replace the members that are down."
+          description: "Restart or replace the members that are down. If the cluster has only two voters, add a third."
 
       - alert: HoltMemberWithoutLeader
         expr: holt_raft_has_leader == 0

@@ -166,6 +166,33 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltNoSpareMember",alertstate="firing",severity="page",job="holt"}', value: 1}
 
+  - name: HoltNoSpareMember with two voters
+    interval: 15s
+    input_series:
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-1:7070"}', values: '1x80'}
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-2:7070"}', values: '1x80'}
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-3:7070"}', values: '_x40 1x40'}
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '2x40 3x39'}
+      - {series: 'holt_voters{job="holt",instance="holt-2:7070"}', values: '2x40 3x39'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltNoSpareMember",alertstate="firing"}
+        eval_time: 7m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltNoSpareMember",alertstate="firing",severity="page",job="holt"}', value: 1}
+      - expr: ALERTS{alertname="HoltNoSpareMember"}
+        eval_time: 15m
+        exp_samples: []
+
+  - name: HoltNoSpareMember ignores a single member
+    interval: 15s
+    input_series:
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-1:7070"}', values: '1x40'}
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '1x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltNoSpareMember"}
+        eval_time: 7m
+        exp_samples: []
+
   - name: HoltMemberWithoutLeader
     interval: 15s
     input_series:
