@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -33,23 +34,51 @@ func (cmd *doctorCmd) Run(ctx context.Context, con *console) error {
 	}
 	return cmd.withClient(func(c *client.Client) error {
 		diagnosis, err := c.Diagnose(ctx)
-		if err != nil {
+		switch {
+		case errors.Is(err, client.NoRoute):
+			return cmd.askUpgradedMember(ctx, con, err)
+		case err != nil:
 			return err
 		}
-		problems := withoutNotes(diagnosis.Findings)
-		if cmd.JSON {
-			err = writeJSON(con.out, diagnosis)
-		} else {
-			err = cmd.printFindings(con, diagnosis.Findings, problems)
-		}
-		if err == nil && cmd.Bundle != "" {
-			err = cmd.saveBundle(ctx, con, c)
-		}
-		if err == nil && len(problems) > 0 {
-			return childStatus(exitFindings)
-		}
-		return err
+		return cmd.show(ctx, con, c, diagnosis)
 	})
+}
+
+// askUpgradedMember tries each endpoint, because during an upgrade only some members have the route. noRoute is the error of
+// the first member.
+func (cmd *doctorCmd) askUpgradedMember(ctx context.Context, con *console, noRoute error) error {
+	_, clients, err := cmd.connectEach(ctx)
+	for _, c := range clients {
+		defer c.Close()
+	}
+	if err != nil {
+		return noRoute
+	}
+	for _, c := range clients {
+		if diagnosis, err := c.Diagnose(ctx); err == nil {
+			return cmd.show(ctx, con, c, diagnosis)
+		} else if errors.Is(err, client.NoAuth) {
+			return err
+		}
+	}
+	return noRoute
+}
+
+// show prints the findings, and saves the bundle of the member that has reported them.
+func (cmd *doctorCmd) show(ctx context.Context, con *console, c *client.Client, diagnosis *wire.Diagnosis) (err error) {
+	problems := withoutNotes(diagnosis.Findings)
+	if cmd.JSON {
+		err = writeJSON(con.out, diagnosis)
+	} else {
+		err = cmd.printFindings(con, diagnosis.Findings, problems)
+	}
+	if err == nil && cmd.Bundle != "" {
+		err = cmd.saveBundle(ctx, con, c)
+	}
+	if err == nil && len(problems) > 0 {
+		return childStatus(exitFindings)
+	}
+	return err
 }
 
 func withoutNotes(findings []wire.Finding) []wire.Finding {

@@ -77,7 +77,8 @@ func checkReachability(e *Examination, r *reporter) {
 		f := r.add(wire.Warning, m.Name, "%s does not respond to %s at %s", m.Name, e.Status.Name, m.RaftAddr).
 			advise("start holt on %s and read its log", m.Name)
 		if e.hasQuorum() {
-			f.Action += "; if its machine or disk is lost, replace it or run 'holt cluster remove " + shellWord(m.Name) + "'"
+			f.Action += "; if its machine or disk is lost, start it with its usual variables, an empty data directory and HOLT_REPLACE=true; " +
+				"if it is no longer needed, run 'holt cluster remove " + shellWord(m.Name) + "'"
 		}
 	}
 }

@@ -111,7 +111,11 @@ func checkVersions(e *Examination, r *reporter) {
 func checkUpgrade(e *Examination, r *reporter) {
 	current, supported := e.Status.ClusterVersion, uint8(255)
 	var holders []string
-	for m := range e.reachable {
+	for i := range e.Members {
+		m := &e.Members[i]
+		if m.Report == nil { // It may run the old release, and the upgrade needs every member's report.
+			return
+		}
 		supported = min(supported, m.Report.LogVersion)
 		if m.Report.HoldsUpgrade {
 			holders = append(holders, m.Name)
@@ -129,10 +133,41 @@ var (
 	sharedSettings = []string{
 		"HOLT_REQUIRE_LOGIN", "HOLT_MONITOR_GROUP", "HOLT_BACKUP_GROUP", "HOLT_TOKEN_TTL_MAX", "HOLT_MAX_DATA_BYTES", "HOLT_REQUIRE_PRECONDITION",
 		"HOLT_SESSION_TIMEOUT_MIN", "HOLT_SESSION_TIMEOUT_MAX", "HOLT_HEARTBEAT", "HOLT_DIGEST_EVERY", "HOLT_QUOTA_BYTES", "HOLT_HISTORY_BYTES",
-		"HOLT_SASL_SUPERUSERS", "HOLT_KERBEROS_RULES", "HOLT_KERBEROS_REMOVE_HOST", "HOLT_KERBEROS_REMOVE_REALM",
+		"HOLT_SASL_SUPERUSERS", "HOLT_KERBEROS_RULES", "HOLT_KERBEROS_REMOVE_HOST", "HOLT_KERBEROS_REMOVE_REALM", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX",
 	}
-	sharedFiles = []string{"HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_SASL_JAAS_FILE", "HOLT_TLS_CLIENT_CA", "HOLT_AUDIT_LOG", "HOLT_BACKUP_RECIPIENTS"}
+	sharedFiles = []string{"HOLT_USERS_FILE", "HOLT_JWT_ISSUERS_FILE", "HOLT_TLS_CLIENT_CA", "HOLT_AUDIT_LOG", "HOLT_BACKUP_RECIPIENTS", "HOLT_SASL_JAAS_FILE"}
+	// prerequisites maps a variable to another one without which it has no effect.
+	prerequisites = map[string]string{
+		"HOLT_BACKUP_RECIPIENTS": "HOLT_BACKUP_DIR", "HOLT_SASL_JAAS_FILE": "HOLT_ZOOKEEPER_ADDR", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "HOLT_ZOOKEEPER_ADDR",
+		"HOLT_SASL_SUPERUSERS": "HOLT_SASL_JAAS_FILE", "HOLT_KERBEROS_RULES": "HOLT_SASL_JAAS_FILE",
+		"HOLT_KERBEROS_REMOVE_HOST": "HOLT_SASL_JAAS_FILE", "HOLT_KERBEROS_REMOVE_REALM": "HOLT_SASL_JAAS_FILE",
+	}
 )
+
+// comparedValue returns a member's setting in a form that is equal for equivalent values. It returns false if the member's
+// release lacks the variable, or if the variable has no effect on that member.
+func comparedValue(settings map[string]string, variable string) (string, bool) {
+	value, known := settings[variable]
+	if other, ok := prerequisites[variable]; !known || ok && settings[other] == "" {
+		return "", false
+	}
+	switch {
+	case value != "" && slices.Contains(sharedFiles, variable):
+		value = "set"
+	case variable == "HOLT_SASL_SUPERUSERS":
+		names := strings.Split(value, ",")
+		for i := range names {
+			names[i] = strings.TrimSpace(names[i])
+		}
+		slices.Sort(names)
+		value = strings.Join(slices.Compact(names), ",")
+	case variable == "HOLT_KERBEROS_RULES":
+		value = cmp.Or(strings.Join(strings.Fields(value), " "), "DEFAULT")
+	case variable == "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX" && value == "0s":
+		value = settings["HOLT_SESSION_TIMEOUT_MAX"]
+	}
+	return cmp.Or(value, "unset"), true
+}
 
 // SharedSettings returns the variables that must agree on all members.
 func SharedSettings() []string { return slices.Concat(sharedSettings, sharedFiles) }
@@ -148,11 +183,7 @@ func checkSettings(e *Examination, r *reporter) {
 	for _, variable := range SharedSettings() {
 		byValue := map[string][]string{}
 		for m := range e.withFacts {
-			value, known := m.Facts.Settings[variable]
-			if value != "" && slices.Contains(sharedFiles, variable) {
-				value = "set"
-			}
-			if value = cmp.Or(value, "unset"); known {
+			if value, ok := comparedValue(m.Facts.Settings, variable); ok {
 				byValue[value] = append(byValue[value], m.Name)
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"strings"
 	"testing"
@@ -161,5 +162,48 @@ func TestTheManualDescribesEveryCheck(t *testing.T) {
 		if !strings.Contains(string(page), "\n| `"+c.name+"` |") {
 			t.Errorf("docs/diagnosis.md has no row for the check %s", c.name)
 		}
+	}
+}
+
+func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
+	for _, tt := range []struct {
+		changes map[string]string
+		want    string // the variable that is reported, if any
+	}{
+		{map[string]string{"HOLT_SASL_JAAS_FILE": "", "HOLT_SASL_SUPERUSERS": ""}, "HOLT_SASL_JAAS_FILE"},
+		{map[string]string{"HOLT_SASL_SUPERUSERS": "ann"}, "HOLT_SASL_SUPERUSERS"},
+		{map[string]string{"HOLT_KERBEROS_RULES": "RULE:[1:$1]"}, "HOLT_KERBEROS_RULES"},
+		{map[string]string{"HOLT_KERBEROS_REMOVE_HOST": "true"}, "HOLT_KERBEROS_REMOVE_HOST"},
+		{map[string]string{"HOLT_KERBEROS_REMOVE_REALM": "true"}, "HOLT_KERBEROS_REMOVE_REALM"},
+		{map[string]string{"HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "40s"}, "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX"},
+		{map[string]string{"HOLT_BACKUP_RECIPIENTS": ""}, "HOLT_BACKUP_RECIPIENTS"},
+		{map[string]string{"HOLT_SASL_SUPERUSERS": "bob, ann", "HOLT_KERBEROS_RULES": "DEFAULT\n", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "1h0m0s"}, ""},
+		{map[string]string{"HOLT_ZOOKEEPER_ADDR": "", "HOLT_SASL_JAAS_FILE": "", "HOLT_SASL_SUPERUSERS": ""}, ""},
+		{map[string]string{"HOLT_BACKUP_DIR": "", "HOLT_BACKUP_RECIPIENTS": ""}, ""},
+	} {
+		e := healthy(znode.NewMachine())
+		for m := range e.withFacts {
+			m.Facts.Settings = map[string]string{
+				"HOLT_ZOOKEEPER_ADDR": m.Name + ":2181", "HOLT_SASL_JAAS_FILE": "/etc/" + m.Name, "HOLT_SASL_SUPERUSERS": "ann,bob", "HOLT_KERBEROS_RULES": "",
+				"HOLT_KERBEROS_REMOVE_HOST": "false", "HOLT_KERBEROS_REMOVE_REALM": "false", "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX": "0s",
+				"HOLT_SESSION_TIMEOUT_MAX": "1h0m0s", "HOLT_BACKUP_DIR": "/backups", "HOLT_BACKUP_RECIPIENTS": "age1",
+			}
+		}
+		maps.Copy(e.Members[1].Facts.Settings, tt.changes)
+		if got := strings.TrimPrefix(describe(e, false), "warning settings: the members differ in "); got != tt.want {
+			t.Errorf("with %v on m2: got %q, want %q", tt.changes, got, tt.want)
+		}
+	}
+}
+
+func TestAnUpgradeIsNotAdvisedWhileAMemberIsUnreachable(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	e.Status.ClusterVersion, e.Members[0].Report.HoldsUpgrade = 8, true
+	if got := describe(e, true); !strings.Contains(got, "upgrade_held") {
+		t.Errorf("with all members: %s", got)
+	}
+	e.Members[2].Report, e.Members[2].Facts = nil, nil
+	if got := describe(e, true); strings.Contains(got, "upgrade_held") {
+		t.Errorf("without m3: %s", got)
 	}
 }
