@@ -132,7 +132,7 @@ func (j *Join) check(name string) error {
 	}
 	for _, m := range j.Members {
 		if m.Name == name && m.Voter {
-			return fmt.Errorf("member %q is already a voter, but this data directory is new: if the member has lost its data, remove it from the cluster first (holt cluster remove %s)", name, name)
+			return fmt.Errorf("member %q is already a voter, but this data directory is new: if the member has lost its data, start it with HOLT_REPLACE=true, or remove it from the cluster first (holt cluster remove %s)", name, name)
 		}
 	}
 	return ValidateMembers(j.list())

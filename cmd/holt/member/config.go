@@ -31,6 +31,8 @@ type Config struct {
 	Join  []string `envconfig:"HOLT_JOIN" help:"URLs of members of an existing cluster to join. Without it, a new cluster is bootstrapped. Applies only to the first start." placeholder:"URL"`
 	Voter bool     `envconfig:"HOLT_VOTER" help:"Whether a joining member becomes a voter once it has caught up. If false, it stays an observer, which serves reads and streams and forwards writes. [true]"`
 
+	Replace bool `envconfig:"HOLT_REPLACE" help:"Take the place of the dead member HOLT_NAME in the cluster that HOLT_JOIN or HOLT_CLUSTER names. It fails if that member is running. Applies only to the first start."`
+
 	PeerSecret     secret `envconfig:"HOLT_PEER_SECRET" reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
 	PeerSecretFile string `envconfig:"HOLT_PEER_SECRET_FILE" reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
 

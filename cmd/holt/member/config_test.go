@@ -17,7 +17,10 @@ func TestAMemberThatJoinsMustBeToldHowItIsReached(t *testing.T) {
 	}{
 		{map[string]string{}, nil},
 		{map[string]string{"HOLT_VOTER": "false"}, nil},
-		{map[string]string{"HOLT_CLUSTER": "a=127.0.0.1:1=http://127.0.0.1:2"}, []string{"HOLT_JOIN", "HOLT_CLUSTER"}},
+		{map[string]string{"HOLT_CLUSTER": "a=127.0.0.1:1=http://127.0.0.1:2"}, nil},
+		{map[string]string{"HOLT_CLUSTER": "n2=n2:7071=http://n2:7070", "HOLT_RAFT_ADDR": ":7071", "HOLT_HTTP_ADDR": ":7070"}, nil},
+		{map[string]string{"HOLT_CLUSTER": "n1=n1:7071=http://n1:7070", "HOLT_RAFT_ADDR": ":7071"}, []string{"HOLT_RAFT_ADVERTISE"}},
+		{map[string]string{"HOLT_CLUSTER": "n2=n2:7071=http://n2:7070", "HOLT_JOIN": "", "HOLT_REPLACE": "true"}, []string{"HOLT_REPLACE", "another member"}},
 		{map[string]string{"HOLT_RAFT_ADDR": "0.0.0.0:7071"}, []string{"HOLT_RAFT_ADVERTISE"}},
 		{map[string]string{"HOLT_RAFT_ADDR": ":7071"}, []string{"HOLT_RAFT_ADVERTISE"}},
 		{map[string]string{"HOLT_HTTP_ADDR": "[::]:7070"}, []string{"HOLT_URL"}},

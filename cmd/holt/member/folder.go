@@ -104,7 +104,11 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 	if err := m.cfg.checkNames(members); err != nil {
 		return nil, configError{err}
 	}
-	if _, err := m.cfg.selfIn(members, name); err != nil {
+	_, err := m.cfg.selfIn(members, name)
+	if m.cfg.joins() {
+		err = errors.Join(m.cfg.checkNames([]raftfsm.Member{{Name: name}}), m.cfg.checkJoinAs(name))
+	}
+	if err != nil {
 		return nil, configError{err}
 	}
 	if err := m.cfg.checkAddrsFree(); err != nil {
@@ -113,7 +117,7 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 	if err := m.checkCertificate(name); err != nil {
 		return nil, err
 	}
-	if len(m.cfg.Join) == 0 {
+	if !m.cfg.joins() {
 		return nil, nil
 	}
 	return m.fetchJoinMembership(name)
@@ -125,7 +129,7 @@ func (m *member) warnAboutStoredSettings(members []raftfsm.Member) {
 	if setting.Quoted(m.folder.Name) {
 		m.log.Warn("this member's name has quotes around it and cannot be changed; to fix it, remove the member and rejoin with an empty data directory", "name", m.folder.Name)
 	}
-	if m.cfg.Cluster != "" && !slices.Equal(m.folder.Members, members) {
+	if m.cfg.Cluster != "" && !m.folder.Joined && !slices.Equal(m.folder.Members, members) {
 		m.log.Warn("HOLT_CLUSTER applies only to the first start; using the different member list stored in the data directory", "data", m.cfg.DataDir)
 	}
 	if len(m.cfg.Join) > 0 && !m.folder.Joined {

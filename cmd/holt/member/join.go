@@ -23,21 +23,46 @@ const (
 	joinTimeout = 5 * time.Second
 )
 
+// joins reports whether the first start joins an existing cluster. Such a member never bootstraps one, and uses HOLT_CLUSTER
+// only to look up addresses.
+func (c Config) joins() bool { return len(c.Join) > 0 || c.Replace }
+
+// joinURLs returns the URLs through which the named member finds its cluster.
+func (c Config) joinURLs(name string) []string {
+	if len(c.Join) > 0 || c.Cluster == "" {
+		return c.Join
+	}
+	listed, _ := ParseMembers(c.Cluster) // checkMembers reports the error.
+	var urls []string
+	for _, m := range listed {
+		if m.Name != name {
+			urls = append(urls, m.URL)
+		}
+	}
+	return urls
+}
+
 // checkJoin validates the settings for joining a cluster.
 func (c Config) checkJoin() error {
-	if len(c.Join) == 0 {
-		if !c.Voter {
-			return errors.New("HOLT_VOTER=false requires HOLT_JOIN: only a joining member can be a non-voter")
-		}
+	switch {
+	case !c.joins() && !c.Voter:
+		return errors.New("HOLT_VOTER=false requires HOLT_JOIN: only a joining member can be a non-voter")
+	case !c.joins(), c.Name == "" && c.Cluster != "": // In the second case, the first start checks again with the host name.
 		return nil
 	}
-	if c.Cluster != "" {
-		return errors.New("HOLT_JOIN and HOLT_CLUSTER are both set: use HOLT_JOIN to join an existing cluster or HOLT_CLUSTER to bootstrap a new one")
+	return c.checkJoinAs(c.Name)
+}
+
+// checkJoinAs verifies that the named member and the cluster can find each other.
+func (c Config) checkJoinAs(name string) error {
+	urls := c.joinURLs(name)
+	if len(urls) == 0 {
+		return errors.New("HOLT_REPLACE requires the URL of another member, in HOLT_JOIN or HOLT_CLUSTER")
 	}
-	if err := (client.Config{Endpoints: c.Join}).Validate(); err != nil {
+	if err := (client.Config{Endpoints: urls}).Validate(); err != nil {
 		return fmt.Errorf("HOLT_JOIN: %w", err)
 	}
-	self := c.advertised(c.Name)
+	self := c.advertised(name)
 	if setting.Unspecified(self.RaftAddr) {
 		return fmt.Errorf("HOLT_RAFT_ADVERTISE is required: no other member can reach %s", self.RaftAddr)
 	}
@@ -52,7 +77,8 @@ func (c Config) checkJoin() error {
 func (m *member) fetchJoinMembership(name string) (*raftfsm.Join, error) {
 	ctx, stop := signal.NotifyContext(m.ctx, syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	c, err := m.clientOf(client.Config{Endpoints: m.cfg.Join, Timeout: joinTimeout})
+	urls := m.cfg.joinURLs(name)
+	c, err := m.clientOf(client.Config{Endpoints: urls, Timeout: joinTimeout})
 	if err != nil {
 		return nil, configError{fmt.Errorf("HOLT_JOIN: %w", err)}
 	}
@@ -64,16 +90,23 @@ func (m *member) fetchJoinMembership(name string) (*raftfsm.Join, error) {
 		cl, err := c.Cluster(ctx)
 		if err == nil {
 			m.log.Info("joining", "name", name, "cluster", cl.ClusterID, "members", len(cl.Members), "of", cl.Name)
-			return joinFrom(cl, m.cfg.PeerSecret == "" && !m.cfg.requiresPeerTLS())
+			join, err := joinFrom(cl, m.cfg.PeerSecret == "" && !m.cfg.requiresPeerTLS())
+			if err != nil || !m.cfg.Replace {
+				return join, err
+			}
+			for i := range join.Members {
+				join.Members[i].Voter = join.Members[i].Voter && join.Members[i].Name != name // This holds once replace has succeeded.
+			}
+			return join, m.replace(ctx, c, cl, name)
 		}
 		if time.Since(logged) >= joinLogEvery {
 			logged = time.Now()
-			m.log.Warn("cannot reach the cluster to join; retrying", "join", strings.Join(m.cfg.Join, ","), "error", err)
+			m.log.Warn("cannot reach the cluster to join; retrying", "join", strings.Join(urls, ","), "error", err)
 		}
 		select {
 		case <-retry.C:
 		case <-ctx.Done():
-			return nil, fmt.Errorf("stopped by a signal before the cluster in HOLT_JOIN responded: %w", ctx.Err())
+			return nil, fmt.Errorf("stopped by a signal before the cluster to join responded: %w", ctx.Err())
 		}
 	}
 }

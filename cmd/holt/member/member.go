@@ -142,7 +142,7 @@ func (m *member) onDiverged(err error) {
 	switch {
 	case errors.Is(err, raftfsm.ErrDiverged):
 		err = fmt.Errorf("%w; keep a copy of the data directory %s as evidence, because the majority may be the one that is wrong; "+
-			"if the member stops again after a restart, replace it: run 'holt cluster remove', move the directory aside, and rejoin with an empty one",
+			"if the member stops again after a restart, replace it: move the directory aside and start the member with HOLT_REPLACE=true",
 			err, m.folder.Dir)
 	case errors.Is(err, znode.ErrDamagedState):
 		err = fmt.Errorf("%w; a restart rebuilds the state from the data directory; test this machine's memory, and report a bug if it is sound", err)

@@ -117,9 +117,15 @@ func ParseMembers(list string) (ms []raftfsm.Member, err error) {
 	return ms, raftfsm.ValidateMembers(ms)
 }
 
-// advertised returns the name and addresses that this member advertises to the others.
+// advertised returns the name and addresses that this member advertises to the others. Its entry in HOLT_CLUSTER counts if
+// the member is set up to join, or if it listens on all interfaces.
 func (c Config) advertised(name string) raftfsm.Member {
-	return raftfsm.Member{Name: name, RaftAddr: cmp.Or(c.RaftAdvertise, withHost(c.RaftAddr)), URL: cmp.Or(c.URL, c.scheme()+"://"+withHost(c.HTTPAddr))}
+	addr, url := withHost(c.RaftAddr), c.scheme()+"://"+withHost(c.HTTPAddr)
+	listed, _ := ParseMembers(c.Cluster) // checkMembers reports the error.
+	if i := slices.IndexFunc(listed, func(m raftfsm.Member) bool { return m.Name == name }); i >= 0 && (c.joins() || setting.Unspecified(addr)) {
+		addr, url = listed[i].RaftAddr, listed[i].URL
+	}
+	return raftfsm.Member{Name: name, RaftAddr: cmp.Or(c.RaftAdvertise, addr), URL: cmp.Or(c.URL, url)}
 }
 
 // selfIn finds the named member in the initial member list. The other members dial the address in that list, so selfIn

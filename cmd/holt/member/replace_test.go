@@ -1,0 +1,60 @@
+package member
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/httpapi/wire"
+)
+
+func TestReplacementChangesOnlyADeadMember(t *testing.T) {
+	const never = time.Hour
+	for _, tt := range []struct {
+		name              string
+		voter             bool
+		leaderAt, aliveAt time.Duration
+		changes, failure  string
+	}{
+		{"dead voter", true, 0, never, "10s old false, 11s new true", ""},
+		{"interrupted earlier", false, 0, never, "10s new true", ""},
+		{"late leader", true, 30 * time.Second, never, "40s old false, 41s new true", ""},
+		{"no leader", true, never, never, "", "stopped"},
+		{"running", true, 0, 0, "", "still running"},
+		{"restarting", true, 0, 9 * time.Second, "", "still running"},
+		{"its return restores the quorum", true, 30 * time.Second, 30 * time.Second, "", "still running"},
+		{"returns after its demotion", true, 0, 11 * time.Second, "10s old false, 11s old true", "still running"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began, old := time.Now(), wire.Member{ID: "m3", RaftAddr: "old", Voter: tt.voter}
+				var changes []string
+				r := replacement{self: wire.NewMember{ID: "m3", RaftAddr: "new", Voter: new(true)}, log: slog.New(slog.DiscardHandler)}
+				r.survey = func(context.Context) []*wire.ClusterReport {
+					report := &wire.ClusterReport{Name: "m1", Members: []wire.MemberReport{{Member: old, Reachable: time.Since(began) >= tt.aliveAt}}}
+					if time.Since(began) >= tt.leaderAt {
+						report.Leader = "m1"
+					}
+					return []*wire.ClusterReport{report}
+				}
+				r.change = func(_ context.Context, to wire.NewMember) error {
+					changes, old.Voter = append(changes, fmt.Sprintf("%v %s %v", time.Since(began), to.RaftAddr, *to.Voter)), false
+					return nil
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				err := r.run(ctx)
+				if (err == nil) != (tt.failure == "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
+					t.Errorf("got the error %v, want %q", err, tt.failure)
+				}
+				if got := strings.Join(changes, ", "); got != tt.changes {
+					t.Errorf("got the changes %q, want %q", got, tt.changes)
+				}
+			})
+		})
+	}
+}
