@@ -123,6 +123,18 @@ func TestDoctorGuidesThroughTheLossOfAMember(t *testing.T) {
 }
 
 //holt:long
+func TestARemovedMemberDoesNotReportALostLeader(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	o := newOnCall(t, c.Members[2])
+	o.must("holt cluster remove c --endpoints " + c.Members[0].URL)
+	o.awaitFinding(wire.Critical, "quorum", "c has been removed")
+	if all := o.findings(); len(all) != 1 {
+		t.Errorf("got further findings: %+v", all)
+	}
+}
+
+//holt:long
 func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	for name, env := range map[string]harness.Env{

@@ -24,7 +24,8 @@ type doctorCmd struct {
 // Help returns the detailed description for --help.
 func (*doctorCmd) Help() string {
 	return `Prints what is wrong, the worst first, with the next step for each. It works without a quorum. If the cluster has a
-superuser, you must be one or belong to the group in HOLT_MONITOR_GROUP.`
+superuser, you must be one or belong to the group in HOLT_MONITOR_GROUP. A member that has had no quorum since it started
+cannot verify accounts, so log in as the user in HOLT_SUPER then.`
 }
 
 // Run prints the findings, and fails if any is worse than a note.
@@ -38,10 +39,20 @@ func (cmd *doctorCmd) Run(ctx context.Context, con *console) error {
 		case errors.Is(err, client.NoRoute):
 			return cmd.askUpgradedMember(ctx, con, err)
 		case err != nil:
+			cmd.explainLogin(con, err)
 			return err
 		}
 		return cmd.show(ctx, con, c, diagnosis)
 	})
+}
+
+// explainLogin prints a note if err may come from a member that cannot verify the caller's account. Such a member makes each
+// attempt wait for a quorum, so the last attempt can also end in a timeout.
+func (cmd *doctorCmd) explainLogin(con *console, err error) {
+	waited := errors.Is(err, client.NoLeader) || errors.Is(err, client.Behind) || errors.Is(err, client.Unreachable)
+	if waited && !cmd.JSON && (cmd.User != "" || cmd.TokenFile != "") {
+		fmt.Fprintln(con.err, "note: a member that has had no quorum since it started cannot verify accounts; if one is running, log in as the superuser in HOLT_SUPER")
+	}
 }
 
 // askUpgradedMember tries each endpoint, because during an upgrade only some members have the route. noRoute is the error of

@@ -78,6 +78,9 @@ func examine(e *Examination) []finding {
 	for _, c := range checks {
 		r.check = c.name
 		c.run(e, &r)
+		if e.Outside { // The first check reports that, and the others would judge an outdated membership.
+			break
+		}
 	}
 	findings := make([]finding, len(r.findings))
 	for i, f := range r.findings {

@@ -55,9 +55,12 @@ func (e *Examination) hasQuorum() bool {
 func checkQuorum(e *Examination, r *reporter) {
 	all, silent, _ := e.voters()
 	switch self, quorum := e.Status.Name, len(all)/2+1; {
-	case len(all) == 0:
+	case len(all) == 0 || e.Outside && e.State == nil && e.Status.Leader != "":
 		r.add(wire.Critical, self, "%s has not joined a cluster yet", self).
 			advise("read the log of %s, and check that the members in its HOLT_JOIN are running", self)
+	case e.Outside:
+		r.add(wire.Critical, self, "%s has been removed from the cluster, so it serves no clients and cannot diagnose the cluster", self).
+			advise("stop %s, take it out of HOLT_ENDPOINTS, and run 'holt doctor' again", self)
 	case len(all)-len(silent) < quorum:
 		r.add(wire.Critical, "", "%s reaches only %d of %d voters and needs %d, so its writes fail; %s cannot be reached",
 			self, len(all)-len(silent), len(all), quorum, list(silent)).

@@ -30,6 +30,7 @@ const TopicFacts = "facts"
 // Node is the examining member. *raftfsm.Node implements it.
 type Node interface {
 	Status() raftfsm.Status
+	IsMember() bool
 	State() (*znode.State, error)
 	Reports(ctx context.Context) map[string]raftfsm.Report
 	Inspect(ctx context.Context, member, topic string) ([]byte, error)
@@ -117,7 +118,7 @@ func (d *Doctor) Diagnose(ctx context.Context, detailed bool) []wire.Finding {
 
 // collect asks all members at once.
 func (d *Doctor) collect(ctx context.Context) *Examination {
-	e := &Examination{Status: d.node.Status()}
+	e := &Examination{Status: d.node.Status(), Outside: !d.node.IsMember()}
 	e.Members = make([]Member, len(e.Status.Members))
 	var wg sync.WaitGroup
 	for i, status := range e.Status.Members {

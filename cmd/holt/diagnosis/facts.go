@@ -64,6 +64,8 @@ type Examination struct {
 	// Now is the time by the clock of the examining member.
 	Now    time.Time
 	Status raftfsm.Status
+	// Outside means that the examining member has been removed or has not joined yet.
+	Outside bool
 	// Members is in the order of Status.Members.
 	Members []Member
 	// State is the examining member's state, or nil if it has not caught up since it started.

@@ -29,12 +29,11 @@ func (c Config) joins() bool { return len(c.Join) > 0 || c.Replace }
 
 // joinURLs returns the URLs through which the named member finds its cluster.
 func (c Config) joinURLs(name string) []string {
-	if len(c.Join) > 0 || c.Cluster == "" {
+	if len(c.Join) > 0 {
 		return c.Join
 	}
-	listed, _ := ParseMembers(c.Cluster) // checkMembers reports the error.
 	var urls []string
-	for _, m := range listed {
+	for _, m := range c.listed() {
 		if m.Name != name {
 			urls = append(urls, m.URL)
 		}

@@ -117,11 +117,20 @@ func ParseMembers(list string) (ms []raftfsm.Member, err error) {
 	return ms, raftfsm.ValidateMembers(ms)
 }
 
+// listed returns the members in HOLT_CLUSTER for looking up addresses. The list may date from before the cluster moved to HTTPS.
+func (c Config) listed() []raftfsm.Member {
+	ms, _ := ParseMembers(c.Cluster) // checkMembers reports the error.
+	for i := range ms {
+		ms[i].URL = strings.Replace(ms[i].URL, "http://", c.scheme()+"://", 1)
+	}
+	return ms
+}
+
 // advertised returns the name and addresses that this member advertises to the others. Its entry in HOLT_CLUSTER counts if
 // the member is set up to join, or if it listens on all interfaces.
 func (c Config) advertised(name string) raftfsm.Member {
 	addr, url := withHost(c.RaftAddr), c.scheme()+"://"+withHost(c.HTTPAddr)
-	listed, _ := ParseMembers(c.Cluster) // checkMembers reports the error.
+	listed := c.listed()
 	if i := slices.IndexFunc(listed, func(m raftfsm.Member) bool { return m.Name == name }); i >= 0 && (c.joins() || setting.Unspecified(addr)) {
 		addr, url = listed[i].RaftAddr, listed[i].URL
 	}
