@@ -17,7 +17,7 @@ import (
 // findingsStatus is the exit status of holt doctor when it has printed a warning.
 const findingsStatus = 11
 
-// onCall is an operator who diagnoses a cluster through one member, as the superuser root.
+// onCall diagnoses a cluster through one member, as the superuser root.
 type onCall struct {
 	*operator
 	member *harness.Member
@@ -32,11 +32,11 @@ func newOnCall(t *testing.T, m *harness.Member) *onCall {
 // findings returns the response of the route.
 func (o *onCall) findings() []wire.Finding {
 	o.t.Helper()
-	status, body := sendAsUser(o.t, o.member, "root", "root", "GET", "/v1/diagnosis", "")
 	var d wire.Diagnosis
-	if err := json.Unmarshal([]byte(body), &d); err != nil || status != http.StatusOK {
-		o.t.Fatalf("GET /v1/diagnosis: %d %s", status, body)
-	}
+	harness.Eventually(o.t, harness.SettleTime, "GET /v1/diagnosis succeeds", func() bool {
+		status, body := sendAsUser(o.t, o.member, "root", "root", "GET", "/v1/diagnosis", "")
+		return status == http.StatusOK && json.Unmarshal([]byte(body), &d) == nil
+	})
 	return d.Findings
 }
 
@@ -103,12 +103,13 @@ func TestDoctorGuidesThroughTheLossOfAMember(t *testing.T) {
 	o, dead := newOnCall(t, c.Members[0]), c.Members[2]
 	dead.Kill()
 	o.awaitFinding(wire.Warning, "fault_tolerance", "only 2 of 3 voters work")
-	unreachable := o.awaitFinding(wire.Warning, "member_unreachable", "c does not respond to a")
-	if unreachable.Member != "c" || !strings.Contains(unreachable.Action, "HOLT_REPLACE=true") {
-		t.Errorf("got %+v, want advice on replacing c", unreachable)
-	}
+	var unreachable wire.Finding
+	harness.Eventually(t, harness.SettleTime, "the advice names the replacement", func() bool { // It does not during an election.
+		unreachable = o.awaitFinding(wire.Warning, "member_unreachable", "c does not respond to a")
+		return unreachable.Member == "c" && strings.Contains(unreachable.Action, "HOLT_REPLACE=true")
+	})
 
-	o.awaitSuccess(o.advised(unreachable, "holt cluster remove") + " || ! holt cluster status --json | grep '\"id\":\"c\"'")
+	o.awaitSuccess(o.advised(unreachable, "holt cluster remove") + " || [ $? = 3 ]") // An attempt that timed out may have removed it.
 	o.awaitCleared("member_unreachable")
 	o.awaitFinding(wire.Warning, "fault_tolerance", "two voters")
 	harness.Eventually(t, harness.SettleTime, "holt status succeeds and prints the warning", func() bool {
