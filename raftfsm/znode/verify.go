@@ -125,6 +125,7 @@ func (v *verifier) finish() error {
 	v.require(s.Sessions.intact(), "sessions and watches")
 	v.require(s.Quotas.intact(), "quotas")
 	v.require(s.Policies.intact(), "policies")
+	v.require(s.Versions.policies.intact(), "former policies")
 	v.require(s.Accounts.intact(), "accounts")
 	v.require(s.History.intact(), "recent events")
 	v.require(s.Outcomes.intact(), "stored outcomes")
@@ -172,6 +173,14 @@ func (t *Policies) intact() bool {
 	}
 	recounted := newPolicies(t.byPath)
 	return recounted.digestSum() == t.sum && recounted.maxDepth == t.maxDepth
+}
+
+func (t *formerPolicies) intact() bool {
+	if t == nil {
+		return true
+	}
+	recounted := newFormerPolicies(t.entries)
+	return recounted.sum == t.sum && recounted.newest == t.newest && recounted.bytes == t.bytes
 }
 
 func (t *Accounts) intact() bool {

@@ -67,6 +67,7 @@ func TestDamagedMemoryIsNeitherVerifiedNorSaved(t *testing.T) {
 		"a tombstone":              func(r *rig) { r.sessions.tombstones[0].Reason = Expired },
 		"a watch":                  func(r *rig) { flipLastByte(treeOf(r.sessions.byOwner).Items()[0].Path.String()) },
 		"a quota":                  func(r *rig) { flipLastByte(treeOf(r.quotas.byPath).Items()[0].Path.String()) },
+		"a former policy":          func(r *rig) { r.versions.policies.entries[0].kind = hadPolicy },
 		"a policy":                 func(r *rig) { flipLastByte(r.policies.All()[0].Path.String()) },
 		"an account":               func(r *rig) { flipLastByte(r.accounts.Get("ann").PasswordHash) },
 		"a recent event":           func(r *rig) { r.history.tail.b[len(r.history.tail.b)/2] ^= 2 },
