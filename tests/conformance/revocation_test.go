@@ -3,14 +3,20 @@ package conformance
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"holt/raftfsm/znode"
+	"holt/sessions/login"
+	"holt/sessions/service"
 )
 
 // revocationRules are the rules about access that has been taken away.
 var revocationRules = []rule{
 	{"session of a removed user", usesSession, &scenario{before: removeSessionUser}, checkSessionRefused},
 	{"session whose logins failed", usesSession, &scenario{before: exceedLoginDeadline}, checkSessionRefused},
+	{"stale password at the same address", nil, &scenario{first: repeatStalePassword}, func(t *testing.T, _ *row, o *outcome) {
+		wantCode(t, o, ok)
+	}},
 	{"old values after a policy is removed", readsThePast, &scenario{before: retireTeam}, func(t *testing.T, _ *row, o *outcome) {
 		wantNoSecret(t, o, innerSecret)
 		wantNoSecret(t, o, `"data":"`+secret+`"`)
@@ -43,6 +49,18 @@ func removeSessionUser(w *world) {
 		w.apply(nil, (&znode.AccountChange{Action: znode.RemoveUser, User: user}).Op())
 	}
 	w.apply(nil, (&znode.AccountChange{Action: znode.RemoveUser, User: "dora"}).Op())
+}
+
+// repeatStalePassword fails to log in over both protocols, more often than distinct passwords may.
+func repeatStalePassword(w *world) {
+	for range login.MaxFailedLogins + 1 {
+		c := w.connectZooKeeper(0, service.SessionID{})
+		overZooKeeper := c.exchange(call("auth", opAuth, 0, "digest", ordinary+":stale"))
+		overHTTP := httpRequest("GET /v1/whoami").connect(w, "departed")(time.Now().Add(settleTime))
+		if overZooKeeper.code != "auth_failed" || overHTTP.code != "auth_failed" {
+			w.t.Fatalf("codes of the stale logins = %s and %s, want auth_failed", overZooKeeper.code, overHTTP.code)
+		}
+	}
 }
 
 func exceedLoginDeadline(w *world) { w.setLogin(znode.Login{Await: true, Deadline: 1}) }

@@ -74,8 +74,8 @@ type scenario struct {
 	// user replaces the row's usual caller, unless it is "". anonymous selects a caller without credentials.
 	user      string
 	anonymous bool
-	// before is called between connecting and sending, and during is called while the request is waiting.
-	before, during func(*world)
+	// first is called before connecting, before between connecting and sending, and during while the request is waiting.
+	first, before, during func(*world)
 }
 
 // run sends the request of a row to a new member.
@@ -90,6 +90,9 @@ func (s *scenario) run(t *testing.T, r *row) (o outcome) {
 		o.user = ordinary
 	}
 	withWorld(t, s.options, func(w *world) {
+		if s.first != nil {
+			s.first(w)
+		}
 		send := r.request.connect(w, o.user)
 		w.takeAudit()
 		if s.before != nil {

@@ -197,3 +197,16 @@ func TestRemovingASASLUserClosesItsConnections(t *testing.T) {
 		cluster.connectAs("bob")
 	})
 }
+
+func TestTheSessionOfARemovedSASLUserExpires(t *testing.T) {
+	withSASL(t, false, func(t *testing.T, cluster saslCluster) {
+		c := cluster.connectAs("kafka")
+		c.ok(create("/leader", znode.Ephemeral))
+		writeJAAS(cluster.jaas, "ann")
+		c.wantClosed(sasl.ReloadInterval + service.RevocationInterval)
+		if took, unheard := (reconnection{eager: true}).untilExpired(cluster.testCluster, c); took > 2*testTimeout || unheard < 2*testTimeout/3 {
+			t.Errorf("the session lasted for %v, and its client had heard nothing for %v; want at most %v and at least %v",
+				took, unheard, 2*testTimeout, 2*testTimeout/3)
+		}
+	})
+}

@@ -108,6 +108,7 @@ func TestAClientStopsBelievingBeforeItsSessionExpires(t *testing.T) {
 				leader, follower := cluster.Leader(), cluster.Followers()[0]
 				c, rival := cluster.connect(follower), cluster.connect(leader)
 				c.ok(create("/lock", znode.Ephemeral))
+				rival.ok(opSync, "/") // A follower may apply a write before the leader does.
 				rival.ok(watching(opExists, "/lock"))
 				go func() {
 					for sleep(t.Context(), pause) {
