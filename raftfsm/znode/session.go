@@ -41,6 +41,9 @@ type Session struct {
 	// LoginDeadline, if not 0, is the time after which the session cannot be taken over, because a login has failed or is
 	// required and none has succeeded since. It is in milliseconds since the Unix epoch.
 	LoginDeadline int64
+	// LoginFailed means that a login has failed or was revoked during the wait for LoginDeadline, or has started it. Otherwise
+	// the client has only reconnected.
+	LoginFailed bool
 	// Provisional marks a session that was opened without the login that its member requires, and has had none since.
 	Provisional bool
 

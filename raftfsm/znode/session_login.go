@@ -83,7 +83,7 @@ type Login struct {
 	// User is the verified user of the connection, if it has one.
 	User SessionUser
 	// Await starts the wait for a login, unless the session is already waiting. If it is false, the wait ends. A session
-	// that is opened with Await is provisional.
+	// that is opened with Await is provisional, and SetLogin with Await reports a failed login.
 	Await bool
 	// Deadline, if not 0, is the latest end of the wait. It continues a wait that an earlier op has ended.
 	Deadline int64
@@ -138,7 +138,7 @@ func (m *Machine) recordLogin(s *Session, l Login) {
 		s.User, s.Provisional = SessionUser{strings.Clone(l.User.Name), l.User.Source}, false
 	}
 	if !l.Await {
-		s.LoginDeadline, s.loginTerm = 0, 0
+		s.LoginDeadline, s.loginTerm, s.LoginFailed = 0, 0, false
 		return
 	}
 	if !m.awaitsLogin(s) {
@@ -159,6 +159,7 @@ func (m *Machine) setLogin(op *Op) OpResult {
 	}
 	s := *m.session
 	m.recordLogin(&s, op.Session.Login)
+	s.LoginFailed = op.Session.Login.Await
 	if s != *m.session {
 		m.session, m.dirty = &s, true
 	}
@@ -186,15 +187,22 @@ func (s *Session) hasLogin() bool {
 	return s.User != SessionUser{} || s.Provisional || s.LoginDeadline != 0 || s.loginTerm != 0
 }
 
-// provisionalFlag is added to the source of the user in loginsSection.
-const provisionalFlag = 0x80
+// These flags are added to the source of the user in loginsSection.
+const (
+	provisionalFlag = 0x80
+	loginFailedFlag = 0x40
+)
 
-// loginFlags returns the source of the user and the provisionalFlag as one number.
+// loginFlags returns the source of the user and the flags as one number.
 func (s *Session) loginFlags() uint64 {
+	flags := uint64(s.User.Source)
 	if s.Provisional {
-		return uint64(s.User.Source) | provisionalFlag
+		flags |= provisionalFlag
 	}
-	return uint64(s.User.Source)
+	if s.LoginFailed {
+		flags |= loginFailedFlag
+	}
+	return flags
 }
 
 // loginsSection stores the user and the login deadline of each session that has either or is provisional. It is
@@ -236,9 +244,10 @@ func (d *decoder) logins(s *State) error {
 			return corrupt("the login of session %s is unexpected", owner)
 		}
 		session := *found
-		session.User = SessionUser{string(name), UserSource(flags &^ provisionalFlag)}
+		session.User = SessionUser{string(name), UserSource(flags &^ (provisionalFlag | loginFailedFlag))}
+		session.LoginFailed = flags&loginFailedFlag != 0
 		session.Provisional, session.LoginDeadline, session.loginTerm = flags&provisionalFlag != 0, deadline, term
-		if !session.hasLogin() || deadline < 0 || (deadline == 0 && term != 0) || session.User.validate() != nil {
+		if !session.hasLogin() || deadline < 0 || (deadline == 0 && (term != 0 || session.LoginFailed)) || session.User.validate() != nil {
 			return corrupt("the login of session %s is invalid", owner)
 		}
 		s.Sessions.update(&session)

@@ -44,6 +44,23 @@ func TestALateTakeoverIsRejectedAndRenewsNothing(t *testing.T) {
 	}
 }
 
+func TestOnlyAReportedFailureMarksTheWait(t *testing.T) {
+	r := newRigByNewRules(t).at(1000)
+	r.open("s")
+	takeover := withLogin(TakeOverOp(10_000), Login{Await: true})
+	for n, step := range []struct {
+		op   Op
+		want bool
+	}{
+		{takeover, false}, {SetLoginOp(Login{Await: true}), true}, {takeover, true}, {SetLoginOp(Login{}), false},
+		{SetLoginOp(Login{Await: true}), true}, {TakeOverOp(10_000), false},
+	} {
+		if got := r.by("s", step.op).Session.LoginFailed; got != step.want {
+			t.Errorf("LoginFailed after step %d = %v, want %v", n, got, step.want)
+		}
+	}
+}
+
 func TestProvisionalSessionsHaveABudget(t *testing.T) {
 	r, opened := newRigByNewRules(t), 0
 	openAll := func(from string) (n int) {

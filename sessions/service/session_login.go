@@ -83,19 +83,25 @@ func (s *Service) sessionForLogin(c *Caller) *znode.Session {
 	return nil
 }
 
-// recordFailure starts the wait for a login. If that fails, the client's next failed login starts it.
+// recordFailure starts the wait for a login, or marks the current one so that excuseLogin cannot end it. If that fails, the
+// client's next failed login does it.
 func (s *Service) recordFailure(c *Caller, failure znode.Login) {
-	if live := s.sessionForLogin(c); live != nil && live.LoginDeadline == 0 {
+	live := s.sessionForLogin(c)
+	if live == nil || live.LoginFailed {
+		return
+	}
+	// The write renews the session, so it must not follow the deadline. A provisional session holds nothing worth a write.
+	if live.LoginDeadline == 0 || !live.Provisional && time.Now().UnixMilli() <= live.LoginDeadline {
 		ctx, cancel := context.WithTimeout(context.Background(), failureRecordWait)
 		defer cancel()
 		_ = s.setLogin(ctx, c, failure)
 	}
 }
 
-// excuseLogin ends a wait that began only because the caller's connection had not logged in yet, since it has tried to.
+// excuseLogin ends a wait that began only because the client had not logged in yet, since it has now tried to.
 // If that fails, the session merely keeps its deadline.
 func (s *Service) excuseLogin(ctx context.Context, c *Caller) {
-	if live := s.sessionForLogin(c); live != nil && live.LoginDeadline != 0 && c.earlierWait.deadline == 0 {
+	if live := s.sessionForLogin(c); live != nil && live.LoginDeadline != 0 && !live.LoginFailed {
 		_ = s.setLogin(ctx, c, znode.Login{})
 	}
 }

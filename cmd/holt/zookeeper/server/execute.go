@@ -28,6 +28,8 @@ type executor struct {
 	view service.View
 	// synced means that view was confirmed by a quorum after the current frames had arrived.
 	synced bool
+	// refused means that the client has failed to log in, or has sent a request that needed a login first.
+	refused bool
 
 	batch *service.Sequence[pendingWrite]
 	ops   []znode.Op // the ops of the write that is being added to batch
@@ -53,6 +55,10 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 		c.recordAnswered(frames, arrived)
 	case errors.Is(err, errFinalResponse):
 		c.closeAfterResponse()
+		if x.refused {
+			c.closingSession.Store(true) // The end of the session must not reset the connection before the client has read the refusal.
+			x.service.CloseIfProvisional(&c.caller)
+		}
 	case err != nil:
 		c.failAfterRevocation(err)
 	}

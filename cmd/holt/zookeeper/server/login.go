@@ -11,7 +11,8 @@ import (
 	"holt/sessions/service"
 )
 
-// login handles an auth request. As in ZooKeeper, a failure closes the connection and leaves the session alive.
+// login handles an auth request. As in ZooKeeper, a failure closes the connection and leaves the session alive, unless
+// it is provisional.
 func (x *executor) login(r *request) error {
 	err := x.service.LogIn(x.c.ctx, &x.c.caller, func() error { return x.c.addLogin(r.path, r.data, r.null) })
 	if err == nil {
@@ -95,6 +96,7 @@ func (x *executor) rejectAnonymous(r *request, err error) error {
 
 // recordFailure records a denial or a failed login.
 func (x *executor) recordFailure(r *request, err error) {
+	x.refused = x.refused || service.ErrorOf(err).Code == service.AuthFailed
 	if r.opcode == opAuth || r.opcode == opSASL {
 		x.c.server.stats.failedLogins.Add(1)
 	}

@@ -203,7 +203,11 @@ func TestSessionsThatNeverLogInShareASmallBudget(t *testing.T) {
 	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
 		var wg sync.WaitGroup
 		for range znode.MaxProvisionalSessions/2 + 50 {
-			wg.Go(func() { handshake(t, cluster.dialFrom("192.0.2.66", 0), &client{timeout: 9 * time.Second}) })
+			wg.Go(func() {
+				if c := handshake(t, cluster.dialFrom("192.0.2.66", 0), &client{timeout: 9 * time.Second}); c != nil {
+					c.silent.Store(true) // A ping would be refused, which closes the session.
+				}
+			})
 		}
 		wg.Wait()
 		want(t, "sessions of one address", cluster.latest(0).Sessions.Len(), znode.MaxProvisionalSessions/2)
@@ -262,6 +266,63 @@ func TestWaitingForAHashDoesNotCostASession(t *testing.T) {
 		wg.Wait()
 		want(t, "clients that are back", back.Load(), int64(len(clients)))
 		want(t, "hashes", users.hashed.Load(), accounts)
+	})
+}
+
+// A busy member may apply a takeover and then answer too late, so the next connection finds the session waiting.
+func TestASlowLoginAfterALostHandshakeKeepsTheSession(t *testing.T) {
+	users := &editableUsers{}
+	withCluster(t, users.setup(threeMembers, true), func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(auth("ann:pw"))
+		c.ok(create("/leader", znode.Ephemeral))
+		handshake(t, cluster.dial(1), c).conn.Close()
+		time.Sleep(testTimeout / 3)
+
+		users.hashTime = 2 * testTimeout
+		defer time.Sleep(users.hashTime) // The hash must finish even if the test fails.
+		c = handshake(t, cluster.dial(1), c)
+		c.ok(auth("ann:pw"))
+		c.ok(get("/leader"))
+	})
+}
+
+func TestSlowLoginsDoNotKeepTheSessionAfterAFailure(t *testing.T) {
+	users := &editableUsers{}
+	withCluster(t, users.setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
+		c := cluster.connect(0)
+		c.ok(auth("ann:pw"))
+		began := time.Now()
+		handshake(t, cluster.dial(0), c).expect(codeAuthFailed, auth("ann:stale"))
+
+		users.hashTime = testTimeout / 2
+		for n := 0; cluster.sessionOf(c) != nil && n < 15; n++ {
+			next := handshake(t, cluster.dial(0), c)
+			if next != nil && next.session != 0 {
+				next.send(auth(fmt.Sprint("ann:guess", n)))
+			}
+			time.Sleep(testTimeout / 3) // The client reconnects before each verdict.
+		}
+		if took := time.Since(began); took > 2*testTimeout+testTimeout/3 {
+			t.Errorf("the session lasted for %v, want about %v", took, 2*testTimeout)
+		}
+		time.Sleep(5 * testTimeout) // The remaining hashes must finish before the test ends.
+	})
+}
+
+// A program that is restarted after each refusal opens a new session every time.
+func TestARefusedClientLeavesNoSessionBehind(t *testing.T) {
+	withCluster(t, new(editableUsers).setup(setup{}, true), func(t *testing.T, cluster *testCluster) {
+		cluster.connect(0).expect(codeAuthFailed, auth("ann:stale"))
+		cluster.connect(0).expect(codeLoginRequired, get("/"))
+		time.Sleep(100 * time.Millisecond)
+		want(t, "sessions", cluster.latest(0).Sessions.Len(), 0)
+
+		c := cluster.connect(0)
+		c.ok(auth("ann:pw"))
+		c.expect(codeAuthFailed, auth("bob:stale"))
+		time.Sleep(100 * time.Millisecond)
+		want(t, "sessions after a client that had logged in was refused", cluster.latest(0).Sessions.Len(), 1)
 	})
 }
 
