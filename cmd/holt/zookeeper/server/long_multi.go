@@ -32,7 +32,7 @@ func (x *executor) handleLong(r *request, handle func(*request) error) error {
 	if r.malformed {
 		return x.respond(r.xid, codeMarshallingError)
 	}
-	err := handle(r)
+	err := handle(new(*r))       // Passing r itself would move every request to the heap.
 	if x.ops = nil; err != nil { // The executor is pooled, and must not keep a buffer of this size.
 		return err
 	}
