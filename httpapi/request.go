@@ -35,7 +35,7 @@ type request struct {
 	key      string         // the Idempotency-Key, or ""
 	id       string         // the X-Request-Id, or "" if there is none and the request is not logged
 	logged   bool           // whether the request goes to the access log
-	sent     countingWriter // counts the bytes of the response if logged is set
+	sent     countingWriter // counts the bytes of the response if logged is set, and over HTTP/2
 
 	connection  *connection
 	headerLines *[]byte // response headers in the format of HTTP/1, in addition to the header map; see setStat

@@ -2,7 +2,11 @@ package httpapi_test
 
 import (
 	"bufio"
+	"context"
+	"io"
 	"net"
+	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +86,36 @@ func TestReservedLanesAreServedWhenAllConnectionsAreBusy(t *testing.T) {
 		}
 		if waiting, _ := c.Hub.Streams(); int64(waiting) != c.usage(limits.Connections).Limit {
 			t.Errorf("only %d long polls have kept their connections", waiting)
+		}
+	})
+}
+
+func TestShutdownClosesAnHTTP2ConnectionWhoseClientDoesNotRead(t *testing.T) {
+	withConnections(t, func(c *testClients, dial func() *wireConn) {
+		protocols := new(http.Protocols)
+		protocols.SetUnencryptedHTTP2(true)
+		transport := &http.Transport{
+			Protocols: protocols, HTTP2: &http.HTTP2Config{MaxReceiveBufferPerStream: 16 << 10},
+			DialContext: func(context.Context, string, string) (net.Conn, error) { return dial(), nil },
+		}
+		defer transport.CloseIdleConnections()
+		send := func(method, body string) *http.Response {
+			r, _ := http.NewRequestWithContext(c.t.Context(), method, "http://localhost/v1/znodes/large", strings.NewReader(body))
+			response, err := transport.RoundTrip(r)
+			if err != nil {
+				c.t.Fatal(err)
+			}
+			return response
+		}
+		send("PUT", strings.Repeat("x", 200_000)).Body.Close()
+		response := send("GET", "")
+		defer response.Body.Close()
+
+		ctx, cancel := context.WithTimeout(c.t.Context(), 3*time.Second)
+		defer cancel()
+		httpapi.LimitsOf(c.api).CloseStalled(ctx, 2*time.Second)
+		if data, err := io.ReadAll(response.Body); err == nil {
+			c.t.Errorf("the connection stayed open and delivered %d bytes", len(data))
 		}
 	})
 }

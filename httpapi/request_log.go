@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"net/http"
 	"time"
+
+	"holt/sessions/limits"
 )
 
 // AccessLogMessage is the message of each line of the access log.
@@ -37,8 +39,8 @@ func (req *request) assignRequestID() {
 	case req.logged:
 		req.id = newRequestID()
 	}
-	if req.logged {
-		req.sent = countingWriter{ResponseWriter: req.ResponseWriter}
+	if req.logged || req.r.ProtoMajor > 1 {
+		req.sent = countingWriter{ResponseWriter: req.ResponseWriter, conn: req.conn}
 		req.ResponseWriter = &req.sent
 	}
 }
@@ -84,13 +86,17 @@ func (req *request) logAccess(took time.Duration) {
 	req.api.log.LogAttrs(req.r.Context(), req.api.accessLevel, AccessLogMessage, attrs...)
 }
 
-// countingWriter is a ResponseWriter that counts the bytes of the body.
+// countingWriter is a ResponseWriter that counts the bytes of the body. It also tells the connection while it is sending,
+// because a shutdown could not otherwise see that the flow control of HTTP/2 has stalled the response.
 type countingWriter struct {
 	http.ResponseWriter
+	conn  *limits.Conn
 	bytes int64
 }
 
 func (c *countingWriter) Write(b []byte) (int, error) {
+	c.conn.BeginSend()
+	defer c.conn.EndSend()
 	n, err := c.ResponseWriter.Write(b)
 	c.bytes += int64(n)
 	return n, err
@@ -98,6 +104,8 @@ func (c *countingWriter) Write(b []byte) (int, error) {
 
 // WriteString saves io.WriteString a copy, like the ResponseWriter of net/http.
 func (c *countingWriter) WriteString(s string) (n int, err error) {
+	c.conn.BeginSend()
+	defer c.conn.EndSend()
 	if w, ok := c.ResponseWriter.(interface{ WriteString(string) (int, error) }); ok {
 		n, err = w.WriteString(s)
 	} else {
@@ -105,6 +113,13 @@ func (c *countingWriter) WriteString(s string) (n int, err error) {
 	}
 	c.bytes += int64(n)
 	return n, err
+}
+
+// FlushError supports http.ResponseController.
+func (c *countingWriter) FlushError() error {
+	c.conn.BeginSend()
+	defer c.conn.EndSend()
+	return http.NewResponseController(c.ResponseWriter).Flush()
 }
 
 func (c *countingWriter) SetReadDeadline(t time.Time) error {

@@ -44,7 +44,9 @@ type Conn struct {
 	table     *Table
 	accepted  time.Time
 	busy      atomic.Int32           // the number of requests in progress, or about closedForRoom
+	sending   atomic.Int32           // how many of those requests are sending; see BeginSend
 	idleSince atomic.Int64           // the end of the last request, in nanoseconds after accepted
+	written   atomic.Int64           // bytes
 	client    atomic.Pointer[client] // nil on probation and after Close; changed only under table.mu
 
 	place *list.Element // in client.conns or in probation.conns, or nil after Close; guarded by table.mu

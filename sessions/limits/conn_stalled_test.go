@@ -21,6 +21,8 @@ type bufferedConn struct {
 
 func (c *bufferedConn) Unacknowledged() int { return c.buffered() }
 
+func (c *bufferedConn) Write(b []byte) (int, error) { return len(b), nil }
+
 func (c *bufferedConn) Close() error {
 	c.closed.Store(true)
 	return nil
@@ -59,4 +61,40 @@ func TestCloseStalledSparesIdleAndSlowClients(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestCloseStalledSeesOutputThatWaitsForFlowControl(t *testing.T) {
+	for name, tt := range map[string]struct {
+		requests       int
+		writes, closed bool
+	}{
+		"stalled":                          {requests: 1, closed: true},
+		"slow":                             {requests: 1, writes: true},
+		"another request is still running": {requests: 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				table, err := New(Config{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				raw := &bufferedConn{buffered: func() int { return 0 }}
+				accepted, _ := table.Listen(oneConnListener{conn: raw}).Accept()
+				c := ConnOf(accepted)
+				for range tt.requests {
+					c.Busy()
+				}
+				c.BeginSend()
+				go table.CloseStalled(t.Context(), 2*time.Second)
+				for range 3 {
+					if time.Sleep(time.Second); tt.writes {
+						c.Write([]byte("x"))
+					}
+				}
+				if closed := raw.closed.Load(); closed != tt.closed {
+					t.Errorf("the connection was closed: %v, want %v", closed, tt.closed)
+				}
+			})
+		})
+	}
 }
