@@ -179,7 +179,7 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/*.go", "!$test"]
           allow: [$gostd, holt/cmd/holt/atomicfile, holt/cmd/holt/plural, holt/cmd/holt/zookeeper/jute, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/command, holt/raftfsm/znode,
-            github.com/go-zookeeper/zk, github.com/magiconair/properties]
+            github.com/go-zookeeper/zk, github.com/klauspost/compress/s2, github.com/magiconair/properties]
         jute:
           list-mode: strict
           files: ["**/cmd/holt/zookeeper/jute/*.go", "!$test"]

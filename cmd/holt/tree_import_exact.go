@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 
 	"holt/cmd/holt/plural"
@@ -33,14 +34,21 @@ func (cmd *importCmd) exactSources() ([]zookeeper.Source, error) {
 		return nil, usagef("--exact reads the files of ZooKeeper, so it needs no login there")
 	case cmd.keyFlags != keyFlags{}:
 		return nil, usagef("--exact takes no idempotency key; without --replace, repeating it is safe")
-	case len(cmd.LogDir) > 0 && len(cmd.LogDir) != len(cmd.FromZookeeper):
-		return nil, usagef("give --log-dir once for each --from-zookeeper, in the same order")
 	}
 	sources := make([]zookeeper.Source, len(cmd.FromZookeeper))
+	var paired []*zookeeper.Source
 	for i, path := range cmd.FromZookeeper {
-		if sources[i].Path = path; len(cmd.LogDir) > 0 {
-			sources[i].LogDir = cmd.LogDir[i]
+		sources[i].Path = path
+		// A zoo.cfg names its own dataLogDir, so it takes a --log-dir only if every source has one.
+		if info, err := os.Stat(path); err != nil || info.IsDir() || len(cmd.LogDir) == len(sources) {
+			paired = append(paired, &sources[i])
 		}
+	}
+	if len(cmd.LogDir) > 0 && len(cmd.LogDir) != len(paired) {
+		return nil, usagef("give --log-dir once for each --from-zookeeper that is a directory, in the same order")
+	}
+	for i, dir := range cmd.LogDir {
+		paired[i].LogDir = dir
 	}
 	return sources, nil
 }

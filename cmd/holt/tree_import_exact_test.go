@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,6 +18,10 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 		out, said := ends(t, exit, "", append([]string{"import", "/", "--exact", "--from-zookeeper", dir}, flags...)...)
 		return out + said
 	}
+	config := filepath.Join(t.TempDir(), "zoo.cfg") // as copied from a server
+	if err := os.WriteFile(config, []byte("clientPort=2181\ndataDir="+filepath.ToSlash(config)+".missing"), 0o600); err != nil {
+		t.Fatal(err)
+	}
 	before := s.State().Zxid
 	for _, step := range []struct{ printed, want string }{
 		{exact(exitLeftOut, "--dry-run"), "blocker: the cluster's tree is not empty"},
@@ -24,6 +29,7 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 		{exact(exitDone, "--replace", "--allow-missing", "--dry-run"), "warning: only one server was read"},
 		{exact(remedyOf("not_empty").exit, "--allow-missing"), "--replace discards its znodes"},
 		{exact(exitUsage, "--log-dir", dir, "--log-dir", dir), "once for each --from-zookeeper"},
+		{exact(exitLeftOut, "--dry-run", "--log-dir", dir, "--from-zookeeper", config), "setting: clientPort"},
 		{exact(exitUsage, "--idempotency-key", "k"), "no idempotency key"},
 	} {
 		if !strings.Contains(step.printed, step.want) {

@@ -38,12 +38,16 @@ func findForTakeOver(state *znode.State, id uint64, password SessionID, seen zno
 	after, before, imported := sessions.ImportGap()
 	// A zxid whose counter is 0 marks an election, which changes nothing. Clients see one if the servers are stopped in turn.
 	seenMissing := seen > after && seen < before && uint32(seen) != 0
+	owner := sessions.ImportedOwner(id)
+	live := sessions.Get(owner)
 	switch {
+	case owner != 0 && live == nil: // Whatever the client has seen, it would otherwise retry forever.
+		return nil, nil
 	case !imported && state.Tree.Len() == 1:
 		return nil, errAwaitingImport
 	case seenMissing: // The client may believe that it holds a lock that the imported tree gives to another session.
 		return nil, fmt.Errorf("the client has seen zxid %#x, but the imported files end at %#x; "+
 			"import the files of the newest server with --replace, or restart the client", uint64(seen), uint64(after))
 	}
-	return sessions.Get(sessions.ImportedOwner(id)), nil
+	return live, nil
 }

@@ -1,7 +1,9 @@
 package zookeeper
 
 import (
+	"bytes"
 	"hash/crc32"
+	"unicode"
 
 	"holt/cmd/holt/zookeeper/jute"
 )
@@ -17,17 +19,32 @@ type loggedDigest struct {
 
 // contradictsDigest reports whether the tree differs from the one that the server had after its last transaction. It is
 // false if that cannot be determined.
+//
+// The server hashes paths in the default character set of its JVM. Before Java 18, that is ASCII if the locale is not set.
 func (t *tree) contradictsDigest() bool {
-	if t.digest.version != digestVersion {
-		return false
-	}
+	inUTF8 := func(path []byte) []byte { return path }
+	return t.digest.version == digestVersion && t.contradictsDigestIn(inUTF8) && t.contradictsDigestIn(inASCII)
+}
+
+// inASCII encodes a path as Java's character set US-ASCII does.
+func inASCII(path []byte) []byte {
+	return bytes.Map(func(r rune) rune {
+		if r > unicode.MaxASCII {
+			return '?'
+		}
+		return r
+	}, path)
+}
+
+// contradictsDigestIn is contradictsDigest for one character set.
+func (t *tree) contradictsDigestIn(encode func(path []byte) []byte) bool {
 	var sum uint64
 	var buf []byte
 	complete := true
 	var add func(path []byte, n *node)
 	add = func(path []byte, n *node) {
 		complete = complete && n.size == int64(len(n.data))
-		buf = n.appendStoredStat(append(append(buf[:0], path...), n.data...))
+		buf = n.appendStoredStat(append(append(buf[:0], encode(path)...), n.data...))
 		sum += uint64(crc32.ChecksumIEEE(buf))
 		if string(path) == systemPath { // The digest leaves out its descendants.
 			return

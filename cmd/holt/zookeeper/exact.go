@@ -43,7 +43,12 @@ func ReadExact(ctx context.Context, sources []Source, opt ExactOptions) (*znode.
 	p := &Preflight{Servers: servers, Zxid: max(t.zxid, newest.epoch<<epochShift), config: config}
 	p.checkServers()
 	// Zxids reveal a gap within an epoch, but only the digest reveals that the end of an epoch is missing.
-	if t.newEpochs > 0 && t.contradictsDigest() {
+	switch {
+	case t.newEpochs == 0 || !t.contradictsDigest():
+	case t.rootWritten:
+		p.Add(Warning, "the tree in %s does not match the digest of its last transaction, which also happens after a write to /; "+
+			"check that no log file is missing", newest.Dir)
+	default:
 		p.Add(Blocker, "the tree in %s does not match the digest of its last transaction, so a log file is probably missing; "+
 			"use a complete copy, or the directory of another server", newest.Dir)
 	}

@@ -189,6 +189,12 @@ func (c *exactConverter) summarize(s *znode.State) {
 	if c.schemes["x509"] && !c.dropACLs {
 		p.Add(Setting, "ACLs use the scheme x509: set HOLT_TLS_CLIENT_CA, or those clients cannot log in")
 	}
+	var exceeded examples
+	for q := range s.Quotas.All() {
+		if q.Hard && q.Exceeded() {
+			exceeded.add(q.Path.String(), plural.Count(q.Used.Count, "znode")+", "+plural.Count(q.Used.Bytes, "byte"))
+		}
+	}
 	for _, kind := range []struct {
 		severity Severity
 		found    examples
@@ -197,6 +203,7 @@ func (c *exactConverter) summarize(s *znode.State) {
 		{Blocker, c.unstorable, "holt cannot store %s, and would leave out any descendants too"},
 		{Blocker, c.lossyACLs, "holt cannot represent some ACL entries of %s, so those identities would lose their access"},
 		{Warning, c.droppedACLs, "--drop-acls opens %s to everyone"},
+		{Warning, exceeded, "the hard quota on %s is exceeded, so writes that add to the subtree will fail; holt also counts long paths and ACLs"},
 		{Warning, c.orphans, "holt will delete %s whose session has already ended"},
 		{Warning, c.overflowed, "a version of %s has passed 2³¹ − 1, which holt shows without its sign bit"},
 		{Warning, c.unusedContainers, "holt deletes a container that never had a child after 5 minutes, which affects %s"},

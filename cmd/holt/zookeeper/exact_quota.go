@@ -12,6 +12,9 @@ import (
 func (c *exactConverter) convertQuotas() (quotas []znode.Quota) {
 	var invalid, hardened, mixed examples
 	enforced := c.report.config.value("enforceQuota")
+	if strings.EqualFold(enforced, "false") && c.report.config.settingsOnly { // The import itself will not know the setting.
+		enforced = ""
+	}
 	c.tree.eachQuota(func(name, text string) {
 		path, err := znode.ParsePath(name)
 		soft, hard, ok := parseQuota(text)

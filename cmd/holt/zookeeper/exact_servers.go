@@ -39,7 +39,8 @@ func findServers(ctx context.Context, sources []Source, lenient bool) (servers [
 		config = cmp.Or(config, cfg)
 		info, err := os.Stat(filesDir(s.Dir))
 		switch {
-		case err != nil && lenient && len(sources) > 1:
+		case err != nil && lenient && len(sources) > 1 && cfg != nil:
+			cfg.settingsOnly = true
 			continue
 		case err != nil:
 			return nil, nil, fmt.Errorf("the dataDir of %s: %w; if the files were copied, pass the copy itself", source.Path, err)

@@ -3,13 +3,18 @@ package zookeeper
 import (
 	"bytes"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/klauspost/compress/s2"
+
 	"holt/cmd/holt/zookeeper/server"
 	"holt/raftfsm/znode"
+	"holt/sessions/service"
 )
 
 const firstEpoch = 1 << epochShift
@@ -182,4 +187,92 @@ func TestPreflightTranslatesZooCfg(t *testing.T) {
 	if strings.Contains(findings, "hunter2") || strings.Contains(findings, "reconfig") {
 		t.Errorf("the findings reveal a password or list a disabled feature:\n%s", findings)
 	}
+}
+
+// A blocker that appears only after ZooKeeper has been stopped costs every session, so a complete copy must not cause one.
+func TestTheDigestBlocksOnlyIncompleteFiles(t *testing.T) {
+	const zxid = 2*firstEpoch + 1
+	withDigest := func(body string, sum uint64) string { return body + num(int32(digestVersion)) + num(int64(sum)) }
+	create := func(digest uint64) string {
+		return txnOf(7, zxid, txnCreate, withDigest(createBody("/café", "", false, 1), digest))
+	}
+	// digestWith returns the digest of a server whose JVM encodes the path as given.
+	digestWith := func(path string) uint64 {
+		tree, err := readDataDir(t.Context(), serverDir(t, 0, "log.200000001", logOf(create(0))), "", new(notes))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return uint64(crc32.ChecksumIEEE(tree.root.appendStoredStat(nil))) + uint64(crc32.ChecksumIEEE(tree.find("/café").appendStoredStat([]byte(path))))
+	}
+	for name, tt := range map[string]struct {
+		txns []string
+		want Severity
+	}{
+		"a JVM with UTF-8":       {[]string{create(digestWith("/café"))}, ""},
+		"a JVM without a locale": {[]string{create(digestWith("/caf?"))}, ""},
+		"another tree":           {[]string{create(digestWith("/cafe"))}, Blocker},
+		"a failed last write":    {[]string{create(digestWith("/cafe")), txnOf(7, zxid+1, txnError, num(int32(-110)))}, Blocker},
+		"a write to the root":    {[]string{txnOf(7, zxid, txnSetData, withDigest(text("/")+text("x")+num(int32(1)), 12345))}, Warning},
+	} {
+		_, findings, err := readExact(t, serverDir(t, 0, "log.200000001", logOf(tt.txns...)))
+		if err != nil || strings.Contains(findings, string(tt.want)+": the tree in") != (tt.want != "") {
+			t.Errorf("%s: ReadExact() = %v with the findings\n%swant the severity %q for the digest", name, err, findings, tt.want)
+		}
+	}
+}
+
+func TestSnappySnapshots(t *testing.T) {
+	// ZooKeeper 3.8.0 wrote this file.
+	if tree, err := readSnapshotFile(t.Context(), filepath.Join("testdata", "snapshot.0.snappy")); err != nil || tree.find(quotaPath) == nil {
+		t.Errorf("reading a snapshot of ZooKeeper failed with %v, or lost its znodes", err)
+	}
+	data := strings.Repeat("some data ", 50)
+	header := string(snappyMagic) + num(int32(1)) + num(int32(snappyVersion))
+	stream := header
+	for block := range slices.Chunk([]byte(snapshotOf(nil, root(1), open1("/a", data, 3))), 200) {
+		stream += text(string(s2.EncodeSnappy(nil, block)))
+	}
+	if tree, err := readSnapshot(t.Context(), strings.NewReader(stream)); err != nil || string(tree.find("/a").data) != data {
+		t.Errorf("reading several blocks failed with %v, or changed the data", err)
+	}
+	damaged := []string{header + num(int32(-1)), header + text("\xff\xff\xff\xff\x07"), header + text("\x09\xff")}
+	for n := range len(stream) {
+		damaged = append(damaged, stream[:n])
+	}
+	for _, file := range damaged {
+		if _, err := readSnapshot(t.Context(), strings.NewReader(file)); err == nil {
+			t.Errorf("the damaged snapshot %q was accepted", file)
+		}
+	}
+}
+
+func TestPreflightAdvisesTimeoutsThatAMemberAccepts(t *testing.T) {
+	if defaultMaxSessionTimeout != service.DefaultMaxSessionTimeout {
+		t.Errorf("the preflight assumes a default limit of %v", defaultMaxSessionTimeout)
+	}
+	for setting, want := range map[string]string{
+		"tickTime=20":                 "HOLT_SESSION_TIMEOUT_MIN=100ms and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=400ms",
+		"maxSessionTimeout=7200000":   "HOLT_SESSION_TIMEOUT_MIN=6s and HOLT_SESSION_TIMEOUT_MAX=2h0m0s",
+		"maxSessionTimeout=100000000": "HOLT_SESSION_TIMEOUT_MIN=6s and HOLT_SESSION_TIMEOUT_MAX=24h0m0s",
+	} {
+		dir := serverDir(t, 1)
+		_, findings, err := readExact(t, put(t, dir, "zoo.cfg", setting+"\ndataDir="+filepath.ToSlash(dir)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		wantLines(t, findings, want)
+	}
+}
+
+func TestPreflightPredictsWhichQuotasRejectWrites(t *testing.T) {
+	dir := serverDir(t, 0, "snapshot.0", snapshotOf(nil, root(1), open1("/q", "", 0), open1("/q/"+strings.Repeat("n", 353), "", 0),
+		open1(systemPath, "", 0), open1(quotaPath, "", 0), open1(quotaPath+"/q", "", 0),
+		open1(quotaPath+"/q/"+limitName, "count=-1,bytes=-1=;byteHardLimit=9;countHardLimit=-1", 0)))
+	// The import cannot be given this zoo.cfg, so it will enforce the quota.
+	config := put(t, dir, "zoo.cfg", "enforceQuota=false\ndataDir="+filepath.ToSlash(dir)+"/missing")
+	_, report, err := ReadExact(t.Context(), []Source{{Path: dir}, {Path: config}}, ExactOptions{Rehearsal: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantLines(t, fmt.Sprint(report.Findings), "holt enforces the hard limits of 1 quota", "is exceeded", `"/q" (2 znodes, 100 bytes)`)
 }

@@ -25,9 +25,9 @@ const (
 	readBuffer = 256 << 10
 )
 
-// ErrSnappy indicates a snapshot with Snappy compression, which is not supported.
-var ErrSnappy = errors.New("snappy compression is not supported: have the server write the snapshot with " +
-	"snapshot.compression.method=gz (or CHECKED), or read the live ensemble")
+// ErrSnappy indicates a snapshot in an unknown version of the Snappy stream format.
+var ErrSnappy = errors.New("this version of the snappy format is not supported: have the server write the snapshot with " +
+	"snapshot.compression.method=gz (or CHECKED)")
 
 // The first bytes of compressed snapshots.
 var (
@@ -59,7 +59,7 @@ func readSnapshotAlone(ctx context.Context, path string, notes *notes) (*tree, e
 	return t, nil
 }
 
-// readSnapshotFile reads an uncompressed or gzip-compressed snapshot file.
+// readSnapshotFile reads a snapshot file, which may be compressed with gzip or Snappy.
 func readSnapshotFile(ctx context.Context, path string) (*tree, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -85,7 +85,11 @@ func readSnapshot(ctx context.Context, r io.Reader) (*tree, error) {
 		}
 		in = bufio.NewReaderSize(z, readBuffer)
 	case bytes.HasPrefix(head, snappyMagic):
-		return nil, ErrSnappy
+		z, err := newSnappyReader(in)
+		if err != nil {
+			return nil, err
+		}
+		in = bufio.NewReaderSize(z, readBuffer)
 	case bytes.HasPrefix(head, []byte(logMagic)):
 		return nil, fmt.Errorf("%w: this is a transaction log; read the data directory that contains it", ErrCorrupt)
 	}

@@ -41,6 +41,9 @@ type tree struct {
 	// laterSnapshots holds the zxids of newer snapshot files in order. The server reached each of them, so the logs
 	// must too.
 	laterSnapshots []uint64
+	// rootWritten is set if the replay changed the data or the ACL of the root. ZooKeeper logs wrong digests from such a
+	// write until it next has no write in flight.
+	rootWritten bool
 }
 
 func newTree() *tree {

@@ -61,8 +61,11 @@ func (t *tree) applyRecord(record []byte) error {
 	if err := t.apply(h, d, true); err != nil {
 		return fmt.Errorf("transaction %#x: %w", h.zxid, err)
 	}
-	if t.digest = (loggedDigest{}); d.Left() == digestBytes {
+	switch {
+	case d.Left() == digestBytes:
 		t.digest = loggedDigest{d.Int(), uint64(d.Long())}
+	case h.kind != txnError: // A failed write has no digest, but the previous one remains valid.
+		t.digest = loggedDigest{}
 	}
 	if h.zxid>>epochShift != t.zxid>>epochShift {
 		t.newEpochs++
@@ -123,11 +126,13 @@ func (t *tree) apply(h header, d *decoder, topLevel bool) error {
 		version := d.Int()
 		if n := t.find(path); n != nil && d.Err() == nil {
 			n.data, n.size, n.version, n.mtime, n.mzxid = data, size, version, h.time, int64(h.zxid)
+			t.rootWritten = t.rootWritten || n == t.root
 		}
 	case txnSetACL:
 		path, a, aversion := d.Text(), d.acl(), d.Int()
 		if n := t.find(path); n != nil && d.Err() == nil {
 			n.acl, n.aversion = a, aversion
+			t.rootWritten = t.rootWritten || n == t.root
 		}
 	case txnCreateSession:
 		t.openSession(h.session, d.Int())

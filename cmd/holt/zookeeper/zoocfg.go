@@ -18,6 +18,8 @@ const maxConfigBytes = 1 << 20
 // zooConfig holds the settings of a zoo.cfg. A nil *zooConfig has none.
 type zooConfig struct {
 	values map[string]string
+	// settingsOnly is set if the data directory is on another machine. Only the preflight accepts such a file.
+	settingsOnly bool
 }
 
 // readZooConfig reads a zoo.cfg, which is a Java properties file. It must name a dataDir.

@@ -7,10 +7,16 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"holt/raftfsm/znode"
 )
 
 // ZooKeeper's default tickTime in milliseconds, and its default bounds of a session timeout in ticks.
 const defaultTickMs, minSessionTicks, maxSessionTicks = 3000, 2, 20
+
+// defaultMaxSessionTimeout is the default of HOLT_SESSION_TIMEOUT_MAX.
+const defaultMaxSessionTimeout = time.Hour
 
 // equivalent describes holt's replacement for some settings of zoo.cfg.
 type equivalent struct {
@@ -74,6 +80,20 @@ func (p *Preflight) checkWords(check func([]string) error) {
 	}
 }
 
+// checkTimeouts translates the bounds of a session timeout to the nearest values that a member accepts.
+func (p *Preflight) checkTimeouts() {
+	tick := p.config.number("tickTime", defaultTickMs)
+	bound := func(key string, ticks int64) time.Duration {
+		return milliseconds(min(max(p.config.number(key, ticks*tick), znode.MinSessionTimeout), znode.MaxSessionTimeout))
+	}
+	shortest, longest := bound("minSessionTimeout", minSessionTicks), bound("maxSessionTimeout", maxSessionTicks)
+	upper := "HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX"
+	if longest > defaultMaxSessionTimeout { // The setting of the port can only lower the general limit.
+		upper = "HOLT_SESSION_TIMEOUT_MAX"
+	}
+	p.Add(Setting, "tickTime, minSessionTimeout, maxSessionTimeout: set HOLT_SESSION_TIMEOUT_MIN=%v and %s=%v", min(shortest, longest), upper, longest)
+}
+
 // checkConfig adds the settings of zoo.cfg with their equivalents.
 func (p *Preflight) checkConfig(opt ExactOptions) {
 	c := p.config
@@ -90,9 +110,7 @@ func (p *Preflight) checkConfig(opt ExactOptions) {
 			p.Add(Warning, "%s: %.50q is not a number, so the default is assumed", key, c.value(key))
 		}
 	}
-	tick := c.number("tickTime", defaultTickMs)
-	p.Add(Setting, "tickTime, minSessionTimeout, maxSessionTimeout: set HOLT_SESSION_TIMEOUT_MIN=%v and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX=%v",
-		milliseconds(c.number("minSessionTimeout", minSessionTicks*tick)), milliseconds(c.number("maxSessionTimeout", maxSessionTicks*tick)))
+	p.checkTimeouts()
 	p.checkWords(opt.CheckWords)
 	found := make([][]string, len(equivalents))
 	var unknown []string

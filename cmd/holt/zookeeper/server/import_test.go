@@ -99,6 +99,10 @@ func TestAClientThatHasSeenMoreThanWasImportedIsTurnedAway(t *testing.T) {
 		if handshake(t, cluster.dial(0), c) != nil {
 			t.Error("a client that had used the first import got a response")
 		}
+		time.Sleep(2 * testTimeout)
+		if late := handshake(t, cluster.dial(0), c); late == nil || late.timeout != 0 {
+			t.Error("the client was not told that its session has expired in the meantime")
+		}
 	})
 }
 
