@@ -71,6 +71,8 @@ type Config struct {
 	// BodyTimeout.
 	PipelineIdle time.Duration
 
+	// ZooKeeperSessionTimeoutMax is reported by GET /v1/limits. It is 0 if the member has no ZooKeeper port.
+	ZooKeeperSessionTimeoutMax time.Duration
 	// Core holds the limits of the Raft layer, which GET /v1/limits reports.
 	Core CoreLimits
 

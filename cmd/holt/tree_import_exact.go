@@ -87,6 +87,9 @@ func (cmd *importCmd) importExact(ctx context.Context, con *console) error {
 		if done, err = cmd.sendExact(ctx, c, state, shown); err != nil {
 			return err
 		}
+		if limits, err := c.Limits(ctx); err == nil { // The import has been applied, so this must not make it fail.
+			report.CheckPort(limits)
+		}
 	}
 	shown.end()
 	if err := cmd.printExact(con, report, done); err != nil || !report.Blocked() {

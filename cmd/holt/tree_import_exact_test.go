@@ -30,6 +30,7 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 		{exact(remedyOf("not_empty").exit, "--allow-missing"), "--replace discards its znodes"},
 		{exact(exitUsage, "--log-dir", dir, "--log-dir", dir), "once for each --from-zookeeper"},
 		{exact(exitLeftOut, "--dry-run", "--log-dir", dir, "--from-zookeeper", config), "setting: clientPort"},
+		{exact(exitLeftOut, "--dry-run"), "warning: the member that responded has no ZooKeeper port"},
 		{exact(exitUsage, "--idempotency-key", "k"), "no idempotency key"},
 	} {
 		if !strings.Contains(step.printed, step.want) {
@@ -44,7 +45,8 @@ func TestExactImportChangesNothingUntilItsBlockersAreResolved(t *testing.T) {
 
 	out := exact(exitDone, "--replace", "--allow-missing", "--json")
 	state := s.State()
-	if !strings.HasPrefix(out, fmt.Sprintf(`{"zxid":%d,`, state.Zxid)) || !strings.Contains(out, `"sessions":1,"ephemerals":1,`) {
+	if !strings.HasPrefix(out, fmt.Sprintf(`{"zxid":%d,`, state.Zxid)) || !strings.Contains(out, `"sessions":1,"ephemerals":1,`) ||
+		!strings.Contains(out, "has no ZooKeeper port") {
 		t.Errorf("the import printed %s", out)
 	}
 	if lock := state.Tree.Get(znode.MustPath("/lock")); dataAt(s, "/app") != "(none)" || lock == nil || state.Sessions.Get(lock.Owner()) == nil {

@@ -355,6 +355,9 @@ type Limits struct {
 	FailedUserLogins  int64 `json:"failed_user_logins"`
 	FailedUserLoginMs int64 `json:"failed_user_login_ms"`
 	PasswordChecks    int64 `json:"password_checks"`
+
+	// ZooKeeperSessionTimeoutMaxMs is the longest session timeout on the member's ZooKeeper port, or 0 if it has no such port.
+	ZooKeeperSessionTimeoutMaxMs int64 `json:"zookeeper_session_timeout_max_ms,omitempty"`
 }
 
 // Health is the response to /livez and /readyz if all checks pass; otherwise, the response is a Problem. Checks is

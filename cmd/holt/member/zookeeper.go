@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -40,6 +42,14 @@ func (c Config) checkZooKeeper() error {
 		return errors.New("HOLT_ZOOKEEPER_ADDR needs a port of its own, apart from HOLT_HTTP_ADDR and HOLT_RAFT_ADDR")
 	}
 	return nil
+}
+
+// longestZooKeeperTimeout returns the longest session timeout that the ZooKeeper port grants, or 0 if there is no such port.
+func (c Config) longestZooKeeperTimeout() time.Duration {
+	if c.ZooKeeperAddr == "" {
+		return 0
+	}
+	return min(cmp.Or(c.ZooKeeperSessionTimeoutMax, c.SessionTimeoutMax), c.SessionTimeoutMax)
 }
 
 // openZooKeeper starts serving ZooKeeper's client protocol, if it is enabled.

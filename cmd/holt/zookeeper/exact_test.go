@@ -13,6 +13,7 @@ import (
 	"github.com/klauspost/compress/s2"
 
 	"holt/cmd/holt/zookeeper/server"
+	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
 )
@@ -275,4 +276,14 @@ func TestPreflightPredictsWhichQuotasRejectWrites(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantLines(t, fmt.Sprint(report.Findings), "holt enforces the hard limits of 1 quota", "is exceeded", `"/q" (2 znodes, 100 bytes)`)
+}
+
+func TestPreflightComparesTimeoutsWithTheLimitOfThePort(t *testing.T) {
+	for portLimit, warnings := range map[int64]int{40_000: 1, 60_000: 0} {
+		p := Preflight{Sessions: 1, ShortestTimeoutMs: 60_000, LongestTimeoutMs: 60_000}
+		p.CheckPort(&wire.Limits{SessionTimeoutMaxMs: 3_600_000, ZooKeeperSessionTimeoutMaxMs: portLimit})
+		if len(p.Findings) != warnings {
+			t.Errorf("with a limit of %d ms, the findings are %v", portLimit, p.Findings)
+		}
+	}
 }

@@ -105,9 +105,19 @@ func (p *Preflight) CheckCluster(cluster *wire.Cluster, limits *wire.Limits) {
 	if p.LargestBytes > limits.DataBytes {
 		p.Add(Warning, "%.200q has %d bytes, but HOLT_MAX_DATA_BYTES limits writes to %d", p.LargestPath, p.LargestBytes, limits.DataBytes)
 	}
-	if p.Sessions > 0 && (p.ShortestTimeoutMs < limits.SessionTimeoutMinMs || p.LongestTimeoutMs > limits.SessionTimeoutMaxMs) {
-		p.Add(Warning, "HOLT_SESSION_TIMEOUT_MIN and HOLT_SESSION_TIMEOUT_MAX allow only %v to %v, so some sessions will get another timeout",
-			milliseconds(limits.SessionTimeoutMinMs), milliseconds(limits.SessionTimeoutMaxMs))
+	p.CheckPort(limits)
+}
+
+// CheckPort adds the findings about the ZooKeeper port of the member that has the given limits.
+func (p *Preflight) CheckPort(limits *wire.Limits) {
+	switch shortest, longest := limits.SessionTimeoutMinMs, limits.ZooKeeperSessionTimeoutMaxMs; {
+	case p.Sessions == 0:
+	case longest == 0:
+		p.Add(Warning, "the member that responded has no ZooKeeper port, and sessions begin to expire %v after the import; "+
+			"set HOLT_ZOOKEEPER_ADDR and HOLT_ZOOKEEPER_AWAIT_IMPORT=true on every member", milliseconds(p.ShortestTimeoutMs))
+	case p.ShortestTimeoutMs < shortest || p.LongestTimeoutMs > longest:
+		p.Add(Warning, "the ZooKeeper port allows only timeouts from %v to %v, so some sessions will get another one; see HOLT_SESSION_TIMEOUT_MIN, "+
+			"HOLT_SESSION_TIMEOUT_MAX and HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX", milliseconds(shortest), milliseconds(longest))
 	}
 }
 
