@@ -2,6 +2,7 @@ package znode
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 )
 
@@ -30,6 +31,16 @@ func (m *Machine) appendEvent(e Event) {
 // record does.
 const maxTold = MaxWatches
 
+// tooManyTold reports whether the current record has exceeded maxTold. From EighthRules on, the notifications that were
+// merged count too, because a session can watch every ancestor of a znode.
+func (m *Machine) tooManyTold() bool {
+	told := len(m.record.Told)
+	if m.rules >= EighthRules {
+		told += m.mergedTold
+	}
+	return told > maxTold
+}
+
 // maxRetainedTold limits the capacity of Record.Told that is reused between transactions.
 const maxRetainedTold = 64 << 10
 
@@ -40,7 +51,7 @@ func (m *Machine) recordHistory(z Zxid) {
 		return
 	}
 	r := &m.record
-	r.Zxid, r.Told = z, r.Told[:0]
+	r.Zxid, r.Told, m.mergedTold = z, r.Told[:0], 0
 	before := m.history
 	r.Events = slices.DeleteFunc(m.events, func(e Event) bool { return e.Type == 0 })
 	for i, e := range r.Events {
@@ -54,7 +65,7 @@ func (m *Machine) recordHistory(z Zxid) {
 	if m.rules >= EighthRules {
 		limits.largeEventBytes = MaxLargeRecordBytes
 	}
-	if len(r.Told) > maxTold || r.eventBytes() > MaxLargeRecordBytes {
+	if m.tooManyTold() || r.eventBytes() > MaxLargeRecordBytes {
 		m.history.resetTo(z)
 	} else {
 		slices.SortFunc(r.Told, compareTold)
@@ -89,21 +100,19 @@ func compactTold(told []Told) []Told {
 // index of e in the record. Once the record has exceeded maxTold, only one-shot watches are processed.
 func (m *Machine) fireWatches(i int, e Event) {
 	r := &m.record
-	from, full := len(r.Told), len(r.Told) > maxTold
+	from, full := len(r.Told), m.tooManyTold()
 	var gone []*Watch
-	for w := range m.sessions.WatchesAt(e.Path) {
+	for w := range m.sessions.firedAt(e.Path, e.Type) {
 		if full && !w.Mode.OneShot() {
 			break // One-shot modes sort first.
 		}
-		if w.Mode.firedBy(e.Type) {
-			t := Told{Owner: w.Owner, Event: i}
-			if m.rules >= SecondRules {
-				t.Spent = spentBy(w.Mode)
-			}
-			r.Told = append(r.Told, t)
-			if w.Mode.OneShot() {
-				gone = append(gone, w)
-			}
+		t := Told{Owner: w.Owner, Event: i}
+		if m.rules >= SecondRules {
+			t.Spent = spentBy(w.Mode)
+		}
+		r.Told = append(r.Told, t)
+		if w.Mode.OneShot() {
+			gone = append(gone, w)
 		}
 	}
 	if e.Type != NodeChildrenChanged && !full {
@@ -112,10 +121,32 @@ func (m *Machine) fireWatches(i int, e Event) {
 	if told := r.Told[from:]; len(told) > 1 { // Notify each session once, even if several of its watches fired.
 		slices.SortFunc(told, compareTold)
 		r.Told = r.Told[:from+len(compactTold(told))]
+		m.mergedTold += from + len(told) - len(r.Told)
 	}
 	m.fired += uint64(len(r.Told) - from)
 	for _, w := range gone {
 		m.deleteWatch(w)
+	}
+}
+
+// firedAt yields the watches at p that an event of type t fires, sorted by mode. It skips the other modes without visiting
+// their watches, because no limit on notifications would bound that work.
+func (s *Sessions) firedAt(p Path, t EventType) iter.Seq[*Watch] {
+	return func(yield func(*Watch) bool) {
+		for next := DataWatch; next < watchModes; { // Each round starts at a later mode.
+			from := &Watch{Path: p, Mode: next}
+			next = watchModes
+			treeOf(s.byPath).Ascend(from, func(w *Watch) bool {
+				switch {
+				case w.Path.String() != p.String():
+					return false
+				case !w.Mode.firedBy(t):
+					next = w.Mode + 1
+					return false
+				}
+				return yield(w)
+			})
+		}
 	}
 }
 

@@ -212,6 +212,9 @@ func (h *History) trim(limits *retention) {
 		} else {
 			h.tail = chunk{base: c.last, last: c.last}
 		}
+		if len(c.b) > 2*chunkBytes { // The array behind full would keep the chunk in memory, and older histories still read it.
+			h.full = append([]chunk(nil), h.full...)
+		}
 		h.floor = c.last
 		h.bytes -= len(c.b)
 		h.large -= c.largeBytes()

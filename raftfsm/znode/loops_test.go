@@ -18,6 +18,7 @@ var terminationArguments = map[string]string{
 	"apply_close.go leadingSiblings":       "the remaining paths",
 	"apply_close.go unlinkEphemerals":      "the remaining paths; a run of siblings has at least one",
 	"apply_events.go fireRecursiveWatches": "the depth of the path",
+	"apply_events.go firedAt":              "the modes that have not been visited",
 	"btree.go at":                          "the height of the node",
 	"btree.go countUpTo":                   "the height of the node",
 	"btree.go get":                         "the height of the node",

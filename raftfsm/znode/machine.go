@@ -44,6 +44,7 @@ type Machine struct {
 	childEvents  map[Path]int // index in events of each parent's NodeChildrenChanged
 	endedSession Owner        // the session that the transaction ends
 	record       Record       // reusable buffer for the history record
+	mergedTold   int          // notifications that were merged into others in record
 	body         []byte       // reusable buffer for the encoded outcome
 	deleted      int          // znodes removed by recursive deletes
 	parents      int          // missing parents created

@@ -23,7 +23,7 @@ type outcomeQueue struct {
 	bytes  int    // total size of the encodings
 	sum    uint64 // sum of the hashes of the encodings
 
-	dropped int // chunks that were dropped since full was last copied
+	dropped int // bytes of the chunks that were dropped since full was last copied
 }
 
 // outcomePos locates an outcome by its queue, the number of its chunk and its offset in that chunk. It holds no pointer,
@@ -115,10 +115,10 @@ func (q *outcomeQueue) dropFirstChunk() {
 		return
 	}
 	// The array behind full keeps the dropped chunks in memory, and older copies still read it. It is therefore replaced
-	// whenever the dropped chunks may amount to an eighth of the rest.
+	// whenever the dropped chunks amount to an eighth of the rest.
+	q.dropped += len(q.full[0])
 	q.full = q.full[1:]
-	q.dropped++
-	if q.dropped > len(q.full)/8 {
+	if q.dropped > q.bytes/8 {
 		q.full, q.dropped = append([][]byte(nil), q.full...), 0
 	}
 }

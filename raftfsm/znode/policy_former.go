@@ -16,6 +16,9 @@ const (
 	MaxFormerPolicyBytes = 4 << 20
 	// minCondensed is the fewest entries of which the older half can be replaced by one, so that the record shrinks.
 	minCondensed = 4
+	// heavyFormerPolicyBytes is the size at which the entries of a subtree are condensed on their own, even if its siblings
+	// have as many. Otherwise two busy subtrees would close the history of everything below their parent.
+	heavyFormerPolicyBytes = MaxFormerPolicyBytes / 16
 )
 
 // formerKind says what was attached to a path before a change.
@@ -123,17 +126,18 @@ func (t *formerPolicies) condensed() *formerPolicies {
 	return newFormerPolicies(kept)
 }
 
-// heaviestSubtree descends from the root for as long as one child's subtree has more than half of the bytes and at least
-// minCondensed entries. It returns the path at which it stops, and a new slice with the entries at and below that path.
+// heaviestSubtree descends from the root for as long as the heaviest child's subtree has at least minCondensed entries, and
+// more than half of the bytes or more than heavyFormerPolicyBytes. It returns the path at which it stops, and a new slice
+// with the entries at and below that path.
 func (t *formerPolicies) heaviestSubtree() (top Path, within []formerPolicy) {
 	top, within = Root, slices.Clone(t.entries)
 	for total := t.bytes; ; { // Each round goes one level deeper, and paths have at most MaxPathDepth levels.
-		bytes, heaviest := map[string]int{}, ""
+		bytes, heaviest, most := map[string]int{}, "", min(total/2, heavyFormerPolicyBytes)
 		for _, f := range within {
 			name, _, _ := strings.Cut(strings.TrimPrefix(f.path.s[len(top.s):], "/"), "/")
 			bytes[name] += f.size()
-			if 2*bytes[name] > total {
-				heaviest = name
+			if bytes[name] > most {
+				heaviest, most = name, bytes[name]
 			}
 		}
 		if heaviest == "" {

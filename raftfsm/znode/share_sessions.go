@@ -137,9 +137,10 @@ func (m *Machine) admitsHolding(held, used, more holding) bool {
 // loginWithinShare reports whether the transaction's session may get the user of l.
 //
 // A ZooKeeper session is opened before its login, so this is where its user's share is checked. A session that has
-// ephemeral znodes is exempt, so that no client loses a lock because it logs in after an upgrade or an import.
+// ephemeral znodes and no user yet is exempt, so that no client loses a lock because it logs in after an upgrade or an
+// import. A session with a certificate is not, because each login would free the certificate's share for another one.
 func (m *Machine) loginWithinShare(l Login) bool {
-	if !l.User.Replaces(m.session.User) || m.usageOf(m.session.Owner).ephemerals > 0 {
+	if !l.User.Replaces(m.session.User) || (m.session.User.Name == "" && m.usageOf(m.session.Owner).ephemerals > 0) {
 		return true
 	}
 	s := *m.session

@@ -99,3 +99,21 @@ func (r *rig) asSearch(txn *Txn) *Txn {
 	txn.Who = callerNamed(r, "search")
 	return txn
 }
+
+// A login moves a session from the share of its certificate to that of its user, which frees the first for another round.
+func TestLoginsCannotMoveSessionsBeyondTheShareOfTheirUser(t *testing.T) {
+	const sizeLimit = 2 << 20
+	r := teamRig(t, sizeLimit)
+	r.applyUntilRejected(ShareLimit, func(i int) *Txn {
+		session := fmt.Sprint(i)
+		open := openAs("", session)
+		open.Ops[0].Session.Login.User = NewSessionUser("CN=search", CertificateUser)
+		r.Apply(open)
+		r.Apply(r.asSearch(longWatch(session, i)))
+		r.by(session, CreateOp(path("/lock-"+session), "", Ephemeral))
+		return of(session, SetLoginOp(loginAs("search")))
+	})
+	if size := r.sessions.size; size > sizeLimit/sessionPoolDivisor {
+		t.Errorf("the sessions and watches take %d bytes, want at most the pool of %d", size, sizeLimit/sessionPoolDivisor)
+	}
+}
