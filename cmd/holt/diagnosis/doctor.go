@@ -69,15 +69,16 @@ func NewDoctor(node Node, now func() time.Time) *Doctor {
 
 // Run examines the cluster periodically and on request, until ctx is done.
 func (d *Doctor) Run(ctx context.Context) {
-	for ctx.Err() == nil {
+	for stopping := false; !stopping; {
 		select {
 		case <-d.wake:
 		case <-time.After(examineEvery):
 		case <-ctx.Done():
 		}
+		stopping = ctx.Err() != nil
 		d.mu.Lock()
 		r := d.next
-		if ctx.Err() == nil { // Otherwise later callers get this last result.
+		if !stopping { // Otherwise later callers get this last result.
 			d.next = &round{done: make(chan struct{})}
 		}
 		d.mu.Unlock()

@@ -235,3 +235,18 @@ func TestAMassExpiryIsReportedForFiveMinutes(t *testing.T) {
 		c.want(leader)
 	})
 }
+
+func TestADoctorThatStopsLeavesNoCallerWaiting(t *testing.T) {
+	story(t, raftfsmtest.Config{}, nil, func(c *clinic) {
+		doctor := diagnosis.NewDoctor(c.Node(0), time.Now)
+		running, stop := context.WithCancel(c.t.Context())
+		go doctor.Run(running)
+		doctor.Diagnose(c.t.Context(), true)
+		stop() // The Doctor is pausing after that examination.
+		limited, cancel := context.WithTimeout(c.t.Context(), time.Minute)
+		defer cancel()
+		if doctor.Diagnose(limited, true); limited.Err() != nil {
+			c.t.Error("Diagnose waited until its deadline")
+		}
+	})
+}
