@@ -36,6 +36,7 @@ type Node struct {
 	disk         disk
 	reads        rounds // read index requests of local readers
 	leaderRounds rounds // read index requests of all members, while this one is the leader
+	unapplied    unappliedSessions
 	writes       *peer.Pool
 	calls        *peer.Pool // for calls, which must not queue behind throttled writes
 	reports      reports

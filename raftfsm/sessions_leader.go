@@ -25,12 +25,22 @@ func (n *Node) LeaderTerm() (term uint64, leads bool) {
 // ErrShuttingDown.
 func (n *Node) Confirm(ctx context.Context) error {
 	index, err := n.leaderRounds.index(ctx)
-	if err == nil {
-		if n.progress.atIndex(ctx, index) != nil {
-			return nil
-		}
-		err = errNotReady
+	if err != nil {
+		return n.confirmError(err)
 	}
+	return n.awaitApplied(ctx, index)
+}
+
+// awaitApplied is the second step of Confirm.
+func (n *Node) awaitApplied(ctx context.Context, index uint64) error {
+	if n.progress.atIndex(ctx, index) == nil {
+		return n.confirmError(errNotReady)
+	}
+	return nil
+}
+
+// confirmError returns the error of a confirmation that failed with err.
+func (n *Node) confirmError(err error) error {
 	if n.ctx.Err() != nil {
 		return command.ErrShuttingDown
 	}

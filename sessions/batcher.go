@@ -65,6 +65,8 @@ type caller struct {
 	ended   bool
 	gaveUp  bool // the caller's context has ended
 	err     error
+
+	acceptsUndecided bool // the caller does not wait for a session that the leader asks to retry
 }
 
 func newBatcher[K comparable](send func(context.Context, []K, bool) ([]leaseReply, error)) *batcher[K] {
@@ -79,10 +81,16 @@ func (b *batcher[K]) get(ctx context.Context, keys []K) ([]command.Lease, error)
 // getWithin is like get, for a caller that accepts the given time between two requests. It also gives up when timeUp
 // is closed.
 func (b *batcher[K]) getWithin(ctx context.Context, keys []K, gap time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
+	return b.wait(ctx, &caller{}, keys, gap, timeUp)
+}
+
+// wait implements getWithin for the new caller c.
+func (b *batcher[K]) wait(ctx context.Context, c *caller, keys []K, gap time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {
 	if len(keys) == 0 {
 		return nil, nil
 	}
-	c := &caller{leases: make([]command.Lease, len(keys)), sentAt: make([]time.Time, len(keys)), missing: len(keys), done: make(chan struct{})}
+	c.leases, c.sentAt = make([]command.Lease, len(keys)), make([]time.Time, len(keys))
+	c.missing, c.done = len(keys), make(chan struct{})
 	if err := b.add(c, keys, gap); err != nil {
 		return nil, err
 	}
@@ -300,24 +308,30 @@ func (b *batcher[K]) sweep() {
 	b.queue = kept
 }
 
-// deliver passes a reply to all callers that wait for it, or requeues the session if the leader asked for a retry.
+// deliver passes a reply to the callers that wait for it. If the leader asked for a retry, it requeues the session for
+// those that need a decision.
 func (b *batcher[K]) deliver(k K, w *pendingSession, got *leaseReply, sentAt time.Time) {
-	if got.status == statusRetry {
-		b.requeue(k, w)
-		return
-	}
+	lease := got.lease
+	lease.Undecided = got.status == statusRetry
 	b.dropAbandoned(w)
+	retries := w.slots[:0]
 	for _, p := range w.slots {
-		b.waiting--
 		c := p.caller
+		if lease.Undecided && !c.acceptsUndecided {
+			retries = append(retries, p)
+			continue
+		}
+		b.waiting--
 		if c.ended {
 			continue
 		}
-		c.leases[p.index], c.sentAt[p.index] = got.lease, sentAt
+		c.leases[p.index], c.sentAt[p.index] = lease, sentAt
 		if c.missing--; c.missing == 0 {
 			c.end(nil)
 		}
 	}
+	w.slots = retries
+	b.requeue(k, w)
 }
 
 // requeue queues a session again if a caller still waits for it.

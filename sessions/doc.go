@@ -27,7 +27,7 @@
 //
 // A silent session expires at most one second after its timeout. Each change of leader adds one timeout, and stalls of
 // a leader add one more, however many there are. A stall means that clients may have been unable to renew: the leader's
-// loop did not run for stallLimit, or a quorum could not be reached or took that long to respond. These bounds hold as
+// loop did not run for stallLimit, a quorum could not be reached, or a quorum or Apply took that long. These bounds hold as
 // long as the log accepts the proposed expiries. At most MaxProposals are in flight, so that thousands of simultaneous
 // expiries do not block the log.
 //

@@ -200,6 +200,12 @@ func (m *member) Confirm(ctx context.Context) error {
 	return nil
 }
 
+func (m *member) ConfirmLeases(ctx context.Context) (*command.Unapplied, error) {
+	return nil, m.Confirm(ctx)
+}
+
+func (m *member) ApplyProgress() (applied, committed uint64) { return 0, 0 }
+
 func (m *member) Propose(ctx context.Context, txn *znode.Txn) (*znode.Result, error) {
 	m.mu.Lock()
 	m.proposed++

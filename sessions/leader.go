@@ -35,8 +35,10 @@ type tracker struct {
 	counters counters
 
 	// These fields are used only by the loop.
-	lastClock  time.Duration                 // when the loop last read the clock
-	reachedAt  time.Duration                 // when the loop last saw that a quorum can reach this leader
+	lastClock  time.Duration // when the loop last read the clock
+	reachedAt  time.Duration // when the loop last saw that a quorum can reach this leader
+	awaited    uint64        // a commit index that Apply had not reached at awaitedAt
+	awaitedAt  time.Duration
 	ending     map[znode.SessionKey]znode.Op // expiries proposed in endingTerm, kept in case this member resumes leading in that term
 	endingTerm uint64
 	batch      [MaxProposals]*lease // scratch space for chooseExpiring
@@ -129,7 +131,19 @@ func (t *tracker) step() {
 	case ld == nil:
 		t.startTracking(term)
 	default:
+		t.watchApply()
 		t.expire(ld)
+	}
+}
+
+// watchApply records a stall if a commit has waited too long to be applied. Keepalives continue meanwhile, but a client
+// cannot renew its session with a write, and cannot resume it on a new connection.
+func (t *tracker) watchApply() {
+	applied, committed := t.member.ApplyProgress()
+	if applied >= t.awaited {
+		t.awaited, t.awaitedAt = committed, t.lastClock
+	} else if took := t.lastClock - t.awaitedAt; took > stallLimit {
+		t.noteStall("a log entry was not applied in time", took)
 	}
 }
 

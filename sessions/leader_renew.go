@@ -39,13 +39,18 @@ func (t *tracker) handle(ctx context.Context, q *leaseRequest) ([]leaseReply, er
 func (t *tracker) confirm(ctx context.Context) error {
 	start := t.now()
 	err := t.member.Confirm(ctx)
+	t.judgeConfirmation(ctx, start, err)
+	return err
+}
+
+// judgeConfirmation records a stall if the confirmation that began at start was slow or failed.
+func (t *tracker) judgeConfirmation(ctx context.Context, start time.Duration, err error) {
 	switch took := t.now() - start; {
 	case took > stallLimit:
 		t.noteStall("a quorum did not respond in time", took)
 	case err != nil && ctx.Err() == nil:
 		t.noteStall("a quorum could not be reached", took)
 	}
-	return err
 }
 
 // touch renews sessions without acknowledging the renewals.
@@ -87,6 +92,9 @@ func (t *tracker) record(ld *leadership, keys []znode.SessionKey, at time.Durati
 // renew renews sessions and returns their leases. An acknowledged renewal also holds under the next leader: a quorum
 // confirms this member's leadership after the renewal is recorded, so any later leader grants its full timeouts later
 // still.
+//
+// A long transaction must not cost other clients their sessions, so a renewal does not wait for earlier commits to be
+// applied unless they may affect its own session.
 func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]leaseReply, error) {
 	ld, err := t.current()
 	if err != nil {
@@ -96,21 +104,35 @@ func (t *tracker) renew(ctx context.Context, keys []znode.SessionKey) ([]leaseRe
 	if err := t.record(ld, keys, t.now(), recorded); err != nil {
 		return nil, err
 	}
-	return t.replyWhenConfirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
+	start := t.now()
+	unapplied, err := t.member.ConfirmLeases(ctx)
+	if t.judgeConfirmation(ctx, start, err); err != nil {
+		return nil, err
+	}
+	return t.reply(ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
 		replies := make([]leaseReply, 0, len(keys))
 		for i, k := range keys {
+			if unapplied != nil && awaitsApply(sessions, k, recorded[i], unapplied) {
+				replies = append(replies, leaseReply{status: statusRetry})
+				continue
+			}
 			replies = append(replies, ld.renewalReply(sessions, k, recorded[i], time.Since(since), now))
 		}
 		return replies
 	})
 }
 
-// replyWhenConfirmed has a quorum confirm this member's leadership, and then builds the replies from a state that
-// includes everything committed earlier.
-func (t *tracker) replyWhenConfirmed(ctx context.Context, ld *leadership, replies func(*znode.Sessions, time.Duration) []leaseReply) ([]leaseReply, error) {
-	if err := t.confirm(ctx); err != nil {
-		return nil, err
+// awaitsApply reports whether the reply to a renewal may depend on commits that the state lacks. If the lease could not be
+// renewed, recorded is nil.
+func awaitsApply(s *znode.Sessions, k znode.SessionKey, recorded *lease, unapplied *command.Unapplied) bool {
+	if recorded == nil {
+		return s.EndedByKey(k) == nil // One of those commits may open the session.
 	}
+	return unapplied.Affects(recorded.session)
+}
+
+// reply builds the replies to a request from the current state. A quorum has just confirmed this member's leadership.
+func (t *tracker) reply(ld *leadership, replies func(*znode.Sessions, time.Duration) []leaseReply) ([]leaseReply, error) {
 	if !t.stillLeads(ld) {
 		return nil, errNotTracking
 	}
@@ -125,8 +147,8 @@ func (t *tracker) replyWhenConfirmed(ctx context.Context, ld *leadership, replie
 	return replies(state.Sessions, now), nil
 }
 
-// renewalReply returns the reply to the renewal of one session. The state includes everything committed before the
-// renewal. If the lease could not be renewed, recorded is nil.
+// renewalReply returns the reply to the renewal of one session. The state includes every earlier commit that
+// concerns it. If the lease could not be renewed, recorded is nil.
 //
 // The remaining time counts from this renewal, whose age is ago. A later renewal may already be recorded, but no quorum
 // has confirmed that this member was still the leader at that time.
@@ -150,7 +172,10 @@ func (t *tracker) lookup(ctx context.Context, owners []znode.Owner) ([]leaseRepl
 	if err != nil {
 		return nil, err
 	}
-	return t.replyWhenConfirmed(ctx, ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
+	if err := t.confirm(ctx); err != nil {
+		return nil, err
+	}
+	return t.reply(ld, func(sessions *znode.Sessions, now time.Duration) []leaseReply {
 		replies := make([]leaseReply, 0, len(owners))
 		for _, owner := range owners {
 			replies = append(replies, ld.lookupReply(sessions, owner, now))

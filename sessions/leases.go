@@ -23,6 +23,11 @@ type Member interface {
 	// Confirm returns nil once a quorum has confirmed, after the call began, that this member is the leader, and
 	// everything committed before the call has been applied here and passed to Leases.Applied.
 	Confirm(ctx context.Context) error
+	// ConfirmLeases is like Confirm, but may return before those commits have been applied. It then returns the sessions
+	// that they may affect.
+	ConfirmLeases(ctx context.Context) (*command.Unapplied, error)
+	// ApplyProgress returns the applied index and the commit index of the log, without waiting.
+	ApplyProgress() (applied, committed uint64)
 	// AskLeader sends a payload to Leases.OnAsk on the leader, which must be another member, and returns the response.
 	AskLeader(ctx context.Context, payload []byte) ([]byte, error)
 	// Reachable reports whether a quorum can send requests to this member, which is the leader. It does not wait.
@@ -121,6 +126,12 @@ func (l *Leases) OnAsk(ctx context.Context, payload []byte) ([]byte, error) {
 // command.ErrShuttingDown.
 func (l *Leases) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
 	return l.renewals.get(ctx, keys)
+}
+
+// TryKeepalive is like Keepalive, but does not wait for a session that the leader can neither renew nor report as ended
+// yet. Such a lease is marked as Undecided, so that it does not hold up the others.
+func (l *Leases) TryKeepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+	return l.renewals.wait(ctx, &caller{acceptsUndecided: true}, keys, batchGap, nil)
 }
 
 // KeepaliveWithin is like Keepalive, but on a busy member the renewal may wait up to delay for others to join it. Each

@@ -17,6 +17,11 @@ func (n *Node) Keepalive(ctx context.Context, keys []znode.SessionKey) ([]comman
 	return n.KeepaliveWithin(ctx, keys, 0, nil)
 }
 
+// TryKeepalive is the same as Keepalive, because this node decides every renewal at once.
+func (n *Node) TryKeepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+	return n.Keepalive(ctx, keys)
+}
+
 // KeepaliveWithin is like Keepalive, but also stops waiting when timeUp is closed. Like an idle member, it does not use
 // the delay.
 func (n *Node) KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, _ time.Duration, timeUp <-chan struct{}) ([]command.Lease, error) {

@@ -6,11 +6,15 @@ import "holt/raftfsm/znode"
 type Lease struct {
 	// Owner is the session's public name, or 0 if the session is unknown.
 	Owner znode.Owner
-	// Alive reports whether the session can still be used. Once false, it never becomes true again, unless Refused is set.
+	// Alive reports whether the session can still be used. Once false, it never becomes true again, unless Refused or
+	// Undecided is set.
 	Alive bool
 	// Refused means that the member did not ask the leader, because the session's user has lost access. All other fields
 	// are then zero.
 	Refused bool
+	// Undecided means that the session was not renewed and is not known to have ended, so the caller must ask again. Only
+	// TryKeepalive sets it. All other fields are then zero.
+	Undecided bool
 	// Timeout is the timeout of a live session in milliseconds.
 	Timeout int64
 	// ExpiresIn is the time in milliseconds for which the session is certain to stay alive without a renewal. It is

@@ -39,6 +39,8 @@ type Sessions interface {
 	// confirmed leader; any other has ended for good. After an error, no session is known to have been renewed. The
 	// error is command.ErrNoLeader if ctx ends first.
 	Keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error)
+	// TryKeepalive is like Keepalive, but marks a lease as Undecided instead of waiting for that session alone.
+	TryKeepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error)
 	// KeepaliveWithin is like Keepalive, but may wait up to delay for other renewals to join this one. Closing
 	// timeUp has the same effect as ending ctx.
 	KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, delay time.Duration, timeUp <-chan struct{}) ([]command.Lease, error)

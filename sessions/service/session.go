@@ -175,11 +175,22 @@ func (s *Service) RenewAll(ctx context.Context, keys []znode.SessionKey) ([]comm
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.settings.LinearWait)
 	defer cancel()
-	return s.keepalive(ctx, keys)
+	return s.keepalive(ctx, keys, s.sessions.Keepalive)
 }
 
+// TryRenewAll is RenewAll for the sessions of unrelated clients. A session that is about to end does not hold up the others.
+// Its lease is Undecided instead.
+func (s *Service) TryRenewAll(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+	ctx, cancel := context.WithTimeout(ctx, s.settings.LinearWait)
+	defer cancel()
+	return s.keepalive(ctx, keys, s.sessions.TryKeepalive)
+}
+
+// keepaliveFunc is Sessions.Keepalive or Sessions.TryKeepalive.
+type keepaliveFunc func(context.Context, []znode.SessionKey) ([]command.Lease, error)
+
 func (s *Service) renew(ctx context.Context, key znode.SessionKey) (command.Lease, error) {
-	return onlyLease(s.keepalive(ctx, []znode.SessionKey{key}))
+	return onlyLease(s.keepalive(ctx, []znode.SessionKey{key}, s.sessions.Keepalive))
 }
 
 // onlyLease converts the result of renewing one session, so that an ended session is an error.
@@ -193,8 +204,8 @@ func onlyLease(leases []command.Lease, err error) (command.Lease, error) {
 	return leases[0], nil
 }
 
-func (s *Service) keepalive(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
-	leases, err := s.keepaliveUnlessRefused(ctx, keys)
+func (s *Service) keepalive(ctx context.Context, keys []znode.SessionKey, send keepaliveFunc) ([]command.Lease, error) {
+	leases, err := s.keepaliveUnlessRefused(ctx, keys, send)
 	if err == nil {
 		s.leases.record(keys, leases)
 	}

@@ -75,10 +75,10 @@ func (s *Service) requireWritable(state *znode.State, c *Caller, first *znode.Op
 }
 
 // keepaliveUnlessRefused renews those sessions that requireRenewable accepts, and returns a lease for every key.
-func (s *Service) keepaliveUnlessRefused(ctx context.Context, keys []znode.SessionKey) ([]command.Lease, error) {
+func (s *Service) keepaliveUnlessRefused(ctx context.Context, keys []znode.SessionKey, send keepaliveFunc) ([]command.Lease, error) {
 	state, err := s.reader.State()
 	if err != nil {
-		return s.sessions.Keepalive(ctx, keys) // A member that has not caught up can still forward the renewal.
+		return send(ctx, keys) // A member that has not caught up can still forward the renewal.
 	}
 	var refused map[znode.SessionKey]bool
 	for _, key := range keys {
@@ -90,11 +90,11 @@ func (s *Service) keepaliveUnlessRefused(ctx context.Context, keys []znode.Sessi
 		}
 	}
 	if refused == nil {
-		return s.sessions.Keepalive(ctx, keys)
+		return send(ctx, keys)
 	}
 	var renewed []command.Lease
 	if others := slices.DeleteFunc(slices.Clone(keys), func(key znode.SessionKey) bool { return refused[key] }); len(others) > 0 {
-		if renewed, err = s.sessions.Keepalive(ctx, others); err != nil {
+		if renewed, err = send(ctx, others); err != nil {
 			return nil, err
 		}
 	}

@@ -30,6 +30,7 @@ type setup struct {
 	logVersion uint8 // 0 selects the newest
 	server     func(*Config)
 	listener   func(context.Context, net.Listener) net.Listener
+	watchers   func(member int, hub raftfsm.Watchers) raftfsm.Watchers
 }
 
 var threeMembers = setup{raft: raftfsmtest.Config{Members: 3}}
@@ -123,7 +124,11 @@ func (c *testCluster) attach(i int) raftfsmtest.Attachment {
 		m.server = Start(serverCfg, listener)
 		c.members[i] = m
 	}
-	return raftfsmtest.Attachment{Watchers: hub, Sessions: leases, Capacity: c.setup.capacity, LogVersion: c.setup.logVersion, Opened: opened, Closed: func() {
+	var watchers raftfsm.Watchers = hub
+	if c.setup.watchers != nil {
+		watchers = c.setup.watchers(i, hub)
+	}
+	return raftfsmtest.Attachment{Watchers: watchers, Sessions: leases, Capacity: c.setup.capacity, LogVersion: c.setup.logVersion, Opened: opened, Closed: func() {
 		m.server.Close()
 		hub.Close()
 		leases.Close()

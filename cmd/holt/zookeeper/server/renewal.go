@@ -85,8 +85,8 @@ func (s *Server) renewSessions() {
 	}
 }
 
-// renew renews the sessions of conns and reports whether the leader responded. If it did not, the connections that are
-// still open are queued again.
+// renew renews the sessions of conns and reports whether the leader responded. Connections that are still open and got
+// no decision are queued again.
 func (s *Server) renew(conns []*conn) bool {
 	keys := make([]znode.SessionKey, len(conns))
 	for i, c := range conns {
@@ -94,10 +94,10 @@ func (s *Server) renew(conns []*conn) bool {
 		c.renewalQueued.Store(false)
 	}
 	began := s.now()
-	leases, err := s.service.RenewAll(s.ctx, keys)
+	leases, err := s.service.TryRenewAll(s.ctx, keys)
 	for i, c := range conns {
 		switch {
-		case err != nil:
+		case err != nil || leases[i].Undecided:
 			if c.ctx.Err() == nil {
 				c.requestRenewal(s.now())
 			}
