@@ -18,6 +18,9 @@ const (
 	// MinTrailingLogs and MaxTrailingLogs bound the number of entries that are kept.
 	MinTrailingLogs = 128
 	MaxTrailingLogs = 16384
+	// maxTrailingBytes overrides MinTrailingLogs for entries of several MiB. Besides the disk, it protects the leader's
+	// memory: the library reads up to 64 entries for each append to a lagging member, however large they are.
+	maxTrailingBytes = 128 << 20
 	// znodeOverhead is the approximate size of a znode in a log entry, excluding its data.
 	znodeOverhead = 64
 	// minEntryBytes is how much an entry counts towards the next snapshot, however small it is. Storing and replaying
@@ -94,7 +97,12 @@ func (s *logSize) makeDue() { s.urgent = true }
 
 // trailing returns how many entries to keep after the next snapshot, based on their current average size.
 func (s *logSize) trailing() uint64 {
-	return uint64(min(max(s.limit/TrailingShare*s.entries/max(s.bytes, 1), MinTrailingLogs), MaxTrailingLogs))
+	entriesIn := func(bytes int64) int64 { return bytes * s.entries / max(s.bytes, 1) }
+	fewest := int64(MinTrailingLogs)
+	if s.bytes > s.entries*(maxTrailingBytes/MinTrailingLogs) {
+		fewest = entriesIn(maxTrailingBytes)
+	}
+	return uint64(min(max(entriesIn(s.limit/TrailingShare), fewest), MaxTrailingLogs))
 }
 
 // compact takes a snapshot and lets the library drop the log before it, except for the last trailing entries. The
