@@ -3,6 +3,8 @@ package httpapi
 import (
 	"errors"
 	"io"
+	"math"
+	"net/http"
 	"net/textproto"
 	"os"
 	"strconv"
@@ -159,6 +161,15 @@ func (req *request) tooLarge(limit, read int) *problem {
 // error instead of the response. Over HTTP/1.1, net/http discards only ownDrainBytes and then closes the connection
 // while the client is still sending.
 func (req *request) drain() { req.discardInTurn(MaxDrainBytes) }
+
+// linger sends the response, and then discards the body for drainTime. Closing the connection at once would fail the
+// client's next write, and the client would report that error instead of the response.
+func (req *request) linger() {
+	if http.NewResponseController(req.ResponseWriter).Flush() == nil {
+		req.discardInTurn(math.MaxInt64)
+	}
+	req.setReadDeadline(time.Now()) // net/http would otherwise wait for more of the body.
+}
 
 // discardInTurn discards up to n bytes of the body within drainTime, and reports whether that was all of it. Only a few
 // large bodies are discarded at a time. A client that repeats rejected uploads from a thousand threads would otherwise

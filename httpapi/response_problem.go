@@ -73,6 +73,7 @@ const minRetryAfter, maxRetryAfter = 1, 3
 type problem struct {
 	wire.Problem
 	hangUp  bool  // the rest of the request cannot be read, so an HTTP/1.1 connection must be closed
+	lingers bool  // the client may still be sending a long body, which is discarded for a moment after the response
 	hasZxid bool  // whether Zxid has been set, since 0 is a valid zxid
 	cause   error // the error of the service that it describes, or nil
 }
@@ -267,6 +268,9 @@ func (req *request) fail(err error) {
 		h["Retry-After"] = []string{strconv.Itoa(minRetryAfter + rand.IntN(maxRetryAfter-minRetryAfter+1))}
 	}
 	switch {
+	case p.lingers:
+		h["Connection"] = []string{"close"}
+		defer req.linger()
 	case req.r.ProtoMajor > 1 && !p.hangUp:
 		req.drain()
 	case req.r.ProtoMajor == 1 && req.endpoint.duplex && !p.hangUp:

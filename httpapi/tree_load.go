@@ -278,8 +278,11 @@ func (l *treeLoad) problem(err error) error {
 		// A client that is still sending would not read the response, and closing the connection could lose it.
 		req.setReadDeadline(time.Now().Add(drainTime))
 		if _, err := io.CopyN(io.Discard, req.r.Body, MaxDrainBytes); err != io.EOF {
-			p.hangUp = true
+			p.hangUp, p.lingers = true, err == nil
 		}
+	}
+	if req.r.ProtoMajor == 1 && l.lines.err == errLongLine {
+		p.lingers = true
 	}
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
 	return p

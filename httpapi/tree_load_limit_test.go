@@ -1,8 +1,14 @@
 package httpapi_test
 
 import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"strings"
 	"testing"
+	"testing/synctest"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
 	"holt/httpapi/wire"
 )
@@ -11,5 +17,32 @@ func TestOversizedTreeLineDoesNotBlameItsSourcePath(t *testing.T) {
 	s := start(t, func(c *apitest.Config) { c.MaxDataBytes = 3 })
 	if p := read[wire.Problem](s.do(put("/target", leaf("/source", "four"))).is(413)); p.Path != "" {
 		t.Errorf("the problem has the path %q, want none", p.Path)
+	}
+}
+
+// Go's HTTP client reports a failed write instead of the response, so the outcome of such a load would be unknown.
+//
+//holt:slow
+func TestAClientThatIsStillSendingLearnsWhyItsLoadFailed(t *testing.T) {
+	for _, dataBytes := range []int{2 << 20, httpapi.MaxTreeLineBytes} {
+		synctest.Test(t, func(t *testing.T) {
+			conn, err := newWorld(t, newPipes()).dial()
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			body := leaf("/a", strings.Repeat("x", dataBytes)) + strings.Repeat("\n", 2*httpapi.MaxDrainBytes)
+			sent := make(chan error, 1)
+			go func() {
+				_, err := fmt.Fprintf(conn, "PUT /v1/tree/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+				sent <- err
+			}()
+			if res, err := http.ReadResponse(bufio.NewReader(conn), nil); err != nil || res.StatusCode != http.StatusRequestEntityTooLarge {
+				t.Fatalf("a value of %d bytes: got the response %+v and the error %v", dataBytes, res, err)
+			}
+			if err := <-sent; err != nil {
+				t.Errorf("a value of %d bytes: sending the body failed: %v", dataBytes, err)
+			}
+		})
 	}
 }
