@@ -14,8 +14,12 @@ import (
 // A session whose user has lost access is never ended early. It is no longer renewed, and so expires like the session of
 // a client that has crashed. docs/design/session-users.md has the argument.
 
-// provisionalRetryPause is the average pause before a member looks again for room for a provisional session.
-const provisionalRetryPause = 50 * time.Millisecond
+// A handshake looks again for room for a provisional session after these average pauses. They double, because thousands of
+// waiting handshakes would otherwise take the CPU from the logins that free the room.
+const (
+	firstProvisionalPause = 50 * time.Millisecond
+	maxProvisionalPause   = 800 * time.Millisecond
+)
 
 var (
 	errLoginOverdue = &Error{Code: AuthFailed, Detail: "the session is no longer renewed, because its client has not logged in successfully in time"}
@@ -135,7 +139,8 @@ func (s *Service) writeOpenSession(ctx context.Context, c *Caller, key string, o
 		state, err := s.reader.State()
 		return err != nil || state.Sessions.Len() < znode.MaxSessions && state.Sessions.AdmitsProvisional(op.Session.Label.From)
 	}
-	for deadline := time.Now().Add(s.settings.WriteWait); ctx.Err() == nil && time.Now().Before(deadline); {
+	deadline := time.Now().Add(s.settings.WriteWait)
+	for pause := firstProvisionalPause; ctx.Err() == nil && time.Now().Before(deadline); pause = min(2*pause, maxProvisionalPause) {
 		if hasRoom() {
 			// Other sessions may have taken the room while this one was in flight.
 			res, err := s.Write(ctx, c, key, op)
@@ -144,7 +149,7 @@ func (s *Service) writeOpenSession(ctx context.Context, c *Caller, key string, o
 			}
 		}
 		select {
-		case <-time.After(provisionalRetryPause/2 + rand.N(provisionalRetryPause)):
+		case <-time.After(pause/2 + rand.N(pause)):
 		case <-ctx.Done():
 		}
 	}
