@@ -67,12 +67,6 @@ const (
 // txnGeneration is the header flag which indicates that the generation of the session follows.
 const txnGeneration = 16
 
-// whoBytes is an upper bound on the size of the encoded identities.
-const whoBytes = acl.MaxWhoBytes + binary.MaxVarintLen64
-
-// authorBytes is an upper bound on the size of an encoded author.
-const authorBytes = znode.MaxAuthorBytes + binary.MaxVarintLen16
-
 // txnHeadBytes is an upper bound on the size of a transaction's header without the identities: flags, session key, Once,
 // generation and number of ops.
 const txnHeadBytes = 1 + len(znode.SessionKey{}) + 32 + 2*binary.MaxVarintLen64
