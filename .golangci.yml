@@ -62,7 +62,7 @@ linters:
         socket:
           list-mode: strict
           files: ["**/raftfsm/socket/*.go", "!$test"]
-          allow: [$gostd]
+          allow: [$gostd, golang.org/x/sys/unix]
         certs:
           list-mode: strict
           files: ["**/raftfsm/certs/*.go", "!$test"]

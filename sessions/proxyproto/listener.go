@@ -186,8 +186,9 @@ type Conn struct {
 }
 
 func (c *Conn) readHeader() error {
-	c.SetReadDeadline(time.Now().Add(HeaderTimeout))
-	defer c.SetReadDeadline(time.Time{})
+	// Setting a deadline fails only on a closed connection, which the next read reports.
+	_ = c.SetReadDeadline(time.Now().Add(HeaderTimeout))
+	defer func() { _ = c.SetReadDeadline(time.Time{}) }()
 	r := bufio.NewReaderSize(c.Conn, bufferBytes)
 	if _, err := r.Peek(1); err != nil {
 		return nil // This is an idle connection or a port check. Its next read finds out which.

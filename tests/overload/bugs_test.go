@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"holt/httpapi"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
+	"holt/raftfsm/znode"
 	"holt/tests/harness"
 )
 
@@ -141,7 +141,7 @@ var bugs = []bug{
 	}},
 
 	{name: "failing transactions of the most ops", long: true, workers: [2]int{50, 200}, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {
-		txn := txnOf(httpapi.MaxTxnOps, func(i int) string { return fmt.Sprintf(`{"op":"create","path":"/%d"}`, i%(httpapi.MaxTxnOps-1)) })
+		txn := txnOf(znode.MaxKeyedTxnWork, func(i int) string { return fmt.Sprintf(`{"op":"create","path":"/%d"}`, i%(znode.MaxKeyedTxnWork-1)) })
 		return func() bool { return c.postJSON("/v1/txn", txn) }
 	}},
 	{name: "the longest multis", workers: [2]int{40, 400}, needsBig: true, sort: "load", unthrottled: true, start: func(c *buggyClient) func() bool {
