@@ -23,8 +23,8 @@ func TestOperatorsSeeSessionsAndWatches(t *testing.T) {
 
 	owner := fmt.Sprint("s", conn.SessionID())
 	for pattern, args := range map[string][]string{
-		`(?m)^` + owner + ` .*  ` + connected.Name + ` +2  127\.0\.0\.1 +zookeeper$`: {"ls", "-l", "--connections", "--discover"},
-		`(?m)^` + owner + ` .*  - +-$`: {"ls", "--connections"},
+		`(?m)^` + owner + ` .*  ` + connected.Name + ` +2  127\.0\.0\.1 +zookeeper$`:                       {"ls", "-l", "--connections", "--discover"},
+		`(?m)^` + owner + ` .*  - +-  from=127\.0\.0\.1$`:                                                  {"ls", "--connections"},
 		`connection +127\.0\.0\.1:\d+ to ` + connected.Name + `\nwatch +children /\nwatch +data /config\n`: {"show", owner, "--discover"},
 	} {
 		args = append(append([]string{"session"}, args...), "--endpoints", asked.URL)
