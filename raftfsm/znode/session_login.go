@@ -184,7 +184,7 @@ func (s *Sessions) AdmitsProvisional(from string) bool {
 
 // hasLogin reports whether the session has any of the fields that loginsSection stores.
 func (s *Session) hasLogin() bool {
-	return s.User != SessionUser{} || s.Provisional || s.LoginDeadline != 0 || s.loginTerm != 0
+	return s.User != SessionUser{} || s.Provisional || s.LoginFailed || s.LoginDeadline != 0 || s.loginTerm != 0
 }
 
 // These flags are added to the source of the user in loginsSection.
