@@ -98,6 +98,7 @@ func TestTheWaitForApplyDoesNotCountAgainstALease(t *testing.T) {
 	withNewestVersion(t, apply.setup(), func(t *testing.T, cluster *testCluster) {
 		const timeout = 4 * time.Second
 		writer, lost := cluster.connect(0), cluster.connectFor(0, timeout)
+		time.Sleep(100 * time.Millisecond) // All members must have applied both sessions, so that the same entry delays each.
 		lost.conn.Close()
 		apply.delayAll(timeout - 200*time.Millisecond)
 		writer.ok(set("/", ""))
