@@ -149,6 +149,9 @@ var (
 	zooKeeperOutstanding = prometheus.NewDesc("holt_zookeeper_outstanding_requests", "Number of ZooKeeper requests that have been read and not yet answered.", nil, nil)
 	zooKeeperEvents      = prometheus.NewDesc("holt_zookeeper_events_total", "Number of watch events sent to ZooKeeper clients.", nil, nil)
 	zooKeeperRequests    = prometheus.NewDesc("holt_zookeeper_requests_total", "Number of requests received from ZooKeeper clients, by operation.", []string{"op"}, nil)
+	zooKeeperDurations   = prometheus.NewDesc("holt_zookeeper_request_duration_seconds", "Time from reading a ZooKeeper request until it and the requests read together with it are answered, by kind: read, write, sync or other.", []string{"kind"}, nil)
+	zooKeeperErrors      = prometheus.NewDesc("holt_zookeeper_errors_total", "Number of ZooKeeper requests that did not succeed, by code and class: expected (recipes rely on it), client or server.", []string{"code", "class"}, nil)
+	zooKeeperDisconnects = prometheus.NewDesc("holt_zookeeper_disconnects_total", "Number of ZooKeeper connections that this member closed or refused, by reason.", []string{"reason"}, nil)
 )
 
 // zooKeeperCollector reads the statistics of the ZooKeeper port on each scrape.
@@ -169,5 +172,14 @@ func (c zooKeeperCollector) Collect(metrics chan<- prometheus.Metric) {
 	metrics <- prometheus.MustNewConstMetric(zooKeeperEvents, prometheus.CounterValue, float64(stats.Events))
 	for op, n := range c.server.Requests() {
 		metrics <- prometheus.MustNewConstMetric(zooKeeperRequests, prometheus.CounterValue, float64(n), op)
+	}
+	for kind, d := range c.server.Durations() {
+		metrics <- prometheus.MustNewConstHistogram(zooKeeperDurations, d.Count, d.Seconds, d.Buckets, kind)
+	}
+	for kind, n := range c.server.Errors() {
+		metrics <- prometheus.MustNewConstMetric(zooKeeperErrors, prometheus.CounterValue, float64(n), kind.Code, kind.Class)
+	}
+	for reason, n := range c.server.Disconnects() {
+		metrics <- prometheus.MustNewConstMetric(zooKeeperDisconnects, prometheus.CounterValue, float64(n), reason)
 	}
 }

@@ -138,8 +138,11 @@ func (c *conn) executeQueued() {
 
 // fail closes the connection because of an error, which leaves the client uncertain about all unanswered requests.
 func (c *conn) fail(err error) {
-	if c.markClosed() && !errors.Is(err, errClosed) {
-		c.logFailure(err)
+	if c.markClosed() {
+		c.countDisconnect(err)
+		if !errors.Is(err, errClosed) {
+			c.logFailure(err)
+		}
 	}
 	c.closeSocket()
 }

@@ -75,7 +75,7 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 func (c *conn) closeOnPanic() {
 	if cause := recover(); cause != nil {
 		c.server.log.Error("panic while serving a ZooKeeper client", "remote", c.remote.String(), "panic", cause, "stack", string(debug.Stack()))
-		c.close()
+		c.fail(errPanicked)
 	}
 }
 
@@ -213,6 +213,7 @@ func (x *executor) begin(xid int32, z znode.Zxid, result code) error {
 	}
 	x.start, x.zxid = len(x.out), max(x.zxid, int64(z))
 	x.out = beginFrame(x.out, xid, x.zxid, result)
+	x.c.server.countResult(result)
 	return nil
 }
 

@@ -99,7 +99,7 @@ func (c *conn) readFirstPrefix() ([]byte, error) {
 // reported as expired. Any other failure closes the connection, and the client tries another member.
 func (c *conn) connect(r *connectRequest) error {
 	if c.server.turnsClientsAway() {
-		return errClosed
+		return errSick
 	}
 	// A client that already has a session is served even if its address has used up its share of the connections.
 	counted := limits.ConnOf(c.socket)

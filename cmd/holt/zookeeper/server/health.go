@@ -34,7 +34,7 @@ func (s *Server) sweepRegularly() {
 			continue
 		}
 		for _, c := range s.sessionConns() {
-			c.close()
+			c.fail(errSick)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func (x *executor) refuseSASL(xid int32, result code) error {
 func (x *executor) beginSASL(xid int32, result code, token []byte) {
 	x.start = len(x.out)
 	x.out = beginFrame(x.out, xid, 0, result)
+	x.c.server.countResult(result)
 	if token == nil {
 		x.out = jute.AppendNull(x.out)
 	} else {

@@ -307,10 +307,10 @@ func (s *Server) sweep() {
 	for _, c := range conns {
 		if !c.heardRecently(now) {
 			s.log.Debug("closed a silent ZooKeeper connection", "remote", c.remote.String(), "session", c.session.Owner)
-			c.close()
+			c.fail(errSlowClient)
 		} else if c.outputStalled(now) {
 			c.warn("closed a ZooKeeper connection whose client does not read its responses")
-			c.close()
+			c.fail(errSlowClient)
 		} else if err == nil && view.RequireNotEndedFor(&c.caller) != nil {
 			c.sessionLost()
 		}

@@ -15,6 +15,11 @@ type counters struct {
 	failedLogins atomic.Int64
 	latency      latencyStats
 
+	// See outcomes.go.
+	durations   [len(kindNames)]durationHistogram
+	errors      [len(errorKinds)]atomic.Int64
+	disconnects [len(reasonNames)]atomic.Int64
+
 	// The fields below serve only the four-letter words.
 	receivedAtReset, sentAtReset atomic.Int64
 	traceMask                    atomic.Int64
@@ -66,8 +71,15 @@ func (c *conn) recordAnswered(frames []byte, arrived time.Duration) {
 	a.lastLatency.Store(int64(now - arrived))
 	a.lastResponse.Store(int64(now))
 	var last []byte
+	var requests [kindPing + 1]int64
 	for len(frames) > 0 {
 		last, frames = cutFrame(frames)
+		requests[opcodeOf(last).kind()]++
+	}
+	for kind, n := range requests[:kindPing] {
+		if n > 0 {
+			c.server.stats.durations[kind].observe(now-arrived, n)
+		}
 	}
 	a.lastOp.Store(int32(opcodeOf(last)))
 	if xid := xidOf(last); xid >= 0 {

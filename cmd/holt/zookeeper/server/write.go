@@ -370,6 +370,7 @@ func (x *executor) appendMulti(items []request, res *znode.Result) {
 }
 
 func (x *executor) appendFailedMulti(items, failed int, result code) {
+	x.c.server.countResult(result)
 	for i := range items {
 		switch {
 		case i < failed:
