@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"holt/httpapi/wire"
@@ -44,6 +45,8 @@ type Doctor struct {
 
 	mu   sync.Mutex // guards next
 	next *round     // the examination that has not begun yet
+
+	levels atomic.Pointer[map[string]int] // by check, from the latest examination
 
 	// These fields belong to Run.
 	firstSeen map[findingKey]time.Time
@@ -84,6 +87,7 @@ func (d *Doctor) Run(ctx context.Context) {
 		d.mu.Unlock()
 		r.examination = d.collect(ctx)
 		r.findings = d.date(examine(r.examination), r.examination.Now)
+		d.levels.Store(new(levelsOf(r.findings)))
 		close(r.done)
 		select {
 		case <-time.After(examinePause):
@@ -115,6 +119,32 @@ func (d *Doctor) Diagnose(ctx context.Context, detailed bool) []wire.Finding {
 		return publish(r.findings, detailed)
 	}
 	return nil
+}
+
+// Level returns the severity of a check's worst finding in the latest examination: 0 for none, 1 for a note, 2 for a
+// warning and 3 for a critical finding. It does not wait, and starts no examination.
+func (d *Doctor) Level(check string) int {
+	if levels := d.levels.Load(); levels != nil {
+		return (*levels)[check]
+	}
+	return 0
+}
+
+func levelsOf(findings []finding) map[string]int {
+	levels := make(map[string]int)
+	for _, f := range findings {
+		levels[f.Check] = max(levels[f.Check], 1+urgency[f.Severity])
+	}
+	return levels
+}
+
+// CheckNames returns the names of all checks.
+func CheckNames() []string {
+	names := make([]string, len(checks))
+	for i, c := range checks {
+		names[i] = c.name
+	}
+	return names
 }
 
 // collect asks all members at once.

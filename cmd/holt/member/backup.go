@@ -49,7 +49,11 @@ func (m *member) openBackups() error {
 		Name: "holt_backup_last_success_timestamp_seconds",
 		Help: "Unix time at which the newest scheduled backup was last up to date, or 0 if there is none or backups are disabled.",
 	})
-	m.metrics.registry.MustRegister(failures, lastSuccess)
+	interval := prometheus.NewGauge(prometheus.GaugeOpts{
+		Name: "holt_backup_interval_seconds", Help: "Interval between scheduled backups, or 0 if backups are disabled.",
+	})
+	interval.Set(m.cfg.BackupEvery.Seconds())
+	m.metrics.registry.MustRegister(failures, lastSuccess, interval)
 	if m.cfg.BackupEvery == 0 {
 		return nil
 	}

@@ -54,6 +54,7 @@ func (m *member) openNode() error {
 	}
 	m.leases.Start(m.node)
 	m.doctor = diagnosis.NewDoctor(m.node, time.Now)
+	m.metrics.registerDiagnosis(m.doctor)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Logger: m.log, Reaped: m.metrics.observeReaped})
 	m.metrics.registerNode(m.node, m.leases, m.folder.Dir)
 	m.metrics.registry.MustRegister(quotaCollector{m.node}, m.historyGauge())
