@@ -22,6 +22,8 @@ type listing struct {
 	prefix        string
 	codec.Include     // the fields to send for each child
 	leftOut       int // the children skipped so far because the caller may not read them
+
+	names znode.NameCursor // the page, if the request asks only for names
 }
 
 // getChildren handles GET /v1/children{path}. The response comes from one state and is streamed, because a copy of a
@@ -60,7 +62,11 @@ func (a *API) getChildren(req *request) error {
 		return err
 	}
 	var next string
-	req.computeIfLarge(size, func() { next = l.next(s, path) })
+	if l.wantsContents() {
+		req.computeIfLarge(size, func() { next = l.next(s, path) })
+	} else {
+		l.names, next = l.pageOfNames(s.Unchecked().Tree, path, offset)
+	}
 	if next != "" {
 		target := "/v1/children"
 		if !path.IsRoot() {
@@ -137,14 +143,15 @@ func (l *listing) findStart(v service.View, path znode.Path, children int) int {
 	return at
 }
 
-// in yields the requested children, without applying the limit.
+// in yields the requested children whose contents the caller may read, without applying the limit. Each is
+// valid only until the next one is yielded.
 func (l *listing) in(v service.View, path znode.Path) iter.Seq[*znode.Znode] {
 	return func(yield func(*znode.Znode) bool) {
-		for n := range v.Unchecked().Tree.Children(path, max(l.after, justBefore(l.prefix))) {
+		for n := range v.Unchecked().Tree.ScanChildren(path, max(l.after, justBefore(l.prefix))) {
 			if !strings.HasPrefix(n.Name(), l.prefix) {
 				return
 			}
-			if l.wantsContents() && !v.Can(n, acl.Read) {
+			if !v.Can(n, acl.Read) {
 				l.leftOut++
 				continue // The caller may learn only its name.
 			}
@@ -168,7 +175,17 @@ func justBefore(s string) string {
 	return s[:last] + string([]byte{s[last] - 1, 0xff})
 }
 
-// next returns the last name on this page, or "" if no other page follows.
+// pageOfNames returns the page that starts at offset, and its last name if another page follows. A caller who may list a
+// znode may see the names of all its children, so the page is found by rank, without visiting them.
+func (l *listing) pageOfNames(tree *znode.Tree, path znode.Path, offset int) (page znode.NameCursor, next string) {
+	count := tree.Rank(path, l.prefix+"\xff") - offset // See justBefore.
+	if l.limit > 0 && count > l.limit {
+		count, next = l.limit, tree.Nth(path, offset+l.limit-1).Name()
+	}
+	return tree.Names(path, offset, count), next
+}
+
+// next returns the last name on a page with contents, or "" if no other page follows.
 func (l *listing) next(v service.View, path znode.Path) (last string) {
 	if l.limit == 0 {
 		return ""
@@ -189,6 +206,23 @@ func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.S
 	defer w.free()
 	w.b = codec.AppendString(append(w.b, `{"path":`...), path.String())
 	w.b = append(w.b, `,"children":[`...)
+	if l.wantsContents() {
+		l.appendContents(w, v, path, next)
+	} else {
+		w.appendNames(l.names)
+	}
+	w.b = codec.AppendStat(append(w.b, `],"stat":`...), stat)
+	w.b = codec.AppendString(append(w.b, `,"next":`...), next)
+	w.b = strconv.AppendInt(append(w.b, `,"offset":`...), int64(offset), 10)
+	if l.leftOut > 0 {
+		w.b = strconv.AppendInt(append(w.b, `,"left_out":`...), int64(l.leftOut), 10)
+	}
+	w.b = append(w.b, '}', '\n')
+	return w.end()
+}
+
+// appendContents appends the children of a page with contents as the elements of an array, and counts l.leftOut.
+func (l *listing) appendContents(w *streamedResponse, v service.View, path znode.Path, next string) {
 	written := 0
 	l.leftOut = 0
 	for n := range l.in(v, path) {
@@ -202,12 +236,15 @@ func (req *request) writeChildren(v service.View, path znode.Path, stat *znode.S
 			break // The next page counts the omitted children that follow.
 		}
 	}
-	w.b = codec.AppendStat(append(w.b, `],"stat":`...), stat)
-	w.b = codec.AppendString(append(w.b, `,"next":`...), next)
-	w.b = strconv.AppendInt(append(w.b, `,"offset":`...), int64(offset), 10)
-	if l.leftOut > 0 {
-		w.b = strconv.AppendInt(append(w.b, `,"left_out":`...), int64(l.leftOut), 10)
+}
+
+// jsonNames encodes each name as a JSON string, followed by a comma.
+var jsonNames = &znode.NameFormat{Append: func(b []byte, name string) []byte { return append(codec.AppendString(b, name), ',') }}
+
+// appendNames appends names as the elements of an array.
+func (w *streamedResponse) appendNames(names znode.NameCursor) {
+	for runs := 0; names.More() && w.comma(runs); runs++ {
+		w.b = names.AppendRun(w.b, jsonNames)
+		w.b = w.b[:len(w.b)-len(",")]
 	}
-	w.b = append(w.b, '}', '\n')
-	return w.end()
 }

@@ -79,14 +79,7 @@ func (req *request) writeWatched(path znode.Path, mode znode.WatchMode, res *zno
 		w.b = codec.AppendValue(append(w.b, ','), op.Znode.Data())
 	case znode.ChildrenWatch:
 		w.b = append(w.b, `,"children":[`...)
-		n := 0
-		for child := range op.Tree.Children(path, "") {
-			if !w.comma(n) {
-				break
-			}
-			w.b = codec.AppendString(w.b, child.Name())
-			n++
-		}
+		w.appendNames(op.Tree.Names(path, 0, int(op.Znode.NumChildren())))
 		w.b = append(w.b, ']')
 	default:
 		w.b = append(w.b, `,"exists":`...)

@@ -301,7 +301,7 @@ func (m *Machine) read(op *Op) OpResult {
 	case op.Kind == Children:
 		// Every name costs at least one byte, so a very large directory is rejected without being scanned.
 		if left := int64(m.readLimit - m.readBytes); n.NumChildren() <= left {
-			for c := range m.tree.Children(op.Path, "") {
+			for c := range m.tree.ScanChildren(op.Path, "") {
 				if m.readBytes += len(c.Name()) + nameOverhead; m.readBytes > m.readLimit {
 					break
 				}

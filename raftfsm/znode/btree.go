@@ -3,6 +3,7 @@ package znode
 import (
 	"slices"
 	"strings"
+	"sync/atomic"
 )
 
 // sortKey is the position of a path in a Tree.
@@ -69,6 +70,12 @@ type btreeBranch struct {
 	// copies of the branch share it.
 	keys     []sortKey
 	unpacked uint64 // bit i is set if children[i] may need packing
+
+	names atomic.Pointer[encodedNames] // the only field that changes in a shared branch; see NameCursor
+}
+
+func newBranch(generation uint64, children []btreeNode, keys []sortKey) *btreeBranch {
+	return &btreeBranch{nodeHeader: nodeHeader{generation, countZnodes(children)}, children: children, keys: keys, unpacked: allChildren}
 }
 
 // allChildren is the value of btreeBranch.unpacked after children have moved.
@@ -108,14 +115,23 @@ func (t *znodeBTree) get(k sortKey) *Znode {
 func (t *znodeBTree) at(i int) *Znode {
 	n := t.root
 	for n.branch != nil {
-		for _, n = range n.branch.children {
-			if i < n.header().count {
-				break
-			}
-			i -= n.header().count
-		}
+		var child int
+		child, i = childAt(n.branch.children, i)
+		n = n.branch.children[child]
 	}
 	return n.leaf.at(i, nil)
+}
+
+// childAt returns the node that holds znode i of nodes, and the index of that znode within it. i must be in range.
+func childAt(nodes []btreeNode, i int) (child, within int) {
+	for child = range nodes {
+		count := nodes[child].header().count
+		if i < count {
+			break
+		}
+		i -= count
+	}
+	return child, i
 }
 
 // countUpTo returns the number of znodes whose keys are at most k.
@@ -193,7 +209,7 @@ func (t *znodeBTree) load(n *Znode, packed bool) {
 func (t *znodeBTree) modify(k sortKey, change func(*btreeLeaf) sibling) {
 	if right := t.root.modify(t.generation, k, change); right.btreeNode != (btreeNode{}) {
 		children := []btreeNode{t.root, right.btreeNode}
-		t.root = btreeNode{branch: &btreeBranch{nodeHeader{t.generation, countZnodes(children)}, children, []sortKey{right.key}, allChildren}}
+		t.root = btreeNode{branch: newBranch(t.generation, children, []sortKey{right.key})}
 	}
 	if b := t.root.branch; b != nil && len(b.children) == 1 {
 		t.root = b.children[0]
@@ -285,8 +301,8 @@ func (n *btreeNode) own(generation uint64) {
 		n.leaf = new(*n.leaf)
 		n.leaf.records, n.leaf.acls = slices.Clip(n.leaf.records), slices.Clip(n.leaf.acls)
 	default:
-		n.branch = new(*n.branch)
-		n.branch.children = slices.Clone(n.branch.children)
+		b := n.branch
+		n.branch = &btreeBranch{nodeHeader: b.nodeHeader, children: slices.Clone(b.children), keys: b.keys, unpacked: b.unpacked}
 	}
 	n.header().generation = generation
 }
@@ -324,7 +340,7 @@ func (b *btreeBranch) insert(i int, s sibling) sibling {
 	}
 	const half = maxChildren / 2
 	moved, key := slices.Clone(b.children[half:]), b.keys[half-1]
-	right := &btreeBranch{nodeHeader{b.generation, countZnodes(moved)}, moved, slices.Clone(b.keys[half:]), allChildren}
+	right := newBranch(b.generation, moved, slices.Clone(b.keys[half:]))
 	b.children, b.keys, b.count = slices.Clone(b.children[:half]), slices.Clone(b.keys[:half-1]), b.count-right.count
 	return sibling{btreeNode{branch: right}, key}
 }

@@ -127,7 +127,7 @@ func (r *OpResult) Names() iter.Seq[string] {
 			}
 			return
 		}
-		for n := range r.Tree.Children(r.Znode.Path(), "") {
+		for n := range r.Tree.ScanChildren(r.Znode.Path(), "") {
 			if !yield(n.Name()) {
 				return
 			}

@@ -55,6 +55,16 @@ func (t *Tree) Children(p Path, after string) iter.Seq[*Znode] {
 	}
 }
 
+// ScanChildren is like Children but does not allocate for each child. Each *Znode is valid only until the next one is
+// yielded, but the strings that it returns stay valid.
+func (t *Tree) ScanChildren(p Path, after string) iter.Seq[*Znode] {
+	return func(yield func(*Znode) bool) {
+		dir := directory(p)
+		start := keyIn(dir, after)
+		t.znodes.root.ascend(&start, new(Znode), func(n *Znode) bool { return n.dir() == dir && yield(n) })
+	}
+}
+
 // All yields every znode, ordered by directory and then name. The root comes first, and every parent precedes its
 // children.
 func (t *Tree) All() iter.Seq[*Znode] {

@@ -40,6 +40,7 @@ type executor struct {
 	responses int                    // the number of responses in out
 	events    int                    // the number of events in out
 	memory    service.ResponseMemory // accounts for out
+	borrowed  borrowedBuffer
 }
 
 var executors = sync.Pool{New: func() any { return &executor{batch: new(service.Sequence[pendingWrite])} }}
@@ -64,7 +65,8 @@ func (c *conn) execute(frames []byte, arrived time.Duration) {
 	}
 	x.batch.Reset()
 	clear(x.ops[:cap(x.ops)])
-	*x = executor{batch: x.batch, ops: x.ops[:0], out: x.out[:0]}
+	x.resetOutput()
+	*x = executor{batch: x.batch, ops: x.ops[:0], out: x.out}
 	if cap(x.out) > maxPooledOutputBytes {
 		x.out = nil
 	}
@@ -288,7 +290,8 @@ func (x *executor) flush() error {
 	err := x.c.send(x.out, x.responses, x.events)
 	x.memory.Release(&x.c.caller)
 	x.c.lastZxid.Store(x.zxid)
-	x.out, x.responses, x.events = x.out[:0], 0, 0
+	x.resetOutput()
+	x.responses, x.events = 0, 0
 	return err
 }
 

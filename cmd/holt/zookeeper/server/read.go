@@ -16,6 +16,9 @@ const MaxMultiReadBytes = 4 * znode.MaxDataBytes
 // multiReadItemBytes is the size of a result in a multiRead, without its data or children.
 const multiReadItemBytes = 81
 
+// juteNames is the encoding of the names in a list of children.
+var juteNames = &znode.NameFormat{Append: jute.AppendText}
+
 // target is the result of looking up the path of a read.
 type target struct {
 	code  code
@@ -82,13 +85,15 @@ func (x *executor) read(r *request) (err error) {
 	} else if t, err = x.findAndWatch(r); err != nil {
 		return err
 	}
-	if err := x.reserveOutput(responseBytes(r.opcode, &t)); err != nil {
+	size := responseBytes(r.opcode, &t)
+	if err := x.reserveOutput(size); err != nil {
 		return err
 	}
 	if err := x.begin(r.xid, x.view.Zxid, t.code); err != nil {
 		return err
 	}
 	if t.code == codeOK {
+		x.growOutput(size + multiReadItemBytes)
 		if err := x.appendRead(r.opcode, &t); err != nil {
 			return err
 		}
@@ -137,8 +142,11 @@ func (x *executor) appendChildren(t *target) error {
 			x.out = jute.AppendText(x.out, name)
 		}
 	default:
-		for child := range x.view.Unchecked().Tree.Children(t.path, "") {
-			x.out = jute.AppendText(x.out, child.Name())
+		for names := x.view.Unchecked().Tree.Names(t.path, 0, int(t.znode.NumChildren())); names.More(); {
+			if cap(x.out)-len(x.out) < znode.MaxNameRunBytes { // The names may be longer than was estimated.
+				x.growOutput(len(x.out))
+			}
+			x.out = names.AppendRun(x.out, juteNames)
 		}
 		if count > t.znode.NumChildren() {
 			x.out = jute.AppendText(x.out, systemName)
@@ -163,6 +171,7 @@ func (x *executor) multiRead(r *request) error {
 	if err := x.begin(r.xid, x.view.Zxid, codeOK); err != nil {
 		return err
 	}
+	x.growOutput(min(size, MaxMultiReadBytes))
 	for i := range targets {
 		if t, op := &targets[i], r.items[i].opcode; t.code != codeOK {
 			x.out = appendFailedItem(x.out, t.code)
