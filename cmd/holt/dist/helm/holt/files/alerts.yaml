@@ -1,0 +1,1 @@
+../../../../../../httpapi/metrics/alerts.yaml

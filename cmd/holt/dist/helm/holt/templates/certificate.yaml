@@ -1,0 +1,63 @@
+{{- if .Values.tls.certManager.enabled }}
+{{- $name := include "holt.fullname" . }}
+{{- $names := include "holt.hosts" (list . "*") | splitList "," }}
+{{- /* A wildcard does not identify a member to its peers. All possible members are listed, so scaling needs no new certificate. */}}
+{{- range $set := list $name (printf "%s-observer" $name) }}
+{{- range $i := until 9 }}
+{{- $names = append $names (printf "%s-%d.%s" $set $i (include "holt.domain" $)) }}
+{{- end }}
+{{- end }}
+{{- $issuer := .Values.tls.certManager.issuerRef }}
+{{- if not $issuer }}
+{{- $issuer = dict "kind" "Issuer" "name" (printf "%s-ca" $name) }}
+{{- /* This name is for "kubectl port-forward". Other issuers may refuse it. */}}
+{{- $names = append $names "localhost" }}
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  {{- include "holt.metadata" (list . "-self-signed") | nindent 2 }}
+spec:
+  selfSigned: {}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "holt.metadata" (list . "-ca") | nindent 2 }}
+spec:
+  isCA: true
+  commonName: {{ $name }} CA
+  secretName: {{ $name }}-ca
+  duration: 87600h0m0s
+  privateKey:
+    algorithm: ECDSA
+    # A renewed CA keeps its key, so that the certificates that it has signed stay valid.
+    rotationPolicy: Never
+  issuerRef:
+    kind: Issuer
+    name: {{ $name }}-self-signed
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  {{- include "holt.metadata" (list . "-ca") | nindent 2 }}
+spec:
+  ca:
+    secretName: {{ $name }}-ca
+---
+{{- end }}
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  {{- include "holt.metadata" (list . "") | nindent 2 }}
+spec:
+  commonName: {{ quote $name }}
+  secretName: {{ include "holt.tlsSecretName" . }}
+  dnsNames:
+    {{- uniq $names | toYaml | nindent 4 }}
+  usages: [digital signature, server auth, client auth]
+  privateKey:
+    algorithm: ECDSA
+    rotationPolicy: Always
+  issuerRef:
+    {{- toYaml $issuer | nindent 4 }}
+{{- end }}

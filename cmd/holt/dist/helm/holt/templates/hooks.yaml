@@ -1,0 +1,48 @@
+# A pod cannot tell a scale-down from a restart, so this hook changes the membership before the StatefulSets change. It
+# reads the previous sizes from the ConfigMap, which has not been updated yet.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "holt.metadata" (list . "-resize") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 0
+  # A pod that starts after Helm has given up must not change the membership.
+  activeDeadlineSeconds: 280
+  template:
+    {{- $args := concat (list "cluster" "resize") (include "holt.sizes" . | splitList "\n") (list "--from=/etc/holt/replicas/replicas") }}
+    {{- include "holt.hookPod" (dict "root" . "args" $args "configMap" "replicas" "early" true) | nindent 4 }}
+{{- if .Values.access.file }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "holt.metadata" (list . "-access") | nindent 2 }}
+  annotations:
+    helm.sh/hook: post-install,post-upgrade,post-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  # The members may still be starting, or restarting with a new password.
+  backoffLimit: 3
+  template:
+    {{- $args := list "access" "apply" "/etc/holt/access/access.yaml" "--timeout=4m" }}
+    {{- if .Values.access.prune }}
+    {{- $args = append $args "--prune" }}
+    {{- end }}
+    {{- include "holt.hookPod" (dict "root" . "args" $args "configMap" "access") | nindent 4 }}
+{{- end }}
+---
+apiVersion: v1
+kind: Pod
+{{- $pod := include "holt.hookPod" (dict "root" . "args" (list "doctor")) | fromYaml }}
+metadata:
+  name: {{ include "holt.fullname" . }}-doctor
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- toYaml $pod.metadata.labels | nindent 4 }}
+  annotations:
+    {{- merge (dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation") .Values.hooks.podAnnotations | toYaml | nindent 4 }}
+spec:
+  {{- toYaml $pod.spec | nindent 2 }}

@@ -1,0 +1,12 @@
+{{- if not .Values.auth.existingSecret }}
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "holt.metadata" (list . "-auth") | nindent 2 }}
+  annotations:
+    # The volumes survive an uninstall, so their credentials must survive it too.
+    helm.sh/resource-policy: keep
+type: Opaque
+data:
+  {{- include "holt.secretData" . | fromJson | toYaml | nindent 2 }}
+{{- end }}
