@@ -1,6 +1,6 @@
 # Tests alerts.yaml against a healthy cluster and then against one fault at a time. Run with promtool test rules.
 rule_files: [alerts.yaml]
-evaluation_interval: 15s
+evaluation_interval: 1m
 
 tests:
   - name: three healthy members, and an observer that leaves
@@ -111,6 +111,44 @@ tests:
       - {series: 'holt_build_info{job="holt",instance="holt-1:7070",version="v1"}', values: '1x200'}
       - {series: 'holt_build_info{job="holt",instance="holt-2:7070",version="v1"}', values: '1x200'}
       - {series: 'holt_build_info{job="holt",instance="holt-3:7070",version="v1"}', values: '1x200'}
+      - {series: 'holt_state_bytes{job="holt",instance="holt-1:7070"}', values: '70x200'}
+      - {series: 'holt_quota_bytes{job="holt",instance="holt-1:7070"}', values: '100x200'}
+      - {series: 'holt_quotas_exceeded{job="holt",instance="holt-1:7070",kind="soft"}', values: '0x200'}
+      - {series: 'holt_quota_rejections_total{job="holt",instance="holt-1:7070",limit="size"}', values: '0x200'}
+      - {series: 'holt_quota_rejections_total{job="holt",instance="holt-1:7070",limit="subtree"}', values: '0+1x200'}
+      - {series: 'holt_audit_lines_dropped_total{job="holt",instance="holt-1:7070"}', values: '0x200'}
+      - {series: 'holt_certificate_expiry_timestamp_seconds{job="holt",instance="holt-1:7070",use="clients",of="certificate"}', values: '9000000x200'}
+      - {series: 'holt_backup_interval_seconds{job="holt",instance="holt-1:7070"}', values: '0x200'}
+      - {series: 'holt_health_level{job="holt",instance="holt-1:7070"}', values: '0x200'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="disk_stalled"}', values: '0x200'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="backups"}', values: '1x200'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="fault_tolerance"}', values: '0x200'}
+      - {series: 'holt_pool_in_use{job="holt",instance="holt-1:7070",pool="connections"}', values: '70x200'}
+      - {series: 'holt_pool_limit{job="holt",instance="holt-1:7070",pool="connections"}', values: '100x200'}
+      - {series: 'holt_pool_rejections_total{job="holt",instance="holt-1:7070",pool="connections"}', values: '0x200'}
+      - {series: 'holt_pool_in_use{job="holt",instance="holt-1:7070",pool="compute"}', values: '1x200'}
+      - {series: 'holt_pool_limit{job="holt",instance="holt-1:7070",pool="compute"}', values: '1x200'}
+      - {series: 'holt_pool_waiting{job="holt",instance="holt-1:7070",pool="compute"}', values: '3x36 0x8 3x36 0x120'}
+      - {series: 'holt_zookeeper_requests_total{job="holt",instance="holt-1:7070",op="exists"}', values: '0+500x200'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-1:7070",code="NoNode",class="expected"}', values: '0+400x200'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-1:7070",code="NoAuth",class="client"}', values: '0+90x200'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-1:7070",code="ConnectionLoss",class="server"}', values: '0+1x200'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="unavailable"}', values: '0x20 2000x180'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="overload"}', values: '0x200'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="slow_client"}', values: '0+0.1x200'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="session_ended"}', values: '0+50x200'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",kind="write",le="0.01"}', values: '0+100x200'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",kind="write",le="2.5"}', values: '0+100x200'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",kind="write",le="+Inf"}', values: '0+100x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="0.01"}', values: '0+100x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="2.5"}', values: '0+100x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="+Inf"}', values: '0+100x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/watch",le="0.01"}', values: '0+0x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/watch",le="2.5"}', values: '0+100x200'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/watch",le="+Inf"}', values: '0+100x200'}
+      - {series: 'up{job="another program",instance="other:80"}', values: '0x200'}
+      - {series: 'process_open_fds{job="another program",instance="full:80"}', values: '1000x200'}
+      - {series: 'process_max_fds{job="another program",instance="full:80"}', values: '1024x200'}
       - {series: 'up{job="holt-observers",instance="holt-4:7070"}', values: '1x100 0x100'}
       - {series: 'holt_raft_has_leader{job="holt-observers",instance="holt-4:7070"}', values: '1x100'}
       - {series: 'holt_ready{job="holt-observers",instance="holt-4:7070"}', values: '1x100'}
@@ -142,6 +180,7 @@ tests:
   - name: HoltMemberDown
     interval: 15s
     input_series:
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '3x20'}
       - {series: 'up{job="holt",instance="holt-1:7070"}', values: '1x20'}
       - {series: 'up{job="holt",instance="holt-2:7070"}', values: '0x20'}
       - {series: 'up{job="holt",instance="holt-3:7070"}', values: '1x20'}
@@ -513,6 +552,9 @@ tests:
   - name: HoltFewFileDescriptors
     interval: 15s
     input_series:
+      - {series: 'holt_build_info{job="holt",instance="holt-1:7070",version="v1"}', values: '1x20'}
+      - {series: 'holt_build_info{job="holt",instance="holt-2:7070",version="v1"}', values: '1x20'}
+      - {series: 'holt_build_info{job="holt",instance="holt-3:7070",version="v1"}', values: '1x20'}
       - {series: 'process_open_fds{job="holt",instance="holt-1:7070"}', values: '100x20'}
       - {series: 'process_open_fds{job="holt",instance="holt-2:7070"}', values: '1000x20'}
       - {series: 'process_open_fds{job="holt",instance="holt-3:7070"}', values: '500x20'}
@@ -536,3 +578,202 @@ tests:
         eval_time: 70m
         exp_samples:
           - {labels: 'ALERTS{alertname="HoltVersionsDiffer",alertstate="firing",severity="ticket",job="holt"}', value: 1}
+
+  - name: HoltClusterGone
+    interval: 15s
+    input_series:
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '3x4 stale'}
+      - {series: 'holt_voters{job="holt",instance="holt-2:7070"}', values: '3x20 stale'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltClusterGone",alertstate="firing"}
+        eval_time: 5m
+        exp_samples: []
+      - expr: ALERTS{alertname="HoltClusterGone",alertstate="firing"}
+        eval_time: 9m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltClusterGone",alertstate="firing",severity="page",job="holt"}', value: 1}
+
+  - name: HoltNoSpareMember although an observer is running
+    interval: 15s
+    input_series:
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-1:7070"}', values: '1x40'}
+      - {series: 'holt_voters{job="holt",instance="holt-1:7070"}', values: '3x40'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="fault_tolerance"}', values: '0x8 2x32'}
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-2:7070"}', values: '1x40'}
+      - {series: 'holt_voters{job="holt",instance="holt-2:7070"}', values: '3x40'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-2:7070",check="fault_tolerance"}', values: '0x8 2x32'}
+      - {series: 'holt_raft_has_leader{job="holt",instance="holt-4:7070"}', values: '1x40'}
+      - {series: 'holt_voters{job="holt",instance="holt-4:7070"}', values: '3x40'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-4:7070",check="fault_tolerance"}', values: '0x8 2x32'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltNoSpareMember",alertstate="firing"}
+        eval_time: 6m
+        exp_samples: []
+      - expr: ALERTS{alertname="HoltNoSpareMember",alertstate="firing"}
+        eval_time: 8m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltNoSpareMember",alertstate="firing",severity="page",job="holt"}', value: 1}
+
+  - name: HoltMemberSick
+    interval: 15s
+    input_series:
+      - {series: 'holt_health_level{job="holt",instance="holt-1:7070"}', values: '0x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="disk_stalled"}', values: '0x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="behind"}', values: '0x20'}
+      - {series: 'holt_health_level{job="holt",instance="holt-2:7070"}', values: '3x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-2:7070",cause="disk_stalled"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-2:7070",cause="behind"}', values: '0x20'}
+      - {series: 'holt_health_level{job="holt",instance="holt-3:7070"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-3:7070",cause="disk_stalled"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-3:7070",cause="behind"}', values: '0x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltMemberSick",alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltMemberSick",alertstate="firing",severity="ticket",instance="holt-2:7070",cause="disk_stalled",job="holt"}', value: 1}
+
+  - name: HoltMemberStalled
+    interval: 15s
+    input_series:
+      - {series: 'holt_health_level{job="holt",instance="holt-1:7070"}', values: '0x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="disk_stalled"}', values: '0x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-1:7070",cause="behind"}', values: '0x20'}
+      - {series: 'holt_health_level{job="holt",instance="holt-2:7070"}', values: '3x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-2:7070",cause="disk_stalled"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-2:7070",cause="behind"}', values: '0x20'}
+      - {series: 'holt_health_level{job="holt",instance="holt-3:7070"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-3:7070",cause="disk_stalled"}', values: '1x20'}
+      - {series: 'holt_unhealthy{job="holt",instance="holt-3:7070",cause="behind"}', values: '0x20'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltMemberStalled",alertstate="firing"}
+        eval_time: 2m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltMemberStalled",alertstate="firing",severity="page",instance="holt-3:7070",cause="disk_stalled",job="holt"}', value: 1}
+
+  - name: HoltThrottles with only ZooKeeper clients
+    interval: 15s
+    input_series:
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-2:7070",reason="overload"}', values: '0+60x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltThrottles",alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltThrottles",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
+  - name: HoltPoolFilling
+    interval: 15s
+    input_series:
+      - {series: 'holt_pool_in_use{job="holt",instance="holt-1:7070",pool="connection_watches"}', values: '80x60'}
+      - {series: 'holt_pool_limit{job="holt",instance="holt-1:7070",pool="connection_watches"}', values: '100x60'}
+      - {series: 'holt_pool_in_use{job="holt",instance="holt-2:7070",pool="connection_watches"}', values: '81x60'}
+      - {series: 'holt_pool_limit{job="holt",instance="holt-2:7070",pool="connection_watches"}', values: '100x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltPoolFilling",alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltPoolFilling",alertstate="firing",severity="ticket",instance="holt-2:7070",pool="connection_watches",job="holt"}', value: 1}
+
+  - name: HoltPoolRejects
+    interval: 15s
+    input_series:
+      - {series: 'holt_pool_rejections_total{job="holt",instance="holt-1:7070",pool="connections"}', values: '5x40'}
+      - {series: 'holt_pool_rejections_total{job="holt",instance="holt-2:7070",pool="connections"}', values: '0x10 1x30'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltPoolRejects",alertstate="firing"}
+        eval_time: 5m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltPoolRejects",alertstate="firing",severity="ticket",instance="holt-2:7070",pool="connections",job="holt"}', value: 1}
+
+  - name: HoltPoolQueues
+    interval: 15s
+    input_series:
+      - {series: 'holt_pool_waiting{job="holt",instance="holt-1:7070",pool="small_writes"}', values: '9x36 0x8 9x36'}
+      - {series: 'holt_pool_waiting{job="holt",instance="holt-2:7070",pool="small_writes"}', values: '9x80'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltPoolQueues",alertstate="firing"}
+        eval_time: 18m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltPoolQueues",alertstate="firing",severity="ticket",instance="holt-2:7070",pool="small_writes",job="holt"}', value: 1}
+
+  - name: HoltZooKeeperErrors although most requests are pings
+    interval: 15s
+    input_series:
+      - {series: 'holt_zookeeper_requests_total{job="holt",instance="holt-2:7070",op="ping"}', values: '0+5000x60'}
+      - {series: 'holt_zookeeper_requests_total{job="holt",instance="holt-2:7070",op="create"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-2:7070",code="SystemError",class="server"}', values: '0+10x60'}
+      - {series: 'holt_zookeeper_requests_total{job="holt",instance="holt-1:7070",op="create"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-1:7070",code="NodeExists",class="expected"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_errors_total{job="holt",instance="holt-1:7070",code="SystemError",class="server"}', values: '0x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltZooKeeperErrors",alertstate="firing"}
+        eval_time: 12m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltZooKeeperErrors",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
+  - name: HoltZooKeeperDisconnects
+    interval: 15s
+    input_series:
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="unavailable"}', values: '0x4 5000x56'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-2:7070",reason="unavailable"}', values: '0+5x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltZooKeeperDisconnects",alertstate="firing"}
+        eval_time: 13m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltZooKeeperDisconnects",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
+  - name: HoltZooKeeperClientsCutOff
+    interval: 15s
+    input_series:
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-1:7070",reason="slow_client"}', values: '0x10 9x30'}
+      - {series: 'holt_zookeeper_disconnects_total{job="holt",instance="holt-2:7070",reason="slow_client"}', values: '0+1x40'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltZooKeeperClientsCutOff",alertstate="firing"}
+        eval_time: 10m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltZooKeeperClientsCutOff",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
+  - name: HoltSlowRequests
+    interval: 15s
+    input_series:
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="0.01"}', values: '0+99x60'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="2.5"}', values: '0+100x60'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-1:7070",route="/v1/znodes/*",le="+Inf"}', values: '0+100x60'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",route="/v1/znodes/*",le="0.01"}', values: '0+90x60'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",route="/v1/znodes/*",le="2.5"}', values: '0+100x60'}
+      - {series: 'holt_http_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",route="/v1/znodes/*",le="+Inf"}', values: '0+100x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltSlowRequests",alertstate="firing"}
+        eval_time: 13m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltSlowRequests",alertstate="firing",severity="ticket",instance="holt-2:7070",job="holt"}', value: 1}
+
+  - name: HoltZooKeeperSlowRequests for writes among many fast reads
+    interval: 15s
+    input_series:
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="read",le="0.01"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="read",le="2.5"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="read",le="+Inf"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="write",le="0.01"}', values: '0+90x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="write",le="2.5"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="write",le="+Inf"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="other",le="0.01"}', values: '0+0x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="other",le="2.5"}', values: '0+100x60'}
+      - {series: 'holt_zookeeper_request_duration_seconds_bucket{job="holt",instance="holt-2:7070",kind="other",le="+Inf"}', values: '0+100x60'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltZooKeeperSlowRequests",alertstate="firing"}
+        eval_time: 13m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltZooKeeperSlowRequests",alertstate="firing",severity="ticket",instance="holt-2:7070",kind="write",job="holt"}', value: 1}
+
+  - name: HoltDoctorWarns
+    interval: 15s
+    input_series:
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="clock_skew"}', values: '2x130'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="backups"}', values: '1x130'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="settings"}', values: '2x60 0x70'}
+      - {series: 'holt_diagnosis_level{job="holt",instance="holt-1:7070",check="slow_disk"}', values: '2x130'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="HoltDoctorWarns",alertstate="firing"}
+        eval_time: 31m
+        exp_samples:
+          - {labels: 'ALERTS{alertname="HoltDoctorWarns",alertstate="firing",severity="ticket",check="clock_skew",job="holt"}', value: 1}
