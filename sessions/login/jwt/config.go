@@ -60,6 +60,12 @@ func parseIssuers(text []byte, dir string) ([]issuerConfig, error) {
 		if err != nil {
 			return nil, err
 		}
+		cfg.source.tokenFile = resolvePath(dir, cfg.source.tokenFile)
+		if cfg.source.issuer == "" && cfg.source.tokenFile != "" {
+			if cfg.source.issuer, err = cfg.source.issuerOfToken(); err != nil {
+				return nil, fmt.Errorf("line %d: %w", entry.Line, err)
+			}
+		}
 		if err := cmp.Or(cfg.validate(), cfg.checkDistinct(configs)); err != nil {
 			return nil, fmt.Errorf("line %d: %w", entry.Line, err)
 		}
@@ -122,7 +128,7 @@ func parseEntry(entry *yaml.Node) (cfg issuerConfig, err error) {
 		return cfg, err
 	}
 	texts := map[string]*string{
-		"issuer": &cfg.source.issuer, "keys": &cfg.source.keys, "ca": &cfg.source.ca,
+		"issuer": &cfg.source.issuer, "keys": &cfg.source.keys, "ca": &cfg.source.ca, "token_file": &cfg.source.tokenFile,
 		"user_claim": &cfg.userClaim, "groups_claim": &cfg.groupsClaim, "prefix": &cfg.prefix,
 	}
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
@@ -133,7 +139,7 @@ func parseEntry(entry *yaml.Node) (cfg issuerConfig, err error) {
 				return cfg, fmt.Errorf("line %d: %s must be a string", value.Line, name)
 			}
 		case name != "audiences":
-			return cfg, fmt.Errorf("line %d: unknown field %q; the fields are issuer, audiences, keys, ca, user_claim, groups_claim and prefix", value.Line, name)
+			return cfg, fmt.Errorf("line %d: unknown field %q; the fields are issuer, audiences, keys, ca, token_file, user_claim, groups_claim and prefix", value.Line, name)
 		case value.Decode(&cfg.audiences) != nil:
 			cfg.audiences = make([]string, 1)
 			if value.Decode(&cfg.audiences[0]) != nil {
@@ -146,7 +152,7 @@ func parseEntry(entry *yaml.Node) (cfg issuerConfig, err error) {
 }
 
 func (c *issuerConfig) validate() error {
-	values := append([]string{c.source.issuer, c.source.keys, c.source.ca, c.userClaim, c.groupsClaim, c.prefix}, c.audiences...)
+	values := append([]string{c.source.issuer, c.source.keys, c.source.ca, c.source.tokenFile, c.userClaim, c.groupsClaim, c.prefix}, c.audiences...)
 	for _, value := range values {
 		if value != strings.TrimSpace(value) || strings.ContainsFunc(value, isInvisible) {
 			return fmt.Errorf("the value %+.100q has surrounding spaces or invisible characters", value)

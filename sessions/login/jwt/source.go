@@ -33,12 +33,16 @@ type keySource struct {
 	issuer string
 	keys   string // a file, a URL, or "" for OIDC discovery
 	ca     string // a file with the CAs for HTTPS, or "" for those of the system
+	// tokenFile holds a bearer token for the URL in keys, or is "". It is read for each fetch, because it may be replaced.
+	tokenFile string
 }
 
 func (s keySource) isFile() bool { return s.keys != "" && !strings.Contains(s.keys, "://") }
 
 func (s keySource) validate() error {
 	switch {
+	case s.tokenFile != "" && (s.keys == "" || s.isFile()):
+		return errors.New("token_file requires a URL in keys, which is the only address that receives the token")
 	case s.isFile():
 		return nil
 	case s.keys != "":
@@ -72,6 +76,9 @@ func (s keySource) open(log *slog.Logger) (*keySet, error) {
 	if _, err := s.roots(); err != nil {
 		return nil, err
 	}
+	if _, err := s.bearerToken(); err != nil {
+		return nil, err
+	}
 	log = log.With("issuer", s.issuer)
 	if !s.isFile() {
 		return newKeySet(s.download, KeyRefreshInterval, log), nil
@@ -90,6 +97,36 @@ func (s keySource) roots() (*x509.CertPool, error) {
 		return nil, fmt.Errorf("ca: %w", err)
 	}
 	return set.Roots, nil
+}
+
+// bearerToken reads the token file. It returns "" if the source has none.
+func (s keySource) bearerToken() (string, error) {
+	if s.tokenFile == "" {
+		return "", nil
+	}
+	text, err := readFile(s.tokenFile)
+	if err != nil {
+		return "", fmt.Errorf("token_file: %w", err)
+	}
+	token := strings.TrimSpace(strings.TrimPrefix(string(text), bom))
+	if token == "" || strings.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }) {
+		return "", fmt.Errorf("token_file: %s must contain one token in ASCII, and nothing else", s.tokenFile)
+	}
+	return token, nil
+}
+
+// issuerOfToken returns the claim iss of the JWT in the token file. The signature is not checked, because the file is part
+// of the member's configuration.
+func (s keySource) issuerOfToken() (string, error) {
+	text, err := s.bearerToken()
+	if err != nil {
+		return "", err
+	}
+	token, err := parseToken(text)
+	if err != nil {
+		return "", fmt.Errorf("without the field issuer, token_file must contain a JWT that names it: %v", err)
+	}
+	return token.Issuer, nil
 }
 
 // download returns the key set from the configured URL, or from the one in the issuer's discovery document. It follows
@@ -115,13 +152,17 @@ func (s keySource) download(ctx context.Context) ([]byte, error) {
 			return nil, err
 		}
 	}
-	return get(ctx, client, address)
+	token, err := s.bearerToken()
+	if err != nil {
+		return nil, err
+	}
+	return get(ctx, client, address, token)
 }
 
 // discover returns the URL of the issuer's key set, as described in OpenID Connect Discovery 1.0, section 4.
 func (s keySource) discover(ctx context.Context, client *http.Client) (string, error) {
 	address := strings.TrimSuffix(s.issuer, "/") + discoveryPath
-	text, err := get(ctx, client, address)
+	text, err := get(ctx, client, address, "")
 	if err != nil {
 		return "", err
 	}
@@ -141,19 +182,26 @@ func (s keySource) discover(ctx context.Context, client *http.Client) (string, e
 	return document.Keys, nil
 }
 
-func get(ctx context.Context, client *http.Client, address string) ([]byte, error) {
+// get returns the document at a URL. It sends the bearer token unless that is "".
+func get(ctx context.Context, client *http.Client, address, token string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
 		return nil, err
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
 	}
 	res, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}
 	defer res.Body.Close()
+	denied := res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden
 	switch {
-	case res.StatusCode == http.StatusUnauthorized || res.StatusCode == http.StatusForbidden:
-		return nil, fmt.Errorf("%s responded with status %d; it must be readable without a login", address, res.StatusCode)
+	case denied && token != "":
+		return nil, fmt.Errorf("%s responded with status %d to the token in token_file", address, res.StatusCode)
+	case denied:
+		return nil, fmt.Errorf("%s responded with status %d; it must be readable without a login, unless keys and token_file are set", address, res.StatusCode)
 	case res.StatusCode/100 == 3:
 		return nil, fmt.Errorf("%s redirects to %.200q; redirects are not followed, so set keys to the final URL", address, res.Header.Get("Location"))
 	case res.StatusCode != http.StatusOK:
