@@ -60,7 +60,7 @@ interface Shell {
   main: HTMLElement // contains the current view
   member(name: string): void // shows the name of the member that now serves the UI
   tools: HTMLElement // the part of the header that contains the status indicator
-  footer: HTMLElement
+  notices: HTMLElement // the place for warnings, between the header and the view
   curl(lines: string[]): void // shows the curl commands equivalent to the current view
   announce(text: string): void // announces the text to screen readers
   toast(text: string, options?: { kind?: "good" | "bad"; action?: { label: string; run(): void }; ms?: number }): Toast

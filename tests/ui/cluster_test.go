@@ -19,6 +19,7 @@ func TestTheClusterIsSeen(t *testing.T) {
 	p.Click("Summary DisclosureTriangle button", "Limits")
 	p.See("txn_ops", "65,536")
 	p.AxeInBoth("the cluster")
+	openCurl(p)
 	p.See("curl '" + followers[0].URL + "/v1/cluster?verbose=true'")
 
 	followers[1].Kill()

@@ -54,6 +54,7 @@ func TestViewers(t *testing.T) {
 	} {
 		p.Go(m.URL + "/ui/#/tree" + c.path)
 		p.See(c.see...)
+		openCurl(p)
 		p.See("curl " + m.URL + "/v1/znodes" + c.path)
 		p.AxeInBoth(c.path)
 	}
@@ -89,6 +90,7 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 	}
 	Eval[bool](p, `navigator.clipboard.writeText = () => Promise.reject(new Error("no HTTPS")),
 		document.addEventListener("copy", e => { window.given = e.clipboardData.getData("text/plain") }), true`)
+	openCurl(p)
 	for _, c := range []struct{ button, want string }{{"Copy data", hides}, {"Copy path", "/text"}, {"Copy curl " + m.URL + "/v1/znodes/text", "curl " + m.URL + "/v1/znodes/text"}} {
 		p.Click("button", c.button)
 		p.Until(c.button+" copies it exactly", "window.given === "+quote(c.want))
@@ -149,6 +151,7 @@ func TestStatAndWatchersOfAZnode(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/tree/up/one?tab=stat", Options{})
+	openCurl(p)
 	p.See("Deleted when its session ends.", "Its data was never modified.", "Deleted when that session ends.", "curl -I "+m.URL+"/v1/znodes/up/one")
 	p.AxeInBoth("the stat")
 	if _, err := s.Client().Put(context.Background(), "/up/one", []byte("x"), client.Any()); err != nil {

@@ -72,8 +72,7 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 		awaitTable(p, "s8")
 		p.Reload()
 		p.Value("Filter", "/BACKUP")
-		p.Click("link", "/backup/-lock-0000000000")
-		p.Click("link", "lock queue")
+		p.Click("link", "/backup")
 		awaitTable(p, "Holder s8")
 	})
 }

@@ -71,7 +71,7 @@ func TestEveryViewShowsADegradedCluster(t *testing.T) {
 	p.See("Live · zxid")
 	p.NotSee("Degraded")
 	down.Kill()
-	for _, view := range []string{"Sessions", "Watches", "Events", "Cluster", "Tree"} {
+	for _, view := range []string{"Sessions", "Watches", "Events", "Tree"} {
 		p.Click("link", view)
 		p.See("Degraded · Live", "Degraded: "+down.Name+" is unreachable. One more failure will lose quorum.")
 	}
@@ -93,17 +93,17 @@ func TestSessionsSeparateHeldLocksFromWaits(t *testing.T) {
 		t.Helper()
 		p.until("the columns are "+want, func() (bool, string) {
 			got := Eval[string](p, `["Holds", "Waits for"].map((name) => name + ": " +
-				[...document.querySelectorAll("[data-label='" + name + "'] a")].map((a) => a.textContent)).join("; ")`)
+				[...document.querySelectorAll("[data-label='" + name + "'] a")].map((a) => a.closest("tr").querySelector("th a").textContent + " " + a.textContent)).join("; ")`)
 			return got == want, got
 		})
 	}
-	awaitColumns("Holds: /deploy/a-lock-0000000000; Waits for: /deploy/b-lock-0000000001")
+	awaitColumns("Holds: " + holder.Owner + " /deploy; Waits for: " + waiter.Owner + " /deploy")
 	p.See("1 awaited lock /deploy")
 	p.NotSee("held lock")
 	if err := holder.Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	awaitColumns("Holds: /deploy/b-lock-0000000001; Waits for: ")
+	awaitColumns("Holds: " + waiter.Owner + " /deploy; Waits for: ")
 	p.See("1 held lock /deploy")
 	p.NotSee("awaited lock")
 }

@@ -30,6 +30,7 @@ func TestThePageBelowAPath(t *testing.T) {
 	p.Within("region", "First steps").Click("button", "Create")
 	p.See("✓ Seen live.")
 	p.Click("treeitem", "hello")
+	openCurl(p)
 	p.See("Hello", "Up to date.", "curl "+at+"/v1/znodes/hello")
 	p.Click("button", "Edit")
 	p.Fill("Data of /hello", "mine")

@@ -40,6 +40,7 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 	p.AxeInBoth("sessions")
 	p.Click("link", first.Owner)
 	p.Until("the session is in the URL", `location.hash == "#/sessions/`+first.Owner+`"`)
+	openCurl(p)
 	p.See("2 ephemeral znodes", "1 watch", "/up/one", "/up/two", "without a renewal it expires in", "curl "+m.URL+"/v1/sessions/"+first.Owner)
 	p.AxeInBoth("a session")
 	p.Click("link", "/up/one")
@@ -48,6 +49,8 @@ func TestSessionsAreSeenAndKilled(t *testing.T) {
 
 	p.Click("button", "Kill…")
 	ask := p.Within("dialog", "Kill session "+first.Owner+"?")
+	ask.See("Equivalent curl commands")
+	openCurl(p)
 	ask.See("2 ephemeral znodes and 1 watch will be deleted", "/up/one", "This cannot be undone", "curl -X DELETE")
 	p.AxeInBoth("the question before a kill")
 	ask.Click("button", "Cancel")

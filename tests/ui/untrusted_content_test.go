@@ -85,6 +85,7 @@ func TestHostileNames(t *testing.T) {
 
 	// The line for a terminal names the very same znode.
 	p.Go(m.URL + "/ui/#/tree/h/" + url.PathEscape("$(touch attacked)`id`"))
+	openCurl(p)
 	p.See(`curl '` + m.URL + "/v1/znodes/h/%24(touch%20attacked)%60id%60")
 
 	p.Go(m.URL + "/ui/#/events")

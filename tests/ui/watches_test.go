@@ -21,6 +21,7 @@ func TestWatchesAreSeen(t *testing.T) {
 		}
 	}
 	p := chromium.Open(t, m.URL+"/ui/#/watches", Options{})
+	openCurl(p)
 	p.See("3 session watches", "on every change at or below it", "once, when it is modified or deleted",
 		"curl '"+m.URL+"/v1/watches?limit=200'")
 	p.AxeInBoth("watches")

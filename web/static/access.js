@@ -1,8 +1,9 @@
 // The Access view: policies, users and their tokens.
 
 import { curl } from "./curl.js"
-import { fill, h, uniqueId } from "./dom.js"
-import { button, input, progress } from "./helpers.js"
+import { field, fill, h } from "./dom.js"
+import { button, progress } from "./helpers.js"
+import { card, filterBar, page, searchInput } from "./layout.js"
 import { pathForm, quiet } from "./listing.js"
 import { pathError } from "./path.js"
 import { policyList } from "./policies.js"
@@ -13,28 +14,27 @@ import { userList } from "./users.js"
 /** Creates a card whose list is read on demand. It does not poll, because a denied request is logged as such.
  * @param {string} title @param {any[]} intro @param {(refresh: () => void) => Promise<any>} read */
 function listCard(title, intro, read) {
-  const heading = h("h3", { tabindex: -1 }, title), body = h("div", null, progress())
+  const body = h("div", null, progress()), element = card(title, {}, intro, body)
   let latest = 0
   async function refresh() {
     const id = ++latest, content = await read(refresh).catch((err) => problemBox(err, refresh))
     if (id !== latest) return
     const focused = body.contains(document.activeElement)
     fill(body, content)
-    if (focused) heading.focus()
+    if (focused) element.querySelector("h3")?.focus()
   }
-  return { element: h("section", { class: "card", "aria-label": title }, heading, intro, body), refresh }
+  return { element, refresh }
 }
 
 /** @param {App} app @param {ViewAddress} address @returns {View} */
 export function accessView(app, address) {
   const path = () => (pathError(address.query.get("path") || "") ? "/" : address.query.get("path") || "/")
   const form = pathForm("At or below", "Show", (path) => app.route.go(link("access", "", { path })))
-  const filter = input("", { type: "search", id: uniqueId("filter"), placeholder: "user or group" })
+  const filter = searchInput("user or group", () => users.refresh())
   const policies = listCard("Policies", [quiet("A policy protects a whole subtree. The nearest policy at or above a znode applies, in addition to the znode's ACL."), form.element],
     (refresh) => policyList(app, path(), refresh))
-  const users = listCard("Users", [quiet("Policies and ACLs can name these users and their groups."),
-    h("form", { class: "row", onsubmit: (/** @type {Event} */ e) => { e.preventDefault(); users.refresh() } }, h("label", { for: filter.id }, "Matching"), filter, h("button", null, "Filter"))],
-  (refresh) => userList(app, filter.value.trim(), refresh))
+  const users = listCard("Users", [quiet("Policies and ACLs can name these users and their groups."), filterBar(field("Filter", filter))],
+    (refresh) => userList(app, filter.value.trim(), refresh))
   function refresh() {
     form.field.value = path() === "/" ? "" : path()
     policies.refresh()
@@ -44,7 +44,7 @@ export function accessView(app, address) {
   addEventListener("holt-login", refresh)
   refresh()
   return {
-    element: h("section", { class: "page access" }, h("div", { class: "row" }, h("h2", null, "Access"), h("span", { class: "push" }), button("Refresh", refresh)), policies.element, users.element),
+    element: page("Access", { className: "access", actions: button("Refresh", refresh) }, policies.element, users.element),
     update(to) {
       address = to
       refresh()

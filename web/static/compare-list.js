@@ -1,10 +1,11 @@
 // The list of differences between two trees, with the actions for each difference.
 
-import { button, input, pathText } from "./helpers.js"
+import { button, pathText } from "./helpers.js"
 import { copyDifferences, copyObstacle, other } from "./compare-copy.js"
 import { openDialog } from "./dialog.js"
 import { differenceView } from "./compare-detail.js"
-import { fill, h } from "./dom.js"
+import { fill, h, field } from "./dom.js"
+import { filterBar, searchInput } from "./layout.js"
 import { visible } from "./path.js"
 import { asProblem } from "./problems.js"
 import { count, plural } from "./format.js"
@@ -30,11 +31,10 @@ const nameOf = (d) => d.at.slice(1) || "the znode itself"
  * @param {() => void} compareAgain repeats the whole comparison */
 export function differenceList(app, c, onChange, compareAgain) {
   const stop = new AbortController(), { signal } = stop
-  const filter = input("", { "aria-label": "Filter by path", placeholder: "Filter by path", type: "search" }), body = h("div")
+  const filter = searchInput("part of a path", draw, 0), body = h("div")
   const chips = kinds.map((k) => button("", () => { kind = kind === k ? "" : k; draw() })), same = h("span", { class: "quiet" }), bulkActions = h("span", { class: "row push" })
-  const element = h("div", { hidden: true, onkeydown: move }, h("div", { class: "row", role: "group", "aria-label": "Show" }, chips, same, filter, bulkActions), body)
+  const element = h("div", { hidden: true, onkeydown: move }, filterBar(field("Filter by path", filter), h("span", { class: "row", role: "group", "aria-label": "Show" }, chips, same), bulkActions), body)
   let kind = /** @type {Difference["change"] | ""} */ (""), busy = false, all = rowsOf(null)
-  filter.addEventListener("input", draw)
 
   /** Creates a paginated list of all differences, or of those below top. @param {Difference | null} top */
   function rowsOf(top) {

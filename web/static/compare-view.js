@@ -7,6 +7,7 @@ import { differenceList } from "./compare-list.js"
 import { field, fill, uniqueId, h } from "./dom.js"
 import { join, extractPath, pathError, parent } from "./path.js"
 import { problemBox, errorMessage } from "./problems.js"
+import { page } from "./layout.js"
 import { link } from "./route.js"
 import { count, plural } from "./format.js"
 
@@ -130,7 +131,7 @@ export function compareView(app, address) {
     if (a.e.value && b.e.value) void compare()
     else (a.e.value ? b.e : a.e).focus()
   }
-  const element = h("section", { class: "page compare" }, h("h2", null, "Compare"),
+  const element = page("Compare", { className: "compare" },
     h("form", { class: "card", onsubmit: submit }, h("div", { class: "two" }, h("div", null, field("A: path", a.e), a.list), h("div", null, field("B: path", b.e), b.list, field("Or an export file", file, "Choose a file, or drop it here."))),
       h("div", { class: "row" }, h("button", { class: "main" }, "Compare"), button("Swap A and B", () => { [a.e.value, b.e.value] = [b.e.value, a.e.value]; file.value = "" }), ephemerals.element, counters.element), error),
     h("div", { class: "row" }, stop, status), notices, body)

@@ -1,12 +1,14 @@
 // The Events view: a log of the changes in a subtree since the user started following it.
 
-import { h } from "./dom.js"
+import { field, h } from "./dom.js"
 import { isBelow, visible } from "./path.js"
 import { saveBlob } from "./download.js"
+import { button } from "./helpers.js"
 import { curl } from "./curl.js"
 import { localTime, count, plural } from "./format.js"
+import { card, filterBar, page, searchInput } from "./layout.js"
 import { reconcile } from "./poll.js"
-import { pathForm, cell, tableHead, PAGE, quiet, znodeLink } from "./listing.js"
+import { pathForm, cell, labelled, tableHead, PAGE, quiet, shortZnodeLink } from "./listing.js"
 
 // The maximum number of lines. The oldest are dropped in batches, because shifting the array for each line is slow.
 export const LOG_MAX = 5000
@@ -14,6 +16,7 @@ const DROP_BATCH = 250
 // The minimum interval between two redraws, in ms.
 const SHOW_EVERY = 200
 
+const columns = ["Seen at", "zxid", "Event", "Znode"]
 const types = ["NodeCreated", "NodeDeleted", "NodeDataChanged", "NodeChildrenChanged"]
 const resetReasons = /** @type {Record<string, string>} */ ({
   history: "the server's history does not go back that far",
@@ -80,8 +83,9 @@ export class EventLog {
 export const ndjson = (lines) => lines.map(({ n, seen, ...l }) => JSON.stringify({ seen: new Date(seen).toISOString(), ...l }) + "\n").join("")
 
 /** @param {EventLine} l */
-const row = (l) => h("tr", null, cell(localTime(l.seen)), cell(count(l.zxid)), l.note ? h("td", { colspan: 2, class: "bad" }, l.note)
-  : [cell(h("code", null, l.type), l.cause && ` ${visible(l.cause)}`), cell(znodeLink(l.path || ""))])
+const row = (l) => labelled(l.note ? columns.slice(0, 2) : columns, h("tr", null, cell(localTime(l.seen)), cell(count(l.zxid)),
+  l.note ? h("td", { colspan: 2, class: "bad" }, h("span", { class: "wraps" }, l.note))
+    : [cell(h("code", null, l.type), l.cause && ` ${visible(l.cause)}`), cell(shortZnodeLink(l.path || ""))]))
 
 /** @type {WeakMap<App, EventLog>} */
 const logs = new WeakMap()
@@ -96,19 +100,18 @@ export function eventsView(app, address) {
   let timer = 0
   let limit = PAGE
 
-  const button = (/** @type {string} */ text, /** @type {() => void} */ onclick) => h("button", { type: "button", onclick }, text)
-  const stop = button("Stop", () => log.follow(""))
+  const stop = h("button", { type: "button", onclick: () => log.follow("") }, "Stop")
   const form = pathForm("Path to follow", "Follow", (path) => {
     app.route.updateQuery({ path: path || "/" })
     log.follow(path || "/")
   }, stop)
   form.field.value = log.path
-  const type = h("select", { "aria-label": "Event type", onchange: show }, h("option", { value: "" }, "All types"), types.map((t) => h("option", null, t)))
-  const text = h("input", { type: "search", "aria-label": "Filter by path", placeholder: "part of a path", oninput: show })
-  const order = h("select", { "aria-label": "Order", onchange: show }, ["Newest first", "Newest last"].map((t) => h("option", null, t)))
+  const type = h("select", { onchange: show }, h("option", { value: "" }, "All types"), types.map((t) => h("option", null, t)))
+  const text = searchInput("part of a path", show, 0)
+  const order = h("select", { onchange: show }, ["Newest first", "Newest last"].map((t) => h("option", null, t)))
   const state = quiet()
   const rows = h("tbody")
-  const table = h("table", { "aria-label": "Events" }, tableHead(["Seen at", "zxid", "Event", "Znode"]), rows)
+  const table = h("table", { class: "wide", "aria-label": "Events" }, tableHead(columns), rows)
   const more = button(`Show ${PAGE} more`, () => { limit += PAGE; show() })
 
   const filtered = () => log.select(type.value, text.value)
@@ -116,10 +119,10 @@ export function eventsView(app, address) {
   function show() {
     timer = 0
     const all = filtered()
-    const page = all.slice(-limit)
-    if (order.selectedIndex === 0) page.reverse()
-    reconcile(rows, page, (l) => String(l.n), row)
-    table.hidden = page.length === 0
+    const shown = all.slice(-limit)
+    if (order.selectedIndex === 0) shown.reverse()
+    reconcile(rows, shown, (l) => String(l.n), row)
+    table.hidden = shown.length === 0
     more.hidden = all.length <= limit
     stop.hidden = !log.path
     state.textContent = [
@@ -133,9 +136,9 @@ export function eventsView(app, address) {
   log.changed = () => { timer ||= window.setTimeout(show, SHOW_EVERY) }
   show()
   return {
-    element: h("section", { class: "page" }, h("h2", null, "Events"), form.element,
-      h("div", { class: "row" }, type, text, order, h("span", { class: "push" }), button("Export", save), button("Clear", () => { limit = PAGE; log.clear() })),
-      state, table, h("p", null, more)),
+    element: page("Events", { intro: "This tab records the changes in a subtree as they happen." }, form.element,
+      card("Recorded events", { actions: [button("Export", save), button("Clear", () => { limit = PAGE; log.clear() })] },
+        filterBar(field("Filter by path", text), field("Event type", type), field("Order", order)), state, h("div", { class: "scroll" }, table), more)),
     update(to) {
       log.follow(form.field.value = to.query.get("path") || log.path)
     },

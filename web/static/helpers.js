@@ -1,7 +1,7 @@
 // Small controls and request helpers that dialogs and views share.
 
 import { fill, h } from "./dom.js"
-import { ancestors, pathError, percentDecoded, visible } from "./path.js"
+import { ancestors, lockEntrySuffix, pathError, percentDecoded, visible } from "./path.js"
 import { link } from "./route.js"
 import { localError } from "./subtree.js"
 import { size } from "./format.js"
@@ -10,6 +10,8 @@ import { size } from "./format.js"
 const LINE_LIMIT = 4000
 // The characters at the end of a long name that are always shown: a sequence number and two more.
 const TAIL_LENGTH = 12
+// The longest name that a table shows in full, in characters.
+const WRAP_LIMIT = 200
 // The maximum number of paths or commands in a list.
 const LIST_LIMIT = 20
 
@@ -23,14 +25,18 @@ export function checkWritable(app) {
 export const pathText = (path) => h("bdi", { class: "mono" }, visible(path))
 
 /** Renders a name on one line. A name that does not fit is elided in the middle, because names usually differ at the
- * end. Screen readers and the clipboard get the full name.
+ * end. The entry of a lock keeps the word before its number, which tells readers from writers. Screen readers and the
+ * clipboard get the full name.
  * @param {string} name */
 export function elidedName(name) {
-  const text = visible(name), all = [...text]
-  if (all.length <= TAIL_LENGTH + 4) return h("bdi", { class: "short" }, text)
+  const text = visible(name), all = [...text], tail = Math.max(TAIL_LENGTH, lockEntrySuffix(text).length)
+  if (all.length <= tail + 4) return h("bdi", { class: "short" }, text)
   return h("bdi", { class: "short", title: text }, h("span", { class: "sr-only" }, text),
-    h("span", { class: "ends", "aria-hidden": "true", "data-head": all.slice(0, -TAIL_LENGTH).join(""), "data-tail": all.slice(-TAIL_LENGTH).join("") }))
+    h("span", { class: "ends", "aria-hidden": "true", "data-head": all.slice(0, -tail).join(""), "data-tail": all.slice(-tail).join("") }))
 }
+
+/** Renders a name in full, on several lines if necessary. Only a very long name is elided. @param {string} name */
+export const wrappedName = (name) => (name.length > WRAP_LIMIT ? elidedName(name) : h("bdi", { class: "wraps" }, visible(name)))
 
 /** Shows a success toast. @param {App} app @param {string} text @param {Parameters<Shell["toast"]>[1]} [options] */
 export const toastSuccess = (app, text, options) => app.shell.toast(visible(text), { kind: "good", ...options })
@@ -69,11 +75,13 @@ export function checkbox(text) {
   return { box, element: h("div", { class: "field" }, h("label", null, box, " ", text)) }
 }
 
-/** Creates a box for the curl commands that are equivalent to a dialog's action. */
-export function curlBox() {
+/** Creates a box for the curl commands that are equivalent to a dialog's action. It starts closed.
+ * @param {...string} initial */
+export function curlBox(...initial) {
   const pre = h("pre", { tabindex: 0 })
   const say = (/** @type {string[]} */ ...lines) => fill(pre, lines.slice(0, LIST_LIMIT).map((l) => l.length > LINE_LIMIT ? `# ${size(l.length)}: too long to show` : l).join("\n"))
-  return { element: h("details", { open: true }, h("summary", { class: "quiet" }, "Equivalent curl commands"), pre), say }
+  say(...initial)
+  return { element: h("details", null, h("summary", { class: "quiet" }, "Equivalent curl commands"), pre), say }
 }
 
 /** Unmarks the znodes that match the predicate. @param {App} app @param {(path: string) => any} matches */

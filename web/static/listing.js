@@ -1,7 +1,8 @@
 // Tables for the server's paginated lists, and helpers for their cells.
 
-import { h, fill, uniqueId } from "./dom.js"
-import { input, elidedName, pathText } from "./helpers.js"
+import { field, h, fill } from "./dom.js"
+import { input, pathText, wrappedName } from "./helpers.js"
+import { filterBar } from "./layout.js"
 import { extractPath, pathError } from "./path.js"
 import { link } from "./route.js"
 import { localTime, plural } from "./format.js"
@@ -18,8 +19,11 @@ export const quiet = (...words) => h("p", { class: "quiet" }, words)
 /** @param {string} path */
 export const znodeLink = (path) => h("a", { href: link("tree", path) }, pathText(path))
 
-/** Links to a znode, with the text shortened to one line. @param {string} path @param {string} [text] */
-export const shortZnodeLink = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, elidedName(text))
+/** Links to a znode from a table. Only a very long text is shortened. @param {string} path @param {string} [text] */
+export const shortZnodeLink = (path, text = path) => h("a", { class: "mono", href: link("tree", path) }, wrappedName(text))
+
+/** Links to the queue of a lock. @param {string} path */
+export const lockLink = (path) => h("a", { class: "mono", href: link("tree", path, { tab: "lock" }) }, wrappedName(path))
 
 /** @param {...any} content */
 export const cell = (...content) => h("td", null, content)
@@ -39,16 +43,16 @@ export function labelled(columns, row) {
  * @param {string} name the label of the submit button
  * @param {(path: string) => void} go @param {...any} more */
 export function pathForm(label, name, go, ...more) {
-  const field = input("", { placeholder: "/", id: uniqueId("path") })
+  const path = input("", { placeholder: "/" })
   const error = h("p", { class: "error", role: "alert" })
-  const element = h("form", { class: "row", onsubmit: (/** @type {Event} */ e) => {
+  const element = h("form", { onsubmit: (/** @type {Event} */ e) => {
     e.preventDefault()
-    field.value = extractPath(field.value) || field.value
-    const bad = field.value && pathError(field.value)
+    path.value = extractPath(path.value) || path.value
+    const bad = path.value && pathError(path.value)
     fill(error, bad)
-    if (!bad) go(field.value)
-  } }, h("label", { for: field.id }, label), field, h("button", null, name), more, error)
-  return { field, element }
+    if (!bad) go(path.value)
+  } }, filterBar(field(label, path), h("button", null, name), more), error)
+  return { field: path, element }
 }
 
 /** Creates a paginated table that refreshes itself. @param {App} app @param {ListingSpec} l */

@@ -1,8 +1,8 @@
 // The Lock tab, which shows the children of a znode as a lock queue: the holders, then the waiters.
 
-import { elidedName } from "./helpers.js"
+import { elidedName, wrappedName } from "./helpers.js"
 import { fill, h } from "./dom.js"
-import { cell, tableHead, labelled, PAGE, quiet, shortZnodeLink } from "./listing.js"
+import { cell, tableHead, labelled, PAGE, quiet } from "./listing.js"
 import { base, isForeignReaderName } from "./path.js"
 import { reconcile, poll } from "./poll.js"
 import { link } from "./route.js"
@@ -16,16 +16,16 @@ const columns = ["Position", "Session", "Joined", "Token", "Znode"]
 
 /** @param {LockEntry} p */
 const row = (p) => h("tr", null, h("th", { scope: "row" }),
-  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, elidedName(p.name)),
-    p.user && h("div", null, "user ", elidedName(p.user))),
-  cell(age(p.since)), cell(String(p.fencing_token)), cell(shortZnodeLink(p.path, base(p.path)), h("div", { class: "quiet" })))
+  cell(p.owner ? h("a", { href: link("sessions", p.owner) }, p.owner) : "none", " ", h("small", null, p.from), p.name && h("div", null, wrappedName(p.name)),
+    p.user && h("div", null, "user ", wrappedName(p.user))),
+  cell(age(p.since)), cell(String(p.fencing_token)), cell(h("a", { class: "mono", href: link("tree", p.path) }, elidedName(base(p.path))), h("div", { class: "quiet" })))
 
 /** Updates the cells that can change while an entry stays in the queue.
  * @param {HTMLElement} tr @param {LockEntry & {position: string}} p */
 function updateRow(tr, p) {
   fill(tr.children[0], p.position, p.mode === "shared" && h("small", null, p.limit ? ` shared by ${count(p.limit)}` : " shared"))
   const data = p.encoding === "base64" ? "binary data" : p.data || ""
-  fill(tr.children[4].children[1], data && elidedName(data.length > DATA_MAX ? data.slice(0, DATA_MAX) + "…" : data))
+  fill(tr.children[4].children[1], data && wrappedName(data.length > DATA_MAX ? data.slice(0, DATA_MAX - 1) + "…" : data))
   return tr
 }
 

@@ -93,7 +93,7 @@ async function start() {
   }
   statusIndicator(app, shell.tools)
   shell.tools.append(loginButton(app))
-  shell.footer.prepend(failoverNotice(app))
+  shell.notices.prepend(failoverNotice(app))
   addEventListener("holt-reload", () => (api.server === serverUrl() ? location.reload() : location.assign(viewUrlAt(api.server))))
 
   /** @type {View | null} */

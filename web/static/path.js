@@ -93,6 +93,9 @@ export function sequence(name) {
 /** Reports whether a path is named like a lock queue entry of holt, Curator or kazoo. @param {string} path */
 export const isLockEntryName = (path) => /((lock|latch)[-_]+|__(READ|WRIT)__)\d{10,}$/.test(path)
 
+/** Returns the word and the sequence number at the end of a lock entry's name, or "". @param {string} path */
+export const lockEntrySuffix = (path) => /(r?lock|latch|lease|READ|WRIT)[-_]{1,2}\d{10}$/.exec(path)?.[0] || ""
+
 /** Reports whether a path is named like a reader's entry in a read-write lock of Curator or kazoo. The server's queue
  * treats it as exclusive, although its own library lets several readers hold the lock.
  * @param {string} path */

@@ -4,8 +4,28 @@ import { h, fill } from "./dom.js"
 import { problemBox, errorMessage } from "./problems.js"
 import { localTime } from "./format.js"
 
+/** The polled elements whose latest refresh failed. @type {Map<HTMLElement, {lastSuccess: number, message: string}>} */
+const failures = new Map()
+let notice = /** @type {HTMLElement | null} */ (null)
+
+/** Creates the one notice that reports the failed refreshes of all polled elements. */
+export function refreshNotice() {
+  // The elements of the previous view have left the document once the router has handled the event.
+  addEventListener("hashchange", () => setTimeout(showFailures))
+  return (notice = h("p", { class: "notice", role: "status", hidden: true }))
+}
+
+function showFailures() {
+  for (const element of failures.keys()) if (!element.isConnected) failures.delete(element)
+  if (!notice) return
+  const all = [...failures.values()], messages = new Set(all.map((f) => f.message))
+  const text = all.length ? `Not refreshed since ${localTime(Math.min(...all.map((f) => f.lastSuccess)))}. ${[...messages].join(" ")}` : ""
+  if (notice.textContent !== text) notice.textContent = text // screen readers announce every assignment
+  notice.hidden = !text
+}
+
 /** Reads immediately, and then every ms milliseconds while the element is in the document and the tab is visible. A
- * failed refresh is reported above the old data.
+ * failed refresh leaves the old data in place, marks it, and is reported by refreshNotice.
  * @type {Poll} */
 export function poll(ms, read, show, onError) {
   const error = h("div")
@@ -22,18 +42,29 @@ export function poll(ms, read, show, onError) {
       completed = id
       lastSuccess = Date.now()
       fill(error)
+      setFailure("")
       show(result, body)
     } catch (err) {
       if (id !== latest) return
       completed = id
-      fill(error, onError?.(err, body) || (lastSuccess ? h("p", { class: "notice", role: "status" }, `Not refreshed since ${localTime(lastSuccess)}. ${errorMessage(err)}`) : problemBox(err, now)))
+      const replacement = onError?.(err, body) || (!lastSuccess && problemBox(err, now))
+      fill(error, replacement)
+      setFailure(replacement ? "" : errorMessage(err))
     }
     wait(id)
+  }
+  /** @param {string} message "" if the element does not show old data */
+  function setFailure(message) {
+    if (message) failures.set(element, { lastSuccess, message })
+    else failures.delete(element)
+    body.classList.toggle("outdated", Boolean(message))
+    showFailures()
   }
   /** @param {number} id */
   function wait(id) {
     setTimeout(() => {
-      if (id === latest && element.isConnected) document.hidden ? wait(id) : now()
+      if (!element.isConnected) showFailures()
+      else if (id === latest) document.hidden ? wait(id) : now()
     }, ms)
   }
   now()

@@ -5,17 +5,15 @@ import { link } from "./route.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
 import { count, plural, duration } from "./format.js"
-import { input, pathList, elidedName, pathText } from "./helpers.js"
+import { curlBox, pathList, pathText, wrappedName } from "./helpers.js"
+import { card, filterBar, page, searchInput } from "./layout.js"
 import { age, moment } from "./stat.js"
 import { reconcile, poll } from "./poll.js"
-import { cell, POLL_MS, listing, PAGE, quiet, shortZnodeLink, znodeLink } from "./listing.js"
+import { cell, POLL_MS, listing, lockLink, PAGE, shortZnodeLink, znodeLink } from "./listing.js"
 import { lockRoles } from "./lock-roles.js"
 import { parent } from "./path.js"
 import { pageSession } from "./page-session.js"
 import { connectionDetails, connectionSummary } from "./zookeeper-session.js"
-
-const DEBOUNCE = 250 // ms after a keystroke in the filter
-const FILTER_MAX = 256 // characters
 
 /** The sort orders, keyed by the server's parameter values. */
 const sorts = { "": "Oldest first", "-opened": "Newest first", name: "Name", user: "User", from: "Address", "-ephemerals": "Most ephemerals", timeout: "Shortest timeout" }
@@ -82,7 +80,7 @@ function detail(app, owner, ended, close) {
   const button = h("button", { type: "button", class: "danger small", hidden: true, onclick: () => last && !app.readOnly() && openDialog({
     title: `Kill session ${owner}?`,
     body: [h("p", null, `${plural(last.ephemerals.length, "ephemeral znode")} and ${plural(last.watches.length, "watch", "watches")} will be deleted. This cannot be undone.`),
-      pathList(last.ephemerals), h("pre", { tabindex: 0 }, curl("DELETE", url))],
+      pathList(last.ephemerals), curlBox(curl("DELETE", url)).element],
     buttons: [{ label: `Kill ${owner}`, kind: "danger", run: async () => {
       await app.api.write("DELETE", url)
       app.shell.toast(`Session ${owner} was killed.`, { kind: "good" })
@@ -117,7 +115,8 @@ function detail(app, owner, ended, close) {
     fill(body)
     return h("p", { class: "notice", role: "status" }, "This session has ended. ", endReasons[err.body.reason], " Its ephemeral znodes and watches are gone.")
   })
-  return h("div", { class: "card" }, h("div", { class: "row" }, h("h3", null, "Session ", pathText(owner)), ownBadge(app, owner), h("span", { class: "push" }), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")), element)
+  const actions = [ownBadge(app, owner), button, h("button", { type: "button", class: "small", onclick: close }, "Hide")]
+  return card(["Session ", pathText(owner)], { label: "Selected session", actions }, element)
 }
 
 /** A session with the lock role of each of its first ephemerals.
@@ -136,10 +135,10 @@ function updateRow(row, s) {
   const more = ephemerals > first.length ? [`${count(ephemerals - first.length)} more held or awaited`] : []
   const key = (/** @type {string} */ path) => `${roleOf(path)} ${path}`
   const line = (/** @type {string} */ text) => text[0] !== "/" ? h("div", { class: "quiet" }, text)
-    : h("div", null, shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
+    : h("div", null, roleOf(text) ? lockLink(parent(text)) : shortZnodeLink(text), roleOf(text) === "unknown" && h("small", null, " may be waiting"))
   reconcile(holdsCell, [...first.filter((path) => roleOf(path) !== "waiting"), ...more], key, line)
   reconcile(waitsCell, first.filter((path) => roleOf(path) === "waiting"), key, line)
-  fill(nameCell, s.name && elidedName(s.name), s.user && h("div", null, "user ", elidedName(s.user)), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
+  fill(nameCell, s.name && wrappedName(s.name), s.user && h("div", null, "user ", wrappedName(s.user)), connectionSummary(s) && h("div", { class: "quiet" }, connectionSummary(s)))
   countdown(expiresCell, expires_in_ms)
   return row
 }
@@ -148,10 +147,8 @@ function updateRow(row, s) {
 export function sessionsView(app, address) {
   const query = () => Object.fromEntries(["text", "sort", "after"].map((name) => [name, address.query.get(name) || undefined]))
   const url = () => app.api.url("/v1/sessions", undefined, { limit: PAGE, include: "holds", ...query() })
-  const filter = input(query().text || "", { type: "search", maxlength: FILTER_MAX, placeholder: "name, user, address or path", size: 26, oninput: () => {
-    clearTimeout(typing)
-    typing = window.setTimeout(applyFilter, DEBOUNCE)
-  } })
+  const filter = searchInput("name, user, address or path", applyFilter)
+  filter.value = query().text || ""
   const sort = h("select", { onchange: applyFilter }, Object.entries(sorts).map(([value, text]) => h("option", { value }, text)))
   const make = () => listing(app, {
     label: "Sessions", noun: ["session", "sessions"], columns: ["Session", "Name", "From", "Holds", "Waits for", "Opened", "Timeout", "Expires in"], wide: true, url, stale: stopCountdowns, updateRow,
@@ -160,11 +157,10 @@ export function sessionsView(app, address) {
     make: (/** @type {SessionRow} */ s) => updateRow(h("tr", null, h("th", { scope: "row" }, h("a", { href: link("sessions", s.owner, query()) }, s.owner), " ", ownBadge(app, s.owner)),
       cell(), cell(s.from), cell(), cell(), cell(age(s.opened)), cell(duration(s.timeout_ms)), cell()), s),
   })
-  let list = make(), typing = 0
-  const chosen = h("div"), page = h("div", null, list.element)
-  const element = h("section", { class: "page" }, h("h2", null, "Sessions"),
-    quiet("A session holds a client's locks, ephemeral znodes and watches. It ends when it is closed, or not renewed in time."), chosen,
-    h("div", { class: "row" }, field("Filter", filter), field("Sort by", sort)), page)
+  let list = make()
+  const chosen = h("div"), rows = h("div", null, list.element)
+  const element = page("Sessions", { intro: "A session holds a client's locks, ephemeral znodes and watches. It ends when it is closed, or not renewed in time." },
+    chosen, card("Live sessions", {}, filterBar(field("Filter", filter), field("Sort by", sort)), rows))
   function applyFilter() {
     app.route.updateQuery({ text: filter.value.trim(), sort: sort.value, after: "" })
     update(app.route.address)
@@ -175,7 +171,7 @@ export function sessionsView(app, address) {
     address = to
     const { text = "", sort: by = "" } = query()
     if (was !== url()) { // the visible rows belong to a different query
-      fill(page, (list = make()).element)
+      fill(rows, (list = make()).element)
       if (text !== filter.value.trim()) filter.value = text
     }
     sort.value = by
@@ -185,5 +181,5 @@ export function sessionsView(app, address) {
   }
   const timer = setInterval(() => countdowns(element).forEach(tick), 1000)
   update(address)
-  return { element, update, close() { clearInterval(timer); clearTimeout(typing) } }
+  return { element, update, close: () => clearInterval(timer) }
 }

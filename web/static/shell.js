@@ -1,4 +1,4 @@
-// The frame around every view: banner, header, navigation, curl commands, toasts and help.
+// The frame around every view: banner, header, navigation, warnings, curl commands, toasts and help.
 
 import { copyText } from "./clipboard.js"
 import { h, fill } from "./dom.js"
@@ -6,6 +6,7 @@ import { link } from "./route.js"
 import { visible } from "./path.js"
 import { errorMessage } from "./problems.js"
 import { openDialog } from "./dialog.js"
+import { refreshNotice } from "./poll.js"
 
 const TOASTS = 4 // the maximum number of toasts; the oldest is removed
 const TOAST_MS = 8000
@@ -32,8 +33,9 @@ export function makeShell(config, settings) {
   const liveRegion = h("div", { class: "sr-only", "aria-live": "polite", role: "status" })
   const toasts = h("div", { class: "toasts", role: "log", "aria-label": "Messages", "aria-live": "polite" })
   const lines = h("div", { class: "lines-of-curl", tabindex: 0, role: "region", "aria-label": "Equivalent curl commands" })
-  const curls = h("details", { class: "curl", open: settings.get("curl", innerWidth > 720 ? "open" : "") === "open", ontoggle: () => settings.set("curl", curls.open ? "open" : "closed") },
+  const curls = h("details", { class: "curl", open: settings.get("curl_drawer") === "open", ontoggle: () => settings.set("curl_drawer", curls.open ? "open" : "") },
     h("summary", null, "Equivalent curl commands"), lines)
+  const notices = h("div", { class: "notices", role: "region", "aria-label": "Warnings" }, refreshNotice())
   const footer = h("footer", null, curls)
   const banner = config.banner ? h("aside", { class: `banner ${config.banner_colour}`, "aria-label": "This cluster" }, config.banner) : null
 
@@ -71,10 +73,9 @@ export function makeShell(config, settings) {
     const scheme = settings.get("scheme")
     if (scheme) document.documentElement.dataset.scheme = scheme
     else delete document.documentElement.dataset.scheme
-    schemeButton.textContent = { light: "Light", dark: "Dark" }[scheme] || "Auto"
-    schemeButton.setAttribute("aria-label", `Colours: ${schemeButton.textContent}`)
+    schemeButton.textContent = `Colours: ${{ light: "Light", dark: "Dark" }[scheme] || "Auto"}`
   }
-  const schemeButton = h("button", { type: "button", class: "small", title: "Colours: automatic, light or dark",
+  const schemeButton = h("button", { type: "button", class: "small", title: "Switch between automatic, light and dark colours",
     onclick: () => { settings.set("scheme", { "": "light", light: "dark" }[settings.get("scheme")] || ""); showScheme() } })
   showScheme()
 
@@ -84,14 +85,14 @@ export function makeShell(config, settings) {
     h("header", null,
       h("h1", null, h("a", { href: link("tree", "/") }, "holt"), " ", member),
       h("nav", { "aria-label": "Sections" }, links),
-      tools, h("div", { class: "tools" }, schemeButton, h("button", { type: "button", class: "small", "aria-label": "Keys and help", onclick: help }, "?"))),
-    main, footer, toasts, liveRegion)
+      tools, h("div", { class: "tools" }, schemeButton, h("button", { type: "button", class: "small help", "aria-label": "Keys and help", onclick: help }, "?"))),
+    notices, main, footer, toasts, liveRegion)
 
   return {
     member(name) {
       config.member = member.textContent = name
     },
-    main, tools, footer, toast, help, copy,
+    main, tools, notices, toast, help, copy,
     curl(list) {
       const all = list.join("\n")
       if (lines.dataset.all === all) return
@@ -105,6 +106,7 @@ export function makeShell(config, settings) {
       toast(errorMessage(err), { kind: "bad", ms: 3 * TOAST_MS })
     },
     at(section) {
+      document.body.dataset.view = section
       for (const a of links) {
         if (a.dataset.section === section) a.setAttribute("aria-current", "page")
         else a.removeAttribute("aria-current")

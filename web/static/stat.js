@@ -2,7 +2,7 @@
 
 import { h, fill } from "./dom.js"
 import { link } from "./route.js"
-import { ago, localTime, count, plural, duration } from "./format.js"
+import { ago, localTime, count, plural, duration, size } from "./format.js"
 
 // The interval in ms at which relative times are updated.
 const REFRESH_MS = 10000
@@ -45,7 +45,7 @@ function lines(z) {
   return [
     ["mode", "Mode", z.mode.replaceAll("_", " "), meaning(z.mode)],
     ["version", "Data version", count(s.version), `Its data was ${set(s.version)}.`],
-    ["data_length", "Data", plural(s.data_length, "byte"), ""],
+    ["data_length", "Data", size(s.data_length), s.data_length >= 1024 ? `Exactly ${plural(s.data_length, "byte")}.` : ""],
     ["num_children", "Children", count(s.num_children), ""],
     ["cversion", "Children version", count(s.cversion), s.cversion ? `Children were created or deleted ${times(s.cversion)}.` : "It never had children."],
     ["aversion", "ACL version", count(s.aversion), `Its ACL was ${set(s.aversion)}.`],

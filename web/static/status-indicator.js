@@ -22,7 +22,7 @@ export function statusIndicator(app, container) {
   const text = h("span", null)
   const indicator = h("span", { class: "light" }, h("span", { class: "dot", "aria-hidden": "true" }), text)
   const pause = h("button", { type: "button", class: "small", onclick: () => (live.paused ? live.resume() : live.pause()) })
-  const readOnlyButton = h("button", { type: "button", class: "small", title: app.config.read_only ? "This server's page is read-only." : "Hides all controls that make changes",
+  const readOnlyButton = h("button", { type: "button", class: "small switch", title: app.config.read_only ? "This server's page is read-only." : "Hides all controls that make changes",
     "aria-disabled": app.config.read_only, onclick: toggle }, "Read-only")
   function toggle() {
     if (app.config.read_only) return
@@ -30,7 +30,6 @@ export function statusIndicator(app, container) {
     readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))
     dispatchEvent(new Event("holt-readonly"))
   }
-  // The notice is in the footer, so that its appearance does not move the controls of the view.
   const health = h("span")
   const notice = h("p", { class: "notice degraded", hidden: true }, h("strong", null, "Degraded: "), health, " ", h("a", { href: link("cluster") }, "Show the members"))
   let frame = 0
@@ -53,7 +52,7 @@ export function statusIndicator(app, container) {
   }
   live.listen(() => { frame ||= requestAnimationFrame(draw) })
   readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))
-  shell.footer.prepend(notice)
+  shell.notices.prepend(notice)
   container.append(indicator, pause, readOnlyButton)
   draw()
 }

@@ -5,7 +5,8 @@ import { isBelow, visible } from "./path.js"
 import { link } from "./route.js"
 import { curl } from "./curl.js"
 import { count, plural } from "./format.js"
-import { pathForm, cell, labelled, listing, PAGE, POLL_MS, quiet, shortZnodeLink, tableHead, znodeLink } from "./listing.js"
+import { pathForm, cell, labelled, listing, PAGE, POLL_MS, quiet, shortZnodeLink, tableHead } from "./listing.js"
+import { card, page } from "./layout.js"
 import { poll, reconcile } from "./poll.js"
 import { age } from "./stat.js"
 
@@ -27,10 +28,10 @@ const urlOf = (app, path, after) => app.api.url("/v1/watches", undefined, { path
 
 /** @param {App} app @param {() => string} path @param {() => string | undefined} after */
 const table = (app, path, after) => listing(app, {
-  label: "Watches", noun: ["session watch", "session watches"], columns: ["Session", "Znode", "Fires"], after,
+  label: "Watches", noun: ["session watch", "session watches"], columns: ["Session", "Znode", "Fires"], wide: true, after,
   url: () => urlOf(app, path(), after()), link: (after) => link("watches", "", { path: path(), after }),
   rows: (body) => body.watches, key: (w) => [w.owner, w.mode, w.path].join(),
-  make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(znodeLink(w.path)), cell(h("code", null, w.mode), ", ", modes[w.mode])),
+  make: (/** @type {Watch} */ w) => h("tr", null, cell(h("a", { href: link("sessions", w.owner) }, w.owner)), cell(shortZnodeLink(w.path)), cell(h("span", { class: "wraps" }, h("code", null, w.mode), ", ", modes[w.mode]))),
 })
 
 /** Lists the watches on one znode, and refreshes the list while it is in the document.
@@ -73,18 +74,18 @@ export function watchesView(app, address) {
   const after = () => address.query.get("after") || undefined
   const all = h("a", { href: link("watches") }, "Show all")
   const form = pathForm("Only watches at this path", "Show", (path) => app.route.go(link("watches", "", { path })), all)
-  const list = h("div", { class: "watches" })
+  const list = h("div", { class: "cards" })
   function render() {
     form.field.value = path()
     all.hidden = !path()
     // The visible rows belong to a different query, so both lists are replaced.
-    fill(list, h("h3", null, "Streams"), streamList(app, path()).element, h("h3", null, "Session watches"), table(app, path, after).element,
-      quiet("The watches of a ZooKeeper client are listed with ", h("a", { href: link("sessions", "", { text: "zookeeper" }) }, "its session"), "."))
+    fill(list, card("Streams", {}, streamList(app, path()).element), card("Session watches", {}, table(app, path, after).element,
+      quiet("The watches of a ZooKeeper client are listed with ", h("a", { href: link("sessions", "", { text: "zookeeper" }) }, "its session"), ".")))
     app.shell.curl([curl("GET", urlOf(app, path(), after())), curl("GET", streamsUrl(app))])
   }
   render()
   return {
-    element: h("section", { class: "page" }, h("h2", null, "Watches"), form.element, list),
+    element: page("Watches", { intro: "Clients learn of changes through event streams, and through the watches of their sessions." }, form.element, list),
     update(to) {
       address = to
       render()

@@ -15,12 +15,16 @@ for (const [section, view, from, to, body] of [
   test(`${section} of one page are not shown as those of another that cannot be read`, async (t) => {
     const clock = new Clock(t)
     let busy = false
-    const p = page(t, (_, url) => (busy && url.pathname !== "/metrics" ? refused(5, 429, "throttled") : told(5, body)))
+    const p = page(t, (_, url) => {
+      if (busy) return refused(5, 429, "throttled")
+      return told(5, url.pathname === "/v1/streams" ? { member: "n1", count: 0, streams: [] } : body)
+    })
     const v = view(p.app, at(section, from))
     t.after(() => v.close())
     p.body.append(v.element)
     await settle()
     assert.ok(p.has("s1"))
+    assert.doesNotMatch(p.text(), /internal error/)
     busy = true
     v.update(at(section, to))
     assert.ok(!p.has("s1"), "not known yet")
