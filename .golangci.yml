@@ -200,6 +200,10 @@ linters:
           list-mode: strict
           files: ["**/cmd/holt/access/*.go", "!$test"]
           allow: [$gostd, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, go.yaml.in/yaml/v3]
+        statefulset:
+          list-mode: strict
+          files: ["**/cmd/holt/statefulset/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/setting, holt/httpapi/wire]
         diagnosis:
           list-mode: strict
           files: ["**/cmd/holt/diagnosis/*.go", "!$test"]
@@ -216,6 +220,7 @@ linters:
             - holt/cmd/holt/backup
             - holt/cmd/holt/diagnosis
             - holt/cmd/holt/setting
+            - holt/cmd/holt/statefulset
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper/server
             - holt/httpapi
@@ -265,6 +270,7 @@ linters:
             - holt/cmd/holt/render
             - holt/cmd/holt/shellwords
             - holt/cmd/holt/setting
+            - holt/cmd/holt/statefulset
             - holt/cmd/holt/users
             - holt/cmd/holt/zookeeper
             - holt/httpapi$

@@ -59,6 +59,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_JOIN":             values("http://", "ftp://h", "http://a,http://b:x", "http://host/path", strings.Repeat("http://a,", 64)+"http://a"),
 		"HOLT_REPLACE":          append(values(notBools...), nonsense{"true", nil, "HOLT_JOIN"}),
 		"HOLT_VOTER":            append(values(notBools...), nonsense{"false", nil, "HOLT_JOIN"}),
+		"HOLT_REPLICAS_FILE":    values("/no/such/file", "/proc", "/etc/passwd"),
 		"HOLT_PEER_SECRET":      {{value: leakMark}, {leakMark + leakMark, []string{"HOLT_PEER_SECRET_FILE=/etc/hostname"}, "HOLT_PEER_SECRET_FILE"}},
 		"HOLT_PEER_SECRET_FILE": {{value: "/no/such/file"}, {value: "/proc"}, {"SHORT", nil, "16 characters"}},
 
@@ -72,6 +73,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_PEER_TLS_OPTIONAL": append(values(notBools...), nonsense{"true", nil, "HOLT_PEER_TLS_CERT"}),
 		"HOLT_CA":                {{"/no/such/file", nil, "/no/such/file"}, {"/etc/hostname", nil, "no certificate"}},
 
+		"HOLT_SUPER_PASSWORD_FILE":  {{"/etc/passwd", nil, "HOLT_SUPER"}, {"/no/such/file", []string{"HOLT_SUPER=root"}, ""}},
 		"HOLT_SUPER":                values("root", "root:secret", ":"+strings.Repeat("A", 43)+"=", "root:D/InIHSb7yEEbrWz8b9l71RjZJU="),
 		"HOLT_USERS_FILE":           {{value: "/no/such/file"}, {value: "/proc"}, {"SHORT", nil, "line 1"}},
 		"HOLT_REQUIRE_LOGIN":        append(values(notBools...), nonsense{"true", nil, "HOLT_USERS_FILE"}),

@@ -25,6 +25,7 @@ type clusterCmd struct {
 	Remove   clusterRemoveCmd   `cmd:"" help:"Remove a member, whether or not it is running."`
 	Promote  clusterPromoteCmd  `cmd:"" help:"Make an observer a voter once it has caught up."`
 	Demote   clusterDemoteCmd   `cmd:"" help:"Make a voter a non-voting observer."`
+	Resize   clusterResizeCmd   `cmd:"" help:"Add and remove members to match the replicas of a Kubernetes StatefulSet."`
 	Transfer clusterTransferCmd `cmd:"" help:"Transfer leadership to another voter."`
 	Upgrade  clusterUpgradeCmd  `cmd:"" help:"Raise the cluster version after all members have been upgraded."`
 }

@@ -52,9 +52,25 @@ func (e *Examination) hasQuorum() bool {
 	return e.Status.Leader != "" && len(all)-len(silent) > len(all)/2
 }
 
+// onKubernetes reports whether the members are pods of the Helm chart, whose membership only 'helm upgrade' should change.
+func (e *Examination) onKubernetes() bool {
+	for m := range e.withFacts {
+		if m.Facts.Settings["HOLT_REPLICAS_FILE"] != "" {
+			return true
+		}
+	}
+	return false
+}
+
+// undoScale is the advice for pods that may have been stopped without being removed.
+const undoScale = "if 'kubectl scale' has shrunk the StatefulSet, scale it back, and then use 'helm upgrade' to change the replicas"
+
 func checkQuorum(e *Examination, r *reporter) {
 	all, silent, _ := e.voters()
 	switch self, quorum := e.Status.Name, len(all)/2+1; {
+	case e.onKubernetes() && (len(all) == 0 || e.Outside):
+		r.add(wire.Critical, self, "%s is not a member of the cluster, so it serves no clients and cannot diagnose the cluster", self).
+			advise("run 'helm upgrade' with the wanted replicas, which adds or deletes the pod; 'kubectl scale' does not change the membership")
 	case len(all) == 0 || e.Outside && e.State == nil && e.Status.Leader != "":
 		r.add(wire.Critical, self, "%s has not joined a cluster yet", self).
 			advise("read the log of %s, and check that the members in its HOLT_JOIN are running", self)
@@ -62,9 +78,12 @@ func checkQuorum(e *Examination, r *reporter) {
 		r.add(wire.Critical, self, "%s has been removed from the cluster, so it serves no clients and cannot diagnose the cluster", self).
 			advise("stop %s, take it out of HOLT_ENDPOINTS, and run 'holt doctor' again", self)
 	case len(all)-len(silent) < quorum:
-		r.add(wire.Critical, "", "%s reaches only %d of %d voters and needs %d, so its writes fail; %s cannot be reached",
+		f := r.add(wire.Critical, "", "%s reaches only %d of %d voters and needs %d, so its writes fail; %s cannot be reached",
 			self, len(all)-len(silent), len(all), quorum, list(silent)).
 			advise("start %s, or repair the network; if they have moved, see 'holt readdress --help', and if they are lost for good, 'holt recover --help'", list(silent))
+		if e.onKubernetes() {
+			f.advise("%s; otherwise check the pods %s with 'kubectl describe pod', and if their volumes are lost, see 'holt recover --help'", undoScale, list(silent))
+		}
 	case e.Status.Leader == "":
 		r.add(wire.Critical, "", "there is no leader, so writes fail, although %s reaches a quorum of the voters", self).
 			advise("if this lasts, check that every member can reach every other, and read their logs: 'holt doctor --bundle holt-bundle.tar.gz' collects them")
@@ -79,7 +98,10 @@ func checkReachability(e *Examination, r *reporter) {
 		}
 		f := r.add(wire.Warning, m.Name, "%s does not respond to %s at %s", m.Name, e.Status.Name, m.RaftAddr).
 			advise("start holt on %s and read its log", m.Name)
-		if e.hasQuorum() {
+		switch {
+		case e.onKubernetes():
+			f.advise("run 'kubectl describe pod %s'; %s; if the volume is lost, delete its claim and the pod, which then rejoins by itself", shellWord(m.Name), undoScale)
+		case e.hasQuorum():
 			f.Action += "; if its machine or disk is lost, start it with its usual variables, an empty data directory and HOLT_REPLACE=true; " +
 				"if it is no longer needed, run 'holt cluster remove " + shellWord(m.Name) + "'"
 		}
@@ -134,6 +156,9 @@ func checkFaultTolerance(e *Examination, r *reporter) {
 	grow := addVoter
 	if i := slices.IndexFunc(e.Members, func(m Member) bool { return m.Observer && m.Report != nil }); i >= 0 {
 		grow = "run 'holt cluster promote " + shellWord(e.Members[i].Name) + "', or " + addVoter
+	}
+	if e.onKubernetes() {
+		grow = "run 'helm upgrade' with replicas=3"
 	}
 	switch {
 	case len(all) == 1:

@@ -18,7 +18,7 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 	if health.NeedsRestart {
 		process = string(command.CauseApplyStuck) + ": applying a log entry does not finish; the log has the stack"
 	}
-	return []httpapi.Check{
+	checks := []httpapi.Check{
 		{Name: "process", OK: !health.NeedsRestart, Live: true, Detail: process},
 		{Name: "member", OK: isMember, Detail: membership},
 		{Name: "caught_up", OK: s.Ready, Detail: caughtUpDetail(&s)},
@@ -29,6 +29,10 @@ func (a clusterAdapter) Checks() []httpapi.Check {
 		{Name: "digest", OK: true, Detail: digestDetail(&s)},
 		{Name: "progress", OK: health.Level == command.Healthy, Detail: progressDetail(health)},
 	}
+	if a.registration.isPod {
+		checks = append(checks, voteCheck(a.Node.Status(), &s))
+	}
+	return checks
 }
 
 func progressDetail(h command.Health) string {

@@ -33,6 +33,8 @@ type Config struct {
 
 	Replace bool `envconfig:"HOLT_REPLACE" help:"Take the place of the dead member HOLT_NAME in the cluster that HOLT_JOIN or HOLT_CLUSTER names. It fails if that member is running. Applies only to the first start."`
 
+	ReplicasFile string `envconfig:"HOLT_REPLICAS_FILE" reads:"path" help:"File with the replicas of the StatefulSets that this pod belongs to, such as holt=3 holt-observer=0. It replaces HOLT_CLUSTER and HOLT_JOIN on Kubernetes." placeholder:"FILE" completes:"file"`
+
 	PeerSecret     secret `envconfig:"HOLT_PEER_SECRET" reads:"secret" help:"Secret shared by all members, at least 16 characters long. Required unless all members run on this machine or have certificates." placeholder:"SECRET"`
 	PeerSecretFile string `envconfig:"HOLT_PEER_SECRET_FILE" reads:"path" help:"File that contains the peer secret." placeholder:"FILE" completes:"file"`
 
@@ -55,6 +57,8 @@ type Config struct {
 	ZooKeeperAwaitImport bool `envconfig:"HOLT_ZOOKEEPER_AWAIT_IMPORT" name:"zookeeper-await-import" help:"Open the ZooKeeper port only once an exact import or a restore has finished. Until then, ZooKeeper itself can use the address."`
 
 	Super string `envconfig:"HOLT_SUPER" help:"The superuser, who bypasses all ACLs, as user:base64(sha256(user:password)). Use the same value on every member." placeholder:"USER:HASH"`
+
+	SuperPasswordFile string `envconfig:"HOLT_SUPER_PASSWORD_FILE" reads:"path" help:"File whose first line is the superuser's password. HOLT_SUPER is then only the user name. It is read at startup." placeholder:"FILE" completes:"file"`
 
 	MonitorGroup string        `envconfig:"HOLT_MONITOR_GROUP" help:"A group that may read the diagnosis, the top clients and the metrics of all quotas without being superusers." placeholder:"GROUP"`
 	BackupGroup  string        `envconfig:"HOLT_BACKUP_GROUP" help:"A group that may save backups, which contain all data, without being superusers." placeholder:"GROUP"`
@@ -136,6 +140,12 @@ func Load(flags Config, given func(flag string) bool) (Config, error) {
 		}
 	}
 	cfg, err := cfg.withSecret()
+	if err == nil {
+		cfg, err = cfg.withSuperPassword()
+	}
+	if err == nil {
+		cfg, err = cfg.withPodRole()
+	}
 	if err == nil {
 		err = cfg.check()
 	}

@@ -117,6 +117,9 @@ func (m *member) prepareFirstStart(name string, members []raftfsm.Member) (*raft
 	if err := m.checkCertificate(name); err != nil {
 		return nil, err
 	}
+	if m.cfg.inStatefulSet() {
+		return m.awaitCluster()
+	}
 	if !m.cfg.joins() {
 		return nil, nil
 	}

@@ -44,7 +44,7 @@ func (c Config) joinURLs(name string) []string {
 // checkJoin validates the settings for joining a cluster.
 func (c Config) checkJoin() error {
 	switch {
-	case !c.joins() && !c.Voter:
+	case !c.joins() && !c.Voter && !c.inStatefulSet():
 		return errors.New("HOLT_VOTER=false requires HOLT_JOIN: only a joining member can be a non-voter")
 	case !c.joins(), c.Name == "" && c.Cluster != "": // In the second case, the first start checks again with the host name.
 		return nil

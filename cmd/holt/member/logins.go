@@ -11,10 +11,28 @@ import (
 
 	"holt/cmd/holt/setting"
 	"holt/cmd/holt/users"
+	"holt/raftfsm/acl"
+	"holt/raftfsm/certs"
 	"holt/sessions/login"
 	"holt/sessions/login/jwt"
 	"holt/sessions/service"
 )
+
+// withSuperPassword returns c with the hash of the password in HOLT_SUPER_PASSWORD_FILE added to HOLT_SUPER.
+func (c Config) withSuperPassword() (Config, error) {
+	if c.SuperPasswordFile == "" {
+		return c, nil
+	}
+	if acl.CheckUser(c.Super) != "" {
+		return c, errors.New("HOLT_SUPER_PASSWORD_FILE requires a user name, without a hash, in HOLT_SUPER")
+	}
+	password, err := certs.ReadPasswordFile(c.SuperPasswordFile)
+	if err != nil {
+		return c, fmt.Errorf("HOLT_SUPER_PASSWORD_FILE: %w%s", err, setting.PathHint(c.SuperPasswordFile))
+	}
+	c.Super = acl.DigestOf(c.Super, password).Name
+	return c, nil
+}
 
 // checkLogins validates the authentication settings. The users file is validated when it is opened.
 func (c Config) checkLogins() error {

@@ -166,6 +166,7 @@ func (m *member) serve() error {
 	m.wg.Go(func() { m.service.RecordTokenUses(m.ctx) })
 	m.wg.Go(func() { m.notifier.run(m.ctx, m.status, m.alive) })
 	m.wg.Go(func() { m.registration.run(m.ctx) })
+	m.wg.Go(func() { m.addOtherPods(m.ctx) })
 	if m.jwts != nil {
 		m.wg.Go(func() { m.jwts.Run(m.ctx) })
 	}

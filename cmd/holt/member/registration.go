@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"holt/cmd/holt/setting"
+	"holt/cmd/holt/statefulset"
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm"
@@ -37,6 +38,7 @@ type registration struct {
 	node       registrar
 	self       raftfsm.Member // an empty address keeps the cluster's current value
 	voter      bool           // whether to join as a voter
+	isPod      bool           // the member never adds itself, because 'holt cluster resize' does
 	joinedFile string         // path of the marker file
 	urls       []string       // members to contact in addition to those that the node knows
 	log        *slog.Logger
@@ -59,7 +61,7 @@ func (m *member) newRegistration() *registration {
 	r := &registration{
 		node: m.node, self: raftfsm.Member{Name: m.folder.Name, RaftAddr: m.cfg.RaftAdvertise, URL: m.cfg.URL}, voter: m.cfg.Voter,
 		joinedFile: filepath.Join(m.folder.Dir, joinedFile), urls: m.cfg.Join, log: m.log,
-		https: m.cfg.scheme() == "https", client: m.clientOf,
+		https: m.cfg.scheme() == "https", client: m.clientOf, isPod: m.cfg.inStatefulSet(),
 	}
 	if m.folder.Joined {
 		r.self = m.cfg.advertised(m.folder.Name)
@@ -88,7 +90,7 @@ func (r *registration) run(ctx context.Context) {
 		if err == nil {
 			err = r.request(ctx, change)
 		}
-		if err != nil && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil && !errors.Is(err, statefulset.ErrNotMember) {
 			text := err.Error()
 			r.failure.Store(&text)
 			if time.Since(logged) >= registerLogEvery {
@@ -110,6 +112,8 @@ func (r *registration) pending() (*wire.NewMember, error) {
 	at := slices.IndexFunc(s.Members, func(m raftfsm.MemberStatus) bool { return m.Name == r.self.Name })
 	member := r.node.IsMember() && at >= 0
 	switch {
+	case !member && r.isPod:
+		return nil, statefulset.ErrNotMember // Its addresses may need an update once it has been added.
 	case !member && r.joining.Load():
 		return &wire.NewMember{ID: r.self.Name, RaftAddr: r.self.RaftAddr, URL: r.self.URL, Voter: &r.voter}, nil
 	case !member:
@@ -176,6 +180,8 @@ func (r *registration) check() (ok bool, detail string) {
 	}
 	failure := r.failure.Load()
 	switch {
+	case !r.joining.Load() && r.isPod:
+		return false, statefulset.ErrNotMember.Error()
 	case !r.joining.Load():
 		return false, "this server was removed from the cluster and should be stopped; to add it back, empty its data directory and join again"
 	case failure != nil:

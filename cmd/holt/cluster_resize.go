@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"time"
+
+	"holt/cmd/holt/statefulset"
+	"holt/httpapi/client"
+	"holt/httpapi/wire"
+)
+
+const (
+	// resizeRetryEvery is the pause after a failed or refused step.
+	resizeRetryEvery = time.Second
+	// unchangedWait limits the search for a leader if the numbers of replicas are unchanged.
+	unchangedWait = 15 * time.Second
+)
+
+type clusterResizeCmd struct {
+	clientFlags
+	Voters    string        `arg:"" help:"The voters' StatefulSet and its new number of replicas, such as holt=5."`
+	Observers string        `arg:"" optional:"" help:"The same for the observers, such as holt-observer=0. Without it, observers are left alone."`
+	From      string        `placeholder:"FILE" completes:"file" help:"The pods' HOLT_REPLICAS_FILE. If it has the same numbers or does not exist, an unreachable cluster is not an error."`
+	Wait      time.Duration `default:"2m" help:"How long to retry a step that fails or is unsafe."`
+}
+
+// Help returns the detailed description for --help.
+func (*clusterResizeCmd) Help() string {
+	return `The Helm chart runs this before each upgrade and rollback. It adds the missing pods, which vote once they have
+caught up. It removes the surplus pods one at a time, highest first, and refuses if the remaining voters have no
+healthy quorum. It is safe to repeat.`
+}
+
+// Run changes the membership and prints each step.
+func (cmd *clusterResizeCmd) Run(ctx context.Context, con *console) error {
+	want, err := statefulset.Parse(cmd.Voters + " " + cmd.Observers)
+	if err != nil {
+		return usageError{err}
+	}
+	if cmd.Wait <= 0 {
+		return usagef("--wait must be more than 0")
+	}
+	unchanged := false
+	if cmd.From != "" {
+		current, err := statefulset.ReadFile(cmd.From)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return usagef("--from: %w", err)
+		}
+		unchanged = err != nil || current == want
+	}
+	if unchanged { // The upgrade may be the repair of a release that does not work, so it must not be blocked.
+		err := retryResize(ctx, min(cmd.Wait, unchangedWait), func(ctx context.Context) error {
+			return cmd.withLeader(ctx, func(*client.Client, *wire.ClusterReport) error { return nil })
+		})
+		if err != nil && ctx.Err() == nil {
+			fmt.Fprintf(con.err, "holt cluster resize: the numbers of replicas are unchanged, and the membership was not checked: %s\n", oneLine(err.Error()))
+			return nil
+		}
+	}
+	for done := false; !done; {
+		err := retryResize(ctx, cmd.Wait, func(ctx context.Context) (err error) {
+			done, err = cmd.step(ctx, con, want)
+			return err
+		})
+		if errors.As(err, new(*statefulset.UnsafeError)) {
+			return advisedStatus{err, exitRefused}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// step makes one change, or prints the result and returns true if none is needed.
+func (cmd *clusterResizeCmd) step(ctx context.Context, con *console, want statefulset.Replicas) (done bool, err error) {
+	err = cmd.withLeader(ctx, func(leader *client.Client, report *wire.ClusterReport) error {
+		change, err := statefulset.Resize(ctx, leader, report, want)
+		if err != nil {
+			return err
+		}
+		done = change == ""
+		switch {
+		case done && cmd.JSON:
+			return writeJSON(con.out, report)
+		case done:
+			fmt.Fprintf(con.out, "the membership matches %s\n", want)
+		case !cmd.JSON:
+			fmt.Fprintln(con.out, oneLine(change))
+		}
+		return nil
+	})
+	return done, err
+}
+
+// withLeader calls f with a client of the leader and its report. Another member's view of the membership may be stale.
+func (cmd *clusterResizeCmd) withLeader(ctx context.Context, f func(*client.Client, *wire.ClusterReport) error) error {
+	var failure error
+	for _, endpoint := range cmd.endpoints() { // A member that is cut off responds too, but knows no leader.
+		var url string
+		if url, failure = cmd.leaderURL(ctx, endpoint); failure != nil {
+			continue
+		}
+		leader, err := cmd.connectTo(url)
+		if err != nil {
+			return err
+		}
+		report, err := leader.ClusterReport(ctx)
+		if err == nil && report.Leader != report.Name {
+			err = fmt.Errorf("%s is no longer the leader", report.Name)
+		}
+		if err == nil {
+			err = f(leader, report)
+		}
+		leader.Close()
+		return err
+	}
+	return failure
+}
+
+// leaderURL asks the member at endpoint for the leader.
+func (cmd *clusterResizeCmd) leaderURL(ctx context.Context, endpoint string) (string, error) {
+	c, err := cmd.connectTo(endpoint)
+	if err != nil {
+		return "", err
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, unreachableFor)
+	defer cancel()
+	cl, err := c.Cluster(ctx)
+	if err != nil {
+		return "", err
+	}
+	if i := slices.IndexFunc(cl.Members, func(m wire.Member) bool { return m.Leader }); i >= 0 {
+		return cl.Members[i].URL, nil
+	}
+	return "", advisedStatus{fmt.Errorf("%s knows no leader; start the stopped members first", cl.Name), exitUnreachable}
+}
+
+// connectTo returns a client that uses only the member at url.
+func (cmd *clusterResizeCmd) connectTo(url string) (*client.Client, error) {
+	flags := cmd.clientFlags
+	flags.Endpoints, flags.Discover = []string{url}, false
+	c, err := flags.connect()
+	cmd.secret, cmd.token = flags.secret, flags.token
+	return c, err
+}
+
+// retryResize repeats attempt until it succeeds, a retry cannot help, or wait has passed. An attempt in flight may finish.
+func retryResize(ctx context.Context, wait time.Duration, attempt func(context.Context) error) error {
+	for deadline := time.Now().Add(wait); ; {
+		err := attempt(ctx)
+		hopeless := exitCode(err) == exitUsage || errors.Is(err, client.AuthFailed) || errors.Is(err, client.NoAuth)
+		if err == nil || hopeless || time.Until(deadline) < resizeRetryEvery {
+			return err
+		}
+		select {
+		case <-time.After(resizeRetryEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

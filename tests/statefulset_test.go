@@ -1,0 +1,148 @@
+package tests
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"holt/tests/harness"
+)
+
+// pods are members that are configured like the pods of a StatefulSet, with required logins. They share their ports, and
+// a hosts file gives each its own address.
+type pods struct {
+	t       *testing.T
+	members []*harness.Member
+	dir     string
+}
+
+func newPods(t *testing.T, replicas string) *pods {
+	t.Helper()
+	p := &pods{t: t, dir: t.TempDir()}
+	var hosts strings.Builder
+	for i := range 9 { // The first pod looks for all possible voters before it bootstraps.
+		m := bin.NewMember(t, fmt.Sprint("holt-", i))
+		p.members = append(p.members, m)
+		ip, _, _ := net.SplitHostPort(m.HTTPAddr)
+		_, httpPort, _ := net.SplitHostPort(p.members[0].HTTPAddr)
+		_, raftPort, _ := net.SplitHostPort(p.members[0].RaftAddr)
+		fmt.Fprintf(&hosts, "%s %s.holt\n", ip, m.Name)
+		m.URL = "http://" + ip + ":" + httpPort
+		for name, value := range (harness.Env{
+			"HOLT_HTTP_ADDR": ip + ":" + httpPort, "HOLT_URL": "http://" + m.Name + ".holt:" + httpPort,
+			"HOLT_RAFT_ADDR": ip + ":" + raftPort, "HOLT_RAFT_ADVERTISE": m.Name + ".holt:" + raftPort,
+			"HOLT_REPLICAS_FILE": p.path("replicas"), "HOLT_PEER_SECRET": "a secret of the tests",
+			"HOLT_SUPER": "admin", "HOLT_SUPER_PASSWORD_FILE": p.path("password"), "HOLT_REQUIRE_LOGIN": "true",
+		}) {
+			m.Env[name] = value
+		}
+	}
+	p.write("hosts", hosts.String())
+	p.write("password", "the superuser's password\n")
+	p.write("replicas", replicas)
+	return p
+}
+
+func (p *pods) path(name string) string { return filepath.Join(p.dir, name) }
+
+// write replaces a file atomically, as the kubelet does.
+func (p *pods) write(name, text string) {
+	p.t.Helper()
+	if err := os.WriteFile(p.path("new"), []byte(text), 0o600); err != nil {
+		p.t.Fatal(err)
+	}
+	if err := os.Rename(p.path("new"), p.path(name)); err != nil {
+		p.t.Fatal(err)
+	}
+}
+
+func (p *pods) start(ordinals ...int) {
+	p.t.Helper()
+	for _, i := range ordinals {
+		p.members[i].StartWithHosts(p.path("hosts"))
+	}
+}
+
+// holt runs a subcommand as the superuser, and checks its exit status and a part of its output.
+func (p *pods) holt(args string, wantStatus int, wantOutput string) {
+	p.t.Helper()
+	env := harness.Env{"HOLT_ENDPOINTS": p.members[0].Env["HOLT_URL"], "HOLT_USER": "admin", "HOLT_PASSWORD_FILE": p.path("password")}
+	out, status := bin.RunWithHosts(p.t, p.path("hosts"), env, strings.Fields(args)...)
+	if status != wantStatus || !strings.Contains(out, wantOutput) {
+		p.t.Fatalf("holt %s exited with status %d and printed:\n%s\nwant status %d and %q", args, status, out, wantStatus, wantOutput)
+	}
+}
+
+// waits checks that a pod is live, but not ready for the given reason.
+func (p *pods) waits(ordinal int, reason string) {
+	p.t.Helper()
+	m := p.members[ordinal]
+	harness.Eventually(p.t, harness.ReadyTime, m.Name+" waits because "+reason, func() bool {
+		status, _, body := m.Get("/readyz")
+		return status == http.StatusServiceUnavailable && strings.Contains(body, reason) && m.Status("/livez") == http.StatusOK
+	})
+}
+
+func TestEmptyPodsDoNotBootstrapWhileThePodWithTheDataIsDown(t *testing.T) {
+	t.Parallel()
+	p := newPods(t, "holt=1")
+	p.start(0)
+	p.members[0].Ready()
+	p.holt("set /kept yes", 0, "")
+	p.holt("cluster resize holt=3", 0, "added holt-1\nadded holt-2\n")
+	p.members[0].Kill()
+
+	// Without a cluster, the hook passes only if it has nothing to change.
+	p.holt("cluster resize holt=1 --wait=1s --from="+p.path("replicas"), 0, "was not checked")
+	p.holt("cluster resize holt=3 --wait=1s --from="+p.path("replicas"), 6, "unreachable")
+
+	p.write("replicas", "holt=3")
+	p.start(1, 2)
+	p.waits(1, "until holt-0 confirm")
+	p.waits(2, "until holt-0 confirm")
+	p.start(0)
+	p.members[1].Ready()
+	p.members[2].Ready()
+	p.holt("get /kept --consistency=linearizable --endpoints="+p.members[2].Env["HOLT_URL"], 0, "yes")
+
+	p.members[0].Kill()
+	p.members[0].Wipe()
+	p.members[1].Kill()
+	p.members[1].Wipe()
+	p.waits(2, "no leader")
+	p.start(0, 1)
+	p.waits(0, "has data on holt-2 but no leader")
+}
+
+func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
+	t.Parallel()
+	p := newPods(t, "holt=3 holt-observer=0")
+	p.start(0, 1)
+	p.waits(0, "until holt-2 confirm")
+	p.start(2)
+	for _, m := range p.members[:3] {
+		m.Ready()
+	}
+	p.holt("cluster resize holt=1", 0, "removed holt-2\nremoved holt-1\n")
+
+	// The replicas file still says 3. One pod restarts with its volume and one without, and so does the first pod.
+	for _, m := range p.members[:3] {
+		m.Kill()
+	}
+	p.members[2].Wipe()
+	p.start(0, 1, 2)
+	p.members[0].Ready()
+	p.waits(1, "is not a member")
+	p.waits(2, "is not a member")
+	p.holt("set /missed yes", 0, "")
+
+	p.holt("cluster resize holt=3 --from="+p.path("replicas"), 0, "added holt-1\nadded holt-2\n")
+	p.members[1].Ready()
+	p.members[2].Ready()
+	p.members[0].Kill() // Being ready means that both vote.
+	p.holt("get /missed --consistency=linearizable --timeout=1m --endpoints="+p.members[1].Env["HOLT_URL"], 0, "yes")
+}
