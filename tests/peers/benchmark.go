@@ -34,6 +34,7 @@ type setup struct {
 	// name separates the clusters of workloads that must not affect each other.
 	name      string
 	single    bool          // one member instead of clusterSize
+	secure    bool          // set up as in production; see security
 	syncDelay time.Duration // the time that is added to each sync
 }
 
@@ -99,7 +100,7 @@ func (b *benchmark) startTarget(t *target, s setup) (err error) {
 			return err
 		}
 	}
-	t.cluster, err = b.startCluster(t.server, size, l)
+	t.cluster, err = b.startCluster(t.server, size, s.secure, l)
 	return err
 }
 
@@ -115,15 +116,27 @@ func (b *benchmark) stopClusters() {
 
 // warmUp repeats ZooKeeper's probes and discards their results, so that the JVM has compiled the code that they use.
 // The other servers are compiled ahead of time.
-func (b *benchmark) warmUp(probes []probe) {
+func (b *benchmark) warmUp(probes []probe) { b.warmUpFor(probes, b.jvmWarmUp) }
+
+// warmUpAgain is like warmUp, but takes a third of the time if an earlier suite has warmed up the same cluster.
+func (b *benchmark) warmUpAgain(probes []probe) {
+	if b.hasSuite("read") || b.hasSuite("write") {
+		b.warmUpFor(probes, b.jvmWarmUp/3)
+	} else {
+		b.warmUp(probes)
+	}
+}
+
+// warmUpFor is like warmUp, with the given time in place of jvmWarmUp.
+func (b *benchmark) warmUpFor(probes []probe, d time.Duration) {
 	probes = slices.DeleteFunc(slices.Clone(probes), func(p probe) bool {
 		return p.target.ready() != nil || p.target.server != zooKeeperServer
 	})
-	if len(probes) == 0 || b.jvmWarmUp <= 0 {
+	if len(probes) == 0 || d <= 0 {
 		return
 	}
-	log.Printf("warming up ZooKeeper for %v", b.jvmWarmUp)
-	for i, start := 0, time.Now(); time.Since(start) < b.jvmWarmUp; i++ {
+	log.Printf("warming up ZooKeeper for %v", d)
+	for i, start := 0, time.Now(); time.Since(start) < d; i++ {
 		p := probes[i%len(probes)]
 		if _, err := p.run(); err != nil {
 			p.workload.Record(p.target.name, report.Measurement{}, fmt.Errorf("during the warm-up: %w", err))

@@ -17,6 +17,7 @@ import (
 func TestInvalidFlagsAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
 		"-suite read,reed":   `unknown suite "reed"`,
+		"-programs lock,lok": `unknown program "lok"`,
 		"-peers consul":      `unknown service "consul"`,
 		"-peers holt-zk":     "needs the flag -holt",
 		"-etcd /nonexistent": "no such file",

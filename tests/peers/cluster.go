@@ -1,6 +1,7 @@
 package main
 
 import (
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log"
@@ -26,6 +27,9 @@ type member struct {
 	dataDir, logPath string
 	args, env        []string
 	process          *process
+	security         *security // nil unless the cluster is set up as in production
+	// tlsSessions holds the TLS sessions of clientAddr and of secondAddr.
+	tlsSessions [2]tls.ClientSessionCache
 }
 
 // cluster is a set of running members.
@@ -37,14 +41,21 @@ type cluster struct {
 }
 
 // startCluster starts the members of a new cluster. It does not wait until they are ready.
-func (b *benchmark) startCluster(s *server, size int, l *launcher) (*cluster, error) {
+func (b *benchmark) startCluster(s *server, size int, secure bool, l *launcher) (*cluster, error) {
 	dir, err := os.MkdirTemp(b.dataDir, s.name+"-")
 	if err != nil {
 		return nil, err
 	}
 	c := &cluster{launcher: l, dir: dir, pools: map[poolKey]*connPool{}}
+	var credentials *security
+	if secure {
+		if credentials, err = newSecurity(dir); err != nil {
+			return nil, err
+		}
+	}
 	for i := range size {
 		m := &member{dataDir: filepath.Join(dir, fmt.Sprint(i+1)), logPath: filepath.Join(dir, fmt.Sprint(i+1, ".log"))}
+		m.security, m.tlsSessions = credentials, [2]tls.ClientSessionCache{tls.NewLRUClientSessionCache(1), tls.NewLRUClientSessionCache(1)}
 		if err := errors.Join(os.Mkdir(m.dataDir, 0o700), b.assignAddrs(&m.clientAddr, &m.peerAddr, &m.secondAddr)); err != nil {
 			return nil, err
 		}

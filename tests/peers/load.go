@@ -153,6 +153,9 @@ func (l load) request(t *target, conn *client.Conn, i int, key string) (err erro
 // loadMetrics names the values that loadResult.measurement returns.
 var loadMetrics = []string{"requests/s", "p50 (ms)", "p99 (ms)", "server CPU (µs/request)", "client CPU (µs/request)"}
 
+// latencyMetrics are the loadMetrics that summarize a single client.
+var latencyMetrics = loadMetrics[1 : p99Metric+1]
+
 // The indexes of two of the loadMetrics.
 const throughputMetric, p99Metric = 0, 2
 

@@ -35,16 +35,18 @@ const (
 var suites = []struct {
 	names []string
 	run   func(*benchmark)
+	// onRequest leaves a long suite out unless -suite names it.
+	onRequest bool
 }{
-	{[]string{"sync"}, (*benchmark).syncSuite},
-	{[]string{"read", "write"}, (*benchmark).readAndWriteSuites},
-	{[]string{"slow-write"}, (*benchmark).slowWriteSuite},
-	{[]string{"watch"}, (*benchmark).watchSuite},
-	{[]string{"sessions"}, (*benchmark).sessionsSuite},
-	{[]string{"tree"}, (*benchmark).treeSuite},
-	{[]string{"tree-write"}, (*benchmark).treeWriteSuite},
-	{[]string{"failover"}, (*benchmark).failoverSuite},
-	{[]string{"slow-failover"}, (*benchmark).slowFailoverSuite},
+	{names: []string{"sync"}, run: (*benchmark).syncSuite},
+	{names: []string{"read", "write", "watch", "failover"}, run: (*benchmark).defaultClusterSuites},
+	{names: []string{"programs"}, run: (*benchmark).programsSuite},
+	{names: []string{"production"}, run: (*benchmark).productionSuite},
+	{names: []string{"slow-write"}, run: (*benchmark).slowWriteSuite},
+	{names: []string{"sessions"}, run: (*benchmark).sessionsSuite},
+	{names: []string{"tree"}, run: (*benchmark).treeSuite},
+	{names: []string{"tree-write"}, run: (*benchmark).treeWriteSuite},
+	{names: []string{"slow-failover"}, run: (*benchmark).slowFailoverSuite, onRequest: true},
 }
 
 func main() {

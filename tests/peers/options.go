@@ -15,6 +15,7 @@ import (
 // options holds the command line. parseOptions describes the fields.
 type options struct {
 	suites   []string
+	programs []string
 	services []*service
 	only     string
 	dir, out string
@@ -25,6 +26,7 @@ type options struct {
 	holtRevision, baselineRevision     string
 
 	rounds, repeats     int
+	programWarmUp       time.Duration
 	slice, jvmWarmUp    time.Duration
 	syncDelay, cellTime time.Duration
 	watchers, sessions  int
@@ -33,14 +35,19 @@ type options struct {
 
 // parseOptions parses and validates the arguments. It prints the help text to usage.
 func parseOptions(args []string, usage io.Writer) (*options, error) {
-	var suiteNames []string
+	var suiteNames, defaultSuites []string
 	for _, s := range suites {
 		suiteNames = append(suiteNames, s.names...)
+		if !s.onRequest {
+			defaultSuites = append(defaultSuites, s.names...)
+		}
 	}
 	o := &options{}
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(usage)
-	suiteList := flags.String("suite", strings.Join(suiteNames, ","), "comma-separated `list` of the suites to run")
+	suiteList := flags.String("suite", strings.Join(defaultSuites, ","), "comma-separated `list` of the suites to run, from "+
+		strings.Join(suiteNames, ","))
+	programList := flags.String("programs", strings.Join(programNames(), ","), "comma-separated `list` of the workloads of the suite programs")
 	serviceList := flags.String("peers", "", "comma-separated `list` of the services to measure, from "+
 		strings.Join(serviceNames(), ",")+" (default: all whose programs are given)")
 	flags.StringVar(&o.only, "only", "", "measure only the workloads whose names contain this `text`, such as \"64 clients\"")
@@ -60,11 +67,12 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	flags.StringVar(&o.holtRevision, "holt-revision", "", "git `revision` of holt to show in the report")
 	flags.StringVar(&o.baselineRevision, "baseline-revision", "", "git `revision` of the baseline to show in the report")
 
-	flags.IntVar(&o.rounds, "rounds", 10, "number of slices for each workload of reads or writes; slow-write uses half as many")
-	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "measured time of one slice")
+	flags.IntVar(&o.rounds, "rounds", 9, "number of slices for each workload of reads or writes; slow-write and programs use half as many")
+	flags.DurationVar(&o.slice, "slice", 200*time.Millisecond, "measured time of one slice; programs uses three times as much")
 	flags.IntVar(&o.repeats, "repeats", 5, "maximum number of repetitions for watchers, sessions, restarts and failovers")
 	flags.DurationVar(&o.cellTime, "cell-time", 8*time.Second, "time after which a workload is not repeated again on the same service")
-	flags.DurationVar(&o.jvmWarmUp, "jvm-warm-up", 25*time.Second, "minimum warm-up of each ZooKeeper cluster")
+	flags.DurationVar(&o.jvmWarmUp, "jvm-warm-up", 25*time.Second, "warm-up of a ZooKeeper cluster; slow-write and sessions use half as much")
+	flags.DurationVar(&o.programWarmUp, "program-warm-up", 15*time.Second, "warm-up of ZooKeeper for each workload of the suite programs")
 	flags.DurationVar(&o.syncDelay, "sync-delay", 5*time.Millisecond, "time that the suite slow-write adds to each sync")
 	flags.IntVar(&o.watchers, "watchers", 5000, "number of watchers")
 	flags.IntVar(&o.sessions, "sessions", 5000, "number of idle sessions")
@@ -81,6 +89,9 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	}
 	var err error
 	if o.suites, err = splitNames("suite", *suiteList, suiteNames); err != nil {
+		return nil, err
+	}
+	if o.programs, err = splitNames("program", *programList, programNames()); err != nil {
 		return nil, err
 	}
 	if o.dir, err = filepath.Abs(o.dir); err != nil {

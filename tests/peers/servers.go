@@ -27,9 +27,8 @@ var holtServer = &server{
 	program: func(o *options) string { return o.holt },
 	version: func(o *options) string { return holtVersion(o.holt, o.holtRevision) },
 	configure: func(o *options, members []*member, i int) error {
-		m := members[i]
 		configureHolt(o.holt, members, i)
-		m.env = append(append(m.env, "HOLT_ZOOKEEPER_ADDR="+m.secondAddr), o.holtEnv...)
+		members[i].env = append(members[i].env, o.holtEnv...)
 		return nil
 	},
 }
@@ -54,12 +53,16 @@ func holtVersion(program, revision string) string {
 func configureHolt(program string, members []*member, i int) {
 	var list []string
 	for j, m := range members {
-		list = append(list, fmt.Sprintf("m%d=%s=http://%s", j+1, m.peerAddr, m.clientAddr))
+		list = append(list, fmt.Sprintf("m%d=%s=%s://%s", j+1, m.peerAddr, m.scheme(), m.clientAddr))
 	}
 	m := members[i]
 	m.args = []string{program, "serve"}
 	m.env = []string{fmt.Sprintf("HOLT_NAME=m%d", i+1), "HOLT_HTTP_ADDR=" + m.clientAddr, "HOLT_RAFT_ADDR=" + m.peerAddr,
-		"HOLT_DATA_DIR=" + m.dataDir, "HOLT_CLUSTER=" + strings.Join(list, ","), "HOLT_PEER_SECRET=secret-of-the-benchmark"}
+		"HOLT_DATA_DIR=" + m.dataDir, "HOLT_CLUSTER=" + strings.Join(list, ","), "HOLT_PEER_SECRET=secret-of-the-benchmark",
+		"HOLT_ZOOKEEPER_ADDR=" + m.secondAddr}
+	if m.security != nil {
+		m.env = append(m.env, m.security.holtEnv(m)...)
+	}
 }
 
 var jvmOptions = []string{"-Xms512m", "-Xmx2g"}
@@ -71,8 +74,6 @@ syncLimit=5
 maxClientCnxns=0
 admin.enableServer=false
 dataDir=%s
-clientPortAddress=%s
-clientPort=%s
 `
 
 var zooKeeperServer = &server{
@@ -85,7 +86,12 @@ var zooKeeperServer = &server{
 	configure: func(o *options, members []*member, i int) error {
 		m := members[i]
 		host, port, _ := strings.Cut(m.clientAddr, ":")
-		config := fmt.Appendf(nil, zooKeeperConfig, m.dataDir, host, port)
+		config := fmt.Appendf(nil, zooKeeperConfig, m.dataDir)
+		if m.security == nil {
+			config = fmt.Appendf(config, "clientPortAddress=%s\nclientPort=%s\n", host, port)
+		} else {
+			config = fmt.Appendf(config, "secureClientPortAddress=%s\nsecureClientPort=%s\n%s", host, port, m.security.zooKeeperConfig())
+		}
 		if len(members) > 1 {
 			for j, peer := range members {
 				_, electionPort, _ := strings.Cut(peer.secondAddr, ":")
@@ -93,11 +99,21 @@ var zooKeeperServer = &server{
 			}
 		}
 		path := filepath.Join(m.dataDir, "zoo.cfg")
-		m.args = append(append([]string{"java"}, jvmOptions...), "-cp", o.zooKeeperJar,
+		m.args = append(append([]string{"java"}, jvmOptions...), "-cp", zooKeeperClassPath(o.zooKeeperJar),
 			"org.apache.zookeeper.server.quorum.QuorumPeerMain", path)
 		return errors.Join(os.WriteFile(path, config, 0o600),
 			os.WriteFile(filepath.Join(m.dataDir, "myid"), []byte(strconv.Itoa(i+1)), 0o600))
 	},
+}
+
+// zooKeeperClassPath adds the parts of Netty that TLS needs and that the manifest of Debian's jar omits. Java ignores those
+// that do not exist.
+func zooKeeperClassPath(jar string) string {
+	path := jar
+	for _, part := range []string{"codec", "resolver", "transport-native-unix-common"} {
+		path += ":" + filepath.Join(filepath.Dir(jar), "netty-"+part+".jar")
+	}
+	return path
 }
 
 var etcdServer = &server{
@@ -107,13 +123,17 @@ var etcdServer = &server{
 	configure: func(o *options, members []*member, i int) error {
 		var list []string
 		for j, m := range members {
-			list = append(list, fmt.Sprintf("m%d=http://%s", j+1, m.peerAddr))
+			list = append(list, fmt.Sprintf("m%d=%s://%s", j+1, m.scheme(), m.peerAddr))
 		}
 		m := members[i]
+		clientURL, peerURL := m.scheme()+"://"+m.clientAddr, m.scheme()+"://"+m.peerAddr
 		m.args = []string{o.etcd, fmt.Sprintf("--name=m%d", i+1), "--data-dir=" + m.dataDir,
-			"--listen-client-urls=http://" + m.clientAddr, "--advertise-client-urls=http://" + m.clientAddr,
-			"--listen-peer-urls=http://" + m.peerAddr, "--initial-advertise-peer-urls=http://" + m.peerAddr,
+			"--listen-client-urls=" + clientURL, "--advertise-client-urls=" + clientURL,
+			"--listen-peer-urls=" + peerURL, "--initial-advertise-peer-urls=" + peerURL,
 			"--initial-cluster=" + strings.Join(list, ","), "--log-level=error", "--quota-backend-bytes=6000000000"}
+		if m.security != nil {
+			m.args = append(m.args, m.security.etcdArgs()...)
+		}
 		return nil
 	},
 }

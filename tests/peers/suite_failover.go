@@ -34,7 +34,9 @@ func (b *benchmark) failoverSuite() {
 	for _, p := range probes {
 		writers = append(writers, probe{p.workload, p.target, b.sliceOf(failoverLoad)})
 	}
-	b.warmUp(writers)
+	if !b.hasSuite("write") { // That suite has used the same clusters.
+		b.warmUp(writers)
+	}
 	b.alternate(probes, b.repeats)
 }
 

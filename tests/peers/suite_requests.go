@@ -8,24 +8,30 @@ import (
 
 var clientCounts = []int{64, 256}
 
-// readAndWriteSuites measures reads and writes on the same clusters, so that the JVM needs only one warm-up.
-func (b *benchmark) readAndWriteSuites() {
+// defaultClusterSuites runs the suites that can share their clusters, so that the JVM needs only one full warm-up.
+func (b *benchmark) defaultClusterSuites() {
 	var probes []probe
 	if b.hasSuite("read") {
 		probes = b.readProbes()
 	}
 	if b.hasSuite("write") {
-		probes = append(probes, b.writeProbes("Writes", setup{})...)
+		probes = append(probes, b.writeProbes("Writes", setup{}, servicesWithBothBaselines)...)
 	}
 	b.warmUp(probes)
 	b.alternate(probes, b.rounds)
+	if b.hasSuite("watch") {
+		b.watchSuite()
+	}
+	if b.hasSuite("failover") {
+		b.failoverSuite()
+	}
 }
 
 // slowWriteSuite measures writes on a simulated slow disk. The fixed delay makes the results vary less, so half the
-// rounds are enough.
+// rounds and half the warm-up are enough.
 func (b *benchmark) slowWriteSuite() {
-	probes := b.writeProbes(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{syncDelay: b.syncDelay})
-	b.warmUp(probes)
+	probes := b.writeProbes(fmt.Sprintf("Writes with syncs %v slower", b.syncDelay), setup{syncDelay: b.syncDelay}, coordinationServices)
+	b.warmUpFor(probes, b.jvmWarmUp/2)
 	b.alternate(probes, (b.rounds+1)/2)
 }
 
@@ -40,17 +46,19 @@ func (b *benchmark) readProbes() (probes []probe) {
 		l.options.MinimalHeaders = true
 		add(fmt.Sprintf("local, %d clients, minimal headers", clients), []*service{holtService}, l)
 	}
-	add("linearizable, 64 clients", coordinationServices, load{operation: linearizableRead, clients: 64, options: defaultOptions})
+	add("linearizable, 64 clients", servicesWithBothBaselines, load{operation: linearizableRead, clients: 64, options: defaultOptions})
 	return probes
 }
 
-func (b *benchmark) writeProbes(title string, s setup) (probes []probe) {
+func (b *benchmark) writeProbes(title string, s setup, candidates []*service) (probes []probe) {
 	table := b.report.AddTable(title)
-	add := func(name string, measure measureFunc) {
-		probes = append(probes, b.probes(table.AddWorkload(name, loadMetrics...), s, coordinationServices, measure)...)
+	add := func(name string, measure measureFunc) *report.Workload {
+		w := table.AddWorkload(name, loadMetrics...)
+		probes = append(probes, b.probes(w, s, candidates, measure)...)
+		return w
 	}
-	add("1 client, through the leader", b.singleWriter(0))
-	add("1 client, through a follower", b.singleWriter(1))
+	add("1 client, through the leader", b.singleWriter(0)).Summary = latencyMetrics
+	add("1 client, through a follower", b.singleWriter(1)).Summary = latencyMetrics
 	for _, clients := range clientCounts {
 		add(fmt.Sprintf("%d clients", clients), b.sliceOf(load{operation: write, clients: clients, options: defaultOptions}))
 	}

@@ -31,7 +31,7 @@ func (b *benchmark) sessionsSuite() {
 
 	// A process keeps memory that it has used, so each way to hold sessions gets a cluster of its own.
 	var idleProbes, probes []probe
-	for _, s := range coordinationServices {
+	for _, s := range servicesWithBothBaselines {
 		idleProbes = append(idleProbes, b.probes(none, setup{name: s.name}, []*service{s}, func(t *target) (report.Measurement, error) {
 			return measured(t.cpuPercent(noSessionsWindow), t.residentBytes()/1e6), nil
 		})...)
@@ -39,8 +39,8 @@ func (b *benchmark) sessionsSuite() {
 	}
 	probes = append(probes, b.probes(bulk, setup{name: "bulk"}, []*service{holtService, baselineService, etcdService},
 		b.idleSessions(bulkSessions))...)
-	b.warmUp(probes)
-	b.alternate(idleProbes, b.repeats)
+	b.warmUpFor(probes, b.jvmWarmUp/2) // The code for opening and renewing sessions is small.
+	b.alternate(idleProbes, (b.repeats+1)/2)
 	b.alternate(probes, b.repeats)
 }
 

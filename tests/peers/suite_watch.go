@@ -23,14 +23,17 @@ var watchMetrics = []string{"last delivery after the write is sent (ms)", "last 
 // watchSuite measures how long one change takes to reach many watchers.
 func (b *benchmark) watchSuite() {
 	table := b.report.AddTable("One change to " + report.Count(b.watchers) + " watchers")
-	probes := b.probes(table.AddWorkload("one connection per watcher", watchMetrics...), setup{}, coordinationServices,
-		func(t *target) (report.Measurement, error) { return measureFanOut(t, b.watchers, b.watchers) })
+	probes := b.probes(table.AddWorkload("one connection per watcher", watchMetrics...), setup{}, servicesWithBothBaselines,
+		b.fanOut(b.watchers, defaultOptions))
 	probes = append(probes, b.probes(table.AddWorkload("one shared connection per member", watchMetrics...), setup{}, []*service{etcdService},
-		func(t *target) (report.Measurement, error) {
-			return measureFanOut(t, b.watchers, min(clusterSize, b.watchers))
-		})...)
-	b.warmUp(probes)
+		b.fanOut(min(clusterSize, b.watchers), defaultOptions))...)
+	b.warmUpAgain(probes)
 	b.alternate(probes, b.repeats)
+}
+
+// fanOut returns the function that measures watchers which share the given number of connections.
+func (b *benchmark) fanOut(connections int, options client.Options) measureFunc {
+	return func(t *target) (report.Measurement, error) { return measureFanOut(t, b.watchers, connections, options) }
 }
 
 // change is one write that all watchers must receive.
@@ -41,11 +44,11 @@ type change struct {
 }
 
 // measureFanOut registers watchers on one key, changes the key several times, and returns the medians.
-func measureFanOut(t *target, watchers, connections int) (m report.Measurement, err error) {
+func measureFanOut(t *target, watchers, connections int, options client.Options) (m report.Measurement, err error) {
 	conns := make([]client.Conn, connections)
 	defer closeAll(conns)
 	err = inParallel(connections, func(i int) (err error) {
-		options := defaultOptions
+		options := options
 		options.Shared = shareOf(watchers, connections, i)
 		if conns[i], err = t.connect(i, options); err != nil {
 			return err

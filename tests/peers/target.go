@@ -66,9 +66,9 @@ type target struct {
 func (t *target) connect(i int, options client.Options) (client.Conn, error) {
 	m := t.members[i%len(t.members)]
 	if t.secondPort {
-		return t.dial(m.secondAddr, options)
+		return t.dial(m.secondAddr, m.secureOptions(options, m.tlsSessions[1]))
 	}
-	return t.dial(m.clientAddr, options)
+	return t.dial(m.clientAddr, m.secureOptions(options, m.tlsSessions[0]))
 }
 
 // withConn calls f with a new connection to member i.
@@ -126,6 +126,9 @@ func (t *target) awaitPath(path string) error {
 func (t *target) createKeys() error {
 	if t.service == bareHTTPService {
 		return t.awaitPath(keys[0])
+	}
+	if err := t.setUpAccess(); err != nil {
+		return err
 	}
 	// The first write is retried until the cluster is ready. An attempt that timed out may still have been applied.
 	err := t.retry(func() error {

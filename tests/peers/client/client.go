@@ -8,6 +8,7 @@ package client
 
 import (
 	"bufio"
+	"crypto/tls"
 	"net"
 	"time"
 )
@@ -57,6 +58,12 @@ type Options struct {
 	Shared int
 	// MinimalHeaders asks holt's HTTP API to omit a znode's metadata from the response to a read.
 	MinimalHeaders bool
+	// WatchOverHTTP2 makes a connection to holt's HTTP API use HTTP/2. Only Watch, AwaitValue and Close may then be called.
+	WatchOverHTTP2 bool
+	// TLS is nil for a plaintext connection.
+	TLS *tls.Config
+	// Token, unless it is empty, is the token with which User logs in to holt.
+	User, Token string
 }
 
 // Dialer connects to the member at addr, which has the form host:port.
@@ -72,10 +79,16 @@ type socket struct {
 	err  error  // the first I/O error; after it, the position in the stream is unknown
 }
 
-func dialSocket(addr string, options Options) (socket, error) {
+// dialSocket connects to addr. With TLS, it offers the given application protocols, and the first flush makes the handshake.
+func dialSocket(addr string, options Options, protocols ...string) (socket, error) {
 	conn, err := net.DialTimeout("tcp", addr, options.Timeout)
 	if err != nil {
 		return socket{}, err
+	}
+	if options.TLS != nil {
+		config := options.TLS.Clone()
+		config.NextProtos = protocols
+		conn = tls.Client(conn, config)
 	}
 	options.Shared = max(options.Shared, 1)
 	return socket{Options: options, addr: addr, conn: conn, in: bufio.NewReader(conn)}, nil

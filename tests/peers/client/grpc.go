@@ -39,7 +39,7 @@ const (
 	messagePrefixBytes = 5
 )
 
-// grpcConn is a plaintext gRPC connection that carries one call at a time. It handles only the frames that etcd sends,
+// grpcConn is an HTTP/2 connection that carries one call at a time. It handles only the frames that etcd and holt send,
 // which have no padding, priorities or continuations. Acknowledgements of pings and settings are sent with the next
 // request.
 type grpcConn struct {
@@ -60,7 +60,7 @@ type grpcConn struct {
 }
 
 func dialGRPC(addr string, options Options) (*grpcConn, error) {
-	s, err := dialSocket(addr, options)
+	s, err := dialSocket(addr, options, "h2")
 	if err != nil {
 		return nil, err
 	}
@@ -97,17 +97,25 @@ func (c *grpcConn) call(method string, request message) (message, error) {
 	return c.nextMessage()
 }
 
-// beginCall starts a new stream. The data of any earlier stream is ignored from now on.
 func (c *grpcConn) beginCall(method string) {
+	c.beginStream("POST", method, 0, [2]string{"content-type", "application/grpc"}, [2]string{"te", "trailers"})
+}
+
+// beginStream starts a new stream. The data of any earlier stream is ignored from now on.
+func (c *grpcConn) beginStream(method, path string, flags byte, headers ...[2]string) {
 	c.stream = (c.stream + 1) | 1 // Clients use odd stream IDs.
 	c.streamWindow, c.ended, c.status, c.text = c.initialWindow, false, "", ""
 	c.received.Reset()
 	c.headerBlock.Reset()
-	for _, field := range [...][2]string{{":method", "POST"}, {":scheme", "http"}, {":path", method}, {":authority", c.addr},
-		{"content-type", "application/grpc"}, {"te", "trailers"}} {
+	scheme := "http"
+	if c.TLS != nil {
+		scheme = "https"
+	}
+	fields := append(make([][2]string, 0, 8), [][2]string{{":method", method}, {":scheme", scheme}, {":path", path}, {":authority", c.addr}}...)
+	for _, field := range append(fields, headers...) {
 		_ = c.encoder.WriteField(hpack.HeaderField{Name: field[0], Value: field[1]}) // A bytes.Buffer never fails.
 	}
-	c.putFrame(frameHeaders, flagEndHeaders, c.stream, c.headerBlock.Bytes())
+	c.putFrame(frameHeaders, flagEndHeaders|flags, c.stream, c.headerBlock.Bytes())
 }
 
 // putMessage queues a message of the current call, and sets lastFlags on its last frame. If flow control blocks the

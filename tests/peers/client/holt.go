@@ -21,7 +21,10 @@ type holtConn struct {
 
 // DialHolt connects to holt's HTTP API.
 func DialHolt(addr string, options Options) (Conn, error) {
-	s, err := dialSocket(addr, options)
+	if options.WatchOverHTTP2 {
+		return dialHTTP2Watcher(addr, options)
+	}
+	s, err := dialSocket(addr, options, "http/1.1")
 	if err != nil {
 		return nil, err
 	}

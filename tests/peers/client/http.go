@@ -43,6 +43,9 @@ func (c *httpConn) send(method, target, headers string, body []byte) (responseHe
 	for _, part := range [...]string{method, " ", target, " HTTP/1.1\r\nHost: ", c.addr, "\r\n", headers} {
 		c.out = append(c.out, part...)
 	}
+	if c.Token != "" {
+		c.out = append(append(append(c.out, "Authorization: Bearer "...), c.Token...), "\r\n"...)
+	}
 	if method != "GET" {
 		c.out = strconv.AppendInt(append(c.out, "Content-Length: "...), int64(len(body)), 10)
 		c.out = append(c.out, "\r\n"...)

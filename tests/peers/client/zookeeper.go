@@ -17,11 +17,13 @@ const (
 	opSync         = 9
 	opPing         = 11
 	opMulti        = 14
+	opAuth         = 100
 	opCloseSession = -11
 	opError        = -1
 
 	notificationXid = -1
 	pingXid         = -2
+	authXid         = -4
 )
 
 const (
@@ -39,6 +41,9 @@ type zooKeeperConn struct {
 	packetStart int    // the offset in out of the packet that is being built
 	packet      []byte // the last packet that was received
 	watchedPath string
+
+	inFlight      int32 // the requests from Send that have no reply yet
+	notifications int
 }
 
 // DialZooKeeper connects to a server of ZooKeeper's protocol and opens a session.
@@ -56,11 +61,23 @@ func DialZooKeeper(addr string, options Options) (Conn, error) {
 	if err = c.flush(); err == nil {
 		err = c.readPacket()
 	}
+	if err == nil && options.Token != "" {
+		err = c.logIn()
+	}
 	if err != nil {
 		c.conn.Close()
 		return nil, err
 	}
 	return c, nil
+}
+
+func (c *zooKeeperConn) logIn() error {
+	c.packetStart = len(c.out)
+	c.putInts(0, authXid, opAuth, 0)
+	c.putBytes([]byte("digest"))
+	c.putBytes([]byte(c.User + ":" + c.Token))
+	_, err := c.roundTrip(authXid)
+	return err
 }
 
 func (c *zooKeeperConn) Read(path string) ([]byte, error) { return c.getData(path, false) }
@@ -109,21 +126,11 @@ func (c *zooKeeperConn) Write(path string, value []byte) error {
 }
 
 func (c *zooKeeperConn) Create(znodes []Znode) error {
-	c.beginRequest(opMulti)
-	for _, z := range znodes {
-		c.putMultiHeader(opCreate, false)
-		c.putBytes([]byte(z.Path))
-		c.putBytes(z.Value)
-		c.putInts(1, allPermissions) // The ACL has one entry.
-		c.putBytes([]byte("world"))
-		c.putBytes([]byte("anyone"))
-		c.putInts(0) // The znode is persistent.
+	items := make([]Request, len(znodes))
+	for i, z := range znodes {
+		items[i] = Request{Op: Create, Path: z.Path, Data: z.Value}
 	}
-	c.putMultiHeader(opError, true)
-	reply, err := c.roundTrip(c.xid)
-	if err == nil && (len(reply) < 4 || intAt(reply, 0) == opError) {
-		return errors.New("the transaction was rejected")
-	}
+	_, err := c.Do(Request{Op: Multi, Items: items})
 	return err
 }
 
@@ -145,6 +152,9 @@ func (c *zooKeeperConn) IsLeader() (bool, error) {
 		return false, err
 	}
 	status, err := io.ReadAll(s.in)
+	if bytes.Contains(status, []byte("Mode: ")) {
+		err = nil // The server may close the connection without ending TLS first.
+	}
 	return bytes.Contains(status, []byte("Mode: leader")), err
 }
 
@@ -179,7 +189,9 @@ func (c *zooKeeperConn) RenewSessions() error {
 
 func (c *zooKeeperConn) Close() {
 	c.beginRequest(opCloseSession)
-	_, _ = c.roundTrip(c.xid) // If this fails, the session will expire.
+	c.endPacket()
+	c.inFlight++
+	_, _ = c.Receive() // If this fails, the session will expire.
 	c.conn.Close()
 }
 
@@ -226,13 +238,22 @@ func (c *zooKeeperConn) readReply(xid int32) ([]byte, error) {
 	if err := c.noteError(c.readPacket()); err != nil {
 		return nil, err
 	}
+	return c.checkReply(xid)
+}
+
+// checkReply is like readReply for the packet that has just been read.
+func (c *zooKeeperConn) checkReply(xid int32) ([]byte, error) {
 	if got := intAt(c.packet, 0); got != xid {
 		return nil, fmt.Errorf("received the reply to request %d instead of %d", got, xid)
 	}
-	if code := intAt(c.packet, replyHeaderBytes-4); code != 0 {
+	switch code := intAt(c.packet, replyHeaderBytes-4); code {
+	case 0:
+		return c.packet[replyHeaderBytes:], nil
+	case codeNoNode:
+		return nil, ErrNoNode
+	default:
 		return nil, fmt.Errorf("the request failed with ZooKeeper error code %d", code)
 	}
-	return c.packet[replyHeaderBytes:], nil
 }
 
 func (c *zooKeeperConn) readPacket() error {

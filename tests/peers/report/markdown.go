@@ -2,6 +2,7 @@ package report
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -13,7 +14,7 @@ A value is the median of its rounds, followed by half their interquartile range 
 ratios within each round, followed by their quartiles. A dash means that nothing was measured.
 `
 
-// Markdown renders the facts and all tables that have results.
+// Markdown renders the facts, all tables that have results, and a summary of their ratios.
 func (r *Report) Markdown() string {
 	var b strings.Builder
 	for _, fact := range r.Facts {
@@ -31,7 +32,27 @@ func (r *Report) Markdown() string {
 			t.writeProblems(&b, columns)
 		}
 	}
+	r.writeSummary(&b)
 	return b.String()
+}
+
+// writeSummary writes one table with the ratios of the main metrics of all workloads.
+func (r *Report) writeSummary(b *strings.Builder) {
+	var summary Table
+	var columns []string
+	for _, t := range r.Tables {
+		for _, w := range t.Workloads {
+			if len(w.Results) > 1 {
+				summary.Workloads = append(summary.Workloads, &Workload{Name: t.Title + ": " + w.Name, Metrics: w.Summary, Results: w.Results})
+				columns = slices.AppendSeq(columns, maps.Keys(w.Results))
+			}
+		}
+	}
+	var rows strings.Builder
+	summary.writeRatios(&rows, r.Ratios, columns)
+	if rows.Len() > 0 {
+		b.WriteString("\n## Summary\n" + rows.String())
+	}
 }
 
 // writeRows writes a Markdown table with one row for each metric. It calls cell with the index of each heading.

@@ -43,6 +43,8 @@ type Workload struct {
 	Name string `json:"name"`
 	// Metrics names the measured quantities, with their units.
 	Metrics []string `json:"metrics"`
+	// Summary names the metrics that the summary shows. AddWorkload selects the first one.
+	Summary []string `json:"summary"`
 	// Results maps a column name to the result of that service.
 	Results map[string]*Result `json:"results"`
 }
@@ -76,7 +78,7 @@ func (r *Report) AddTable(title string) *Table {
 
 // AddWorkload appends a workload without results.
 func (t *Table) AddWorkload(name string, metrics ...string) *Workload {
-	w := &Workload{Name: name, Metrics: metrics, Results: map[string]*Result{}}
+	w := &Workload{Name: name, Metrics: metrics, Summary: metrics[:1], Results: map[string]*Result{}}
 	t.Workloads = append(t.Workloads, w)
 	return w
 }

@@ -79,6 +79,13 @@ func TestMarkdown(t *testing.T) {
 
 - baseline, 64 clients: Failed requests: 3. Last error: "timeout".
 - holt, 1 client: The measurement failed: "member 2 has exited".
+
+## Summary
+
+| workload | metric | holt ÷ baseline |
+|---|---|--:|
+| Writes: 64 clients | requests/s | 1.10 (0.80–2.00) |
+| Writes: 1 client | p50 (ms) | – |
 `
 	heading, tables, _ := strings.Cut(sampleReport().Markdown(), "## ")
 	if !strings.HasPrefix(heading, "- Command: `peers`\n") {
