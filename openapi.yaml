@@ -3375,6 +3375,37 @@ paths:
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
         "504": {$ref: "#/components/responses/ChangeUnknown"}
+  /v1/cluster/samples:
+    get:
+      operationId: getSamples
+      tags: [operating]
+      summary: Get the recent load of every member
+      description: |
+        Returns 15 minutes of request rates, latencies, errors and transactions, in intervals of five seconds. The request needs no
+        quorum, and waits about a second for a member that does not respond. Like `/metrics`, it needs no role.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The samples of the current members, followed by those of recently removed members.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Samples"}
+              example: {end: "2026-03-02T09:14:05Z", interval_ms: 5000, members: [{id: m1, http: {requests: [null, 27], errors: [null, 0], p50_ms: [null, 0.4], p99_ms: [null, 2.1]}, transactions: [null, 3.2]}], silent: []}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/clients:
     get:
       operationId: getClients
@@ -3438,6 +3469,37 @@ paths:
             application/json:
               schema: {$ref: "#/components/schemas/Diagnosis"}
               example: {findings: [{check: fault_tolerance, severity: warning, member: "", since: "2026-03-02T09:14:07Z", summary: "the cluster has two voters, so it stops if either fails", action: start another member with HOLT_JOIN}]}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "403": {$ref: "#/components/responses/Forbidden"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/diagnosis/timeline:
+    get:
+      operationId: getTimeline
+      tags: [operating]
+      summary: List what has recently happened in the cluster
+      description: |
+        Returns the latest 50 entries of each kind, merged from all members. The members keep them in memory only. The request needs
+        no quorum, waits about a second for a member that does not respond, and needs the same permission as `GET /v1/diagnosis`.
+      parameters:
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: The entries, the newest first.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Timeline"}
+              example: {entries: [{kind: session_expiry, time: "2026-03-02T09:14:09Z", first: "2026-03-02T09:14:07Z", count: 12, member: "", summary: 12 sessions expired}], silent: []}
         "400": {$ref: "#/components/responses/BadRequest"}
         "401": {$ref: "#/components/responses/Unauthorized"}
         "403": {$ref: "#/components/responses/Forbidden"}
@@ -5613,11 +5675,72 @@ components:
         since: {type: string, format: date-time, description: "When the condition began or, if that is unknown, when the responding member first noticed it."}
         summary: {type: string, description: "What is wrong, and why."}
         action: {type: string, description: "What to do next. Commands are enclosed in single quotes."}
+    Timeline:
+      type: object
+      additionalProperties: false
+      required: [entries, silent]
+      properties:
+        entries: {type: array, items: {$ref: "#/components/schemas/TimelineEntry"}}
+        silent: {$ref: "#/components/schemas/SilentMembers"}
+    SilentMembers:
+      description: The members that did not contribute just now, because they are unreachable or run a release before cluster version 9. Their earlier contributions are included.
+      type: array
+      items: {type: string}
+    TimelineKind:
+      type: string
+      description: The kind of occurrence that a timeline entry records.
+      enum: &TimelineKind [election, membership, start, backup, backup_failure, session_expiry]
+      x-extensible-enum: *TimelineKind
+    TimelineEntry:
+      description: One occurrence, or a series of them. Expiries that are at most 30 seconds apart form a series, and so do a member's consecutive backups with the same outcome.
+      type: object
+      additionalProperties: false
+      required: [kind, time, first, count, member, summary]
+      properties:
+        kind: {$ref: "#/components/schemas/TimelineKind"}
+        time: {type: string, format: date-time, description: "The time of the latest occurrence."}
+        first: {type: string, format: date-time, description: "The time of the first occurrence."}
+        count: {type: integer, minimum: 1, description: "The number of occurrences."}
+        member: {type: string, description: "The member that the entry concerns, or empty for the whole cluster."}
+        summary: {type: string, description: "A description of the entry for people."}
+    Samples:
+      type: object
+      additionalProperties: false
+      required: [end, interval_ms, members, silent]
+      properties:
+        end: {type: string, format: date-time, description: "The end of the last interval, by the clock of the responding member."}
+        interval_ms: {type: integer, minimum: 1, description: "The length of each interval."}
+        members: {type: array, items: {$ref: "#/components/schemas/MemberSamples"}}
+        silent: {$ref: "#/components/schemas/SilentMembers"}
+    MemberSamples:
+      type: object
+      additionalProperties: false
+      required: [id, http, transactions]
+      properties:
+        id: {type: string, description: "The name of the member."}
+        http: {$ref: "#/components/schemas/TrafficSamples"}
+        zookeeper: {$ref: "#/components/schemas/TrafficSamples", description: "Absent if the member has no samples of a ZooKeeper port."}
+        transactions: {$ref: "#/components/schemas/Series", description: "The transactions that the member applied per second. It is null while the member has no leader or has not caught up."}
+    TrafficSamples:
+      description: The requests of one protocol, without streams, keepalives, pings and monitoring requests.
+      type: object
+      additionalProperties: false
+      required: [requests, errors, p50_ms, p99_ms]
+      properties:
+        requests: {$ref: "#/components/schemas/Series", description: "Requests per second. Each line of a pipeline counts as a request."}
+        errors: {$ref: "#/components/schemas/Series", description: "Requests per second that the member could not serve."}
+        p50_ms: {$ref: "#/components/schemas/Series", description: "The median latency in milliseconds, or null without requests."}
+        p99_ms: {$ref: "#/components/schemas/Series", description: "The 99th percentile of the latency in milliseconds, or null without requests."}
+    Series:
+      description: One value for each interval, oldest first. A value is null if it was not measured, for example because the member was down.
+      type: array
+      items: {type: [number, "null"]}
     ClusterReport:
       type: object
       additionalProperties: false
       required: [name, cluster_id, leader, term, zxid, members]
       properties:
+        may_administer: {type: boolean, description: "Present and true if the caller may change the membership, transfer leadership and save a backup."}
         may_diagnose: {type: boolean, description: "Present and true if the caller may use `GET /v1/diagnosis`."}
         name: {type: string, description: "The name of the member that sent the response."}
         cluster_id: {type: string, description: "The cluster's unique ID in hexadecimal, which all of its members share."}

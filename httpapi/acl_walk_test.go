@@ -66,6 +66,8 @@ var walks = map[string][]string{
 	"GET /v1/clients":               {"/v1/clients"},
 	"GET /v1/diagnosis":             {"/v1/diagnosis"},
 	"GET /v1/diagnosis/bundle":      {"/v1/diagnosis/bundle"},
+	"GET /v1/diagnosis/timeline":    {"/v1/diagnosis/timeline"},
+	"GET /v1/cluster/samples":       {"/v1/cluster/samples"},
 	"GET /v1/streams":               {"/v1/streams"},
 	"POST /v1/sync":                 {"/v1/sync"},
 	"PUT /v1/snapshot":              {"/v1/snapshot\n\nnone"},

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/go-chi/chi/v5"
 
@@ -27,6 +28,7 @@ type API struct {
 	requests      sync.Pool // of *request
 	streamBudgets streamBudgets
 	locks         lockTable
+	pipelineLines atomic.Uint64
 
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut

@@ -87,6 +87,8 @@ type Config struct {
 	MetricsHandler http.Handler
 	// Diagnoser serves /v1/diagnosis. If it is nil, those routes respond with 501.
 	Diagnoser Diagnoser
+	// Activity serves the timeline and the samples. If it is nil, those routes respond with 501.
+	Activity Activity
 	// UI serves the web UI. If it is nil, its routes respond with 501.
 	UI UI
 }

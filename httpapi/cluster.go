@@ -51,7 +51,7 @@ func (a *API) reportCluster(req *request) error {
 	}
 	out := wire.ClusterReport{Name: s.Name, ClusterID: s.Cluster, Leader: s.Leader, Term: s.Term, Zxid: uint64(s.Zxid), StateSize: req.stateSize()}
 	out.ClusterVersion, out.Lineage = s.ClusterVersion, s.Lineage.String()
-	out.MayDiagnose = req.mayDiagnose()
+	out.MayDiagnose, out.MayAdminister = req.mayDiagnose(), a.service.RequireSuperuser(&req.caller) == nil
 	out.Members = make([]wire.MemberReport, 0, len(s.Members))
 	for _, m := range s.Members {
 		row := wire.MemberReport{Member: m.of(&s)}

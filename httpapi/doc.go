@@ -27,7 +27,7 @@
 //	sessions*.go watches.go stream*.go locks*.go           sessions, watches, events and locks
 //	cluster*.go snapshot*.go health.go limits.go           the cluster
 //	clients.go quotas.go                                   the heaviest clients, and quotas
-//	diagnosis.go metrics*.go                               findings and bundles, and the quotas in a scrape
+//	diagnosis.go activity.go metrics*.go                   findings, bundles, the timeline, samples, and the quotas in a scrape
 //	openapi.go ui.go                                       the OpenAPI spec and the web UI
 //
 // Package codec has the JSON encoding for hot paths, wire has all JSON types and error codes, queue orders the entries

@@ -89,6 +89,9 @@ func (a *API) postPipeline(req *request) error {
 // Pipelines returns the number of open pipelines.
 func (a *API) Pipelines() int { return int(a.limits.InUse(limits.Pipelines)) }
 
+// PipelineLines returns the number of lines that all pipelines have completed.
+func (a *API) PipelineLines() uint64 { return a.pipelineLines.Load() }
+
 // pipelineMedia lists the media types that a pipeline accepts.
 var pipelineMedia = []string{"application/x-ndjson", "application/ndjson", "application/jsonl", wire.CheckedLines}
 

@@ -82,6 +82,7 @@ func (p *pipeline) clientGone() {
 func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
 	last, _ := b.At(b.Len() - 1)
 	p.lastResponded = last.number
+	p.req.api.pipelineLines.Add(uint64(b.Len()))
 	if err := b.Err(); err != nil {
 		if problemOf(err).Code == wire.Internal {
 			p.req.api.log.Error("pipeline failed", "error", err)

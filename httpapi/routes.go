@@ -81,6 +81,8 @@ func (a *API) route() {
 	a.on("GET", "/v1/clients", endpoint{superOnly: true, role: service.MonitorRole, handle: a.getClients, lane: operatorLane, params: []string{"sort", "limit"}})
 	a.on("GET", "/v1/diagnosis", endpoint{handle: a.getDiagnosis, lane: operatorLane, forOperators: true})
 	a.on("GET", "/v1/diagnosis/bundle", endpoint{handle: a.getBundle, lane: operatorLane, forOperators: true})
+	a.on("GET", "/v1/diagnosis/timeline", endpoint{handle: a.getTimeline, lane: operatorLane, forOperators: true})
+	a.on("GET", "/v1/cluster/samples", endpoint{handle: a.getSamples, lane: operatorLane, forOperators: true})
 	a.on("GET", "/v1/limits", endpoint{handle: a.getLimits, lane: operatorLane})
 
 	a.on("GET", "/livez", endpoint{handle: a.getLivez, params: []string{"verbose"}, uncounted: true, anyHost: true, allowAnonymous: true})

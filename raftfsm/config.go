@@ -59,6 +59,8 @@ type Config struct {
 	Inspect func(ctx context.Context, topic string) ([]byte, error)
 	// Elected, which may be nil, is called whenever this member learns of a leader. It must not block.
 	Elected func(leader string, term uint64)
+	// Reconfigured, which may be nil, is called for each change of the membership that this member applies or replays. It must not block.
+	Reconfigured func(Reconfiguration)
 
 	// Heartbeat is approximately how long a follower waits for its leader before it starts an election. The election
 	// and leader lease timeouts are derived from it. A sole voter does not wait. The default is DefaultHeartbeat.

@@ -48,6 +48,8 @@ type fsm struct {
 	meter     Meter
 	work      *workCounters
 
+	reconfigured func(Reconfiguration) // may be nil
+
 	erasures        *erasureReplay // nil unless resolveErasures has found a reason
 	settingsChanged bool           // since the last published state
 
@@ -96,7 +98,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	for _, l := range logs {
 		switch {
 		case l.Type == raft.LogConfiguration:
-			f.committed.note(raft.DecodeConfiguration(l.Data))
+			f.applyConfiguration(l)
 		case l.Type == raft.LogCommand && !f.halted:
 			f.apply(l)
 		}

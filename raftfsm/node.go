@@ -168,6 +168,7 @@ func (n *Node) startRaft() error {
 	f := newFSM(n.log, n.progress, n.proposals, n.outbox, n.size)
 	f.watchers, f.sessions, f.fatal = n.cfg.Watchers, n.cfg.Sessions, n.cfg.Fatal
 	f.committed, f.digests, f.version = &n.committedConfig, &n.digests, n.cfg.LogVersion
+	f.reconfigured = n.cfg.Reconfigured
 	f.counts, f.meter, f.work = &n.counts, n.cfg.Meter, &n.health.work
 	logs := n.cfg.Storage.guarded()
 	if logs != nil {

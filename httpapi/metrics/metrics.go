@@ -30,6 +30,7 @@ type Metrics struct {
 	inFlight prometheus.Gauge
 	streams  *streamMetrics
 	logins   [2]prometheus.Counter // wrong credentials, rate-limited
+	inTotals []*routeMetrics
 }
 
 var _ httpapi.Metrics = (*Metrics)(nil)
@@ -79,7 +80,11 @@ func (m *Metrics) LoginFailed(rateLimited bool) {
 
 // Route implements httpapi.Metrics.
 func (m *Metrics) Route(route, method string) httpapi.RouteMetrics {
-	return &routeMetrics{parent: m, route: route, method: method, duration: m.duration.WithLabelValues(route, method)}
+	r := &routeMetrics{parent: m, route: route, method: method, duration: m.duration.WithLabelValues(route, method)}
+	if !notInTotals.MatchString(route) {
+		m.inTotals = append(m.inTotals, r)
+	}
+	return r
 }
 
 // routeMetrics caches the series of one route, because looking them up by label costs more than updating them.

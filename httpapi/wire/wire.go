@@ -149,6 +149,8 @@ type ClusterReport struct {
 	Lineage        string `json:"lineage,omitempty"`
 	// MayDiagnose means that the member has GET /v1/diagnosis and that the caller may use it.
 	MayDiagnose bool `json:"may_diagnose,omitempty"`
+	// MayAdminister means that the caller may change the membership, transfer leadership and save a backup.
+	MayAdminister bool `json:"may_administer,omitempty"`
 }
 
 // MemberReport is a member and its self-reported status. The status fields are zero while the member is unreachable.

@@ -245,7 +245,8 @@ func (c *Cluster) open(h *host) (_ *process, err error) {
 	p.node, err = raftfsm.Open(raftfsm.Config{
 		Watchers: p.attachment.Watchers, Sessions: p.attachment.Sessions, Now: p.attachment.Now, Streams: p.attachment.Streams,
 		Version: cmp.Or(p.attachment.Version, "of "+h.name), Inspect: p.attachment.Inspect, Elected: p.attachment.Elected,
-		Name: h.name, Members: c.members, Joined: h.joined, RaftAdvertise: h.addr, Mux: mux, Logger: c.logger,
+		Reconfigured: p.attachment.Reconfigured,
+		Name:         h.name, Members: c.members, Joined: h.joined, RaftAdvertise: h.addr, Mux: mux, Logger: c.logger,
 		Storage: &raftfsm.Storage{
 			Logs: logs, Stable: stable, Snaps: snaps, Stall: stall, DropOlder: h.snaps.DropOlder, Shrink: logs.Shrink,
 		},

@@ -41,10 +41,11 @@ type Attachment struct {
 	// Capacity and HoldUpgrade are passed to raftfsm.Config.
 	Capacity    raftfsm.Capacity
 	HoldUpgrade bool
-	// Version, Inspect and Elected are passed to raftfsm.Config. By default, each member has a version of its own.
-	Version string
-	Inspect func(ctx context.Context, topic string) ([]byte, error)
-	Elected func(leader string, term uint64)
+	// Version, Inspect, Elected and Reconfigured are passed to raftfsm.Config. By default, each member has a version of its own.
+	Version      string
+	Inspect      func(ctx context.Context, topic string) ([]byte, error)
+	Elected      func(leader string, term uint64)
+	Reconfigured func(raftfsm.Reconfiguration)
 	// Now is the member's wall clock. The default is the clock of the synctest bubble.
 	Now func() time.Time
 	// Opened is called after the Node has been opened. Closed is called before the Node is closed, including in a

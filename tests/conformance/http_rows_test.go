@@ -126,6 +126,8 @@ func httpRows() []row {
 		{request: h("GET /v1/clients"), access: superuserOnly},
 		{request: h("GET /v1/diagnosis"), access: superuserOnly},
 		{request: h("GET /v1/diagnosis/bundle"), access: superuserOnly},
+		{request: h("GET /v1/diagnosis/timeline"), access: superuserOnly},
+		{request: h("GET /v1/cluster/samples"), access: unaffected},
 		{request: h("GET /v1/limits"), access: unaffected},
 
 		{request: h("GET /livez"), access: unaffected, exempt: public},

@@ -81,7 +81,7 @@ func sessionText(id service.SessionID) string { return hex.EncodeToString(id[:])
 // serveHTTP starts the HTTP server with all optional routes.
 func (w *world) serveHTTP(cfg httpapi.Config) (stop func()) {
 	cfg.MetricsHandler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
-	cfg.UI, cfg.Diagnoser = emptyUI{}, apitest.Findings{}
+	cfg.UI, cfg.Diagnoser, cfg.Activity = emptyUI{}, apitest.Findings{}, apitest.NoActivity{}
 	api, err := httpapi.New(cfg)
 	w.check(err)
 	srv, listener, stopped := httpapi.NewServer("", api.Handler(), cfg.Logger), w.listen(httpAddr), make(chan struct{})

@@ -49,7 +49,9 @@ type Config struct {
 	// each failed attempt.
 	Succeeded func(time.Time)
 	Failed    func(error)
-	Logger    *slog.Logger
+	// Wrote, which may be nil, receives the path of each backup that this member has written.
+	Wrote  func(path string)
+	Logger *slog.Logger
 	// Now returns the wall-clock time. The default is time.Now.
 	Now func() time.Time
 }
@@ -250,6 +252,9 @@ func (s *Scheduler) write(ctx context.Context, state *znode.State, info Info) er
 	s.failed = slices.DeleteFunc(s.failed, func(name string) bool { return name == info.Name })
 	if err := s.prune(ctx, info); err != nil {
 		return err
+	}
+	if s.cfg.Wrote != nil {
+		s.cfg.Wrote(s.cfg.Store.Path(info.Name))
 	}
 	s.cfg.Logger.Info("wrote a backup", "file", s.cfg.Store.Path(info.Name), "zxid", uint64(state.Zxid), "znodes", state.Tree.Len())
 	return nil

@@ -62,7 +62,9 @@ func (m *member) openBackups() error {
 		Failed: func(err error) {
 			failures.Inc()
 			m.recorder.BackupFailed(err)
+			m.memory.BackupFailed(err)
 		},
+		Wrote: func(path string) { m.memory.WroteBackup(path) }, // The memory is created later.
 		Succeeded: func(at time.Time) {
 			lastSuccess.Set(float64(at.Unix()))
 			m.recorder.BackedUp(at)

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"runtime/pprof"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/common/expfmt"
@@ -35,6 +36,9 @@ func (m *member) inspect(ctx context.Context, topic string) ([]byte, error) {
 	}
 	if topic == diagnosis.TopicFacts {
 		return json.Marshal(m.facts())
+	}
+	if argument, ok := strings.CutPrefix(topic, diagnosis.TopicRecords); ok {
+		return m.collector.Answer(argument)
 	}
 	select {
 	case m.inspections <- struct{}{}:

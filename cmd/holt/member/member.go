@@ -74,6 +74,8 @@ type member struct {
 	reaper       *reaper.Reaper
 	registration *registration
 	doctor       *diagnosis.Doctor
+	memory       *diagnosis.Memory
+	collector    *diagnosis.Collector
 	service      *service.Service
 	api          *httpapi.API
 	server       *http.Server
@@ -157,6 +159,7 @@ func (m *member) serve() error {
 	defer signal.Stop(signals)
 	m.serving.Store(true)
 	m.wg.Go(func() { m.doctor.Run(m.ctx) })
+	m.wg.Go(func() { m.collector.Run(m.ctx, m.counters) })
 	served := make(chan error, 1)
 	go func() { served <- m.server.Serve(m.listener) }()
 	m.wg.Go(func() { paceGC(m.ctx, m.historyHeadroom) })

@@ -41,18 +41,21 @@ func (m *member) openNode() error {
 	}
 	m.hub = watch.NewHub(watch.Config{MaxSubscriptions: limits.MostStreams(m.cfg.MaxStreams)})
 	m.leases = sessions.New(sessions.Config{Logger: m.log})
+	m.memory = diagnosis.NewMemory(m.folder.Name, time.Now)
+	m.memory.Started(m.process.Version)
 	m.node, err = raftfsm.Open(raftfsm.Config{
 		Watchers: m.hub, Sessions: m.leases, Meter: m.metrics,
 		Name: m.folder.Name, Members: m.folder.Members, Joined: m.folder.Joined, RaftAdvertise: self.RaftAddr, Storage: &m.folder.Storage, Mux: mux,
 		Logger: m.log, Heartbeat: m.cfg.Heartbeat, SnapshotBytes: m.cfg.SnapshotBytes, FreeBytes: free, DiskReserve: m.cfg.DiskReserve,
 		Capacity: m.cfg.capacity(), DigestEvery: m.cfg.DigestEvery, HoldUpgrade: m.cfg.Upgrade == manualUpgrade, Fatal: m.onDiverged,
-		Inspect: m.inspect, Elected: m.recorder.Elected,
+		Inspect: m.inspect, Elected: m.onElected, Reconfigured: m.memory.Reconfigured,
 		UploadsBackup: m.uploadsBackup, Version: m.process.Version, Streams: func() int { n, _ := m.hub.Streams(); return n },
 	})
 	if err != nil {
 		return errors.Join(err, mux.Close())
 	}
 	m.leases.Start(m.node)
+	m.collector = diagnosis.NewCollector(m.memory, m.node)
 	m.doctor = diagnosis.NewDoctor(m.node, time.Now)
 	m.metrics.registerDiagnosis(m.doctor)
 	m.reaper = reaper.Start(reaper.Config{Member: m.node, Logger: m.log, Reaped: m.metrics.observeReaped})

@@ -70,7 +70,7 @@ func (m *member) openServer() error {
 			Members: raftfsm.MaxMembers, Voters: raftfsm.MaxVoters,
 		},
 		Connections: m.zooKeeperConnection, Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
-		Diagnoser: m.doctor, ZooKeeperSessionTimeoutMax: m.cfg.longestZooKeeperTimeout(),
+		Diagnoser: m.doctor, Activity: m.collector, ZooKeeperSessionTimeoutMax: m.cfg.longestZooKeeperTimeout(),
 	})
 	if err != nil {
 		return err
