@@ -134,8 +134,8 @@ service:
     zookeeper: 2181
   annotations: {}
   loadBalancerSourceRanges: []
-# Further host names that clients use, such as that of an Ingress. They are added to HOLT_ALLOWED_HOSTS and to the
-# certificate from cert-manager.
+# Further host names or IPv4 addresses that clients use, such as those of an Ingress or a load balancer. They are added to
+# HOLT_ALLOWED_HOSTS and to the certificate from cert-manager.
 extraHosts: []
 # The members store their addresses, so set this before the installation.
 clusterDomain: cluster.local

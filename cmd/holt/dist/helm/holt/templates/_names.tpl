@@ -9,7 +9,7 @@ that two releases stay distinct.
 {{- if regexMatch "^[a-z][-a-z0-9]{0,42}$" $name -}}
 {{- $name -}}
 {{- else -}}
-{{- $valid := regexReplaceAll "^([0-9])" ($name | replace "." "-") "holt-${1}" -}}
+{{- $valid := regexReplaceAll "^([0-9])" ($name | lower | replace "." "-" | replace "_" "-") "holt-${1}" -}}
 {{- printf "%s-%s" ($valid | trunc 34 | trimAll "-") (sha256sum $name | trunc 8) -}}
 {{- end -}}
 {{- end -}}
@@ -114,20 +114,21 @@ app.kubernetes.io/component: member
 
 {{/* The labels of every object. Pods and volume claims omit the versions, so that a new chart alone restarts nothing. */}}
 {{- define "holt.labels" -}}
-{{ include "holt.releaseSelector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | replace "+" "_" | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | quote }}
-{{- with .Values.commonLabels }}
-{{ toYaml . }}
-{{- end }}
+{{- $versions := dict
+  "app.kubernetes.io/version" (.Chart.AppVersion | replace "+" "_")
+  "app.kubernetes.io/managed-by" .Release.Service
+  "helm.sh/chart" (printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_") -}}
+{{- merge (include "holt.releaseSelector" . | fromYaml) $versions .Values.commonLabels | toYaml -}}
 {{- end -}}
 
-{{/* The name, namespace and labels of an object. The argument is a list of the root context and the suffix of the name. */}}
+{{/*
+The name, namespace and labels of an object. The argument is a list of the root context, the suffix of the name and,
+optionally, further labels.
+*/}}
 {{- define "holt.metadata" -}}
-{{- $ := first . -}}
-name: {{ print (include "holt.fullname" $) (last .) | quote }}
-namespace: {{ $.Release.Namespace | quote }}
+{{- $root := first . -}}
+name: {{ print (include "holt.fullname" $root) (index . 1) | quote }}
+namespace: {{ $root.Release.Namespace | quote }}
 labels:
-  {{- include "holt.labels" $ | nindent 2 }}
+  {{- merge dict (slice . 2 | first | default dict) (include "holt.labels" $root | fromYaml) | toYaml | nindent 2 }}
 {{- end -}}

@@ -1,6 +1,14 @@
 {{- if .Values.tls.certManager.enabled }}
 {{- $name := include "holt.fullname" . }}
-{{- $names := include "holt.hosts" (list . "*") | splitList "," }}
+{{- $names := list }}
+{{- $addresses := list }}
+{{- range include "holt.hosts" (list . "*") | splitList "," }}
+{{- if regexMatch "^[0-9]+(\\.[0-9]+){3}$" . }}
+{{- $addresses = append $addresses . }}
+{{- else }}
+{{- $names = append $names . }}
+{{- end }}
+{{- end }}
 {{- /* A wildcard does not identify a member to its peers. All possible members are listed, so scaling needs no new certificate. */}}
 {{- range $set := list $name (printf "%s-observer" $name) }}
 {{- range $i := until 9 }}
@@ -27,6 +35,9 @@ spec:
   isCA: true
   commonName: {{ $name }} CA
   secretName: {{ $name }}-ca
+  secretTemplate:
+    labels:
+      {{- include "holt.releaseSelector" . | nindent 6 }}
   duration: 87600h0m0s
   privateKey:
     algorithm: ECDSA
@@ -52,8 +63,15 @@ metadata:
 spec:
   commonName: {{ quote $name }}
   secretName: {{ include "holt.tlsSecretName" . }}
+  secretTemplate:
+    labels:
+      {{- include "holt.releaseSelector" . | nindent 6 }}
   dnsNames:
     {{- uniq $names | toYaml | nindent 4 }}
+  {{- with $addresses }}
+  ipAddresses:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
   usages: [digital signature, server auth, client auth]
   privateKey:
     algorithm: ECDSA

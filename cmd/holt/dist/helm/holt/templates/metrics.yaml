@@ -2,10 +2,7 @@
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  {{- include "holt.metadata" (list . "") | nindent 2 }}
-    {{- with .Values.metrics.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "holt.metadata" (list . "" .Values.metrics.labels) | nindent 2 }}
 spec:
   # The headless Service lists each member once, even if it is not ready.
   selector:
@@ -36,6 +33,8 @@ spec:
       {{- end }}
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ include "holt.fullname" . | quote }}}
+        # The alert rules do not count the members of such a job towards the quorum.
+        - {action: replace, targetLabel: job, replacement: {{ include "holt.fullname" . }}-observers, sourceLabels: [__meta_kubernetes_pod_label_holt_role], regex: observer}
         # The name of a pod survives a restart, but its address does not.
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
 {{- if include "holt.scraperLogsIn" . }}
@@ -53,10 +52,7 @@ data:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  {{- include "holt.metadata" (list . "") | nindent 2 }}
-    {{- with .Values.metrics.labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "holt.metadata" (list . "" .Values.metrics.labels) | nindent 2 }}
 spec:
   {{- .Files.Get "files/alerts.yaml" | required "the chart lacks files/alerts.yaml" | nindent 2 }}
 {{- end }}
@@ -65,10 +61,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  {{- include "holt.metadata" (list . "-dashboard") | nindent 2 }}
-    {{- with .Values.metrics.dashboardLabels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  {{- include "holt.metadata" (list . "-dashboard" .Values.metrics.dashboardLabels) | nindent 2 }}
 data:
   holt.json: |
     {{- .Files.Get "files/dashboard.json" | required "the chart lacks files/dashboard.json" | nindent 4 }}

@@ -21,8 +21,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  {{- include "holt.metadata" (list . "-headless") | nindent 2 }}
-    holt/service: headless
+  {{- include "holt.metadata" (list . "-headless" (dict "holt/service" "headless")) | nindent 2 }}
 spec:
   clusterIP: None
   # Members must be able to resolve each other's names before they are ready.
