@@ -1,4 +1,5 @@
-# A three-member holt cluster. Set the image below, create the peer secret, and apply this file:
+# A minimal three-member holt cluster, without logins, TLS or backups. The Helm chart in kubernetes.md has those.
+# Set the image below, create the peer secret, and apply this file:
 #   kubectl create secret generic holt --from-literal=peer="$(head -c 24 /dev/urandom | base64)"
 #   kubectl apply -f docs/kubernetes.yaml
 apiVersion: v1
@@ -44,7 +45,7 @@ spec:
       # Shutdown takes up to 3 s to transfer leadership, 15 s to finish requests, and 8 s to close storage.
       terminationGracePeriodSeconds: 30
       enableServiceLinks: false
-      securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, runAsNonRoot: true}
+      securityContext: {runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, runAsNonRoot: true, seccompProfile: {type: RuntimeDefault}}
       topologySpreadConstraints:
         - {maxSkew: 1, topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule, labelSelector: {matchLabels: {app: holt}}}
       containers:
