@@ -70,11 +70,24 @@ func TestInstalledFromTheArchive(t *testing.T) {
 	// tests/clients installs and uses these two.
 	one(t, dist, "holt_client-1.2.3-py3-none-any.whl")
 	one(t, dist, "holt-client-1.2.3.tgz")
+	t.Run("chart", func(t *testing.T) { checkChart(t, one(t, dist, "holt-1.2.3.tgz")) })
 	to := t.TempDir()
 	run(t, nil, "tar", "-C", to, "--strip-components=1", "-xzf", one(t, dist, "*.tar.gz"))
 	checkLinks(t, to)
 	use(t, filepath.Join(to, "holt"), filepath.Join(to, "completion", "holt.bash"), filepath.Join(to, "completion", "holt.zsh"),
 		filepath.Join(to, "completion", "holt.fish"))
+}
+
+// checkChart verifies that the packaged chart has the release's version, and the files that the sources only link to.
+func checkChart(t *testing.T, chart string) {
+	helm := repository(t, ".cache/bin/helm")
+	needs.Program(t, helm)
+	rendered := run(t, nil, helm, "template", chart, "--set", "image.repository=holt,metrics.enabled=true")
+	for _, want := range []string{`image: "holt:` + version + `"`, "helm.sh/chart: holt-1.2.3", "alert: HoltNoLeader", `"panels"`} {
+		if !strings.Contains(rendered, want) {
+			t.Errorf("the rendered chart lacks %s", want)
+		}
+	}
 }
 
 //holt:long
