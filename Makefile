@@ -59,16 +59,17 @@ test-long: install
 	$(MAKE) long-zookeeper
 
 long-processes:
-	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install"
+	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install, helm install"
 	./tests/install-minio
 	./tests/install-kubernetes
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/chart
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
 
 # Covers every package that no other long target runs in full, so that a new package needs no entry here.
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
-	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/docker|/overload|/ui|/zookeeper)?$$')
+	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/docker|/overload|/ui|/zookeeper)?$$')
 	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
@@ -174,7 +175,7 @@ fuzz:
 		done; \
 	done
 
-# Builds release archives, packages, the Python and TypeScript clients, and checksums in the directory dist.
+# Builds release archives, packages, the Helm chart, the Python and TypeScript clients, and checksums in the directory dist.
 dist:
 	rm -rf dist
 	./cmd/holt/dist/build dist

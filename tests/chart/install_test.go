@@ -1,0 +1,299 @@
+package chart
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+	"holt/tests/kubetest"
+)
+
+// namespace is a namespace that enforces the Pod Security level "restricted", in a real control plane.
+type namespace struct {
+	t    *testing.T
+	kube *kubetest.Server
+	name string
+
+	mu    sync.Mutex      // guards hooks
+	hooks map[string]bool // the names of the Jobs that have had a pod
+}
+
+func newNamespace(t *testing.T, kube *kubetest.Server, name string) *namespace {
+	t.Helper()
+	n := &namespace{t: t, kube: kube, name: name, hooks: map[string]bool{}}
+	kube.Create("/api/v1/namespaces", fmt.Sprintf(`{"metadata":{"name":%q,"labels":{"pod-security.kubernetes.io/enforce":"restricted"}}}`, name))
+	harness.Eventually(t, kubetest.Patience, "the namespace has its service account", func() bool {
+		_, err := kube.Call("GET", n.path("serviceaccounts/default"), "")
+		return err == nil
+	})
+	var wg sync.WaitGroup
+	wg.Go(n.reportPods)
+	t.Cleanup(wg.Wait)
+	return n
+}
+
+// path returns the path of a resource in the namespace, such as pods/holt-0.
+func (n *namespace) path(resource string) string {
+	kind, _, _ := strings.Cut(resource, "/")
+	group := map[string]string{"statefulsets": "/apis/apps", "poddisruptionbudgets": "/apis/policy"}[kind]
+	if group == "" {
+		group = "/api"
+	}
+	return group + "/v1/namespaces/" + n.name + "/" + resource
+}
+
+func (n *namespace) get(resource string) node {
+	n.t.Helper()
+	return parse(n.t, string(n.kube.Must("GET", n.path(resource), "")))
+}
+
+// reportPods stands in for the kubelet until the test ends. It reports that each admitted member is ready, and that each
+// admitted hook has succeeded.
+func (n *namespace) reportPods() {
+	const ready = `{"status":{"phase":"Running","conditions":[{"type":"Ready","status":"True","lastTransitionTime":"2020-01-01T00:00:00Z"}]}}`
+	for ; n.t.Context().Err() == nil; time.Sleep(200 * time.Millisecond) {
+		var pending node
+		text, err := n.kube.Call("GET", n.path("pods?fieldSelector=status.phase=Pending"), "")
+		if err != nil || json.Unmarshal(text, &pending.value) != nil {
+			continue
+		}
+		for _, pod := range pending.at("items").items() {
+			status := ready
+			if pod.text("spec restartPolicy") == "Never" {
+				status = `{"status":{"phase":"Succeeded"}}`
+				n.mu.Lock()
+				n.hooks[pod.text("metadata labels job-name")] = true
+				n.mu.Unlock()
+			}
+			n.kube.Call("PATCH", n.path("pods/"+pod.text("metadata name")+"/status"), status) // The pod may be gone.
+		}
+	}
+}
+
+// wantHooks checks which Jobs have had a pod since the last call.
+func (n *namespace) wantHooks(want ...string) {
+	n.t.Helper()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if got := slices.Sorted(maps.Keys(n.hooks)); !slices.Equal(got, want) {
+		n.t.Errorf("the hooks %v have run, want %v", got, want)
+	}
+	clear(n.hooks)
+}
+
+func (n *namespace) tryHelm(args ...string) (string, error) {
+	return helm(n.t, append(args, "--kubeconfig="+n.kube.Kubeconfig, "--namespace="+n.name)...)
+}
+
+func (n *namespace) helm(args ...string) string {
+	n.t.Helper()
+	out, err := n.tryHelm(args...)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	return out
+}
+
+func (n *namespace) wantRefusal(want string, args ...string) {
+	n.t.Helper()
+	if _, err := n.tryHelm(args...); err == nil || !strings.Contains(err.Error(), want) {
+		n.t.Errorf("got %v, want an error with %q", err, want)
+	}
+}
+
+// awaitPods waits until a StatefulSet has the given number of up-to-date pods, and returns their UIDs.
+func (n *namespace) awaitPods(name string, count int) (uids []string) {
+	n.t.Helper()
+	harness.Eventually(n.t, kubetest.Patience, fmt.Sprintf("%s has %d up-to-date pods", name, count), func() bool {
+		set, want := n.get("statefulsets/"+name), fmt.Sprint(count)
+		status := set.at("status")
+		return status.text("observedGeneration") == set.text("metadata generation") &&
+			status.text("replicas") == want && status.text("updatedReplicas") == want && status.text("availableReplicas") == want
+	})
+	for i := range count {
+		uids = append(uids, n.get(fmt.Sprintf("pods/%s-%d", name, i)).text("metadata uid"))
+	}
+	return uids
+}
+
+// wantRestarts checks whether all or none of the given pods of the StatefulSet holt have been replaced, and returns the current ones.
+func (n *namespace) wantRestarts(cause string, before []string, count int, want bool) []string {
+	n.t.Helper()
+	after := n.awaitPods("holt", count)
+	for i := range min(len(before), count) {
+		if restarted := before[i] != after[i]; restarted != want {
+			n.t.Errorf("%s restarted holt-%d: %t, want %t", cause, i, restarted, want)
+		}
+	}
+	return after
+}
+
+// addOperatorKinds defines the kinds of cert-manager and the Prometheus Operator, without their schemas or controllers.
+func addOperatorKinds(kube *kubetest.Server) {
+	for kind, group := range map[string]string{
+		"Certificate": "cert-manager.io", "Issuer": "cert-manager.io", "ServiceMonitor": "monitoring.coreos.com", "PrometheusRule": "monitoring.coreos.com",
+	} {
+		kube.Create("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", fmt.Sprintf(`{"metadata":{"name":"%[1]ss.%[2]s"},
+			"spec":{"group":"%[2]s","scope":"Namespaced","names":{"kind":"%[3]s","plural":"%[1]ss"},"versions":[{"name":"v1","served":true,"storage":true,
+			"schema":{"openAPIV3Schema":{"type":"object","x-kubernetes-preserve-unknown-fields":true}}}]}}`, strings.ToLower(kind), group, kind))
+	}
+}
+
+// The API server accepts no anonymous requests, and its issuer has no discovery document, so a member can get the keys
+// only in the way that the chart configures.
+//
+//holt:long
+func TestInstallInARealControlPlane(t *testing.T) {
+	kube := kubetest.New(t, bin)
+	kube.Issuer, kube.Flags = "https://issuer.invalid", []string{"--anonymous-auth=false"}
+	kube.Restart("signing.key")
+	addOperatorKinds(kube)
+	kube.StartControllers()
+	for name, scenario := range map[string]func(*namespace){
+		"default": testDefaultRelease, "production": testProductionRelease, "existing-secret": testExistingSecret,
+		"two-releases": testTwoReleases, "manifest": testManifestUpgrade,
+	} {
+		t.Run(name, func(t *testing.T) { scenario(newNamespace(t, kube.For(t), "test-"+name)) })
+	}
+}
+
+func testDefaultRelease(n *namespace) {
+	upgrade := func(values string) []string {
+		return []string{"upgrade", "holt", chartDir, "--reuse-values", "--set=" + values}
+	}
+	notes := n.helm("install", "holt", chartDir, imageValue, "--wait")
+	pods, secret := n.awaitPods("holt", 3), n.get("secrets/holt-auth").data()
+	n.wantHooks()
+	for _, want := range []string{"holt.test-default.svc.cluster.local:2181", "holt-2.holt-headless.test-default.svc.cluster.local:2181", "exec holt-0 -- /holt status"} {
+		if !strings.Contains(notes, want) {
+			n.t.Errorf("the notes lack %q:\n%s", want, notes)
+		}
+	}
+	for key, value := range secret {
+		if strings.Contains(notes, value) {
+			n.t.Errorf("the notes contain %s", key)
+		}
+	}
+	harness.Eventually(n.t, kubetest.Patience, "the budget allows one disruption of three pods", func() bool {
+		status := n.get("poddisruptionbudgets/holt").at("status")
+		return status.text("expectedPods") == "3" && status.text("disruptionsAllowed") == "1"
+	})
+	n.helm("test", "holt")
+	n.wantHooks("") // The pod of "helm test" belongs to no Job.
+
+	n.helm(upgrade("replicas=5,observers=1")...)
+	n.wantHooks("holt-resize")
+	n.awaitPods("holt-observer", 1)
+	pods = n.wantRestarts("scaling up", pods, 5, false)
+	n.helm("rollback", "holt")
+	n.wantHooks("holt-resize")
+	pods = n.wantRestarts("a rollback to three voters", pods, 3, false)
+	n.helm(upgrade("settings.HOLT_LOG_LEVEL=debug")...)
+	pods = n.wantRestarts("a setting", pods, 3, true)
+
+	n.wantRefusal("tls.allowPlaintext=true", upgrade("tls.existingSecret=tls")...)
+	n.helm(upgrade("tls.existingSecret=tls,tls.allowPlaintext=true")...)
+	pods = n.wantRestarts("optional TLS", pods, 3, true)
+	n.helm(upgrade("tls.allowPlaintext=false")...)
+	n.wantRestarts("required TLS", pods, 3, true)
+
+	n.helm("uninstall", "holt", "--wait")
+	n.get("persistentvolumeclaims/data-holt-4")
+	n.wantRefusal("retained volumes belong to a cluster with holt=3", "install", "holt", chartDir, imageValue, "--set=replicas=5")
+	n.helm("install", "holt", chartDir, imageValue)
+	n.awaitPods("holt", 3)
+	if !maps.Equal(n.get("secrets/holt-auth").data(), secret) {
+		n.t.Error("the generated secrets have changed")
+	}
+}
+
+func testProductionRelease(n *namespace) {
+	install := func(values string) {
+		n.helm("upgrade", "--install", "holt", chartDir, imageValue, productionValues, "--set="+values)
+	}
+	install("replicas=3")
+	n.wantHooks("holt-access")
+	pods, secret := n.awaitPods("holt", 3), n.get("secrets/holt-auth").data()
+	install("replicas=1")
+	n.wantHooks("holt-access", "holt-resize")
+	n.wantRestarts("scaling down", pods, 1, false)
+	if !maps.Equal(n.get("secrets/holt-auth").data(), secret) {
+		n.t.Error("the generated secrets have changed")
+	}
+
+	// A real member runs with the installed objects, and with the files that the kubelet would project into its pod.
+	t, kube := n.t, n.kube
+	r := newLocalRelease(t, parseObjects(t, n.helm("get", "manifest", "holt")+n.helm("get", "hooks", "holt")), kube.Address)
+	spec, projected := n.get("pods/holt-0").at("spec"), map[string]string{}
+	for _, volume := range spec.at("volumes").items() {
+		for _, source := range volume.at("projected sources").items() {
+			if token := source.at("serviceAccountToken"); token.value != nil {
+				projected[token.text("path")] = kube.PodToken(n.name, spec.text("serviceAccountName"), "holt-0", strings.Fields(token.text("audience"))...)
+			} else {
+				maps.Copy(projected, n.get("configmaps/"+source.text("configMap name")).data())
+			}
+			r.files[volume.text("name")] = projected
+		}
+	}
+	r.start()
+	r.runHook("Job/holt-access")
+	r.runHook("Pod/holt-doctor")
+	r.awaitLogin(kube.PodToken(n.name, "holt", "holt-0", "holt"), "k8s:system:serviceaccount:test-production:holt", "k8s:test-production")
+	if status, body := r.whoAmI(projected["token"]); status != http.StatusUnauthorized {
+		t.Errorf("a token for the API server got %d, want 401: %s", status, body)
+	}
+}
+
+func testExistingSecret(n *namespace) {
+	install := []string{"upgrade", "--install", "holt", chartDir, imageValue, "--set=auth.existingSecret=mine,backup.location=s3://b,backup.existingSecret=s3"}
+	n.kube.Create(n.path("secrets"), `{"metadata":{"name":"s3"},"stringData":{"AWS_SECRET_ACCESS_KEY":"first"}}`)
+	n.kube.Create(n.path("secrets"), `{"metadata":{"name":"mine"},"stringData":{"peer-secret":"a secret of the tests"}}`)
+	n.wantRefusal("the Secret mine lacks the key superuser-password", install...)
+	var pods []string
+	for _, c := range []struct {
+		secret, key string
+		wantRestart bool
+	}{{"mine", "superuser-password", true}, {"mine", "users", false}, {"mine", "superuser-password", true}, {"s3", "AWS_SECRET_ACCESS_KEY", true}} {
+		n.kube.Must("PATCH", n.path("secrets/"+c.secret), fmt.Sprintf(`{"stringData":{%q:"value %d"}}`, c.key, len(pods)))
+		n.helm(install...)
+		pods = n.wantRestarts("a change of "+c.key, pods, 3, c.wantRestart)
+	}
+}
+
+func testTwoReleases(n *namespace) {
+	for _, release := range []string{strings.Repeat("x", 52) + "a", strings.Repeat("x", 52) + "b"} {
+		for range 2 { // The second run is an upgrade, which has another hook.
+			n.helm("upgrade", "--install", release, chartDir, imageValue, productionValues, everyValue)
+		}
+		n.helm("test", release)
+	}
+	sets := n.get("statefulsets").at("items").items()
+	if len(sets) != 4 {
+		n.t.Fatalf("there are %d StatefulSets, want 4", len(sets))
+	}
+	for _, set := range sets {
+		n.awaitPods(set.text("metadata name"), int(set.at("spec replicas").value.(float64)))
+	}
+}
+
+// The released manifest also shows that the namespace really rejects pods.
+func testManifestUpgrade(n *namespace) {
+	apply := func(manifest string) {
+		for _, o := range parseObjects(n.t, manifest) {
+			n.kube.Must("PATCH", n.path(strings.ToLower(o.text("kind"))+"s/"+o.text("metadata name"))+"?fieldManager=test&fieldValidation=Strict", o.String())
+		}
+	}
+	apply(readFile(n.t, "testdata/released-manifest.yaml"))
+	harness.Eventually(n.t, kubetest.Patience, "the pods of the released manifest are rejected", func() bool {
+		return strings.Contains(n.get("events").String(), "violates PodSecurity")
+	})
+	apply(readFile(n.t, bin.Root, "docs/kubernetes.yaml"))
+	n.awaitPods("holt", 3)
+}

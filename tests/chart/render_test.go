@@ -1,0 +1,262 @@
+package chart
+
+import (
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"holt/tests/needs"
+)
+
+func TestTheChartPassesLint(t *testing.T) {
+	t.Parallel()
+	for _, flags := range [][]string{nil, {productionValues}, {productionValues, everyValue}} {
+		if _, err := helm(t, append([]string{"lint", chartDir, "--strict", imageValue}, flags...)...); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+func TestDefaultValues(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt")
+	var ids []string
+	for _, o := range all {
+		ids = append(ids, o.id())
+	}
+	slices.Sort(ids)
+	want := "ConfigMap/holt-replicas Job/holt-resize Pod/holt-doctor PodDisruptionBudget/holt Secret/holt-auth " +
+		"Service/holt Service/holt-headless ServiceAccount/holt StatefulSet/holt"
+	if got := strings.Join(ids, " "); got != want {
+		t.Errorf("objects = %s, want %s", got, want)
+	}
+	set := all.get(t, "StatefulSet/holt")
+	for _, c := range []struct{ name, got, want string }{
+		{"replicas", set.text("spec replicas"), "3"},
+		{"memory limit", set.pod().text("spec containers resources limits memory"), "2Gi"},
+		{"session cap", set.env()["HOLT_ZOOKEEPER_SESSION_TIMEOUT_MAX"], "40s"},
+		{"ZooKeeper port", all.get(t, "Service/holt").at("spec ports").items()[1].text("port"), "2181"},
+	} {
+		if c.got != c.want {
+			t.Errorf("%s = %q, want %q", c.name, c.got, c.want)
+		}
+	}
+}
+
+func TestBadValuesAreRejected(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		values string
+		want   []string // parts of the error
+	}{
+		{"image.repository=", []string{"image.repository is required"}},
+		{
+			"replicaCount=3,auth.client.enabled=true,tls.certManager.issuerRef.nmae=a,settings.HOLT_LOGLEVEL=a,settings.HOLT_PEER_SECRET=a,access.file.user=a",
+			[]string{"replicaCount", "client", "nmae", "HOLT_LOGLEVEL", "HOLT_PEER_SECRET", "user"},
+		},
+		{
+			"replicas=4,observers=10,image.repository=holt:v1,resources.limits.memory=512m,backup.location=bucket,backup.every=60," +
+				"settings.HOLT_HEARTBEAT=500,settings.HOLT_LOG_LEVEL=ERROR,auth.requireLogin=yes,auth.superuser=a:b,extraHosts={https://a}",
+			[]string{"1, 3, 5, 7, 9", "observers", "repository", "memory", "location", "every", "HOLT_HEARTBEAT", "HOLT_LOG_LEVEL", "requireLogin", "superuser", "extraHosts"},
+		},
+		{"tls.existingSecret=a,tls.certManager.enabled=true", []string{"set only one"}},
+		{"tls.clientCertificates=true", []string{"require tls.existingSecret"}},
+		{"tls.certManager.issuerRef.name=a", []string{"requires tls.certManager.enabled"}},
+		{"backup.existingSecret=a", []string{"require a backup.location"}},
+		{"access.prune=true", []string{"requires access.file"}},
+		{"hooks.podLabels.holt/role=voter", []string{"holt/role is reserved"}},
+	} {
+		_, err := helm(t, "template", chartDir, imageValue, "--set="+c.values)
+		if err == nil {
+			t.Errorf("%s was accepted", c.values)
+			continue
+		}
+		_, message, _ := strings.Cut(err.Error(), "Error:")
+		for _, want := range c.want {
+			if !strings.Contains(message, want) {
+				t.Errorf("the error for %s lacks %q:\n%s", c.values, want, message)
+			}
+		}
+	}
+}
+
+// A variable of holt is either set by the chart or allowed in the value "settings", and the chart knows no others.
+func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
+	t.Parallel()
+	var real []string
+	for _, match := range regexp.MustCompile(`envconfig:"(\w+)"`).FindAllStringSubmatch(readFile(t, bin.Root, "cmd/holt/member/config.go"), -1) {
+		real = append(real, match[1])
+	}
+	known := parse(t, readFile(t, chartDir, "values.schema.json")).at("properties settings properties").fields()
+	for _, o := range render(t, "holt", productionValues, everyValue, "--set=tls.allowPlaintext=true").withPods() {
+		for name := range o.env() {
+			known[name] = true
+		}
+	}
+	ofClients := []string{"HOLT_ENDPOINTS", "HOLT_USER", "HOLT_PASSWORD_FILE"}
+	for name := range known {
+		if strings.HasPrefix(name, "HOLT_") && !slices.Contains(real, name) && !slices.Contains(ofClients, name) {
+			t.Errorf("the chart has the variable %s, but holt does not", name)
+		}
+	}
+	notForPods := []string{"HOLT_CLUSTER", "HOLT_JOIN", "HOLT_REPLACE", "HOLT_VOTER", "HOLT_PEER_SECRET"}
+	for _, name := range real {
+		if known[name] == nil && !slices.Contains(notForPods, name) {
+			t.Errorf("add %s to the settings in values.schema.json", name)
+		}
+	}
+}
+
+func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
+	t.Parallel()
+	podsWith := func(values string) string {
+		all := render(t, "holt", productionValues, everyValue, "--set=auth.existingSecret=auth", "--set="+values)
+		return all.get(t, "StatefulSet/holt").pod().String() + all.get(t, "StatefulSet/holt-observer").pod().String() +
+			all.get(t, "Certificate/holt").text("spec")
+	}
+	before := podsWith("replicas=3")
+	for values, wantRestart := range map[string]bool{
+		"replicas=5,observers=1,access.file.users.bob.groups={a},auth.serviceAccounts.audience=other": false,
+		"settings.HOLT_LOG_LEVEL=debug": true,
+		"backup.every=2h":               true,
+	} {
+		if restarts := podsWith(values) != before; restarts != wantRestart {
+			t.Errorf("%s changes the pods or their certificate: %t, want %t", values, restarts, wantRestart)
+		}
+	}
+}
+
+func TestSecretsAppearOnlyInSecrets(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt", productionValues, everyValue)
+	secret := all.get(t, "Secret/holt-auth")
+	if values := slices.Compact(slices.Sorted(maps.Values(secret.data()))); len(values) != 4 {
+		t.Fatalf("the Secret has %d different values, want 4", len(values))
+	}
+	for _, o := range all {
+		for key, value := range secret.data() {
+			text := o.String()
+			if o.id() != secret.id() && (strings.Contains(text, value) || strings.Contains(text, secret.text("data "+key))) {
+				t.Errorf("%s contains %s", o.id(), key)
+			}
+		}
+	}
+	// Tools that only render the chart need the same output each time.
+	withoutRandomness := func() objects { return render(t, "holt", productionValues, "--set=auth.existingSecret=auth") }
+	if !slices.EqualFunc(withoutRandomness(), withoutRandomness(), func(a, b node) bool { return a.String() == b.String() }) {
+		t.Error("the output varies although auth.existingSecret is set")
+	}
+}
+
+func TestSelectorsMatchOnlyTheirOwnPods(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt", productionValues, everyValue)
+	pods := slices.Concat(all.withPods(), render(t, "other", productionValues, everyValue).withPods())
+	const (
+		voters  = "StatefulSet/holt"
+		members = voters + " StatefulSet/holt-observer"
+		release = "Job/holt-access Job/holt-resize Pod/holt-doctor " + members
+	)
+	set, policy := all.get(t, voters), all.get(t, "NetworkPolicy/holt").at("spec")
+	for _, c := range []struct {
+		name     string
+		selector node
+		want     string
+	}{
+		{"the Service", all.get(t, "Service/holt").at("spec selector"), members},
+		{"the headless Service", all.get(t, "Service/holt-headless").at("spec selector"), members},
+		{"the budget", all.get(t, "PodDisruptionBudget/holt").at("spec selector matchLabels"), voters},
+		{"the StatefulSet", set.at("spec selector matchLabels"), voters},
+		{"the zone spreading", set.pod().at("spec topologySpreadConstraints labelSelector matchLabels"), voters},
+		{"the node spreading", set.pod().at("spec affinity podAntiAffinity requiredDuringSchedulingIgnoredDuringExecution labelSelector matchLabels"), voters},
+		{"the NetworkPolicy", policy.at("podSelector matchLabels"), release},
+		{"ingress to the Raft port", policy.at("ingress").items()[0].at("from podSelector matchLabels"), members},
+		{"ingress to the HTTP port", policy.at("ingress").items()[1].at("from podSelector matchLabels"), release},
+		{"egress", policy.at("egress").items()[1].at("to podSelector matchLabels"), members},
+	} {
+		var ids []string
+		for _, o := range pods {
+			if c.selector.selects(o.pod()) {
+				ids = append(ids, o.id())
+			}
+		}
+		slices.Sort(ids)
+		if got := strings.Join(ids, " "); got != c.want {
+			t.Errorf("%s selects %s, want %s", c.name, got, c.want)
+		}
+	}
+	scraped := all.get(t, "ServiceMonitor/holt").at("spec selector matchLabels")
+	if scraped.selects(all.get(t, "Service/holt")) || !scraped.selects(all.get(t, "Service/holt-headless")) {
+		t.Errorf("the ServiceMonitor must select only the headless Service, but its selector is %s", scraped)
+	}
+}
+
+func TestAnEmptyListOfClientsAdmitsNoClient(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt", productionValues, "--set-json=networkPolicy.clients=[]", "--set-json=networkPolicy.scrapers=[]")
+	for _, rule := range all.get(t, "NetworkPolicy/holt").at("spec ingress").items() {
+		if len(rule.at("from").items()) != 1 || strings.Contains(rule.text("ports"), "2181") {
+			t.Errorf("the rule %s admits more than the release's own pods", rule)
+		}
+	}
+}
+
+func TestNamesAreValidAndDistinct(t *testing.T) {
+	t.Parallel()
+	long := strings.Repeat("x", 52)
+	valid := regexp.MustCompile(`^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	seen := map[string]bool{}
+	for _, release := range []string{long + "a", long + "b", "1.2", "1-2"} {
+		for _, o := range render(t, release, productionValues, everyValue) {
+			name := o.text("metadata name")
+			if !valid.MatchString(name) || seen[o.id()] || (o.text("kind") == "StatefulSet" && len(name) > 52) {
+				t.Errorf("the release %s has the invalid or duplicate name %s", release, o.id())
+			}
+			seen[o.id()] = true
+		}
+	}
+}
+
+func TestTheRulesAndTheDashboardAreThoseOfTheManual(t *testing.T) {
+	t.Parallel()
+	all := render(t, "holt", "--set=metrics.enabled=true")
+	rules := all.get(t, "PrometheusRule/holt").text("spec")
+	if want := parse(t, readFile(t, bin.Root, "httpapi/metrics/alerts.yaml")).String(); rules != want {
+		t.Errorf("the rules are\n%s\nwant\n%s", rules, want)
+	}
+	if all.get(t, "ConfigMap/holt-dashboard").data()["holt.json"] != readFile(t, bin.Root, "httpapi/metrics/dashboard.json") {
+		t.Error("the dashboard differs from httpapi/metrics/dashboard.json")
+	}
+	promtool, file := filepath.Join(bin.Root, ".cache/bin/promtool"), filepath.Join(t.TempDir(), "rules.yaml")
+	needs.Program(t, promtool)
+	if err := os.WriteFile(file, []byte(rules), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if out, err := exec.Command(promtool, "check", "rules", file).CombinedOutput(); err != nil {
+		t.Errorf("promtool: %v\n%s", err, out)
+	}
+}
+
+// The last column of the table for users of Bitnami's chart must name values that exist.
+func TestTheValuesOfTheManualExist(t *testing.T) {
+	t.Parallel()
+	schema := parse(t, readFile(t, chartDir, "values.schema.json"))
+	_, table, _ := strings.Cut(readFile(t, bin.Root, "docs/kubernetes.md"), "| Bitnami | holt |")
+	checked := 0
+	for _, row := range regexp.MustCompile(`(?m)^\|.*\|(.*)\|$`).FindAllStringSubmatch(table, -1) {
+		for _, value := range regexp.MustCompile("`([a-z][A-Za-z_.]*)[`=]").FindAllStringSubmatch(row[1], -1) {
+			checked++
+			if schema.at("properties "+strings.ReplaceAll(value[1], ".", " properties ")).value == nil {
+				t.Errorf("the manual names the unknown value %s", value[1])
+			}
+		}
+	}
+	if checked < 20 {
+		t.Errorf("found only %d values in the manual", checked)
+	}
+}
