@@ -2041,6 +2041,50 @@ paths:
         "500": {$ref: "#/components/responses/Internal"}
         "501": {$ref: "#/components/responses/NotImplemented"}
         "503": {$ref: "#/components/responses/Unavailable"}
+  /v1/locks:
+    get:
+      operationId: getLocks
+      tags: [locks]
+      summary: List all locks, elections and semaphores
+      description: |
+        Lists the locks that have a holder or a waiter, including those of Curator, kazoo and go-zookeeper, which are
+        recognized by the names of their ephemeral znodes. The holders follow the rules of each library, so several of
+        their readers can hold one lock. Locks are sorted by the path of the directory that contains their holders.
+
+        A lock whose children the caller may not list has no effect on the response. Each page is read from a single state,
+        and counts as a search (`finds` in /v1/limits). A page also ends once it has reached 1 MiB, so only an empty `next`
+        marks the last page.
+      parameters:
+        - {name: all, in: query, required: true, schema: {type: boolean}, example: true, description: "Must be true."}
+        - {name: path, in: query, schema: {type: string}, example: /locks, description: "Lists only the locks at or below this path."}
+        - {name: text, in: query, schema: {type: string, minLength: 1, maxLength: 256}, description: "Lists only the locks whose path contains this text, ignoring case."}
+        - {name: limit, in: query, schema: {type: integer, minimum: 1, maximum: 1000, default: 100}, description: "The maximum number of locks on the page."}
+        - {name: entries, in: query, schema: {type: integer, minimum: 1, maximum: 100, default: 5}, description: "The maximum number of holders, and also of waiters, that are listed for each lock."}
+        - {name: after, in: query, schema: {type: string}, example: /locks/printer, description: "The value of `next` from the previous page."}
+        - {$ref: "#/components/parameters/consistency"}
+        - {$ref: "#/components/parameters/HoltZxid"}
+        - {$ref: "#/components/parameters/HoltSession"}
+      responses:
+        "200":
+          description: A page of locks.
+          headers:
+            Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
+            Cache-Control: {$ref: "#/components/headers/CacheControl"}
+            X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Link: {$ref: "#/components/headers/Link"}
+            Content-Length: {$ref: "#/components/headers/ContentLength"}
+          content:
+            application/json:
+              schema: {$ref: "#/components/schemas/Locks"}
+              example: {locks: [{path: /locks/printer, kind: lock, holder_count: 1, waiter_count: 0, holders: [{path: /locks/printer/s17-lock-0000000042, owner: s17, mode: exclusive, fencing_token: 4711, since: 1795301423000}], waiting: []}], next: ""}
+        "400": {$ref: "#/components/responses/BadRequest"}
+        "401": {$ref: "#/components/responses/Unauthorized"}
+        "410": {$ref: "#/components/responses/Gone"}
+        "421": {$ref: "#/components/responses/WrongHost"}
+        "429": {$ref: "#/components/responses/Throttled"}
+        "500": {$ref: "#/components/responses/Internal"}
+        "501": {$ref: "#/components/responses/NotImplemented"}
+        "503": {$ref: "#/components/responses/Unavailable"}
   /v1/locks/{path}:
     parameters:
       - {$ref: "#/components/parameters/path"}
@@ -4281,7 +4325,7 @@ components:
       schema: {type: string, pattern: '^"c[0-9]+\.[0-9]+"$'}
     Link:
       description: The URL of the next page, if there is one.
-      schema: {type: string, pattern: '^</v1/(children|sessions|watches)[^>]*>; rel="next"$'}
+      schema: {type: string, pattern: '^</v1/(children|locks|sessions|watches)[^>]*>; rel="next"$'}
     Location:
       description: The URL of the znode that was created.
       required: true
@@ -5300,6 +5344,26 @@ components:
         waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The waiting entries in queue order. The first is the next to acquire the lock."}
         places: {type: integer, minimum: 0, description: "The total number of queue entries, including any that `limit` omitted."}
         stat: {$ref: "#/components/schemas/Stat"}
+    Locks:
+      type: object
+      additionalProperties: false
+      required: [locks, next]
+      properties:
+        locks: {type: array, items: {$ref: "#/components/schemas/LockSummary"}}
+        next: {type: string, description: "The value to pass as `after` for the next page, or empty on the last page."}
+    LockSummary:
+      description: A lock with its first holders and waiters. An entry's data is omitted if it is larger than 256 bytes.
+      type: object
+      additionalProperties: false
+      required: [path, kind, holder_count, waiter_count, holders, waiting]
+      properties:
+        path: {type: string}
+        kind: {$ref: "#/components/schemas/LockKind"}
+        limit: {type: integer, minimum: 1, description: "The maximum number of holders of a semaphore. It is absent for Curator, which does not store it."}
+        holder_count: {type: integer, minimum: 0, description: "The number of holders, including those that are not listed."}
+        waiter_count: {type: integer, minimum: 0, description: "The number of waiters, including those that are not listed."}
+        holders: {type: array, items: {$ref: "#/components/schemas/LockPlace"}}
+        waiting: {type: array, items: {$ref: "#/components/schemas/LockPlace"}, description: "The first waiters, in queue order."}
     LockPlace:
       type: object
       additionalProperties: false
@@ -5902,6 +5966,11 @@ components:
       type: string
       enum: &KeepaliveResult1Reason [expired, closed, killed, unknown]
       x-extensible-enum: *KeepaliveResult1Reason
+    LockKind:
+      description: The recipe that the names of a lock's entries indicate. An election that is built on an exclusive lock is a `lock`.
+      type: string
+      enum: &LockKind [lock, read_write, semaphore, election]
+      x-extensible-enum: *LockKind
     LockPlaceMode:
       description: The mode in which a queue entry holds its lock.
       type: string

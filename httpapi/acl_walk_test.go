@@ -55,6 +55,7 @@ var walks = map[string][]string{
 	"DELETE /v1/policies/{path}":    {"/v1/policies/vault"},
 	"POST /v1/txn":                  {`*/v1/txn` + "\n\n" + `{"ops":[{"op":"get","path":"/vault"}]}`, `*/v1/txn` + "\n\n" + `{"ops":[{"op":"children","path":"/vault"}]}`, `/v1/txn` + "\n\n" + `{"ops":[{"op":"check","path":"/vault"}]}`},
 	"POST /v1/pipeline":             {`*/v1/pipeline` + "\n\n" + `{"op":"get","path":"/vault"}` + "\n" + `{"op":"exists","path":"/vault"}`},
+	"GET /v1/locks":                 {"*/v1/locks?all=true", "*/v1/locks?all=true&text=vault&limit=1"},
 	"GET /v1/locks/{path}":          {"*/v1/locks/vault"},
 	"POST /v1/locks/{path}":         {"/v1/locks/vault\nHolt-Session: MINE"},
 	"DELETE /v1/locks/{path}":       {"/v1/locks/vault\nHolt-Session: MINE"},

@@ -200,7 +200,7 @@ func TestBadRequestsForLocks(t *testing.T) {
 	}
 	s.do("POST /v1/locks/e"+as(o)).fails(409, wire.NoChildrenEphemerals)
 	s.do("GET /v1/locks/a").fails(404, wire.NoNode)
-	s.do("GET /v1/locks").fails(404, wire.NoRoute)
+	s.do("GET /v1/locks").fails(400, wire.BadArguments)
 	if st, err := s.State(); err != nil || st.Zxid != 2 {
 		t.Errorf("something was done: %v", err)
 	}

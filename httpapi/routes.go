@@ -49,6 +49,7 @@ func (a *API) route() {
 	a.on("POST", "/v1/txn", endpoint{handle: a.postTxn, takesBody: true, keyed: true})
 	a.on("POST", "/v1/pipeline", endpoint{handle: a.postPipeline, takesBody: true, duplex: true})
 
+	a.on("GET", "/v1/locks", endpoint{handle: a.getLocks, params: []string{"all", "consistency", "path", "text", "limit", "entries", "after"}})
 	a.on("POST", "/v1/locks/*", endpoint{belowRoot: true, handle: a.postLock, takesBody: true, keyed: true, repeats: "acl",
 		params: []string{"wait", "mode", "limit", "holder", "prefix", "acl"}})
 	a.on("GET", "/v1/locks/*", endpoint{belowRoot: true, handle: a.getLock, preconditions: []string{"If-None-Match"}, params: []string{"consistency", "wait", "limit"}})

@@ -82,7 +82,7 @@ func TestRequestsReachTheSameEndpointWithAndWithoutTheShortcut(t *testing.T) {
 		{request: "PROPFIND /v1/limits", allow: "GET, HEAD"},
 		{request: "PROPFIND /missing"},
 		{request: "GET /v1/limits/"},
-		{request: "GET /v1/locks"},
+		{request: "POST /v1/locks", allow: "GET, HEAD"},
 		{request: "GET /", route: "/"},
 		{request: "GET http://localhost"},
 	} {

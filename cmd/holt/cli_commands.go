@@ -35,6 +35,7 @@ type clientCommands struct {
 	Revert  revertCmd  `cmd:"" group:"znodes" exits:"3,4,5,6,7" help:"Return a znode or a subtree to an earlier state."`
 
 	unixCommands
+	Locks   locksCmd   `cmd:"" group:"coordination" exits:"6,7" help:"List the locks and elections, with holders and waiters."`
 	Render  renderCmd  `cmd:"" group:"coordination" exits:"3,6,7" help:"Render a config file from znodes and reload a service."`
 	Session sessionCmd `cmd:"" group:"coordination" exits:"6,7" help:"Open, renew, close and inspect sessions."`
 

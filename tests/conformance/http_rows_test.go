@@ -82,6 +82,7 @@ func httpRows() []row {
 
 		{request: h("POST /v1/locks/app/lock {data}"), access: denied, audit: "put"},
 		{request: h("POST /v1/locks/app/new {data}"), access: denied, audit: "put"},
+		{request: h("GET /v1/locks?all=true"), access: filtered},
 		{request: h("GET /v1/locks/app/lock"), access: denied},
 		{request: h("DELETE /v1/locks/app/held"), access: denied, audit: "delete"},
 

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"regexp"
+	"strings"
+	"testing"
+)
+
+func TestLocksListsHoldersAndWaiters(t *testing.T) {
+	serve(t)
+	run := func(wantExit int, want string, args ...string) string {
+		t.Helper()
+		exit, stdout, stderr := holt(t.Context(), "", args...)
+		if exit != wantExit || !regexp.MustCompile(want).MatchString(stdout+stderr) {
+			t.Fatalf("holt %q exited with status %d and printed %q, want %d and %q", args, exit, stdout+stderr, wantExit, want)
+		}
+		return strings.TrimSpace(stdout)
+	}
+	run(0, `^$`, "locks")
+	for _, e := range []struct{ session, path, data string }{
+		{"ann", "/jobs/backup/lock-", "host\t\x1b[2J"}, {"bob", "/jobs/backup/lock-", ""}, {"cy", "/web/leader/latch-", ""},
+	} {
+		id := run(0, "", "session", "open", "--session-name", e.session)
+		run(0, "", "create", e.path, e.data, "--session", id, "--ephemeral", "--sequential", "--parents")
+	}
+	const (
+		header = `^LOCK +KIND +HOLDERS +WAITERS +AGE +FIRST HOLDER\n`
+		backup = `/jobs/backup +lock +1 +1 +\S+s +s\d+ name=ann from=\S+ data="host\\t\\x1b\[2J"\n`
+		leader = `/web/leader +election +1 +0 +\S+s +s\d+ name=cy from=\S+\n`
+	)
+	run(0, header+backup+leader+"$", "locks")
+	run(0, header+backup+"$", "locks", "--waiting")
+	run(0, header+leader+"$", "locks", "/web")
+	run(0, header+leader+"$", "locks", "--text", "LEAD")
+	run(0, `SESSION\n/jobs/backup +lock +holding +exclusive .*name=ann.*\n/jobs/backup +lock +waiting +exclusive .*name=bob.*\n$`, "locks", "/jobs", "-l")
+	run(0, `^\{"path":"/jobs/backup","kind":"lock","holder_count":1,"waiter_count":1,.*\}\n\{"path":"/web/leader".*\}\n$`, "locks", "--json")
+	run(exitUsage, "", "locks", "jobs")
+}
