@@ -10,7 +10,7 @@ require (
 	github.com/go-chi/chi/v5 v5.5.0
 	github.com/go-zookeeper/zk v1.0.4
 	github.com/hashicorp/go-hclog v1.6.3
-	github.com/hashicorp/go-msgpack/v2 v2.1.5 // indirect
+	github.com/hashicorp/go-msgpack/v2 v2.1.5
 	github.com/hashicorp/raft v1.8.0
 	// Not 2.3.1: it imports a package of go-metrics that the version raft 1.8.0 needs no longer has, and does not build.
 	github.com/hashicorp/raft-boltdb/v2 v2.3.0

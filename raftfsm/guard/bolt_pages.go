@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"syscall"
 )
 
@@ -87,6 +88,7 @@ type pageWalker struct {
 	contents  *boltContents
 	buckets   []string
 	lastIndex uint64
+	lastChunk []byte // the key
 }
 
 // element is one key of a page.
@@ -100,7 +102,8 @@ func (w *pageWalker) walkFile(root uint64) error {
 	if _, err := w.walkPage(root, 0, w.visitBucket); err != nil {
 		return err
 	}
-	complete := len(w.buckets) == 2 && w.buckets[0] == bucketStable && w.buckets[1] == bucketLogs
+	complete := slices.Equal(w.buckets, []string{bucketStable, bucketLogs}) ||
+		slices.Equal(w.buckets, []string{bucketStable, bucketChunks, bucketLogs})
 	if !complete && len(w.buckets) > 0 { // A new file has no buckets.
 		return fmt.Errorf("it has the buckets %q", w.buckets)
 	}
@@ -115,6 +118,8 @@ func (w *pageWalker) visitBucket(e element) error {
 	switch string(e.key) {
 	case bucketLogs:
 		visit = w.visitEntry
+	case bucketChunks:
+		visit = w.visitChunk
 	case bucketStable:
 	default:
 		return fmt.Errorf("unknown bucket %.40q", e.key)
@@ -159,6 +164,14 @@ func (w *pageWalker) visitEntry(e element) error {
 		w.contents.gap = logGap{w.lastIndex + 1, index - 1}
 	}
 	w.lastIndex = index
+	return nil
+}
+
+func (w *pageWalker) visitChunk(e element) error {
+	if e.flags != 0 || len(e.key) != chunkKeyBytes || bytes.Compare(e.key, w.lastChunk) <= 0 {
+		return fmt.Errorf("the key after chunk %x is invalid or out of order", w.lastChunk)
+	}
+	w.lastChunk = e.key
 	return nil
 }
 

@@ -6,16 +6,18 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+	"go.etcd.io/bbolt"
 )
 
 // errKeyNotFound is returned for a key that was never stored.
 var errKeyNotFound = raftboltdb.ErrKeyNotFound
 
 // Bolt is a Raft log store and stable store. It wraps raft-boltdb so that Shrink can replace the file with a smaller
-// one, and it adds checksums to the values of the stable store.
+// one. It adds checksums to the values of the stable store, and stores large entries in chunks.
 type Bolt struct {
 	files files
 	path  string
@@ -25,6 +27,8 @@ type Bolt struct {
 	// keys maps every key of the stable store to whether its value has a checksum. Keys are never deleted, so one that
 	// is in the map and not in the file was lost to damage.
 	keys sync.Map
+	// mayChunk means that no program before cluster version 9 will open the file; see bolt_chunks.go.
+	mayChunk atomic.Bool
 
 	mu    sync.RWMutex // guards store; held for reading during each call, and for writing by Shrink and Close
 	store *raftboltdb.BoltStore
@@ -58,7 +62,11 @@ func (b *Bolt) LastIndex() (uint64, error) {
 func (b *Bolt) GetLog(index uint64, out *raft.Log) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return b.store.GetLog(index, out)
+	if err := b.store.GetLog(index, out); err != nil || out.Type&chunkedType == 0 {
+		return err
+	}
+	// The record is read again, because the entry may have been deleted or replaced in the meantime.
+	return databaseOf(b.store).View(func(tx *bbolt.Tx) error { return readWithChunks(tx, index, out) })
 }
 
 // StoreLog appends one entry durably.
@@ -68,6 +76,9 @@ func (b *Bolt) StoreLog(entry *raft.Log) error { return b.StoreLogs([]*raft.Log{
 func (b *Bolt) StoreLogs(entries []*raft.Log) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
+	if b.mayChunk.Load() && slices.ContainsFunc(entries, needsChunks) {
+		return databaseOf(b.store).Update(func(tx *bbolt.Tx) error { return storeWithChunks(tx, entries) })
+	}
 	return b.store.StoreLogs(entries)
 }
 
@@ -75,7 +86,7 @@ func (b *Bolt) StoreLogs(entries []*raft.Log) error {
 func (b *Bolt) DeleteRange(lo, hi uint64) error {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return b.store.DeleteRange(lo, hi)
+	return databaseOf(b.store).Update(func(tx *bbolt.Tx) error { return deleteWithChunks(tx, lo, hi) })
 }
 
 // Set durably stores val under key.

@@ -201,5 +201,6 @@ func (s *Store) RefuseOlderPrograms() error {
 	id.upgraded = true
 	err := s.replaceIdentity(id)
 	s.upgraded.Store(err == nil)
+	s.db.mayChunk.Store(err == nil)
 	return err
 }

@@ -54,6 +54,7 @@ type Store struct {
 // assembleStore opens the journal and combines it with the open raft.db into a Store. It closes db on failure.
 func assembleStore(names files, dir string, db *Bolt, id Identity) (*Store, error) {
 	s := &Store{StableStore: db, db: db, Identity: id, dir: dir, files: names}
+	db.mayChunk.Store(id.upgraded)
 	var err error
 	if s.Log, err = openJournal(dir, id.Store, db, s.reportFailure); err != nil {
 		return nil, errors.Join(err, db.Close())
