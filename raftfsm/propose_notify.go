@@ -132,7 +132,7 @@ func (f *follower) sendNotice(line *peer.Line, v *view) {
 		PrevLogEntry: v.index, PrevLogTerm: v.term, LeaderCommitIndex: v.index,
 	}
 	if line != nil {
-		_ = line.Send(kindCommitted, encodeAppend(make([]byte, 0, 128), req))
+		_ = line.Send(kindCommitted, appendRequestHead(make([]byte, 0, 128), req))
 	} else {
 		_ = n.trans.AppendEntries(f.id, f.at, req, new(raft.AppendEntriesResponse))
 	}

@@ -10,11 +10,15 @@ import (
 	"github.com/hashicorp/raft"
 
 	"holt/raftfsm/peer"
+	"holt/raftfsm/znode"
 )
 
-// maxLineAppend is the most log data, in bytes, that one append on a line carries. Larger appends use the library's
-// transport, which does not copy them into one buffer.
-const maxLineAppend = 1 << 20
+// The most log data, in bytes, that one append on a line carries. Larger appends use the library's transport. Both limits
+// leave room for the headers within the frames that a member accepts, which have at most 10 MiB before cluster version 9.
+const (
+	maxLineAppend      = peer.MaxFrame - 1<<20
+	maxOlderLineAppend = 9 << 20
+)
 
 // errNoLine means that an append was not delivered on a line and must use the library's transport.
 var errNoLine = errors.New("no line for this append")
@@ -22,8 +26,8 @@ var errNoLine = errors.New("no line for this append")
 // follower is the leader's replication state for another member.
 //
 // Every write waits for an append, so appends bypass the library's transport, with its reflection and its hand-offs
-// between goroutines. They are calls on a peer.Line. Heartbeats, large appends and appends to members that do not know
-// the call still use the library's transport.
+// between goroutines. They are calls on a peer.Line. Heartbeats and appends to members that do not know the call
+// still use the library's transport.
 type follower struct {
 	node *Node
 	id   raft.ServerID
@@ -33,8 +37,8 @@ type follower struct {
 	cancel context.CancelFunc
 	wake   chan struct{} // wakes notifyCommits; capacity 1
 
-	calling sync.Mutex // held during a call on the line, and never waited for; guards buf
-	buf     []byte
+	calling sync.Mutex // held during a call on the line, and never waited for; guards encoder
+	encoder appendEncoder
 
 	mu       sync.Mutex // guards the fields below
 	line     *peer.Line // nil until the first append, and after a failure
@@ -115,8 +119,12 @@ func (f *follower) appendOnLine(req *raft.AppendEntriesRequest, resp *raft.Appen
 	for _, e := range req.Entries {
 		size += len(e.Data) + len(e.Extensions)
 	}
+	limit := maxLineAppend
+	if f.node.progress.latest.Load().state.Rules < znode.EighthRules {
+		limit = maxOlderLineAppend
+	}
 	// The line is busy if an append of an earlier term is still waiting for its response.
-	if size > maxLineAppend || !f.calling.TryLock() {
+	if size > limit || !f.calling.TryLock() {
 		return errNoLine
 	}
 	defer f.calling.Unlock()
@@ -124,8 +132,10 @@ func (f *follower) appendOnLine(req *raft.AppendEntriesRequest, resp *raft.Appen
 	if err != nil {
 		return err
 	}
-	f.buf = encodeAppend(f.buf[:0], req)
-	if err = line.Request(kindAppend, f.buf); err == nil {
+	parts := f.encoder.encode(req)
+	err = line.Request(kindAppend, parts...)
+	clear(parts) // They would keep the entries in memory.
+	if err == nil {
 		f.written(req)
 		err = f.readResponse(line, resp)
 	}

@@ -18,22 +18,37 @@ const (
 
 var errMalformedAppend = errors.New("malformed append")
 
-// encodeAppend appends the payload of a kindAppend frame to b. docs/design/format-peer.md gives the format.
-func encodeAppend(b []byte, req *raft.AppendEntriesRequest) []byte {
+// appendEncoder encodes the payload of a kindAppend frame in parts, so that the data of the entries is not copied.
+// docs/design/format-peer.md gives the format.
+type appendEncoder struct {
+	heads []byte
+	parts [][]byte
+}
+
+// encode returns the parts of the payload, which are valid until the next call.
+func (a *appendEncoder) encode(req *raft.AppendEntriesRequest) [][]byte {
+	a.heads = appendRequestHead(a.heads[:0], req)
+	a.parts = append(a.parts[:0], a.heads)
+	for _, e := range req.Entries {
+		start := len(a.heads)
+		a.heads = journal.AppendEntryHead(a.heads, e)
+		a.parts = append(a.parts, a.heads[start:], e.Data, e.Extensions)
+	}
+	return a.parts
+}
+
+// appendRequestHead appends the part of the payload that precedes the entries.
+func appendRequestHead(b []byte, req *raft.AppendEntriesRequest) []byte {
 	for _, v := range [...]uint64{
 		uint64(len(req.Entries)), req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex,
 		uint64(req.ProtocolVersion), uint64(len(req.ID)), uint64(len(req.Addr)),
 	} {
 		b = binary.AppendUvarint(b, v)
 	}
-	b = append(append(b, req.ID...), req.Addr...)
-	for _, e := range req.Entries {
-		b = journal.AppendEntry(b, e)
-	}
-	return b
+	return append(append(b, req.ID...), req.Addr...)
 }
 
-// decodeAppend is the inverse of encodeAppend. The result shares memory with b.
+// decodeAppend is the inverse of appendEncoder.encode. The result shares memory with b.
 func decodeAppend(b []byte) (*raft.AppendEntriesRequest, error) {
 	nums, b, ok := uvarints(b, 8)
 	if !ok {

@@ -1,6 +1,7 @@
 package raftfsm
 
 import (
+	"bytes"
 	"reflect"
 	"testing"
 	"time"
@@ -19,9 +20,13 @@ func sampleAppend() *raft.AppendEntriesRequest {
 	}
 }
 
+func encodeAppend(req *raft.AppendEntriesRequest) []byte {
+	return bytes.Join(new(appendEncoder).encode(req), nil)
+}
+
 func TestAppendsSurviveEncoding(t *testing.T) {
 	want := sampleAppend()
-	b := encodeAppend(nil, want)
+	b := encodeAppend(want)
 	if got, err := decodeAppend(b); err != nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("decoded %+v, %v; want %+v", got, err, want)
 	}
@@ -55,13 +60,13 @@ func TestTheEncodingOfAppendsKnowsEveryField(t *testing.T) {
 }
 
 func FuzzDecodeAppend(f *testing.F) {
-	f.Add(encodeAppend(nil, sampleAppend()))
+	f.Add(encodeAppend(sampleAppend()))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		req, err := decodeAppend(b)
 		if err != nil {
 			return
 		}
-		if again, err := decodeAppend(encodeAppend(nil, req)); err != nil || !reflect.DeepEqual(again, req) {
+		if again, err := decodeAppend(encodeAppend(req)); err != nil || !reflect.DeepEqual(again, req) {
 			t.Errorf("%+v became %+v, %v", req, again, err)
 		}
 	})

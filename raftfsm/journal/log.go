@@ -20,8 +20,6 @@ const (
 	SealEvery = 50 * time.Millisecond
 	// RetryEvery is the delay between flush attempts while the backing store's disk is full.
 	RetryEvery = time.Second
-	// maxRetainedBuffer is the capacity in bytes of the largest record buffer that is reused.
-	maxRetainedBuffer = 1 << 20
 )
 
 // ErrClosed is returned after the log has been closed.
@@ -53,7 +51,7 @@ type Log struct {
 	appendMu chanMutex // held to append to the log or truncate its end
 	flushMu  chanMutex // held to change the backing store
 	syncMu   chanMutex // held to sync the file or write marks
-	buffer   []byte    // reusable record buffer; guarded by appendMu
+	buffer   []byte    // reusable for records, which take at most half the ring; guarded by appendMu
 
 	mu          sync.Mutex      // guards the fields below; never held during I/O
 	first, last uint64          // indexes of the oldest and newest entries; 0 if the log is empty
@@ -165,9 +163,7 @@ func (l *Log) add(entries []*raft.Log) (uint64, error) {
 		return 0, err
 	}
 	b, end := makeRecord(l.buffer, from, entries)
-	if l.buffer = b; cap(b) > maxRetainedBuffer {
-		l.buffer = nil
-	}
+	l.buffer = b
 	if err := l.ring.write(b, from.at); err != nil {
 		return 0, l.failIfFatal("append to the journal", err) // After a transient error, the next append reuses this position.
 	}

@@ -3,6 +3,7 @@ package journal
 import (
 	"encoding/binary"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -28,7 +29,7 @@ func recordBytes(entries []*raft.Log) uint64 {
 // makeRecord encodes entries as a record that starts at from, reusing the buffer b. It returns the record and the
 // position of its end.
 func makeRecord(b []byte, from position, entries []*raft.Log) ([]byte, position) {
-	b = append(b[:0], make([]byte, recordHead)...)
+	b = slices.Grow(b[:0], int(recordBytes(entries)))[:recordHead]
 	for _, e := range entries {
 		b = AppendEntry(b, e)
 	}
@@ -67,15 +68,18 @@ func readRecord(b []byte, from position) (entries []raft.Log, end position, ok b
 
 // AppendEntry appends the encoding of a log entry to b.
 func AppendEntry(b []byte, e *raft.Log) []byte {
+	return append(append(AppendEntryHead(b, e), e.Data...), e.Extensions...)
+}
+
+// AppendEntryHead appends the part of an entry's encoding that precedes its data and its extensions.
+func AppendEntryHead(b []byte, e *raft.Log) []byte {
 	b = binary.BigEndian.AppendUint64(b, e.Index)
 	b = binary.BigEndian.AppendUint64(b, e.Term)
 	b = append(b, byte(e.Type))
 	b = binary.BigEndian.AppendUint64(b, uint64(e.AppendedAt.Unix()))
 	b = binary.BigEndian.AppendUint32(b, uint32(e.AppendedAt.Nanosecond()))
 	b = binary.BigEndian.AppendUint32(b, uint32(len(e.Data)))
-	b = binary.BigEndian.AppendUint32(b, uint32(len(e.Extensions)))
-	b = append(b, e.Data...)
-	return append(b, e.Extensions...)
+	return binary.BigEndian.AppendUint32(b, uint32(len(e.Extensions)))
 }
 
 // ReadEntry decodes the entry at the start of b, with which it shares memory. The returned length is 0 if the entry is

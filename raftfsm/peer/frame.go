@@ -37,10 +37,13 @@ func frameSize(id uint64, payload []byte) int {
 
 // appendFrame appends a frame to b. The payload must not exceed MaxPayload bytes.
 func appendFrame(b []byte, id uint64, kind byte, payload []byte) []byte {
-	b = binary.BigEndian.AppendUint32(b, uint32(frameSize(id, payload)-frameLength))
-	b = binary.AppendUvarint(b, id)
-	b = append(b, kind)
-	return append(b, payload...)
+	return append(appendFrameHead(b, id, kind, len(payload)), payload...)
+}
+
+// appendFrameHead appends the part of a frame that precedes a payload of the given size.
+func appendFrameHead(b []byte, id uint64, kind byte, size int) []byte {
+	b = binary.BigEndian.AppendUint32(b, uint32(frameSize(id, nil)+size-frameLength))
+	return append(binary.AppendUvarint(b, id), kind)
 }
 
 // readFrame reads one frame. The caller may retain the payload, which is nil if it is empty. The error is io.EOF if the

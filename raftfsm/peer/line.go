@@ -17,8 +17,8 @@ type Line struct {
 	timeout time.Duration
 	in      *bufio.Reader
 
-	writing chan struct{} // held while a frame is written; guards buf
-	buf     []byte
+	writing chan struct{} // held while a frame is written; guards out
+	out     *bufio.Writer
 }
 
 const (
@@ -26,6 +26,8 @@ const (
 	lineCallID = 1
 	// lineReadBuffer is the size in bytes of a Line's read buffer. Larger responses bypass it.
 	lineReadBuffer = 512
+	// lineWriteBuffer is the size in bytes up to which a frame takes one write.
+	lineWriteBuffer = 64 << 10
 )
 
 // DialLine connects to a member like Dial. The timeout limits each write, and the wait for each response.
@@ -34,28 +36,37 @@ func (m *Mux) DialLine(ctx context.Context, t Target, timeout time.Duration) (*L
 	if err != nil {
 		return nil, err
 	}
-	return &Line{nc: nc, timeout: timeout, in: bufio.NewReaderSize(nc, lineReadBuffer), writing: make(chan struct{}, 1)}, nil
+	return &Line{
+		nc: nc, timeout: timeout, writing: make(chan struct{}, 1),
+		in: bufio.NewReaderSize(nc, lineReadBuffer), out: bufio.NewWriterSize(nc, lineWriteBuffer),
+	}, nil
 }
 
-// Request writes a call. The caller must read its Response before the next Request.
-func (l *Line) Request(kind byte, payload []byte) error { return l.write(lineCallID, kind, payload) }
+// Request writes a call whose payload is the concatenation of parts. The caller must read its Response before the next
+// Request.
+func (l *Line) Request(kind byte, parts ...[]byte) error { return l.write(lineCallID, kind, parts...) }
 
 // Send writes a one-way message. It may be called concurrently with the other methods, including while a call is
 // waiting for its response.
 func (l *Line) Send(kind byte, payload []byte) error { return l.write(0, kind, payload) }
 
-func (l *Line) write(id uint64, kind byte, payload []byte) error {
-	if len(payload) > MaxPayload {
+func (l *Line) write(id uint64, kind byte, parts ...[]byte) error {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	if size > MaxPayload {
 		return ErrTooLarge
 	}
 	l.writing <- struct{}{}
 	defer func() { <-l.writing }()
-	frame := appendFrame(l.buf[:0], id, kind, payload)
-	if cap(frame) <= maxIdleBuffer {
-		l.buf = frame
-	}
 	_ = l.nc.SetWriteDeadline(time.Now().Add(l.timeout))
-	_, err := l.nc.Write(frame)
+	// The writer keeps its first error. It passes most of a large part to the connection without copying it.
+	_, _ = l.out.Write(appendFrameHead(l.out.AvailableBuffer(), id, kind, size))
+	for _, part := range parts {
+		_, _ = l.out.Write(part)
+	}
+	err := l.out.Flush()
 	if err != nil {
 		l.nc.Close() // Another frame must not follow a partial one.
 	}

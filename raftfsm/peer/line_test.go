@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -45,6 +46,21 @@ func TestALineDeliversCallsAndMessagesInOrder(t *testing.T) {
 		_, err := l.Response()
 		if remote, ok := errors.AsType[*RemoteError](err); !ok || remote.Code != CodeUnknownKind {
 			t.Errorf("a call of an unknown kind returned %v", err)
+		}
+	})
+}
+
+func TestALineJoinsThePartsOfARequest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := dialLine(t, peertest.New(), echo)
+		large := bytes.Repeat([]byte("0123456789"), lineWriteBuffer/4)
+		for _, parts := range [][][]byte{{[]byte("a"), nil, []byte("b")}, {[]byte("head"), large, []byte("middle"), large[1:], []byte("tail")}} {
+			if err := l.Request(kindOrdered, parts...); err != nil {
+				t.Fatal(err)
+			}
+			if got, err := l.Response(); err != nil || !bytes.Equal(got, bytes.Join(parts, nil)) {
+				t.Errorf("a request of %d parts came back changed, with %d bytes and the error %v", len(parts), len(got), err)
+			}
 		}
 	})
 }
