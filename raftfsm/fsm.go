@@ -231,6 +231,7 @@ func (f *fsm) applyCommand(wanted bool, l *raft.Log) (results []*znode.Result) {
 	for i := range f.cmd.Txns {
 		r := f.erasures.apply(f.machine, l.Index, &f.cmd.Txns[i])
 		f.batch.note(&f.cmd.Txns[i], r)
+		f.size.discountBulk(&f.cmd.Txns[i], &f.progress.latest.Load().state.Versions)
 		if f.sessions != nil && !r.Replayed {
 			f.noteSession(r)
 		}

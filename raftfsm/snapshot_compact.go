@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"holt/raftfsm/znode"
 )
 
 const (
@@ -27,6 +29,11 @@ const (
 	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very
 	// long.
 	minEntryBytes = 1 << 10
+	// minBulkBytes is the size from which the data of an op is bulk, which is replayed many times as fast as other bytes.
+	minBulkBytes = 16 << 10
+	// bulkFactor limits the bulk that does not count towards the next snapshot, as a multiple of both the limit and the size of
+	// the previous versions. The log thus stays within the four times its limit that the manual plans for.
+	bulkFactor = 2
 )
 
 // logSize counts the entries and bytes applied since the last snapshot, and decides when the next one is due. The
@@ -38,6 +45,7 @@ type logSize struct {
 	wrote   func(bytes int64) // is called with the size of each applied batch; may be nil
 	entries int64
 	bytes   int64
+	bulk    int64 // the part of bytes that is bulk, as far as it does not count
 	base    int64 // the size of the state when the count began
 	held    bool  // snapshots are suspended
 	urgent  bool  // the next snapshot is due regardless of size
@@ -64,7 +72,17 @@ func (s *logSize) applied(logs []*raft.Log) {
 	s.overdue.Store(true)
 	if s.begin() {
 		s.due()
-		s.bytes, s.entries, s.urgent = 0, 0, false
+		s.bytes, s.bulk, s.entries, s.urgent = 0, 0, 0, false
+	}
+}
+
+// discountBulk is called for each transaction. Overwriting a few large values keeps the tree small
+// but the history full, so a snapshot would write as many bytes as the log, only to shorten a quick replay.
+func (s *logSize) discountBulk(txn *znode.Txn, history *znode.Versions) {
+	for i := range txn.Ops {
+		if size := int64(len(txn.Ops[i].Data)); size >= minBulkBytes {
+			s.bulk = min(s.bulk+size, bulkFactor*min(s.limit, history.Bytes()))
+		}
 	}
 }
 
@@ -85,7 +103,7 @@ func (s *logSize) begin() bool {
 func (s *logSize) overLimit() bool {
 	size := s.state()
 	lowest, growth := max(s.limit, size/4), max(size-s.base, 0)
-	return s.bytes > max(lowest, size/2-growth) || s.entries > max(lowest/minEntryBytes, MaxTrailingLogs)
+	return s.bytes-s.bulk > max(lowest, size/2-growth) || s.entries > max(lowest/minEntryBytes, MaxTrailingLogs)
 }
 
 // hold suspends or resumes snapshots.

@@ -33,7 +33,8 @@ type compressor struct {
 
 func newCompressor(w io.Writer) (c *compressor, err error) {
 	c = &compressor{out: countingWriter{w, new(atomic.Int64)}, left: compressionSample}
-	c.encoder, err = zstd.NewWriter(c.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1))
+	// The frames need no checksums, because the encoded state ends with its own.
+	c.encoder, err = zstd.NewWriter(c.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1), zstd.WithEncoderCRC(false))
 	return c, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -122,6 +123,37 @@ func TestAGrowingStateIsSavedMoreOften(t *testing.T) {
 		}
 		if entries != tt.wantEntries {
 			t.Errorf("growing by %d bytes, a snapshot is due after %d entries, want %d", tt.growth, entries, tt.wantEntries)
+		}
+	}
+}
+
+func TestLargeValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
+	const limit, large = 1 << 20, 64 << 10
+	for _, tt := range []struct {
+		name          string
+		value         int
+		history       int64
+		least, atMost int64 // the size of the log when the snapshot is due
+	}{
+		{"small values", large / 8, 16 * limit, limit, limit + large},
+		{"no history", large, 0, limit, limit + large},
+		{"a small history", large, limit, limit + large, 2 * limit},
+		{"a large history", large, 16 * limit, 3 * limit, 3*limit + large},
+	} {
+		m := znode.NewMachine()
+		m.SetRules(znode.EighthRules)
+		m.SetSettings(znode.Settings{HistoryBytes: tt.history})
+		path, data, due := znode.MustPath("/a"), strings.Repeat("x", tt.value), false
+		m.Apply(&znode.Txn{Ops: []znode.Op{znode.CreateOp(path, data, znode.Persistent)}})
+		s, logged := &logSize{limit: limit, due: func() { due = true }, state: func() int64 { return 0 }}, int64(0)
+		for ; !due && logged < 10*limit; logged += int64(tt.value) {
+			txn := &znode.Txn{Ops: []znode.Op{znode.SetOp(path, data)}}
+			m.Apply(txn)
+			s.discountBulk(txn, &m.State().Versions)
+			s.applied([]*raft.Log{{Data: []byte(data)}})
+		}
+		if logged <= tt.least || logged > tt.atMost {
+			t.Errorf("%s: a snapshot is due after %d bytes, want more than %d and at most %d", tt.name, logged, tt.least, tt.atMost)
 		}
 	}
 }

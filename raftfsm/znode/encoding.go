@@ -51,6 +51,8 @@ const (
 	bufferBytes = 2 * DefaultDataBytes
 	// writeBufferBytes is the size of the write buffer, which is small enough to stay in the CPU's cache.
 	writeBufferBytes = 256 << 10
+	// minDirectBytes is the size from which data goes straight into that buffer.
+	minDirectBytes = 4 << 10
 )
 
 // Flags of an encoded znode.
@@ -157,6 +159,19 @@ func (e *encoder) write(b []byte) {
 }
 func (e *encoder) byte(b byte)  { e.write([]byte{b}) }
 func (e *encoder) num(n uint64) { e.write(binary.AppendUvarint(nil, n)) }
+
+// appendData is like appendString, where b holds the bytes that are to be written next. If data is long, it writes both
+// instead and returns an empty buffer, which saves copying the data.
+func (e *encoder) appendData(b []byte, data string) []byte {
+	if len(data) < minDirectBytes {
+		return appendString(b, data)
+	}
+	if e.write(appendNums(b, uint64(len(data)))); e.err == nil {
+		_, e.err = e.w.WriteString(data)
+	}
+	return b[:0]
+}
+
 func (e *encoder) str(s string) { e.write([]byte(s)) }
 
 // flags returns the flags that describe n itself, which are all except flagSameDir.
@@ -192,7 +207,7 @@ func (e *encoder) node(n *Znode) {
 		b = appendString(b, dir)
 	}
 	b = appendString(b, n.Name())
-	b = appendString(b, n.Data())
+	b = e.appendData(b, n.Data())
 	b = appendNums(b, uint64(n.czxid), uint64(n.ctime))
 	if flag&flagModified != 0 {
 		b = appendNums(b, uint64(n.mzxid), uint64(n.mtime), uint64(n.version))

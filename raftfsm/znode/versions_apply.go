@@ -203,7 +203,7 @@ func (t *trail) advance(n *Znode, s stamp, since Moment) (before stamp) {
 
 // addRevision adds n, which the change s produced, to t. No trail may exceed the share of one pool.
 func (m *Machine) addRevision(t *trail, n *Znode, s stamp) {
-	t.earlier.push(&revision{n.retained(), s})
+	t.earlier.push(&revision{n.retained(), s}, &m.tree.hashes)
 	t.bindTo(n)
 	for t.earlier.count > 0 && t.earlier.bytes > m.settings.HistoryBytes/int64(numPools) {
 		m.noteEvicted(Path{t.path}, t.dropOldest(max(t.surplus(), 1)))

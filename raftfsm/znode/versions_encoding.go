@@ -122,7 +122,7 @@ func (e *versionsEncoder) appendRetained(b []byte, n *Znode) []byte {
 	if n.null {
 		flags |= retainedNull
 	}
-	b = appendNums(appendString(b, n.Data()), flags, uint64(n.czxid), uint64(n.ctime), uint64(n.mzxid), uint64(n.mtime),
+	b = appendNums(e.appendData(b, n.Data()), flags, uint64(n.czxid), uint64(n.ctime), uint64(n.mzxid), uint64(n.mtime),
 		uint64(n.version), uint64(m.aversion), m.created, uint64(m.ttl-isContainer))
 	if flags&retainedACL != 0 {
 		b = e.appendACL(b, n.acl)
@@ -190,7 +190,7 @@ func (d *versionsDecoder) trail(n *Znode, deleted bool) {
 	for count := d.num(); count > 0 && d.bad == nil; count-- {
 		s := d.stamp(p)
 		d.check(s.kind != 0 && laterOf(previous, s.at) == s.at && laterOf(s.at, t.last.at) == t.last.at, p, "is out of order")
-		t.earlier.push(&revision{d.retained(p), s})
+		t.earlier.push(&revision{d.retained(p), s}, nil)
 		previous = s.at
 	}
 	t.earlier.clip()

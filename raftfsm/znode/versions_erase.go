@@ -89,7 +89,7 @@ func (m *Machine) erase(n *Znode, s stamp) {
 		if r.holdsOldValue(n) {
 			r.znode.text, r.erased = t.path, true
 		}
-		t.earlier.push(&r)
+		t.earlier.push(&r, nil)
 	}
 	s.kind, s.deleted = EraseHistory, t.last.deleted
 	m.addRevision(&t, n, t.advance(n, s, m.versions.since))

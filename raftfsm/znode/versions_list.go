@@ -65,7 +65,7 @@ func (r revisionRecord) deleted() bool { return r[17]&stampDeleted != 0 }
 
 // push appends a revision. Its record consists of its size, cost, hash, kind and flags, the numbers of the stamp and the
 // znode, and then the author, the ACL and the text.
-func (l *revisionList) push(r *revision) {
+func (l *revisionList) push(r *revision, hashes *hashCache) {
 	n := &r.znode
 	list, inline := n.acl.Encoded(), n.text
 	if len(inline) > maxInlineText {
@@ -82,7 +82,7 @@ func (l *revisionList) push(r *revision) {
 		head, flags = appendNums(head, m.created, uint64(m.aversion), uint64(m.ttl)), flags|recordExtra
 	}
 	size := len(head) + len(r.author) + len(list) + len(inline)
-	cost, hash := revisionOverhead+len(n.text)+len(list)+len(r.author), r.hash(n.hash(), noTrail)
+	cost, hash := revisionOverhead+len(n.text)+len(list)+len(r.author), r.hash(n.hashWith(hashes), noTrail)
 	binary.LittleEndian.PutUint32(head, uint32(size))
 	binary.LittleEndian.PutUint32(head[4:], uint32(cost))
 	binary.LittleEndian.PutUint64(head[8:], hash)
