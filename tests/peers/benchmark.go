@@ -35,6 +35,7 @@ type setup struct {
 	name      string
 	single    bool          // one member instead of clusterSize
 	secure    bool          // set up as in production; see security
+	huge      bool          // sized for the suite huge
 	syncDelay time.Duration // the time that is added to each sync
 }
 
@@ -100,7 +101,7 @@ func (b *benchmark) startTarget(t *target, s setup) (err error) {
 			return err
 		}
 	}
-	t.cluster, err = b.startCluster(t.server, size, s.secure, l)
+	t.cluster, err = b.startCluster(t.server, size, s, l)
 	return err
 }
 

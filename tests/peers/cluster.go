@@ -28,6 +28,7 @@ type member struct {
 	args, env        []string
 	process          *process
 	security         *security // nil unless the cluster is set up as in production
+	huge             bool      // see setup
 	// tlsSessions holds the TLS sessions of clientAddr and of secondAddr.
 	tlsSessions [2]tls.ClientSessionCache
 }
@@ -41,20 +42,21 @@ type cluster struct {
 }
 
 // startCluster starts the members of a new cluster. It does not wait until they are ready.
-func (b *benchmark) startCluster(s *server, size int, secure bool, l *launcher) (*cluster, error) {
+func (b *benchmark) startCluster(s *server, size int, how setup, l *launcher) (*cluster, error) {
 	dir, err := os.MkdirTemp(b.dataDir, s.name+"-")
 	if err != nil {
 		return nil, err
 	}
 	c := &cluster{launcher: l, dir: dir, pools: map[poolKey]*connPool{}}
 	var credentials *security
-	if secure {
+	if how.secure {
 		if credentials, err = newSecurity(dir); err != nil {
 			return nil, err
 		}
 	}
 	for i := range size {
 		m := &member{dataDir: filepath.Join(dir, fmt.Sprint(i+1)), logPath: filepath.Join(dir, fmt.Sprint(i+1, ".log"))}
+		m.huge = how.huge
 		m.security, m.tlsSessions = credentials, [2]tls.ClientSessionCache{tls.NewLRUClientSessionCache(1), tls.NewLRUClientSessionCache(1)}
 		if err := errors.Join(os.Mkdir(m.dataDir, 0o700), b.assignAddrs(&m.clientAddr, &m.peerAddr, &m.secondAddr)); err != nil {
 			return nil, err
@@ -71,6 +73,14 @@ func (b *benchmark) startCluster(s *server, size int, secure bool, l *launcher) 
 		}
 	}
 	return c, nil
+}
+
+// patience returns the limit on the wait for a member to start or for a leader to be elected.
+func (c *cluster) patience() time.Duration {
+	if c.members[0].huge {
+		return hugePatience
+	}
+	return readyTimeout
 }
 
 // assignAddrs sets each address to a free port on loopback that this run has not used yet.

@@ -29,6 +29,7 @@ import (
 const (
 	serveHTTPCommand  = "serve-http"
 	delaySyncsCommand = "delay-syncs"
+	runCrowdCommand   = "run-crowd"
 )
 
 // suites lists the names that -suite can select, in the order in which they run. Suites in one entry share their clusters.
@@ -47,6 +48,7 @@ var suites = []struct {
 	{names: []string{"tree"}, run: (*benchmark).treeSuite},
 	{names: []string{"tree-write"}, run: (*benchmark).treeWriteSuite},
 	{names: []string{"slow-failover"}, run: (*benchmark).slowFailoverSuite, onRequest: true},
+	{names: []string{"huge"}, run: (*benchmark).hugeSuite, onRequest: true},
 }
 
 func main() {
@@ -56,6 +58,9 @@ func main() {
 	}
 	if len(os.Args) == 3 && os.Args[1] == delaySyncsCommand {
 		log.Fatal(delaySyncs(os.Args[2]))
+	}
+	if len(os.Args) == 3 && os.Args[1] == runCrowdCommand {
+		log.Fatal(runCrowd(os.Args[2]))
 	}
 	options, err := parseOptions(os.Args[1:], os.Stderr)
 	if errors.Is(err, flag.ErrHelp) {

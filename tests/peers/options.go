@@ -31,6 +31,8 @@ type options struct {
 	syncDelay, cellTime time.Duration
 	watchers, sessions  int
 	znodes, treeWriters int
+
+	hugeZnodes, hugeConnections int
 }
 
 // parseOptions parses and validates the arguments. It prints the help text to usage.
@@ -78,13 +80,16 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	flags.IntVar(&o.sessions, "sessions", 5000, "number of idle sessions")
 	flags.IntVar(&o.znodes, "znodes", 1_000_000, "number of znodes in the large tree")
 	flags.IntVar(&o.treeWriters, "tree-writers", 256, "number of clients in the suite tree-write")
+	flags.IntVar(&o.hugeZnodes, "huge-znodes", 10_000_000, "number of znodes in the suite huge")
+	flags.IntVar(&o.hugeConnections, "huge-connections", largestCrowd(), "number of connections in the suite huge; two members must have files for them")
 	if err := flags.Parse(args); err != nil {
 		return nil, err
 	}
 	if flags.NArg() > 0 {
 		return nil, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	if min(o.rounds, o.repeats, o.watchers, o.sessions, o.znodes, o.treeWriters) <= 0 || min(o.slice, o.syncDelay, o.cellTime) <= 0 {
+	if min(o.rounds, o.repeats, o.watchers, o.sessions, o.znodes, o.treeWriters, o.hugeZnodes, o.hugeConnections) <= 0 ||
+		min(o.slice, o.syncDelay, o.cellTime) <= 0 {
 		return nil, errors.New("all counts, and -slice, -cell-time and -sync-delay, must be positive")
 	}
 	var err error

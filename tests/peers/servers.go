@@ -67,6 +67,9 @@ func configureHolt(program string, members []*member, i int) {
 
 var jvmOptions = []string{"-Xms512m", "-Xmx2g"}
 
+// With a huge tree, ZooKeeper needs a larger heap, and five minutes instead of 20 s for a follower to catch up.
+const hugeHeap, hugeZooKeeperConfig = "-Xmx6g", "initLimit=150\n"
+
 // zooKeeperConfig has the timing of ZooKeeper's sample configuration, and no limit on the connections of one host.
 const zooKeeperConfig = `tickTime=2000
 initLimit=10
@@ -98,8 +101,12 @@ var zooKeeperServer = &server{
 				config = fmt.Appendf(config, "server.%d=%s:%s\n", j+1, peer.peerAddr, electionPort)
 			}
 		}
+		m.args = append([]string{"java"}, jvmOptions...)
+		if m.huge { // Of two values, the JVM and ZooKeeper use the later one.
+			m.args, config = append(m.args, hugeHeap), append(config, hugeZooKeeperConfig...)
+		}
 		path := filepath.Join(m.dataDir, "zoo.cfg")
-		m.args = append(append([]string{"java"}, jvmOptions...), "-cp", zooKeeperClassPath(o.zooKeeperJar),
+		m.args = append(m.args, "-cp", zooKeeperClassPath(o.zooKeeperJar),
 			"org.apache.zookeeper.server.quorum.QuorumPeerMain", path)
 		return errors.Join(os.WriteFile(path, config, 0o600),
 			os.WriteFile(filepath.Join(m.dataDir, "myid"), []byte(strconv.Itoa(i+1)), 0o600))

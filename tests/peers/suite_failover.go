@@ -84,7 +84,7 @@ func timeToFirstWrite(t *target, lostLeader int, attempts *sync.WaitGroup) (time
 	start, acknowledged := time.Now(), make(chan time.Duration, 1)
 	ticker := time.NewTicker(attemptInterval)
 	defer ticker.Stop()
-	for i := 0; time.Since(start) < readyTimeout; i++ {
+	for i := 0; time.Since(start) < t.patience(); i++ {
 		select {
 		case outage := <-acknowledged:
 			return outage, nil
@@ -103,5 +103,5 @@ func timeToFirstWrite(t *target, lostLeader int, attempts *sync.WaitGroup) (time
 			})
 		})
 	}
-	return 0, errors.New("no write was acknowledged within " + readyTimeout.String())
+	return 0, errors.New("no write was acknowledged within " + t.patience().String())
 }

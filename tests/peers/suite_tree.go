@@ -38,27 +38,29 @@ func treeParent(i int) string { return fmt.Sprintf("/tree/d%04d", i/znodesPerPar
 
 func treePath(i int) string { return fmt.Sprintf("%s/k%06d", treeParent(i), i) }
 
-// createTree creates the large tree, and waits until all members have it.
-func (b *benchmark) createTree(t *target) error {
-	var parents, paths []string
-	for i := range b.znodes {
-		if i%znodesPerParent == 0 {
-			parents = append(parents, treeParent(i))
-		}
-		paths = append(paths, treePath(i))
-	}
+// createTree creates a large tree with values of the given size, and waits until all members have it.
+func (t *target) createTree(znodes, size int) error {
+	parents := (znodes + znodesPerParent - 1) / znodesPerParent
 	// The last znode is created after all others, so a member that has it has the whole tree.
-	for _, group := range [][]string{{"/tree"}, parents, paths[:b.znodes-1], paths[b.znodes-1:]} {
-		if err := t.createAll(group); err != nil {
+	for _, group := range []struct {
+		count int
+		path  func(int) string
+	}{
+		{1, func(int) string { return "/tree" }},
+		{parents, func(i int) string { return treeParent(i * znodesPerParent) }},
+		{znodes - 1, treePath},
+		{1, func(int) string { return treePath(znodes - 1) }},
+	} {
+		if err := t.createEach(group.count, group.path, size); err != nil {
 			return err
 		}
 	}
-	return t.awaitPath(treePath(b.znodes - 1))
+	return t.awaitPath(treePath(znodes - 1))
 }
 
 func (b *benchmark) measureTreeLoad(t *target) (report.Measurement, error) {
 	memoryBefore, start := t.residentBytes(), time.Now()
-	if err := b.createTree(t); err != nil {
+	if err := t.createTree(b.znodes, valueBytes); err != nil {
 		return report.Measurement{}, err
 	}
 	n, elapsed := float64(b.znodes), time.Since(start)

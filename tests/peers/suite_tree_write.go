@@ -52,7 +52,7 @@ func (b *benchmark) treeWriteSuite() {
 	for _, p := range append(b.probes(empty, setup{name: "empty"}, candidates, nil), b.probes(large, setup{name: "large"}, candidates, nil)...) {
 		c := &snapshotCycle{probe: p, load: load{operation: write, clients: b.treeWriters, options: defaultOptions}, err: p.target.ready()}
 		if c.err == nil && p.workload == large {
-			c.err = b.createTree(p.target)
+			c.err = p.target.createTree(b.znodes, valueBytes)
 		}
 		if c.err == nil {
 			c.err = c.advanceToStart()
@@ -85,13 +85,12 @@ func compareCycles(large, empty *report.Result) (m report.Measurement, err error
 	return m, nil
 }
 
-// advanceToStart brings the cluster to the start of a cycle. Large writes fill the log until a snapshot begins. The usual
-// load then runs until all members have completed it, as it will at the end of the cycle.
-func (c *snapshotCycle) advanceToStart() error {
+// provokeSnapshot fills the log with large writes until a snapshot begins.
+func (c *snapshotCycle) provokeSnapshot() error {
 	t := c.target
 	t.awaitIdle(maxTreeSettleTime)
 	c.startSnapshots, _ = t.snapshots()
-	err := t.withConn(0, defaultOptions, func(conn client.Conn) error {
+	return t.withConn(0, defaultOptions, func(conn client.Conn) error {
 		filler := randomValue(fillerBytes)
 		for range maxFillerWrites {
 			if newest, writing := t.snapshots(); writing || !slices.Equal(newest, c.startSnapshots) {
@@ -103,7 +102,13 @@ func (c *snapshotCycle) advanceToStart() error {
 		}
 		return errNoSnapshot
 	})
-	if err != nil {
+}
+
+// advanceToStart brings the cluster to the start of a cycle. The usual load runs until all members have completed a
+// snapshot, as it will at the end of the cycle.
+func (c *snapshotCycle) advanceToStart() error {
+	t := c.target
+	if err := c.provokeSnapshot(); err != nil {
 		return err
 	}
 	var completed bool

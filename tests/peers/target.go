@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ const (
 	createBatch = 500
 	// maxParallelCalls limits how many connections are opened or closed at the same time.
 	maxParallelCalls = 128
-	// readyTimeout limits the wait for a member to start or for a leader to be elected.
+	// readyTimeout is the usual result of cluster.patience.
 	readyTimeout = time.Minute
 	pollInterval = 10 * time.Millisecond
 )
@@ -81,9 +80,9 @@ func (t *target) withConn(i int, options client.Options, f func(client.Conn) err
 	return f(conn)
 }
 
-// retry calls f until it succeeds, a member exits, or readyTimeout has passed.
+// retry calls f until it succeeds, a member exits, or its patience ends.
 func (t *target) retry(f func() error) error {
-	for deadline := time.Now().Add(readyTimeout); ; time.Sleep(pollInterval) {
+	for deadline := time.Now().Add(t.patience()); ; time.Sleep(pollInterval) {
 		err := f()
 		if err == nil || time.Now().After(deadline) {
 			return err
@@ -150,14 +149,18 @@ func (t *target) createKeys() error {
 
 // createAll creates znodes with random values, in parallel batches. Their parents must exist.
 func (t *target) createAll(paths []string) error {
+	return t.createEach(len(paths), func(i int) string { return paths[i] }, valueBytes)
+}
+
+// createEach is like createAll for the paths with the indexes below count, and for values of the given size.
+func (t *target) createEach(count int, path func(int) string, size int) error {
 	const loaders = 8
-	batches := slices.Collect(slices.Chunk(paths, createBatch))
-	return inParallel(min(loaders, len(batches)), func(loader int) error {
+	return inParallel(min(loaders, (count+createBatch-1)/createBatch), func(loader int) error {
 		return t.withConn(loader, defaultOptions, func(c client.Conn) error {
-			for i := loader; i < len(batches); i += loaders {
+			for first := loader * createBatch; first < count; first += loaders * createBatch {
 				var znodes []client.Znode
-				for _, path := range batches[i] {
-					znodes = append(znodes, client.Znode{Path: path, Value: randomValue(valueBytes)})
+				for i := first; i < min(first+createBatch, count); i++ {
+					znodes = append(znodes, client.Znode{Path: path(i), Value: randomValue(size)})
 				}
 				if err := c.Create(znodes); err != nil {
 					return err
