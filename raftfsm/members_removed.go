@@ -15,6 +15,7 @@ import (
 type membershipResponse struct {
 	Sure   bool // the responder has a leader and has caught up
 	Member bool
+	Addr   string `json:",omitempty"` // the member's Raft address if the responder has a leader; older releases omit it
 }
 
 const (
@@ -28,11 +29,16 @@ const (
 
 // onMember handles another member's askRemoved request.
 func (n *Node) onMember(_ context.Context, from peer.Peer, _ byte, _ []byte) ([]byte, error) {
-	r := n.role()
-	return json.Marshal(membershipResponse{
-		Sure:   n.Ready() && n.IsMember() && r.leader != "" && r.leader != from.Name,
-		Member: indexOf(n.servers(), from.Name) >= 0,
-	})
+	r, servers := n.role(), n.servers()
+	current := n.Ready() && n.IsMember() && r.leader != ""
+	a := membershipResponse{Sure: current && r.leader != from.Name}
+	if i := indexOf(servers, from.Name); i >= 0 {
+		a.Member = true
+		if current { // The leader may be a replacement, which has the caller's name.
+			a.Addr = servers[i].Addr
+		}
+	}
+	return json.Marshal(a)
 }
 
 // watchRemoval logs an error when this member is removed. A member normally learns of its removal from the Raft log. If
@@ -53,8 +59,9 @@ func (n *Node) watchRemoval() {
 			n.removed.Store(false)
 		} else if time.Since(lastLeader) >= removalCheckPause {
 			lastLeader = time.Now()
-			n.removed.Store(n.askRemoved())
-			if time.Since(logged) >= silentLogPause && n.logSilentVoters() {
+			removed, otherAddr := n.askRemoved()
+			n.removed.Store(removed)
+			if time.Since(logged) >= silentLogPause && (n.logOtherAddress(otherAddr) || n.logSilentVoters()) {
 				logged = time.Now()
 			}
 		}
@@ -64,6 +71,16 @@ func (n *Node) watchRemoval() {
 		}
 		wasMember = isMember
 	}
+}
+
+// logOtherAddress logs that the cluster has given this member's name to addr, unless that is "". It reports whether it logged.
+// The member does not count as removed, because it may have moved to an address that the leader cannot reach yet.
+func (n *Node) logOtherAddress(addr string) bool {
+	if addr != "" {
+		n.log.Error("the cluster expects this member at another address: if the member has been replaced, stop it and delete its data directory; "+
+			"if it has moved, check that the leader can reach that address", "address", addr)
+	}
+	return addr != ""
 }
 
 // logSilentVoters logs the unreachable voters and a remedy if too few voters respond to elect a leader. It reports
@@ -86,17 +103,23 @@ func (n *Node) logSilentVoters() bool {
 	return true
 }
 
-// askRemoved asks all other members whether this one has been removed. One authoritative response is enough.
-func (n *Node) askRemoved() bool {
+// askRemoved asks all other members whether this one has been removed. One authoritative response is enough. otherAddr
+// is this member's address in a cluster that has a leader, if that differs from the address in its own log.
+func (n *Node) askRemoved() (removed bool, otherAddr string) {
 	ctx, cancel := context.WithTimeout(n.ctx, askVotersTimeout)
 	defer cancel()
 	answers := askEach(n.others(), func(s server) (membershipResponse, error) { return n.askMembership(ctx, s.target()) })
+	servers := n.servers()
+	self := indexOf(servers, n.cfg.Name)
 	for _, a := range answers {
-		if a.Sure && !a.Member {
-			return true
+		switch {
+		case a.Sure && !a.Member:
+			return true, ""
+		case a.Addr != "" && self >= 0 && a.Addr != servers[self].Addr:
+			otherAddr = a.Addr
 		}
 	}
-	return false
+	return false, otherAddr
 }
 
 // askMembership asks a member whether this one belongs to the cluster.

@@ -66,7 +66,7 @@ func (e *Examination) onKubernetes() bool {
 const undoScale = "if 'kubectl scale' has shrunk the StatefulSet, scale it back, and then use 'helm upgrade' to change the replicas"
 
 func checkQuorum(e *Examination, r *reporter) {
-	all, silent, _ := e.voters()
+	all, silent, working := e.voters()
 	switch self, quorum := e.Status.Name, len(all)/2+1; {
 	case e.onKubernetes() && (len(all) == 0 || e.Outside):
 		r.add(wire.Critical, self, "%s is not a member of the cluster, so it serves no clients and cannot diagnose the cluster", self).
@@ -84,6 +84,10 @@ func checkQuorum(e *Examination, r *reporter) {
 		if e.onKubernetes() {
 			f.advise("%s; otherwise check the pods %s with 'kubectl describe pod', and if their volumes are lost, see 'holt recover --help'", undoScale, list(silent))
 		}
+	case e.Status.Leader == "" && !slices.Contains(working, self) && len(working) >= quorum:
+		r.add(wire.Critical, self, "%s hears from no leader and serves no clients, although a quorum of the other voters works", self).
+			advise("run 'holt cluster' against another member; if it shows %[1]s at another address, this process has been replaced, "+
+				"so stop it and delete its data directory; otherwise check that the leader can reach the Raft address of %[1]s", self)
 	case e.Status.Leader == "":
 		r.add(wire.Critical, "", "there is no leader, so writes fail, although %s reaches a quorum of the voters", self).
 			advise("if this lasts, check that every member can reach every other, and read their logs: 'holt doctor --bundle holt-bundle.tar.gz' collects them")

@@ -196,6 +196,18 @@ func TestSettingsAreComparedWhereTheyHaveAnEffect(t *testing.T) {
 	}
 }
 
+func TestAMemberWithoutALeaderDoesNotBlameAWorkingCluster(t *testing.T) {
+	e := healthy(znode.NewMachine())
+	e.Status.Leader = ""
+	if got := describe(e, true); !strings.Contains(got, "there is no leader") {
+		t.Errorf("during an election: %s", got)
+	}
+	e.Members[0].Report.Ready = false
+	if got := describe(e, true); !strings.Contains(got, "m1 hears from no leader") {
+		t.Errorf("while only the others work: %s", got)
+	}
+}
+
 func TestAnUpgradeIsNotAdvisedWhileAMemberIsUnreachable(t *testing.T) {
 	e := healthy(znode.NewMachine())
 	e.Status.ClusterVersion, e.Members[0].Report.HoldsUpgrade = 8, true

@@ -26,14 +26,22 @@ const (
 // acknowledgments, and the old data directory cannot win an election if it reappears. It then registers the new addresses,
 // and the leader promotes the member like any other that joins. Both changes need only a member's own credentials, and a
 // replacement that was interrupted can be repeated.
+//
+// A membership change has no precondition, so two processes that replace the same member overwrite each other's addresses. Each
+// therefore looks up the member's address directly before a change, and again a moment after it has registered its own. A process
+// that finds another address waits for silence again, and so finds the member running.
 type replacement struct {
 	self wire.NewMember
 	log  *slog.Logger
 	// survey returns the reports of the members that respond.
 	survey func(context.Context) []*wire.ClusterReport
 	change func(context.Context, wire.NewMember) error
+	// lookUp returns the member's current Raft address. Unlike a survey, it does not wait for unreachable members.
+	lookUp func(context.Context) (string, error)
 
 	silentSince time.Time    // zero while there is no leader
+	silentAddr  string       // the Raft address at which the member has been silent
+	registered  bool         // whether this process has registered its addresses since silentSince
 	demoted     *wire.Member // the old record, once this process has tried to take away its vote
 }
 
@@ -51,6 +59,16 @@ func (m *member) replace(ctx context.Context, c *client.Client, cl *wire.Cluster
 			}
 			_, err := c.AddMember(ctx, to)
 			return err
+		},
+		lookUp: func(ctx context.Context) (string, error) {
+			now, err := c.Cluster(ctx)
+			if err != nil {
+				return "", err
+			}
+			if i := slices.IndexFunc(now.Members, func(m wire.Member) bool { return m.ID == name }); i >= 0 {
+				return now.Members[i].RaftAddr, nil
+			}
+			return "", nil
 		},
 	}
 	return r.run(ctx)
@@ -98,6 +116,9 @@ func (r *replacement) run(ctx context.Context) error {
 
 // attempt makes at most one change, each directly after a survey. It returns a configError if retrying cannot help.
 func (r *replacement) attempt(ctx context.Context) error {
+	if r.registered {
+		return r.expectAddress(ctx, r.self.RaftAddr)
+	}
 	var leader *wire.ClusterReport
 	for _, report := range r.survey(ctx) {
 		if old := r.recordIn(report); old != nil && old.Reachable {
@@ -115,20 +136,37 @@ func (r *replacement) attempt(ctx context.Context) error {
 	if old == nil {
 		return configError{fmt.Errorf("HOLT_REPLACE: the cluster has no member %q; correct HOLT_NAME, or use HOLT_JOIN instead to add a new member", r.self.ID)}
 	}
-	if r.silentSince.IsZero() {
-		r.silentSince = time.Now()
+	if r.silentSince.IsZero() || old.RaftAddr != r.silentAddr {
+		r.silentSince, r.silentAddr = time.Now(), old.RaftAddr
 	}
 	if time.Since(r.silentSince) < replaceSilence {
 		return fmt.Errorf("it must stay unreachable for %v", replaceSilence)
 	}
+	if err := r.expectAddress(ctx, old.RaftAddr); err != nil {
+		return err
+	}
 	if !old.Voter {
-		return r.request(ctx, r.self)
+		if err := r.request(ctx, r.self); err != nil {
+			return err
+		}
+		r.registered = true
+		return errors.New("it has just been given this process's addresses")
 	}
 	r.demoted = &old.Member
 	if err := r.request(ctx, wire.NewMember{ID: old.ID, RaftAddr: old.RaftAddr, URL: old.URL, Voter: new(false)}); err != nil {
 		return err
 	}
 	return errors.New("it has just lost its vote")
+}
+
+// expectAddress starts the replacement over unless the member has the given Raft address.
+func (r *replacement) expectAddress(ctx context.Context, want string) error {
+	addr, err := r.lookUp(ctx)
+	if err == nil && addr != want {
+		r.silentSince, r.registered = time.Time{}, false
+		return errors.New("another process has just changed the member's record")
+	}
+	return err
 }
 
 func (r *replacement) recordIn(report *wire.ClusterReport) *wire.MemberReport {
@@ -146,9 +184,10 @@ func (r *replacement) request(ctx context.Context, to wire.NewMember) error {
 	return err
 }
 
-// giveUp reports that the member is running. If it has come back just as it lost its vote, giveUp first restores that.
+// giveUp reports that the member is running. If it has come back just as it lost its vote, giveUp first restores that. A member
+// at another address has moved or is another replacement, and must keep that address.
 func (r *replacement) giveUp(ctx context.Context, old *wire.MemberReport) error {
-	if d := r.demoted; d != nil {
+	if d := r.demoted; d != nil && d.RaftAddr == old.RaftAddr {
 		if err := r.request(ctx, wire.NewMember{ID: d.ID, RaftAddr: d.RaftAddr, URL: d.URL, Voter: new(true)}); err != nil {
 			return err
 		}

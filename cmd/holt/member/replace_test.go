@@ -41,14 +41,64 @@ func TestReplacementChangesOnlyADeadMember(t *testing.T) {
 					}
 					return []*wire.ClusterReport{report}
 				}
+				r.lookUp = func(context.Context) (string, error) { return old.RaftAddr, nil }
 				r.change = func(_ context.Context, to wire.NewMember) error {
 					changes, old.Voter = append(changes, fmt.Sprintf("%v %s %v", time.Since(began), to.RaftAddr, *to.Voter)), false
+					old.RaftAddr = to.RaftAddr
 					return nil
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 				defer cancel()
 				err := r.run(ctx)
 				if (err == nil) != (tt.failure == "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
+					t.Errorf("got the error %v, want %q", err, tt.failure)
+				}
+				if got := strings.Join(changes, ", "); got != tt.changes {
+					t.Errorf("got the changes %q, want %q", got, tt.changes)
+				}
+			})
+		})
+	}
+}
+
+func TestAReplacementYieldsToAnotherOne(t *testing.T) {
+	for name, tt := range map[string]struct {
+		// The other process registers its address at registersAt, and serves from servesAt.
+		registersAt, servesAt time.Duration
+		changes, failure      string
+	}{
+		"while it waits":         {7 * time.Second, 10 * time.Second, "", "still running"},
+		"before its demotion":    {14 * time.Second, 16 * time.Second, "", "still running"},
+		"after its demotion":     {17 * time.Second, 19 * time.Second, "15s old false", "still running"},
+		"after its registration": {19500 * time.Millisecond, 22 * time.Second, "15s old false, 19s new true", "still running"},
+		"and then fails":         {19500 * time.Millisecond, time.Hour, "15s old false, 19s new true, 36s new true", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began, record, registered := time.Now(), wire.Member{ID: "m3", RaftAddr: "old", Voter: true}, false
+				var changes []string
+				r := replacement{self: wire.NewMember{ID: "m3", RaftAddr: "new", Voter: new(true)}, log: slog.New(slog.DiscardHandler)}
+				current := func() wire.Member {
+					if !registered && time.Since(began) >= tt.registersAt {
+						record.RaftAddr, record.Voter, registered = "other", false, true
+					}
+					return record
+				}
+				r.lookUp = func(context.Context) (string, error) { return current().RaftAddr, nil }
+				r.survey = func(context.Context) []*wire.ClusterReport {
+					member := wire.MemberReport{Member: current()}
+					member.Reachable = member.RaftAddr == "other" && time.Since(began) >= tt.servesAt
+					time.Sleep(surveyTimeout) // The dead member does not respond, so the report is old when the survey ends.
+					return []*wire.ClusterReport{{Name: "m1", Leader: "m1", Members: []wire.MemberReport{member}}}
+				}
+				r.change = func(_ context.Context, to wire.NewMember) error {
+					changes = append(changes, fmt.Sprintf("%v %s %v", time.Since(began), to.RaftAddr, *to.Voter))
+					record.RaftAddr, record.Voter = to.RaftAddr, false
+					return nil
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+				defer cancel()
+				if err := r.run(ctx); (err == nil) != (tt.failure == "") || err != nil && !strings.Contains(err.Error(), tt.failure) {
 					t.Errorf("got the error %v, want %q", err, tt.failure)
 				}
 				if got := strings.Join(changes, ", "); got != tt.changes {
