@@ -2,6 +2,7 @@ package tests
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -10,8 +11,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-zookeeper/zk"
+
 	"holt/httpapi/wire"
 	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
 )
 
 // findingsStatus is the exit status of holt doctor when it has printed a warning.
@@ -185,12 +189,18 @@ func TestDoctorWorksWithoutAQuorum(t *testing.T) {
 //
 //holt:long
 func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144", "HOLT_DIGEST_EVERY": "1s"}).Start()
+	c := zktest.Start(t, bin, 3, harness.Env{"HOLT_SNAPSHOT_BYTES": "262144", "HOLT_DIGEST_EVERY": "1s"})
 	o := newOnCall(t, c.Members[0])
-	l := startLoad(t, c)
+	l := startLoad(t, c.Cluster)
+	lock := zk.NewLock(zktest.Connect(t, time.Minute, c.Addrs()...), "/locks/zookeeper", zk.WorldACL(zk.PermAll))
 	o.awaitSuccess("holt doctor")
 	for began := time.Now(); time.Since(began) < 15*time.Second; { // This is three times the lag that is reported.
 		l.goOn(50)
+		for range 20 {
+			if err := errors.Join(lock.Lock(), lock.Unlock()); err != nil {
+				t.Fatal(err)
+			}
+		}
 		for _, m := range c.Members {
 			if status, out := o.run("holt doctor --endpoints " + m.URL); status != 0 || out != "all is well (--all shows 1 note)" {
 				t.Fatalf("member %s: exit status %d\n%s", m.Name, status, out)
@@ -198,6 +208,17 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 		}
 	}
 	l.end()
+	const failures = `holt_zookeeper_(errors_total\{class="(client|server)".*|disconnects_total.*)`
+	var expected float64
+	for _, m := range c.Members {
+		expected += m.Sum(`holt_zookeeper_errors_total\{class="expected".*`)
+		if n := m.Sum(failures); n != 0 {
+			t.Errorf("member %s has counted %v failures of ZooKeeper clients", m.Name, n)
+		}
+	}
+	if expected == 0 {
+		t.Error("no expected result was counted, although the lock's parent was missing at first")
+	}
 }
 
 //holt:long

@@ -2,13 +2,11 @@ package tests
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -249,7 +247,7 @@ func TestAMemberWithoutAQuorumClosesZooKeeperConnectionsAndKeepsStreams(t *testi
 //holt:long
 func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	t.Parallel()
-	variant, c := buildWithStuckApply(t), zktest.New(t, bin, bin.NewCluster(t, 3, nil))
+	variant, c := buildWithFaults(t), zktest.New(t, bin, bin.NewCluster(t, 3, nil))
 	for _, m := range c.Members {
 		m.StartAs(nil, variant, "serve")
 	}
@@ -258,9 +256,7 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	}
 	leader, followers := c.Leader(), c.Followers()
 	w := startLockWaiters(t, leader, followers[0])
-	if err := os.WriteFile(leader.Dir+".stuck", nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	injectFault(t, leader, "stuck", "yes")
 	begun := time.Now()
 	w.awaitCause(begun, "apply_stuck")
 	w.checkWaitsEnded()
@@ -276,46 +272,6 @@ func TestALeaderWithAStuckApplyHandsOverAndFailsLivez(t *testing.T) {
 	if status := leader.Exit(30 * time.Second); status != 0 {
 		t.Errorf("the stuck member exited with status %d after SIGTERM, want 0", status)
 	}
-}
-
-// buildWithStuckApply builds a variant of holt whose apply goroutine blocks while a file exists that is named like the data
-// directory with the suffix ".stuck". The fault is added with an overlay, so the released program contains no trace of it.
-func buildWithStuckApply(t *testing.T) (path string) {
-	t.Helper()
-	dir, original := t.TempDir(), filepath.Join(bin.Root, "cmd/holt/member/metrics.go")
-	source, err := os.ReadFile(original)
-	if err != nil {
-		t.Fatal(err)
-	}
-	const method = "func (m *metrics) Applied(took time.Duration) {"
-	if !strings.Contains(string(source), method) {
-		t.Fatalf("%s no longer contains %q", original, method)
-	}
-	changed := strings.NewReplacer(
-		"import (", "import (\nfaultos \"os\"",
-		method, method+`
-		for {
-			if _, err := faultos.Stat(faultos.Getenv("HOLT_DATA_DIR") + ".stuck"); err != nil {
-				break
-			}
-			time.Sleep(time.Second)
-		}
-		`).Replace(string(source))
-	overlay, err := json.Marshal(map[string]any{"Replace": map[string]string{original: filepath.Join(dir, "metrics.go")}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for name, data := range map[string][]byte{"metrics.go": []byte(changed), "overlay.json": overlay} {
-		if err := os.WriteFile(filepath.Join(dir, name), data, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	build := exec.Command("go", "build", "-overlay", filepath.Join(dir, "overlay.json"), "-o", filepath.Join(dir, "holt"), "./cmd/holt")
-	build.Dir, build.Env = bin.Root, append(os.Environ(), harness.GoEnv()...)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("building the variant: %v\n%s", err, out)
-	}
-	return filepath.Join(dir, "holt")
 }
 
 //holt:slow
