@@ -243,8 +243,8 @@ func testProductionRelease(n *namespace) {
 		}
 	}
 	r.start()
-	r.runHook("Job/holt-access")
-	r.runHook("Pod/holt-doctor")
+	r.runHook("Job/holt-access", "+ policy /")
+	r.runHook("Pod/holt-doctor", "all is well")
 	r.awaitLogin(kube.PodToken(n.name, "holt", "holt-0", "holt"), "k8s:system:serviceaccount:test-production:holt", "k8s:test-production")
 	if status, body := r.whoAmI(projected["token"]); status != http.StatusUnauthorized {
 		t.Errorf("a token for the API server got %d, want 401: %s", status, body)

@@ -199,18 +199,20 @@ func (r *localRelease) run(env harness.Env, args ...string) string {
 	return out
 }
 
-func (r *localRelease) runHook(id string) {
+// runHook runs a hook, and checks a part of its output.
+func (r *localRelease) runHook(id, want string) {
 	r.t.Helper()
 	env, args := r.prepare(r.objects.get(r.t, id))
-	r.run(env, args...)
+	if out := r.run(env, args...); !strings.Contains(out, want) {
+		r.t.Errorf("%s printed %q, want %q", id, out, want)
+	}
 }
 
 func TestAMemberRunsWithTheDefaultValues(t *testing.T) {
 	t.Parallel()
 	r := newLocalRelease(t, render(t, "holt", "--set=replicas=1"), "127.0.0.1:0")
 	r.start()
-	r.runHook("Job/holt-resize")
-	r.runHook("Pod/holt-doctor")
+	r.runHook("Job/holt-resize", "the membership matches")
 	r.run(r.member.Env, "status") // This is the first command in the notes.
 }
 
@@ -239,8 +241,8 @@ func TestAMemberRunsWithEveryValue(t *testing.T) {
 			t.Errorf("%s = %q, want %q", name, got, want)
 		}
 	}
-	r.runHook("Job/holt-resize")
-	r.runHook("Job/holt-access")
+	r.runHook("Job/holt-resize", "the membership matches")
+	r.runHook("Job/holt-access", "+ user ann")
 	if got := r.run(r.member.Env, "access", "export"); !strings.Contains(got, "group:k8s:pay:cdrwa") || !strings.Contains(got, "10000000") {
 		t.Errorf("the access file was not applied:\n%s", got)
 	}

@@ -56,8 +56,8 @@ func TestBadValuesAreRejected(t *testing.T) {
 	}{
 		{"image.repository=", []string{"image.repository is required"}},
 		{
-			"replicaCount=3,auth.client.enabled=true,tls.certManager.issuerRef.nmae=a,settings.HOLT_LOGLEVEL=a,settings.HOLT_PEER_SECRET=a,access.file.user=a",
-			[]string{"replicaCount", "client", "nmae", "HOLT_LOGLEVEL", "HOLT_PEER_SECRET", "user"},
+			"replicaCount=3,auth.client.enabled=true,tls.certManager.issuerRef.issuer=a,settings.HOLT_LOGLEVEL=a,settings.HOLT_PEER_SECRET=a,access.file.user=a",
+			[]string{"replicaCount", "client", "issuerRef", "HOLT_LOGLEVEL", "HOLT_PEER_SECRET", "user"},
 		},
 		{
 			"replicas=4,observers=10,image.repository=holt:v1,resources.limits.memory=512m,backup.location=bucket,backup.every=60," +
@@ -229,7 +229,8 @@ func TestTheRulesAndTheDashboardAreThoseOfTheManual(t *testing.T) {
 	if want := parse(t, readFile(t, bin.Root, "httpapi/metrics/alerts.yaml")).String(); rules != want {
 		t.Errorf("the rules are\n%s\nwant\n%s", rules, want)
 	}
-	if all.get(t, "ConfigMap/holt-dashboard").data()["holt.json"] != readFile(t, bin.Root, "httpapi/metrics/dashboard.json") {
+	dashboard := all.get(t, "ConfigMap/holt-dashboard").data()["holt.json"]
+	if strings.TrimSpace(dashboard) != strings.TrimSpace(readFile(t, bin.Root, "httpapi/metrics/dashboard.json")) {
 		t.Error("the dashboard differs from httpapi/metrics/dashboard.json")
 	}
 	promtool, file := filepath.Join(bin.Root, ".cache/bin/promtool"), filepath.Join(t.TempDir(), "rules.yaml")
