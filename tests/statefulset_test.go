@@ -102,8 +102,8 @@ func TestEmptyPodsDoNotBootstrapWhileThePodWithTheDataIsDown(t *testing.T) {
 
 	p.write("replicas", "holt=3")
 	p.start(1, 2)
-	p.waits(1, "until holt-0 confirm")
-	p.waits(2, "until holt-0 confirm")
+	p.waits(1, "empty volume from holt-0: dial")
+	p.waits(2, "empty volume from holt-0: dial")
 	p.start(0)
 	p.members[1].Ready()
 	p.members[2].Ready()
@@ -122,7 +122,7 @@ func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
 	t.Parallel()
 	p := newPods(t, "holt=3 holt-observer=0")
 	p.start(0, 1)
-	p.waits(0, "until holt-2 confirm")
+	p.waits(0, "empty volume from holt-2: dial")
 	p.start(2)
 	for _, m := range p.members[:3] {
 		m.Ready()

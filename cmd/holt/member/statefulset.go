@@ -20,6 +20,7 @@ import (
 	"holt/httpapi/client"
 	"holt/httpapi/wire"
 	"holt/raftfsm"
+	"holt/raftfsm/certs"
 	"holt/raftfsm/guard"
 )
 
@@ -52,7 +53,8 @@ func (c Config) withPodRole() (Config, error) {
 	case err != nil:
 		return c, fmt.Errorf("HOLT_REPLICAS_FILE: %w", err)
 	case c.Cluster != "" || c.joins() || !c.Voter:
-		return c, errors.New("HOLT_REPLICAS_FILE cannot be combined with HOLT_CLUSTER, HOLT_JOIN, HOLT_REPLACE or HOLT_VOTER")
+		return c, errors.New("HOLT_REPLICAS_FILE cannot be combined with HOLT_CLUSTER, HOLT_JOIN, HOLT_REPLACE or HOLT_VOTER; " +
+			"a pod with an empty volume joins its cluster or replaces its predecessor by itself")
 	case c.Name == "" || c.RaftAdvertise == "" || c.URL == "":
 		return c, errors.New("HOLT_REPLICAS_FILE requires HOLT_NAME, HOLT_RAFT_ADVERTISE and HOLT_URL")
 	}
@@ -196,31 +198,31 @@ func (m *member) replacePod(ctx context.Context, cl *wire.Cluster) error {
 }
 
 // askPod implements statefulset.Pod.Ask.
-func (m *member) askPod(ctx context.Context, url string, secure *tls.Config) (response statefulset.Response) {
+func (m *member) askPod(ctx context.Context, url string, secure *tls.Config) statefulset.Response {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/livez", http.NoBody)
 	if err != nil {
-		return response
+		return statefulset.Response{Err: err}
 	}
 	res, err := (&http.Transport{TLSClientConfig: secure, DisableKeepAlives: true}).RoundTrip(req)
 	if err != nil {
-		m.log.Debug("a pod does not respond", "url", url, "error", err)
-		return response
+		return statefulset.Response{Err: certs.Explain(err)}
 	}
 	res.Body.Close()
-	if response.EmptyMark = res.Header.Get(emptyVolumeHeader); response.EmptyMark != "" {
-		return response
+	if mark := res.Header.Get(emptyVolumeHeader); mark != "" {
+		return statefulset.Response{EmptyMark: mark}
 	}
 	c, err := m.clientOf(client.Config{Endpoints: []string{url}, Timeout: surveyTimeout})
 	if err != nil {
-		return response
+		return statefulset.Response{Err: err}
 	}
 	defer c.Close()
-	if cl, err := c.Cluster(ctx); err == nil {
-		response.Cluster = cl
+	cl, err := c.Cluster(ctx)
+	if err != nil {
+		return statefulset.Response{Err: err}
 	}
-	return response
+	return statefulset.Response{Cluster: cl}
 }
 
 // checkStillListed returns an error if a pod has been removed, since registering its addresses would add it back.

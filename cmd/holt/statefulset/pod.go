@@ -1,6 +1,7 @@
 package statefulset
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,15 +15,18 @@ import (
 // ErrNotMember explains why a pod that the cluster does not list takes no part in it.
 var ErrNotMember = errors.New("this pod is not a member of the cluster; 'helm upgrade' with enough replicas adds it, but 'kubectl scale' does not")
 
+var errOutdated = errors.New("its DNS record, or a copy of the replicas file, is out of date")
+
 // EmptyMark returns the text with which the pod at url tells the others that its volume is empty. It contains the URL,
 // because an outdated DNS record can lead to another pod, and the replicas, because the pods see a new number at
 // different times.
 func EmptyMark(url string, r Replicas) string { return url + " " + r.String() }
 
-// Response is what one pod says about itself. It is zero if the pod does not respond.
+// Response is what one pod says about itself.
 type Response struct {
 	EmptyMark string        // set while the pod waits with an empty volume
 	Cluster   *wire.Cluster // the view of a pod that has a data directory
+	Err       error         // why the query failed
 }
 
 // Pod is a pod whose volume is empty.
@@ -39,6 +43,7 @@ type Pod struct {
 // nothing, however long it lasts.
 func (p Pod) Decide(ctx context.Context, r Replicas) (*wire.Cluster, error) {
 	var withData, silent []string
+	var firstFailure error
 	hasLeader := false
 	pods := r.Members(p.Self)
 	for i, response := range p.askAll(ctx, pods) {
@@ -52,6 +57,7 @@ func (p Pod) Decide(ctx context.Context, r Replicas) (*wire.Cluster, error) {
 			withData = append(withData, pods[i].ID)
 		case response.EmptyMark != EmptyMark(pods[i].URL, r):
 			silent = append(silent, pods[i].ID)
+			firstFailure = cmp.Or(firstFailure, response.Err, errOutdated)
 		}
 	}
 	switch founder := r.Voters.pod(0); {
@@ -60,7 +66,7 @@ func (p Pod) Decide(ctx context.Context, r Replicas) (*wire.Cluster, error) {
 	case len(withData) > 0:
 		return nil, noLeaderError(withData)
 	case len(silent) > 0:
-		return nil, fmt.Errorf("no cluster responds, and a new one cannot start until %s confirm an empty volume", strings.Join(silent, ", "))
+		return nil, fmt.Errorf("no cluster responds, and a new one cannot start without confirmation of an empty volume from %s: %w", strings.Join(silent, ", "), firstFailure)
 	case p.Self.ID != founder:
 		return nil, fmt.Errorf("all volumes are empty, so %s will bootstrap the cluster", founder)
 	}

@@ -1,0 +1,197 @@
+package kubelet
+
+import (
+	"maps"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/tests/harness"
+)
+
+const (
+	three = "holt-0 holt-1 holt-2"
+	five  = three + " holt-3 holt-4"
+	// temptationTime is how long a test watches pods that must not join or bootstrap. It exceeds all of holt's grace periods.
+	temptationTime = 20 * time.Second
+)
+
+// wantWaiting checks that the pods are still not ready after temptationTime.
+func (c *cluster) wantWaiting(names ...string) {
+	c.t.Helper()
+	time.Sleep(temptationTime)
+	for _, name := range names {
+		if p := c.pods[name]; p.passes(p.container().ReadinessProbe) || p.log.Has("bootstrapping") {
+			c.t.Fatalf("%s is ready or has bootstrapped a cluster", name)
+		}
+	}
+}
+
+//holt:long
+func TestProductionPodsScaleAndRollWhileALockIsHeld(t *testing.T) {
+	onNode(t, func(c *cluster) {
+		c.helmArgs = []string{"--values", "values-production.yaml"}
+		backups := c.startS3()
+		c.install("replicas=3")
+		c.wantMembers(three, "")
+		c.mustRunHooks(c.applied, "test") // holt doctor fails if it has a warning.
+		finishLock, finishWriter := c.holdLock(), c.startWriter()
+		original := maps.Clone(c.pods)
+
+		c.upgrade("replicas=5", "observers=2")
+		c.wantMembers(five, "holt-observer-0 holt-observer-1")
+		_, err := c.connect().Transfer(c.t.Context(), "holt-4")
+		check(c.t, err)
+
+		// A removed pod restarts between the hook and the change of the StatefulSet.
+		smaller := c.render("replicas=3", "observers=1")
+		const steps = "transferred leadership to holt-0\nremoved holt-4\nremoved holt-3\nremoved holt-observer-1\n"
+		if output := c.mustRunHooks(smaller, "pre-upgrade"); !strings.Contains(output, steps) {
+			c.t.Fatalf("the hook did not print:\n%s", steps)
+		}
+		c.delete("holt-3")
+		c.create("holt-3")
+		c.wantWaiting("holt-3", "holt-4", "holt-observer-1")
+		c.wantMembers(three, "holt-observer-0")
+		c.apply(smaller)
+
+		c.upgrade("replicas=5", "observers=1")
+		c.wantMembers(five, "holt-observer-0")
+		if c.pods["holt-4"].log.Has("empty volume") {
+			c.t.Error("holt-4 did not use its retained volume")
+		}
+		for name, p := range original {
+			if c.pods[name] != p {
+				c.t.Errorf("scaling restarted %s", name)
+			}
+		}
+
+		c.loseVolumes("holt-0", "holt-observer-0")
+		c.awaitReady("holt-0", "holt-observer-0")
+		c.wantMembers(five, "holt-observer-0")
+
+		c.upgrade("replicas=3", "observers=1")
+		c.upgrade("replicas=3", "observers=1", "settings.HOLT_UI_BANNER=updated")
+		c.wantMembers(three, "holt-observer-0")
+		if c.pods["holt-1"] == original["holt-1"] {
+			c.t.Error("the new setting caused no rolling update")
+		}
+
+		finishWriter()
+		finishLock()
+		harness.Eventually(c.t, stepTime, "there is a backup in S3", func() bool { return backups() > 0 })
+		c.mustRunHooks(c.applied, "test")
+	})
+}
+
+//holt:long
+func TestDefaultPodsSurviveFailedUpgradesAndLostVolumes(t *testing.T) {
+	onNode(t, func(c *cluster) {
+		c.helmArgs = []string{"--set", "settings.HOLT_SNAPSHOT_BYTES=65536"}
+		c.install("replicas=1")
+		_, err := c.connect().Create(c.t.Context(), "/kept", nil, client.Persistent)
+		check(c.t, err)
+		c.upgrade("replicas=5")
+		c.wantMembers(five, "")
+
+		c.t.Log("an upgrade fails after its hook, and is rolled back")
+		c.delete("holt-4") // It does not learn of its removal.
+		c.mustRunHooks(c.render("replicas=3"), "pre-upgrade")
+		c.wantMembers(three, "")
+		holt := c.connect()
+		for range 600 { // The log is compacted beyond the end of the removed pods' logs.
+			_, err := holt.Put(c.t.Context(), "/kept", make([]byte, 1<<10), client.Any())
+			check(c.t, err)
+		}
+		c.create("holt-4")
+		c.wantWaiting("holt-3", "holt-4")
+		c.mustRunHooks(c.applied, "pre-rollback")
+		c.awaitReady("holt-3", "holt-4")
+		c.wantMembers(five, "")
+		if !c.pods["holt-3"].log.Has("restored a snapshot") {
+			c.t.Error("holt-3 caught up without a snapshot")
+		}
+
+		c.t.Log("the hook refuses while two of the three remaining voters are down")
+		c.delete("holt-1", "holt-2")
+		smaller := c.render("replicas=3")
+		for _, job := range smaller.ofKind("Job") {
+			job.Spec.Template.Spec.Containers[0].Args = append(job.Spec.Template.Spec.Containers[0].Args, "--wait=10s")
+		}
+		if output, status := c.runHooks(smaller, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-1, holt-2 first") {
+			c.t.Fatalf("the hook exited with status %d, want a refusal", status)
+		}
+		c.wantMembers(five, "")
+		c.create("holt-1", "holt-2")
+		c.awaitReady("holt-1", "holt-2")
+
+		c.loseVolumes("holt-0", "holt-1")
+		c.awaitReady("holt-0", "holt-1")
+		c.wantMembers(five, "")
+
+		c.t.Log("kubectl scale --replicas=3")
+		c.delete("holt-4", "holt-3")
+		if output, _ := c.runHooks(c.applied, "test"); !strings.Contains(output, "kubectl scale") {
+			c.t.Error("holt doctor does not mention kubectl scale")
+		}
+		c.wantMembers(five, "")
+		_, err = c.connect().Stat(c.t.Context(), "/kept", client.Linearizable)
+		check(c.t, err)
+
+		c.t.Log("the first three volumes are lost while the other pods are unreachable, and then running")
+		c.loseVolumes("holt-0", "holt-1", "holt-2")
+		c.wantWaiting("holt-0", "holt-1", "holt-2")
+		c.create("holt-3", "holt-4")
+		c.wantWaiting("holt-0", "holt-1", "holt-2")
+
+		c.t.Log("holt recover creates a cluster from holt-3, and the others join it")
+		c.delete("holt-3")
+		recovery := c.applied.pods()["holt-3"].Spec.Template
+		recovery.Spec.Containers = []container{recovery.Spec.Containers[0]}
+		recovery.Spec.Containers[0].Args = []string{"recover", "--yes"}
+		c.runWithClaim("holt-3", recovery)
+		c.delete("holt-4")
+		check(c.t, os.RemoveAll(c.claimDir("holt-4")))
+		c.create("holt-3", "holt-4")
+		c.upgrade("replicas=5")
+		c.wantMembers(five, "")
+		_, err = c.connect().Stat(c.t.Context(), "/kept", client.Linearizable)
+		check(c.t, err)
+	})
+}
+
+// The hook runs before the certificate exists, and the retained volumes still have the plaintext URLs.
+//
+//holt:long
+func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
+	onNode(t, func(c *cluster) {
+		c.install("replicas=5")
+		c.wantMembers(five, "")
+		c.upgrade("replicas=3")
+		c.upgrade("replicas=3", "tls.certManager.enabled=true", "tls.allowPlaintext=true")
+		finishWriter := c.startWriter()
+		c.upgrade("replicas=3", "tls.certManager.enabled=true")
+		c.upgrade("replicas=5", "tls.certManager.enabled=true")
+		c.wantMembers(five, "")
+		finishWriter()
+		cl, err := c.connect().Cluster(c.t.Context())
+		check(c.t, err)
+		for _, m := range cl.Members {
+			if !strings.HasPrefix(m.URL, "https://") {
+				c.t.Errorf("%s has the URL %s", m.ID, m.URL)
+			}
+		}
+	})
+}
+
+// runWithClaim runs a pod to completion with the name and the volume of a member's pod.
+func (c *cluster) runWithClaim(name string, template podTemplate) {
+	c.t.Helper()
+	p := c.startPod(name, template, c.applied.pods()[name])
+	p.wait(c.t)
+	if !p.cmd.ProcessState.Success() {
+		c.t.Fatalf("%v failed", template.Spec.Containers[0].Args)
+	}
+}
