@@ -225,6 +225,7 @@ linters:
             - holt/cmd/holt/zookeeper/server
             - holt/httpapi
             - holt/raftfsm$
+            - holt/raftfsm/acl
             - holt/raftfsm/certs
             - holt/raftfsm/command
             - holt/raftfsm/guard

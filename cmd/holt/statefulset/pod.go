@@ -22,7 +22,7 @@ var errOutdated = errors.New("its DNS record, or a copy of the replicas file, is
 // different times.
 func EmptyMark(url string, r Replicas) string { return url + " " + r.String() }
 
-// Response is what one pod says about itself.
+// Response is the result of querying one pod.
 type Response struct {
 	EmptyMark string        // set while the pod waits with an empty volume
 	Cluster   *wire.Cluster // the view of a pod that has a data directory
