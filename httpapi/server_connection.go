@@ -14,8 +14,9 @@ import (
 // connection holds the state that the requests of one connection share.
 type connection struct {
 	lastLogin atomic.Pointer[acceptedLogin]
-	counted   *limits.Conn // nil if the listener does not count connections
-	http1     *http1Conn   // nil unless responses may pass their header lines to the connection
+	counted   *limits.Conn   // nil if the listener does not count connections
+	http1     *http1Conn     // nil unless responses may pass their header lines to the connection
+	belowTLS  *deferringConn // nil unless http1 is set and uses TLS
 
 	remoteAddr string     // in the form of Request.RemoteAddr
 	peer       netip.Addr // the IP address in remoteAddr
@@ -41,7 +42,7 @@ func connectionContext(h http.Handler) func(context.Context, net.Conn) context.C
 			case *http1Conn:
 				state.http1 = c
 			case *secureConn:
-				state.http1 = &c.http1Conn
+				state.http1, state.belowTLS = &c.http1Conn, c.below
 			}
 		}
 		return context.WithValue(ctx, connectionKey{}, state)

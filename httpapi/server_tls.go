@@ -129,7 +129,8 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 	if first[0] != tlsRecord {
 		return l.handlePlaintext(b)
 	}
-	t := tls.Server(b, l.tls.Config())
+	below := &deferringConn{Conn: b}
+	t := tls.Server(below, l.tls.Config())
 	if err := t.HandshakeContext(l.ctx); err != nil {
 		l.logRejected(c, err)
 		c.Close()
@@ -139,7 +140,7 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 	if t.ConnectionState().NegotiatedProtocol == "h2" {
 		return t // net/http needs a *tls.Conn for HTTP/2.
 	}
-	return &secureConn{http1Conn{Conn: t}, t}
+	return &secureConn{http1Conn{Conn: t}, t, below}
 }
 
 var errPlain = errors.New("the client connected without TLS, and HOLT_TLS_OPTIONAL is not set")
@@ -180,7 +181,8 @@ func (l *secureListener) logRejected(c net.Conn, err error) {
 // secureConn is a TLS connection that carries HTTP/1.
 type secureConn struct {
 	http1Conn
-	tls *tls.Conn
+	tls   *tls.Conn
+	below *deferringConn
 }
 
 // ConnectionState lets net/http fill in Request.TLS.

@@ -98,7 +98,7 @@ func (s *stream) live() error {
 	defer stopWatching()
 	for !s.done {
 		var next func(*stream) error
-		s.mu.Unlock()
+		s.allowPushes()
 		select {
 		case <-s.sub.Ready(): // s.sub is replaced when the initial state is sent again.
 			next = (*stream).deliver

@@ -37,7 +37,7 @@ func (req *request) stream(w *streamOptions, now service.View) error {
 	}
 	s := &stream{req: req, options: w, control: http.NewResponseController(req.ResponseWriter)}
 	if !w.once {
-		s.socket = req.pushSocket()
+		s.pushState = req.newPushState()
 	}
 	s.mu.Lock()
 	defer s.close()

@@ -1,11 +1,10 @@
 package httpapi
 
 import (
-	"bytes"
+	"cmp"
+	"io"
 	"strconv"
-	"time"
 
-	"holt/raftfsm/socket"
 	"holt/raftfsm/znode"
 )
 
@@ -20,20 +19,38 @@ const maxPushBytes = 4 << 10
 
 // pushState holds the part of a stream that concerns pushes.
 type pushState struct {
-	socket *socket.TryWriter // nil if the stream does not use pushes
+	socket *deferringConn // nil if the stream does not use pushes
+	writer io.Writer      // socket, or the TLS connection above it
 
 	// A push that fails leaves one of these for finishPush. No other push is attempted until then.
-	declined  *takenBatch // a batch that the push took but could not send
-	unwritten []byte      // the end of a chunk
+	declined   *takenBatch // a batch that the push took but could not send
+	incomplete bool        // the socket has deferred the end of a chunk
+	pushErr    error       // why a chunk is incomplete, if it cannot be completed
 }
 
-// pushSocket returns a writer for the request's socket, or nil unless the response is chunked and unencrypted and
-// reaches the connection unchanged.
-func (req *request) pushSocket() *socket.TryWriter {
-	if req.connection.http1 == nil || req.r.ProtoMajor != 1 || req.r.ProtoMinor == 0 {
-		return nil
+// newPushState returns a state without a socket unless the response is chunked and reaches the connection unchanged.
+func (req *request) newPushState() pushState {
+	c := req.connection
+	if c.http1 == nil || req.r.ProtoMajor != 1 || req.r.ProtoMinor == 0 {
+		return pushState{}
 	}
-	return socket.NewTryWriter(req.connection.http1.Conn)
+	p := pushState{socket: c.belowTLS, writer: c.http1.Conn}
+	if p.socket == nil {
+		p.socket = &deferringConn{Conn: c.http1.Conn}
+		p.writer = p.socket
+	}
+	if !p.socket.canDefer() {
+		return pushState{}
+	}
+	return p
+}
+
+// allowPushes releases s.mu. The stream's goroutine calls it before it waits, and then finishPush with s.mu held again.
+func (s *stream) allowPushes() {
+	if s.socket != nil {
+		s.socket.beginDeferring()
+	}
+	s.mu.Unlock()
 }
 
 // push delivers the pending messages without blocking. If it returns false, the hub wakes the stream's goroutine.
@@ -42,7 +59,7 @@ func (s *stream) push() (delivered bool) {
 		return false
 	}
 	defer s.mu.Unlock()
-	if s.declined != nil || s.unwritten != nil {
+	if s.declined != nil || s.incomplete {
 		return false
 	}
 	taken := s.take()
@@ -54,8 +71,9 @@ func (s *stream) push() (delivered bool) {
 	}
 	clear(s.batch[:taken.n])
 	s.position, s.unsentMessages = max(s.position, taken.upTo), taken.n
-	if n := s.socket.TryWrite(*chunk); n < len(*chunk) {
-		s.unwritten = bytes.Clone((*chunk)[n:])
+	_, s.pushErr = s.writer.Write(*chunk)
+	s.incomplete = s.pushErr != nil || s.socket.hasDeferred()
+	if s.incomplete {
 		return false
 	}
 	s.pushed()
@@ -96,18 +114,19 @@ func (s *stream) pushed() {
 
 // finishPush completes the work that a push has left. The stream's goroutine calls it before it writes anything else.
 func (s *stream) finishPush() error {
+	if s.socket == nil {
+		return nil
+	}
+	if err := cmp.Or(s.socket.endDeferring(s.req.api.cfg.StreamWriteTimeout), s.pushErr); err != nil {
+		return err
+	}
 	if taken := s.declined; taken != nil {
 		s.declined = nil
 		return s.sendBatch(*taken)
 	}
-	if s.unwritten == nil {
-		return nil
+	if s.incomplete {
+		s.incomplete = false
+		s.pushed()
 	}
-	s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.StreamWriteTimeout))
-	if _, err := s.req.connection.http1.Conn.Write(s.unwritten); err != nil {
-		return err
-	}
-	s.unwritten = nil
-	s.pushed()
 	return nil
 }

@@ -2,9 +2,11 @@ package httpapi_test
 
 import (
 	"bufio"
+	"crypto/tls"
 	"encoding/base64"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -12,7 +14,9 @@ import (
 	"testing"
 	"time"
 
+	"holt/httpapi"
 	"holt/httpapi/apitest"
+	"holt/raftfsm/certs"
 	"holt/raftfsm/znode"
 )
 
@@ -56,14 +60,14 @@ func (l smallBufferListener) Accept() (net.Conn, error) {
 // overfillStream opens two streams, of which one is not read, and sends more small messages than that one's socket
 // holds. The other stream must receive each message before the next is written. overfillStream returns the unread
 // stream and the messages.
-func overfillStream(t *testing.T, w *world) (stalled *eventReader, sent []string) {
+func overfillStream(t *testing.T, w *world, rawWatch func(target string) net.Conn) (stalled *eventReader, sent []string) {
 	t.Helper()
 	path := ""
 	for range 14 {
 		path += "/" + strings.Repeat("x", 250)
 		w.do("create " + path)
 	}
-	stalled = openRawStream(t, w.rawWatch("/v1/watch"+path))
+	stalled = openRawStream(t, rawWatch("/v1/watch"+path))
 	healthy := w.watch("/v1/watch" + path)
 	healthy.next()
 	for range 200 {
@@ -74,9 +78,51 @@ func overfillStream(t *testing.T, w *world) (stalled *eventReader, sent []string
 	return stalled, sent
 }
 
+// serveTLS adds a TLS port with small buffers to w, and returns the equivalent of rawWatch for that port.
+func serveTLS(t *testing.T, w *world) (rawWatch func(target string) net.Conn) {
+	t.Helper()
+	ca, l, log := newCA(t), listenWithSmallBuffers(t), slog.New(slog.DiscardHandler)
+	set := issue(t, ca.IssueMember, certs.For{Name: "ash", Hosts: []string{"127.0.0.1"}}, ca)
+	config := &tls.Config{NextProtos: []string{"http/1.1"}, Certificates: []tls.Certificate{*set.Cert}}
+	server := httpapi.NewServer("", w.api.Handler(), log)
+	var served sync.WaitGroup
+	served.Go(func() {
+		_ = server.Serve(httpapi.SecureListener(l, httpapi.TLS{Config: func() *tls.Config { return config }, Logger: log}))
+	})
+	t.Cleanup(func() { _ = server.Close(); served.Wait() })
+	return func(target string) net.Conn {
+		conn, err := tls.Dial("tcp", l.Addr().String(), &tls.Config{RootCAs: set.Roots})
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		if _, err := fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: localhost\r\n\r\n", target); err != nil {
+			t.Fatal(err)
+		}
+		return conn
+	}
+}
+
+// withAndWithoutTLS calls check with the results of overfillStream, for a plaintext stream and for one over TLS.
+func withAndWithoutTLS(t *testing.T, writeTimeout time.Duration, check func(t *testing.T, w *world, stalled *eventReader, sent []string)) {
+	for _, transport := range []string{"plaintext", "TLS"} {
+		t.Run(transport, func(t *testing.T) {
+			w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = writeTimeout })
+			rawWatch := w.rawWatch
+			if transport == "TLS" {
+				rawWatch = serveTLS(t, w)
+			}
+			stalled, sent := overfillStream(t, w, rawWatch)
+			check(t, w, stalled, sent)
+		})
+	}
+}
+
 func TestAStalledStreamDelaysNoOtherAndLaterReceivesEveryMessage(t *testing.T) {
-	w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = time.Hour })
-	stalled, sent := overfillStream(t, w)
+	withAndWithoutTLS(t, time.Hour, checkStalledStreamCatchesUp)
+}
+
+func checkStalledStreamCatchesUp(t *testing.T, _ *world, stalled *eventReader, sent []string) {
 	for i, want := range sent {
 		if got, err := stalled.next(); err != nil || got.String() != want {
 			t.Fatalf("message %d is %.80s, %v; want %.80s", i, got, err, want)
@@ -85,8 +131,10 @@ func TestAStalledStreamDelaysNoOtherAndLaterReceivesEveryMessage(t *testing.T) {
 }
 
 func TestAStreamThatStallsDuringAPushIsCutOff(t *testing.T) {
-	w := newWorld(t, listenWithSmallBuffers(t), func(c *apitest.Config) { c.StreamWriteTimeout = 200 * time.Millisecond })
-	stalled, sent := overfillStream(t, w)
+	withAndWithoutTLS(t, 200*time.Millisecond, checkStalledStreamIsCutOff)
+}
+
+func checkStalledStreamIsCutOff(t *testing.T, w *world, stalled *eventReader, sent []string) {
 	for limit := time.Now().Add(hang); ; time.Sleep(10 * time.Millisecond) {
 		if streams, _ := w.Hub.Streams(); streams == 1 {
 			break

@@ -74,7 +74,8 @@ func encodePEM(kind string, der []byte) []byte {
 // thousands of watchers need to connect, which is not measured.
 func (m *member) secureOptions(options client.Options, sessions tls.ClientSessionCache) client.Options {
 	if s := m.security; s != nil {
-		options.TLS = &tls.Config{RootCAs: s.roots, ServerName: "127.0.0.1", ClientSessionCache: sessions}
+		options.TLS = &tls.Config{RootCAs: s.roots, ServerName: "127.0.0.1", ClientSessionCache: sessions,
+			CurvePreferences: []tls.CurveID{tls.X25519, tls.CurveP256}}
 		options.User, options.Token = benchmarkUser, s.token
 	}
 	return options
