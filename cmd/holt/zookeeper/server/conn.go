@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"weak"
 
 	"holt/raftfsm/znode"
 	"holt/sessions/limits"
@@ -56,6 +57,8 @@ type conn struct {
 	stopRevocation func() // may be nil
 
 	watches connWatches // guarded by the mutex of the watchIndex
+	// sweptSessions identifies the immutable table in which Server.sweep last looked the session up. Only sweep uses it.
+	sweptSessions weak.Pointer[znode.Sessions]
 
 	// The times are on the clock of Server.now.
 	lastHeard     atomic.Int64 // when the latest request arrived

@@ -99,8 +99,8 @@ func (c *conn) executeInline(frames []byte, now time.Duration) (executed, yielde
 	return true, yielded
 }
 
-// yieldReading must be called before the executor waits for the client, for a lease or for memory. If the executor is
-// the reading goroutine, a new goroutine takes over the reading.
+// yieldReading must be called before the executor waits for the client, for memory or long for a lease. If the executor
+// is the reading goroutine, a new goroutine takes over the reading.
 func (c *conn) yieldReading() {
 	if c.inline.Swap(false) {
 		go c.readRequests()

@@ -83,7 +83,7 @@ func (c *conn) write(b []byte, forResponse bool) error {
 		return err
 	}
 	c.out.writing.Store(true)
-	c.armGuard(c.checkTime)
+	c.armGuard(func() time.Duration { return c.firstCheckTime(forResponse) })
 	err := c.writeUnlessClosed(b)
 	c.out.writing.Store(false)
 	now := c.server.now()
@@ -115,8 +115,27 @@ func (c *conn) armGuard(at func() time.Duration) {
 	}
 }
 
+// roundCheckTime rounds t down by up to a 32nd of the timeout, so that the guards of many connections run together. Waking
+// the process for each would cost about as much as the ping that armed it.
+func (c *conn) roundCheckTime(t time.Duration) time.Duration { return t.Truncate(c.timeout / 32) }
+
 // checkTime returns the time from which undelivered output needs a renewal.
-func (c *conn) checkTime() time.Duration { return c.deliveryDeadline() - c.timeout/8 }
+func (c *conn) checkTime() time.Duration { return c.roundCheckTime(c.deliveryDeadline() - c.timeout/8) }
+
+// recheckTime returns the time of the next check while a renewal is on its way.
+func (c *conn) recheckTime() time.Duration {
+	return min(c.deliveryDeadline(), c.roundCheckTime(c.server.now()+c.timeout/16))
+}
+
+// firstCheckTime returns the time of the first check after a write. A request that arrived after the latest confirmed renewal
+// began has asked for another, so an immediate check would have nothing to do.
+func (c *conn) firstCheckTime(forResponse bool) time.Duration {
+	renewalBegan := time.Duration(c.sendUntil.Load()) - c.timeout/5
+	if forResponse && time.Duration(c.lastHeard.Load()) > renewalBegan {
+		return max(c.checkTime(), c.recheckTime())
+	}
+	return c.checkTime()
+}
 
 // checkOutput is the guard. It stays armed for as long as any output is undelivered.
 func (c *conn) checkOutput() {
@@ -134,7 +153,7 @@ func (c *conn) checkOutput() {
 		if c.ctx.Err() == nil && c.heardRecently(now) {
 			c.requestRenewal(now)
 		}
-		c.armGuard(func() time.Duration { return min(deadline, now+c.timeout/16) })
+		c.armGuard(c.recheckTime)
 	}
 }
 

@@ -142,9 +142,10 @@ func (c *conn) awaitLease(forResponse bool) error {
 	if now < until && !c.lost.Load() {
 		return nil
 	}
-	c.yieldReading()
 	giveUp := max(until-c.timeout/5+2*c.timeout/3, now+c.timeout/6)
-	timer := time.AfterFunc(giveUp-now, c.signalChange)
+	// Every ping of an idle client waits here. The renewal is normally quick, so no goroutine is started to read meanwhile.
+	yieldAt := now + c.timeout/100
+	timer := time.AfterFunc(yieldAt-now, c.signalChange)
 	defer timer.Stop()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -160,6 +161,10 @@ func (c *conn) awaitLease(forResponse bool) error {
 			return errNotRenewed
 		case forResponse || c.heardRecently(now):
 			c.requestRenewal(now)
+		}
+		if now >= yieldAt {
+			c.yieldReading()
+			timer.Reset(giveUp - now)
 		}
 		c.changed.Wait()
 	}

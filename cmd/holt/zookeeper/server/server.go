@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"holt/raftfsm/znode"
 	"holt/sessions/service"
@@ -303,15 +304,21 @@ func (s *Server) disconnectEndedSession(r *znode.Record) {
 func (s *Server) sweep() {
 	conns := s.sessionConns()
 	view, err := s.service.Current(nil) // The state is read second, so that it contains the sessions of all conns.
+	var sessions weak.Pointer[znode.Sessions]
+	if err == nil {
+		sessions = weak.Make(view.Unchecked().Sessions)
+	}
 	now := s.now()
 	for _, c := range conns {
+		changed := err == nil && c.sweptSessions != sessions
+		c.sweptSessions = sessions
 		if !c.heardRecently(now) {
 			s.log.Debug("closed a silent ZooKeeper connection", "remote", c.remote.String(), "session", c.session.Owner)
 			c.fail(errSlowClient)
 		} else if c.outputStalled(now) {
 			c.warn("closed a ZooKeeper connection whose client does not read its responses")
 			c.fail(errSlowClient)
-		} else if err == nil && view.RequireNotEndedFor(&c.caller) != nil {
+		} else if changed && view.RequireNotEndedFor(&c.caller) != nil {
 			c.sessionLost()
 		}
 	}

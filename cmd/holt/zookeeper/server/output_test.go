@@ -1,0 +1,36 @@
+package server
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// The responses to pings are written at every age of the lease, by connections that were renewed at different times.
+func TestGuardsShareTheirWakeupsAndNeverMissTheDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const timeout, writes = 10 * time.Second, 2000
+		server, wakeups := &Server{started: time.Now()}, map[time.Duration]bool{}
+		time.Sleep(timeout)
+		for i := range writes {
+			time.Sleep(time.Millisecond)
+			c, now := &conn{server: server, timeout: timeout}, server.now()
+			c.leaseConfirmed(now-timeout/5*time.Duration(i%100)/100, timeout.Milliseconds())
+			c.lastHeard.Store(int64(now))
+			deadline := c.deliveryDeadline()
+			if at := c.firstCheckTime(false); at > deadline-timeout/8 {
+				t.Fatalf("an event is first checked %v before its deadline, which leaves no time for a renewal", deadline-at)
+			}
+			at := c.firstCheckTime(true)
+			if at <= now || at > deadline {
+				t.Fatalf("a response at %v is first checked at %v, want a later time up to %v", now, at, deadline)
+			}
+			if at < deadline {
+				wakeups[at] = true
+			}
+		}
+		if len(wakeups) > writes/100 {
+			t.Errorf("%d writes cause %d wakeups", writes, len(wakeups))
+		}
+	})
+}
