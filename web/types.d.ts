@@ -103,7 +103,8 @@ interface LiveState {
   name: "connecting" | "live" | "resuming" | "reset" | "no_leader" | "offline" | "signed_out"
   zxid: number
   leader: string
-  degraded: string // describes the members that are not healthy; "" if all are
+  degraded: string // describes what is wrong with the cluster; "" if all is well
+  severity: "" | "warning" | "critical" // of the worst problem
   partial: boolean // more paths are open than one stream can watch
   lastResponseAt: number // when the server last responded, in ms since the Unix epoch
 }
@@ -286,7 +287,17 @@ interface Member {
   zxid: number; lag: number; snapshot_zxid: number; snapshot_time: number; disk_free_bytes: number; disk_full: boolean; version: string; uptime_ms: number
   unhealthy?: string
 }
-interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[]; state_bytes?: number; quota_bytes?: number }
+interface Cluster { name: string; leader: string; term: number; zxid: number; members: Member[]; state_bytes?: number; quota_bytes?: number; may_administer?: boolean }
+interface Finding { check: string; severity: string; member: string; since: string; summary: string; action: string }
+interface TimelineEntry { kind: string; time: string; first: string; count: number; member: string; summary: string }
+interface Timeline { entries: TimelineEntry[]; silent: string[] }
+/** One value for each interval, oldest first. null is a gap. */
+type Series = (number | null)[]
+interface TrafficSamples { requests: Series; errors: Series; p50_ms: Series; p99_ms: Series }
+interface Samples { end: string; interval_ms: number; silent: string[]; members: { id: string; http: TrafficSamples; zookeeper?: TrafficSamples; transactions: Series }[] }
+interface ChartLine { name: string; colour: number; dashed?: boolean; values: Series }
+/** start is the time of the first value and step the time between two, in ms. latest is the index of the current values. */
+interface ChartData { lines: ChartLine[]; start: number; step: number; length: number; latest: number }
 interface Quota { path: string; count?: number; bytes?: number; hard: boolean; used_count: number; used_bytes: number; exceeded: boolean }
 /** A row of /v1/clients. The rates are per second. */
 interface ClientUsage {
@@ -294,7 +305,5 @@ interface ClientUsage {
   request_rate: number; byte_rate: number; rejection_rate: number; connections: number; streams: number; sessions: number; watches: number
 }
 interface Sample { name: string; labels: Record<string, string>; value: number }
-/** Aggregates the samples that have the name and whose labels pass the filter. */
-type SampleAggregator = (samples: Sample[], name: string, counts?: (labels: Sample["labels"]) => boolean) => number
 /** A line of the event log. n increases with each line. A line with a note is a remark, not an event. */
 interface EventLine { n: number; seen: number; zxid: number; type?: string; path?: string; cause?: string; note?: string }

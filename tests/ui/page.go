@@ -44,6 +44,9 @@ type Options struct {
 	Dark     bool // prefer the dark colour scheme
 	NoScript bool // disable JavaScript
 	Keyboard bool // Click and Fill use Tab, the arrow keys and Enter instead of the mouse
+	// NoRoute opens a URL that ends in /ui/ as it is. By default it gets the route of the tree, because the UI would show the
+	// overview instead whenever a busy machine causes a warning about a slow disk.
+	NoRoute bool
 }
 
 // Page is a browser tab, or a part of one if it was returned by Within.
@@ -124,6 +127,9 @@ func open(t testing.TB, parent context.Context, url string, o Options, more ...c
 	do(p, emulation.SetFocusEmulationEnabled, emulation.SetFocusEmulationEnabledParams{Enabled: true}) // as if the window were active
 	p.Resize(o.Size)
 	p.Dark(o.Dark)
+	if strings.HasSuffix(url, "/ui/") && !o.NoRoute {
+		url += "#/tree/"
+	}
 	p.Go(url)
 	return p
 }

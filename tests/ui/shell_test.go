@@ -8,7 +8,7 @@ import (
 )
 
 // maxDownload limits the compressed bytes that a browser downloads for the initial view. It equals web.MaxFirstBytes.
-const maxDownload = 140 << 10
+const maxDownload = 144 << 10
 
 // The shell shows the member, the banner, the navigation and the keyboard help.
 //

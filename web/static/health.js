@@ -1,4 +1,4 @@
-// Describes the health of the cluster, from the members' reports in GET /v1/cluster?verbose=true.
+// Describes the health of the cluster, from the members' reports in GET /v1/cluster?verbose=true and from the findings.
 
 import { plural } from "./format.js"
 import { visible } from "./path.js"
@@ -32,4 +32,23 @@ export function degradation(members, hasLeader) {
     describe((m) => hasLeader && m.ready && Boolean(m.unhealthy), "makes no progress", "make no progress"),
     members.some((m) => m.voter && !m.reachable) && faultTolerance(members),
   ].filter(Boolean).join(" ")
+}
+
+// The checks whose findings degradation() already covers.
+const MEMBER_CHECKS = ["member_unreachable", "member_sick", "fault_tolerance", "quorum"]
+
+/** Returns the summary of a finding as a sentence. One that begins with a name keeps the spelling of the name.
+ * @param {Finding} f */
+export const sentence = (f) => visible(f.summary).replace(/^(the|only|there|no|more|this|all)(?= )/, (word) => word[0].toUpperCase() + word.slice(1)).replace(/\.?$/, ".")
+
+/** Sums up the health of the cluster for the header.
+ * @param {{leader: string, members: MemberHealth[]}} cluster
+ * @param {Finding[] | null} findings the worst first, or null if the user may not see them
+ * @returns {Pick<LiveState, "degraded" | "severity">} */
+export function assess({ leader, members }, findings) {
+  const ofMembers = degradation(members, Boolean(leader))
+  const problems = (findings || []).filter((f) => f.severity !== "info")
+  const [worst, ...more] = problems.filter((f) => !ofMembers || !MEMBER_CHECKS.includes(f.check))
+  const degraded = [ofMembers || (!leader && !worst && "There is no leader."), worst && sentence(worst), more.length && `There ${more.length === 1 ? "is" : "are"} ${plural(more.length, "more problem")}.`].filter(Boolean).join(" ")
+  return { degraded, severity: !leader || problems[0]?.severity === "critical" ? "critical" : degraded ? "warning" : "" }
 }

@@ -1,6 +1,6 @@
 // Live updates: delivers the server's events to the views, and tracks the state of the connection.
 
-import { degradation } from "./health.js"
+import { assess } from "./health.js"
 import { isBelow, parent } from "./path.js"
 
 const DEBOUNCE = 150 // ms during which subscription changes are batched
@@ -28,7 +28,7 @@ export class Live {
     this.api = api
     this.paused = false
     this.waiting = 0
-    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", degraded: "", partial: false, lastResponseAt: Date.now() })
+    this.state = /** @type {LiveState} */ ({ name: "connecting", zxid: 0, leader: "?", degraded: "", severity: "", partial: false, lastResponseAt: Date.now() })
     this.subscriptions = /** @type {Map<string, Subscription>} */ (new Map())
     this.listeners = /** @type {Set<(m: LiveMessage) => void>} */ (new Set())
     this.paths = new Set()
@@ -43,6 +43,8 @@ export class Live {
     this.unresponsive = false // whether the last request got no response
     this.denied = false
     this.members = /** @type {{id: string, url: string}[]} */ ([]) // the candidates for a failover
+    this.findings = /** @type {Finding[] | null} */ (null)
+    this.healthChecks = this.lastHealthCheck = 0 // the numbers of the latest check, and of the latest that has completed
     this.failingOver = false
     /** Called after a failover. @type {(name: string) => void} */
     this.onFailover = () => {}
@@ -185,6 +187,7 @@ export class Live {
     }
     const { zxid, leader = this.state.leader, events, reason } = m.data
     this.markResponsive()
+    if (leader !== this.state.leader && this.state.leader !== "?") this.polled = 0 // the health has probably changed too
     if (reason === "restored") this.api.zxid = zxid // after a restore, the zxids seen so far are meaningless
     this.api.observeZxid(zxid)
     if (m.name === "reset") this.reset(zxid, reason)
@@ -284,17 +287,28 @@ export class Live {
     this.setState()
   }
 
-  /** Fetches the leader, the members and their health. */
+  /** Checks the health. The API client reports any failure. */
   async poll() {
-    try {
-      const was = this.state.leader
-      const { leader, members = [] } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers: { "Holt-Zxid": "0" } })
-      this.members = members
-      this.setState({ degraded: degradation(members, !!leader) })
-      if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
-    } catch {
-      // The API client has already reported the failure.
+    await this.checkHealth().catch(() => {})
+  }
+
+  /** Fetches the leader, the members and the findings, and updates the state. Returns the findings, or null if the user
+   * may not see them. */
+  async checkHealth() {
+    this.polled = Date.now()
+    const was = this.state.leader, id = ++this.healthChecks, headers = { "Holt-Zxid": "0" }
+    const { leader, members = [], may_diagnose } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
+    this.members = members
+    if (!may_diagnose) this.findings = null
+    this.setState(assess({ leader, members }, this.findings))
+    if (this.state.leader === was) this.setState({ leader }) // otherwise the stream has reported a more recent leader
+    const findings = may_diagnose ? /** @type {Finding[]} */ ((await this.api.get("/v1/diagnosis", undefined, { headers })).findings) : null
+    if (id > this.lastHealthCheck) {
+      this.lastHealthCheck = id
+      this.findings = findings
+      this.setState(assess({ leader, members }, findings))
     }
+    return findings
   }
 
   /** Fails over to another member if the current one still does not respond. Views, edits and requests in flight are
@@ -331,7 +345,7 @@ export class Live {
   setState(changes) {
     const s = (this.state = { ...this.state, ...changes })
     s.name = this.stateName(s)
-    const key = JSON.stringify([s.name, s.zxid, s.leader, s.degraded, s.partial, this.paused, this.waiting])
+    const key = JSON.stringify([s.name, s.zxid, s.leader, s.degraded, s.severity, s.partial, this.paused, this.waiting])
     if (key === this.reportedState) return
     this.reportedState = key
     this.notify({ kind: "state", state: s })

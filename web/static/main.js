@@ -28,6 +28,7 @@ const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Ev
 
 const RETRY_MS = 3000 // ms before a failed start is retried
 const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
+const FIRST_CHECK_ATTEMPTS = 5 // to check the health before the first view is final
 const PRELOAD_DELAY = 1500 // ms until the remaining modules are preloaded, so that they are available if the server fails
 
 /** @param {unknown} err @param {() => void} retry */
@@ -116,9 +117,22 @@ async function start() {
     }
     document.title = [titles[address.section] || visible(address.path || "/"), config.banner, `holt ${config.member}`].filter(Boolean).join(" · ")
   }
+  if (!location.hash) openOverviewIfUnhealthy(app)
   app.route.onChange(app.route.address)
   listenToKeys(app, shell)
   setTimeout(preloadModules, PRELOAD_DELAY, app)
+}
+
+/** Replaces the tree with the overview if the first check finds a problem, unless the user has begun to work by then.
+ * @param {App} app */
+async function openOverviewIfUnhealthy(app) {
+  const input = new AbortController()
+  for (const type of ["pointerdown", "keydown", "hashchange"]) addEventListener(type, () => input.abort(), { capture: true, signal: input.signal })
+  // A member that is in trouble may be too slow for the first attempt.
+  for (let attempt = 0; attempt < FIRST_CHECK_ATTEMPTS && !app.live.lastHealthCheck && !app.live.state.severity; attempt++) await app.live.poll()
+  if (app.live.state.severity && !input.signal.aborted) location.replace(link("cluster"))
+  input.abort()
+  performance.mark("first view chosen")
 }
 
 /** Preloads the remaining modules. It waits until the server responds, because browsers never retry a failed module.

@@ -1,4 +1,4 @@
-// Parses /metrics, which is in the Prometheus text format, and computes the changes between two scrapes.
+// Parses /metrics, which is in the Prometheus text format.
 
 import { Problem } from "./problems.js"
 
@@ -30,29 +30,5 @@ export async function metrics(app) {
   return samples
 }
 
-/** Returns the increase of each sample since an earlier scrape. @param {Sample[]} before @param {Sample[]} after */
-export function since(before, after) {
-  const key = (/** @type {Sample} */ s) => s.name + JSON.stringify(s.labels)
-  const old = new Map(before.map((s) => [key(s), s.value]))
-  return after.map((s) => ({ ...s, value: s.value - (old.get(key(s)) || 0) }))
-}
-
-/** Adds up the samples that have the name. @type {SampleAggregator} */
-export const sum = (samples, name, counts = () => true) => samples.reduce((n, s) => (s.name === name && counts(s.labels) ? n + s.value : n), 0)
-
-/** Estimates the quantile q (0 to 1) of a histogram by linear interpolation within its bucket. For the last bucket it
- * returns the lower bound. Returns null if the histogram is empty.
- * @type {(q: number, ...of: Parameters<SampleAggregator>) => number | null} */
-export function quantile(q, samples, name, counts = () => true) {
-  const by = new Map()
-  for (const s of samples) {
-    if (s.name === name + "_bucket" && counts(s.labels)) by.set(number(s.labels.le), (by.get(number(s.labels.le)) || 0) + s.value)
-  }
-  const want = q * by.get(Infinity)
-  let [low, below] = [0, 0]
-  for (const [le, n] of [...by].sort((a, b) => a[0] - b[0])) {
-    if (n >= want && n > below) return le === Infinity ? low : low + (le - low) * Math.max(0, (want - below) / (n - below))
-    ;[low, below] = [le, n]
-  }
-  return null
-}
+/** Adds up the samples that have the name. @param {Sample[]} samples @param {string} name */
+export const sum = (samples, name) => samples.reduce((n, s) => (s.name === name ? n + s.value : n), 0)

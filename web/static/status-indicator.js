@@ -7,13 +7,16 @@ import { count, plural } from "./format.js"
 
 const clock = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
 
+/** @param {LiveState} s */
+const healthWord = (s) => (s.severity === "critical" ? "Critical" : "Degraded")
+
 /** Describes the state of the live updates. @param {LiveState} s @param {boolean} paused @param {number} waiting */
 export function statusText(s, paused, waiting) {
   const word = {
-    connecting: "Connecting", live: `${s.degraded ? "Degraded · " : ""}Live${s.partial ? " (partial)" : ""} · zxid ${count(s.zxid)}`, resuming: "Reconnecting",
+    connecting: "Connecting", live: `${s.degraded ? `${healthWord(s)} · ` : ""}Live${s.partial ? " (partial)" : ""} · zxid ${count(s.zxid)}`, resuming: "Reconnecting",
     reset: "Reloading the tree", no_leader: "No leader: read-only", offline: `Offline: as of ${clock.format(s.lastResponseAt)}`, signed_out: "Signed out",
   }[s.name]
-  return paused ? `Paused: ${plural(waiting, "change")} waiting${s.name !== "live" ? `. ${word}` : s.degraded ? ". Degraded" : ""}` : word
+  return paused ? `Paused: ${plural(waiting, "change")} waiting${s.name !== "live" ? `. ${word}` : s.degraded ? `. ${healthWord(s)}` : ""}` : word
 }
 
 /** @param {App} app @param {HTMLElement} container */
@@ -30,8 +33,8 @@ export function statusIndicator(app, container) {
     readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))
     dispatchEvent(new Event("holt-readonly"))
   }
-  const health = h("span")
-  const notice = h("p", { class: "notice degraded", hidden: true }, h("strong", null, "Degraded: "), health, " ", h("a", { href: link("cluster") }, "Show the members"))
+  const health = h("span"), severity = h("strong")
+  const notice = h("p", { class: "notice degraded", hidden: true }, severity, health, " ", h("a", { href: link("cluster") }, "Show the overview"))
   let frame = 0
   let announced = ""
   function draw() {
@@ -39,6 +42,8 @@ export function statusIndicator(app, container) {
     const s = live.state
     const name = live.paused ? "paused" : s.name === "live" && s.degraded ? "degraded" : s.name
     notice.hidden = !s.degraded || !["live", "reset", "no_leader"].includes(s.name) // otherwise the report is out of date
+    document.body.dataset.severity = notice.hidden ? "" : s.severity
+    severity.textContent = `${healthWord(s)}: `
     health.textContent = s.degraded
     fill(text, statusText(s, live.paused, live.waiting))
     indicator.dataset.state = name
@@ -47,8 +52,9 @@ export function statusIndicator(app, container) {
     if (s.name === "live" && !live.paused) delete document.body.dataset.stale
     else document.body.dataset.stale = "yes"
     fill(pause, live.paused ? "Resume" : "Pause")
-    if (announced && announced !== name) shell.announce(name === "degraded" ? `Degraded: ${s.degraded}` : text.textContent || "")
-    announced = name
+    const news = name === "degraded" ? s.severity : name
+    if (announced && announced !== news) shell.announce(name === "degraded" ? `${healthWord(s)}: ${s.degraded}` : text.textContent || "")
+    announced = news
   }
   live.listen(() => { frame ||= requestAnimationFrame(draw) })
   readOnlyButton.setAttribute("aria-pressed", String(app.readOnly()))

@@ -1,19 +1,42 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { lines } from "../static/chart.js"
+import { lines, timeTicks, valueTicks } from "../static/chart.js"
+import { chartData } from "../static/load-charts.js"
 
-test("a line runs from left to right, the last value at the right edge", () => {
-  const [l] = lines(Array.from({ length: 60 }, (_, i) => i), 59)
-  const points = l.split(" ").map((p) => p.split(",").map(Number))
-  assert.deepEqual(points[0], [0, 56])
-  assert.deepEqual(points.at(-1), [240, 0])
-  assert.equal(lines([0, 1], 1)[0].split(" ").at(-1), "240.0,0.0")
+test("a line spans the chart, with 0 at the bottom", () => {
+  assert.deepEqual(lines([0, 5, 10], 10), ["0,1000 500,500 1000,0"])
 })
 
-test("where there is no value the line is broken, and a lone value is seen", () => {
-  assert.equal(lines([1, 2, null, 1, null, null, 2, 2], 2).length, 3)
-  assert.equal(lines([null, null], 1).length, 0)
-  const [dot] = lines([1], 1)
-  assert.equal(new Set(dot.split(" ")).size, 1)
-  assert.equal(dot.split(" ").length, 2)
+test("a gap breaks the line, and a lone value is a dot", () => {
+  assert.deepEqual(lines([1, 1, null, 2, null], 2), ["0,500 250,500", "750,0 750,0"])
+  assert.deepEqual(lines([null, null], 1), [])
+})
+
+test("the value axis has a few round steps that cover the maximum", () => {
+  assert.deepEqual(valueTicks(27), [0, 10, 20, 30])
+  assert.deepEqual(valueTicks(0.3), [0, 0.1, 0.2, 0.3])
+  assert.equal(valueTicks(0).at(-1), 1)
+  for (let max = 0.001; max < 1e7; max *= 1.07) {
+    const ticks = valueTicks(max)
+    assert.ok(ticks.length >= 3 && ticks.length <= 6 && ticks.at(-1) >= max * 0.999999 && ticks.at(-2) < max, `${max}: ${ticks}`)
+  }
+})
+
+test("the time axis has the round times within the chart", () => {
+  assert.deepEqual(timeTicks(1, 540000), [180000, 360000, 540000])
+})
+
+const traffic = (requests) => ({ requests, errors: [], p50_ms: [], p99_ms: [] })
+const samples = (...members) => ({ end: "1970-01-01T00:01:00Z", interval_ms: 5000, members })
+
+test("each member has a colour, and each of its protocols a line", () => {
+  const data = chartData(samples({ id: "a", http: traffic([1, 2, 3]), zookeeper: traffic([4, 5, 6]), transactions: [0, 0, 0] },
+    { id: "b", http: traffic([7, null, null]), transactions: [0, null, null] }), "requests")
+  assert.deepEqual(data.lines.map((l) => [l.name, l.colour, !!l.dashed, l.values[0]]), [["a HTTP", 0, false, 1], ["a ZooKeeper", 0, true, 4], ["b HTTP", 1, false, 7]])
+  assert.deepEqual([data.start, data.latest], [50000, 2])
+})
+
+test("the current values are those of the latest interval that all running members have reported", () => {
+  const member = (id, requests) => ({ id, http: traffic(requests), transactions: requests })
+  assert.equal(chartData(samples(member("a", [1, 1, 1]), member("b", [1, 1, null])), "transactions").latest, 1)
 })

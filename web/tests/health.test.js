@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { degradation, faultTolerance } from "../static/health.js"
+import { assess, degradation, faultTolerance } from "../static/health.js"
 
 // One letter per member: v is a healthy voter, x an unreachable voter, o an observer, u an unreachable observer,
 // c a voter that is catching up, f a voter with a full disk, and s a sick voter.
@@ -31,4 +31,20 @@ test("a degraded cluster names the affected members", () => {
     ["vsv", true, "m2 makes no progress."],
     ["cxx", false, "m2 and m3 are unreachable. A quorum of voters cannot be reached."],
   ]) assert.equal(degradation(members(letters), hasLeader), want, letters)
+})
+
+test("the header follows the worst finding, and repeats nothing", () => {
+  const finding = (severity, check, summary) => ({ severity, check, summary })
+  const note = finding("info", "backups", "no member takes scheduled backups"), dead = finding("warning", "member_unreachable", "m3 does not respond")
+  const full = finding("critical", "size_limit", "the state is full"), slow = finding("warning", "slow_disk", "m1 has a slow disk")
+  for (const [letters, leader, findings, severity, degraded] of [
+    ["vvv", "m1", [note], "", ""],
+    ["vvv", "m1", null, "", ""],
+    ["vvv", "m1", [slow, note], "warning", "m1 has a slow disk."],
+    ["vvv", "m1", [dead], "warning", "m3 does not respond."],
+    ["vvx", "m1", [dead], "warning", "m3 is unreachable. One more failure will lose quorum."],
+    ["vvx", "m1", null, "warning", "m3 is unreachable. One more failure will lose quorum."],
+    ["vvx", "m1", [full, dead, slow], "critical", "m3 is unreachable. One more failure will lose quorum. The state is full. There is 1 more problem."],
+    ["vvv", "", null, "critical", "There is no leader."],
+  ]) assert.deepEqual(assess({ leader, members: members(letters) }, findings), { degraded, severity })
 })

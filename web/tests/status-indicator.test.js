@@ -10,3 +10,9 @@ test("a pause hides no trouble", () => {
   assert.equal(statusText(state("signed_out"), true, 0), "Paused: 0 changes waiting. Signed out")
   assert.equal(statusText({ ...state("live"), partial: true }, false, 0), "Live (partial) · zxid 1,234")
 })
+
+test("the severity is stated in words", () => {
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "warning" }, false, 0), "Degraded · Live · zxid 1,234")
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, false, 0), "Critical · Live · zxid 1,234")
+  assert.equal(statusText({ ...state("live"), degraded: "x", severity: "critical" }, true, 0), "Paused: 0 changes waiting. Critical")
+})

@@ -1,0 +1,224 @@
+package ui
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"holt/tests/harness"
+	"holt/tests/zookeeper/zktest"
+)
+
+// awaitFirstView waits until the UI has decided between the tree and the overview.
+func awaitFirstView(p *Page) {
+	p.t.Helper()
+	p.Until("the first view is chosen", `performance.getEntriesByName("first view chosen").length > 0`)
+}
+
+// awaitSeverity waits until the header has the colour of a severity, or the normal one for "".
+func awaitSeverity(p *Page, severity string) {
+	p.t.Helper()
+	p.Until("the header shows the severity "+severity, `document.body.dataset.severity === `+quote(severity)+` &&
+		(getComputedStyle(document.querySelector("header")).boxShadow === "none") === `+strconv.FormatBool(severity == ""))
+}
+
+// An engineer opens the overview of a cluster with a dead member, reads the findings, and removes the member.
+func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	at, dead := c.Members[0], c.Members[2]
+	dead.Kill()
+	c.Of(c.Members[:2]...).Leader()
+	p := chromium.Open(t, at.URL+"/ui/#/cluster", Options{Size: Phone})
+	findings, members, timeline := p.Within("region", "Findings"), p.Within("table", "Members"), p.Within("region", "Timeline")
+	findings.See("Warning c does not respond to a", "member_unreachable · since ", "Only 2 of 3 voters work")
+	findings.Find("button", "Copy holt cluster remove c")
+	p.Until("the state of c is readable", `[...document.querySelectorAll(".state")].some((e) =>
+		e.textContent === "unreachable" && e.getClientRects().length === 1 && e.getBoundingClientRect().right <= innerWidth)`)
+	timeline.See("became the leader in term")
+	looksRight(p, "the overview of a degraded cluster")
+
+	members.Click("button", "Remove c")
+	d := p.Within("dialog", "Remove c")
+	d.See("The quorum changes from 2 of 3 voters to 2 of 2 voters. After that, the cluster cannot tolerate any failure.")
+	d.Click("button", "Remove the member")
+	d.Until("the name is required", `!!document.querySelector("dialog [aria-invalid]")`)
+	d.Fill("Name of the member", "c")
+	looksRight(p, "removing a member")
+	d.Click("button", "Remove the member")
+	timeline.See("c was removed from the cluster")
+	members.NotSee("unreachable")
+	findings.See("The cluster has two voters")
+}
+
+//holt:long
+func TestTheHeaderAndTheFirstViewFollowTheWorstFinding(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	at := c.Members[0]
+	p := chromium.Open(t, at.URL+"/ui/", Options{NoRoute: true})
+	awaitFirstView(p)
+	p.See("The tree is empty")
+	awaitSeverity(p, "")
+
+	// The members are healthy, so only the server's checks know of this problem.
+	put(t, at, "/app/one", "")
+	send(t, at, "", "PUT", "/v1/quotas/app", `{"count":1}`)
+	p.See("Degraded · Live", "Degraded: /app has 2 znodes", "Show the overview")
+	awaitSeverity(p, "warning")
+	p.Until("an open view is not replaced", `!!document.querySelector(".treeview")`)
+	p.Tab(at.URL+"/ui/", Options{NoRoute: true}).Within("region", "Findings").See("/app has 2 znodes")
+	linked := p.Tab(at.URL+"/ui/#/tree/app", Options{})
+	linked.See("Degraded: /app has 2 znodes")
+	linked.Until("a link to the tree is respected", `location.hash.startsWith("#/tree/app")`)
+
+	c.Members[1].Kill()
+	c.Members[2].Kill()
+	p.See("Critical: b and c are unreachable.")
+	awaitSeverity(p, "critical")
+	p.AxeInBoth("a critical cluster")
+	p.Click("link", "Show the overview")
+	p.Within("region", "Findings").See("Critical", "holt recover --help")
+	p.Within("region", "Timeline").See("The latest entries of b, c may be missing.")
+	p.Within("region", "Requests").See("a HTTP", "c HTTP –")
+	p.Click("button", "Remove c")
+	p.Within("dialog", "Remove c").See("A member cannot be removed without a leader.")
+	p.Press("Escape")
+
+	c.Members[1].Start()
+	c.Members[2].Start()
+	p.NotSee("Critical") // A warning about the elections may remain.
+	awaitSeverity(p, "warning")
+}
+
+//holt:long
+func TestAMemberThatComesBackIsNotRemoved(t *testing.T) {
+	t.Parallel()
+	c := bin.NewCluster(t, 3, nil).Start()
+	c.Members[2].Kill()
+	p := chromium.Open(t, c.Of(c.Members[:2]...).Leader().URL+"/ui/#/cluster", Options{})
+	p.Click("button", "Remove c")
+	d := p.Within("dialog", "Remove c")
+	d.Fill("Name of the member", "c")
+	c.Members[2].Start().Ready()
+	p.Until("c is shown as ready", `![...document.querySelectorAll(".state")].some((e) => e.textContent !== "ready")`)
+	d.Click("button", "Remove the member")
+	d.See("c responds again.", "nothing was removed")
+	if !c.Known("c").Voter {
+		t.Error("c is no longer a voter")
+	}
+}
+
+//holt:long
+func TestOnlyASuperuserHasTheActionsOfTheOverview(t *testing.T) {
+	t.Parallel()
+	hash := sha256.Sum256([]byte("root:secret-of-root"))
+	c := bin.NewCluster(t, 3, harness.Env{"HOLT_SUPER": "root:" + base64.StdEncoding.EncodeToString(hash[:]), "HOLT_MONITOR_GROUP": "oncall"}).Start()
+	at := c.Leader()
+	next := c.Followers()[0]
+	for user, group := range map[string]string{"ann": "search", "pager": "oncall"} {
+		harness.Eventually(t, harness.SettleTime, "the user is created", func() bool {
+			status, _ := request(t, at, "root", "secret-of-root", "PUT", "/v1/users/"+user, `{"password":"secret-of-`+user+`","groups":["`+group+`"]}`)
+			return status < http.StatusMultipleChoices
+		})
+	}
+	send(t, at, "root", "PUT", "/v1/znodes/payroll/key?parents=true", "the planted value")
+	send(t, at, "root", "PUT", "/v1/policies/payroll", `{"acl":[{"scheme":"group","id":"pay","perms":"cdrwa"}]}`)
+	send(t, at, "root", "PUT", "/v1/quotas/payroll", `{"count":1}`)
+	open := func(user string) *Page {
+		p := chromium.Open(t, at.URL+"/ui/#/cluster", Options{})
+		signInAs(p, user)
+		p.See("is the leader in term", "a HTTP")
+		return p
+	}
+
+	team := open("ann")
+	team.See("All members are healthy.", "Sign in as a superuser or as a member of the monitor group")
+	team.NotSee("payroll", "became the leader", "Make leader", "Download a backup")
+
+	monitor := open("pager")
+	monitor.See("/payroll has 2 znodes", "became the leader")
+	monitor.NotSee("Make leader", "Download a backup")
+
+	root := open("root")
+	root.Click("button", "Make leader: "+next.Name)
+	looksRight(root, "transferring leadership")
+	root.Within("dialog", "Make "+next.Name).Click("button", "Transfer leadership")
+	root.See("Member "+next.Name+" is the leader in term", next.Name+" became the leader in term")
+	root.Click("button", "Download a backup")
+	root.Within("dialog", "Download a backup").Click("button", "Download")
+	backup := root.Downloaded(".snapshot")
+	send(t, at, "root", "PUT", "/v1/znodes/payroll/key", "a later value")
+	send(t, at, "root", "PUT", "/v1/snapshot?replace=true", string(backup))
+	if value := send(t, at, "root", "GET", "/v1/znodes/payroll/key?consistency=linearizable", ""); value != "the planted value" {
+		t.Errorf("the restored znode has %q", value)
+	}
+	root.Click("button", "Read-only")
+	root.NotSee("Make leader")
+}
+
+// chartedRequests reads the rates of one line from the legend of the chart of requests, for each of the last n intervals.
+func chartedRequests(p *Page, line string, n int) (rates []float64) {
+	p.t.Helper()
+	texts := Eval[[]string](p, `(() => {
+		const chart = document.querySelector(".chart[aria-label=Requests]"), press = (key) => chart.querySelector(".plot").dispatchEvent(new KeyboardEvent("keydown", { key }))
+		press("End")
+		return Array.from({ length: `+strconv.Itoa(n)+` }, () => {
+			const entry = [...chart.querySelectorAll(".legend li")].find((e) => e.textContent.startsWith(`+quote(line)+`))
+			press("ArrowLeft")
+			return entry?.lastChild.textContent ?? ""
+		})
+	})()`)
+	for _, text := range texts {
+		rate, _ := strconv.ParseFloat(strings.TrimSuffix(text, "/s"), 64) // A gap counts as 0.
+		rates = append(rates, rate)
+	}
+	return rates
+}
+
+// A ZooKeeper client sends 27 requests per second to one member. A page that is opened later on another member charts them, even
+// after the first member has been killed and restarted.
+//
+//holt:long
+func TestTheChartsShowWhatAZooKeeperClientSent(t *testing.T) {
+	t.Parallel()
+	const rate, sent, interval = 27, 27 * 16, 5
+	c := zktest.Start(t, bin, 3, nil)
+	at, loaded := c.Members[0], c.Members[1]
+	conn := zktest.Connect(t, 4*time.Second, zktest.Addr(loaded)) // The short timeout makes it ping often.
+	ticker := time.NewTicker(time.Second / rate)
+	defer ticker.Stop()
+	for range sent {
+		<-ticker.C
+		if _, _, err := conn.Exists("/"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	p := chromium.Open(t, at.URL+"/ui/#/cluster", Options{})
+	p.Within("region", "Requests").See("per second", "a HTTP", "b ZooKeeper", "c ZooKeeper")
+	var rates []float64
+	addsUp := func() (bool, string) {
+		rates = chartedRequests(p, "b ZooKeeper", 60)
+		var total float64
+		for _, r := range rates {
+			total += r * interval
+		}
+		return math.Abs(total-sent) < 0.05*sent, fmt.Sprint(rates)
+	}
+	p.until("the charted requests add up to those that were sent", addsUp)
+	t.Logf("sent %d requests at %d/s; charted, the latest first: %v", sent, rate, rates[:8])
+
+	loaded.Kill()
+	p.Within("region", "Requests").See("b ZooKeeper –")
+	loaded.Start()
+	p.Go(loaded.Ready().URL + "/ui/#/cluster")
+	p.Until("the line of b has a gap", `document.querySelectorAll(".chart[aria-label=Requests] polyline.colour-1.dashed").length >= 2`)
+	p.until("the restart has neither added nor lost requests", addsUp)
+	p.AxeInBoth("the charts")
+}

@@ -1,0 +1,78 @@
+// The dialogs in which a superuser transfers leadership, removes a dead member and downloads a backup.
+
+import { curl } from "./curl.js"
+import { openDialog } from "./dialog.js"
+import { field, h } from "./dom.js"
+import { download } from "./download.js"
+import { plural } from "./format.js"
+import { faultTolerance } from "./health.js"
+import { checkWritable, curlBox, input, rejectIf, toastSuccess } from "./helpers.js"
+import { visible } from "./path.js"
+import { localError } from "./subtree.js"
+
+/** Fetches the members' reports, even if this member is behind. @param {App} app @returns {Promise<Cluster>} */
+export const fetchCluster = (app) => app.api.get("/v1/cluster", undefined, { query: { verbose: true }, headers: { "Holt-Zxid": "0" } })
+
+/** @param {string} line */
+function equivalent(line) {
+  const box = curlBox()
+  box.say(line)
+  return box.element
+}
+
+/** @param {App} app @param {string} id @param {() => void} onDone */
+export function transferDialog(app, id, onDone) {
+  if (!checkWritable(app)) return
+  const url = app.api.url("/v1/cluster/leader"), name = visible(id)
+  async function run() {
+    await app.api.writeOnce("POST", url, { json: { id } }).finally(onDone)
+    toastSuccess(app, `Member ${id} is now the leader.`)
+  }
+  openDialog({ title: `Make ${name} the leader`, buttons: [{ label: "Transfer leadership", kind: "main", run }], body: [
+    h("p", null, `Writes pause briefly while ${name} takes over. No session expires, and no lock is lost.`), equivalent(curl("POST", url, { json: { id } }))] })
+}
+
+/** Describes what removing a member does to the quorum, or why it cannot be removed now.
+ * @param {Pick<Cluster, "leader" | "members">} cluster @param {string} id */
+export function removalEffect({ leader, members }, id) {
+  const member = members.find((m) => m.id === id), name = visible(id)
+  const refuse = (/** @type {string} */ text) => ({ possible: false, text })
+  if (!member) return refuse(`${name} is no longer a member.`)
+  if (member.reachable) return refuse(`${name} responds again. To remove a running member, use holt cluster remove.`)
+  if (!leader) return refuse(`A member cannot be removed without a leader. Start enough voters for a quorum. If they are lost for good, see holt recover --help.`)
+  if (!member.voter) return { possible: true, text: `${name} does not vote, so the quorum does not change.` }
+  const rest = members.filter((m) => m !== member), voters = rest.filter((m) => m.voter).length
+  const quorum = (/** @type {number} */ n) => `${Math.floor(n / 2) + 1} of ${plural(n, "voter")}`
+  return { possible: true, text: `The quorum changes from ${quorum(voters + 1)} to ${quorum(voters)}. After that, ${faultTolerance(rest).replace(/^./, (c) => c.toLowerCase())}` }
+}
+
+/** @param {App} app @param {string} id @param {() => void} onDone */
+export async function removeDialog(app, id, onDone) {
+  if (!checkWritable(app)) return
+  const cluster = await fetchCluster(app).catch(app.shell.showError)
+  if (!cluster || document.querySelector("dialog[open]")) return
+  const name = visible(id), title = `Remove ${name} from the cluster`, effect = removalEffect(cluster, id)
+  if (!effect.possible) return void openDialog({ title, buttons: [], body: [h("p", null, effect.text)] })
+  const url = app.api.url(`/v1/cluster/members/${encodeURIComponent(id)}`), typed = input("")
+  const shown = h("p", { class: "notice" }, effect.text)
+  async function run() {
+    rejectIf(typed, typed.value.trim() !== name && `Type ${name} to confirm.`)
+    // The member may have come back, or another may have failed, while the dialog was open.
+    const now = removalEffect(await fetchCluster(app), id), changed = now.text !== shown.textContent
+    shown.textContent = now.text
+    if (changed || !now.possible) throw localError("The cluster has changed, so nothing was removed. Read the notice above.")
+    await app.api.writeOnce("DELETE", url).finally(onDone)
+    toastSuccess(app, `Member ${id} was removed.`)
+  }
+  openDialog({ title, buttons: [{ label: "Remove the member", kind: "danger", run }], body: [shown,
+    h("p", null, `Remove ${name} only if it is no longer needed. To replace it, start it with an empty data directory and HOLT_REPLACE=true instead.`),
+    field("Name of the member", typed, `Type ${name} to confirm.`), equivalent(curl("DELETE", url))] })
+}
+
+/** @param {App} app */
+export function backupDialog(app) {
+  const url = app.api.url("/v1/snapshot"), name = `holt-${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}.snapshot`
+  openDialog({ title: "Download a backup", buttons: [{ label: "Download", kind: "main", run: () => download(app, url, name) }], body: [
+    h("p", null, `The backup holds the whole state of member ${visible(app.config.member)}. `, h("code", null, "holt snapshot restore"), " restores it."),
+    h("p", { class: "notice" }, "The file is not encrypted, and contains the data of every znode regardless of its ACL."), equivalent(curl("GET", url, { flags: ["-o", name] }))] })
+}

@@ -1,0 +1,36 @@
+import { test } from "node:test"
+import assert from "node:assert/strict"
+import { splitCommands } from "../static/findings.js"
+import { removalEffect } from "../static/member-actions.js"
+import { actionFor } from "../static/members.js"
+
+// One letter per member: v is a voter, x an unreachable voter, o an observer, and u an unreachable observer. The first one leads.
+const members = (letters) => [...letters].map((c, i) => ({ id: `m${i + 1}`, voter: "vx".includes(c), reachable: "vo".includes(c), ready: "vo".includes(c), leader: i === 0 }))
+
+test("the commands of an action are found, and apostrophes are left alone", () => {
+  assert.deepEqual(splitCommands("check the clients' machines and the member's log; 'holt session ls -l' shows who is back, or run 'holt top'"),
+    ["check the clients' machines and the member's log; ", "holt session ls -l", " shows who is back, or run ", "holt top", ""])
+  assert.deepEqual(splitCommands("wait"), ["wait"])
+})
+
+test("a removal says what it does to the quorum", () => {
+  for (const [letters, leader, possible, text] of [
+    ["vvx", "m1", true, /from 2 of 3 voters to 2 of 2 voters\. After that, the cluster cannot tolerate any failure/],
+    ["vvvx", "m1", true, /from 3 of 4 voters to 2 of 3 voters\. After that, the cluster tolerates 1 failure/],
+    ["vvvxx", "m1", true, /from 3 of 5 voters to 3 of 4 voters\. After that, one more failure will lose quorum/],
+    ["vvvu", "m1", true, /the quorum does not change/],
+    ["vvv", "m1", false, /responds again/],
+    ["vxx", "", false, /cannot be removed without a leader/],
+  ]) {
+    const effect = removalEffect({ leader, members: members(letters) }, `m${letters.length}`)
+    assert.equal(effect.possible, possible, letters)
+    assert.match(effect.text, text)
+  }
+  assert.equal(removalEffect({ leader: "m1", members: members("v") }, "m2").possible, false)
+})
+
+test("only a superuser has actions, and only a healthy voter can become the leader", () => {
+  const actions = (cluster) => members("vvxou").map((m) => actionFor(cluster, m))
+  assert.deepEqual(actions({ leader: "m1", may_administer: true }), ["", "transfer", "remove", "", "remove"])
+  assert.deepEqual(actions({ leader: "m1" }), ["", "", "", "", ""])
+})
