@@ -29,6 +29,8 @@ func awaitSeverity(p *Page, severity string) {
 }
 
 // An engineer opens the overview of a cluster with a dead member, reads the findings, and removes the member.
+//
+//holt:long
 func TestTheOverviewGuidesThroughTheLossOfAMember(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()

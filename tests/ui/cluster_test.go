@@ -7,7 +7,7 @@ import (
 	"holt/tests/harness"
 )
 
-// The Cluster view shows the members, this member's load, and the effect of failures.
+// The Cluster view shows the members, their load, the timeline, and the effect of failures.
 func TestTheClusterIsSeen(t *testing.T) {
 	t.Parallel()
 	c := bin.NewCluster(t, 3, nil).Start()
@@ -15,7 +15,7 @@ func TestTheClusterIsSeen(t *testing.T) {
 	p := chromium.Open(t, followers[0].URL+"/ui/#/cluster", Options{})
 	p.See("is the leader in term", "with 3 voters. The cluster tolerates 1 failure.", "(this member)", "follower", "ready")
 	p.Find("table", "Members")
-	p.See("The member is ready to serve requests.", "Requests", "Latency", "Transactions")
+	p.See("The member is ready to serve requests.", "became the leader in term", "Requests per second", "Latency in milliseconds", "c HTTP")
 	p.Click("Summary DisclosureTriangle button", "Limits")
 	p.See("txn_ops", "65,536")
 	p.AxeInBoth("the cluster")
@@ -23,9 +23,10 @@ func TestTheClusterIsSeen(t *testing.T) {
 	p.See("curl '" + followers[0].URL + "/v1/cluster?verbose=true'")
 
 	followers[1].Kill()
-	p.See("unreachable", "One more failure will lose quorum.")
+	p.See("unreachable", "One more failure will lose quorum.", followers[1].Name+" does not respond to "+followers[0].Name)
 	leader.Kill()
-	p.See("There is no leader.", "Writes fail")
+	p.See("There is no leader.", "Writes fail", "Critical")
+	awaitSeverity(p, "critical")
 	p.AxeInBoth("a cluster without a leader")
 	followers[1].Start()
 	p.See("is the leader in term")

@@ -7,8 +7,8 @@ const SIZE = 1000 // of the square in which the lines are drawn, before the brow
 const COLOURS = 7 // the number of colours in cluster.css
 const TIME_TICK = 180000 // ms between two labels of the time axis
 
-const minute = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", hourCycle: "h23" })
-const second = new Intl.DateTimeFormat(undefined, { timeStyle: "medium", hourCycle: "h23" })
+const minute = new Intl.DateTimeFormat(undefined, { timeStyle: "short" })
+const second = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
 const digits = new Intl.NumberFormat("en", { maximumSignificantDigits: 3, maximumFractionDigits: 3, roundingPriority: "lessPrecision" })
 const compact = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 })
 
@@ -96,7 +96,7 @@ export function chart(title, { unit, suffix, total, control }) {
       data = next
       const ticks = valueTicks(Math.max(0, ...data.lines.map((l) => Math.max(...l.values.map(Number))))), top = ticks[ticks.length - 1]
       const span = (data.length - 1) * data.step, times = timeTicks(data.start, data.start + span)
-      fill(valueAxis, ticks.map((v) => h("span", null, compact.format(v))))
+      fill(valueAxis, ticks.map((v) => h("span", null, (top < 10000 ? digits : compact).format(v))))
       fill(timeAxis, times.map((t) => place(h("span", null, minute.format(t)), (t - data.start) / span)))
       fill(svg, ticks.map((v) => SIZE - (v / top) * SIZE).map((y) => h("line", { class: "grid", x1: 0, x2: SIZE, y1: y, y2: y })),
         times.map((t) => ((t - data.start) / span) * SIZE).map((x) => h("line", { class: "grid", x1: x, x2: x, y1: 0, y2: SIZE })),

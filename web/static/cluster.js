@@ -1,4 +1,4 @@
-// The Cluster view. It begins with the overview of the whole cluster: the findings, the timeline, the members and their load.
+// The Cluster view. It begins with the overview of the whole cluster: the findings, the members, the timeline and the load.
 // The clients, readiness and limits of the member that serves the UI follow.
 
 import { h, fill } from "./dom.js"
@@ -74,7 +74,7 @@ export function clusterView(app) {
     api.url("/readyz", undefined, verbose.query), api.url("/metrics"), api.url("/v1/limits"), api.url("/v1/clients"),
     api.url("/v1/quotas", undefined, { all: true })].map((url) => curl("GET", url)))
   return {
-    element: page("Cluster", {}, diagnosis.element, members.element, loadCharts(app), card("Heaviest clients", {}, clients),
+    element: page("Cluster", {}, diagnosis.findings, members.element, diagnosis.timeline, loadCharts(app), card("Heaviest clients", {}, clients),
       h("div", { class: "pair member-details" }, pollingCard(`State of ${name}`, () => metrics(app), facts), pollingCard(`Readiness of ${name}`, readReadiness, checks)),
       card("Subtree quotas", {}, quotaList(app, "")), folded),
     update() {},

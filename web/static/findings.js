@@ -1,14 +1,14 @@
 // The findings of the server's checks, as holt doctor prints them, and the timeline.
 
 import { h, fill } from "./dom.js"
-import { count, duration, localTime, plural } from "./format.js"
+import { count, duration, plural } from "./format.js"
 import { sentence } from "./health.js"
 import { button } from "./helpers.js"
 import { card } from "./layout.js"
 import { POLL_MS, quiet } from "./listing.js"
 import { visible } from "./path.js"
 import { poll, reconcile } from "./poll.js"
-import { age, moment } from "./stat.js"
+import { moment } from "./stat.js"
 
 const ENTRIES_SHOWN = 6 // until the user asks for the whole timeline
 
@@ -44,7 +44,7 @@ function updateFinding(item, f) {
 function timelineItem(e) {
   const time = Date.parse(e.time), span = time - Date.parse(e.first)
   return h("li", { class: e.kind }, h("span", { class: "kind" }, kindNames[e.kind] || e.kind), " ",
-    h("div", null, h("bdi", null, visible(e.summary)), " ", h("small", null, localTime(time), " (", age(time), ")", span >= 1000 && `, over ${duration(span)}`)))
+    h("bdi", null, visible(e.summary)), " ", h("small", null, span >= 1000 && `Over ${duration(span)}, until `, moment(time)))
 }
 
 /** Creates the card of the timeline. show() takes null if the caller may not see it. */
@@ -90,5 +90,5 @@ export function diagnosisCards(app) {
     fill(note, !findings && "Sign in as a superuser or as a member of the monitor group to see all findings and the timeline.")
     timeline.show(result.timeline)
   })
-  return { element: h("div", { class: "diagnosis" }, card("Findings", {}, element), timeline.element), now }
+  return { findings: card("Findings", {}, element), timeline: timeline.element, now }
 }

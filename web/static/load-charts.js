@@ -12,10 +12,10 @@ import { poll } from "./poll.js"
 export function chartData({ members, end, interval_ms: step }, measure) {
   const lines = members.flatMap((m, colour) => {
     const name = visible(m.id)
-    if (measure === "transactions") return [{ name, colour, values: m.transactions }]
-    const http = { name: `${name} HTTP`, colour, values: m.http[measure] }
+    if (measure === "transactions") return [{ name, colour, dashed: false, values: m.transactions }]
+    const http = { name: `${name} HTTP`, colour, dashed: false, values: m.http[measure] }
     return m.zookeeper ? [http, { name: `${name} ZooKeeper`, colour, dashed: true, values: m.zookeeper[measure] }] : [http]
-  })
+  }).sort((a, b) => Number(a.dashed) - Number(b.dashed))
   const length = members[0]?.transactions.length ?? 2, last = length - 1
   // The last interval may have ended so recently that some members have not reported it yet.
   const incomplete = members.some(({ http }) => http.requests[last] === null && http.requests[last - 1] !== null)

@@ -56,7 +56,7 @@ export async function removeDialog(app, id, onDone) {
   const url = app.api.url(`/v1/cluster/members/${encodeURIComponent(id)}`), typed = input("")
   const shown = h("p", { class: "notice" }, effect.text)
   async function run() {
-    rejectIf(typed, typed.value.trim() !== name && `Type ${name} to confirm.`)
+    rejectIf(typed, typed.value.trim() !== name && "The name does not match.")
     // The member may have come back, or another may have failed, while the dialog was open.
     const now = removalEffect(await fetchCluster(app), id), changed = now.text !== shown.textContent
     shown.textContent = now.text

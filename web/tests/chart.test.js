@@ -32,7 +32,7 @@ const samples = (...members) => ({ end: "1970-01-01T00:01:00Z", interval_ms: 500
 test("each member has a colour, and each of its protocols a line", () => {
   const data = chartData(samples({ id: "a", http: traffic([1, 2, 3]), zookeeper: traffic([4, 5, 6]), transactions: [0, 0, 0] },
     { id: "b", http: traffic([7, null, null]), transactions: [0, null, null] }), "requests")
-  assert.deepEqual(data.lines.map((l) => [l.name, l.colour, !!l.dashed, l.values[0]]), [["a HTTP", 0, false, 1], ["a ZooKeeper", 0, true, 4], ["b HTTP", 1, false, 7]])
+  assert.deepEqual(data.lines.map((l) => [l.name, l.colour, !!l.dashed, l.values[0]]), [["a HTTP", 0, false, 1], ["b HTTP", 1, false, 7], ["a ZooKeeper", 0, true, 4]])
   assert.deepEqual([data.start, data.latest], [50000, 2])
 })
 
