@@ -43,8 +43,9 @@ function updateFinding(item, f) {
 /** @param {TimelineEntry} e */
 function timelineItem(e) {
   const time = Date.parse(e.time), span = time - Date.parse(e.first)
+  const [text, detail] = visible(e.summary).split(/: (.*)/s) // the detail is a file or an error
   return h("li", { class: e.kind }, h("span", { class: "kind" }, kindNames[e.kind] || e.kind), " ",
-    h("bdi", null, visible(e.summary)), " ", h("small", null, span >= 1000 && `Over ${duration(span)}, until `, moment(time)))
+    h("bdi", null, text, detail && [": ", h("small", null, detail)]), " ", h("small", null, span >= 1000 && `Over ${duration(span)}, until `, moment(time)))
 }
 
 /** Creates the card of the timeline. show() takes null if the caller may not see it. */
