@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"slices"
 
 	"holt/tests/peers/client"
 	"holt/tests/peers/report"
@@ -32,7 +31,8 @@ func (b *benchmark) productionSuite() {
 	addFanOut(fanOut, coordinationServices, defaultOptions)
 	addFanOut(fanOut+" over HTTP/2", []*service{baselineService, holtService, etcdService}, overHTTP2)
 
-	b.warmUp(slices.Concat(requests, watches))
+	b.warmUp(requests)
 	b.alternate(requests, b.rounds)
+	b.warmUpFor(watches, b.jvmWarmUp/3)
 	b.alternateFor(watches, b.repeats, b.cellTime*3/4)
 }
