@@ -30,6 +30,18 @@ func TestInvalidFlagsAreRejected(t *testing.T) {
 	}
 }
 
+func TestLongSuitesRunOnlyOnRequest(t *testing.T) {
+	for args, want := range map[string][2]bool{"": {true, false}, "-suite tree-write": {false, true}, "-suite default,tree-write": {true, true}} {
+		o, err := parseOptions(strings.Fields(args), io.Discard)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := [2]bool{o.hasSuite("programs"), o.hasSuite("tree-write")}; got != want {
+			t.Errorf("%q selects programs and tree-write: %v, want %v", args, got, want)
+		}
+	}
+}
+
 func TestAlternateReversesTheOrderAndContinuesAfterAFailure(t *testing.T) {
 	b := &benchmark{options: &options{out: t.TempDir(), cellTime: time.Hour}, report: &report.Report{}, launcher: &launcher{ctx: t.Context()}}
 	workload := b.report.AddTable("table").AddWorkload("workload", "metric")

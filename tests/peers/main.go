@@ -46,7 +46,7 @@ var suites = []struct {
 	{names: []string{"slow-write"}, run: (*benchmark).slowWriteSuite},
 	{names: []string{"sessions"}, run: (*benchmark).sessionsSuite},
 	{names: []string{"tree"}, run: (*benchmark).treeSuite},
-	{names: []string{"tree-write"}, run: (*benchmark).treeWriteSuite},
+	{names: []string{"tree-write"}, run: (*benchmark).treeWriteSuite, onRequest: true},
 	{names: []string{"slow-failover"}, run: (*benchmark).slowFailoverSuite, onRequest: true},
 	{names: []string{"huge"}, run: (*benchmark).hugeSuite, onRequest: true},
 }
@@ -92,8 +92,10 @@ func run(options *options) error {
 	for _, s := range suites {
 		if slices.ContainsFunc(s.names, options.hasSuite) {
 			log.Printf("starting %s", strings.Join(s.names, " and "))
+			suiteStarted := time.Now()
 			s.run(b)
 			b.stopClusters()
+			log.Printf("finished after %v", time.Since(suiteStarted).Round(time.Second))
 		}
 	}
 	b.report.Facts = append(b.report.Facts, report.Fact{Name: "Duration", Value: time.Since(started).Round(time.Second).String()})

@@ -47,8 +47,8 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 	o := &options{}
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.SetOutput(usage)
-	suiteList := flags.String("suite", strings.Join(defaultSuites, ","), "comma-separated `list` of the suites to run, from "+
-		strings.Join(suiteNames, ","))
+	suiteList := flags.String("suite", "default", "comma-separated `list` of the suites to run, from "+
+		strings.Join(suiteNames, ",")+"; default stands for "+strings.Join(defaultSuites, ","))
 	programList := flags.String("programs", strings.Join(programNames(), ","), "comma-separated `list` of the workloads of the suite programs")
 	serviceList := flags.String("peers", "", "comma-separated `list` of the services to measure, from "+
 		strings.Join(serviceNames(), ",")+" (default: all whose programs are given)")
@@ -93,8 +93,11 @@ func parseOptions(args []string, usage io.Writer) (*options, error) {
 		return nil, errors.New("all counts, and -slice, -cell-time and -sync-delay, must be positive")
 	}
 	var err error
-	if o.suites, err = splitNames("suite", *suiteList, suiteNames); err != nil {
+	if o.suites, err = splitNames("suite", *suiteList, append(suiteNames, "default")); err != nil {
 		return nil, err
+	}
+	if o.hasSuite("default") {
+		o.suites = append(o.suites, defaultSuites...)
 	}
 	if o.programs, err = splitNames("program", *programList, programNames()); err != nil {
 		return nil, err
