@@ -39,7 +39,7 @@ interface ApiResponse {
 
 /** The view that the UI shows, parsed from the URL fragment. */
 interface ViewAddress {
-  section: "tree" | "sessions" | "watches" | "events" | "cluster" | "access" | "compare"
+  section: "tree" | "sessions" | "locks" | "watches" | "events" | "cluster" | "access" | "compare"
   path: string // the znode in the tree section, the session's owner in the sessions section, otherwise ""
   query: URLSearchParams
 }
@@ -258,6 +258,7 @@ interface LockEntry {
   path: string; owner: string; name?: string; from?: string; user?: string; mode: "exclusive" | "shared"; limit?: number; fencing_token: number; since: number
   data?: string; encoding?: "utf8" | "base64"
 }
+interface LockSummary { path: string; kind: string; limit?: number; holder_count: number; waiter_count: number; holders: LockEntry[]; waiting: LockEntry[] }
 interface SessionDetail extends Session { ephemerals: string[]; watches: { path: string; mode: string }[] }
 interface OpenStream { paths: string[]; recursive: boolean; owner?: string; address: string; opened: string }
 interface Watch { owner: string; path: string; mode: string }

@@ -88,7 +88,7 @@ func TestCurlCommandsOfViews(t *testing.T) {
 	var shown []string
 	ran := make(map[string]bool)
 	for _, place := range []string{"#/tree/", "#/tree/app/config/motd?tab=stat", "#/tree/app?tab=watches", "#/sessions", "#/sessions/" + s.Owner,
-		"#/watches", "#/watches?path=/app", "#/events", "#/cluster", "#/tree/h/" + url.PathEscape(odd), "#/tree/app/config/motd"} {
+		"#/locks", "#/watches", "#/watches?path=/app", "#/events", "#/cluster", "#/tree/h/" + url.PathEscape(odd), "#/tree/app/config/motd"} {
 		p.Go(m.URL + "/ui/" + place)
 		shown = lines(p, shown...)
 		for _, line := range shown {

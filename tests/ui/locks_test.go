@@ -76,3 +76,34 @@ func TestLocksAndSessionsAreRead(t *testing.T) {
 		awaitTable(p, "Holder s8")
 	})
 }
+
+// The Locks view follows the holders of all locks, can be filtered, and links to their sessions and znodes.
+//
+//holt:long
+func TestTheLocksView(t *testing.T) {
+	eachWay(t, func(t *testing.T, o Options) {
+		const long = "/teams/payments/production/eu-central/locks/nightly-settlement-report"
+		m := serve(t, nil)
+		holder := joinLockQueue(t, m, "web-1", long+"/_c_1-lock-")
+		waiter := joinLockQueue(t, m, "web-2", long+"/_c_2-lock-")
+		leader := joinLockQueue(t, m, "<b>scheduler", "/leader/_c_3-latch-")
+		p := chromium.Open(t, m.URL+"/ui/#/locks", o)
+		awaitTable(p, "/leader election "+leader.Owner+" <b>scheduler", long+" lock "+holder.Owner+" web-1")
+		p.See(waiter.Owner+" web-2", "pid 4711")
+		p.Until("no name is cut", `!document.querySelector("main .short") && [...document.querySelectorAll("main .scroll")].every((e) => e.scrollWidth <= e.clientWidth + 1)`)
+		looksRight(p, "all locks")
+		if err := holder.Close(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		p.Fill("Filter by path", "SETTLE")
+		awaitTable(p, long+" lock "+waiter.Owner+" web-2")
+		p.Reload()
+		p.Value("Filter by path", "SETTLE")
+		p.Click("link", waiter.Owner)
+		p.See("Session "+waiter.Owner, "1 held lock")
+		p.Back()
+		p.See("1 lock, as of")
+		p.Click("link", long)
+		awaitTable(p, "Holder "+waiter.Owner)
+	})
+}

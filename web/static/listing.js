@@ -38,6 +38,9 @@ export function labelled(columns, row) {
   return row
 }
 
+/** Creates a table whose cells are stacked on a narrow screen. @param {string} label @param {string[]} columns @param {HTMLElement[]} rows */
+export const wideTable = (label, columns, rows) => h("table", { class: "wide", "aria-label": label }, tableHead(columns), h("tbody", null, rows.map((row) => labelled(columns, row))))
+
 /** Creates a form for entering a path.
  * @param {string} label
  * @param {string} name the label of the submit button
@@ -75,6 +78,6 @@ export function listing(app, l) {
     fill(asOf, `${list.length ? plural(list.length, ...l.noun) : `No ${l.noun[1]}`}${after || result.next ? " on this page" : ""}, as of ${localTime(Date.now())}.`)
     fill(pages, after && h("a", { href: l.link() }, "First page"), result.next && h("a", { href: l.link(result.next) }, "Next page"))
   }, (_, body) => l.stale?.(body))
-  element.prepend(h("div", { class: "row" }, asOf, h("button", { type: "button", class: "small push", onclick: now }, "Refresh")))
+  element.prepend(h("div", { class: "row as-of" }, asOf, h("button", { type: "button", class: "small push", onclick: now }, "Refresh")))
   return { element, now }
 }

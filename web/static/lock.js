@@ -3,7 +3,8 @@
 import { elidedName, wrappedName } from "./helpers.js"
 import { fill, h } from "./dom.js"
 import { cell, tableHead, labelled, PAGE, quiet } from "./listing.js"
-import { base, isForeignReaderName } from "./path.js"
+import { grantReaders } from "./lock-roles.js"
+import { base } from "./path.js"
 import { reconcile, poll } from "./poll.js"
 import { link } from "./route.js"
 import { age } from "./stat.js"
@@ -34,14 +35,13 @@ function updateRow(tr, p) {
 export function lockQueue(app, path) {
   const summary = quiet(), rows = h("tbody")
   const table = h("table", { class: "wide", "aria-label": "Lock queue" }, tableHead(columns), rows)
-  const read = () => app.api.get("/v1/locks", path, { query: { limit: PAGE } })
+  const read = () => app.api.get("/v1/locks", path, { query: { limit: PAGE } }).then(grantReaders)
     .catch((err) => (err.code === "no_node" || path === "/" ? { holders: [], waiting: [], places: 0 } : Promise.reject(err)))
   return poll(POLL_MS, read, (/** @type {{holders: LockEntry[], waiting: LockEntry[], places: number}} */ { holders, waiting, places }, body) => {
     const all = [...holders.map((p) => ({ ...p, position: "Holder" })), ...waiting.map((p, i) => ({ ...p, position: i ? `Waiting, no. ${i + 1}` : "Next" }))]
     if (!table.isConnected) fill(body, summary, table)
     table.hidden = !places
-    fill(summary, !places ? "This znode has no lock holders or waiters." : places > all.length ? `Showing the first ${all.length} of ${count(places)} queue entries.` : `${holders.length} holding, ${waiting.length} waiting.`,
-      waiting.some((p) => isForeignReaderName(p.path)) && " A Curator or kazoo reader that is listed as waiting holds the lock too if only readers are ahead of it.")
+    fill(summary, !places ? "This znode has no lock holders or waiters." : places > all.length ? `Showing the first ${all.length} of ${count(places)} queue entries.` : `${holders.length} holding, ${waiting.length} waiting.`)
     reconcile(rows, all, (p) => p.fencing_token + p.path, (p) => updateRow(labelled(columns, row(p)), p), updateRow)
   })
 }

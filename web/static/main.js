@@ -22,9 +22,10 @@ const sections = {
   sessions: async () => (await import("./sessions.js")).sessionsView, watches: async () => (await import("./watches.js")).watchesView,
   events: async () => (await import("./events.js")).eventsView, cluster: async () => (await import("./cluster.js")).clusterView,
   access: async () => (await import("./access.js")).accessView, compare: async () => (await import("./compare-view.js")).compareView,
+  locks: async () => (await import("./locks.js")).locksView,
 }
 const lazyModules = [...Object.values(sections), () => import("./login-dialog.js"), () => import("./acl-panel.js"), () => import("./lock.js"), () => import("./history.js")]
-const titles = { tree: "", sessions: "Sessions", watches: "Watches", events: "Events", cluster: "Cluster", access: "Access", compare: "Compare" }
+const titles = { tree: "", sessions: "Sessions", locks: "Locks", watches: "Watches", events: "Events", cluster: "Cluster", access: "Access", compare: "Compare" }
 
 const RETRY_MS = 3000 // ms before a failed start is retried
 const FAILOVER_TOAST_MS = 20000 // ms for which a failover is announced
@@ -156,7 +157,7 @@ function listenToKeys(app, shell) {
     const target = /** @type {HTMLElement} */ (e.target)
     if (e.ctrlKey || e.metaKey || e.altKey || target.closest("input, textarea, select, dialog, [contenteditable]")) return
     if (e.timeStamp - g < 1500) { // event timestamps are unaffected by a busy main thread
-      const to = /** @type {Record<string, ViewAddress["section"]>} */ ({ t: "tree", s: "sessions", w: "watches", e: "events", c: "cluster", a: "access" })[e.key]
+      const to = /** @type {Record<string, ViewAddress["section"]>} */ ({ t: "tree", s: "sessions", l: "locks", w: "watches", e: "events", c: "cluster", a: "access" })[e.key]
       g = -Infinity
       if (to) {
         e.preventDefault()

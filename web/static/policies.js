@@ -6,8 +6,8 @@ import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
 import { field, h } from "./dom.js"
 import { count, plural } from "./format.js"
-import { checkWritable, input, pathText, rejectIf, toastSuccess, writeButton } from "./helpers.js"
-import { cell, PAGE, quiet, tableHead, znodeLink } from "./listing.js"
+import { checkWritable, curlBox, input, pathText, rejectIf, toastSuccess, writeButton } from "./helpers.js"
+import { cell, PAGE, quiet, shortZnodeLink, wideTable } from "./listing.js"
 import { parent, pathError, visible } from "./path.js"
 import { asProblem } from "./problems.js"
 import { localError } from "./subtree.js"
@@ -49,7 +49,7 @@ async function removePolicyDialog(app, path, onChange) {
     h("p", { class: "notice" }, above ? ["The policy of ", pathText(above.path), " will apply to this subtree instead."]
       : "No other policy covers this path. Every znode without an ACL will be open to everyone."),
     quiet("Policies below this path stay in force."),
-    h("pre", { tabindex: 0 }, curl("DELETE", url))],
+    curlBox(curl("DELETE", url)).element],
   buttons: [{ label: "Remove", kind: "danger", run: async () => {
     await app.api.write("DELETE", url)
     toastSuccess(app, `The policy of ${path} was removed.`)
@@ -61,11 +61,11 @@ async function removePolicyDialog(app, path, onChange) {
  * @param {App} app @param {string} path @param {() => void} onChange */
 export async function policyList(app, path, onChange) {
   const { policies, left_out: hidden = 0 } = /** @type {{policies: Policy[], left_out?: number}} */ (await app.api.get("/v1/policies", path, { query: { all: true } }))
-  const row = (/** @type {Policy} */ p) => h("tr", null, h("th", { scope: "row" }, znodeLink(p.path)), cell(aclSummary(p.acl)), cell(h("code", null, p.may)),
+  const row = (/** @type {Policy} */ p) => h("tr", null, h("th", { scope: "row" }, shortZnodeLink(p.path)), cell(h("span", { class: "wraps" }, aclSummary(p.acl))), cell(h("code", null, p.may)),
     h("td", { class: "actions" }, p.may.includes("a") && [writeButton("Edit", `Edit the policy of ${visible(p.path)}`, () => policyDialog(app, p.path, p, onChange)),
       writeButton("Remove", `Remove the policy of ${visible(p.path)}`, () => removePolicyDialog(app, p.path, onChange).catch(app.shell.showError))]))
   return [
-    policies.length > 0 && h("div", { class: "scroll" }, h("table", { "aria-label": "Policies" }, tableHead(["Path", "Grants", "Your permissions", "Actions"]), h("tbody", null, policies.slice(0, PAGE).map(row)))),
+    policies.length > 0 && h("div", { class: "scroll" }, wideTable("Policies", ["Path", "Grants", "Your access", "Actions"], policies.slice(0, PAGE).map(row))),
     quiet(policies.length > PAGE ? `Showing the first ${PAGE} of ${count(policies.length)} policies. Enter a path to narrow the list. ` : `${plural(policies.length, "policy", "policies")}. `,
       hidden > 0 && `You have no permission to read ${count(hidden)} more. `,
       policies.length > 0 && "The permissions are c (create), d (delete), r (read), w (write) and a (admin)."),

@@ -2,7 +2,7 @@
 
 import { escape } from "./path.js"
 
-const sections = ["tree", "sessions", "watches", "events", "cluster", "access", "compare"]
+const sections = ["tree", "sessions", "locks", "watches", "events", "cluster", "access", "compare"]
 const HASH_LIMIT = 32000 // characters
 const URL_LIMIT = 8000 // characters; expanded directories that do not fit are left out of the link
 

@@ -12,11 +12,11 @@ const TOASTS = 4 // the maximum number of toasts; the oldest is removed
 const TOAST_MS = 8000
 
 const sections = /** @type {[ViewAddress["section"], string][]} */ ([
-  ["tree", "Tree"], ["sessions", "Sessions"], ["watches", "Watches"], ["events", "Events"], ["cluster", "Cluster"], ["access", "Access"]])
+  ["tree", "Tree"], ["sessions", "Sessions"], ["locks", "Locks"], ["watches", "Watches"], ["events", "Events"], ["cluster", "Cluster"], ["access", "Access"]])
 
 /** The keyboard shortcuts that the help lists. */
 const keys = [
-  ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s w e c a", "Outside the tree: go to Tree, Sessions, Watches, Events, Cluster or Access"], ["p", "Outside the tree: pause or resume the live view"],
+  ["Ctrl+K or ⌘K", "Go to a path, or search names and data"], ["?", "This help"], ["g, then t s l w e c a", "Outside the tree: go to Tree, Sessions, Locks, Watches, Events, Cluster or Access"], ["p", "Outside the tree: pause or resume the live view"],
   ["↑ ↓", "Move in the tree"], ["→ ←", "Expand, collapse"], ["Home End", "First, last row"],
   ["letters", "Jump to a name by typing it"], ["/", "Search below the znode"], ["*", "Expand all siblings"], ["Enter", "Show the znode"],
   ["Space", "Mark the znode for a bulk action"], ["Shift+F10", "Open the menu"], ["Alt+N", "Create child"], ["Ctrl+Enter", "Edit the data; Ctrl+S saves"], ["F2", "Move"], ["Delete", "Delete"],

@@ -4,7 +4,7 @@ import { openDialog } from "./dialog.js"
 import { field, fill, h } from "./dom.js"
 import { button, input, pathText, progress, writeButton } from "./helpers.js"
 import { copyText } from "./clipboard.js"
-import { cell, quiet, tableHead } from "./listing.js"
+import { cell, quiet, wideTable } from "./listing.js"
 import { visible } from "./path.js"
 import { errorMessage, problemBox } from "./problems.js"
 import { age } from "./stat.js"
@@ -26,7 +26,7 @@ export function tokensDialog(app, user, onClose) {
   async function refresh() {
     try {
       const { tokens } = /** @type {{tokens: Token[]}} */ (await (await app.api.request("GET", url)).json())
-      fill(list, tokens.length ? h("table", { "aria-label": "Tokens" }, tableHead(["Name", "ID", "Created", "Expires", "Actions"]), h("tbody", null, tokens.map(row))) : quiet("This user has no tokens."))
+      fill(list, tokens.length ? wideTable("Tokens", ["Name", "ID", "Created", "Expires", "Actions"], tokens.map(row)) : quiet("This user has no tokens."))
     } catch (err) {
       fill(list, problemBox(err, refresh))
     }

@@ -3,8 +3,8 @@
 import { openDialog } from "./dialog.js"
 import { field, h } from "./dom.js"
 import { count, plural } from "./format.js"
-import { checkWritable, input, pathText, rejectIf, toastSuccess, writeButton } from "./helpers.js"
-import { cell, PAGE, quiet, tableHead } from "./listing.js"
+import { checkWritable, input, pathText, rejectIf, toastSuccess, wrappedName, writeButton } from "./helpers.js"
+import { cell, PAGE, quiet, wideTable } from "./listing.js"
 import { basicAuth, signIn, userOf } from "./login.js"
 import { openLogin } from "./login-button.js"
 import { visible } from "./path.js"
@@ -75,12 +75,12 @@ function removeUserDialog(app, { name, tokens }, onChange) {
 export async function userList(app, filter, onChange) {
   const { accounts: all, managesAll } = await readAccounts(app)
   const accounts = all.filter((a) => [a.name, ...a.groups].some((text) => text.toLowerCase().includes(filter.toLowerCase())))
-  const row = (/** @type {Account} */ a) => h("tr", null, h("th", { scope: "row" }, pathText(a.name)), cell(pathText(a.groups.join(", "))), cell(a.has_password ? "set" : "none"), cell(count(a.tokens)),
+  const row = (/** @type {Account} */ a) => h("tr", null, h("th", { scope: "row" }, wrappedName(a.name)), cell(h("span", { class: "wraps" }, visible(a.groups.join(", ")) || "none")), cell(a.has_password ? "set" : "none"), cell(count(a.tokens)),
     h("td", { class: "actions" }, h("button", { type: "button", class: "small", "aria-label": `Tokens of ${visible(a.name)}`, onclick: () => tokensDialog(app, a.name, onChange) }, "Tokens"),
       writeButton("Edit", `Edit user ${visible(a.name)}`, () => userDialog(app, a, managesAll, onChange)),
       managesAll && writeButton("Remove", `Remove user ${visible(a.name)}`, () => removeUserDialog(app, a, onChange))))
   return [
-    accounts.length > 0 && h("div", { class: "scroll" }, h("table", { "aria-label": "Users" }, tableHead(["User", "Groups", "Password", "Tokens", "Actions"]), h("tbody", null, accounts.slice(0, PAGE).map(row)))),
+    accounts.length > 0 && h("div", { class: "scroll" }, wideTable("Users", ["User", "Groups", "Password", "Tokens", "Actions"], accounts.slice(0, PAGE).map(row))),
     managesAll ? [quiet(accounts.length > PAGE ? `Showing the first ${PAGE} of ${count(accounts.length)} users. Use the filter to narrow the list.` : `${plural(accounts.length, "user")}. Users from a users file are not listed.`),
       writeButton("New user", "", () => userDialog(app, null, true, onChange))]
       : quiet("Only a superuser can list and manage other users. ", !app.api.login && h("button", { type: "button", class: "small", onclick: () => openLogin(app) }, "Sign in")),

@@ -26,9 +26,9 @@ test("the number of requests is limited", async (t) => {
   assert.equal(requests, MAX_LOCKS)
 })
 
-test("the entries of Curator and kazoo are recognised, and their readers are not reported as waiting", async (t) => {
-  const names = ["_c_1f-__READ__", "_c_2f-__READ__", "3f__rlock__", "_c_4f-__WRIT__", "5f__lock__", "_c_6f-lock-", "_c_7f-latch-"]
+test("the entries of Curator and kazoo are recognised, and their readers hold a lock together", async (t) => {
+  const names = ["_c_1f-__READ__", "_c_2f-__READ__", "3f__rlock__", "_c_4f-__WRIT__", "5f__lock__", "_c_6f-lock-", "_c_7f-latch-", "_c_8f-__READ__"]
   const paths = names.map((name, i) => `/lock/${name}000000000${i}`), [first, ...rest] = paths.map((path) => ({ path }))
   const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: paths.length }))
-  assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "unknown", "unknown", "waiting", "waiting", "waiting", "waiting"])
+  assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "held", "held", "waiting", "waiting", "waiting", "waiting", "waiting"])
 })
