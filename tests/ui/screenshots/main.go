@@ -1,16 +1,20 @@
-// Screenshots takes a screenshot of each view of the web UI, in light and dark mode, from a cluster with realistic
-// content:
+// Screenshots takes a screenshot of each view of the web UI, from a cluster with realistic content:
 //
-//	go run ./tests/ui/screenshots [directory [name ...]]
+//	go run ./tests/ui/screenshots [directory [pattern ...]]
 //
-// The default directory is .cache/screenshots. Names such as tree or tree-light select some of the screenshots. The
-// command fails if a view does not show the expected content.
+// Each view is shown in light mode, in dark mode and on a phone. The main views are shown again after one member has
+// failed, and again without a quorum. The files have names such as locks-light.png, locks-degraded-dark.png and
+// locks-noquorum-phone.png. Patterns such as tree-light or '*-phone' select some of them.
+//
+// The default directory is .cache/screenshots. The command fails if a view does not show the expected content, or if a
+// part of it is wider than the window.
 package main
 
 import (
 	"context"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 
@@ -20,12 +24,12 @@ import (
 
 func main() {
 	folder := ".cache/screenshots"
-	var names []string
+	var patterns []string
 	if len(os.Args) > 1 {
-		folder, names = os.Args[1], os.Args[2:]
+		folder, patterns = os.Args[1], os.Args[2:]
 	}
 	s := &runner{}
-	err := s.run(func() { take(s, folder, names) })
+	err := s.run(func() { take(s, folder, patterns) })
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
@@ -37,21 +41,34 @@ type shot struct {
 	name  string
 	url   string // relative to /ui/
 	act   func(*fixture, *ui.Page)
-	size  ui.Size
 	from  int  // the index of the member that serves the UI
 	empty bool // use the member with an empty tree
-	slow  bool // the view needs time to fill, so it is opened early and captured last
+	root  bool // sign in as the superuser first
 }
+
+// The statuses that the header shows in each condition of the cluster.
+const healthy, degraded, noLeader = "Live · zxid", "Degraded · Live", "No leader"
+
+// variants lists the ways in which each view is shown.
+var variants = []struct {
+	name    string
+	options ui.Options
+}{{"light", ui.Options{}}, {"dark", ui.Options{Dark: true}}, {"phone", ui.Options{Size: ui.Phone}}}
 
 // fixture holds the servers and data that the screenshots show.
 type fixture struct {
 	*runner
+	browser *ui.Browser
 	cluster *harness.Cluster
 	bare    *harness.Member
 	sample  *sampleData
+	status  string // the text that the header shows in the cluster's current condition
+
+	folder   string
+	patterns []string
 }
 
-func take(s *runner, folder string, names []string) {
+func take(s *runner, folder string, patterns []string) {
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		s.Fatal(err)
 	}
@@ -60,17 +77,22 @@ func take(s *runner, folder string, names []string) {
 		s.Fatal(err)
 	}
 	s.Cleanup(func() { _ = bin.Close() }) // only removes a temporary directory
-	chromium, err := ui.Start()
-	if err != nil {
+	it := &fixture{runner: s, folder: folder, patterns: patterns}
+	if it.browser, err = ui.Start(); err != nil {
 		s.Fatal("no browser; tests/install installs one: ", err)
 	}
-	s.Cleanup(chromium.Close)
+	s.Cleanup(it.browser.Close)
 
-	it := &fixture{runner: s, cluster: bin.NewCluster(s, 3, nil), bare: bin.NewMember(s, "first").Start().Ready()}
+	it.bare = bin.NewMember(s, "first").Start().Ready()
+	it.cluster = bin.NewCluster(s, 3, harness.Env{"HOLT_SUPER": superuserDigest()})
 	it.cluster.Members[2].Env["HOLT_UI_BANNER"] = "red:Production, Frankfurt"
 	it.cluster.Start()
 	ctx, cancel := context.WithCancel(context.Background())
+	s.Cleanup(cancel)
 	if it.sample, err = build(ctx, it.cluster.Client(0)); err != nil {
+		s.Fatal(err)
+	}
+	if err := addAccessRules(ctx, it.cluster.Members[0].URL); err != nil {
 		s.Fatal(err)
 	}
 	worked := make(chan struct{})
@@ -80,37 +102,61 @@ func take(s *runner, folder string, names []string) {
 	}()
 	s.Cleanup(func() { cancel(); <-worked })
 
-	var last []func()
-	for _, shot := range shots() {
-		for _, scheme := range []string{"light", "dark"} {
-			name := shot.name + "-" + scheme
-			if len(names) > 0 && !slices.Contains(names, shot.name) && !slices.Contains(names, name) {
+	it.takeAll(append(shots(), mainViews()...), "", healthy)
+	it.cluster.Members[2].Kill()
+	it.takeAll(mainViews(), "-degraded", degraded)
+	it.cluster.Members[1].Kill()
+	it.takeAll(mainViews(), "-noquorum", noLeader)
+}
+
+// takeAll takes the selected variants of the shots, once the header shows the status.
+func (it *fixture) takeAll(shots []shot, condition, status string) {
+	it.status = status
+	for _, shot := range shots {
+		for _, variant := range variants {
+			name := shot.name + condition + "-" + variant.name
+			selects := func(pattern string) bool {
+				matches, err := path.Match(pattern, name)
+				if err != nil {
+					it.Fatalf("the pattern %q: %v", pattern, err)
+				}
+				return matches || pattern == shot.name+condition
+			}
+			if len(it.patterns) > 0 && !slices.ContainsFunc(it.patterns, selects) {
 				continue
 			}
-			at := it.cluster.Members[shot.from].URL
-			if shot.empty {
-				at = it.bare.URL
-			}
-			p := chromium.Open(s, at+"/ui/"+shot.url, ui.Options{Dark: scheme == "dark", Size: shot.size})
-			file := filepath.Join(folder, name+".png")
-			picture := func() {
-				if shot.act != nil {
-					shot.act(it, p)
-				}
-				p.Picture(file)
-				if err := shrink(file); err != nil {
-					s.Fatal(err)
-				}
-				fmt.Println(file)
-			}
-			if shot.slow {
-				last = append(last, picture)
-			} else {
-				picture()
+			// The page has a runner of its own, which closes it before the next one is opened.
+			page := &runner{}
+			if err := page.run(func() { it.takeOne(page, shot, variant.options, name) }); err != nil {
+				it.Errorf("%s: %v", name, err)
 			}
 		}
 	}
-	for _, picture := range last {
-		picture()
+}
+
+func (it *fixture) takeOne(page *runner, shot shot, options ui.Options, name string) {
+	at := it.cluster.Members[shot.from].URL
+	if shot.empty {
+		at = it.bare.URL
+	}
+	p := it.browser.Open(page, at+"/ui/"+shot.url, options)
+	if shot.root {
+		signIn(p)
+	}
+	p.See(it.status)
+	if it.status != healthy {
+		p.See("unreachable")
+	}
+	if shot.act != nil {
+		shot.act(it, p)
+	}
+	file := filepath.Join(it.folder, name+".png")
+	p.Picture(file)
+	if err := shrink(file); err != nil {
+		page.Fatal(err)
+	}
+	fmt.Println(file)
+	if cut := p.Overflowing(); cut != "" {
+		page.Errorf("too wide: %s", cut)
 	}
 }

@@ -52,11 +52,20 @@ var initialZnodes = []struct {
 	{"/shop/services/search", "", client.Persistent, 0},
 	{"/shop/services/web", "", client.Persistent, 0},
 	{"/shop/tokens/deploy", "7c4a8d09ca37", client.PersistentWithTTL, time.Hour},
+	{"/staging/config/checkout", `{"currency":"CHF"}`, client.Persistent, 0},
+	{"/staging/config/experiments", "dark-mode", client.Persistent, 0},
 	{"/carts", "", client.Persistent, 0},
 }
 
-// ephemeral lists the sequential ephemerals that each of the three services creates.
-var ephemeral = []string{"/shop/services/web/", "/shop/services/search/", "/shop/leader/candidate-", "/shop/locks/nightly-report/lock-"}
+// ephemerals returns the prefixes of the sequential ephemerals that one of the three services creates. The entries of
+// the locks are named as holt and Curator name them.
+func ephemerals(service int, owner string) []string {
+	curator := fmt.Sprintf("_c_%d7c9e667-7425-40de-944b-e07fc1f90ae7-", service)
+	return []string{
+		"/shop/services/web/", "/shop/services/search/", "/shop/leader/" + curator + "latch-", "/shop/locks/nightly-report/" + owner + "-lock-",
+		"/shop/locks/catalog/" + curator + []string{"__READ__", "__READ__", "__WRIT__"}[service], "/shop/locks/image-resizers/" + owner + ".shared4-lock-",
+	}
+}
 
 const carts = 50
 
@@ -84,9 +93,9 @@ func build(ctx context.Context, c *client.Client) (*sampleData, error) {
 			return nil, fmt.Errorf("a session: %w", err)
 		}
 		s.sessions = append(s.sessions, session)
-		for _, path := range ephemeral {
-			at := fmt.Appendf(nil, `{"address":"10.0.%d.7:8080","zone":"eu-%c"}`, i+1, 'a'+i)
-			if _, err := session.Client().Create(ctx, path, at, client.EphemeralSequential); err != nil {
+		for _, path := range ephemerals(i, session.Owner) {
+			at := fmt.Appendf(nil, "10.0.%d.7:8080", i+1)
+			if _, err := session.Client().CreateAs(ctx, path, at, client.Making{Mode: client.EphemeralSequential, Parents: true}); err != nil {
 				return nil, fmt.Errorf("%s: %w", path, err)
 			}
 		}

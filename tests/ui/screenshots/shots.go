@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"time"
 
 	"holt/httpapi/client"
 	"holt/tests/ui"
@@ -17,17 +16,32 @@ const open = "open=/shop&open=/shop/config&open=/shop/services&open=/shop/servic
 
 const config = "/shop/config/checkout"
 
-// shots lists all screenshots.
+// mainViews lists the views of the navigation bar. They are shown in every condition of the cluster.
+func mainViews() []shot {
+	return []shot{
+		{name: "znode", url: "#/tree" + config + "?" + open, act: reads("orders@shop.example")},
+		{name: "sessions", url: "#/sessions", act: reads("web-3")},
+		{name: "locks", url: "#/locks", act: reads("/shop/locks/nightly-report")},
+		{name: "watches", url: "#/watches", act: reads("9 session watches")},
+		{name: "events", url: "#/events?path=/shop", act: happens},
+		{name: "access", url: "#/access", root: true, act: reads("/teams/payments", "deploy-bot")},
+		{name: "cluster", url: "#/cluster", root: true, act: charted},
+	}
+}
+
+// shots lists the other screenshots, which show a healthy cluster.
 func shots() []shot {
 	tree := "#/tree" + config + "?" + open
 	return []shot{
-		{name: "first", empty: true, act: live},
+		{name: "first", empty: true},
 		{name: "tree", url: "#/tree/shop/config?" + open, act: changes},
-		{name: "znode", url: tree, act: live},
-		{name: "menu", url: tree, act: func(it *fixture, p *ui.Page) { live(it, p); p.See("Up to date."); p.Click("button", "More actions") }},
-		{name: "services", url: "#/tree/shop/services/web?" + open, act: func(it *fixture, p *ui.Page) { live(it, p); p.See("10.0.3.7") }},
-		{name: "tree-narrow", url: tree, size: ui.Phone, act: live},
-		{name: "banner", url: "#/tree/shop/services/web?" + open + "&tab=stat", from: 2, act: live},
+		{name: "browse", url: "#/tree?" + open + "&open=/shop/locks&open=/shop/locks/catalog", act: sees("__WRIT__")},
+		{name: "menu", url: tree, act: func(_ *fixture, p *ui.Page) { p.See("Up to date."); p.Click("button", "More actions") }},
+		{name: "services", url: "#/tree/shop/services/web?" + open, act: sees("10.0.3.7")},
+		{name: "banner", url: "#/tree/shop/services/web?" + open + "&tab=stat", from: 2, act: sees("Data version")},
+		{name: "history", url: "#/tree/shop/config/gateway?tab=history", act: func(_ *fixture, p *ui.Page) { p.See("Diff"); p.NotSee("Loading") }},
+		{name: "acl", url: tree + "&tab=access", act: sees("Edit ACL")},
+		{name: "lock", url: "#/tree/shop/locks/catalog?tab=lock", act: sees("Holder")},
 		{name: "edit", url: tree, act: edits},
 		{name: "difference", url: tree, act: differs},
 		{name: "conflict", url: tree, act: conflicts},
@@ -35,18 +49,44 @@ func shots() []shot {
 		{name: "delete", url: "#/tree/shop?" + open, act: deletes},
 		{name: "import", url: tree, act: imports},
 		{name: "palette", url: tree, act: goes},
-		{name: "lock", url: "#/tree/shop/leader?tab=lock", act: func(it *fixture, p *ui.Page) { live(it, p); p.See("Holder") }},
-		{name: "sessions", url: "#/sessions", act: live},
+		{name: "compare", url: "#/compare?a=/shop/config&b=/staging/config", act: sees("checkout")},
 		{name: "session", url: "#/sessions", act: session},
-		{name: "watches", url: "#/watches", act: live},
-		{name: "events", url: "#/events?path=/shop", act: happens},
-		{name: "cluster", url: "#/cluster", act: charted, slow: true},
-		{name: "help", url: tree, act: func(it *fixture, p *ui.Page) { live(it, p); p.Click("button", "Keys and help"); p.See("Go to a path") }},
+		{name: "help", url: tree, act: func(_ *fixture, p *ui.Page) { p.Click("button", "Keys and help"); p.See("Go to a path") }},
 	}
 }
 
-// live waits until the UI receives live updates.
-func live(_ *fixture, p *ui.Page) { p.See("Live · zxid") }
+// sees returns an action that waits for texts.
+func sees(texts ...string) func(*fixture, *ui.Page) {
+	return func(_ *fixture, p *ui.Page) { p.See(texts...) }
+}
+
+// reads is like sees. Without a quorum a view may fail to read its content, so then an error is enough.
+func reads(texts ...string) func(*fixture, *ui.Page) {
+	return func(it *fixture, p *ui.Page) {
+		if it.status != noLeader {
+			p.See(texts...)
+			return
+		}
+		p.Until("the view shows its content or an error", fmt.Sprintf(`document.body.innerText.includes(%q) || !!document.querySelector(".problem")`, texts[0]))
+	}
+}
+
+func signIn(p *ui.Page) {
+	p.Within("banner", "").Click("button", "Sign in")
+	dialog := p.Within("dialog", "Sign in")
+	dialog.Fill("User", superuser)
+	dialog.Fill("Password", password)
+	p.Press("Enter")
+	p.See("Signed in as " + superuser)
+	p.Reload() // removes the toast
+}
+
+// openTree shows the tree on a phone, which has room for only one pane.
+func openTree(p *ui.Page) {
+	if p.Has("button", "Back to the tree") {
+		p.Click("button", "Back to the tree")
+	}
+}
 
 func (it *fixture) put(path, data string) {
 	if _, err := it.sample.c.Put(context.Background(), path, []byte(data), client.Any()); err != nil {
@@ -56,17 +96,16 @@ func (it *fixture) put(path, data string) {
 
 // changes shows a row that has just changed.
 func changes(it *fixture, p *ui.Page) {
-	live(it, p)
 	p.See("Prices are frozen")
 	it.put("/shop/config/gateway", "upstreams:\n  - web\nlimits:\n  requests: 300\n")
-	p.See("changed", "requests: 300")
+	p.See("requests: 300")
+	p.Until("a row is marked as changed", `[...document.querySelectorAll(".trow .changed")].some((e) => e.textContent)`)
 }
 
 // version returns the sample configuration with some values replaced.
 func version(replace ...string) string { return strings.NewReplacer(replace...).Replace(checkout) }
 
 func edits(it *fixture, p *ui.Page) {
-	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"retries": 3,`, `"retries": 5`))
@@ -74,7 +113,6 @@ func edits(it *fixture, p *ui.Page) {
 }
 
 func differs(it *fixture, p *ui.Page) {
-	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"2s"`, `"5s"`, `["card", "invoice", "transfer"]`, `["card", "transfer"]`))
@@ -83,7 +121,6 @@ func differs(it *fixture, p *ui.Page) {
 }
 
 func conflicts(it *fixture, p *ui.Page) {
-	live(it, p)
 	it.put(config, checkout)
 	p.Click("button", "Edit")
 	p.Fill("Data of "+config, version(`"EUR"`, `"CHF"`, `5000`, `7500`))
@@ -94,23 +131,20 @@ func conflicts(it *fixture, p *ui.Page) {
 	p.Until("nothing flashes any more", `!document.querySelector(".flash")`)
 }
 
-func creates(it *fixture, p *ui.Page) {
-	live(it, p)
+func creates(_ *fixture, p *ui.Page) {
 	p.Click("button", "Create child")
 	p.Fill("Name", "worker-")
 	p.Choose("Mode", "ephemeral sequential")
 	p.Fill("Data", `{"address":"10.0.4.7:8080"}`)
 }
 
-func deletes(it *fixture, p *ui.Page) {
-	live(it, p)
+func deletes(_ *fixture, p *ui.Page) {
 	p.Click("button", "Delete")
 	p.See("Type shop to delete")
 }
 
 // imports shows the preview for an older export.
 func imports(it *fixture, p *ui.Page) {
-	live(it, p)
 	file := filepath.Join(it.TempDir(), "config-monday.ndjson")
 	var lines strings.Builder
 	for _, z := range []struct{ path, data string }{{"", ""}, {"/checkout", version("5000", "2500")}, {"/motd", "Prices are frozen from Friday at noon.\n"}, {"/shipping", "{}"}, {"/taxes", "{}"}} {
@@ -119,27 +153,30 @@ func imports(it *fixture, p *ui.Page) {
 	if err := os.WriteFile(file, []byte(lines.String()), 0o600); err != nil {
 		it.Fatal(err)
 	}
+	p.See("Up to date.")
+	openTree(p)
 	p.Click("button", "Import")
 	p.Give("dialog input[type=file]", file)
 	p.See("2 new", "/shop/config/shipping")
 }
 
-func goes(it *fixture, p *ui.Page) {
-	live(it, p)
+func goes(_ *fixture, p *ui.Page) {
 	p.Press("Control+k")
 	p.Type("/shop/")
 	p.Within("dialog", "Go to a path").See("services")
 }
 
 func session(it *fixture, p *ui.Page) {
-	live(it, p)
 	p.Click("link", it.sample.sessions[0].Owner)
-	p.See("4 ephemeral znodes", "3 watches")
+	p.See("ephemeral znodes", "3 watches")
 }
 
 func happens(it *fixture, p *ui.Page) {
-	live(it, p)
 	p.See("Following /shop")
+	p.NotSee("Disconnected")
+	if it.status == noLeader {
+		return
+	}
 	ctx, c := context.Background(), it.sample.c
 	it.put("/shop/config/motd", "Prices are frozen from Friday at noon until Monday.\n")
 	for i := range 3 {
@@ -155,14 +192,11 @@ func happens(it *fixture, p *ui.Page) {
 		}
 	}
 	it.put("/shop/config/motd", "Prices are frozen from Friday at noon.\n")
-	p.See("NodeDeleted")
+	p.See("/shop/orders/order-", "10 lines")
 }
 
-// charted waits until the charts have enough points.
+// charted waits until the charts have enough points to show a trend. A member adds one every five seconds.
 func charted(_ *fixture, p *ui.Page) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	for ui.Eval[int](p, `(document.querySelector(".chart polyline")?.getAttribute("points") || "").split(" ").length`) < 40 {
-		<-ticker.C
-	}
+	p.See("Findings", "Timeline")
+	p.Until("the charts have ten points", `[...document.querySelectorAll(".chart polyline")].some((e) => e.points.length >= 10)`)
 }
