@@ -156,7 +156,7 @@ soak:
 
 # Updates the screenshots that the manual shows.
 pictures:
-	go run ./tests/ui/screenshots web/pictures tree-light conflict-dark cluster-dark
+	go run ./tests/ui/screenshots web/pictures tree-light conflict-dark locks-light cluster-dark
 
 bench:
 	go test -run='^$$' -bench=. -benchmem $(PACKAGES)

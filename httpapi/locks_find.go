@@ -27,8 +27,8 @@ const (
 	kazooGateSuffix   = "-__lock__"
 )
 
-// ephemeralsPerTurn is the number of ephemerals that a lockFinder examines before it lets other clients use the CPU.
-const ephemeralsPerTurn = 2048
+// itemsPerTurn is the number of sessions and ephemerals that a lockFinder examines before it lets other clients use the CPU.
+const itemsPerTurn = 2048
 
 // lockLayout says where the znodes of a lock are. If the names in one directory fit several layouts, the highest applies.
 type lockLayout uint8
@@ -45,7 +45,7 @@ const (
 // on the results, their order or the cursor.
 type lockFinder struct {
 	view  service.View
-	pause func() // called after every ephemeralsPerTurn ephemerals
+	pause func() // called after every itemsPerTurn sessions and ephemerals
 
 	after string     // only locks whose directory sorts after it are found
 	top   znode.Path // only locks at or below it are found
@@ -83,15 +83,19 @@ func (l *foundLock) path() znode.Path {
 func (f *lockFinder) ephemerals() iter.Seq2[znode.Path, string] {
 	return func(yield func(znode.Path, string) bool) {
 		sessions, examined := f.view.Unchecked().Sessions, 0
+		pace := func() {
+			if examined++; examined%itemsPerTurn == 0 {
+				f.pause()
+			}
+		}
 		for s := range sessions.All(0) {
+			pace()
 			name := s.Owner.String()
 			for p := range sessions.Ephemerals(s.Owner) {
 				if !yield(p, name) {
 					return
 				}
-				if examined++; examined%ephemeralsPerTurn == 0 {
-					f.pause()
-				}
+				pace()
 			}
 		}
 	}

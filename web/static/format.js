@@ -46,8 +46,8 @@ export function plural(n, one, pluralForm = one + "s") {
 
 /** Formats a number of bytes. @param {number} n */
 export function size(n) {
-  for (const [unit, step] of /** @type {[string, number][]} */ ([["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 2 ** 10]])) {
-    if (n >= step) return `${Math.round((n / step) * 10) / 10} ${unit}`
+  for (const [unit, step] of /** @type {[string, number][]} */ ([["TiB", 2 ** 40], ["GiB", 2 ** 30], ["MiB", 2 ** 20], ["KiB", 2 ** 10]])) {
+    if (n >= step) return `${count(Math.round((n / step) * 10) / 10)} ${unit}`
   }
-  return plural(n, "byte")
+  return plural(Math.round(n), "byte")
 }
