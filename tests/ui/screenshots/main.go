@@ -11,6 +11,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -43,11 +44,15 @@ type shot struct {
 	act   func(*fixture, *ui.Page)
 	from  int  // the index of the member that serves the UI
 	empty bool // use the member with an empty tree
+	tall  bool // the view needs a higher window
 	root  bool // sign in as the superuser first
 }
 
 // The statuses that the header shows in each condition of the cluster.
-const healthy, degraded, noLeader = "Live · zxid", "Degraded · Live", "No leader"
+const healthy, degraded, noLeader = "Live · zxid", " · Live", "No leader"
+
+// tallWindow is the height in pixels at which the overview shows its charts.
+const tallWindow = 1400
 
 // variants lists the ways in which each view is shown.
 var variants = []struct {
@@ -139,13 +144,16 @@ func (it *fixture) takeOne(page *runner, shot shot, options ui.Options, name str
 	if shot.empty {
 		at = it.bare.URL
 	}
+	if shot.tall {
+		options.Size = ui.Size{Width: cmp.Or(options.Size, ui.Desktop).Width, Height: tallWindow}
+	}
 	p := it.browser.Open(page, at+"/ui/"+shot.url, options)
 	if shot.root {
 		signIn(p)
 	}
 	p.See(it.status)
 	if it.status != healthy {
-		p.See("unreachable")
+		p.Until("the header has the colour of a problem", `!!document.body.dataset.severity`)
 	}
 	if shot.act != nil {
 		shot.act(it, p)

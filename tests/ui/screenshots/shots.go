@@ -25,7 +25,7 @@ func mainViews() []shot {
 		{name: "watches", url: "#/watches", act: reads("9 session watches")},
 		{name: "events", url: "#/events?path=/shop", act: happens},
 		{name: "access", url: "#/access", root: true, act: reads("/teams/payments", "deploy-bot")},
-		{name: "cluster", url: "#/cluster", root: true, act: charted},
+		{name: "cluster", url: "#/cluster", root: true, tall: true, act: charted},
 	}
 }
 
