@@ -2,6 +2,8 @@ package tests
 
 import (
 	"fmt"
+	"os"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -9,6 +11,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/tests/harness"
+	"holt/tests/needs"
 )
 
 // skipTime moves the clock of every member's diagnosis forward, so that a test need not wait for a finding to become old.
@@ -171,4 +174,22 @@ func TestDoctorAdvisesThePromotionOfAnObserver(t *testing.T) {
 	})
 	o.awaitSuccess(o.advised(f, "holt cluster promote"))
 	o.awaitCleared("fault_tolerance")
+}
+
+//holt:long
+func TestDoctorReportsAHungDisk(t *testing.T) {
+	t.Parallel()
+	needs.Program(t, "strace")
+	m := bin.NewMember(t, "a").Start().Ready()
+	o := newOnCall(t, m)
+	strace := bin.StartProgram(t, nil, "strace", "-f", "-qq", "-o", os.DevNull, "-e", "trace=fdatasync,fsync",
+		"-e", "inject=fdatasync,fsync:delay_enter=300s", "-p", strconv.Itoa(m.Pid))
+	harness.Eventually(t, harness.SettleTime, "a write hangs", func() bool {
+		status, _ := o.run("holt set /a 1 --timeout 2s")
+		return status != 0 && m.Metric("holt_health_level") > 0
+	})
+	o.awaitFinding(wire.Critical, "member_sick", "disk_stalled")
+	strace.Kill()
+	o.awaitCleared("member_sick")
+	o.awaitSuccess("holt set /a 2")
 }

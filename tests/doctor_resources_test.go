@@ -140,6 +140,14 @@ func TestDoctorReportsQuotas(t *testing.T) {
 	o.must(o.advised(f, "holt quota get"))
 	o.must(o.advised(f, "holt quota set") + " /hard --count 20 --hard && holt rm /soft")
 	o.awaitCleared("quota")
+
+	o.must("for i in $(seq 12); do holt quota set /q$i --bytes 1 && holt set /q$i xx || exit; done")
+	f = o.awaitFinding(wire.Warning, "quota", "omits 2 more quotas")
+	if out := o.must(o.advised(f, "holt quota ls")); strings.Count(out, "/q") != 12 {
+		t.Errorf("the list does not have all quotas:\n%s", out)
+	}
+	o.must("for i in $(seq 12); do holt rm /q$i || exit; done")
+	o.awaitCleared("quota")
 }
 
 //holt:long
