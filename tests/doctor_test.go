@@ -208,7 +208,7 @@ func TestDoctorHasNoWarningForAHealthyClusterUnderLoad(t *testing.T) {
 		}
 	}
 	l.end()
-	const failures = `holt_zookeeper_(errors_total\{class="(client|server)".*|disconnects_total.*)`
+	const failures = `holt_zookeeper_(?:errors_total\{class="(?:client|server)".*|disconnects_total.*)`
 	var expected float64
 	for _, m := range c.Members {
 		expected += m.Sum(`holt_zookeeper_errors_total\{class="expected".*`)

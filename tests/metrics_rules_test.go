@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"go.yaml.in/yaml/v3"
+	"github.com/oasdiff/yaml"
 
 	"holt/httpapi/client"
 	"holt/tests/harness"
@@ -29,7 +29,7 @@ func alertQueries(t *testing.T) (queries []monitoringQuery) {
 			}
 		}
 	}
-	if err := yaml.Unmarshal([]byte(readFile(t, "httpapi/metrics/alerts.yaml")), &file); err != nil {
+	if _, err := yaml.Unmarshal([]byte(readFile(t, "httpapi/metrics/alerts.yaml")), &file, yaml.DecodeOpts{}); err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range file.Groups[0].Rules {
@@ -126,7 +126,7 @@ func alertScenarios(t *testing.T) (header, healthy string, faults []string) {
 	return parts[0], parts[1], parts[2:]
 }
 
-// A rule without input is quiet whatever it says.
+// A rule without input never fires, so the healthy scenario proves nothing about it.
 func TestTheHealthyScenarioFeedsEveryAlert(t *testing.T) {
 	t.Parallel()
 	_, healthy, _ := alertScenarios(t)
