@@ -3,6 +3,7 @@ package diagnosis
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -102,8 +103,7 @@ func (c *Collector) copyRecords(ctx context.Context) {
 	if err == nil {
 		c.memory.observed(members, c.expiries.scan(state.Sessions.NewestEnded()))
 	}
-	// Other callers share this round, so it does not end with its own caller.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), factsTimeout)
+	ctx, cancel := context.WithTimeout(ctx, factsTimeout)
 	defer cancel()
 	received := make([]*records, len(members))
 	var wg sync.WaitGroup
@@ -113,6 +113,9 @@ func (c *Collector) copyRecords(ctx context.Context) {
 		}
 	}
 	wg.Wait()
+	if errors.Is(ctx.Err(), context.Canceled) { // The caller has left, which says nothing about the members.
+		return
+	}
 	responsive, cursors := []string{c.memory.self}, map[string]cursor{}
 	for i, m := range members {
 		cursors[m.Name] = c.cursors[m.Name]
