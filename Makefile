@@ -63,13 +63,13 @@ long-processes:
 	./tests/install-minio
 	./tests/install-kubernetes
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
-	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/chart
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/chart ./tests/kubelet
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
 
 # Covers every package that no other long target runs in full, so that a new package needs no entry here.
 long-packages:
 	@echo "$@: all tests of the remaining packages, at full size"
-	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/docker|/overload|/ui|/zookeeper)?$$')
+	HOLT_TEST_LONG=1 $(ROOMY) $(TEST) -count=1 -timeout=2h $$(go list ./... | grep -Ev '^$(MODULE)/tests(/chart|/docker|/kubelet|/overload|/ui|/zookeeper)?$$')
 	cd tests/peers && HOLT_TEST_LONG=1 $(TEST) -count=1 ./...
 
 long-page:
