@@ -147,7 +147,7 @@ linters:
         metrics:
           list-mode: strict
           files: ["**/httpapi/metrics/*.go", "!$test"]
-          allow: [$gostd, holt/httpapi$, github.com/prometheus/client_golang/prometheus]
+          allow: [$gostd, holt/httpapi$, github.com/prometheus/client_golang/prometheus, github.com/prometheus/client_model/go]
         httpapi:
           list-mode: strict
           files: ["**/httpapi/*.go", "!$test"]
