@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"holt/tests/peers/client"
 	"holt/tests/peers/report"
 )
 
@@ -16,6 +17,8 @@ const (
 	clusterSize = 3
 	// maxSettleTime limits the wait for a cluster to become idle after a measurement.
 	maxSettleTime = 400 * time.Millisecond
+	// wakeInterval bounds a stall of ZooKeeper; see wakeRegularly.
+	wakeInterval = time.Second
 )
 
 // benchmark holds the state of one run.
@@ -177,9 +180,35 @@ func (p probe) run() (report.Measurement, error) {
 	if err := p.target.ready(); err != nil {
 		return report.Measurement{}, err
 	}
+	stopWaking := p.target.wakeRegularly()
 	m, err := p.measure(p.target)
+	stopWaking()
 	p.target.awaitIdle(maxSettleTime)
 	return m, cmp.Or(p.target.checkRunning(), err)
+}
+
+// wakeRegularly opens and closes a session on a ZooKeeper cluster after every wakeInterval, until stop is called.
+//
+// The CommitProcessor of ZooKeeper 3.8.0 checks its queues before it takes the lock on which it waits, so it can miss a
+// wakeup, and then sleeps until the next request. Real clients ping, but here all clients may be waiting. A new session
+// is a commit, which wakes every member. A slice that has not stalled ends before the first one.
+func (t *target) wakeRegularly() (stop func()) {
+	if t.server != zooKeeperServer {
+		return func() {}
+	}
+	var waker sync.WaitGroup
+	stopped := make(chan struct{})
+	waker.Go(func() {
+		for i := 0; ; i++ {
+			select {
+			case <-stopped:
+				return
+			case <-time.After(wakeInterval):
+				_ = t.withConn(i, pollOptions, func(client.Conn) error { return nil }) // The member may have been killed.
+			}
+		}
+	})
+	return func() { close(stopped); waker.Wait() }
 }
 
 // record adds a measurement to the report, logs it, and saves the report.

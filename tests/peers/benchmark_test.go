@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"holt/tests/peers/client"
@@ -100,6 +101,23 @@ func TestLoadCountsErrorsAndReconnects(t *testing.T) {
 	if err != nil || result.errors.count != 1 || dials != 2 {
 		t.Errorf("got error %v, %d failed requests and %d connections, want nil, 1 and 2", err, result.errors.count, dials)
 	}
+}
+
+func TestAStalledZooKeeperIsWokenByANewSession(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dialed := make(chan struct{})
+		s := &service{server: zooKeeperServer, dial: func(string, client.Options) (client.Conn, error) {
+			close(dialed)
+			return truncatingConn{}, nil
+		}}
+		start := time.Now()
+		stop := (&target{service: s, cluster: &cluster{members: []*member{{}}}}).wakeRegularly()
+		<-dialed
+		stop()
+		if waited := time.Since(start); waited != wakeInterval {
+			t.Errorf("the session was opened after %v, want %v", waited, wakeInterval)
+		}
+	})
 }
 
 func TestCycleEndsWhenEveryMemberHasANewSnapshot(t *testing.T) {
