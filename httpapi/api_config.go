@@ -85,6 +85,9 @@ type Config struct {
 	Metrics Metrics
 	// MetricsHandler serves /metrics. If it is nil, the route responds with 501.
 	MetricsHandler http.Handler
+	// IsManaged reports whether only a superuser may add the named member. A member's own credentials can then update its
+	// record, but not create it. If IsManaged is nil, every member may add itself.
+	IsManaged func(name string) bool
 	// Diagnoser serves /v1/diagnosis. If it is nil, those routes respond with 501.
 	Diagnoser Diagnoser
 	// Activity serves the timeline and the samples. If it is nil, those routes respond with 501.

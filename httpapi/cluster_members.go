@@ -41,10 +41,10 @@ func (a *API) postMember(req *request) error {
 		return err
 	}
 	req.auditTarget = spec.Name
-	if !req.caller.Identity.IsMemberNamed(spec.Name) {
-		if err := a.service.RequireSuperuser(&req.caller); err != nil {
-			return err
-		}
+	if req.caller.Identity.IsMemberNamed(spec.Name) {
+		spec.UpdateOnly = a.cfg.IsManaged != nil && a.cfg.IsManaged(spec.Name)
+	} else if err := a.service.RequireSuperuser(&req.caller); err != nil {
+		return err
 	}
 	status := http.StatusCreated
 	if slices.ContainsFunc(a.cfg.Cluster.Status().Members, func(m Member) bool { return m.ID == spec.Name }) {

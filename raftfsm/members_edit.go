@@ -145,6 +145,8 @@ func (e *edit) add(ctx context.Context, m command.MemberSpec) error {
 	id := raft.ServerID(m.Name)
 	i := indexOf(e.all, m.Name)
 	switch {
+	case i < 0 && m.UpdateOnly:
+		return command.Refuse(command.ChangeInvalid, "%q is not a member, and may not add itself", m.Name)
 	case i < 0:
 		return e.step(ctx, "added", m.Name, func() raft.IndexFuture {
 			return e.raft.AddNonvoter(id, want, e.index, enqueueTimeout)

@@ -146,3 +146,33 @@ func TestRemovedPodsStayOutsideUntilTheHookAddsThemBack(t *testing.T) {
 	p.members[0].Kill() // Being ready means that both vote.
 	p.holt("get /missed --consistency=linearizable --timeout=1m --endpoints="+p.members[1].Env["HOLT_URL"], 0, "yes")
 }
+
+// The pod misses its removal, and then asks the cluster to update its URL, as it does after TLS has been turned on.
+func TestARemovedPodCannotAddItselfByRegisteringItsAddresses(t *testing.T) {
+	t.Parallel()
+	p := newPods(t, "holt=3")
+	p.start(0, 1, 2)
+	for _, m := range p.members[:3] {
+		m.Ready()
+	}
+	p.members[2].Kill()
+	p.holt("cluster resize holt=2", 0, "removed holt-2\n")
+	p.members[2].Env["HOLT_URL"] = "http://holt-2.holt:1"
+	p.start(2)
+	p.waits(2, "is not a member")
+}
+
+func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
+	t.Parallel()
+	p := newPods(t, "holt=1")
+	p.start(0)
+	m := p.members[0].Ready()
+	m.Kill()
+	if err := os.WriteFile(filepath.Join(m.Env["HOLT_DATA_DIR"], "raft.db"), []byte(strings.Repeat("damaged", 1<<12)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	p.start(0)
+	if m.Exit(harness.ReadyTime) == 0 || !m.Log.Has("delete the pod's volume claim") {
+		t.Errorf("the pod printed:\n%s", m.Log)
+	}
+}

@@ -10,6 +10,8 @@ type MemberSpec struct {
 	// Voter makes the member a voter once it has caught up. Otherwise it is an observer, which serves reads and streams
 	// and forwards writes.
 	Voter bool
+	// UpdateOnly makes the leader reject the change unless the member exists.
+	UpdateOnly bool `json:",omitempty"`
 }
 
 // ChangeReason is the reason that a membership change was rejected. A rejected change has no effect.

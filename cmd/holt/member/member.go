@@ -98,7 +98,7 @@ func Run(cfg Config, p Process) error {
 	relaxTimers()
 	m, err := open(cfg, p, log)
 	if err != nil {
-		return err
+		return cfg.withPodAdvice(err)
 	}
 	m.notifier = notifier
 	return m.serve()
@@ -143,9 +143,12 @@ func (m *member) onDiskFailure(err error) {
 func (m *member) onDiverged(err error) {
 	switch {
 	case errors.Is(err, raftfsm.ErrDiverged):
+		replace := "move the directory aside and start the member with HOLT_REPLACE=true"
+		if m.cfg.inStatefulSet() {
+			replace = wipePodAdvice
+		}
 		err = fmt.Errorf("%w; keep a copy of the data directory %s as evidence, because the majority may be the one that is wrong; "+
-			"if the member stops again after a restart, replace it: move the directory aside and start the member with HOLT_REPLACE=true",
-			err, m.folder.Dir)
+			"if the member stops again after a restart, replace it: %s", err, m.folder.Dir, replace)
 	case errors.Is(err, znode.ErrDamagedState):
 		err = fmt.Errorf("%w; a restart rebuilds the state from the data directory; test this machine's memory, and report a bug if it is sound", err)
 	}

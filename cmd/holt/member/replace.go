@@ -52,11 +52,6 @@ func (m *member) replace(ctx context.Context, c *client.Client, cl *wire.Cluster
 		self: wire.NewMember{ID: name, RaftAddr: self.RaftAddr, URL: self.URL, Voter: &m.cfg.Voter}, log: m.log,
 		survey: func(ctx context.Context) []*wire.ClusterReport { return m.survey(ctx, cl) },
 		change: func(ctx context.Context, to wire.NewMember) error {
-			if m.cfg.inStatefulSet() { // A scale-down may have removed the pod during the survey.
-				if err := checkStillListed(ctx, c, name); err != nil {
-					return err
-				}
-			}
 			_, err := c.AddMember(ctx, to)
 			return err
 		},

@@ -70,7 +70,7 @@ func (m *member) openServer() error {
 			Members: raftfsm.MaxMembers, Voters: raftfsm.MaxVoters,
 		},
 		Connections: m.zooKeeperConnection, Metrics: m.metrics.requests, MetricsHandler: m.metrics.handler(), UI: pages,
-		Diagnoser: m.doctor, Activity: m.collector, ZooKeeperSessionTimeoutMax: m.cfg.longestZooKeeperTimeout(),
+		IsManaged: m.cfg.isPodName, Diagnoser: m.doctor, Activity: m.collector, ZooKeeperSessionTimeoutMax: m.cfg.longestZooKeeperTimeout(),
 	})
 	if err != nil {
 		return err

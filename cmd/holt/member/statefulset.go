@@ -11,6 +11,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -41,6 +42,29 @@ func (c Config) inStatefulSet() bool { return c.ReplicasFile != "" }
 // pod returns this member's name and addresses.
 func (c Config) pod() wire.Member {
 	return wire.Member{ID: c.Name, RaftAddr: c.RaftAdvertise, URL: c.URL}
+}
+
+// isPodName reports whether the name belongs to one of this member's StatefulSets. A pod must not add itself, because that
+// would undo a scale-down, so every name counts as a pod's while the file is unreadable.
+func (c Config) isPodName(name string) bool {
+	if !c.inStatefulSet() {
+		return false
+	}
+	r, err := statefulset.ReadFile(c.ReplicasFile)
+	return err != nil || r.IsPod(name)
+}
+
+// wipePodAdvice tells how to delete the data directory of a pod, whose image has no shell.
+const wipePodAdvice = "delete the pod's volume claim and then the pod, which rejoins by itself"
+
+// withPodAdvice extends an error whose advice is to delete the data directory.
+func (c Config) withPodAdvice(err error) error {
+	var store *guard.StoreError
+	untrusted := []guard.Reason{guard.ReasonDamaged, guard.ReasonAmnesia, guard.ReasonForeign}
+	if c.inStatefulSet() && errors.As(err, &store) && slices.Contains(untrusted, store.Reason) {
+		return fmt.Errorf("%w; to delete the directory on Kubernetes, %s", err, wipePodAdvice)
+	}
+	return err
 }
 
 // withPodRole validates the settings of a pod, and returns c with the role that follows from the pod's name.
@@ -223,15 +247,6 @@ func (m *member) askPod(ctx context.Context, url string, secure *tls.Config) sta
 		return statefulset.Response{Err: err}
 	}
 	return statefulset.Response{Cluster: cl}
-}
-
-// checkStillListed returns an error if a pod has been removed, since registering its addresses would add it back.
-func checkStillListed(ctx context.Context, c *client.Client, name string) error {
-	cl, err := c.Cluster(ctx)
-	if err == nil && statefulset.Find(cl, name) == nil {
-		return statefulset.ErrNotMember
-	}
-	return err
 }
 
 // addOtherPods makes the other pods members of the cluster that this pod has bootstrapped. It retries until it succeeds

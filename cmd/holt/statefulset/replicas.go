@@ -108,10 +108,16 @@ func (r Replicas) IsVoter(pod string) bool {
 	return ok
 }
 
+// IsPod reports whether the name is that of a pod in either StatefulSet, regardless of their sizes.
+func (r Replicas) IsPod(name string) bool {
+	_, observer := r.Observers.ordinal(name)
+	return observer || r.IsVoter(name)
+}
+
 // CheckPod returns an error unless m is named like a pod of either StatefulSet, and its host names start with its name.
 // The addresses of all other pods can then be derived from it.
 func (r Replicas) CheckPod(m wire.Member) error {
-	if _, observer := r.Observers.ordinal(m.ID); !observer && !r.IsVoter(m.ID) {
+	if !r.IsPod(m.ID) {
 		return fmt.Errorf("%q is not the name of a pod in %s", m.ID, r)
 	}
 	if !strings.HasPrefix(m.RaftAddr, m.ID+".") || !strings.Contains(m.URL, "://"+m.ID+".") {
