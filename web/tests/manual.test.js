@@ -9,7 +9,7 @@ test("the manual lists each state of the status indicator", () => {
   const state = { zxid: 0, leader: "a", partial: false, lastResponseAt: 0 }
   const names = ["connecting", "live", "resuming", "reset", "no_leader", "offline"]
   const said = [...names.map((name) => statusText(/** @type {any} */ ({ ...state, name }), false, 0)), statusText(/** @type {any} */ ({ ...state, name: "live" }), true, 0)]
-  said.splice(2, 0, statusText(/** @type {any} */ ({ ...state, name: "live", degraded: "m2 is unreachable." }), false, 0))
+  said.splice(2, 0, ...["warning", "critical"].map((severity) => statusText(/** @type {any} */ ({ ...state, name: "live", degraded: "m2 is unreachable.", severity }), false, 0)))
   const plain = (text) => text.replace(/ · .*/, "").replace(/\d[\d:,]*( [AP]M)?|\bN\b/, "#")
   assert.deepEqual(rows.map(plain), said.map(plain))
 })
