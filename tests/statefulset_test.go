@@ -67,11 +67,17 @@ func (p *pods) start(ordinals ...int) {
 	}
 }
 
+// run runs a subcommand as the superuser.
+func (p *pods) run(args string) (output string, status int) {
+	p.t.Helper()
+	env := harness.Env{"HOLT_ENDPOINTS": p.members[0].Env["HOLT_URL"], "HOLT_USER": "admin", "HOLT_PASSWORD_FILE": p.path("password")}
+	return bin.RunWithHosts(p.t, p.path("hosts"), env, strings.Fields(args)...)
+}
+
 // holt runs a subcommand as the superuser, and checks its exit status and a part of its output.
 func (p *pods) holt(args string, wantStatus int, wantOutput string) {
 	p.t.Helper()
-	env := harness.Env{"HOLT_ENDPOINTS": p.members[0].Env["HOLT_URL"], "HOLT_USER": "admin", "HOLT_PASSWORD_FILE": p.path("password")}
-	out, status := bin.RunWithHosts(p.t, p.path("hosts"), env, strings.Fields(args)...)
+	out, status := p.run(args)
 	if status != wantStatus || !strings.Contains(out, wantOutput) {
 		p.t.Fatalf("holt %s exited with status %d and printed:\n%s\nwant status %d and %q", args, status, out, wantStatus, wantOutput)
 	}
@@ -175,4 +181,25 @@ func TestAPodWithADamagedVolumeAdvisesDeletingItsClaim(t *testing.T) {
 	if m.Exit(harness.ReadyTime) == 0 || !m.Log.Has("delete the pod's volume claim") {
 		t.Errorf("the pod printed:\n%s", m.Log)
 	}
+}
+
+// Kubernetes would restart holt-2 although holt-1 is down.
+func TestTheHookRefusesARollingUpdateThatWouldLoseTheQuorum(t *testing.T) {
+	t.Parallel()
+	p := newPods(t, "holt=3")
+	p.start(0, 1, 2)
+	for _, m := range p.members[:3] {
+		m.Ready()
+	}
+	p.members[1].Kill()
+	resize := "cluster resize holt=3 --revision-from=" + p.path("revision")
+	p.holt(resize+" --revision=new", 0, "the membership matches")
+	p.write("revision", "old")
+	p.holt(resize+" --revision=old", 0, "the membership matches")
+	harness.Eventually(t, harness.ReadyTime, "the hook refuses", func() bool {
+		out, status := p.run(resize + " --revision=new --wait=1s")
+		return status == 7 && strings.Contains(out, "while holt-2 restarts; repair holt-1 first")
+	})
+	p.start(1)
+	p.holt(resize+" --revision=new", 0, "the membership matches")
 }

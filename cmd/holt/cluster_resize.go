@@ -4,8 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
+	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"holt/cmd/holt/statefulset"
@@ -18,6 +21,8 @@ const (
 	resizeRetryEvery = time.Second
 	// unchangedWait limits the search for a leader if the numbers of replicas are unchanged.
 	unchangedWait = 15 * time.Second
+	// maxRevisionBytes limits how much of the file in --revision-from is read.
+	maxRevisionBytes = 1 << 10
 )
 
 type clusterResizeCmd struct {
@@ -26,6 +31,9 @@ type clusterResizeCmd struct {
 	Observers string        `arg:"" optional:"" help:"The same for the observers, such as holt-observer=0. Without it, observers are left alone."`
 	From      string        `placeholder:"FILE" completes:"file" help:"The pods' HOLT_REPLICAS_FILE. If it has the same numbers or does not exist, an unreachable cluster is not an error."`
 	Wait      time.Duration `default:"2m" help:"How long to retry a step that fails or is unsafe."`
+
+	Revision     string `placeholder:"TEXT" and:"revision" help:"A checksum of the voters' new pod template."`
+	RevisionFrom string `placeholder:"FILE" and:"revision" completes:"file" help:"A file with the previous checksum. If it differs, the pods will restart, and the command refuses if that would lose the quorum."`
 }
 
 // Help returns the detailed description for --help.
@@ -52,6 +60,10 @@ func (cmd *clusterResizeCmd) Run(ctx context.Context, con *console) error {
 		}
 		unchanged = err != nil || current == want
 	}
+	restart, err := cmd.restartsPods()
+	if err != nil {
+		return usagef("--revision-from: %w", err)
+	}
 	if unchanged { // The upgrade may be the repair of a release that does not work, so it must not be blocked.
 		err := retryResize(ctx, min(cmd.Wait, unchangedWait), func(ctx context.Context) error {
 			return cmd.withLeader(ctx, func(*client.Client, *wire.ClusterReport) error { return nil })
@@ -63,7 +75,7 @@ func (cmd *clusterResizeCmd) Run(ctx context.Context, con *console) error {
 	}
 	for done := false; !done; {
 		err := retryResize(ctx, cmd.Wait, func(ctx context.Context) (err error) {
-			done, err = cmd.step(ctx, con, want)
+			done, err = cmd.step(ctx, con, want, restart)
 			return err
 		})
 		if errors.As(err, new(*statefulset.UnsafeError)) {
@@ -76,10 +88,24 @@ func (cmd *clusterResizeCmd) Run(ctx context.Context, con *console) error {
 	return nil
 }
 
+// restartsPods reports whether the pod template changes. Without a previous revision, there are no pods to restart.
+func (cmd *clusterResizeCmd) restartsPods() (bool, error) {
+	f, err := os.Open(cmd.RevisionFrom)
+	if cmd.RevisionFrom == "" || errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	previous, err := io.ReadAll(io.LimitReader(f, maxRevisionBytes))
+	return strings.TrimSpace(string(previous)) != cmd.Revision, err
+}
+
 // step makes one change, or prints the result and returns true if none is needed.
-func (cmd *clusterResizeCmd) step(ctx context.Context, con *console, want statefulset.Replicas) (done bool, err error) {
+func (cmd *clusterResizeCmd) step(ctx context.Context, con *console, want statefulset.Replicas, restart bool) (done bool, err error) {
 	err = cmd.withLeader(ctx, func(leader *client.Client, report *wire.ClusterReport) error {
-		change, err := statefulset.Resize(ctx, leader, report, want)
+		change, err := statefulset.Resize(ctx, leader, report, want, restart)
 		if err != nil {
 			return err
 		}

@@ -114,19 +114,27 @@ func TestTheChartKnowsExactlyTheVariablesOfHolt(t *testing.T) {
 
 func TestOnlySomeValuesRestartTheMembers(t *testing.T) {
 	t.Parallel()
-	podsWith := func(values string) string {
+	podsWith := func(values string) (pods, revision string) {
 		all := render(t, "holt", productionValues, everyValue, "--set=auth.existingSecret=auth", "--set="+values)
+		revision = all.get(t, "ConfigMap/holt-replicas").data()["revision"]
+		if args := all.get(t, "Job/holt-resize").pod().text("spec containers args"); !strings.Contains(args, "--revision="+revision) {
+			t.Errorf("the hook's arguments lack the revision %s: %s", revision, args)
+		}
 		return all.get(t, "StatefulSet/holt").pod().String() + all.get(t, "StatefulSet/holt-observer").pod().String() +
-			all.get(t, "Certificate/holt").text("spec")
+			all.get(t, "Certificate/holt").text("spec"), revision
 	}
-	before := podsWith("replicas=3")
+	before, revisionBefore := podsWith("replicas=3")
 	for values, wantRestart := range map[string]bool{
 		"replicas=5,observers=1,access.file.users.bob.groups={a},auth.serviceAccounts.audience=other": false,
 		"settings.HOLT_LOG_LEVEL=debug": true,
 		"backup.every=2h":               true,
 	} {
-		if restarts := podsWith(values) != before; restarts != wantRestart {
+		pods, revision := podsWith(values)
+		if restarts := pods != before; restarts != wantRestart {
 			t.Errorf("%s changes the pods or their certificate: %t, want %t", values, restarts, wantRestart)
+		}
+		if changes := revision != revisionBefore; changes != wantRestart {
+			t.Errorf("%s changes the revision: %t, want %t", values, changes, wantRestart)
 		}
 	}
 }

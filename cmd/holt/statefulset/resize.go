@@ -17,25 +17,30 @@ type Cluster interface {
 	Transfer(ctx context.Context, to string) (*wire.Cluster, error)
 }
 
-// UnsafeError means that the voters that would remain have no healthy quorum.
+// UnsafeError means that the other voters would have no healthy quorum if a pod were removed or restarted.
 type UnsafeError struct {
-	Remove          string
+	Pod             string
+	Restart         bool
 	Healthy, Voters int
 	Unhealthy       []string
 }
 
 // Error names the voters that need repair.
 func (e *UnsafeError) Error() string {
+	if e.Restart {
+		return fmt.Sprintf("cannot restart the pods: only %d of the %d voters would be healthy while %s restarts; repair %s first, "+
+			"or accept the outage and run helm with --no-hooks and unchanged replicas", e.Healthy, e.Voters, e.Pod, strings.Join(e.Unhealthy, ", "))
+	}
 	return fmt.Sprintf("cannot remove %s: only %d of the %d voters that would remain are healthy; repair %s first",
-		e.Remove, e.Healthy, e.Voters, strings.Join(e.Unhealthy, ", "))
+		e.Pod, e.Healthy, e.Voters, strings.Join(e.Unhealthy, ", "))
 }
 
 // Resize makes the next change that brings the membership in the leader's report closer to r, and describes it. It
 // returns "" and no error if there is nothing left to change. The caller must fetch a new report for each call.
 //
 // The names alone decide which members are added and removed. Their health can only delay a removal. Members that
-// belong to neither StatefulSet stay.
-func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas) (string, error) {
+// belong to neither StatefulSet stay. If restart is set, a rolling update follows, and it must be safe too.
+func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replicas, restart bool) (string, error) {
 	model := slices.IndexFunc(report.Members, func(m wire.MemberReport) bool { return r.IsVoter(m.ID) && r.CheckPod(m.Member) == nil })
 	if model < 0 {
 		return "", fmt.Errorf("the cluster has no member with the name and the host names of a pod of %s", r.Voters.Name)
@@ -44,6 +49,11 @@ func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replic
 		if !slices.ContainsFunc(report.Members, func(m wire.MemberReport) bool { return m.ID == pod.ID }) {
 			_, err := c.AddMember(ctx, pod) // It has no vote until it runs and has caught up.
 			return "added " + pod.ID, err
+		}
+	}
+	if restart {
+		if err := checkRollingUpdate(report.Members, r.Voters); err != nil {
+			return "", err
 		}
 	}
 	surplus := slices.Concat(r.Voters.surplus(report.Members), r.Observers.surplus(report.Members))
@@ -67,6 +77,32 @@ func Resize(ctx context.Context, c Cluster, report *wire.ClusterReport, r Replic
 		}
 	}
 	return "removed " + next.ID, c.RemoveMember(ctx, next.ID)
+}
+
+// checkRollingUpdate returns an *UnsafeError if a rolling update would lose the quorum because a pod needs repair.
+//
+// Kubernetes restarts the pods from the highest number down. Before each restart it waits for the pods with higher numbers
+// to be ready, but it ignores those with lower numbers. Every pod of s must be among the members.
+func checkRollingUpdate(members []wire.MemberReport, s Set) error {
+	var needRepair []string
+	healthyBelow, votersBelow := 0, 0
+	for ordinal := range s.Count {
+		m := members[slices.IndexFunc(members, func(m wire.MemberReport) bool { return m.ID == s.pod(ordinal) })]
+		above := s.Count - 1 - ordinal
+		healthy, voters := healthyBelow+above, votersBelow+1+above
+		switch {
+		case !isHealthyVoter(m):
+			needRepair = append(needRepair, m.ID)
+		case len(needRepair) > 0 && healthy <= voters/2:
+			return &UnsafeError{Pod: m.ID, Restart: true, Healthy: healthy, Voters: voters, Unhealthy: needRepair}
+		default:
+			healthyBelow++
+		}
+		if m.Voter {
+			votersBelow++
+		}
+	}
+	return nil
 }
 
 // surplus returns the members that are pods of s beyond its size, highest first.
@@ -95,7 +131,7 @@ func isHealthyVoter(m wire.MemberReport) bool {
 
 // checkQuorum returns an *UnsafeError unless a majority of voters is healthy.
 func checkQuorum(remove string, voters []wire.MemberReport) error {
-	e := &UnsafeError{Remove: remove, Voters: len(voters)}
+	e := &UnsafeError{Pod: remove, Voters: len(voters)}
 	for _, m := range voters {
 		if isHealthyVoter(m) {
 			e.Healthy++

@@ -11,11 +11,14 @@ import (
 )
 
 // model is a cluster that makes every requested change, however unsafe.
-type model struct{ wire.ClusterReport }
+type model struct {
+	wire.ClusterReport
+	restart bool // whether a rolling update follows
+}
 
 // newModel returns a healthy cluster with the given replicas and leader.
 func newModel(r Replicas, leader string) *model {
-	c := &model{wire.ClusterReport{Leader: leader}}
+	c := &model{ClusterReport: wire.ClusterReport{Leader: leader}}
 	for _, pod := range r.Members(member("holt-0")) {
 		m := wire.MemberReport{Member: member(pod.ID), Reachable: true, Ready: true}
 		m.Voter, m.Observer = *pod.Voter, !*pod.Voter
@@ -43,7 +46,7 @@ func (c *model) Transfer(_ context.Context, to string) (*wire.Cluster, error) {
 func (c *model) resize(t *testing.T, r Replicas, afterStep func()) (steps []string, err error) {
 	t.Helper()
 	for range 2 * maxMembers {
-		step, err := Resize(t.Context(), c, &c.ClusterReport, r)
+		step, err := Resize(t.Context(), c, &c.ClusterReport, r, c.restart)
 		if step == "" || err != nil {
 			return steps, err
 		}
@@ -62,6 +65,13 @@ func TestResizeSteps(t *testing.T) {
 			}
 		}
 	}
+	restartWithDown := func(ordinals ...int) func(*model) {
+		return func(c *model) {
+			c.restart = true
+			down(ordinals...)(c)
+		}
+	}
+	const skip = " first, or accept the outage and run helm with --no-hooks and unchanged replicas"
 	for _, tt := range []struct {
 		name     string
 		from, to Replicas
@@ -83,6 +93,16 @@ func TestResizeSteps(t *testing.T) {
 		{"other members stay", replicas(3, 1), Replicas{Voters: Set{"holt", 3}}, "holt-0", func(c *model) {
 			c.Members = append(c.Members, wire.MemberReport{Member: member("vm-7")})
 		}, ""},
+		{"restart of the only voter", replicas(1, 1), replicas(1, 1), "holt-0", restartWithDown(1), ""},
+		{"restart that begins with the failed pod", replicas(3, 0), replicas(3, 0), "holt-0", restartWithDown(2), ""},
+		{"restart with a spare voter", replicas(5, 0), replicas(5, 0), "holt-1", restartWithDown(0, 4), ""},
+		{"restart after growing", replicas(3, 0), replicas(5, 0), "holt-1", restartWithDown(0), "added holt-3, added holt-4"},
+		{"restart without a spare voter", replicas(3, 0), replicas(3, 0), "holt-1", restartWithDown(0),
+			"cannot restart the pods: only 1 of the 3 voters would be healthy while holt-1 restarts; repair holt-0" + skip},
+		{"restart after shrinking", replicas(5, 0), replicas(3, 0), "holt-0", restartWithDown(1),
+			"cannot restart the pods: only 1 of the 3 voters would be healthy while holt-2 restarts; repair holt-1" + skip},
+		{"restart while a lost volume is replaced", replicas(3, 0), replicas(3, 0), "holt-1", func(c *model) { c.restart, c.Members[0].Voter = true, false },
+			"cannot restart the pods: only 1 of the 2 voters would be healthy while holt-1 restarts; repair holt-0" + skip},
 		{"another cluster", replicas(3, 0), Replicas{Voters: Set{"zk", 1}}, "holt-0", down(), "the cluster has no member with the name and the host names of a pod of zk"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

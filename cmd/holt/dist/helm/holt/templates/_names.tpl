@@ -59,6 +59,11 @@ pod's name, which may be a wildcard or a variable.
 {{ include "holt.fullname" . }}-observer={{ int .Values.observers }}
 {{- end -}}
 
+{{/* A checksum of the voters' pod template. The voters restart when it changes. */}}
+{{- define "holt.revision" -}}
+{{ (include (print .Template.BasePath "/statefulsets.yaml") . | fromYaml).spec.template | toJson | sha256sum }}
+{{- end -}}
+
 {{- define "holt.image" -}}
 {{- $repository := required "image.repository is required, such as --set image.repository=registry.example.com/holt" .Values.image.repository -}}
 {{- if .Values.image.digest -}}

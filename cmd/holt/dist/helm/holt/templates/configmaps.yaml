@@ -9,6 +9,7 @@ metadata:
 data:
   replicas: |
     {{- include "holt.sizes" . | nindent 4 }}
+  revision: {{ include "holt.revision" . | quote }}
 {{- $issuers := .Values.auth.jwtIssuers | default list }}
 {{- if .Values.auth.serviceAccounts.enabled }}
 {{- /* holt takes the issuer's name from the pod's own token. Every service account may read the API server's keys. */}}

@@ -1,5 +1,6 @@
 # A pod cannot tell a scale-down from a restart, so this hook changes the membership before the StatefulSets change. It
-# reads the previous sizes from the ConfigMap, which has not been updated yet.
+# also refuses a rolling update that would lose the quorum. It reads the previous sizes and the previous revision of the
+# pods from the ConfigMap, which has not been updated yet.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -13,6 +14,7 @@ spec:
   activeDeadlineSeconds: 280
   template:
     {{- $args := concat (list "cluster" "resize") (include "holt.sizes" . | splitList "\n") (list "--from=/etc/holt/replicas/replicas") }}
+    {{- $args = concat $args (list (print "--revision=" (include "holt.revision" .)) "--revision-from=/etc/holt/replicas/revision") }}
     {{- include "holt.hookPod" (dict "root" . "args" $args "configMap" "replicas" "early" true) | nindent 4 }}
 {{- if .Values.access.file }}
 ---
