@@ -44,3 +44,33 @@ func TestAFailedRefreshIsReportedOnceAtTheTop(t *testing.T) {
 	p.Click("link", "Events")
 	p.NotSee("Not refreshed since")
 }
+
+// No view is cut off or scrolls sideways on a phone.
+//
+//holt:long
+func TestEveryViewFitsAPhone(t *testing.T) {
+	t.Parallel()
+	const lock = "/teams/payments/production/locks/nightly-settlement"
+	m := serveWithAccounts(t, nil)
+	send(t, m, "root", "PUT", "/v1/users/deploy-bot", `{"password":"secret-of-deploy-bot","groups":["payments","on-call"]}`)
+	send(t, m, "root", "PUT", "/v1/policies/teams/search/production", `{"acl":[{"scheme":"group","id":"search","perms":"cdrwa"}]}`)
+	joinLockQueue(t, m, "billing-6d4cf56db6-x7k2p", lock+"/_c_7c9e6679-7425-40de-944b-e07fc1f90ae7-__READ__")
+	p := chromium.Open(t, m.URL+"/ui/", Options{Size: Phone})
+	signInAs(p, "root")
+	for _, view := range []struct{ route, text string }{
+		{"sessions", lock}, {"locks", "read-write lock"}, {"watches", "No session watches"}, {"events", "Following /"}, {"cluster", "leader"},
+		{"access", "deploy-bot"}, {"tree" + lock + "?tab=lock", "Holder"}, {"tree" + lock + "?tab=access", "Everyone"}, {"tree" + lock + "?tab=stat", "Data version"},
+	} {
+		p.Go(m.URL + "/ui/#/" + view.route)
+		p.See(view.text)
+		if cut := p.Overflowing(); cut != "" {
+			t.Errorf("%s is too wide: %s", view.route, cut)
+		}
+	}
+	p.Go(m.URL + "/ui/#/tree?open=/teams&open=/teams/payments&open=/teams/payments/production&open=/teams/payments/production/locks&open=" + lock)
+	p.Reload()
+	p.Until("the mode and the number of the lock entry are visible", `{
+		const ends = document.querySelector(".trow .ends[data-tail^=READ]")
+		!!ends && ends.clientWidth > 0 && ends.scrollWidth <= ends.clientWidth + 1
+	}`)
+}

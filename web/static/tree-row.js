@@ -128,7 +128,8 @@ export class TreeRow {
     const all = row ? badges(row) : []
     if (this.tags.dataset.of !== all + owner) {
       this.tags.dataset.of = all + owner
-      this.tags.replaceChildren(...all.map((text, i) => h("span", { class: "badge", title: text + (i ? "" : owner) }, text, !i && owner && h("a", { href: link("sessions", owner), tabindex: -1 }, owner))))
+      this.tags.replaceChildren(...all.map((text, i) => h("span", { class: "badge", title: text + (i ? "" : owner) },
+        !i && owner ? h("span", { class: "owner-label" }, text) : text, !i && owner && h("a", { href: link("sessions", owner), tabindex: -1 }, owner))))
     }
     return !!flash
   }

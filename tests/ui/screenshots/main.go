@@ -19,6 +19,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"holt/httpapi/client"
 	"holt/tests/harness"
 	"holt/tests/ui"
 )
@@ -100,10 +101,11 @@ func take(s *runner, folder string, patterns []string) {
 	if err := addAccessRules(ctx, it.cluster.Members[0].URL); err != nil {
 		s.Fatal(err)
 	}
+	clients := []*client.Client{it.cluster.Client(0), it.cluster.Client(1), it.cluster.Client(2)}
 	worked := make(chan struct{})
 	go func() {
 		defer close(worked)
-		it.sample.work(ctx)
+		it.sample.work(ctx, clients...)
 	}()
 	s.Cleanup(func() { cancel(); <-worked })
 

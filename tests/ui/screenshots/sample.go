@@ -113,12 +113,13 @@ func build(ctx context.Context, c *client.Client) (*sampleData, error) {
 	return s, nil
 }
 
-// work generates a varying load until the context is cancelled. It ignores errors.
-func (s *sampleData) work(ctx context.Context) {
+// work generates a varying load, spread over the clients, until the context is cancelled. It ignores errors.
+func (s *sampleData) work(ctx context.Context, clients ...*client.Client) {
 	began := time.Now()
 	var all sync.WaitGroup
 	for w := range workers {
 		all.Go(func() {
+			c := clients[w%len(clients)]
 			ticker := time.NewTicker(tick)
 			defer ticker.Stop()
 			for i := w; ; i += workers {
@@ -127,12 +128,12 @@ func (s *sampleData) work(ctx context.Context) {
 					return
 				case <-ticker.C:
 				}
-				crowd := 3 + 2*math.Sin(time.Since(began).Seconds()/9) + math.Sin(time.Since(began).Seconds()/2)
+				crowd := 3 + 2*math.Sin(time.Since(began).Seconds()/9+float64(w)) + math.Sin(time.Since(began).Seconds()/2)
 				for range int(max(1, crowd)) {
 					path := fmt.Sprintf("/carts/%04d", i%carts)
-					_, _ = s.c.Get(ctx, path, client.Local)
+					_, _ = c.Get(ctx, path, client.Local)
 					if i%3 == 0 {
-						_, _ = s.c.Put(ctx, path, fmt.Appendf(nil, `["item-%d"]`, i), client.Any())
+						_, _ = c.Put(ctx, path, fmt.Appendf(nil, `["item-%d"]`, i), client.Any())
 					}
 				}
 			}
