@@ -115,6 +115,7 @@ func nonsenses() map[string][]nonsense {
 		"HOLT_KERBEROS_REMOVE_REALM": {{value: "perhaps"}, {"true", nil, "HOLT_SASL_JAAS_FILE"}},
 
 		"HOLT_MONITOR_GROUP":    values("ops,dev", "on call"),
+		"HOLT_MONITOR_USER":     values("user:prometheus"),
 		"HOLT_BACKUP_GROUP":     values("ops,dev", "on call"),
 		"HOLT_TOKEN_TTL_MAX":    values(append(notTimes, "1ms")...),
 		"HOLT_JWT_ISSUERS_FILE": values("/no/such/file"),

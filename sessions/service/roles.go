@@ -22,26 +22,29 @@ const (
 // roleVariables names the setting that gives each role to a group.
 var roleVariables = [roles]string{MonitorRole: "HOLT_MONITOR_GROUP", BackupRole: "HOLT_BACKUP_GROUP"}
 
-// roleGroups holds, for each role that has a group, an ACL that admits this group.
+// roleGroups holds, for each role that has a group or a user, an ACL that admits them.
 type roleGroups map[Role]acl.List
 
 // CheckGroup returns an error if no caller can be in a group of this name.
 func CheckGroup(name string) error {
-	_, err := groupACL(name)
+	_, err := acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read}})
 	return err
-}
-
-func groupACL(name string) (acl.List, error) {
-	return acl.NewList([]acl.Entry{{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read}})
 }
 
 func newRoleGroups(s Settings) (roleGroups, error) {
 	groups := roleGroups{}
 	for role, name := range [roles]string{MonitorRole: s.MonitorGroup, BackupRole: s.BackupGroup} {
-		if name == "" {
+		var entries []acl.Entry
+		if name != "" {
+			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.Group, Name: name}, Perms: acl.Read})
+		}
+		if Role(role) == MonitorRole && s.MonitorUser != "" {
+			entries = append(entries, acl.Entry{ID: acl.ID{Scheme: acl.User, Name: s.MonitorUser}, Perms: acl.Read})
+		}
+		if entries == nil {
 			continue
 		}
-		l, err := groupACL(name)
+		l, err := acl.NewList(entries)
 		if err != nil {
 			return nil, fmt.Errorf("service: %s: %w", roleVariables[role], err)
 		}
@@ -50,7 +53,7 @@ func newRoleGroups(s Settings) (roleGroups, error) {
 	return groups, nil
 }
 
-// HasRole reports whether the caller has logged in as a superuser or as a member of the role's group.
+// HasRole reports whether the caller has logged in as a superuser, as a member of the role's group, or as the role's user.
 func (s *Service) HasRole(c *Caller, r Role) bool {
 	group, ok := s.roles[r]
 	return c.Identity.IsSuperuser() || ok && group.Allows(c.Identity.Who(), acl.Read)

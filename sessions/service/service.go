@@ -62,6 +62,8 @@ type Settings struct {
 	SessionTimeout time.Duration
 	// MonitorGroup and BackupGroup name the groups that have MonitorRole and BackupRole. By default there are none.
 	MonitorGroup, BackupGroup string
+	// MonitorUser names a user that has MonitorRole too. It is for the users file, which has no groups.
+	MonitorUser string
 	// TokenTTLMax is the longest lifetime of a new token, and the lifetime of one that asks for none. By default, tokens
 	// need not expire.
 	TokenTTLMax time.Duration
@@ -133,6 +135,7 @@ func (s Settings) withDefaults() Settings {
 		MaxSessionTimeout: cmp.Or(s.MaxSessionTimeout, DefaultMaxSessionTimeout),
 		SessionTimeout:    cmp.Or(s.SessionTimeout, DefaultSessionTimeout),
 		MonitorGroup:      s.MonitorGroup,
+		MonitorUser:       s.MonitorUser,
 		BackupGroup:       s.BackupGroup,
 		TokenTTLMax:       s.TokenTTLMax,
 	}

@@ -275,6 +275,9 @@ func TestAMemberRunsWithEveryValue(t *testing.T) {
 	if !strings.Contains(body, "holt_voters 1") {
 		t.Errorf("the scrape got %d: %s", status, body)
 	}
+	if !strings.Contains(body, `holt_subtree_quota_usage{kind="hard",path="/pay"`) {
+		t.Error("the scrape lacks the quota of /pay, which the scraper may not read")
+	}
 	if status, body := r.get("https", "/metrics", secure, func(*http.Request) {}); status != http.StatusUnauthorized {
 		t.Errorf("an anonymous scrape got %d, want 401: %.200s", status, body)
 	}

@@ -69,6 +69,8 @@ func TestBadValuesAreRejected(t *testing.T) {
 		{"tls.certManager.issuerRef.name=a", []string{"requires tls.certManager.enabled"}},
 		{"backup.existingSecret=a", []string{"require a backup.location"}},
 		{"access.prune=true", []string{"requires access.file"}},
+		{"metrics.enabled=true,auth.requireLogin=true,access.file.users.prometheus.groups={monitors}", []string{"must not list the user prometheus"}},
+		{"metrics.enabled=true,auth.requireLogin=true,access.file=users: {prometheus: {}}", []string{"must not list the user prometheus"}},
 		{"hooks.podLabels.holt/role=voter", []string{"holt/role is reserved"}},
 	} {
 		_, err := helm(t, "template", chartDir, imageValue, "--set="+c.values)

@@ -18,6 +18,8 @@ import (
 	"holt/tests/needs"
 )
 
+const python = "/usr/bin/python3"
+
 func (c *cluster) password() string { return c.data["Secret/holt-auth"]["superuser-password"] }
 
 func (c *cluster) superuser() string { return c.environment(c.pods["holt-0"])["HOLT_USER"] }
@@ -97,7 +99,6 @@ func (c *cluster) startWriter() (finish func()) {
 
 // holdLock runs testdata/lock.py. The returned function checks that the lock was held all the time.
 func (c *cluster) holdLock() (finish func()) {
-	const python = "/usr/bin/python3"
 	if exec.Command(python, "-c", "import kazoo").Run() != nil {
 		needs.Missing(c.t, "the Debian package python3-kazoo")
 	}
@@ -112,6 +113,22 @@ func (c *cluster) holdLock() (finish func()) {
 			c.t.Errorf("kazoo exited with status %d", status)
 		}
 		c.t.Logf("the sessions of kazoo reconnected %d times", strings.Count(log.String(), "SUSPENDED"))
+	}
+}
+
+// enableSASL configures the release with a JAAS file. The returned function logs in with kazoo through the Service.
+func (c *cluster) enableSASL() (logIn func()) {
+	if exec.Command(python, "-c", "import kazoo, puresasl").Run() != nil {
+		needs.Missing(c.t, "the Debian packages python3-kazoo and python3-pure-sasl")
+	}
+	c.data["Secret/jaas"] = map[string]string{"jaas.conf": `Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_kafka="secret"; };`}
+	c.helmArgs = append(c.helmArgs, "--set", "auth.sasl.existingSecret=jaas")
+	return func() {
+		cmd := exec.Command(python, filepath.Join(c.root, "tests/zookeeper/testdata/kazoo_logins.py"), "holt:2181")
+		cmd.Stdin = strings.NewReader("create DIGEST-MD5 secret /sasl\nread DIGEST-MD5 wrong /sasl\n")
+		if out, err := cmd.Output(); string(out) != "<sasl:kafka>\n<AuthFailedError>\n" {
+			c.t.Errorf("the SASL logins printed %q, error %v", out, err)
+		}
 	}
 }
 

@@ -186,6 +186,27 @@ func TestPodsMoveToTLSAndRetainedVolumesFollow(t *testing.T) {
 	})
 }
 
+//holt:long
+func TestPodsAcceptSASLAndRefuseAnUnsafeRollingUpdate(t *testing.T) {
+	onNode(t, func(c *cluster) {
+		logIn := c.enableSASL()
+		c.install("auth.requireLogin=true")
+		c.wantMembers(three, "")
+		logIn()
+
+		c.delete("holt-0")
+		changed := c.render("auth.requireLogin=true", "settings.HOLT_UI_BANNER=updated")
+		for _, job := range changed.ofKind("Job") {
+			job.Spec.Template.Spec.Containers[0].Args = append(job.Spec.Template.Spec.Containers[0].Args, "--wait=20s")
+		}
+		if output, status := c.runHooks(changed, "pre-upgrade"); status != 7 || !strings.Contains(output, "repair holt-0 first") {
+			c.t.Fatalf("the hook exited with status %d, want a refusal", status)
+		}
+		c.create("holt-0")
+		c.upgrade("auth.requireLogin=true", "settings.HOLT_UI_BANNER=updated")
+	})
+}
+
 // runWithClaim runs a pod to completion with the name and the volume of a member's pod.
 func (c *cluster) runWithClaim(name string, template podTemplate) {
 	c.t.Helper()

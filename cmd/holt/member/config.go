@@ -61,6 +61,7 @@ type Config struct {
 	SuperPasswordFile string `envconfig:"HOLT_SUPER_PASSWORD_FILE" reads:"path" help:"File whose first line is the superuser's password. HOLT_SUPER is then only the user name. It is read at startup." placeholder:"FILE" completes:"file"`
 
 	MonitorGroup string        `envconfig:"HOLT_MONITOR_GROUP" help:"A group that may read the diagnosis, the top clients and the metrics of all quotas without being superusers." placeholder:"GROUP"`
+	MonitorUser  string        `envconfig:"HOLT_MONITOR_USER" help:"A user that has the rights of the monitor group. It is for the users file, which has no groups." placeholder:"USER"`
 	BackupGroup  string        `envconfig:"HOLT_BACKUP_GROUP" help:"A group that may save backups, which contain all data, without being superusers." placeholder:"GROUP"`
 	TokenTTLMax  time.Duration `envconfig:"HOLT_TOKEN_TTL_MAX" name:"token-ttl-max" help:"Longest lifetime of a new token, and the lifetime of one that asks for none. [unlimited]" placeholder:"DURATION"`
 

@@ -44,6 +44,9 @@ func (c Config) checkLogins() error {
 			return fmt.Errorf("%s: %w", group[0], err)
 		}
 	}
+	if problem := acl.CheckUser(c.MonitorUser); c.MonitorUser != "" && problem != "" {
+		return fmt.Errorf("HOLT_MONITOR_USER: %s", problem)
+	}
 	if c.TokenTTLMax != 0 && c.TokenTTLMax < time.Second {
 		return fmt.Errorf("HOLT_TOKEN_TTL_MAX must be at least 1s, not %s", c.TokenTTLMax)
 	}

@@ -37,7 +37,7 @@ func (m *member) newService() (*service.Service, error) {
 		Settings: service.Settings{
 			MaxDataBytes: m.cfg.MaxDataBytes, WriteWait: m.cfg.WriteWait,
 			MinSessionTimeout: m.cfg.SessionTimeoutMin, MaxSessionTimeout: m.cfg.SessionTimeoutMax,
-			MonitorGroup: m.cfg.MonitorGroup, BackupGroup: m.cfg.BackupGroup, TokenTTLMax: m.cfg.TokenTTLMax,
+			MonitorGroup: m.cfg.MonitorGroup, MonitorUser: m.cfg.MonitorUser, BackupGroup: m.cfg.BackupGroup, TokenTTLMax: m.cfg.TokenTTLMax,
 		},
 	})
 }

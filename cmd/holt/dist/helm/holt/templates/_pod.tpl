@@ -83,6 +83,7 @@ securityContext:
 {{- if include "holt.scraperLogsIn" . }}
 {{- /* Unlike an account, the users file also works on a member that has had no quorum since it started. */}}
 {{- $_ := set $env "HOLT_USERS_FILE" "/etc/holt/auth/users" }}
+{{- $_ := set $env "HOLT_MONITOR_USER" "prometheus" }}
 {{- end }}
 {{- if or .Values.auth.serviceAccounts.enabled .Values.auth.jwtIssuers }}
 {{- $_ := set $env "HOLT_JWT_ISSUERS_FILE" "/etc/holt/jwt/issuers.yaml" }}

@@ -23,6 +23,10 @@
 {{- if and (include "holt.scraperLogsIn" .) (eq .Values.auth.superuser "prometheus") }}
 {{- fail "auth.superuser must not be prometheus, which is the user that scrapes the metrics" }}
 {{- end }}
+{{- $access := kindIs "string" .Values.access.file | ternary (toString .Values.access.file | fromYaml) (.Values.access.file | default dict) }}
+{{- if and (include "holt.scraperLogsIn" .) (kindIs "map" $access.users) (hasKey $access.users "prometheus") }}
+{{- fail "access.file must not list the user prometheus, because an account would override the login that scrapes the metrics; that login already has the rights of the monitor group" }}
+{{- end }}
 {{- range $label, $_ := merge dict .Values.commonLabels .Values.podLabels .Values.hooks.podLabels }}
 {{- if regexMatch "^(holt/|app.kubernetes.io/(name|instance|component)$)" $label }}
 {{- fail (printf "the label %s is reserved, because the chart selects its pods by it" $label) }}
