@@ -107,7 +107,7 @@ func (w *Watcher) setWatches(c *zooKeeperConn, paths []string) error {
 // idle pings the server and renews the watches that fire, until the connection fails.
 func (w *Watcher) idle(c *zooKeeperConn) error {
 	for {
-		c.conn.SetReadDeadline(time.Now().Add(w.SessionTimeout / 3))
+		_ = c.conn.SetReadDeadline(time.Now().Add(w.SessionTimeout / 3)) // If this fails, so does the read.
 		_, err := c.in.Peek(1)
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			c.packetStart = len(c.out)
