@@ -54,6 +54,7 @@ func TestOneElectionReplacesTheLeaderOnSlowDisks(t *testing.T) {
 					story(t, raftfsmtest.Config{Members: voters}, func(t *testing.T, c *raftfsmtest.Cluster) {
 						old, survivors := c.Leader(), c.Followers()
 						awaitRequests(t, c, survivors)
+						synctest.Wait() // The voters outside the last quorum finish their appends too. The next test has load.
 						term := c.Node(old).Stats().Term
 						slowDown(c, sync)
 						fault.inject(c, old)
