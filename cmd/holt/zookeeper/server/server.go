@@ -71,6 +71,8 @@ type Server struct {
 	renewals renewalQueue
 	stats    counters
 
+	registered chan struct{} // signaled when a session has connected; capacity 1
+
 	mu        sync.Mutex // guards the fields below
 	conns     map[*conn]struct{}
 	bySession map[znode.Owner]*conn // the connections that have completed their handshake
@@ -87,6 +89,7 @@ func Start(cfg Config, l net.Listener) *Server {
 		renewals: renewalQueue{filled: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
 		conns:    map[*conn]struct{}{}, bySession: map[znode.Owner]*conn{}, warnings: map[string]*warning{},
 	}
+	s.registered = make(chan struct{}, 1)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.watches.init()
 	s.stats.traceMask.Store(defaultTraceMask)
@@ -208,6 +211,7 @@ func (s *Server) register(c *conn) bool {
 	ok := !s.draining && (previous == nil || previous.session.Generation() < c.session.Generation())
 	if ok {
 		s.bySession[c.session.Owner] = c
+		signal(s.registered)
 	}
 	s.mu.Unlock()
 	if ok && previous != nil {
@@ -272,7 +276,7 @@ func (s *Server) Connection(owner znode.Owner, maxWatches int) (info service.Con
 // followState fires watches and disconnects ended sessions as this member's state changes.
 func (s *Server) followState() {
 	var seen znode.Zxid
-	for s.ctx.Err() == nil {
+	for s.awaitClient() {
 		state, err := s.service.AwaitChange(s.ctx, seen)
 		if err != nil {
 			sleep(s.ctx, retryPause)
@@ -286,6 +290,24 @@ func (s *Server) followState() {
 		}
 		seen = state.Zxid
 	}
+}
+
+// awaitClient waits until a session is connected, and reports whether the server is still running. A member that waits for
+// changes asks the leader for a notice of each commit, which is wasted if there is nobody to tell.
+func (s *Server) awaitClient() bool {
+	for s.ctx.Err() == nil {
+		s.mu.Lock()
+		connected := len(s.bySession) > 0
+		s.mu.Unlock()
+		if connected {
+			return true
+		}
+		select {
+		case <-s.registered:
+		case <-s.ctx.Done():
+		}
+	}
+	return false
 }
 
 func (s *Server) disconnectEndedSession(r *znode.Record) {
