@@ -2,6 +2,7 @@ package guard
 
 import (
 	"errors"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -92,6 +93,7 @@ func (d *disk) storeEarly(entries []*raft.Log) error {
 	d.early.pending = append(d.early.pending, a)
 	d.early.mu.Unlock()
 	go func() {
+		runtime.Gosched() // The appends to the followers go first, or one of them would wait for this thread during the sync.
 		err := catchPanic(func() error { return raw.SyncTo(to) })
 		end()
 		d.early.finish(a, d.handleWriteError(opStoreLogs, err))
