@@ -43,6 +43,7 @@ type fsm struct {
 	fatal     func(error)              // may be nil
 	halted    bool                     // see halt
 	durable   func(index uint64) error // blocks until the log is durable up to index; may be nil
+	announce  func()                   // tells the followers about a published state; may be nil
 	staging   restoreStager
 	counts    *counts
 	meter     Meter
@@ -115,6 +116,9 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		v.state, f.settingsChanged = f.machine.State(), false
 	}
 	f.publish(v)
+	if f.announce != nil {
+		f.announce()
+	}
 	f.counts.applied(&f.batch, fired, f.machine.Fired())
 	f.meter.Applied(time.Since(begun))
 	f.outbox.pace.applied(f.outbox.waiting())

@@ -174,6 +174,7 @@ func (n *Node) startRaft() error {
 	if logs != nil {
 		f.durable = func(index uint64) error { return logs.Durable(index, n.stop) }
 	}
+	f.announce = n.announceCommit
 	n.fsm = f
 	snaps, err := n.restoreOnStart()
 	if err != nil {

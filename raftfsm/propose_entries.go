@@ -50,12 +50,12 @@ func (o *outbox) propose(term uint64) bool {
 	begun, now := time.Now(), n.cfg.Now().UnixMilli()
 	entry := command.Entry{Term: term, Time: now, Commands: e.commands}
 	size := entry.Size()
+	o.pace.begin(begun, len(e.commands))
 	n.cfg.Meter.Proposed(len(e.commands), size)
 	f := n.raft.Apply(entry.Append(make([]byte, 0, size)), enqueueTimeout)
 	o.whenDone(f, func(err error) {
 		n.logEntry(f, e, term, err)
 		o.pace.ended(begun, len(e.commands))
-		n.announceCommit()
 		o.entryFailed(err, e, term)
 	})
 	return true

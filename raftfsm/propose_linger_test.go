@@ -22,7 +22,7 @@ func TestHowLongAnEntryWaitsForCompany(t *testing.T) {
 		{"the others do not come", took, 3, 0, took / 2, 1, 0},
 		{"two halves in turn", took, 10, 10, 0, 10, took / 2},
 		{"most are back", took, 10, 10, 0, 18, 0},
-		{"a quick disk", time.Millisecond, 10, 10, 0, 1, 0},
+		{"a quick disk", time.Millisecond / 2, 10, 10, 0, 1, time.Millisecond / 2},
 		{"a disk that hung", time.Minute, 10, 10, 0, 1, maxLinger},
 	} {
 		t.Run(c.name, func(t *testing.T) {
