@@ -140,7 +140,7 @@ func (r *hugeRun) writeThroughSnapshots(t *target) ([]float64, error) {
 		if err := cycle.provokeSnapshot(); err != nil {
 			return nil, err
 		}
-		await = func() bool { return cycle.awaitEnd(maxCycleTime) }
+		await = func() bool { return cycle.awaitEnd(hugePatience) }
 	}
 	var result loadResult
 	var completed bool

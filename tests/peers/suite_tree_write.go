@@ -146,7 +146,7 @@ func (c *snapshotCycle) runSlice() {
 // awaitEnd waits for the given time, and returns true as soon as every member has a newer snapshot than at the start. It
 // waits longer while a snapshot is being written, so that the whole snapshot competes with the load.
 func (c *snapshotCycle) awaitEnd(wait time.Duration) bool {
-	for start := time.Now(); time.Since(start) < maxCycleTime; time.Sleep(2 * pollInterval) {
+	for start := time.Now(); time.Since(start) < max(wait, maxCycleTime); time.Sleep(2 * pollInterval) {
 		newest, writing := c.target.snapshots()
 		ended := true
 		for i := range newest {
