@@ -50,7 +50,7 @@ linters:
         guard:
           list-mode: strict
           files: ["**/raftfsm/guard/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, go.etcd.io/bbolt, golang.org/x/sys/unix]
+          allow: [$gostd, holt/raftfsm/journal, github.com/hashicorp/raft$, github.com/hashicorp/raft-boltdb/v2, github.com/hashicorp/go-hclog, github.com/hashicorp/go-msgpack/v2, go.etcd.io/bbolt, golang.org/x/sys/unix]
         journal:
           list-mode: strict
           files: ["**/raftfsm/journal/*.go", "!$test"]

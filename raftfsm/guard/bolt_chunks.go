@@ -31,7 +31,11 @@ const (
 )
 
 // recordFormat is the encoding that raft-boltdb uses for an entry.
-var recordFormat = &codec.MsgpackHandle{BasicHandle: codec.BasicHandle{TimeNotBuiltin: true}}
+var recordFormat = func() *codec.MsgpackHandle {
+	format := new(codec.MsgpackHandle)
+	format.TimeNotBuiltin = true
+	return format
+}()
 
 func entryKey(index uint64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 0, chunkKeyBytes), index)
