@@ -15,6 +15,10 @@ import (
 // programSliceLengths is the length of a slice of this suite, as a multiple of -slice. A single step can take 300 ms.
 const programSliceLengths = 3
 
+// The slices of workloads with values of more than bulkValueBytes are bulkSliceFactor times as long. They then contain the
+// snapshots that they cause, which a server could otherwise finish between two slices.
+const bulkValueBytes, bulkSliceFactor = 64 << 10, 3
+
 var (
 	programMetrics  = []string{"operations/s", "p50 of a step (ms)", "p99 of a step (ms)", "server CPU (µs/operation)", "client CPU (µs/operation)"}
 	programServices = []*service{zooKeeperService, holtZooKeeperService, baselineZooKeeperService}
@@ -36,6 +40,9 @@ func (b *benchmark) programsSuite() {
 			}
 			for _, probe := range b.probes(w, setup{}, programServices, nil) {
 				run := &programRun{program: p, slice: programSliceLengths * b.slice}
+				if len(p.value) > bulkValueBytes {
+					run.slice *= bulkSliceFactor
+				}
 				probe.measure = run.measure
 				probes, runs = append(probes, probe), append(runs, run)
 			}
