@@ -32,3 +32,29 @@ test("the entries of Curator and kazoo are recognised, and their readers hold a 
   const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: paths.length }))
   assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "held", "held", "waiting", "waiting", "waiting", "waiting", "waiting"])
 })
+
+test("a client that waits for a semaphore of Curator or kazoo does not hold it", async (t) => {
+  const at = (path, owner, fencing_token) => ({ path, owner, fencing_token })
+  const granted = at("/pool/leases/_c_1-lease-0000000000", "s1", 3), pending = at("/pool/leases/_c_2-lease-0000000001", "s2", 6)
+  const head = at("/pool/locks/_c_2-lock-0000000001", "s2", 5), second = at("/pool/locks/_c_3-lock-0000000002", "s3", 7)
+  const kazoo = at("/workers-__lock__/4f__lock__0000000000", "s4", 8), mutex = at("/app/locks/_c_5-lock-0000000000", "s5", 9)
+  const free = [at("/free/leases/_c_6-lease-0000000000", "s6", 10), at("/free/leases/_c_7-lease-0000000001", "s7", 11)]
+  const hidden = [at("/hidden/leases/_c_8-lease-0000000000", "s8", 12), at("/hidden/leases/_c_9-lease-0000000001", "s9", 13)]
+  const queues = {
+    "/pool/leases": [granted, pending], "/pool/locks": [head, second], "/workers-__lock__": [kazoo], "/app/locks": [mutex], "/free/leases": free, "/hidden/leases": hidden,
+  }
+  const { app } = page(t, (_, { pathname }) => {
+    const entries = queues[pathname.slice("/v1/locks".length)]
+    if (entries) return told(5, { holders: entries.slice(0, 1), waiting: entries.slice(1), places: entries.length })
+    return pathname.endsWith("/hidden/locks") ? refused(5, 403, "no_auth") : refused(5, 404, "no_node")
+  })
+  const want = [[granted, "held"], [pending, "waiting"], [head, "waiting"], [second, "waiting"], [kazoo, "waiting"], [mutex, "held"], [free[1], "held"], [hidden[1], "unknown"]]
+  for (const [{ path }, role] of want) assert.equal((await lockRoles(app.api, [path]))(path), role, path)
+})
+
+test("only the first candidate of an election holds it", async (t) => {
+  const paths = ["/election/1f-n_0000000000", "/election/2f-n_0000000001", "/election/candidate-0000000002", "/services/login_0000000003"]
+  const [first, ...rest] = paths.slice(0, 3).map((path) => ({ path }))
+  const { app } = page(t, () => told(5, { holders: [first], waiting: rest, places: 3 }))
+  assert.deepEqual(paths.map(await lockRoles(app.api, paths)), ["held", "waiting", "waiting", undefined])
+})
