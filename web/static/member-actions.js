@@ -69,10 +69,19 @@ export async function removeDialog(app, id, onDone) {
     field("Name of the member", typed, `Type ${name} to confirm.`), equivalent(curl("DELETE", url))] })
 }
 
-/** @param {App} app */
-export function backupDialog(app) {
+/** Warns if a backup of the member that serves the UI may lack acknowledged writes, or returns "".
+ * @param {Pick<Cluster, "name" | "leader" | "members">} cluster */
+export function backupWarning({ name, leader, members }) {
+  const self = members.find((m) => m.id === name)
+  if (leader && self?.ready && !self.unhealthy) return ""
+  return `Member ${visible(name)} ${leader ? "is not keeping up with the leader" : "has no leader"}, so its backup may lack recent writes. Another member may have a newer state.`
+}
+
+/** @param {App} app @param {string} warning */
+export function backupDialog(app, warning) {
   const url = app.api.url("/v1/snapshot"), name = `holt-${new Date().toISOString().replace(/[-:]|\.\d+/g, "")}.snapshot`
   openDialog({ title: "Download a backup", buttons: [{ label: "Download", kind: "main", run: () => download(app, url, name) }], body: [
     h("p", null, `The backup holds the whole state of member ${visible(app.config.member)}. `, h("code", null, "holt snapshot restore"), " restores it."),
+    warning && h("p", { class: "notice" }, warning),
     h("p", { class: "notice" }, "The file is not encrypted, and contains the data of every znode regardless of its ACL."), equivalent(curl("GET", url, { flags: ["-o", name] }))] })
 }

@@ -6,7 +6,7 @@ import { faultTolerance } from "./health.js"
 import { button, writeButton } from "./helpers.js"
 import { card } from "./layout.js"
 import { cell, labelled, POLL_MS, quiet, tableHead } from "./listing.js"
-import { backupDialog, fetchCluster, removeDialog, transferDialog } from "./member-actions.js"
+import { backupDialog, backupWarning, fetchCluster, removeDialog, transferDialog } from "./member-actions.js"
 import { visible } from "./path.js"
 import { poll, reconcile } from "./poll.js"
 import { stateSize } from "./quotas.js"
@@ -44,7 +44,8 @@ function updateRow(row, m) {
  * @param {App} app @param {() => void} onChange called after the user has changed the cluster */
 export function membersCard(app, onChange) {
   const summary = h("p"), rows = h("tbody"), table = h("table", { class: "wide members", "aria-label": "Members" }), footer = h("div")
-  const backup = button("Download a backup…", () => backupDialog(app))
+  let warning = ""
+  const backup = button("Download a backup…", () => backupDialog(app, warning))
   backup.hidden = true
 
   /** @param {Cluster} c @param {Member} m @param {string[]} names the columns */
@@ -64,6 +65,7 @@ export function membersCard(app, onChange) {
     const names = c.may_administer ? [...columns, "Actions"] : columns
     table.tHead?.replaceWith(tableHead(names))
     backup.hidden = !c.may_administer
+    warning = backupWarning(c)
     const key = (/** @type {Member} */ m) => JSON.stringify([m.id, m.url, m.raft_addr, c.name, c.may_administer, actionFor(c, m)])
     reconcile(rows, c.members, key, (m) => makeRow(c, m, names), updateRow)
     fill(summary, c.leader

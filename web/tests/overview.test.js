@@ -1,7 +1,7 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
 import { splitCommands } from "../static/findings.js"
-import { removalEffect } from "../static/member-actions.js"
+import { backupWarning, removalEffect } from "../static/member-actions.js"
 import { actionFor } from "../static/members.js"
 
 // One letter per member: v is a voter, x an unreachable voter, o an observer, and u an unreachable observer. The first one leads.
@@ -33,4 +33,11 @@ test("only a superuser has actions, and only a healthy voter can become the lead
   const actions = (cluster) => members("vvxou").map((m) => actionFor(cluster, m))
   assert.deepEqual(actions({ leader: "m1", may_administer: true }), ["", "transfer", "remove", "", "remove"])
   assert.deepEqual(actions({ leader: "m1" }), ["", "", "", "", ""])
+})
+
+test("a backup from a member that may be behind comes with a warning", () => {
+  const [first, second] = members("vv")
+  assert.equal(backupWarning({ name: "m2", leader: "m1", members: [first, second] }), "")
+  assert.match(backupWarning({ name: "m2", leader: "", members: [first, second] }), /m2 has no leader, so its backup may lack recent writes/)
+  assert.match(backupWarning({ name: "m2", leader: "m1", members: [first, { ...second, unhealthy: "behind" }] }), /not keeping up/)
 })
