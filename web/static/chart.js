@@ -6,6 +6,7 @@ import { h, fill } from "./dom.js"
 const SIZE = 1000 // of the square in which the lines are drawn, before the browser stretches it
 const COLOURS = 7 // the number of colours in cluster.css
 const TIME_TICK = 180000 // ms between two labels of the time axis
+const LAST_LABEL = 0.93 // of the time axis; a label further right would stick out of the chart on a phone
 
 const minute = new Intl.DateTimeFormat(undefined, { timeStyle: "short" })
 const second = new Intl.DateTimeFormat(undefined, { timeStyle: "medium" })
@@ -25,6 +26,9 @@ export function timeTicks(start, end) {
   const first = Math.ceil(start / TIME_TICK)
   return Array.from({ length: Math.floor(end / TIME_TICK) - first + 1 }, (_, i) => (first + i) * TIME_TICK)
 }
+
+/** Returns the round times whose labels fit below the chart. @param {number} start @param {number} span */
+export const labelledTimes = (start, span) => timeTicks(start, start + LAST_LABEL * span)
 
 /** Returns the points of the polylines through the values. A null value ends a line, and a lone value becomes a dot.
  * @param {Series} values @param {number} max */
@@ -97,7 +101,7 @@ export function chart(title, { unit, suffix, total, control }) {
       const ticks = valueTicks(Math.max(0, ...data.lines.map((l) => Math.max(...l.values.map(Number))))), top = ticks[ticks.length - 1]
       const span = (data.length - 1) * data.step, times = timeTicks(data.start, data.start + span)
       fill(valueAxis, ticks.map((v) => h("span", null, (top < 10000 ? digits : compact).format(v))))
-      fill(timeAxis, times.map((t) => place(h("span", null, minute.format(t)), (t - data.start) / span)))
+      fill(timeAxis, labelledTimes(data.start, span).map((t) => place(h("span", null, minute.format(t)), (t - data.start) / span)))
       fill(svg, ticks.map((v) => SIZE - (v / top) * SIZE).map((y) => h("line", { class: "grid", x1: 0, x2: SIZE, y1: y, y2: y })),
         times.map((t) => ((t - data.start) / span) * SIZE).map((x) => h("line", { class: "grid", x1: x, x2: x, y1: 0, y2: SIZE })),
         data.lines.map((l) => lines(l.values, top).map((points) => h("polyline", { points, class: lineClass(l) }))))

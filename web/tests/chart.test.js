@@ -1,6 +1,6 @@
 import { test } from "node:test"
 import assert from "node:assert/strict"
-import { lines, timeTicks, valueTicks } from "../static/chart.js"
+import { labelledTimes, lines, timeTicks, valueTicks } from "../static/chart.js"
 import { chartData } from "../static/load-charts.js"
 
 test("a line spans the chart, with 0 at the bottom", () => {
@@ -24,6 +24,11 @@ test("the value axis has a few round steps that cover the maximum", () => {
 
 test("the time axis has the round times within the chart", () => {
   assert.deepEqual(timeTicks(1, 540000), [180000, 360000, 540000])
+})
+
+test("a time at the right edge has no label, which would make a phone scroll sideways", () => {
+  assert.deepEqual(labelledTimes(10000, 895000), [180000, 360000, 540000, 720000])
+  assert.deepEqual(labelledTimes(100000, 895000), [180000, 360000, 540000, 720000, 900000])
 })
 
 const traffic = (requests) => ({ requests, errors: [], p50_ms: [], p99_ms: [] })
