@@ -171,11 +171,13 @@ func chartedRequests(p *Page, line string, n int) (rates []float64) {
 	texts := Eval[[]string](p, `(() => {
 		const chart = document.querySelector(".chart[aria-label=Requests]"), press = (key) => chart.querySelector(".plot").dispatchEvent(new KeyboardEvent("keydown", { key }))
 		press("End")
-		return Array.from({ length: `+strconv.Itoa(n)+` }, () => {
+		const texts = Array.from({ length: `+strconv.Itoa(n)+` }, () => {
 			const entry = [...chart.querySelectorAll(".legend li")].find((e) => e.textContent.startsWith(`+quote(line)+`))
 			press("ArrowLeft")
 			return entry?.lastChild.textContent ?? ""
 		})
+		chart.querySelector(".plot").dispatchEvent(new FocusEvent("blur")) // The legend returns to the latest values.
+		return texts
 	})()`)
 	for _, text := range texts {
 		rate, _ := strconv.ParseFloat(strings.TrimSuffix(text, "/s"), 64) // A gap counts as 0.
