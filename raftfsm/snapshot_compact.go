@@ -32,7 +32,7 @@ const (
 	// minBulkBytes is the size from which the data of an op is bulk, which is replayed many times as fast as other bytes.
 	minBulkBytes = 16 << 10
 	// bulkFactor limits the bulk that does not count towards the next snapshot, as a multiple of both the limit and the size of
-	// the previous versions. The log thus stays within the four times its limit that the manual plans for.
+	// the previous versions. The sizing guide in docs/operations.md allows for that much additional log.
 	bulkFactor = 2
 )
 
