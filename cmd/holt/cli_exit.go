@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/alecthomas/kong"
 
@@ -295,10 +296,11 @@ func detailOf(e *client.Error) string {
 	return d + ": " + cause.Error()
 }
 
-// oneLine replaces control characters with spaces, so that untrusted text cannot corrupt a terminal or a log.
+// oneLine replaces control characters with spaces, so that untrusted text cannot corrupt a terminal or a log. That
+// includes the characters that change the direction of text, which would reorder the rest of the line.
 func oneLine(s string) string {
 	return strings.Map(func(r rune) rune {
-		if r < ' ' || r >= 0x7f && r <= 0x9f {
+		if unicode.IsControl(r) || unicode.Is(unicode.Bidi_Control, r) {
 			return ' '
 		}
 		return r

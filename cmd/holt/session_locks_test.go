@@ -35,4 +35,9 @@ func TestLocksListsHoldersAndWaiters(t *testing.T) {
 	run(0, `SESSION\n/jobs/backup +lock +holding +exclusive .*name=ann.*\n/jobs/backup +lock +waiting +exclusive .*name=bob.*\n$`, "locks", "/jobs", "-l")
 	run(0, `^\{"path":"/jobs/backup","kind":"lock","holder_count":1,"waiter_count":1,.*\}\n\{"path":"/web/leader".*\}\n$`, "locks", "--json")
 	run(exitUsage, "", "locks", "jobs")
+
+	// A right-to-left override would make a terminal show the following columns in reverse.
+	id := run(0, "", "session", "open", "--session-name", "d\u202ee")
+	run(0, "", "create", "/x\u202ey/lock-", "", "--session", id, "--ephemeral", "--sequential", "--parents")
+	run(0, `\n/x y +lock .* name=d e from=`, "locks", "--text", "/x")
 }
