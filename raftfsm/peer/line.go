@@ -28,18 +28,42 @@ const (
 	lineReadBuffer = 512
 	// lineWriteBuffer is the size in bytes up to which a frame takes one write.
 	lineWriteBuffer = 64 << 10
+	// lineWriteStep is the number of bytes that must be written within a Line's timeout.
+	lineWriteStep = 1 << 20
 )
 
-// DialLine connects to a member like Dial. The timeout limits each write, and the wait for each response.
+// DialLine connects to a member like Dial. The timeout limits the wait for each response, and the time to write
+// each MiB of a frame.
 func (m *Mux) DialLine(ctx context.Context, t Target, timeout time.Duration) (*Line, error) {
 	nc, _, err := m.connect(ctx, t, KindCalls)
 	if err != nil {
 		return nil, err
 	}
+	return newLine(nc, timeout), nil
+}
+
+func newLine(nc net.Conn, timeout time.Duration) *Line {
 	return &Line{
 		nc: nc, timeout: timeout, writing: make(chan struct{}, 1),
-		in: bufio.NewReaderSize(nc, lineReadBuffer), out: bufio.NewWriterSize(nc, lineWriteBuffer),
-	}, nil
+		in: bufio.NewReaderSize(nc, lineReadBuffer), out: bufio.NewWriterSize(stepWriter{nc, timeout}, lineWriteBuffer),
+	}
+}
+
+// stepWriter renews the write deadline after every lineWriteStep. An append cannot be smaller than one entry, so with a single
+// deadline, a slow link would fail to carry a large entry at every attempt, and the follower would never catch up.
+type stepWriter struct {
+	nc      net.Conn
+	timeout time.Duration
+}
+
+func (w stepWriter) Write(b []byte) (written int, err error) {
+	for written < len(b) && err == nil {
+		_ = w.nc.SetWriteDeadline(time.Now().Add(w.timeout))
+		var n int
+		n, err = w.nc.Write(b[written:min(len(b), written+lineWriteStep)])
+		written += n
+	}
+	return written, err
 }
 
 // Request writes a call whose payload is the concatenation of parts. The caller must read its Response before the next
@@ -60,7 +84,6 @@ func (l *Line) write(id uint64, kind byte, parts ...[]byte) error {
 	}
 	l.writing <- struct{}{}
 	defer func() { <-l.writing }()
-	_ = l.nc.SetWriteDeadline(time.Now().Add(l.timeout))
 	// The writer keeps its first error. It passes most of a large part to the connection without copying it.
 	_, _ = l.out.Write(appendFrameHead(l.out.AvailableBuffer(), id, kind, size))
 	for _, part := range parts {
