@@ -11,8 +11,7 @@ const (
 	slowEntry = 2 * time.Millisecond
 	// maxLinger limits how long an entry lingers.
 	maxLinger = 10 * time.Millisecond
-	// maxLingerSkips limits how many waits are left out after one that was in vain. The numbers are even, so that the next
-	// attempt meets the other entry of two that alternate.
+	// maxLingerSkips limits how many waits are left out after one that was in vain.
 	maxLingerSkips = 64
 )
 
@@ -21,14 +20,15 @@ const (
 // Clients often write again as soon as they get a response, or as soon as they learn of another client's write, as the next
 // holder of a lock does. Without lingering, the first client would get an entry to itself while all others waited for its sync,
 // or two groups of clients would alternate. It is better to wait for all active writers: those in one of the last two entries
-// and those that were queued when it was applied. The wait ends when most of them have arrived, or after about half the
-// latency of the last entry, beyond which it would cost the early commands more than it saves the late ones.
+// and those that were queued when it was applied. The wait ends when most of them have arrived. It lasts for at most half the
+// latency of a slow entry, or the whole latency of a quick one, beyond which it would cost more than it can save.
 //
-// Other clients write at unrelated times. Each wait that is in vain therefore doubles the number of waits that are left out.
+// Other clients write at unrelated times. While waits tend to be in vain, most of them are therefore left out.
 type lingerPolicy struct {
 	mu      sync.Mutex // guards the fields below
 	waited  int        // commands that were queued when the last entry was applied
 	writers int        // those commands, and the ones in that entry
+	backlog bool       // whether any commands were queued then
 	enough  int
 	until   time.Time
 	took    time.Duration // the latency of the last entry
@@ -37,8 +37,30 @@ type lingerPolicy struct {
 
 	since   time.Time // when the current wait began, or zero
 	initial int       // the commands that were queued then
-	skips   int       // the waits that remain to be left out
-	backoff int       // the waits that were left out after the latest one in vain
+	// A wait for writers that were already queued has other odds than one after the queue has run empty.
+	afterBacklog, afterIdle lingerOdds
+}
+
+// lingerOdds leaves out waits of one kind while they tend to be in vain.
+type lingerOdds struct {
+	skips   int // the waits that remain to be left out
+	backoff int // grows with each wait in vain, and shrinks with each other one
+}
+
+func (o *lingerOdds) record(worthwhile bool) {
+	if worthwhile {
+		o.backoff /= 2
+		return
+	}
+	o.skips, o.backoff = o.backoff, min(max(4*o.backoff, 1), maxLingerSkips)
+}
+
+// odds returns the record of the waits that are like the next one. The caller holds p.mu.
+func (p *lingerPolicy) odds() *lingerOdds {
+	if p.backlog {
+		return &p.afterBacklog
+	}
+	return &p.afterIdle
 }
 
 // applied records the number of queued commands. It is called before the results of the last entry are delivered.
@@ -56,13 +78,9 @@ func (p *lingerPolicy) begin(now time.Time, commands int) {
 	if p.since.IsZero() {
 		return
 	}
-	inTime := p.took >= slowEntry || now.Sub(p.since) <= p.took/2
-	if p.since = (time.Time{}); commands > p.initial && inTime {
-		p.backoff = p.backoff / 4 * 2
-		return
-	}
-	p.backoff = min(max(2*p.backoff, 2), maxLingerSkips)
-	p.skips = p.backoff
+	inTime := p.took >= slowEntry || now.Sub(p.since) <= p.took*3/4
+	p.odds().record(commands > p.initial && inTime)
+	p.since = time.Time{}
 }
 
 // ended records the completion of an entry that was proposed at begun with the given number of commands.
@@ -72,7 +90,7 @@ func (p *lingerPolicy) ended(begun time.Time, commands int) {
 	defer p.mu.Unlock()
 	active := max(commands+p.waited, p.writers)
 	p.writers, p.enough = commands+p.waited, active-active/8
-	p.took, p.end = now.Sub(begun), now
+	p.took, p.end, p.backlog = now.Sub(begun), now, p.waited > 0
 	p.until = now.Add(min(p.took, max(p.took/2, slowEntry/2), maxLinger))
 }
 
@@ -91,8 +109,8 @@ func (p *lingerPolicy) linger(waiting int) time.Duration {
 	if waiting >= p.enough || !now.Before(p.until) {
 		return 0
 	}
-	if p.skips > 0 {
-		p.skips, p.until = p.skips-1, now
+	if odds := p.odds(); odds.skips > 0 {
+		odds.skips, p.until = odds.skips-1, now
 		return 0
 	}
 	if p.since.IsZero() {
