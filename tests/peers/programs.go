@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"sync"
 
 	"holt/tests/peers/client"
 )
@@ -209,7 +210,14 @@ func useShortSession(w *worker) error {
 	return err
 }
 
-func writeNextChild(w *worker) error { return w.doAll(w.set(w.nextChild())) }
+// distinctValues is the text from which writeNextChild cuts its values. Equal values would favor a server that compresses.
+var distinctValues = sync.OnceValue(func() []byte { return randomValue(64 << 20) })
+
+func writeNextChild(w *worker) error {
+	text := distinctValues()
+	start := rand.IntN(len(text) - len(w.value))
+	return w.doAll(client.Request{Op: client.SetData, Path: w.nextChild(), Data: text[start:][:len(w.value)]})
+}
 
 func readNextChild(w *worker) error {
 	reply, err := w.Do(client.Request{Op: client.GetData, Path: w.nextChild()})

@@ -104,10 +104,14 @@ func (r *programRun) prepare(t *target) error {
 	if err == nil {
 		err = t.awaitPath(znodes[len(znodes)-1].Path)
 	}
+	leader := 0
+	if err == nil {
+		leader, err = t.findLeader()
+	}
 	for id := 0; id < r.clients && err == nil; id++ {
 		w := &worker{id: id, root: root, children: children, value: r.value}
 		w.connect = func() (client.Session, error) {
-			conn, err := t.connect(id, defaultOptions)
+			conn, err := t.connect(leader+1+id, defaultOptions) // A single client uses a follower of every service.
 			session, _ := conn.(client.Session)
 			return session, err
 		}
