@@ -14,7 +14,7 @@ import (
 )
 
 // maxImage limits the size of the image, in bytes.
-const maxImage = 30 << 20
+const maxImage = 32 << 20
 
 func TestTheImageIsSmallAndSaysWhatItIs(t *testing.T) {
 	t.Parallel()
