@@ -51,10 +51,15 @@ type logSize struct {
 	urgent  bool  // the next snapshot is due regardless of size
 	running atomic.Bool
 	overdue atomic.Bool // another snapshot became due while one was running
+	begun   atomic.Bool // a snapshot has begun, so the count must start again
 }
 
 // applied counts applied entries. Only the apply goroutine calls it.
 func (s *logSize) applied(logs []*raft.Log) {
+	if s.begun.Swap(false) {
+		s.bytes, s.bulk, s.entries = 0, 0, 0
+		s.overdue.Store(false) // The last call may have judged the old count while that snapshot began.
+	}
 	var bytes int64
 	for _, l := range logs {
 		bytes += int64(len(l.Data))
@@ -69,10 +74,10 @@ func (s *logSize) applied(logs []*raft.Log) {
 	if s.held || !s.urgent && !s.overLimit() {
 		return
 	}
+	s.urgent = false
 	s.overdue.Store(true)
 	if s.begin() {
 		s.due()
-		s.bytes, s.bulk, s.entries, s.urgent = 0, 0, 0, false
 	}
 }
 
@@ -92,6 +97,7 @@ func (s *logSize) begin() bool {
 		return false
 	}
 	s.overdue.Store(false)
+	s.begun.Store(true)
 	return true
 }
 

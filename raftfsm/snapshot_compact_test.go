@@ -40,3 +40,25 @@ func TestRaftTakesNoSnapshotsByItself(t *testing.T) {
 		}
 	})
 }
+
+func TestASnapshotThatWasOverdueDoesNotMakeAnotherOneDue(t *testing.T) {
+	const limit = 1000
+	s := &logSize{limit: limit, due: func() {}, state: func() int64 { return 0 }}
+	apply := func(bytes int) { s.applied([]*raft.Log{{Data: make([]byte, bytes)}}) }
+	anotherFollows := func() bool { // This is what compact does at the end of a snapshot.
+		s.running.Store(false)
+		return s.begin()
+	}
+	apply(limit + 1)
+	apply(limit + 1)
+	if !anotherFollows() {
+		t.Fatal("no snapshot follows one during which the log outgrew its limit")
+	}
+	apply(1)
+	if anotherFollows() {
+		t.Fatal("a snapshot follows one during which a single byte was applied")
+	}
+	if apply(limit); !s.running.Load() {
+		t.Fatal("the byte that was applied during the last snapshot did not count")
+	}
+}
