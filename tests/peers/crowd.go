@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,6 +18,9 @@ import (
 const (
 	// maxCrowdShare is the number of connections of one helper process, which is below the usual limits on open files.
 	maxCrowdShare = 17_000
+	// crowdHosts is the number of loopback addresses from which the crowd connects. With a single one, the kernel would spend
+	// most of the CPU time on the search for free ports.
+	crowdHosts = 250
 	// crowdWatches is the number of watches of each connection: one on crowdKey, and the others on random znodes of the tree.
 	crowdWatches = 10
 	// crowdSessionTimeout is the default of most of ZooKeeper's client libraries and applications.
@@ -143,7 +147,7 @@ func runCrowd(argument string) error {
 			first := i % len(share.Addrs)
 			w := &client.Watcher{
 				Addrs: slices.Concat(share.Addrs[first:], share.Addrs[:first]), Paths: []string{crowdKey},
-				SessionTimeout: crowdSessionTimeout, Counts: &counts,
+				SessionTimeout: crowdSessionTimeout, Counts: &counts, From: netip.AddrFrom4([4]byte{127, 0, 1, byte(1 + rand.IntN(crowdHosts))}),
 			}
 			if i/len(share.Addrs)%2 == 1 { // The clients of a lost member spread over both others.
 				slices.Reverse(w.Addrs[1:])

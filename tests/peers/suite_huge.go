@@ -20,6 +20,8 @@ const (
 	hugeValueBytes = 100
 	// hugePatience replaces readyTimeout in this suite, and also limits the wait for a snapshot.
 	hugePatience = 5 * time.Minute
+	// hugeSettleTime limits the wait for the snapshots that the load has caused.
+	hugeSettleTime = time.Minute
 	// snapshotWriters is the number of clients that write while the members take snapshots.
 	snapshotWriters = 64
 	// zooKeeperSnapshotSettles is the time after its last change at which a snapshot file of ZooKeeper counts as complete.
@@ -94,7 +96,7 @@ func (r *hugeRun) loadTree(t *target) (report.Measurement, error) {
 		return report.Measurement{}, err
 	}
 	rate := float64(r.hugeZnodes) / time.Since(start).Seconds()
-	t.awaitIdle(maxTreeSettleTime)
+	t.awaitIdle(hugeSettleTime)
 	return measured(rate, t.megabytesPerMember(), diskBytes(t.members[0].dataDir)/1e6), nil
 }
 

@@ -9,8 +9,13 @@ package client
 import (
 	"bufio"
 	"crypto/tls"
+	"errors"
 	"net"
+	"net/netip"
+	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Conn is a connection to one member of a cluster. It is not safe for concurrent use, and after an error the caller
@@ -60,6 +65,8 @@ type Options struct {
 	MinimalHeaders bool
 	// WatchOverHTTP2 makes a connection to holt's HTTP API use HTTP/2. Only Watch, AwaitValue and Close may then be called.
 	WatchOverHTTP2 bool
+	// From, if it is valid, is the local address of the connection.
+	From netip.Addr
 	// TLS is nil for a plaintext connection.
 	TLS *tls.Config
 	// Token, unless it is empty, is the token with which User logs in to holt.
@@ -81,7 +88,11 @@ type socket struct {
 
 // dialSocket connects to addr. With TLS, it offers the given application protocols, and the first flush makes the handshake.
 func dialSocket(addr string, options Options, protocols ...string) (socket, error) {
-	conn, err := net.DialTimeout("tcp", addr, options.Timeout)
+	dialer := net.Dialer{Timeout: options.Timeout, KeepAlive: -1}
+	if options.From.IsValid() {
+		dialer.LocalAddr, dialer.Control = &net.TCPAddr{IP: options.From.AsSlice()}, deferChoiceOfPort
+	}
+	conn, err := dialer.Dial("tcp", addr)
 	if err != nil {
 		return socket{}, err
 	}
@@ -92,6 +103,12 @@ func dialSocket(addr string, options Options, protocols ...string) (socket, erro
 	}
 	options.Shared = max(options.Shared, 1)
 	return socket{Options: options, addr: addr, conn: conn, in: bufio.NewReader(conn)}, nil
+}
+
+// deferChoiceOfPort lets a socket that binds an address share its port with connections to other servers.
+func deferChoiceOfPort(_, _ string, c syscall.RawConn) (err error) {
+	controlErr := c.Control(func(fd uintptr) { err = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1) })
+	return errors.Join(controlErr, err)
 }
 
 // flush sends the pending bytes and restarts the timeout.

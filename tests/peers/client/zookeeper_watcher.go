@@ -3,6 +3,7 @@ package client
 import (
 	"errors"
 	"math/rand/v2"
+	"net/netip"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -29,8 +30,9 @@ type WatcherCounts struct {
 // Watcher is an idle client of ZooKeeper's protocol that watches a few znodes. Unlike the other clients in this package, it
 // behaves as a client library does: it pings, and it moves its session to another member if its own stops answering.
 type Watcher struct {
-	Addrs          []string // the first one is tried first
-	Paths          []string // only the first one may change
+	Addrs          []string   // the first one is tried first
+	Paths          []string   // only the first one may change
+	From           netip.Addr // see Options
 	SessionTimeout time.Duration
 	Counts         *WatcherCounts
 
@@ -59,7 +61,7 @@ func (w *Watcher) Run(ready func()) {
 }
 
 func (w *Watcher) connect(addr string) (*zooKeeperConn, error) {
-	s, err := dialSocket(addr, Options{Timeout: w.SessionTimeout / time.Duration(len(w.Addrs))})
+	s, err := dialSocket(addr, Options{Timeout: w.SessionTimeout / time.Duration(len(w.Addrs)), From: w.From})
 	if err != nil {
 		return nil, err
 	}
