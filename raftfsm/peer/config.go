@@ -57,7 +57,8 @@ const (
 	// KeepAlive is how long a connection may be idle before TCP probes it. UserTimeout is how long sent bytes may
 	// remain unacknowledged before the connection is considered dead (Linux only). A connection is also considered dead
 	// if the receiver's buffers are full and it reads nothing for UserTimeout.
-	KeepAlive   = 5 * time.Second
+	// UserTimeout also counts from the last packet of an idle connection, so it must leave time for several probes.
+	KeepAlive   = 2 * time.Second
 	UserTimeout = 5 * time.Second
 )
 
