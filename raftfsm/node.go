@@ -97,7 +97,7 @@ func newNode(cfg Config) *Node {
 	n.stop = n.ctx.Done()
 	n.health = newMonitor(n)
 	n.progress.stop, n.progress.sick = n.stop, n.Sick
-	n.reads = rounds{ask: n.readIndex, ctx: n.ctx, spawn: n.wg.Go, ended: n.countRound}
+	n.reads = rounds{ask: n.awaitReadIndex, ctx: n.ctx, spawn: n.wg.Go}
 	n.leaderRounds = rounds{ask: n.leaderIndex, ctx: n.ctx, spawn: n.wg.Go}
 	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, wrote: n.noteLogGrowth, due: func() {
 		trailing := n.size.trailing()

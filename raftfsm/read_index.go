@@ -15,7 +15,7 @@ import (
 const (
 	// roundTimeout limits one read index round.
 	roundTimeout = 2 * time.Second
-	// roundPause is the delay before the next round if no leader was ready to respond.
+	// roundPause is the delay before the next attempt if no leader was ready to respond.
 	roundPause = 5 * time.Millisecond
 )
 
@@ -29,7 +29,6 @@ type rounds struct {
 	ask   func(ctx context.Context) (index uint64, err error)
 	ctx   context.Context // cancels all rounds
 	spawn func(func())
-	ended func(took time.Duration, err error) // called after each round; may be nil
 
 	mu      sync.Mutex // guards the fields below
 	running bool
@@ -87,12 +86,8 @@ func (rs *rounds) run() {
 		}
 		rs.mu.Unlock()
 		ctx, cancel := context.WithTimeout(rs.ctx, roundTimeout)
-		begun := time.Now()
 		r.index, r.err = rs.ask(ctx)
 		cancel()
-		if rs.ended != nil {
-			rs.ended(time.Since(begun), r.err)
-		}
 		close(r.done)
 	}
 }
@@ -106,25 +101,26 @@ func (n *Node) Linearizable(ctx context.Context) (*znode.State, error) {
 		if n.isSick() {
 			return nil, command.ErrSick
 		}
-		index, err := n.reads.index(ctx)
-		if err == nil {
+		if index, err := n.reads.index(ctx); err == nil {
 			if v := n.progress.atIndex(ctx, index); v != nil {
 				return v.state, nil
 			}
-			if n.ctx.Err() == nil && ctx.Err() != nil {
-				return nil, command.ErrNoLeader
-			}
-			continue // The member is stopping or sick.
 		}
-		pause := time.NewTimer(roundPause)
-		select {
-		case <-pause.C:
-		case <-n.stop:
-			pause.Stop()
-			return nil, command.ErrShuttingDown
-		case <-ctx.Done():
-			pause.Stop()
+		if n.ctx.Err() == nil && ctx.Err() != nil {
 			return nil, command.ErrNoLeader
+		}
+	}
+}
+
+// awaitReadIndex repeats readIndex until it succeeds, ctx ends, or this member stops or is sick. The readers sleep meanwhile.
+// If each retried by itself, thousands of them would take the CPU from the election for which they wait.
+func (n *Node) awaitReadIndex(ctx context.Context) (uint64, error) {
+	for {
+		begun := time.Now()
+		index, err := n.readIndex(ctx)
+		n.countRound(time.Since(begun), err)
+		if err == nil || ctx.Err() != nil || n.isSick() || !n.sleep(roundPause) {
+			return index, err
 		}
 	}
 }

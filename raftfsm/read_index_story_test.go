@@ -1,9 +1,11 @@
 package raftfsm_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -116,5 +118,34 @@ func TestACutOffLeaderDoesNotAnswerReads(t *testing.T) {
 			}
 		}
 		c.Converge()
+	})
+}
+
+// waitCountingContext counts how often its user begins to wait.
+type waitCountingContext struct {
+	context.Context
+	waits atomic.Int64
+}
+
+func (c *waitCountingContext) Done() <-chan struct{} {
+	c.waits.Add(1)
+	return c.Context.Done()
+}
+
+func TestAReaderSleepsUntilThereIsALeaderAgain(t *testing.T) {
+	story(t, raftfsmtest.Config{}, func(t *testing.T, c *raftfsmtest.Cluster) {
+		leader, follower := c.WaitReady(), c.Followers()[0]
+		must(t, c, leader, znode.PutOp(path("/a"), "1"))
+		c.Isolate(follower)
+		c.Eventually("the follower has no leader", func() bool { return c.Node(follower).Status().Leader == "" })
+		time.AfterFunc(500*time.Millisecond, c.Heal)
+		ctx := &waitCountingContext{Context: t.Context()}
+		s, err := c.Node(follower).Linearizable(ctx)
+		if err != nil || data(s, "/a") != "1" {
+			t.Fatalf("the read failed or missed the write: %v", err)
+		}
+		if waits := ctx.waits.Load(); waits > 5 {
+			t.Errorf("the reader woke up %d times", waits)
+		}
 	})
 }

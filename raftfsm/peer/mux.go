@@ -171,7 +171,7 @@ func (m *Mux) admit(c net.Conn) {
 		return
 	}
 	setSocketOptions(c, m.log)
-	c = socket.Wrap(c)
+	c = socket.WrapUrgent(c)
 	m.mu.Lock()
 	if m.closed {
 		m.mu.Unlock()

@@ -58,7 +58,7 @@ func (m *Mux) connectOver(ctx context.Context, secure *TLS, t Target, k Kind, se
 		return nil, "", fmt.Errorf("peer: %v is on another machine, so a shared secret is required", t)
 	}
 	setSocketOptions(c, m.log)
-	c = socket.Wrap(c)
+	c = socket.WrapUrgent(c)
 	c.SetDeadline(time.Now().Add(m.cfg.HandshakeTimeout))
 	stop := context.AfterFunc(ctx, func() { c.Close() })
 	l, err := secure.clientLink(ctx, c)

@@ -37,6 +37,7 @@ func Wrap(c net.Conn) net.Conn {
 type conn struct {
 	net.Conn // a *net.TCPConn, whose ReadFrom and WriteTo must stay hidden because they would miss the deadlines
 	in, out  direction
+	urgent   bool // see WrapUrgent
 }
 
 // direction is the reading or the writing half of a connection. Its functions are bound once, so that a transfer
@@ -58,6 +59,9 @@ func (c *conn) Read(b []byte) (int, error) {
 		return 0, nil
 	}
 	n, err := c.transfer(&c.in, b)
+	if !c.urgent {
+		urgent.nudgeIfDue()
+	}
 	if n == 0 && err == nil {
 		return 0, io.EOF
 	}
@@ -65,6 +69,13 @@ func (c *conn) Read(b []byte) (int, error) {
 }
 
 func (c *conn) Write(b []byte) (int, error) { return c.transfer(&c.out, b) }
+
+func (c *conn) Close() error {
+	if c.urgent {
+		urgent.remove(c)
+	}
+	return c.Conn.Close()
+}
 
 func (c *conn) CloseWrite() error { return c.Conn.(*net.TCPConn).CloseWrite() }
 

@@ -7,6 +7,9 @@ import (
 	"time"
 )
 
+// longAgo is a deadline that has passed, whatever the clock says.
+var longAgo = time.Unix(1, 0)
+
 // deadline is the read deadline or the write deadline of a connection. The zero time means none.
 //
 // During a transfer, the deadline that is armed in package net is never later than the one that the user has set. It may
@@ -50,7 +53,17 @@ func (d *deadline) end(timedOut bool) {
 	defer d.mu.Unlock()
 	d.transferring = false
 	if timedOut {
-		d.armed = time.Unix(1, 0) // The timer has fired, even if the wall clock has been set back since it was armed.
+		d.armed = longAgo // The timer has fired, even if the wall clock has been set back since it was armed.
+	}
+}
+
+// interrupt makes a transfer that is waiting for the socket try again.
+func (d *deadline) interrupt() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.transferring {
+		d.armed = longAgo
+		_ = d.setOnSocket(d.armed) // It fails only if the connection is closed, which also ends the wait.
 	}
 }
 

@@ -55,15 +55,17 @@ type Conn struct {
 // Listen wraps a listener, so that its connections are of the type *Conn and never exceed Config.MaxConnections. When
 // the pool is full, each new connection closes an idle one of the heaviest client. A connection that still does not fit
 // is put on probation; see Conn.Assign.
-func (t *Table) Listen(l net.Listener) net.Listener { return &listener{l, t} }
+func (t *Table) Listen(l net.Listener) net.Listener { return &listener{Listener: l, table: t} }
 
 type listener struct {
 	net.Listener
-	table *Table
+	table    *Table
+	accepted atomic.Int64
 }
 
 func (l *listener) Accept() (net.Conn, error) {
 	for {
+		Pace(int(l.accepted.Add(1))) // A burst of connections waits in the kernel, where it costs nothing.
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err

@@ -72,6 +72,8 @@ const (
 	// Sessions and Watches are replicated, so the Table cannot count them. See AdmitReplicated.
 	Sessions
 	Watches
+	// Reconnections counts the new ZooKeeper connections that are taking over their sessions.
+	Reconnections
 
 	numPools
 )
@@ -96,6 +98,8 @@ const (
 	MaxSearches = 8
 	// MaxInitialStates limits the streams that are sending their initial state, each of which keeps an old state.
 	MaxInitialStates = 64
+	// MaxReconnections keeps the clients of a lost member, which all arrive at once, from filling Requests and SmallWrites.
+	MaxReconnections = minSmallWrites / 2
 	// MaxWriteWork limits SmallWrites and LargeWrites. The unit is one op or one deleted znode, so a full pool takes
 	// about an eighth of a second to apply.
 	MaxWriteWork = 20_000
@@ -181,6 +185,7 @@ func New(cfg Config) (*Table, error) {
 		OperatorLane:      withHeadroom(64, 0),
 		Sessions:          within(int64(cfg.MaxSessions)),
 		Watches:           within(int64(cfg.MaxWatches)),
+		Reconnections:     withHeadroom(MaxReconnections, 0),
 	}
 	for p, size := range sizes {
 		t.pools[p].capacity = size

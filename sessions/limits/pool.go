@@ -31,6 +31,7 @@ var poolNames = [numPools]struct{ name, units string }{
 	OperatorLane:      {"operator_lane", "reserved requests for operators"},
 	Sessions:          {"sessions", "sessions"},
 	Watches:           {"watches", "watches"},
+	Reconnections:     {"reconnections", "reconnections in progress"},
 }
 
 // String returns the name of the pool, such as "tree_reads".

@@ -18,7 +18,7 @@ const (
 // listenForZooKeeper returns the listener of the ZooKeeper port.
 func (m *member) listenForZooKeeper() (net.Listener, error) {
 	if !m.cfg.ZooKeeperAwaitImport {
-		return net.Listen("tcp", m.cfg.ZooKeeperAddr)
+		return bindZooKeeperPort(m.cfg.ZooKeeperAddr)
 	}
 	addr, err := net.ResolveTCPAddr("tcp", m.cfg.ZooKeeperAddr)
 	if err != nil {
@@ -31,6 +31,14 @@ func (m *member) listenForZooKeeper() (net.Listener, error) {
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	m.log.Info("HOLT_ZOOKEEPER_AWAIT_IMPORT keeps the ZooKeeper port closed unless the tree comes from 'holt import --exact' or a restore")
 	return l, nil
+}
+
+// bindZooKeeperPort listens without two defaults of package net that make each connection more expensive. TCP keepalive is
+// redundant, because a silent client is disconnected anyway, and the leases rely on the send buffer of plain TCP.
+func bindZooKeeperPort(addr string) (net.Listener, error) {
+	config := net.ListenConfig{KeepAlive: -1}
+	config.SetMultipathTCP(false)
+	return config.Listen(context.Background(), "tcp", addr)
 }
 
 // deferredListener binds its address only once ready returns true, and keeps trying while that fails. Until then
@@ -72,7 +80,7 @@ func (l *deferredListener) Accept() (net.Conn, error) {
 }
 
 func (l *deferredListener) bind() error {
-	bound, err := net.Listen("tcp", l.addr.String())
+	bound, err := bindZooKeeperPort(l.addr.String())
 	if err != nil {
 		return err
 	}

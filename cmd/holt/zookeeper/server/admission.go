@@ -11,6 +11,7 @@ import (
 // client to retry later, so work that does not fit waits, and the connection is no longer read once its queue is full.
 //
 //   - Requests: one unit while the connection has requests in flight. Pings and closeSession need none.
+//   - Reconnections: one unit while the handshake takes over a session.
 //   - Bytes: the read buffer of a busy connection, the queued requests, and large responses.
 //   - ConnectionWatches: see watchUnits.
 //   - Compute and Searches: long lists of children, and getAllChildrenNumber.

@@ -114,8 +114,17 @@ func (c *conn) connect(r *connectRequest) error {
 	if err := c.awaitLastZxid(r.lastZxid); err != nil {
 		return err
 	}
+	timeout := c.server.capTimeout(time.Duration(max(1, r.timeoutMs)) * time.Millisecond)
+	patience := min(max(timeout/3, minLeaderWait), HandshakeTimeout/2)
+	if r.session != 0 {
+		var err error
+		if patience, err = c.awaitTurnToReconnect(patience); err != nil {
+			return err
+		}
+	}
 	began := c.server.now()
-	session, id, err := c.openOrTakeOver(r)
+	session, id, err := c.openOrTakeOver(r, timeout, patience)
+	c.claim.Release(limits.Reconnections, 1)
 	if err != nil && r.session != 0 && service.ErrorOf(err).Code == service.SessionExpired {
 		return c.writeAndLinger(appendConnectResponse(nil, r, 0, 0, service.SessionID{}))
 	}
@@ -156,10 +165,23 @@ func (c *conn) awaitLastZxid(z znode.Zxid) error {
 	return nil
 }
 
-func (c *conn) openOrTakeOver(r *connectRequest) (session *znode.Session, id service.SessionID, err error) {
+// awaitTurnToReconnect waits for a unit of limits.Reconnections, and returns how much longer the handshake may wait for the leader.
+//
+// A client whose handshake is rejected returns within a second, so thousands of them are cheaper to keep waiting. Each gets
+// minLeaderWait after its turn has come. Otherwise a long queue would admit only handshakes that are about to time out.
+func (c *conn) awaitTurnToReconnect(patience time.Duration) (left time.Duration, err error) {
+	deadline := time.Now().Add(patience)
+	ctx, cancel := context.WithDeadline(c.ctx, deadline)
+	defer cancel()
+	if err := c.claim.Block(ctx, limits.Reconnections, 1); err != nil {
+		return 0, err
+	}
+	return max(time.Until(deadline), minLeaderWait), nil
+}
+
+func (c *conn) openOrTakeOver(r *connectRequest, timeout, patience time.Duration) (session *znode.Session, id service.SessionID, err error) {
 	svc := c.server.service
-	timeout := c.server.capTimeout(time.Duration(max(1, r.timeoutMs)) * time.Millisecond)
-	ctx, cancel := context.WithTimeout(c.ctx, min(max(timeout/3, minLeaderWait), HandshakeTimeout/2))
+	ctx, cancel := context.WithTimeout(c.ctx, patience)
 	defer cancel()
 	if err := c.claim.Wait(ctx, limits.Requests, 1); err != nil {
 		return nil, id, err

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"holt/raftfsm/command"
+	"holt/sessions/limits"
 )
 
 // turnsClientsAway reports whether this member is too unhealthy to serve sessions. A ZooKeeper client moves to another
@@ -33,7 +34,8 @@ func (s *Server) sweepRegularly() {
 			s.sweep()
 			continue
 		}
-		for _, c := range s.sessionConns() {
+		for i, c := range s.sessionConns() {
+			limits.Pace(i)
 			c.fail(errSick)
 		}
 	}

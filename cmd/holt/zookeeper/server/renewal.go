@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 )
 
 // With a session timeout T, a client believes in its session until it has received nothing for 2T/3. The leader keeps
@@ -95,6 +96,7 @@ func (s *Server) renew(conns []*conn) bool {
 	}
 	began := s.now()
 	leases, err := s.service.TryRenewAll(s.ctx, keys)
+	var confirmed []*conn
 	for i, c := range conns {
 		switch {
 		case err != nil || leases[i].Undecided:
@@ -103,10 +105,14 @@ func (s *Server) renew(conns []*conn) bool {
 			}
 		case leases[i].Alive:
 			c.leaseConfirmed(began, leases[i].Timeout)
-			c.signalChange()
+			confirmed = append(confirmed, c)
 		default:
 			c.sessionLost()
 		}
+	}
+	for i, c := range confirmed { // This comes second, so that no lease runs out during the pauses.
+		limits.Pace(i)
+		c.signalChange()
 	}
 	return err == nil
 }

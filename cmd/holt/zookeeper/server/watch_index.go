@@ -21,6 +21,9 @@ const (
 	reservedEvents = 256
 )
 
+// maxWokenAtOnce is the number of connections that the goroutine which advances the index wakes by itself.
+const maxWokenAtOnce = 64
+
 var (
 	errTooManyEvents = errors.New("the client has too many unsent events")
 	errEventsLost    = errors.New("events were lost, because this member installed a snapshot or fell far behind")
@@ -79,6 +82,7 @@ type watchIndex struct {
 	count    int
 	serial   uint64                  // counts the events, so that one that fires several watches of a connection is sent once
 	notified []*conn                 // the connections that got events since they were last woken
+	waking   bool                    // whether wakeGradually is running
 	parents  map[znode.Path]acl.List // see parentACL
 }
 
@@ -106,12 +110,44 @@ func (ix *watchIndex) advanceLocked(state *znode.State) {
 		}
 	}
 	ix.position.Store(uint64(state.Zxid))
-	for _, c := range ix.notified {
-		c.watches.notified = false
+	switch {
+	case ix.waking:
+	case len(ix.notified) > maxWokenAtOnce:
+		ix.waking = true
+		go ix.wakeGradually()
+	default:
+		for _, c := range ix.notified {
+			c.watches.notified = false
+			c.wake()
+		}
+		clear(ix.notified)
+		ix.notified = ix.notified[:0]
+	}
+}
+
+// wakeGradually wakes the connections in ix.notified no faster than they can send their events, until none is left.
+func (ix *watchIndex) wakeGradually() {
+	for i := 0; ; i++ {
+		limits.Pace(i)
+		c := ix.nextNotified()
+		if c == nil {
+			return
+		}
 		c.wake()
 	}
-	clear(ix.notified)
-	ix.notified = ix.notified[:0]
+}
+
+// nextNotified removes the first connection from ix.notified. If there is none, wakeGradually must return.
+func (ix *watchIndex) nextNotified() (c *conn) {
+	ix.mu.Lock()
+	defer ix.mu.Unlock()
+	if len(ix.notified) == 0 {
+		ix.notified, ix.waking = nil, false
+		return nil
+	}
+	c, ix.notified[0], ix.notified = ix.notified[0], nil, ix.notified[1:]
+	c.watches.notified = false
+	return c
 }
 
 // fireRecord fires the watches for one transaction, in ZooKeeper's order. The history has one NodeChildrenChanged for

@@ -1,0 +1,86 @@
+package server
+
+import (
+	"context"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"holt/raftfsm/znode"
+	"holt/sessions/limits"
+	"holt/sessions/service"
+)
+
+// stallingProposer holds all proposals until a given time.
+type stallingProposer struct {
+	service.Proposer
+	until *atomic.Int64 // in Unix nanoseconds
+}
+
+func (p stallingProposer) ProposeAllUntil(ctx context.Context, txns []znode.Txn, timeUp <-chan struct{}) ([]*znode.Result, error) {
+	time.Sleep(time.Until(time.Unix(0, p.until.Load())))
+	return p.Proposer.ProposeAllUntil(ctx, txns, timeUp)
+}
+
+//holt:slow
+func TestACrowdThatReconnectsDuringAStallWaitsAndIsNotRejected(t *testing.T) {
+	var stalledUntil atomic.Int64
+	stalling := setup{service: func(c *service.Config) { c.Proposer = stallingProposer{c.Proposer, &stalledUntil} }}
+	withCluster(t, stalling, func(t *testing.T, cluster *testCluster) {
+		crowd := make([]*client, 3*limits.MaxReconnections)
+		for i := range crowd {
+			crowd[i] = handshake(t, cluster.dial(0), &client{timeout: 30 * time.Second})
+			crowd[i].conn.Close()
+		}
+		stalledUntil.Store(time.Now().Add(limits.MaxQueueWait + time.Second).UnixNano())
+		var wg sync.WaitGroup
+		var resumed atomic.Int64
+		for _, previous := range crowd {
+			conn := cluster.dial(0)
+			wg.Go(func() {
+				if c := handshake(t, conn, previous); c != nil && c.session == previous.session {
+					resumed.Add(1)
+				}
+			})
+			synctest.Wait()
+		}
+		table := cluster.members[0].service.Limits()
+		want(t, "requests that the crowd holds", table.InUse(limits.Requests), limits.MaxReconnections)
+		wg.Wait()
+		want(t, "resumed sessions", resumed.Load(), int64(len(crowd)))
+		want(t, "reconnections in progress", table.InUse(limits.Reconnections), 0)
+	})
+}
+
+func goroutinesCreated() uint64 {
+	sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+// Raft's heartbeats would have to wait behind thousands of runnable goroutines.
+//
+//holt:slow
+func TestAnEventForACrowdDoesNotStartAGoroutineForEachClient(t *testing.T) {
+	withCluster(t, setup{}, func(t *testing.T, cluster *testCluster) {
+		crowd := make([]*client, 8*maxIdleWorkers)
+		for i := range crowd {
+			crowd[i] = cluster.connect(0)
+			crowd[i].ok(opAddWatch, "/", 0)
+		}
+		before := goroutinesCreated()
+		for range 2 { // The second change usually finds some of the clients still waiting for the first.
+			cluster.write(znode.SetOp(znode.Root, ""))
+		}
+		synctest.Wait()
+		if started := goroutinesCreated() - before; started > uint64(len(crowd)/2) {
+			t.Errorf("%d goroutines were started for %d clients", started, len(crowd))
+		}
+		for _, c := range crowd {
+			want(t, "events that arrived without a request", len(c.messages), 2)
+		}
+	})
+}
