@@ -99,7 +99,7 @@ func newNode(cfg Config) *Node {
 	n.progress.stop, n.progress.sick = n.stop, n.Sick
 	n.reads = rounds{ask: n.awaitReadIndex, ctx: n.ctx, spawn: n.wg.Go}
 	n.leaderRounds = rounds{ask: n.leaderIndex, ctx: n.ctx, spawn: n.wg.Go}
-	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, wrote: n.noteLogGrowth, due: func() {
+	n.size = &logSize{limit: cfg.SnapshotBytes, state: n.stateBytes, wrote: n.noteLogGrowth, free: n.disk.free.Load, due: func() {
 		trailing := n.size.trailing()
 		n.wg.Go(func() { n.compact(trailing) })
 	}}

@@ -34,6 +34,8 @@ const (
 	// bulkFactor limits the bulk that does not count towards the next snapshot, as a multiple of both the limit and the size of
 	// the previous versions. The sizing guide in docs/operations.md allows for that much additional log.
 	bulkFactor = 2
+	// bulkDiskShare limits it further to a fraction of the free disk space.
+	bulkDiskShare = 16
 )
 
 // logSize counts the entries and bytes applied since the last snapshot, and decides when the next one is due. The
@@ -43,6 +45,7 @@ type logSize struct {
 	due     func()
 	state   func() int64      // returns the approximate size of the state in bytes
 	wrote   func(bytes int64) // is called with the size of each applied batch; may be nil
+	free    func() uint64     // returns the free disk space, or 0 if it is unknown; may be nil
 	entries int64
 	bytes   int64
 	bulk    int64 // the part of bytes that is bulk, as far as it does not count
@@ -81,12 +84,12 @@ func (s *logSize) applied(logs []*raft.Log) {
 	}
 }
 
-// discountBulk is called for each transaction. Overwriting a few large values keeps the tree small
-// but the history full, so a snapshot would write as many bytes as the log, only to shorten a quick replay.
+// discountBulk is called for each transaction. Overwriting a few large values keeps the tree small but the history full, so
+// the snapshots would write more bytes than the log, only to shorten a quick replay.
 func (s *logSize) discountBulk(txn *znode.Txn, history *znode.Versions) {
 	for i := range txn.Ops {
-		if size := int64(len(txn.Ops[i].Data)); size >= minBulkBytes {
-			s.bulk = min(s.bulk+size, bulkFactor*min(s.limit, history.Bytes()))
+		if size := int64(len(txn.Ops[i].Data)); size >= minBulkBytes && s.free != nil {
+			s.bulk = min(s.bulk+size, bulkFactor*min(s.limit, history.Bytes()), int64(s.free()/bulkDiskShare))
 		}
 	}
 }

@@ -133,20 +133,24 @@ func TestLargeValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 		name          string
 		value         int
 		history       int64
+		free          uint64
 		least, atMost int64 // the size of the log when the snapshot is due
 	}{
-		{"small values", large / 8, 16 * limit, limit, limit + large},
-		{"no history", large, 0, limit, limit + large},
-		{"a small history", large, limit, limit + large, 2 * limit},
-		{"a large history", large, 16 * limit, 3 * limit, 3*limit + large},
+		{"small values", large / 8, 64 * limit, 1 << 40, limit, limit + large},
+		{"no history", large, 0, 1 << 40, limit, limit + large},
+		{"a small history", large, limit, 1 << 40, limit + large, 2 * limit},
+		{"a large history", large, 64 * limit, 1 << 40, 3 * limit, 3*limit + large},
+		{"a small disk", large, 64 * limit, 16 * limit, 2 * limit, 2*limit + large},
+		{"an unknown disk", large, 64 * limit, 0, limit, limit + large},
 	} {
 		m := znode.NewMachine()
 		m.SetRules(znode.EighthRules)
 		m.SetSettings(znode.Settings{HistoryBytes: tt.history})
 		path, data, due := znode.MustPath("/a"), strings.Repeat("x", tt.value), false
 		m.Apply(&znode.Txn{Ops: []znode.Op{znode.CreateOp(path, data, znode.Persistent)}})
-		s, logged := &logSize{limit: limit, due: func() { due = true }, state: func() int64 { return 0 }}, int64(0)
-		for ; !due && logged < 10*limit; logged += int64(tt.value) {
+		s := &logSize{limit: limit, due: func() { due = true }, state: func() int64 { return 0 }, free: func() uint64 { return tt.free }}
+		var logged int64
+		for ; !due && logged < 20*limit; logged += int64(tt.value) {
 			txn := &znode.Txn{Ops: []znode.Op{znode.SetOp(path, data)}}
 			m.Apply(txn)
 			s.discountBulk(txn, &m.State().Versions)
