@@ -5,6 +5,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -59,13 +60,17 @@ func (t *Table) Listen(l net.Listener) net.Listener { return &listener{Listener:
 
 type listener struct {
 	net.Listener
-	table    *Table
-	accepted atomic.Int64
+	table *Table
+
+	mu    sync.Mutex // guards pacer
+	pacer Pacer
 }
 
 func (l *listener) Accept() (net.Conn, error) {
 	for {
-		Pace(int(l.accepted.Add(1))) // A burst of connections waits in the kernel, where it costs nothing.
+		l.mu.Lock()
+		l.pacer.Step() // A burst of connections waits in the kernel, where it costs nothing.
+		l.mu.Unlock()
 		raw, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err

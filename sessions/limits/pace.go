@@ -1,18 +1,65 @@
 package limits
 
-import "runtime"
+import (
+	"context"
+	"runtime"
+	"time"
+)
 
-// paceBatch is the number of goroutines that a loop may wake before it lets them run. It is below 61, because a goroutine
-// that yields may get its next turn after that many others.
-const paceBatch = 32
+const (
+	// wakeCost and handshakeCost are several times the usual CPU time for serving a client that was woken, and for a TLS
+	// handshake. If they were too low, each turn of a Pacer would make the next one longer.
+	wakeCost      = 50 * time.Microsecond
+	handshakeCost = 8 * time.Millisecond
+	// minTurn is the work that a loop may always start before it lets that work run. It amounts to fewer than 61 goroutines,
+	// because a goroutine that yields may get its next turn after that many others.
+	minTurn = 32 * wakeCost
+	// maxTurn limits that work on a busy member. It is below the time that a leader may go without contact by default.
+	maxTurn = 200 * time.Millisecond
+)
 
-// Pace must be called in each iteration of a loop that wakes or starts a goroutine for each of many clients, with the number
-// of the iteration. The caller must hold no lock.
+// Pacer slows down a loop that wakes or starts a goroutine for each of many clients. The zero value is ready to use. It is
+// not safe for concurrent use.
 //
 // Go's scheduler has no priorities. If thousands of goroutines became runnable at once, Raft's heartbeats would wait behind
-// them until the cluster replaced its leader.
-func Pace(iteration int) {
-	if iteration%paceBatch == paceBatch-1 {
-		runtime.Gosched()
+// them until the cluster replaced its leader. So the loop yields regularly. On a busy member that takes long, and a fixed
+// number of clients per turn would leave the rest waiting until their sessions expired. The loop may therefore start as
+// much work as others have done during its last pause.
+type Pacer struct {
+	paused  time.Duration // the length of the last pause
+	started time.Duration // the cost of the work that was started since then
+}
+
+// Step must be called in each iteration of the loop. The caller must hold no lock that the clients need.
+func (p *Pacer) Step() { p.spend(wakeCost) }
+
+func (p *Pacer) spend(cost time.Duration) {
+	if p.started += cost; p.started < min(max(p.paused, minTurn), maxTurn) {
+		return
 	}
+	begun := time.Now()
+	runtime.Gosched()
+	p.paused, p.started = time.Since(begun), 0
+}
+
+// Turnstile paces TLS handshakes, whose goroutines are woken by the network instead of a loop. They sleep until the
+// scheduler has run those ahead of them. Nothing is held afterwards, so a slow client delays no other.
+type Turnstile struct {
+	passing chan struct{} // capacity 1; guards pacer, and serves in the order of arrival
+	pacer   Pacer
+}
+
+// NewTurnstile returns a Turnstile at which nobody waits.
+func NewTurnstile() *Turnstile { return &Turnstile{passing: make(chan struct{}, 1)} }
+
+// Pass waits for the caller's turn, or returns the error of ctx.
+func (t *Turnstile) Pass(ctx context.Context) error {
+	select {
+	case t.passing <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	t.pacer.spend(handshakeCost)
+	<-t.passing
+	return nil
 }

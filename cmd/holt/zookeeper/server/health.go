@@ -34,8 +34,9 @@ func (s *Server) sweepRegularly() {
 			s.sweep()
 			continue
 		}
-		for i, c := range s.sessionConns() {
-			limits.Pace(i)
+		var pacer limits.Pacer
+		for _, c := range s.sessionConns() {
+			pacer.Step()
 			c.fail(errSick)
 		}
 	}

@@ -110,8 +110,9 @@ func (s *Server) renew(conns []*conn) bool {
 			c.sessionLost()
 		}
 	}
-	for i, c := range confirmed { // This comes second, so that no lease runs out during the pauses.
-		limits.Pace(i)
+	var pacer limits.Pacer
+	for _, c := range confirmed { // This comes second, so that no lease runs out during the pauses.
+		pacer.Step()
 		c.signalChange()
 	}
 	return err == nil

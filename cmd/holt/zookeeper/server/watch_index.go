@@ -127,8 +127,9 @@ func (ix *watchIndex) advanceLocked(state *znode.State) {
 
 // wakeGradually wakes the connections in ix.notified no faster than they can send their events, until none is left.
 func (ix *watchIndex) wakeGradually() {
-	for i := 0; ; i++ {
-		limits.Pace(i)
+	var pacer limits.Pacer
+	for {
+		pacer.Step()
 		c := ix.nextNotified()
 		if c == nil {
 			return
