@@ -13,6 +13,7 @@ import (
 
 	"holt/httpapi/wire"
 	"holt/raftfsm/certs"
+	"holt/sessions/limits"
 )
 
 const (
@@ -39,6 +40,7 @@ type TLS struct {
 // respond to plaintext clients and log the cause of a failed handshake.
 func SecureListener(l net.Listener, t TLS) net.Listener {
 	s := &secureListener{Listener: l, tls: t, slots: make(chan struct{}, MaxHandshakes), ready: make(chan accepted)}
+	s.turnstile = limits.NewTurnstile()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.wg.Go(s.run)
 	return s
@@ -52,6 +54,8 @@ type secureListener struct {
 	ctx    context.Context // cancelled by Close
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
+
+	turnstile *limits.Turnstile // precedes each handshake
 
 	mu      sync.Mutex   // guards the fields below
 	refused [2]int       // failures since the last warning: about certificates, and all others
@@ -129,6 +133,11 @@ func (l *secureListener) handshake(c net.Conn) net.Conn {
 	if first[0] != tlsRecord {
 		return l.handlePlaintext(b)
 	}
+	if l.turnstile.Pass(l.ctx) != nil {
+		c.Close()
+		return nil
+	}
+	c.SetDeadline(time.Now().Add(HandshakeTimeout)) // The wait was not the client's fault.
 	below := &deferringConn{Conn: b}
 	t := tls.Server(below, l.tls.Config())
 	if err := t.HandshakeContext(l.ctx); err != nil {

@@ -2,6 +2,9 @@ package server
 
 import (
 	"context"
+	"crypto/tls"
+	"net"
+	"runtime"
 	"runtime/metrics"
 	"sync"
 	"sync/atomic"
@@ -81,6 +84,35 @@ func TestAnEventForACrowdDoesNotStartAGoroutineForEachClient(t *testing.T) {
 		}
 		for _, c := range crowd {
 			want(t, "events that arrived without a request", len(c.messages), 2)
+		}
+	})
+}
+
+// Raft's heartbeats would have to wait behind the handshakes that are runnable.
+func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	const clients = 1000
+	var begun, crowded atomic.Int64
+	config := func() *tls.Config {
+		runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+		if metrics.Read(runnable); runnable[0].Value.Uint64() > clients/4 {
+			crowded.Add(1)
+		}
+		begun.Add(1)
+		return &tls.Config{}
+	}
+	withCluster(t, setup{server: func(c *Config) { c.TLS = config }}, func(t *testing.T, cluster *testCluster) {
+		crowd := make([]net.Conn, clients)
+		for i := range crowd {
+			crowd[i] = cluster.dial(0)
+		}
+		synctest.Wait()
+		for _, c := range crowd {
+			must(c.Write([]byte{tlsRecord, 3, 1, 1}))
+		}
+		synctest.Wait()
+		if begun.Load() != clients || crowded.Load() > clients/4 {
+			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue", begun.Load(), clients, crowded.Load())
 		}
 	})
 }

@@ -78,6 +78,10 @@ func (c *conn) readFirstPrefix() ([]byte, error) {
 	default:
 		return nil, errPlaintext
 	}
+	// A client may give up while it waits, and its handshake would only delay the others.
+	if c.server.turnstile.Pass(c.ctx) != nil || c.checkNotAbandoned() != nil || time.Since(c.opened) >= HandshakeTimeout {
+		return nil, errClosed
+	}
 	secure := tls.Server(&prefixedConn{Conn: c.stream, unread: prefix}, cfg.TLS())
 	if err := secure.HandshakeContext(c.ctx); err != nil {
 		return nil, fmt.Errorf("TLS handshake: %w", err)

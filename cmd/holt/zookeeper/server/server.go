@@ -14,6 +14,7 @@ import (
 	"weak"
 
 	"holt/raftfsm/znode"
+	"holt/sessions/limits"
 	"holt/sessions/service"
 )
 
@@ -71,7 +72,8 @@ type Server struct {
 	renewals renewalQueue
 	stats    counters
 
-	registered chan struct{} // signaled when a session has connected; capacity 1
+	registered chan struct{}     // signaled when a session has connected; capacity 1
+	turnstile  *limits.Turnstile // precedes each TLS handshake
 
 	mu        sync.Mutex // guards the fields below
 	conns     map[*conn]struct{}
@@ -89,7 +91,7 @@ func Start(cfg Config, l net.Listener) *Server {
 		renewals: renewalQueue{filled: make(chan struct{}, 1), urgent: make(chan struct{}, 1)},
 		conns:    map[*conn]struct{}{}, bySession: map[znode.Owner]*conn{}, warnings: map[string]*warning{},
 	}
-	s.registered = make(chan struct{}, 1)
+	s.registered, s.turnstile = make(chan struct{}, 1), limits.NewTurnstile()
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.watches.init()
 	s.stats.traceMask.Store(defaultTraceMask)

@@ -1,0 +1,67 @@
+package httpapi_test
+
+import (
+	"crypto/tls"
+	"log/slog"
+	"net"
+	"runtime"
+	"runtime/metrics"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"holt/httpapi"
+)
+
+// pipeListener accepts the connections that are sent to it.
+type pipeListener chan net.Conn
+
+func (l pipeListener) Accept() (net.Conn, error) {
+	if c, ok := <-l; ok {
+		return c, nil
+	}
+	return nil, net.ErrClosed
+}
+
+func (l pipeListener) Close() error   { close(l); return nil }
+func (l pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
+
+// Raft's heartbeats would have to wait behind the handshakes that are runnable.
+func TestTheTLSHandshakesOfACrowdAreNotAllRunnableAtOnce(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		const crowd, handshakeRecord = 1000, 0x16
+		var begun, crowded atomic.Int64
+		config := func() *tls.Config {
+			runnable := []metrics.Sample{{Name: "/sched/goroutines/runnable:goroutines"}}
+			if metrics.Read(runnable); runnable[0].Value.Uint64() > crowd/4 {
+				crowded.Add(1)
+			}
+			begun.Add(1)
+			return &tls.Config{}
+		}
+		pipes := make(pipeListener)
+		l := httpapi.SecureListener(pipes, httpapi.TLS{Config: config, Logger: slog.New(slog.DiscardHandler)})
+		var clients sync.WaitGroup
+		start := make(chan struct{})
+		for range crowd {
+			client, server := net.Pipe()
+			pipes <- server
+			clients.Go(func() {
+				<-start
+				if _, err := client.Write([]byte{handshakeRecord}); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		close(start)
+		clients.Wait()
+		synctest.Wait()
+		if begun.Load() != crowd || crowded.Load() > crowd/4 {
+			t.Errorf("%d of %d handshakes began, %d of them ahead of a long queue", begun.Load(), crowd, crowded.Load())
+		}
+		l.Close()
+	})
+}
