@@ -7,15 +7,14 @@ import (
 )
 
 const (
-	// wakeCost and handshakeCost are several times the usual CPU time for serving a client that was woken, and for a TLS
-	// handshake. If they were too low, each turn of a Pacer would make the next one longer.
-	wakeCost      = 50 * time.Microsecond
-	handshakeCost = 8 * time.Millisecond
+	// wakeCost and handshakeCost are the approximate CPU time for serving a client that was woken, and for a TLS handshake.
+	wakeCost      = 30 * time.Microsecond
+	handshakeCost = 2 * time.Millisecond
 	// minTurn is the work that a loop may always start before it lets that work run. It amounts to fewer than 61 goroutines,
 	// because a goroutine that yields may get its next turn after that many others.
 	minTurn = 32 * wakeCost
-	// maxTurn limits that work on a busy member. It is below the time that a leader may go without contact by default.
-	maxTurn = 200 * time.Millisecond
+	// maxTurn limits that work on a busy member. It is a tenth of the time that a leader may go without contact by default.
+	maxTurn = 40 * time.Millisecond
 )
 
 // Pacer slows down a loop that wakes or starts a goroutine for each of many clients. The zero value is ready to use. It is
@@ -26,7 +25,7 @@ const (
 // number of clients per turn would leave the rest waiting until their sessions expired. The loop may therefore start as
 // much work as others have done during its last pause.
 type Pacer struct {
-	paused  time.Duration // the length of the last pause
+	paused  time.Duration // how long others have worked during the last pause
 	started time.Duration // the cost of the work that was started since then
 }
 
@@ -37,6 +36,7 @@ func (p *Pacer) spend(cost time.Duration) {
 	if p.started += cost; p.started < min(max(p.paused, minTurn), maxTurn) {
 		return
 	}
+	runtime.Gosched() // The loop's own work runs first. If it counted, each turn would make the next one longer.
 	begun := time.Now()
 	runtime.Gosched()
 	p.paused, p.started = time.Since(begun), 0
