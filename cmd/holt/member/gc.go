@@ -14,7 +14,7 @@ const (
 	// heapHeadroomPercent is the headroom of a large heap. Most of a large tree is long-lived, and Go's default of 100
 	// would keep as much garbage as data.
 	heapHeadroomPercent = 25
-	// maxHistoryHeadroom limits the additional headroom that the history earns. See historyHeadroom.
+	// maxHistoryHeadroom limits the additional headroom that a smaller history earns. See historyHeadroom.
 	maxHistoryHeadroom = 96 << 20
 	// headroomPerHistoryPath is the headroom for each znode that has previous versions, which takes several objects.
 	headroomPerHistoryPath = 1 << 10
@@ -56,7 +56,7 @@ func (m *member) historyHeadroom() int64 {
 	if err != nil {
 		return 0
 	}
-	return min(2*s.Versions.Bytes()+headroomPerHistoryPath*int64(s.Versions.Paths()), maxHistoryHeadroom)
+	return min(2*s.Versions.Bytes()+headroomPerHistoryPath*int64(s.Versions.Paths()), max(s.Versions.Bytes(), maxHistoryHeadroom))
 }
 
 // gcPercent returns the GOGC value for a live heap of the given size in bytes.
