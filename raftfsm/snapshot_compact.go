@@ -29,10 +29,9 @@ const (
 	// an entry has a fixed cost, so a limit on bytes alone would let small entries make the log and a restart very
 	// long.
 	minEntryBytes = 1 << 10
-	// minBulkBytes is the size from which the data of an op is bulk, which is replayed many times as fast as other bytes.
-	minBulkBytes = 16 << 10
-	// bulkFactor limits the bulk that does not count towards the next snapshot, as a multiple of both the limit and the size of
-	// the previous versions. The sizing guide in docs/operations.md allows for that much additional log.
+	// Bulk is the data of ops, which is replayed many times as fast as the other bytes of the log. bulkFactor limits the bulk
+	// that does not count towards the next snapshot, as a multiple of both the limit and the size of the previous versions.
+	// The sizing guide in docs/operations.md allows for that much additional log.
 	bulkFactor = 2
 	// bulkDiskShare limits it further to a fraction of the free disk space.
 	bulkDiskShare = 16
@@ -84,14 +83,16 @@ func (s *logSize) applied(logs []*raft.Log) {
 	}
 }
 
-// discountBulk is called for each transaction. Overwriting a few large values keeps the tree small but the history full, so
-// the snapshots would write more bytes than the log, only to shorten a quick replay.
+// discountBulk is called for each transaction. Overwriting a few values keeps the tree small but the history full, so the
+// snapshots would write several times as many bytes as the log, only to shorten a quick replay.
 func (s *logSize) discountBulk(txn *znode.Txn, history *znode.Versions) {
-	for i := range txn.Ops {
-		if size := int64(len(txn.Ops[i].Data)); size >= minBulkBytes && s.free != nil {
-			s.bulk = min(s.bulk+size, bulkFactor*min(s.limit, history.Bytes()), int64(s.free()/bulkDiskShare))
-		}
+	if s.free == nil {
+		return
 	}
+	for i := range txn.Ops {
+		s.bulk += int64(len(txn.Ops[i].Data))
+	}
+	s.bulk = min(s.bulk, bulkFactor*min(s.limit, history.Bytes()), int64(s.free()/bulkDiskShare))
 }
 
 // begin reports whether a snapshot is overdue and none is running. If so, the caller must take one.

@@ -127,7 +127,7 @@ func TestAGrowingStateIsSavedMoreOften(t *testing.T) {
 	}
 }
 
-func TestLargeValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
+func TestValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 	const limit, large = 1 << 20, 64 << 10
 	for _, tt := range []struct {
 		name          string
@@ -136,7 +136,7 @@ func TestLargeValuesDelayASnapshotOnlyAsFarAsTheyFillTheHistory(t *testing.T) {
 		free          uint64
 		least, atMost int64 // the size of the log when the snapshot is due
 	}{
-		{"small values", large / 8, 64 * limit, 1 << 40, limit, limit + large},
+		{"small values", 1 << 10, 64 * limit, 1 << 40, 3 * limit, 3*limit + large},
 		{"no history", large, 0, 1 << 40, limit, limit + large},
 		{"a small history", large, limit, 1 << 40, limit + large, 2 * limit},
 		{"a large history", large, 64 * limit, 1 << 40, 3 * limit, 3*limit + large},
