@@ -91,7 +91,7 @@ type Config struct {
 	HistoryBytes setting.Size `envconfig:"HOLT_HISTORY_BYTES" help:"Maximum size of the previous versions of znodes. 0 disables the history. The smallest value that any member sets applies. [an eighth of the quota, up to 256MiB]" placeholder:"SIZE"`
 
 	Heartbeat     time.Duration `envconfig:"HOLT_HEARTBEAT" help:"How long a follower waits to hear from the leader before it starts an election. [500ms]" placeholder:"DURATION"`
-	SnapshotBytes int64         `envconfig:"HOLT_SNAPSHOT_BYTES" reads:"size" help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
+	SnapshotBytes int64         `envconfig:"HOLT_SNAPSHOT_BYTES" reads:"size" help:"Take a snapshot when the log has grown by this many bytes, or by more if the tree or the history is large. Each log entry counts as at least 1 KiB. [67108864]" placeholder:"N"`
 	DiskReserve   uint64        `envconfig:"HOLT_DISK_RESERVE" reads:"size" help:"Free disk space, in bytes, below which only deletes are accepted. 0 disables the reserve. [268435456]" placeholder:"N"`
 	DigestEvery   time.Duration `envconfig:"HOLT_DIGEST_EVERY" help:"Interval at which members compare digests of their state and verify it in memory. 0 disables both. [1m]" placeholder:"DURATION"`
 	Upgrade       string        `envconfig:"HOLT_UPGRADE" help:"When the cluster version rises: auto, once every member has been upgraded, or manual, with holt cluster upgrade. [auto]" placeholder:"MODE"`
