@@ -29,7 +29,7 @@ RACE = -race -gcflags=all=-dwarf=false
 # The compiler and the tests have small heaps and produce much garbage, so less frequent collection speeds them up.
 ROOMY = GOGC=400
 
-.PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-zookeeper
+.PHONY: long-packages long-processes long-page long-race long-seeds long-day long-dist long-clients long-overload long-zookeeper
 .PHONY: check compile race steady build test test-long install format lint page clients unit blackbox docker scaling screenshots soak pictures bench bench-peers fuzz dist generate module fresh
 
 build:
@@ -56,7 +56,7 @@ steady:
 # Runs every test, including those marked //holt:long, at full size. Each part prints what it adds and can be run separately.
 test-long: install
 	$(MAKE) --jobs=2 --keep-going --output-sync=target long-processes long-packages long-race long-seeds long-day long-page long-dist long-clients
-	$(MAKE) long-zookeeper
+	$(MAKE) --keep-going long-overload long-zookeeper
 
 long-processes:
 	@echo "$@: $(KILLS) kills per test, 1,000,000 znodes, 10,000,000 lines, 5,000 clients, each fault on each container, go install, helm install"
@@ -64,7 +64,6 @@ long-processes:
 	./tests/install-kubernetes
 	HOLT_TEST_LONG=1 HOLT_TEST_KILLS=$(KILLS) $(TEST) -count=1 -timeout=3h ./tests ./tests/docker
 	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/chart ./tests/kubelet
-	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
 
 # Covers every package that no other long target runs in full, so that a new package needs no entry here.
 long-packages:
@@ -96,7 +95,11 @@ long-clients:
 	@echo "$@: clients generated from openapi.yaml in Go, TypeScript and Python"
 	$(ALIKE) $(ROOMY) ./tests/clients/run
 
-# Runs after the other long tests, because the sessions of these programs would expire on an overloaded machine.
+# The last two parts run one at a time after the others, because their sessions would expire on an overloaded machine.
+long-overload:
+	@echo "$@: every buggy client at full size"
+	HOLT_TEST_LONG=1 $(TEST) -count=1 -timeout=1h ./tests/overload
+
 long-zookeeper:
 	@echo "$@: the C client, Curator, kazoo's test suite, ClickHouse, Patroni and Solr, while members are killed and frozen"
 	./tests/zookeeper/install

@@ -245,7 +245,8 @@ func TestABackupSurvivesPruningAfterTheDataDirectoriesWereRolledBack(t *testing.
 		c := newTestCluster(t, t.TempDir(), 1)
 		c.start(false, nil)
 		time.Sleep(time.Minute)
-		earlier := c.machine.State()
+		var earlier *znode.State
+		c.locked(func() { earlier = c.machine.State() })
 		c.writeHourly(5)
 		c.locked(func() { c.machine = znode.FromState(earlier) })
 		c.writeHourly(1)
