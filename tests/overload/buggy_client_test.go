@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -75,8 +76,17 @@ func runBuggyClient(name string) {
 	_, _ = io.Copy(io.Discard, os.Stdin)
 }
 
+// bindAddressNoPort is Linux's socket option IP_BIND_ADDRESS_NO_PORT.
+const bindAddressNoPort = 24
+
+// dialerFrom returns a dialer whose connections come from the given address. Their ports are chosen when they connect. A
+// port that was chosen earlier would be unavailable to other processes, and the buggy client would use up all of them.
 func dialerFrom(address string) *net.Dialer {
-	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
+	return &net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}, Control: func(_, _ string, c syscall.RawConn) error {
+		return c.Control(func(fd uintptr) {
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_IP, bindAddressNoPort, 1) // Other systems work without it.
+		})
+	}}
 }
 
 // buggyClient sends requests without any of the Go client's care.
