@@ -84,7 +84,8 @@ func (c *Client) checkMember(ctx context.Context, q *call, endpoint string) *Err
 
 // sendRenewal is like send, but sends copies of a renewal while it has no response. A load balancer can choose the same
 // bad member several times in a row, and a lease has time for only three attempts. Shorter attempts would instead fail
-// on a cluster that is merely slow.
+// on a cluster that is merely slow. Each copy opens a connection to another address of the host, because the failures of
+// other requests can keep leading the shared connections back to the bad member.
 func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*response, *Error) {
 	deadline, _ := ctx.Deadline()
 	interval := time.Until(deadline) / renewalCopies
@@ -96,7 +97,7 @@ func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*re
 			select {
 			case <-ctx.Done():
 			case <-time.After(time.Duration(i) * interval):
-				if a, err := c.send(ctx, q, endpoint); err == nil {
+				if a, err := c.send(context.WithValue(ctx, renewalCopyKey{}, i), q, endpoint); err == nil {
 					renewed.Store(a)
 					cancel()
 				}

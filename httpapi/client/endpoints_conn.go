@@ -31,6 +31,9 @@ type connPool struct {
 	rotated   time.Time       // when the first address last changed
 }
 
+// renewalCopyKey is the context key for the number of a renewal's copy, which starts at 1.
+type renewalCopyKey struct{}
+
 func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 	endpoint := r.URL.Scheme + "://" + r.URL.Host
 	p.mu.Lock()
@@ -39,14 +42,30 @@ func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 		pool = &connPool{}
 		p.pools[endpoint] = pool
 	}
-	if pool.transport == nil {
-		pool.transport = p.newTransport(func(ctx context.Context, network, addr string) (net.Conn, error) {
-			return p.dial(ctx, pool, network, addr)
-		})
+	if n, ok := r.Context().Value(renewalCopyKey{}).(int); ok {
+		pool = p.detour(pool, n)
+	} else if pool.transport == nil {
+		p.open(pool)
 	}
 	transport := pool.transport
 	p.mu.Unlock()
 	return transport.RoundTrip(r)
+}
+
+// open gives the pool a new transport. The caller must hold p.mu.
+func (p *connPools) open(pool *connPool) {
+	pool.transport = p.newTransport(func(ctx context.Context, network, addr string) (net.Conn, error) {
+		return p.dial(ctx, pool, network, addr)
+	})
+}
+
+// detour returns a pool for one request, which starts n addresses after the given pool. The caller must hold p.mu.
+func (p *connPools) detour(pool *connPool, n int) *connPool {
+	n %= max(1, len(pool.addresses))
+	other := &connPool{addresses: slices.Concat(pool.addresses[n:], pool.addresses[:n])}
+	p.open(other)
+	other.transport.DisableKeepAlives = true
+	return other
 }
 
 // dial connects to the first address of the host that accepts. Known addresses keep their order, whatever the order of

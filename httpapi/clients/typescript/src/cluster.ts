@@ -50,6 +50,8 @@ export interface Request {
   timeout?: number;
   /** Marks a keepalive, and limits each of its attempts. */
   renewalTimeout?: number;
+  /** Numbers the copies of a keepalive from 1. A copy gets one attempt, on its own connection. */
+  detour?: number;
   patience?: number;
   /** How long members may hold the request, in addition to the timeout. */
   wait?: number;
@@ -154,7 +156,7 @@ export class Cluster {
           slowest = Math.max(slowest, attempt.elapsed);
           if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
-          if (result.retry === "never") throw result.error;
+          if (result.retry === "never" || request.detour) throw result.error;
           // One misconfigured endpoint must not make an outage look permanent.
           if (result.retry === "later" || pause === Infinity) last = result.error;
           (unknown ? afterSending : beforeSending).check();
@@ -205,7 +207,8 @@ export class Cluster {
     let streaming = false;
     const exchange = async (): Promise<Response<T> | Failure> => {
       const last = wait > 0 && this.endpoints.single; // A member that is cut off would have nothing to report forever.
-      const http = await this.platform.send(url, { method: request.method, headers, body: request.body, signal: connection.signal, last });
+      const { method, body, detour } = request;
+      const http = await this.platform.send(url, { method, headers, body, signal: connection.signal, last, detour });
       const zxid = Number(http.header("holt-zxid"));
       const fromHolt = Number.isInteger(zxid); // A proxy's own response lacks this header.
       if (fromHolt) {

@@ -90,17 +90,18 @@ export class Lease extends Lifetime {
     }
   }
 
-  /** A load balancer can choose the same bad member several times, and there is time for only three attempts. */
+  /** One address can lead to the same bad member several times, and there is time for only three attempts. */
   async #renewWhenOverdue(): Promise<void> {
     const interval = this.timeout * EXTRA_RENEWAL_SHARE;
+    let detour = 0;
     while (await this.sleep(interval)) {
-      if (this.#renewed.elapsed >= this.timeout / 3 + interval) void this.#extend(this.timeout / 4);
+      if (this.#renewed.elapsed >= this.timeout / 3 + interval) void this.#extend(this.timeout / 4, ++detour);
     }
   }
 
-  async #extend(timeout: number): Promise<void> {
+  async #extend(timeout: number, detour = 0): Promise<void> {
     try {
-      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout });
+      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout, detour });
       this.check(); // A late acknowledgement must not hide that the deadline has passed.
       if (sent.startedAt > this.#renewed.startedAt) this.#renewed = sent;
       this.#renewalError = undefined;

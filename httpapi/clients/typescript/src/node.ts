@@ -68,6 +68,11 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
   };
 }
 
+function rotated<T>(list: T[], n: number): T[] {
+  const first = n % Math.max(1, list.length);
+  return [...list.slice(first), ...list.slice(0, first)];
+}
+
 /** The connections to one endpoint. They all lead to one address of its host, until that address fails. */
 class Pool {
   agent: http.Agent;
@@ -83,8 +88,8 @@ class Pool {
     this.agent = this.#newAgent();
   }
 
-  #newAgent(): http.Agent {
-    const options = { ...POOL, lookup: this.#lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: CONNECT_TIMEOUT / 2 };
+  #newAgent(lookup = this.#lookup): http.Agent {
+    const options = { ...POOL, lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: CONNECT_TIMEOUT / 2 };
     return this.secure ? new https.Agent({ ...options, ...(this.tls as https.AgentOptions) }) : new http.Agent(options);
   }
 
@@ -100,30 +105,34 @@ class Pool {
     });
   };
 
-  #startAt(index: number): void {
-    this.#addresses = [...this.#addresses.slice(index), ...this.#addresses.slice(0, index)];
+  /** Returns an agent for one request, which tries the first `n` addresses last. */
+  detour(n: number): http.Agent {
+    const agent = this.#newAgent((host, options, done) => this.#lookup(host, options, (error) => done(error, rotated(this.#addresses, n))));
+    agent.maxFreeSockets = 0;
+    return agent;
   }
 
   /** Records the address that has accepted a connection of the agent. */
   connected(agent: http.Agent, socket: Socket): void {
     const index = this.#addresses.findIndex(({ address }) => address === socket.remoteAddress);
-    if (agent === this.agent && index > 0) this.#startAt(index);
+    if (agent === this.agent && index > 0) this.#addresses = rotated(this.#addresses, index);
   }
 
   /** Writes in flight keep their connections, so that their outcomes become known. */
   discard(sent: number): void {
     if (sent < this.#discardedAt) return;
     this.#discardedAt = performance.now();
-    this.#startAt(1);
+    this.#addresses = rotated(this.#addresses, 1);
     this.agent.maxFreeSockets = 0;
     for (const socket of Object.values(this.agent.freeSockets).flat()) socket?.destroy();
     this.agent = this.#newAgent();
   }
 }
 
-function send(url: string, { method, headers, body, signal, last }: HttpRequest, pool: Pool): Promise<HttpResponse> {
+function send(url: string, { method, headers, body, signal, last, detour }: HttpRequest, pool: Pool): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const { secure, agent } = pool;
+    const { secure } = pool;
+    const agent = detour ? pool.detour(detour) : pool.agent;
     const request = (secure ? https : http).request(url, { method, headers, agent });
     if (last) request.setHeader("Connection", "close");
     let connected = false;

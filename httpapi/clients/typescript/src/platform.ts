@@ -5,6 +5,8 @@ export interface HttpRequest {
   signal: AbortSignal;
   /** Whether to close the connection after the response, if the platform can. */
   last?: boolean;
+  /** Asks for a new connection, for which this many of the host's addresses are tried last, if the platform can. */
+  detour?: number | undefined;
 }
 
 export interface HttpResponse {

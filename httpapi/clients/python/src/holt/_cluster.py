@@ -57,6 +57,7 @@ class Request:
     lifetime: Lifetime = field(default_factory=Lifetime)  # Cancels the request, except a write that has been sent.
     timeout: float | None = None  # Includes all retries. None selects the client's timeout.
     renewal_timeout: float | None = None  # Marks a keepalive, and limits each of its attempts.
+    detour: int = 0  # Numbers the copies of a keepalive from 1. A copy gets one attempt, on its own connection.
     patience: float = PATIENCE
     wait: float | None = None  # How long members may hold the request, in addition to the timeout.
     stream: bool = False
@@ -159,7 +160,7 @@ class Cluster:
                 slowest = max(slowest, attempt.elapsed())
                 if request.write and failure.maybe_applied:
                     unknown = failure.error
-                if not failure.elsewhere:
+                if not failure.elsewhere or request.detour:
                     raise _outcome(request, failure.error, None if failure.settles else unknown)
                 if failure.later or not pauses:  # One misconfigured endpoint must not make an outage look permanent.
                     error = failure.error
@@ -198,7 +199,7 @@ class Cluster:
 
         sent = Stopwatch()
         try:
-            connection = endpoint.connect(allowed)
+            connection = endpoint.connect(allowed, request.detour)
         except NETWORK_ERRORS as cause:
             error = _caused(Unavailable(f"cannot connect to {endpoint.url}: {cause}"), cause)
             raise _Failure(error, later=not isinstance(cause, ssl.SSLCertVerificationError)) from None
@@ -215,8 +216,9 @@ class Cluster:
                 raise
             error = _caused(Unavailable(f"no response from {endpoint.url}: {cause}"), cause)
             raise _Failure(error, maybe_applied=True) from None
-        if request.wait and raw.status == 202:
-            connection.close()  # A member that is cut off would have nothing to report forever.
+        # A member that is cut off would answer every poll with 202, so the next one needs a new connection.
+        if request.detour or (request.wait and raw.status == 202):
+            connection.close()
         elif not streaming:
             endpoint.recycle(connection, raw)
         replayed = raw.headers["Idempotent-Replayed"] == "true"

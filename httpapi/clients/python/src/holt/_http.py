@@ -112,9 +112,12 @@ class Endpoint:
         self._discarded_at = float("-inf")
         self._closed = False
 
-    def connect(self, timeout: float) -> Connection:
-        """Returns an idle connection or a new one. If it raises, the member has received no request."""
-        while True:
+    def connect(self, timeout: float, detour: int = 0) -> Connection:
+        """Returns an idle connection or a new one. If it raises, the member has received no request.
+
+        With a `detour`, the connection is always new, and that many of the host's addresses are tried last.
+        """
+        while not detour:
             with self._mutex.get():
                 if not self._idle:
                     break
@@ -123,18 +126,20 @@ class Endpoint:
                 return connection
             connection.close()
         timeout = max(timeout, 0.001)
-        sock = self._dial(min(timeout, CONNECT_TIMEOUT))
+        sock = self._dial(min(timeout, CONNECT_TIMEOUT), detour)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._tls:
             sock.settimeout(min(timeout, HANDSHAKE_TIMEOUT))
             sock = self._tls.wrap_socket(sock, server_hostname=self._address[0])
         return Connection(sock, self._host)
 
-    def _dial(self, timeout: float) -> socket.socket:
+    def _dial(self, timeout: float, detour: int) -> socket.socket:
         """Connects to the first address that accepts. Known addresses keep their order, whatever the resolver's."""
         found = [(info[0], info[4]) for info in socket.getaddrinfo(*self._address, type=socket.SOCK_STREAM)]
         with self._mutex.get():
             self._addresses = addresses = [known for known in dict.fromkeys(self._addresses + found) if known in found]
+        first = detour % max(1, len(addresses))
+        addresses = addresses[first:] + addresses[:first]
         failure = OSError(f"{self._address[0]} has no address")
         for index, (family, address) in enumerate(addresses):
             try:

@@ -1,6 +1,7 @@
 """Opens a session, renews it, and decides when it must be considered lost."""
 
 import contextlib
+import itertools
 import math
 import os
 
@@ -49,9 +50,10 @@ class Lease(Lifetime):
         if response.replayed or self._renewed.elapsed() > self.timeout / 3:
             self._renewed = self._renew(parent, self.cluster.timeout)
 
-    def _renew(self, lifetime: Lifetime, timeout: float) -> Stopwatch:
+    def _renew(self, lifetime: Lifetime, timeout: float, detour: int = 0) -> Stopwatch:
         route = f"/v1/sessions/{self._id}/keepalive"
         request = Request("POST", route, lifetime=lifetime, timeout=timeout, renewal_timeout=self.timeout / 4)
+        request.detour = detour
         return self.cluster.call(request).sent
 
     def left(self) -> float:
@@ -79,13 +81,14 @@ class Lease(Lifetime):
         """Ends the lease at its deadline, even while the other thread is stuck in a name lookup."""
         interval = self.timeout * EXTRA_RENEWAL_SHARE
         extra = Stopwatch()
+        detours = itertools.count(1)
         while not self.ended.wait(min(self.left(), TICK, interval)):
-            # A load balancer can choose the same bad member several times, and there is time for only three attempts.
+            # One address can lead to the same bad member several times, and there is time for only three attempts.
             overdue = self._renewed.elapsed() - self.timeout / 3
             if len(self.cluster.endpoints) == 1 and min(overdue, extra.elapsed()) >= interval:
                 extra = Stopwatch()
                 with contextlib.suppress(RuntimeError):  # Even if no thread can be started, the lease must end in time.
-                    spawn("extra keepalive", lambda: self._extend(self.timeout / 4))
+                    spawn("extra keepalive", lambda: self._extend(self.timeout / 4, next(detours)))
 
     def _keep_alive(self) -> None:
         pause = 0.0
@@ -93,9 +96,9 @@ class Lease(Lifetime):
             self._extend(self.left())
             pause = self.timeout / 20 if self._renewal_error else 0.0
 
-    def _extend(self, timeout: float) -> None:
+    def _extend(self, timeout: float, detour: int = 0) -> None:
         try:
-            sent = self._renew(self, timeout)
+            sent = self._renew(self, timeout, detour)
             self.check()  # A late acknowledgement must not hide that the deadline has passed.
             self._renewed = min(sent, self._renewed, key=Stopwatch.elapsed)
             self._renewal_error = None
