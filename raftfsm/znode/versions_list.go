@@ -145,7 +145,11 @@ func (l *revisionList) chunk(i int) revisionChunk {
 
 // locate returns the index of the chunk that holds revision i, and the records of that chunk from revision i on.
 func (l *revisionList) locate(i int) (chunk int, r revisionRecord) {
-	chunk = sort.Search(len(l.full), func(c int) bool { return l.full[c].end > i })
+	// No chunk is empty, so a recent revision is in one of the last chunks. Each write looks for one.
+	chunk = max(0, len(l.full)-(l.count-i))
+	if rest := l.full[chunk:]; len(rest) > 0 && rest[0].end <= i {
+		chunk += sort.Search(len(rest), func(c int) bool { return rest[c].end > i })
+	}
 	if chunk > 0 {
 		i -= l.full[chunk-1].end
 	}
