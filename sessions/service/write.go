@@ -182,7 +182,7 @@ func (s *Service) propose(ctx context.Context, c *Caller, txns []znode.Txn, pati
 	var timeUp <-chan struct{}
 	if !patient { // Only a patient write can wait long for admission.
 		timeUp = s.writeTimer.after(s.settings.WriteWait)
-	} else {
+	} else if end, bounded := ctx.Deadline(); !bounded || time.Until(end) > s.settings.WriteWait {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, s.settings.WriteWait)
 		defer cancel()
