@@ -16,6 +16,9 @@ import (
 const rewatchInterval = time.Second
 
 // Copy is an up-to-date local copy of a subtree. It keeps its last state while the cluster is unreachable.
+//
+// It omits descendants that the client may not read. One that becomes unreadable can keep its old state until it is
+// readable again, and Err does not report that.
 type Copy struct {
 	end      context.CancelFunc
 	stopped  chan struct{}
