@@ -204,6 +204,22 @@ class Outcomes(Case):
         for endpoints in ([down, wrong], [wrong, down]):
             self.assertRaises(holt.Unavailable, self.connect(endpoints).get, "/")
 
+    def test_silent_address_leaves_time_for_the_next(self):
+        client = self.connect("localhost:1", timeout=4)
+        host, port = ENDPOINT.removeprefix("http://").split(":")
+
+        def can_read():
+            with contextlib.suppress(holt.Unavailable):
+                return client.get("/").path == "/"
+            return False
+
+        # A listener whose backlog is full drops connection attempts, as a host that is down does.
+        with socket.create_server(("127.0.0.1", 0), backlog=0) as full, socket.create_connection(full.getsockname()):
+            addresses = [full.getsockname(), (host, int(port))]
+            found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address in addresses]
+            with mock.patch("socket.getaddrinfo", return_value=found):
+                eventually(can_read)
+
     def test_unknown_error_code_is_passed_on(self):
         url = self.relay(lambda *_: (409, {"Holt-Zxid": "1"}, b'{"code":"novel","detail":"new"}'))
         with self.assertRaises(holt.HoltError) as caught:

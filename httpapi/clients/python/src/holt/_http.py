@@ -126,7 +126,7 @@ class Endpoint:
                 return connection
             connection.close()
         timeout = max(timeout, 0.001)
-        sock = self._dial(min(timeout, CONNECT_TIMEOUT), detour)
+        sock = self._dial(timeout, detour)
         sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if self._tls:
             sock.settimeout(min(timeout, HANDSHAKE_TIMEOUT))
@@ -141,11 +141,15 @@ class Endpoint:
         first = detour % max(1, len(addresses))
         addresses = addresses[first:] + addresses[:first]
         failure = OSError(f"{self._address[0]} has no address")
+        deadline = time.monotonic() + timeout
         for index, (family, address) in enumerate(addresses):
+            allowed = max(deadline - time.monotonic(), 0.001)
+            if index < len(addresses) - 1:
+                allowed /= 2  # A silent address must leave time for the next one, and for the request.
             try:
                 with contextlib.ExitStack() as cleanup:
                     sock = cleanup.enter_context(socket.socket(family))
-                    sock.settimeout(timeout)
+                    sock.settimeout(min(allowed, CONNECT_TIMEOUT))
                     sock.connect(address)
                     cleanup.pop_all()
             except OSError as error:
