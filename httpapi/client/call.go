@@ -264,7 +264,7 @@ func (c *Client) round(ctx, callCtx context.Context, q *call, p *attemptHistory)
 			a, err = c.attempt(ctx, callCtx, q, endpoint)
 		}
 		if err == nil {
-			c.endpoints.prefer(endpoint)
+			c.endpoints.prefer(a.endpoint)
 			return roundResult{response: a}
 		}
 		r.err = err

@@ -45,7 +45,7 @@ func (c *Client) attempt(ctx, callCtx context.Context, q *call, endpoint string)
 	bound, cancel := context.WithTimeout(callCtx, each)
 	defer cancel()
 	switch {
-	case q.rotation != nil && c.endpoints.single():
+	case q.rotation != nil:
 		return c.sendRenewal(bound, q, endpoint)
 	case !q.stream:
 		return c.send(bound, q, endpoint)
@@ -82,22 +82,25 @@ func (c *Client) checkMember(ctx context.Context, q *call, endpoint string) *Err
 	return nil
 }
 
-// sendRenewal is like send, but sends copies of a renewal while it has no response. A load balancer can choose the same
-// bad member several times in a row, and a lease has time for only three attempts. Shorter attempts would instead fail
-// on a cluster that is merely slow. Each copy opens a connection to another address of the host, because the failures of
-// other requests can keep leading the shared connections back to the bad member.
+// sendRenewal is like send, but sends copies of a renewal while it has no response. A lease has time for only three
+// attempts, and they can all reach bad members. Shorter attempts would instead fail on a cluster that is merely slow.
+//
+// The copies go to the following endpoints in turn. Each time that they come round again, they open a connection to
+// another address of the host, because other requests can keep leading the shared connections back to a bad member.
 func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*response, *Error) {
 	deadline, _ := ctx.Deadline()
 	interval := time.Until(deadline) / renewalCopies
 	ctx, cancel := context.WithCancel(ctx)
 	var renewed atomic.Pointer[response]
 	var copies sync.WaitGroup
+	all := (&rotation{last: endpoint}).order(&c.endpoints)
 	for i := 1; i < renewalCopies; i++ {
 		copies.Go(func() {
 			select {
 			case <-ctx.Done():
 			case <-time.After(time.Duration(i) * interval):
-				if a, err := c.send(context.WithValue(ctx, renewalCopyKey{}, i), q, endpoint); err == nil {
+				detour := context.WithValue(ctx, detourKey{}, i/len(all))
+				if a, err := c.send(detour, q, all[(i-1)%len(all)]); err == nil {
 					renewed.Store(a)
 					cancel()
 				}

@@ -31,8 +31,8 @@ type connPool struct {
 	rotated   time.Time       // when the first address last changed
 }
 
-// renewalCopyKey is the context key for the number of a renewal's copy, which starts at 1.
-type renewalCopyKey struct{}
+// detourKey is the context key for the argument of connPools.detour. A request without it uses the shared connections.
+type detourKey struct{}
 
 func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 	endpoint := r.URL.Scheme + "://" + r.URL.Host
@@ -42,7 +42,7 @@ func (p *connPools) RoundTrip(r *http.Request) (*http.Response, error) {
 		pool = &connPool{}
 		p.pools[endpoint] = pool
 	}
-	if n, ok := r.Context().Value(renewalCopyKey{}).(int); ok {
+	if n, _ := r.Context().Value(detourKey{}).(int); n > 0 {
 		pool = p.detour(pool, n)
 	} else if pool.transport == nil {
 		p.open(pool)

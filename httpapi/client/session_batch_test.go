@@ -195,7 +195,7 @@ func TestSlowSessionDoesNotHoldUpItsBatch(t *testing.T) {
 			return nil, nil
 		}
 		sessions := s.open(3, 6*time.Second)
-		s.requireRequests(3500*time.Millisecond, "[3 1 1 1]")
+		s.requireRequests(3500*time.Millisecond, "[3 3 3 3 1 1 1]") // The unanswered batch has three copies.
 		if s.requestsDuring(2500 * time.Millisecond); !isLost(sessions[0]) {
 			t.Error("the session that was never renewed is not lost")
 		}
@@ -250,10 +250,10 @@ func TestLeavingDuringABatch(t *testing.T) {
 		first := s.open(1, 6*time.Second)[0]
 		time.Sleep(time.Second)
 		others := s.open(2, 6*time.Second)
-		s.requireRequests(1500*time.Millisecond, "[3]")
+		s.requireRequests(1500*time.Millisecond, "[3 3]") // Each batch is slow enough to get two copies.
 		start := time.Now()
 		first.Leave() // It has started the batch, which must continue for the others.
-		s.requireRequests(2*time.Second, "[2]")
+		s.requireRequests(2*time.Second, "[3 2 2]")
 		others[0].Leave()
 		others[1].Leave()
 		if waited := time.Since(start) - 2*time.Second; waited != 0 {

@@ -186,8 +186,12 @@ func TestSessionCountsFromTheSending(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := newHouse()
 		h.renewals(func(_ string, r *http.Request) (*http.Response, error) {
-			time.Sleep(time.Second)
-			return renewed(r)
+			select {
+			case <-time.After(time.Second):
+				return renewed(r)
+			case <-r.Context().Done():
+				return nil, r.Context().Err()
+			}
 		})
 		s := opened(t, h)
 		time.Sleep(3*time.Second + time.Millisecond)

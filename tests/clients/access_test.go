@@ -197,22 +197,25 @@ func TestOneAddressSurvivesAFollowerThatIsCutOff(t *testing.T) {
 	testFollowerFails(t, cutOff, tcpBalancer, dnsName)
 }
 
-// A lease has time for three attempts. Here they all reach silent addresses, as they do when other requests keep moving
-// the client back to a frozen member.
-func TestARenewalTriesEveryAddressOfAName(t *testing.T) {
+// A lease has time for three attempts. Here they all reach silent addresses, as they do when several members fail
+// together, or when other requests keep moving the client back to a frozen member.
+func TestARenewalTriesEveryAddress(t *testing.T) {
 	t.Parallel()
 	requirePackages(t)
 	cluster := bin.NewCluster(t, 1, nil).Start()
-	drivers := startDrivers(t, dnsName, slices.Repeat(cluster.Members, 4), callTimeout, steadySession)
+	var drivers []*driver
+	for _, way := range []access{memberList, dnsName} {
+		drivers = append(drivers, startDrivers(t, way, slices.Repeat(cluster.Members, 4), callTimeout, steadySession)...)
+	}
 	for _, d := range drivers {
-		d.send("session", "/"+d.language)
+		d.send("session", "/"+d.name)
 		d.await("session", 1)
 		d.proxies[:3].set(silent)
 	}
 	time.Sleep(steadySession + time.Second)
 	for _, d := range drivers {
-		if _, err := cluster.Client(0).Stat(t.Context(), "/"+d.language, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
-			t.Errorf("%s lost its session although one address worked: %v", d.language, err)
+		if _, err := cluster.Client(0).Stat(t.Context(), "/"+d.name, client.Linearizable); err != nil || len(d.printed("expired")) > 0 {
+			t.Errorf("%s lost its session although one address worked: %v", d.name, err)
 		}
 	}
 }

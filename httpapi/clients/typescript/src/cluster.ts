@@ -50,8 +50,8 @@ export interface Request {
   timeout?: number;
   /** Marks a keepalive, and limits each of its attempts. */
   renewalTimeout?: number;
-  /** Numbers the copies of a keepalive from 1. A copy gets one attempt, on its own connection. */
-  detour?: number;
+  /** Numbers the copies of a keepalive from 1. Each gets one attempt, that many members further on. */
+  copy?: number;
   patience?: number;
   /** How long members may hold the request, in addition to the timeout. */
   wait?: number;
@@ -128,7 +128,7 @@ export class Cluster {
     let last: HoltError = new Unavailable("no time was left for the request");
     const repeated = request.write && request.key !== undefined && this.#unknownKeys.includes(key);
     let unknown: HoltError | undefined = repeated ? new Unavailable("an earlier call got no outcome") : undefined;
-    const first = this.endpoints.preferred;
+    const first = this.endpoints.afterPreferred(request.copy ?? 0);
     let slowest = 0;
     let hasTurn = false;
     let completed = false;
@@ -156,7 +156,7 @@ export class Cluster {
           slowest = Math.max(slowest, attempt.elapsed);
           if (request.write && result.maybeApplied) unknown = result.error;
           if (result.settles) unknown = undefined;
-          if (result.retry === "never" || request.detour) throw result.error;
+          if (result.retry === "never" || request.copy) throw result.error;
           // One misconfigured endpoint must not make an outage look permanent.
           if (result.retry === "later" || pause === Infinity) last = result.error;
           (unknown ? afterSending : beforeSending).check();
@@ -207,7 +207,8 @@ export class Cluster {
     let streaming = false;
     const exchange = async (): Promise<Response<T> | Failure> => {
       const last = wait > 0 && this.endpoints.single; // A member that is cut off would have nothing to report forever.
-      const { method, body, detour } = request;
+      const { method, body, copy = 0 } = request;
+      const detour = Math.floor(copy / this.endpoints.count);
       const http = await this.platform.send(url, { method, headers, body, signal: connection.signal, last, detour });
       const zxid = Number(http.header("holt-zxid"));
       const fromHolt = Number.isInteger(zxid); // A proxy's own response lacks this header.

@@ -42,6 +42,14 @@ export class Endpoints {
     return this.#all.length === 1;
   }
 
+  get count(): number {
+    return this.#all.length;
+  }
+
+  afterPreferred(steps: number): Endpoint {
+    return this.startingAt(this.preferred)[steps % this.count] ?? this.preferred;
+  }
+
   startingAt(endpoint: Endpoint): Endpoint[] {
     const first = this.#all.indexOf(endpoint);
     return [...this.#all.slice(first), ...this.#all.slice(0, first)];

@@ -6,7 +6,7 @@ import { Lifetime, Stopwatch } from "./lifetime.js";
 const USABLE_SHARE = 0.95;
 /** The longest time between two looks at the clocks. Timers do not notice that the machine has slept. */
 const TICK = 250;
-/** The share of the timeout after which an unanswered renewal is sent again, if there is only one endpoint. */
+/** The share of the timeout after which an unanswered renewal is sent again, to another member. */
 const EXTRA_RENEWAL_SHARE = 1 / 16;
 
 interface Opened {
@@ -58,7 +58,7 @@ export class Lease extends Lifetime {
     this.#renewed = renewed;
     void this.#keepAlive();
     void this.#expireInTime();
-    if (cluster.endpoints.single) void this.#renewWhenOverdue();
+    void this.#renewWhenOverdue();
   }
 
   #left(): number {
@@ -90,18 +90,19 @@ export class Lease extends Lifetime {
     }
   }
 
-  /** One address can lead to the same bad member several times, and there is time for only three attempts. */
+  /** There is time for only three attempts, and they can all reach bad members. */
   async #renewWhenOverdue(): Promise<void> {
     const interval = this.timeout * EXTRA_RENEWAL_SHARE;
-    let detour = 0;
+    let copy = 0;
     while (await this.sleep(interval)) {
-      if (this.#renewed.elapsed >= this.timeout / 3 + interval) void this.#extend(this.timeout / 4, ++detour);
+      if (this.#renewed.elapsed >= this.timeout / 3 + interval) void this.#extend(this.timeout / 4, ++copy);
+      else copy = 0;
     }
   }
 
-  async #extend(timeout: number, detour = 0): Promise<void> {
+  async #extend(timeout: number, copy = 0): Promise<void> {
     try {
-      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout, detour });
+      const sent = await renew(this.cluster, this.#session, { lifetime: this, timeout, copy });
       this.check(); // A late acknowledgement must not hide that the deadline has passed.
       if (sent.startedAt > this.#renewed.startedAt) this.#renewed = sent;
       this.#renewalError = undefined;

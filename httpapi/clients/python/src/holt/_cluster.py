@@ -57,7 +57,7 @@ class Request:
     lifetime: Lifetime = field(default_factory=Lifetime)  # Cancels the request, except a write that has been sent.
     timeout: float | None = None  # Includes all retries. None selects the client's timeout.
     renewal_timeout: float | None = None  # Marks a keepalive, and limits each of its attempts.
-    detour: int = 0  # Numbers the copies of a keepalive from 1. A copy gets one attempt, on its own connection.
+    copy: int = 0  # Numbers the copies of a keepalive from 1. Each gets one attempt, that many members further on.
     patience: float = PATIENCE
     wait: float | None = None  # How long members may hold the request, in addition to the timeout.
     stream: bool = False
@@ -139,7 +139,7 @@ class Cluster:
                 raise BadArguments("an idempotency key must consist of 1 to 128 visible ASCII characters")
         began, slowest = Stopwatch(), 0.0
         error: HoltError = Unavailable("no time was left for the request")
-        first = self._preferred
+        first = self._starting_at(self._preferred)[request.copy % len(self.endpoints)]
         for rounds in itertools.count():
             pauses: list[float] = []
             # Other requests may prefer a member that serves reads but cannot renew, so a renewal keeps its order.
@@ -160,7 +160,7 @@ class Cluster:
                 slowest = max(slowest, attempt.elapsed())
                 if request.write and failure.maybe_applied:
                     unknown = failure.error
-                if not failure.elsewhere or request.detour:
+                if not failure.elsewhere or request.copy:
                     raise _outcome(request, failure.error, None if failure.settles else unknown)
                 if failure.later or not pauses:  # One misconfigured endpoint must not make an outage look permanent.
                     error = failure.error
@@ -197,9 +197,10 @@ class Cluster:
         if query:
             target += "?" + urllib.parse.urlencode(query, doseq=True, safe="/")
 
+        detour = request.copy // len(self.endpoints)
         sent = Stopwatch()
         try:
-            connection = endpoint.connect(allowed, request.detour)
+            connection = endpoint.connect(allowed, detour)
         except NETWORK_ERRORS as cause:
             error = _caused(Unavailable(f"cannot connect to {endpoint.url}: {cause}"), cause)
             raise _Failure(error, later=not isinstance(cause, ssl.SSLCertVerificationError)) from None
@@ -217,7 +218,7 @@ class Cluster:
             error = _caused(Unavailable(f"no response from {endpoint.url}: {cause}"), cause)
             raise _Failure(error, maybe_applied=True) from None
         # A member that is cut off would answer every poll with 202, so the next one needs a new connection.
-        if request.detour or (request.wait and raw.status == 202):
+        if detour or (request.wait and raw.status == 202):
             connection.close()
         elif not streaming:
             endpoint.recycle(connection, raw)

@@ -1,7 +1,7 @@
 """Opens a session, renews it, and decides when it must be considered lost."""
 
 import contextlib
-import itertools
+import functools
 import math
 import os
 
@@ -12,7 +12,7 @@ from ._lifetime import TICK, Lifetime, Stopwatch, log, spawn
 USABLE_SHARE = 0.95
 """The share of the timeout that the client relies on. The rest allows for clock drift and late timers."""
 EXTRA_RENEWAL_SHARE = 1 / 16
-"""The share of the timeout after which an unanswered renewal is sent again, if there is only one endpoint."""
+"""The share of the timeout after which an unanswered renewal is sent again, to another member."""
 
 
 class Lease(Lifetime):
@@ -50,10 +50,10 @@ class Lease(Lifetime):
         if response.replayed or self._renewed.elapsed() > self.timeout / 3:
             self._renewed = self._renew(parent, self.cluster.timeout)
 
-    def _renew(self, lifetime: Lifetime, timeout: float, detour: int = 0) -> Stopwatch:
+    def _renew(self, lifetime: Lifetime, timeout: float, copy: int = 0) -> Stopwatch:
         route = f"/v1/sessions/{self._id}/keepalive"
         request = Request("POST", route, lifetime=lifetime, timeout=timeout, renewal_timeout=self.timeout / 4)
-        request.detour = detour
+        request.copy = copy
         return self.cluster.call(request).sent
 
     def left(self) -> float:
@@ -81,14 +81,17 @@ class Lease(Lifetime):
         """Ends the lease at its deadline, even while the other thread is stuck in a name lookup."""
         interval = self.timeout * EXTRA_RENEWAL_SHARE
         extra = Stopwatch()
-        detours = itertools.count(1)
+        copy = 0
         while not self.ended.wait(min(self.left(), TICK, interval)):
-            # One address can lead to the same bad member several times, and there is time for only three attempts.
+            # There is time for only three attempts, and they can all reach bad members.
             overdue = self._renewed.elapsed() - self.timeout / 3
-            if len(self.cluster.endpoints) == 1 and min(overdue, extra.elapsed()) >= interval:
+            if overdue < interval:
+                copy = 0
+            elif extra.elapsed() >= interval:
+                copy += 1
                 extra = Stopwatch()
                 with contextlib.suppress(RuntimeError):  # Even if no thread can be started, the lease must end in time.
-                    spawn("extra keepalive", lambda: self._extend(self.timeout / 4, next(detours)))
+                    spawn("extra keepalive", functools.partial(self._extend, self.timeout / 4, copy))
 
     def _keep_alive(self) -> None:
         pause = 0.0
@@ -96,9 +99,9 @@ class Lease(Lifetime):
             self._extend(self.left())
             pause = self.timeout / 20 if self._renewal_error else 0.0
 
-    def _extend(self, timeout: float, detour: int = 0) -> None:
+    def _extend(self, timeout: float, copy: int = 0) -> None:
         try:
-            sent = self._renew(self, timeout, detour)
+            sent = self._renew(self, timeout, copy)
             self.check()  # A late acknowledgement must not hide that the deadline has passed.
             self._renewed = min(sent, self._renewed, key=Stopwatch.elapsed)
             self._renewal_error = None
