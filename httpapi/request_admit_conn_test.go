@@ -47,6 +47,20 @@ func (c *wireConn) ask(method, target string) answer {
 	return c.hear(method)
 }
 
+func TestALateHeaderIsNotReportedAsMalformed(t *testing.T) {
+	withConnections(t, func(c *testClients, dial func() *wireConn) {
+		for _, start := range []string{"PUT /v1/znodes", "PUT /v1/znodes/a HTTP/1.1\r\nHo"} {
+			conn := dial()
+			if _, err := io.WriteString(conn, start); err != nil {
+				c.t.Fatal(err)
+			}
+			if got, err := io.ReadAll(conn); len(got) > 0 || err != nil {
+				c.t.Errorf("after %q, the server sent %q (%v), want a closed connection", start, got, err)
+			}
+		}
+	})
+}
+
 func TestIdleConnectionsMakeRoomForNewOnes(t *testing.T) {
 	withConnections(t, func(c *testClients, dial func() *wireConn) {
 		oldest := dial()

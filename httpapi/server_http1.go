@@ -5,7 +5,10 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
+	"os"
 	"strconv"
+	"sync"
+	"time"
 
 	"holt/httpapi/wire"
 )
@@ -32,6 +35,22 @@ type http1Conn struct {
 	// headerLines belongs to the response that the next Write begins. It comes from buffers and is nil at all other
 	// times. Only the goroutine that serves the connection sets it, between WriteHeader and the first byte of the body.
 	headerLines *[]byte
+
+	mu           sync.Mutex // guards readDeadline
+	readDeadline time.Time
+}
+
+func (c *http1Conn) SetReadDeadline(t time.Time) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.readDeadline = t
+	return c.Conn.SetReadDeadline(t)
+}
+
+func (c *http1Conn) readTimedOut() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.readDeadline.IsZero() && !time.Now().Before(c.readDeadline)
 }
 
 // NetConn lets limits.ConnOf find the underlying connection.
@@ -57,6 +76,11 @@ func (c *http1Conn) Write(b []byte) (int, error) {
 	status, err := strconv.Atoi(string(head[len(line) : len(line)+3]))
 	if err != nil || status < http.StatusBadRequest {
 		return c.Conn.Write(b)
+	}
+	// net/http takes a line that the deadline has cut short for a malformed one. That happens to valid requests if this
+	// process is paused. A client gives up after 400, but retries after the connection closes.
+	if c.readTimedOut() {
+		return 0, os.ErrDeadlineExceeded
 	}
 	if _, err := c.Conn.Write(malformedResponse(status, string(text))); err != nil {
 		return 0, err
