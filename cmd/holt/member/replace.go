@@ -18,6 +18,9 @@ import (
 const (
 	// replaceSilence is how long a member must be unreachable, while the others have a leader, before it is replaced.
 	replaceSilence = raftfsm.SeatSilence
+	// rivalWait is added to the pause after a registration, so that a rival's change in flight takes effect first. The leader
+	// delays each move for up to a second while it looks for the member. The pause must stay well below replaceSilence.
+	rivalWait = 3 * time.Second
 	// surveyTimeout limits the wait for one member's report, which itself waits a second for an unreachable member.
 	surveyTimeout = 3 * time.Second
 )
@@ -112,6 +115,9 @@ func (r *replacement) run(ctx context.Context) error {
 // attempt makes at most one change, each directly after a survey. It returns a configError if retrying cannot help.
 func (r *replacement) attempt(ctx context.Context) error {
 	if r.registered {
+		if !background.Sleep(ctx, rivalWait) {
+			return ctx.Err()
+		}
 		return r.expectAddress(ctx, r.self.RaftAddr)
 	}
 	var leader *wire.ClusterReport

@@ -71,7 +71,8 @@ func TestAReplacementYieldsToAnotherOne(t *testing.T) {
 		"before its demotion":    {14 * time.Second, 16 * time.Second, "", "still running"},
 		"after its demotion":     {17 * time.Second, 19 * time.Second, "15s old false", "still running"},
 		"after its registration": {19500 * time.Millisecond, 22 * time.Second, "15s old false, 19s new true", "still running"},
-		"and then fails":         {19500 * time.Millisecond, time.Hour, "15s old false, 19s new true, 36s new true", ""},
+		"after a slow change":    {21 * time.Second, 26 * time.Second, "15s old false, 19s new true", "still running"},
+		"and then fails":         {19500 * time.Millisecond, time.Hour, "15s old false, 19s new true, 39s new true", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
