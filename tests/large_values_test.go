@@ -22,7 +22,9 @@ import (
 func TestTheLargestValuesSurviveEveryPath(t *testing.T) {
 	tier.Long(t)
 	const size = 16 << 20
-	c := bin.NewCluster(t, 3, harness.Env{"HOLT_MAX_DATA_BYTES": "16MiB", "HOLT_HISTORY_BYTES": "256MiB", "HOLT_HEARTBEAT": "1500ms", "HOLT_WRITE_WAIT": "1m"}).Start()
+	c := bin.NewCluster(t, 3, harness.Env{
+		"HOLT_MAX_DATA_BYTES": "16MiB", "HOLT_HISTORY_BYTES": "256MiB", "HOLT_SNAPSHOT_BYTES": "32MiB", "HOLT_HEARTBEAT": "1500ms", "HOLT_WRITE_WAIT": "1m",
+	}).Start()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
