@@ -169,12 +169,11 @@ func TestMemberDoesNotWaitForItsOutput(t *testing.T) {
 	harness.Eventually(t, harness.SettleTime, "the queued lines arrive", func() bool { return m.Log.Has("msg=serving") })
 
 	pipe.Close()
-	// A process that another test is just starting can keep the pipe open for a moment.
-	harness.Eventually(t, harness.SettleTime, "a dropped line is counted", func() bool {
-		m.Signal(syscall.SIGHUP) // The member logs this signal.
-		return m.Metric("holt_log_lines_dropped_total") > 0
-	})
+	m.Signal(syscall.SIGHUP) // The member logs this signal.
 	o.awaitFinding(wire.Warning, "task_failing", "standard error does not accept them: write /dev/stderr: broken pipe")
+	if got := m.Metric("holt_log_lines_dropped_total"); got == 0 {
+		t.Error("no dropped line was counted")
+	}
 
 	m.Kill()
 	m.Env["HOLT_USERS_FILE"] = filepath.Join(t.TempDir(), "missing")
