@@ -31,9 +31,9 @@ func (s *stream) connect(ctx context.Context, endpoint string) *Error {
 	go func() {
 		defer close(events)
 		result <- lib.SubscribeWithContext(ctx, "", func(e *sse.Event) {
-			select {
-			case events <- e:
-			case <-ctx.Done():
+			// Once one message is dropped, all later ones must be, or the watch would resume after a gap.
+			if ctx.Err() == nil {
+				events <- e
 			}
 		})
 	}()

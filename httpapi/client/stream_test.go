@@ -72,6 +72,34 @@ func TestWatchGoesOnElsewhere(t *testing.T) {
 	})
 }
 
+// Messages can still be parsed after the client has abandoned their connection, because they were buffered.
+func TestAnAbandonedConnectionLeavesNoGap(t *testing.T) {
+	const last = 100
+	synctest.Test(t, func(t *testing.T) {
+		n := &network{}
+		n.answer = func(host string, r *http.Request) (*http.Response, error) {
+			parts := []any{open(3)}
+			if host == "a" {
+				parts = append(parts, time.Minute)
+				r = r.WithContext(t.Context()) // The body outlives the idle timeout.
+			}
+			for zxid := 4; zxid <= last; zxid++ {
+				parts = append(parts, change(zxid), time.Millisecond)
+			}
+			return streamOf(r, parts...)
+		}
+		next := uint64(3)
+		for m, err := range watching(t, n).Watch(t.Context(), client.WatchOptions{Paths: []string{"/a"}}) {
+			if err != nil || m.Zxid != next {
+				t.Fatalf("got %s, %v; want zxid %d", told(m), err, next)
+			}
+			if next++; next > last {
+				break
+			}
+		}
+	})
+}
+
 // Wherever a connection breaks, nothing is lost, and nothing is told twice.
 func TestWatchCutAnywhere(t *testing.T) {
 	whole := open(3) + change(4) + ": a comment\n\n" + bookmark(5, "a") + change(6) + change(7)
