@@ -8,6 +8,8 @@ const USABLE_SHARE = 0.95;
 const TICK = 250;
 /** The share of the timeout after which an unanswered renewal is sent again, to another member. */
 const EXTRA_RENEWAL_SHARE = 1 / 16;
+/** A timer that is later than this shows an overloaded event loop. The TLS handshakes of copies would make that worse. */
+const MAX_TIMER_DELAY = 50;
 
 interface Opened {
   id: string;
@@ -94,9 +96,9 @@ export class Lease extends Lifetime {
   async #renewWhenOverdue(): Promise<void> {
     const interval = this.timeout * EXTRA_RENEWAL_SHARE;
     let copy = 0;
-    while (await this.sleep(interval)) {
-      if (this.#renewed.elapsed >= this.timeout / 3 + interval) void this.#extend(this.timeout / 4, ++copy);
-      else copy = 0;
+    for (let slept = new Stopwatch(); await this.sleep(interval); slept = new Stopwatch()) {
+      if (this.#renewed.elapsed < this.timeout / 3 + interval) copy = 0;
+      else if (slept.elapsed < interval + MAX_TIMER_DELAY) void this.#extend(this.timeout / 4, ++copy);
     }
   }
 

@@ -5,7 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
-import type { TLSSocket } from "node:tls";
+import { createSecureContext, type TLSSocket } from "node:tls";
 
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
 import { bearer } from "./credentials.js";
@@ -54,10 +54,14 @@ function tokenReader(path: string): () => string {
 /** Uses node:http instead of fetch, which takes no TLS settings and does not reveal whether a request was sent. */
 function nodePlatform(tls: ClientOptions["tls"]): Platform {
   const pools = new Map<string, Pool>();
+  // Node would otherwise build a context for each connection, which blocks the event loop during a failover.
+  let shared: https.AgentOptions | undefined;
+  const settings = tls as https.AgentOptions | undefined;
+  const tlsOptions = () => (shared ??= { ...settings, secureContext: settings?.secureContext ?? createSecureContext(settings) });
   return {
     send(url, request) {
       const { origin } = new URL(url);
-      const pool = pools.get(origin) ?? new Pool(origin.startsWith("https:"), tls);
+      const pool = pools.get(origin) ?? new Pool(origin.startsWith("https:") ? tlsOptions() : undefined);
       pools.set(origin, pool);
       return send(url, request, pool);
     },
@@ -81,16 +85,13 @@ class Pool {
   readonly #resolving: Parameters<LookupFunction>[2][] = [];
   #discardedAt = -Infinity;
 
-  constructor(
-    readonly secure: boolean,
-    readonly tls: ClientOptions["tls"],
-  ) {
+  constructor(readonly tls: https.AgentOptions | undefined) {
     this.agent = this.#newAgent();
   }
 
   #newAgent(lookup = this.#lookup): http.Agent {
     const options = { ...POOL, lookup, autoSelectFamily: true, autoSelectFamilyAttemptTimeout: CONNECT_TIMEOUT / 2 };
-    return this.secure ? new https.Agent({ ...options, ...(this.tls as https.AgentOptions) }) : new http.Agent(options);
+    return this.tls ? new https.Agent({ ...options, ...this.tls }) : new http.Agent(options);
   }
 
   /** Known addresses keep their order, whatever the order of the resolver. */
@@ -131,7 +132,7 @@ class Pool {
 
 function send(url: string, { method, headers, body, signal, last, detour }: HttpRequest, pool: Pool): Promise<HttpResponse> {
   return new Promise((resolve, reject) => {
-    const { secure } = pool;
+    const secure = pool.tls !== undefined;
     const agent = detour ? pool.detour(detour) : pool.agent;
     const request = (secure ? https : http).request(url, { method, headers, agent });
     if (last) request.setHeader("Connection", "close");
