@@ -105,7 +105,7 @@ func TestWhatIsCopiedIsTrue(t *testing.T) {
 	if got, want := copied(p, ".json ul ul"), "1,\n2.50,\n{\n  \"b\": \"x\"\n}"; got != want {
 		t.Errorf("some of it: %s", got)
 	}
-	Eval[bool](p, `getSelection().setBaseAndExtent(document.querySelector(".json"), 0, document.querySelector(".znode > .quiet"), 1), true`)
+	Eval[bool](p, `getSelection().setBaseAndExtent(document.querySelector(".json"), 0, document.querySelector(".znode > .quiet"), 0), true`)
 	p.Press("Control+c")
 	p.Until("a drag that ends below the data gives JSON, too", `JSON.parse(window.given).a[2].b === "x"`)
 }

@@ -178,7 +178,6 @@ func TestAnEphemeralOfAnotherSession(t *testing.T) {
 	d.NotSee(string(s.ID)) // nor in the curl line
 	d.Click("button", "Create")
 	p.See("/also-up created.")
-	p.Find("treeitem", "also-up ephemeral, owner "+s.Owner)
-	p.Within("tree", "Znodes").Click("link", s.Owner)
+	p.Within("treeitem", "also-up ephemeral, owner "+s.Owner).Click("link", "ephemeral, owner "+s.Owner)
 	p.See("2 ephemeral znodes", "/also-up")
 }
