@@ -49,6 +49,8 @@ func removeSessionUser(w *world) {
 		w.apply(nil, (&znode.AccountChange{Action: znode.RemoveUser, User: user}).Op())
 	}
 	w.apply(nil, (&znode.AccountChange{Action: znode.RemoveUser, User: "dora"}).Op())
+	// The member may be recording the lost login in the session. Let that write finish, well before the next periodic check.
+	time.Sleep(service.RevocationInterval / 10)
 }
 
 // repeatStalePassword fails to log in over both protocols, more often than distinct passwords may.
