@@ -2,11 +2,13 @@ package kubelet
 
 import (
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,11 +20,13 @@ import (
 	"testing"
 	"time"
 
+	"holt/sessions/login/jwt/jwttest"
 	"holt/tests/harness"
 )
 
 const (
-	namespace = "infra"
+	namespace     = "infra"
+	apiServerName = "kubernetes.default.svc"
 	// dnsLag is how long the name of a new pod keeps its old address, or none. Go caches /etc/hosts for five more seconds.
 	dnsLag = 3 * time.Second
 )
@@ -48,10 +52,37 @@ type cluster struct {
 
 func newCluster(t *testing.T, root string, bin *harness.Binary) *cluster {
 	c := &cluster{t: t, root: root, dir: t.TempDir(), bin: bin, pods: map[string]*pod{}, data: map[string]map[string]string{}}
-	c.records = map[string]string{"localhost": "127.0.0.1", "kubernetes.default.svc": "127.0.0.1"}
+	c.records = map[string]string{"localhost": "127.0.0.1", apiServerName: nodeIP}
 	c.writeHosts()
 	t.Cleanup(c.background.Wait)
+	c.serveTokenKeys()
 	return c
+}
+
+// serveTokenKeys publishes the keys of service account tokens, as the API server does: under its own CA, and only to
+// clients that send a token.
+func (c *cluster) serveTokenKeys() {
+	dir := filepath.Join(c.dir, "api-certs")
+	c.run(c.bin.Path, "certs", dir, "api="+apiServerName)
+	ca, err := os.ReadFile(filepath.Join(dir, "ca.crt"))
+	check(c.t, err)
+	c.data["ConfigMap/kube-root-ca.crt"] = map[string]string{"ca.crt": string(ca)}
+	keys := jwttest.KeySet(jwttest.NewKey("kubernetes"))
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/openid/v1/jwks" || !strings.HasPrefix(r.Header.Get("Authorization"), "Bearer ") {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		_, _ = w.Write(keys) // The pod may have been killed.
+	})}
+	l, err := net.Listen("tcp", nodeIP+":443")
+	check(c.t, err)
+	c.t.Cleanup(func() { server.Close() })
+	c.background.Go(func() {
+		if err := server.ServeTLS(l, filepath.Join(dir, "api.crt"), filepath.Join(dir, "api.key")); !errors.Is(err, http.ErrServerClosed) {
+			c.t.Error(err)
+		}
+	})
 }
 
 func (c *cluster) run(name string, args ...string) {
@@ -256,7 +287,6 @@ func (c *cluster) issueCertificates(r release) {
 			secret[key] = string(text)
 		}
 		c.data["Secret/"+o.Spec.SecretName] = secret
-		c.data["ConfigMap/kube-root-ca.crt"] = map[string]string{"ca.crt": secret["ca.crt"]}
 	}
 }
 

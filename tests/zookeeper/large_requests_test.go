@@ -60,10 +60,11 @@ func TestLargeRequestsMatchZooKeeper(t *testing.T) {
 	t.Parallel()
 	for _, limit := range []int{1<<20 - 1, 4_000_000} {
 		t.Run(fmt.Sprint(limit), func(t *testing.T) {
-			var properties []string
+			// For its digest, ZooKeeper would hash the parent's large value again for each child, which takes minutes.
+			properties := []string{"zookeeper.digest.enabled=false"}
 			env := harness.Env{}
 			if limit > 1<<20 {
-				properties, env["HOLT_MAX_DATA_BYTES"] = []string{fmt.Sprint("jute.maxbuffer=", limit)}, fmt.Sprint(limit)
+				properties, env["HOLT_MAX_DATA_BYTES"] = append(properties, fmt.Sprint("jute.maxbuffer=", limit)), fmt.Sprint(limit)
 			}
 			c := &comparison{t: t, want: newTarget(t, []string{ensemble.Start(t, properties...).Addr}), got: newTarget(t, zktest.Start(t, bin, 3, env).Addrs())}
 			compareLargeRequests(c, limit)
