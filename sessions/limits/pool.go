@@ -79,6 +79,9 @@ type pool struct {
 	rejections int64
 	queue      fairQueue
 
+	// excess is the part of used that was admitted under a higher limit. It does not count against the headroom.
+	excess int64
+
 	// No client holds more than peak, and top held that much when peak was set. top is nil if peak is 0.
 	top  *client
 	peak int64
@@ -95,7 +98,7 @@ func (t *Table) fits(p Pool, c *client, n int64) bool {
 func (t *Table) isLight(p Pool, c *client, n int64) bool {
 	pl := &t.pools[p]
 	heaviest := t.heaviest(p)
-	return heaviest != nil && pl.admitsToHeadroom(pl.used, heaviest.held[p], c.held[p], n)
+	return heaviest != nil && pl.admitsToHeadroom(pl.used-pl.excess, heaviest.held[p], c.held[p], n)
 }
 
 // heaviest returns a client that holds at least three quarters as much of p as any other, or nil if none holds any. The
@@ -126,6 +129,7 @@ func (t *Table) charge(p Pool, c *client, n int64) {
 func (t *Table) refund(p Pool, c *client, n int64) {
 	pl := &t.pools[p]
 	pl.used -= n
+	pl.excess = max(pl.excess-n, 0) // The oldest work finishes first.
 	c.held[p] -= n
 	if pl.queue.tickets > 0 {
 		t.dispatch(p)

@@ -139,6 +139,32 @@ func TestTheLimitOfWritesFollowsTheirLatency(t *testing.T) {
 	})
 }
 
+func TestALightClientIsAdmittedAfterTheLimitOfWritesHasFallen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newTable(t, Config{})
+		table.pools[SmallWrites].capacity = withHeadroom(MaxWriteWork, 0)
+		hog, light := open(table, "hog"), open(table, "light")
+		hog.Force(SmallWrites, MaxWriteWork/2)
+		slow, err := hog.BeginWrite(t.Context(), 1, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(2 * slowSmallWrite)
+		slow.Finish()
+		for _, when := range []string{"before", "after"} {
+			if hog.TryAcquire(SmallWrites, 1) {
+				t.Errorf("the heavy client was admitted %s the backlog was applied", when)
+			}
+			got := fill(light, SmallWrites)
+			if got == 0 || got > minSmallWrites/4 {
+				t.Errorf("the light client got %d units %s the backlog was applied, want a part of the headroom", got, when)
+			}
+			light.Release(SmallWrites, got)
+			hog.Release(SmallWrites, MaxWriteWork/2-minSmallWrites)
+		}
+	})
+}
+
 func TestTheEndOfAReplicatedPoolIsKeptForLightClients(t *testing.T) {
 	table := newTable(t, Config{MaxSessions: 1600})
 	if table.Scarce(Sessions, 1499) || !table.Scarce(Sessions, 1500) || table.Scarce(Sessions, 1600) || table.Scarce(Watches, 1<<30) {

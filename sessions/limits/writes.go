@@ -63,6 +63,7 @@ func (w *Write) Finish() {
 	switch pl := &t.pools[w.pool]; {
 	case w.begun.IsZero():
 	case time.Since(w.begun) > slow:
+		pl.excess = max(pl.excess, min(pl.used, pl.limit)-least)
 		pl.capacity = withHeadroom(least, 0)
 	case 2*pl.used >= pl.limit: // A fast write says nothing about a limit that is mostly unused.
 		pl.capacity = withHeadroom(min(pl.limit+w.work, MaxWriteWork), 0)
