@@ -37,6 +37,9 @@ type API struct {
 	locks         lockTable
 	pipelineLines atomic.Uint64
 
+	rejections      *limits.Turnstile
+	pacedRejections atomic.Int64 // the number of requests that wait at rejections
+
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut
 	keepaliveEndpoint *endpoint
@@ -52,7 +55,7 @@ func New(cfg Config) (*API, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(),
+	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(), rejections: limits.NewTurnstile(),
 		service: cfg.Service, settings: cfg.Service.Settings(), limits: cfg.Service.Limits(), ending: make(chan struct{})}
 	a.corsOrigins = make(map[string]bool)
 	for _, text := range cfg.CORSOrigins {

@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"context"
+	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -56,7 +57,30 @@ func (req *request) admit(now time.Time) error {
 	if req.enterLane() {
 		return nil
 	}
-	return req.claim.Reject(req.pool)
+	err := req.claim.Reject(req.pool)
+	if req.pool != limits.Connections { // Such a connection must make room at once.
+		req.api.paceRejection(req.r.Context())
+	}
+	return err
+}
+
+const (
+	// pacedRejectionsPerRequest bounds the rejections that wait for their turn, as a multiple of the limit of requests.
+	pacedRejectionsPerRequest = 5
+	// maxRejectionWait bounds that wait. Half of it is jitter, so that the rejections of a burst do not all end at once.
+	maxRejectionWait = 10 * time.Second
+)
+
+// paceRejection lets admitted requests run before a rejection is sent. Otherwise thousands of callers that retry at once
+// would keep the CPUs busy with rejections, and the renewals of other clients would wait behind them.
+func (a *API) paceRejection(ctx context.Context) {
+	defer a.pacedRejections.Add(-1)
+	if a.pacedRejections.Add(1) > pacedRejectionsPerRequest*a.limits.Limit(limits.Requests) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRejectionWait-rand.N(maxRejectionWait/2))
+	defer cancel()
+	_ = a.rejections.Pass(ctx) // The request is rejected either way.
 }
 
 // enterLane reports whether the request qualifies for the lane of its endpoint and has got a place there.

@@ -42,8 +42,8 @@ func (p *Pacer) spend(cost time.Duration) {
 	p.paused, p.started = time.Since(begun), 0
 }
 
-// Turnstile paces TLS handshakes, whose goroutines are woken by the network instead of a loop. They sleep until the
-// scheduler has run those ahead of them. Nothing is held afterwards, so a slow client delays no other.
+// Turnstile paces goroutines that are woken by the network instead of a loop, such as TLS handshakes. They sleep until
+// the scheduler has run those ahead of them. Nothing is held afterwards, so a slow client delays no other.
 type Turnstile struct {
 	passing chan struct{} // capacity 1; guards pacer, and serves in the order of arrival
 	pacer   Pacer

@@ -102,7 +102,7 @@ type buggyClient struct {
 func (c *buggyClient) unique() string { return strconv.FormatInt(c.serial.Add(1), 36) }
 
 // open sends a request and returns the response, or nil unless it succeeds. header holds pairs of a name and a value.
-func (c *buggyClient) open(via *http.Transport, method, target string, body []byte, header ...string) *http.Response {
+func (c *buggyClient) open(via http.RoundTripper, method, target string, body []byte, header ...string) *http.Response {
 	r, err := http.NewRequest(method, "http://"+c.addr+target, bytes.NewReader(body))
 	if err != nil {
 		panic(err)
@@ -127,7 +127,7 @@ func discard(res *http.Response) {
 }
 
 // do sends a request and reads the whole response. It reports whether the member had the capacity to handle it.
-func (c *buggyClient) do(via *http.Transport, method, target string, body []byte, header ...string) bool {
+func (c *buggyClient) do(via http.RoundTripper, method, target string, body []byte, header ...string) bool {
 	res := c.open(via, method, target, body, header...)
 	if res != nil {
 		discard(res)

@@ -1,10 +1,13 @@
 package overload
 
 import (
+	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
+	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -117,10 +120,20 @@ var bugs = []bug{
 	}},
 	{name: "leaked lock waiters", workers: [2]int{400, 21_000}, sort: "load", start: func(c *buggyClient) func() bool {
 		sessions := []string{c.session(), c.session(), c.session(), c.session()}
+		// A transport would dial for every request that waits, and discard nearly all of those connections. That fills
+		// the kernel's accept queue, which a member cannot share fairly.
+		conns := make([]*http.ClientConn, 100)
+		for i := range conns {
+			var err error
+			if conns[i], err = c.http2.NewClientConn(context.Background(), "http", c.addr); err != nil {
+				panic(err)
+			}
+		}
+		var turn atomic.Int64
 		return func() bool {
 			time.Sleep(time.Duration(c.serial.Load()%2000) * time.Millisecond / 4) // A leak builds up gradually.
 			session := sessions[c.serial.Add(1)%int64(len(sessions))]
-			return c.do(c.http2, "POST", "/v1/locks/leak?wait=4m&holder="+c.unique(), nil, "Holt-Session", session)
+			return c.do(conns[turn.Add(1)%int64(len(conns))], "POST", "/v1/locks/leak?wait=4m&holder="+c.unique(), nil, "Holt-Session", session)
 		}
 	}},
 	{name: "slow tree readers", workers: [2]int{40, 200}, needsBig: true, sort: "load", start: func(c *buggyClient) func() bool {
