@@ -46,7 +46,7 @@ func (c *Client) attempt(ctx, callCtx context.Context, q *call, endpoint string)
 	defer cancel()
 	switch {
 	case q.rotation != nil:
-		return c.sendRenewal(bound, q, endpoint)
+		return c.sendWithCopies(bound, q, endpoint)
 	case !q.stream:
 		return c.send(bound, q, endpoint)
 	}
@@ -82,16 +82,21 @@ func (c *Client) checkMember(ctx context.Context, q *call, endpoint string) *Err
 	return nil
 }
 
-// sendRenewal is like send, but sends copies of a renewal while it has no response. A lease has time for only three
-// attempts, and they can all reach bad members. Shorter attempts would instead fail on a cluster that is merely slow.
+var errCopyUnanswered = errors.New("a copy of the request got no response")
+
+// sendWithCopies is like send, but sends copies of the request while it has no response. It renews and closes sessions.
+// A lease has time for only three attempts, and an exiting program for only one, and they can all reach bad members.
+// Shorter attempts would instead fail on a cluster that is merely slow.
 //
 // The copies go to the following endpoints in turn. Each time that they come round again, they open a connection to
 // another address of the host, because other requests can keep leading the shared connections back to a bad member.
-func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*response, *Error) {
+func (c *Client) sendWithCopies(ctx context.Context, q *call, endpoint string) (*response, *Error) {
 	deadline, _ := ctx.Deadline()
 	interval := time.Until(deadline) / renewalCopies
 	ctx, cancel := context.WithCancel(ctx)
-	var renewed atomic.Pointer[response]
+	var accepted atomic.Pointer[response]
+	var ended atomic.Pointer[Error]
+	var mayBeClosed atomic.Bool
 	var copies sync.WaitGroup
 	all := (&rotation{last: endpoint}).order(&c.endpoints)
 	for i := 1; i < renewalCopies; i++ {
@@ -100,9 +105,15 @@ func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*re
 			case <-ctx.Done():
 			case <-time.After(time.Duration(i) * interval):
 				detour := context.WithValue(ctx, detourKey{}, i/len(all))
-				if a, err := c.send(detour, q, all[(i-1)%len(all)]); err == nil {
-					renewed.Store(a)
+				switch a, err := c.send(detour, q, all[(i-1)%len(all)]); {
+				case err == nil:
+					accepted.Store(a)
 					cancel()
+				case err.Code() == SessionExpired:
+					ended.Store(err)
+					cancel()
+				case err.Code() == OutcomeUnknown && q.method == http.MethodDelete:
+					mayBeClosed.Store(true)
 				}
 			}
 		})
@@ -110,8 +121,13 @@ func (c *Client) sendRenewal(ctx context.Context, q *call, endpoint string) (*re
 	a, err := c.send(ctx, q, endpoint)
 	cancel()
 	copies.Wait()
-	if other := renewed.Load(); other != nil {
-		return other, nil
+	switch {
+	case accepted.Load() != nil:
+		return accepted.Load(), nil
+	case err != nil && ended.Load() != nil:
+		return nil, ended.Load()
+	case err != nil && err.retryElsewhere && err.Code() != OutcomeUnknown && mayBeClosed.Load():
+		return nil, noResponseError(q, endpoint, true, errCopyUnanswered)
 	}
 	return a, err
 }

@@ -17,7 +17,7 @@ const (
 
 	// A renewal moves to another member if it is not acknowledged within the session timeout divided by renewalDivisor.
 	renewalDivisor = 4
-	// renewalCopies is the most requests that one attempt of a renewal sends. See sendRenewal.
+	// renewalCopies is the most requests that one attempt of a renewal sends. See sendWithCopies.
 	renewalCopies = 4
 	// minRenewalInterval is the minimum time between two renewals, regardless of what the server suggests.
 	minRenewalInterval = 20 * time.Millisecond

@@ -134,6 +134,6 @@ func endedBy(err error, reason string) bool {
 
 func (c *Client) endSession(ctx context.Context, ownerOrID string) error {
 	_, err := c.do(ctx, &call{method: http.MethodDelete, prefix: sessionsPrefix, id: ownerOrID, write: true, idempotent: true,
-		limit: MaxJSONAnswer})
+		limit: MaxJSONAnswer, rotation: &rotation{}, attemptTimeout: c.timeout * 3 / 4})
 	return err
 }

@@ -1,6 +1,7 @@
 package client_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -293,6 +294,49 @@ func TestSessionOpenAndCloseAreRepeated(t *testing.T) {
 		}
 		if err := s.Close(t.Context()); !errors.Is(err, client.ErrUnknown) {
 			t.Errorf("Close that broke off once, and was refused then: %v", err)
+		}
+	})
+}
+
+// A program that is exiting gives Close less time than one attempt may take.
+func TestClosePassesAFrozenMember(t *testing.T) {
+	for name, respond := range map[string]func(*http.Request) (*http.Response, error){
+		"before the request": func(r *http.Request) (*http.Response, error) { return jsonOf(r, 204, "") },
+		"after applying it":  func(r *http.Request) (*http.Response, error) { return problemOf(r, 410, wire.SessionExpired, "closed") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			h := newHouse()
+			s := opened(t, h)
+			h.answer = func(host string, r *http.Request) (*http.Response, error) {
+				if host == "c" {
+					return respond(r)
+				}
+				<-r.Context().Done()
+				return nil, r.Context().Err()
+			}
+			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+			defer cancel()
+			if err := s.Close(ctx); err != nil {
+				t.Errorf("frozen %s: %v", name, err)
+			}
+		})
+	}
+}
+
+func TestCloseIsUnknownAfterAnUnansweredCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHouse()
+		s := opened(t, h)
+		rejectAt := time.Now().Add(3 * time.Second)
+		h.answer = func(host string, r *http.Request) (*http.Response, error) {
+			if host != "a" && time.Now().Before(rejectAt) {
+				return nil, errReset
+			}
+			time.Sleep(time.Until(rejectAt))
+			return problemOf(r, 503, wire.NoLeader, "")
+		}
+		if err := s.Close(t.Context()); !errors.Is(err, client.ErrUnknown) {
+			t.Errorf("got %v, want an unknown outcome", err)
 		}
 	})
 }

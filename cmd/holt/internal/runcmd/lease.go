@@ -82,7 +82,7 @@ func (f *runFlags) runWithLease(ctx context.Context, flags *cli.ClientFlags, arg
 		err = l.finish(ctx, err)
 	}
 	if closeErr := cli.CloseSession(ctx, s); closeErr != nil && err == nil {
-		err = notRun(closeErr)
+		err = notRun(fmt.Errorf("the command succeeded, but closing its session failed: %w", closeErr))
 	}
 	return err
 }
