@@ -4,10 +4,11 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync, writeFileSync } from "node:fs";
-import { createServer } from "node:http";
+import http, { createServer } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { test as nodeTest } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
 import { promisify } from "node:util";
 
 import * as holt from "holt-client";
@@ -29,8 +30,19 @@ async function eventually(condition) {
 
 async function forward({ method, url, headers, body }) {
   const kept = Object.entries(headers).filter(([name]) => /^(holt-|idempotency|content-type)/.test(name));
-  const response = await fetch(ENDPOINT + url, { method, headers: kept, body: body.length ? body : undefined });
-  return { status: response.status, headers: Object.fromEntries(response.headers), body: await response.text() };
+  // A member closes a connection that stays unused for too long. The relay then drops its own, and the client retries.
+  const response = await fetch(ENDPOINT + url, { method, headers: kept, body: body.length ? body : undefined }).catch(() => undefined);
+  return response && { status: response.status, headers: Object.fromEntries(response.headers), body: await response.text() };
+}
+
+/** Stops both clocks, so that no lease or call runs out on a slow machine. Timers still run. Returns a function that adds time. */
+function stopClocks(t) {
+  let added = 0;
+  for (const clock of [Date, performance]) {
+    const now = clock.now();
+    t.mock.method(clock, "now", () => now + added);
+  }
+  return (ms) => (added += ms);
 }
 
 /** Defines a test that gets a client, a path of its own, and functions whose results are closed when it ends. */
@@ -329,6 +341,20 @@ test("password and certificate", async ({ path, connect }) => {
   await assert.rejects(ann.put(path, "x"), holt.NoAuth);
 });
 
+test("connections share one TLS context", async ({ t, connect }) => {
+  // Packages that add the system's CAs replace the function in the same way.
+  const real = tls.createSecureContext;
+  const { mock } = t.mock.method(tls, "createSecureContext", (options) => real({ ...options, ca }));
+  const client = connect({ endpoints: SECURE_ENDPOINT, user: "root", password: "pässword" });
+  await Promise.all([client.get("/"), client.get("/"), client.get("/")]);
+  assert.equal(mock.callCount(), 1);
+});
+
+test("a write with the wrong TLS key is not unknown", async ({ path, connect }) => {
+  const [cert, key] = [readFileSync(`${CERTS}/ann.crt`), readFileSync(`${CERTS}/secure.key`)];
+  await assert.rejects(connect({ endpoints: SECURE_ENDPOINT, tls: { ca, cert, key } }).put(path, "x"), { name: "Unavailable" });
+});
+
 test("a session and a watch survive the rotation of a token", async ({ path, connect }) => {
   const [options, tokenFile] = [{ endpoints: SECURE_ENDPOINT, tls: { ca } }, `${CERTS}/billing.token`];
   await runHolt("user", "add", "billing", "--no-password", ...AS_ROOT);
@@ -355,20 +381,41 @@ test("empty arguments do not remove a condition", async ({ client, path }) => {
   assert.equal((await client.get(path)).text, "old");
 });
 
-test("a burst is queued and does not delay renewals", async ({ path, connect, relay }) => {
+test("late timers limit the copies of renewals but do not stop them", async ({ t, connect, relay }) => {
+  const [sessions, timeout, advance] = [20, 600_000, stopClocks(t)];
+  const [timers, real] = [[], setTimeout];
+  t.mock.method(globalThis, "setTimeout", (fire, ms, ...args) => (ms === timeout / 16 ? void timers.push(fire) : real(fire, ms, ...args)));
+  const isRenewal = (url) => url.endsWith("/keepalive");
+  const client = connect({ endpoints: await relay((request) => (isRenewal(request.url) ? undefined : forward(request))) });
+  await Promise.all(Array.from({ length: sessions }, () => client.session({ timeout })));
+  const { mock } = t.mock.method(http, "request");
+  const copiesAfter = async (ms) => {
+    mock.resetCalls();
+    advance(ms);
+    for (const fire of timers.splice(0)) fire();
+    await sleep(0);
+    return mock.calls.filter((call) => isRenewal(call.arguments[0])).length;
+  };
+  assert.equal(await copiesAfter(timeout / 2), 16);
+  assert.equal(await copiesAfter(timeout / 16), sessions);
+  await eventually(() => mock.calls.every(({ result }) => result.destroyed));
+  assert.ok((await copiesAfter(timeout / 8)) > 0, "copies that have ended still count against the limit");
+});
+
+test("a burst is queued and does not delay renewals", async ({ t, path, connect, relay }) => {
+  stopClocks(t);
   const inFlight = new Set();
   let [most, renewals] = [0, 0];
   const endpoints = await relay(async (request) => {
-    // The first renewals hang, as behind a balancer that keeps choosing a frozen member.
-    if (request.url.endsWith("/keepalive") && ++renewals <= 3) await new Promise(() => {});
+    if (request.url.endsWith("/keepalive")) renewals++;
     if (request.method !== "PUT") return forward(request);
     const key = request.headers["idempotency-key"];
     most = Math.max(most, inFlight.add(key).size);
-    await eventually(() => renewals > 3);
+    await eventually(() => renewals > 0);
     return forward(request).finally(() => inFlight.delete(key));
   });
   const client = connect({ endpoints, timeout: 120_000 });
-  await client.session({ timeout: 12_000 });
+  await client.session({ timeout: 6000 });
   const writes = Array.from({ length: 100 }, () => client.put(path, "x"));
   await assert.rejects(client.put(path, "x", { signal: AbortSignal.timeout(1) }), { name: "TimeoutError" });
   await Promise.all(writes);

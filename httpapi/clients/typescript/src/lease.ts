@@ -8,8 +8,13 @@ const USABLE_SHARE = 0.95;
 const TICK = 250;
 /** The share of the timeout after which an unanswered renewal is sent again, to another member. */
 const EXTRA_RENEWAL_SHARE = 1 / 16;
-/** A timer that is later than this shows an overloaded event loop. The TLS handshakes of copies would make that worse. */
+/** A timer that is later than this shows a busy event loop or a throttled browser tab. */
 const MAX_TIMER_DELAY = 50;
+/** The most copies in flight while timers are late. The TLS handshakes of more could overload the event loop. */
+const MAX_LATE_COPIES = 16;
+
+/** Counts the copies of all clients, because they share the event loop. */
+let copiesInFlight = 0;
 
 interface Opened {
   id: string;
@@ -97,8 +102,12 @@ export class Lease extends Lifetime {
     const interval = this.timeout * EXTRA_RENEWAL_SHARE;
     let copy = 0;
     for (let slept = new Stopwatch(); await this.sleep(interval); slept = new Stopwatch()) {
-      if (this.#renewed.elapsed < this.timeout / 3 + interval) copy = 0;
-      else if (slept.elapsed < interval + MAX_TIMER_DELAY) void this.#extend(this.timeout / 4, ++copy);
+      if (this.#renewed.elapsed < this.timeout / 3 + interval) {
+        copy = 0;
+      } else if (slept.elapsed < interval + MAX_TIMER_DELAY || copiesInFlight < MAX_LATE_COPIES) {
+        copiesInFlight++;
+        void this.#extend(this.timeout / 4, ++copy).finally(() => copiesInFlight--);
+      }
     }
   }
 

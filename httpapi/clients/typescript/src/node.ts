@@ -5,7 +5,7 @@ import { readFileSync, statSync } from "node:fs";
 import http from "node:http";
 import https from "node:https";
 import type { LookupFunction, Socket } from "node:net";
-import { createSecureContext, type TLSSocket } from "node:tls";
+import nodeTls, { type TLSSocket } from "node:tls";
 
 import { Client as WebClient, type ClientOptions as WebOptions, DEFAULT_ENDPOINT } from "./client.js";
 import { bearer } from "./credentials.js";
@@ -56,8 +56,15 @@ function nodePlatform(tls: ClientOptions["tls"]): Platform {
   const pools = new Map<string, Pool>();
   // Node would otherwise build a context for each connection, which blocks the event loop during a failover.
   let shared: https.AgentOptions | undefined;
-  const settings = tls as https.AgentOptions | undefined;
-  const tlsOptions = () => (shared ??= { ...settings, secureContext: settings?.secureContext ?? createSecureContext(settings) });
+  const settings = { ...(tls as https.AgentOptions | undefined) };
+  const tlsOptions = () => {
+    try {
+      // Packages that add CAs replace this function, which a named import would not notice.
+      return (shared ??= { ...settings, secureContext: settings.secureContext ?? nodeTls.createSecureContext(settings) });
+    } catch (error) {
+      throw new NotSent(error as Error, true);
+    }
+  };
   return {
     send(url, request) {
       const { origin } = new URL(url);
