@@ -37,9 +37,6 @@ type API struct {
 	locks         lockTable
 	pipelineLines atomic.Uint64
 
-	rejections      *limits.Turnstile
-	pacedRejections atomic.Int64 // the number of requests that wait at rejections
-
 	mux               chi.Router
 	readEndpoint      *endpoint // see shortcut
 	keepaliveEndpoint *endpoint
@@ -55,7 +52,7 @@ func New(cfg Config) (*API, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
-	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(), rejections: limits.NewTurnstile(),
+	a := &API{cfg: cfg.withDefaults(), log: cfg.Logger, origins: http.NewCrossOriginProtection(),
 		service: cfg.Service, settings: cfg.Service.Settings(), limits: cfg.Service.Limits(), ending: make(chan struct{})}
 	a.corsOrigins = make(map[string]bool)
 	for _, text := range cfg.CORSOrigins {

@@ -31,7 +31,7 @@ type request struct {
 	head     bool // whether the method is HEAD
 	zxid     znode.Zxid
 	access   pageAccess
-	waited   time.Duration // time spent in a long poll or waiting for a lock
+	waited   time.Duration // time spent in a long poll, or waiting for a lock or a paced rejection
 	caller   service.Caller
 	key      string         // the Idempotency-Key, or ""
 	id       string         // the X-Request-Id, or "" if there is none and the request is not logged

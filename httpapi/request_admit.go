@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"context"
-	"math/rand/v2"
 	"strings"
 	"time"
 
@@ -26,6 +25,9 @@ const (
 	// bulkRenewalLane is for the renewal of the sessions that the body lists.
 	bulkRenewalLane
 )
+
+// maxPacedBody is the size of the largest body that stays unread while the rejection of its request waits.
+const maxPacedBody = 1 << 10
 
 var connectionClose = []string{"close"}
 
@@ -57,30 +59,13 @@ func (req *request) admit(now time.Time) error {
 	if req.enterLane() {
 		return nil
 	}
-	err := req.claim.Reject(req.pool)
-	if req.pool != limits.Connections { // Such a connection must make room at once.
-		req.api.paceRejection(req.r.Context())
+	// A rejection must not wait while it holds something that others need: a connection that does not fit, or much of
+	// the window of an HTTP/2 connection. Requests with a lane are urgent, and may succeed on another member.
+	if req.pool == limits.Connections || req.endpoint.lane != 0 || req.r.ContentLength < 0 || req.r.ContentLength > maxPacedBody {
+		return req.claim.Reject(req.pool)
 	}
-	return err
-}
-
-const (
-	// pacedRejectionsPerRequest bounds the rejections that wait for their turn, as a multiple of the limit of requests.
-	pacedRejectionsPerRequest = 5
-	// maxRejectionWait bounds that wait. Half of it is jitter, so that the rejections of a burst do not all end at once.
-	maxRejectionWait = 10 * time.Second
-)
-
-// paceRejection lets admitted requests run before a rejection is sent. Otherwise thousands of callers that retry at once
-// would keep the CPUs busy with rejections, and the renewals of other clients would wait behind them.
-func (a *API) paceRejection(ctx context.Context) {
-	defer a.pacedRejections.Add(-1)
-	if a.pacedRejections.Add(1) > pacedRejectionsPerRequest*a.limits.Limit(limits.Requests) {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, maxRejectionWait-rand.N(maxRejectionWait/2))
-	defer cancel()
-	_ = a.rejections.Pass(ctx) // The request is rejected either way.
+	defer func() { req.waited += time.Since(now) }()
+	return req.claim.RejectPaced(req.r.Context(), req.pool)
 }
 
 // enterLane reports whether the request qualifies for the lane of its endpoint and has got a place there.

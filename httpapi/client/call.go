@@ -52,7 +52,7 @@ type call struct {
 	key      string    // the idempotency key; set by do
 	identity *identity // the credentials of the current attempt
 	poll     *poll     // nil unless the call is a long poll
-	rotation *rotation // nil unless the call renews a Session
+	rotation *rotation // nil unless the call renews or ends a session
 	upload   *upload   // nil unless the body is read from an input
 	unready  int       // the number of members that were skipped because they were not ready
 }

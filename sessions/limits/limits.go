@@ -19,6 +19,7 @@ import (
 	"net/netip"
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // Pool identifies a budget.
@@ -133,6 +134,9 @@ type Config struct {
 
 // Table holds the pools of a member and the usage of its clients. It is safe for concurrent use.
 type Table struct {
+	rejections      *Turnstile
+	pacedRejections atomic.Int64 // the number of requests that wait at rejections
+
 	log          *slog.Logger
 	unattributed Claim // for Acquire and Release
 
@@ -159,6 +163,7 @@ func New(cfg Config) (*Table, error) {
 		users: map[string]*client{}, addresses: map[netip.Addr]*client{}, sweepAt: 2 * maxIdleClients,
 	}
 	connections := int64(cmp.Or(cfg.MaxConnections, DefaultMaxConnections))
+	t.rejections = NewTurnstile()
 	t.probation.limit = int(min(max(connections/16, 1), maxProbation))
 	sizes := [numPools]capacity{
 		Requests:          withHeadroom(int64(cmp.Or(cfg.MaxRequests, DefaultMaxRequests)), minRequestHeadroom),

@@ -2,6 +2,8 @@ package limits
 
 import (
 	"context"
+	"errors"
+	"math/rand/v2"
 	"runtime"
 	"time"
 )
@@ -62,4 +64,28 @@ func (t *Turnstile) Pass(ctx context.Context) error {
 	t.pacer.spend(handshakeCost)
 	<-t.passing
 	return nil
+}
+
+const (
+	// pacedRejectionsPerRequest bounds the rejections that wait for their turn, as a multiple of the limit of Requests.
+	pacedRejectionsPerRequest = 5
+	// maxRejectionWait bounds that wait. Half of it is jitter, so that the rejections of a burst do not all end at once.
+	maxRejectionWait = 10 * time.Second
+)
+
+// RejectPaced is like Reject, but lets admitted work run first if the client holds at least half of the pool. Otherwise
+// thousands of its callers that retry at once would keep the CPUs busy, and other clients' renewals would wait for them.
+func (c *Claim) RejectPaced(ctx context.Context, p Pool) error {
+	t, err := c.table, c.Reject(p)
+	if full, _ := errors.AsType[*FullError](err); 2*full.held < full.limit {
+		return err
+	}
+	defer t.pacedRejections.Add(-1)
+	if t.pacedRejections.Add(1) > pacedRejectionsPerRequest*t.Limit(Requests) {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, maxRejectionWait-rand.N(maxRejectionWait/2))
+	defer cancel()
+	_ = t.rejections.Pass(ctx) // The request is rejected either way.
+	return err
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -33,4 +34,40 @@ func TestAPacedLoopTakesLargerStepsOnABusyMember(t *testing.T) {
 	if withSmallSteps := clients / int(minTurn/wakeCost); yields == 0 || yields > withSmallSteps/2 {
 		t.Errorf("the loop yielded %d times, and would yield %d times on an idle member", yields, withSmallSteps)
 	}
+}
+
+func TestOnlyTheRejectionsOfAHeavyClientWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const limit = 16
+		table := newTable(t, Config{MaxRequests: limit})
+		hog := open(table, "hog")
+		fill(hog, Requests)
+		reject := func(c *Claim) time.Duration {
+			begun := time.Now()
+			if err := c.RejectPaced(t.Context(), Requests); !isFull(err, Requests) {
+				t.Errorf("RejectPaced() = %v, want a full pool", err)
+			}
+			return time.Since(begun)
+		}
+		if took := reject(hog); took != 0 {
+			t.Errorf("a rejection on an idle member took %s", took)
+		}
+		table.rejections.passing <- struct{}{} // The member is so busy that nobody gets a turn.
+		if took := reject(open(table, "light")); took != 0 {
+			t.Errorf("the rejection of a light client took %s", took)
+		}
+		waits := make(chan time.Duration, pacedRejectionsPerRequest*limit)
+		for range cap(waits) {
+			go func() { waits <- reject(hog) }()
+		}
+		synctest.Wait()
+		if took := reject(hog); took != 0 {
+			t.Errorf("a rejection beyond the limit of the queue took %s", took)
+		}
+		for range cap(waits) {
+			if took := <-waits; took < maxRejectionWait/2 || took > maxRejectionWait {
+				t.Errorf("a rejection of the heavy client took %s", took)
+			}
+		}
+	})
 }

@@ -63,7 +63,9 @@ func (w *Write) Finish() {
 	switch pl := &t.pools[w.pool]; {
 	case w.begun.IsZero():
 	case time.Since(w.begun) > slow:
-		pl.excess = max(pl.excess, min(pl.used, pl.limit)-least)
+		if pl.limit > least {
+			pl.excess = max(min(pl.used, MaxWriteWork+pl.headroom)-least, 0)
+		}
 		pl.capacity = withHeadroom(least, 0)
 	case 2*pl.used >= pl.limit: // A fast write says nothing about a limit that is mostly unused.
 		pl.capacity = withHeadroom(min(pl.limit+w.work, MaxWriteWork), 0)
