@@ -52,8 +52,26 @@ func (c *Cluster) arm(f *rpcFault) *Trigger {
 	return &f.Trigger
 }
 
-// Disarm cancels the armed fault, if there is one.
-func (c *Cluster) Disarm() { c.dialed.armed.Store(nil) }
+// Disarm cancels the armed fault, if there is one. A fault that has already chosen its request may still break that
+// request, but no longer cuts a link or freezes a member.
+func (c *Cluster) Disarm() {
+	c.dialed.disarming.Lock()
+	defer c.dialed.disarming.Unlock()
+	c.dialed.disarmed.Add(1)
+	c.dialed.armed.Store(nil)
+}
+
+// untilDisarmed returns a function that runs its argument unless Disarm has been called in the meantime.
+func (c *Cluster) untilDisarmed() func(effect func()) {
+	before := c.dialed.disarmed.Load()
+	return func(effect func()) {
+		c.dialed.disarming.Lock()
+		defer c.dialed.disarming.Unlock()
+		if c.dialed.disarmed.Load() == before {
+			effect()
+		}
+	}
+}
 
 // Freeze makes member i look to the others like a process that was sent SIGSTOP: it neither sends nor receives
 // anything, but its connections stay open. Its timers keep running. Thaw, Heal and a crash end the freeze.
@@ -68,6 +86,7 @@ func (c *Cluster) Thaw(i int) { c.net.SetPaused(c.hosts[i].machine(), false) }
 // FreezeInSnapshot freezes one side of the next snapshot transfer once the given fraction, from 0 to 1, of the
 // snapshot has been delivered. For a snapshot above 256 KiB, the fraction applies to the first 256 KiB.
 func (c *Cluster) FreezeInSnapshot(side Side, fraction float64) *Trigger {
+	inject := c.untilDisarmed()
 	f := &rpcFault{matches: func(_ *dialedConn, request []byte) bool { return isRequest(request, rpcInstallSnapshot) }}
 	f.writeBody = func(conn *dialedConn, body []byte) (int, error) {
 		n, err := conn.Conn.Write(body[:int(fraction*float64(len(body)))])
@@ -77,7 +96,7 @@ func (c *Cluster) FreezeInSnapshot(side Side, fraction float64) *Trigger {
 		if n < len(body) || side == Sender {
 			time.Sleep(time.Nanosecond) // Virtual time advances only after the receiver has read those bytes.
 		}
-		c.net.SetPaused([]string{Sender: conn.from, Receiver: conn.to}[side], true)
+		inject(func() { c.net.SetPaused([]string{Sender: conn.from, Receiver: conn.to}[side], true) })
 		f.fired.Store(true)
 		if n == len(body) {
 			return n, nil
@@ -92,6 +111,7 @@ func (c *Cluster) FreezeInSnapshot(side Side, fraction float64) *Trigger {
 // then breaks the connection, so that the leader never sees the response. If cut is set, the link between the two
 // also stays cut until Mend or Heal.
 func (c *Cluster) LoseResponse(i, minEntries int, cut bool) *Trigger {
+	inject := c.untilDisarmed()
 	to := c.hosts[i].machine()
 	return c.arm(&rpcFault{
 		matches: func(conn *dialedConn, request []byte) bool {
@@ -99,7 +119,7 @@ func (c *Cluster) LoseResponse(i, minEntries int, cut bool) *Trigger {
 		},
 		loseResponse: func(conn *dialedConn) {
 			if cut {
-				c.net.Cut(conn.from, conn.to)
+				inject(func() { c.net.Cut(conn.from, conn.to) })
 			}
 		},
 	})
@@ -107,9 +127,10 @@ func (c *Cluster) LoseResponse(i, minEntries int, cut bool) *Trigger {
 
 // FreezeBeforeAppend freezes the next member that sends an append or a heartbeat, before anything is delivered.
 func (c *Cluster) FreezeBeforeAppend() *Trigger {
+	inject := c.untilDisarmed()
 	return c.arm(&rpcFault{
 		matches:       func(_ *dialedConn, request []byte) bool { return countEntries(request) >= 0 },
-		beforeRequest: func(conn *dialedConn) { c.net.SetPaused(conn.from, true) },
+		beforeRequest: func(conn *dialedConn) { inject(func() { c.net.SetPaused(conn.from, true) }) },
 	})
 }
 

@@ -72,6 +72,9 @@ type dialed struct {
 	mu    sync.Mutex // guards conns
 	conns map[*dialedConn]struct{}
 
+	disarming sync.Mutex   // orders Disarm and the lasting effects of faults
+	disarmed  atomic.Int64 // the number of calls of Disarm
+
 	faults      sync.Map // linkFault by direction
 	noTransfers atomic.Bool
 	armed       atomic.Pointer[rpcFault] // the fault that waits for a matching request, or nil
