@@ -82,9 +82,11 @@ long-page:
 	@echo "$@: the web UI in all 12 configurations, with all inputs at full size, and 20 rounds of the leak test"
 	HOLT_TEST_LONG=1 HOLT_TEST_ROUNDS=20 HOLT_TEST_WAYS=12 $(TEST) -count=1 -timeout=2h ./tests/ui
 
+# With several CPUs, the detector itself can crash in long runs under testing/synctest (https://go.dev/issue/78156).
 long-race:
 	@echo "$@: the race detector over every package"
-	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h $(PACKAGES)
+	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h $(filter-out $(MODULE)/raftfsm,$(PACKAGES))
+	HOLT_TEST_INTEGRATION=1 CGO_ENABLED=1 $(ROOMY) go test -vet=off $(RACE) -count=1 -timeout=3h -cpu=1 ./raftfsm
 
 long-seeds:
 	@echo "$@: $(SEEDS) seeds of each history, $(SEEDS),000 of the journal's power losses"

@@ -91,8 +91,6 @@ func (w *pipeWriter) run(ctx context.Context) {
 
 // send sends lines from one on: again those up to known, and new ones until ctx ends. It gives how many there are now.
 func (w *pipeWriter) send(ctx context.Context, p *pipe, from, known int, acked *atomic.Int64) int {
-	pace := time.NewTicker(keyedPause)
-	defer pace.Stop()
 	n := from
 	for {
 		var burst strings.Builder
@@ -109,7 +107,7 @@ func (w *pipeWriter) send(ctx context.Context, p *pipe, from, known int, acked *
 			_ = p.in.Close()
 			return n
 		}
-		<-pace.C
+		time.Sleep(pauseAfter(n))
 	}
 }
 
@@ -156,15 +154,13 @@ func (w *pipeWriter) runWithClient(ctx context.Context) {
 	defer sender.Wait()
 	sender.Go(func() {
 		defer p.CloseSend()
-		pace := time.NewTicker(keyedPause)
-		defer pace.Stop()
 		for n := 0; ctx.Err() == nil; n++ {
 			if err := p.SendText([]byte(strings.TrimSuffix(pipeLine(w.number, n), "\n"))); err != nil {
 				w.t.Errorf("pipeline %d, line %d cannot be sent: %v", w.number, n, err)
 				return
 			}
 			if n%pipeBurst == 0 {
-				<-pace.C
+				time.Sleep(pauseAfter(n))
 			}
 		}
 	})
@@ -183,4 +179,11 @@ func (w *pipeWriter) runWithClient(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// pauseAfter returns the pause after a burst that ends with the given line. It grows in a long test. Otherwise, on a slow
+// machine, each restart would leave time for more lines, which would make the next restart slower.
+func pauseAfter(line int) time.Duration {
+	const fastLines = 10_000
+	return min(keyedPause*time.Duration(1+max(line-fastLines, 0)/500), pipeLife/2)
 }

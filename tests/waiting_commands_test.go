@@ -23,7 +23,7 @@ type waitingCommand struct {
 }
 
 // waitingCommands returns every subcommand that waits. $SESSION is the timeout of the sessions that holt replaces when
-// they expire. The others must outlast the fault.
+// they expire. The others must outlast the fault, which a slow fault ensures with $OUTLAST.
 func waitingCommands() []waitingCommand {
 	const twoChildren, session = ` | wc -l | grep -qx 2`, " --session-timeout $SESSION"
 	return []waitingCommand{
@@ -36,7 +36,7 @@ func waitingCommands() []waitingCommand {
 		{"barrier together /step 2 -- echo together", "holt ls /step | grep -q .", "holt barrier together /step 2 -- true", "together"},
 		{"watch /barrier --initial", "", "true", "NodeDeleted"},
 		{"watch /config --initial --exec 'holt get /config; echo'", "", "holt set /config changed", "changed"},
-		{"register /web --data listed -- sh -c 'holt watch /web --data --json'", "", "holt rm /web", "NodeCreated.*listed"},
+		{"register /web --data listed ${OUTLAST:+--session-timeout $OUTLAST} -- sh -c 'holt watch /web --data --json'", "", "holt rm /web", "NodeCreated.*listed"},
 		{"register /db --data listed --keep-running" + session + " -- holt watch /db --data --json", "", "holt rm /db || true", "NodeCreated.*listed"},
 	}
 }
@@ -153,7 +153,7 @@ func TestWaitingCommandsSurviveRotatedCredentials(t *testing.T) {
 	m.Env["HOLT_USERS_FILE"], m.Env["HOLT_REQUIRE_LOGIN"] = file("users"), "true"
 	h.env = append(h.env, "HOLT_CA=ca.crt", "HOLT_CERT=worker.crt", "HOLT_KEY=worker.key", "HOLT_USER=bob", "HOLT_PASSWORD_FILE=password")
 	m.Start().Ready()
-	survivesFault(h, []string{"SESSION=30s"}, func() {
+	survivesFault(h, []string{"SESSION=30s", "OUTLAST=2m"}, func() {
 		m.Kill()
 		issueCredentials("second")
 		m.Start().Ready()

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -62,21 +63,21 @@ func TestFilesThatChangeAreReadAgain(t *testing.T) { synctest.Test(t, testFilesT
 func testFilesThatChange(t *testing.T) {
 	f, ca := newFolder(t), authority(t)
 	f.issue(ca, For{Name: "m1", Life: time.Hour})
-	var said bytes.Buffer
+	var said lockedLog
 	k, err := Keep(f.Files, func(s *Set) error { return s.FitsMember("m1") }, slog.New(slog.NewTextHandler(&said, nil)))
 	if err != nil {
 		t.Fatal(err)
 	}
 	go k.Run(t.Context())
 	synctest.Wait()
-	said.Reset()
+	said.reset()
 	poll := func() {
 		time.Sleep(RereadEvery / 2)
 		synctest.Wait()
 	}
 	first := k.Now()
 	poll()
-	if k.Now() != first || said.Len() > 0 {
+	if k.Now() != first || said.String() != "" {
 		t.Errorf("nothing has changed, and it says %s", said.String())
 	}
 	cert, key, err := ca.IssueMember(For{Name: "m1", Life: time.Hour})
@@ -85,7 +86,7 @@ func testFilesThatChange(t *testing.T) {
 	}
 	f.write(f.Cert, cert)
 	poll() // between two writes
-	if k.Now() != first || said.Len() > 0 {
+	if k.Now() != first || said.String() != "" {
 		t.Errorf("half of it is there, and it says %s", said.String())
 	}
 	poll()
@@ -106,6 +107,30 @@ func testFilesThatChange(t *testing.T) {
 	if k.Now() != second || !strings.Contains(said.String(), `not for the member \"m1\"`) {
 		t.Errorf("another member's counts: %s", said.String())
 	}
+}
+
+// lockedLog collects what another goroutine logs.
+type lockedLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (l *lockedLog) Write(b []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.Write(b)
+}
+
+func (l *lockedLog) String() string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.text.String()
+}
+
+func (l *lockedLog) reset() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.text.Reset()
 }
 
 func mustPair(t *testing.T, cert, key []byte) tls.Certificate {

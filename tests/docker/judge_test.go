@@ -22,6 +22,11 @@ func (s *script) holds() {
 	if status == http.StatusGone {
 		s.t.Error("the session is over")
 	}
+	for _, m := range s.c.Members { // The session expires soon after the script has ended.
+		if _, err := m.Client().Stat(s.t.Context(), s.at+"/alive", client.Linearizable); err != nil {
+			s.t.Errorf("the session's ephemeral on %s: %v", m.Name, err)
+		}
+	}
 	s.end()
 	bytes := s.c.Equal()
 	for _, m := range s.c.Members {
@@ -71,9 +76,6 @@ func (s *script) holdsOn(m *harness.Member) {
 	count, err := c.Get(s.t.Context(), s.at+"/count", client.Local)
 	if err != nil || count.Stat.Version < s.counted || count.Stat.Version > s.counted+1 || string(count.Data) != strconv.FormatInt(count.Stat.Version, 10) {
 		s.t.Errorf("counted to %d, on %s it is %v: %v", s.counted, m.Name, count, err)
-	}
-	if _, err := c.Stat(s.t.Context(), s.at+"/alive", client.Local); err != nil {
-		s.t.Errorf("the session's ephemeral on %s: %v", m.Name, err)
 	}
 }
 
