@@ -132,7 +132,12 @@ func (d *driver) printed(first string) (lines [][]string) {
 // soon as a command fails, unless that is what it waits for.
 func (d *driver) await(first string, n int) []string {
 	d.t.Helper()
-	harness.Eventually(d.t, time.Minute, fmt.Sprintf("%s has printed %q %d times", d.name, first, n), func() bool {
+	patience := time.Minute
+	if first == "hold" {
+		// Each contender must have its turn. With one address, lost responses can lead each wait back to a frozen member.
+		patience = 4 * time.Minute
+	}
+	harness.Eventually(d.t, patience, fmt.Sprintf("%s has printed %q %d times", d.name, first, n), func() bool {
 		if failed := d.printed("failed"); first != "failed" && len(failed) > 0 {
 			d.t.Fatalf("%s: a command failed while the test waited for %q: %v", d.name, first, failed)
 		}
