@@ -185,7 +185,7 @@ func upgradeAndGoBack(t *testing.T, start func(*testing.T, harness.Env) *mixedCl
 	for _, m := range c.Members {
 		c.restart(m, syscall.SIGKILL, bin)
 	}
-	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":10`) {
+	if body := c.mustSend(c.Followers()[0], "POST", "/v1/cluster/upgrade", ""); !strings.Contains(body, `"cluster_version":11`) {
 		t.Errorf("after the upgrade, the cluster is %s", body)
 	}
 	c.snapshot(c.Members...)

@@ -29,9 +29,11 @@ const (
 	EighthRules
 	// Version10Rules are those of cluster version 10.
 	Version10Rules
+	// Version11Rules are those of cluster version 11.
+	Version11Rules
 
 	// NewestRules are the newest rules that this version of holt supports.
-	NewestRules = Version10Rules
+	NewestRules = Version11Rules
 )
 
 // The first rules that have each feature.
