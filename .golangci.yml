@@ -206,7 +206,11 @@ linters:
         access:
           list-mode: strict
           files: ["**/cmd/holt/access/*.go", "!$test"]
-          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, go.yaml.in/yaml/v3]
+          allow: [$gostd, holt/raftfsm/textfile, holt/cmd/holt/setting, holt/httpapi/client, holt/httpapi/wire, holt/raftfsm/acl, holt/raftfsm/znode, holt/sessions/service, holt/cmd/holt/internal/yamlfile, go.yaml.in/yaml/v3]
+        source: # reads plain files for both the command line and a member
+          list-mode: strict
+          files: ["**/cmd/holt/internal/source/*.go", "**/cmd/holt/internal/yamlfile/*.go", "!$test"]
+          allow: [$gostd, holt/cmd/holt/internal/yamlfile, holt/raftfsm/textfile, holt/raftfsm/znode, go.yaml.in/yaml/v3]
         statefulset:
           list-mode: strict
           files: ["**/cmd/holt/statefulset/*.go", "!$test"]
@@ -229,6 +233,7 @@ linters:
             - holt/cmd/holt/atomicfile
             - holt/cmd/holt/backup
             - holt/cmd/holt/diagnosis
+            - holt/cmd/holt/internal/source
             - holt/cmd/holt/setting
             - holt/cmd/holt/statefulset
             - holt/cmd/holt/users
@@ -270,7 +275,7 @@ linters:
           allow: [$gostd, holt/cmd/holt/, holt/httpapi/client, github.com/alecthomas/kong]
         cmd: # client subcommands use only the HTTP API and the formats of exports and backups; no group imports another
           list-mode: strict
-          files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go"]
+          files: ["**/cmd/holt/internal/*/*.go", "!$test", "!**/membercmd/*.go", "!**/internal/source/*.go", "!**/yamlfile/*.go"]
           allow:
             - $gostd
             - holt/raftfsm/background
@@ -278,6 +283,7 @@ linters:
             - holt/cmd/holt/access
             - holt/cmd/holt/backup
             - holt/cmd/holt/internal/cli$
+            - holt/cmd/holt/internal/source
             - holt/cmd/holt/leash
             - holt/cmd/holt/plural
             - holt/cmd/holt/prompt

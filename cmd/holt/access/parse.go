@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"holt/cmd/holt/internal/yamlfile"
 	"holt/cmd/holt/setting"
 	"holt/raftfsm/acl"
 	"holt/raftfsm/textfile"
@@ -38,9 +39,15 @@ func Parse(r io.Reader) (*Rules, error) {
 	if err != nil {
 		return nil, err
 	}
-	top, err := parseDocument(string(b))
+	top, err := yamlfile.Parse(b, false)
+	if mistake := new(yamlfile.Error); errors.As(err, &mistake) {
+		return nil, (*Error)(mistake)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if top == nil {
+		return nil, errors.New("the file is empty; it needs at least one of the sections users, policies and quotas")
 	}
 	rules := newRules()
 	err = eachField(top, "the file", func(name, section *yaml.Node) error {
@@ -150,7 +157,7 @@ func (r *Rules) parseQuota(path, fields *yaml.Node) error {
 				return errorAt(value, "bytes: %.100q %v", value.Value, err)
 			}
 		case "hard":
-			if isNull(value) || value.Decode(&limits.Hard) != nil {
+			if yamlfile.IsNull(value) || value.Decode(&limits.Hard) != nil {
 				return errorAt(value, "hard must be true or false, not %.100q", value.Value)
 			}
 		default:

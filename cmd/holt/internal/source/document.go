@@ -1,0 +1,231 @@
+package source
+
+import (
+	"bytes"
+	"encoding/base64"
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"holt/cmd/holt/internal/yamlfile"
+	"holt/raftfsm/znode"
+)
+
+// ownData is the key for the data of a mapping's own znode.
+const ownData = "."
+
+func (b *builder) addDocument(root znode.Path, contents []byte, onlyJSON bool) error {
+	top, err := yamlfile.Parse(contents, onlyJSON)
+	switch {
+	case err != nil || top == nil:
+		return err
+	case top.Kind == yaml.ScalarNode && top.Style == 0 && strings.ContainsAny(top.Value, "=: \n"):
+		// YAML would fold a file in almost any other format, such as .properties, into one value.
+		return yamlfile.ErrorAt(top, "expected JSON, or YAML with lines of the form 'name: value'")
+	}
+	return b.addValue(root, top, top)
+}
+
+// atLine adds the line of n to an error that may be nil.
+func atLine(n *yaml.Node, err error) error {
+	if err == nil {
+		return nil
+	}
+	return yamlfile.ErrorAt(n, "%v", err)
+}
+
+// visit resolves an alias, and checks the limits and the tag of the value.
+func (b *builder) visit(n *yaml.Node, depth int) (*yaml.Node, error) {
+	value := yamlfile.Resolve(n)
+	switch {
+	case depth > MaxDepth:
+		return nil, yamlfile.ErrorAt(n, "the value has more than %d levels, or an alias refers to itself", MaxDepth)
+	case value.Style&yaml.TaggedStyle != 0 && !strings.HasPrefix(value.Tag, "!!"):
+		return nil, yamlfile.ErrorAt(value, "unknown tag %.100q; quote a value that starts with !", value.Tag)
+	}
+	return value, atLine(n, b.charge(1, 0))
+}
+
+// addValue adds the value of a key as the data or the children of the znode at path.
+func (b *builder) addValue(path znode.Path, key, value *yaml.Node) error {
+	value, err := b.visit(value, 0)
+	if err != nil {
+		return err
+	}
+	data := value.Value
+	switch {
+	case value.Kind == yaml.MappingNode:
+		return b.addMapping(path, value)
+	case value.Kind == yaml.SequenceNode:
+		var list bytes.Buffer
+		if err := b.writeJSON(&list, value, 0); err != nil {
+			return err
+		}
+		data = list.String()
+	case yamlfile.IsNull(value):
+		data = ""
+	case value.Tag == "!!binary":
+		decoded, err := base64.StdEncoding.DecodeString(strings.Join(strings.Fields(data), ""))
+		if err != nil {
+			return atLine(value, err)
+		}
+		data = string(decoded)
+	}
+	return atLine(key, b.setData(path, data, key.Line))
+}
+
+func (b *builder) addMapping(at znode.Path, mapping *yaml.Node) error {
+	fields, err := b.fields(mapping, 0)
+	if err != nil {
+		return err
+	}
+	for _, f := range fields {
+		names := strings.Split(f.name, "/")
+		if slices.Contains(names, "") {
+			return yamlfile.ErrorAt(f.key, "invalid key %.200q: a name must not be empty, so a slash must be between two names", f.name)
+		}
+		if last := len(names) - 1; names[last] == ownData {
+			if yamlfile.Resolve(f.value).Kind == yaml.MappingNode {
+				return yamlfile.ErrorAt(f.key, "the key %q holds data, so its value cannot be a mapping", ownData)
+			}
+			names = names[:last]
+		}
+		b.values += max(len(names)-1, 0) // addValue counts the last name.
+		path := at
+		for _, name := range names {
+			if path, err = b.child(path, name); err != nil {
+				return atLine(f.key, err)
+			}
+		}
+		if err := b.addValue(path, f.key, f.value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// field is an entry of a mapping.
+type field struct {
+	name       string
+	key, value *yaml.Node
+}
+
+// fields returns the entries of a mapping, with << expanded in place. The mapping's own keys override merged ones, and
+// an earlier merge overrides a later one.
+func (b *builder) fields(mapping *yaml.Node, depth int) ([]field, error) {
+	lines := make(map[string]int, len(mapping.Content)/2)
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		switch key := yamlfile.Resolve(pair[0]); {
+		case key.Kind != yaml.ScalarNode || key.Tag == "!!binary":
+			return nil, yamlfile.ErrorAt(pair[0], "a key must be a name; quote a value that starts with {{")
+		case key.Tag == "!!merge":
+		case lines[key.Value] != 0:
+			return nil, yamlfile.ErrorAt(pair[0], "duplicate key: %.200q is already defined on line %d", key.Value, lines[key.Value])
+		default:
+			lines[key.Value] = pair[0].Line
+		}
+	}
+	fields := make([]field, 0, len(lines))
+	for pair := range slices.Chunk(mapping.Content, 2) {
+		if key := yamlfile.Resolve(pair[0]); key.Tag != "!!merge" {
+			fields = append(fields, field{key.Value, pair[0], pair[1]})
+			continue
+		}
+		merged, err := b.mergedFields(pair[1], depth+1)
+		if err != nil {
+			return nil, err
+		}
+		for _, f := range merged {
+			if lines[f.name] == 0 {
+				lines[f.name] = f.key.Line
+				fields = append(fields, f)
+			}
+		}
+	}
+	return fields, nil
+}
+
+// mergedFields returns the entries of the value of <<, which is a mapping or a list of them.
+func (b *builder) mergedFields(n *yaml.Node, depth int) (all []field, _ error) {
+	value, err := b.visit(n, depth)
+	switch {
+	case err != nil:
+		return nil, err
+	case value.Kind == yaml.MappingNode:
+		b.values += len(value.Content) / 2 // Even the keys that are overridden take time.
+		return b.fields(value, depth)
+	case value.Kind != yaml.SequenceNode:
+		return nil, yamlfile.ErrorAt(n, "the value of << must be a mapping or a list of mappings")
+	}
+	for _, item := range value.Content {
+		fields, err := b.mergedFields(item, depth+1)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, fields...)
+	}
+	return all, nil
+}
+
+// writeJSON writes a list, or a value within one, as compact JSON.
+func (b *builder) writeJSON(w *bytes.Buffer, n *yaml.Node, depth int) error {
+	if w.Len() > MaxBytes {
+		return atLine(n, b.charge(0, w.Len()))
+	}
+	n, err := b.visit(n, depth)
+	if err != nil {
+		return err
+	}
+	isPlain := n.Style == 0 || n.Style == yaml.TaggedStyle && n.Tag != "!!str" && n.Tag != "!!binary"
+	switch {
+	case n.Kind == yaml.MappingNode:
+		return b.writeJSONObject(w, n, depth)
+	case n.Kind == yaml.SequenceNode:
+		w.WriteByte('[')
+		for i, item := range n.Content {
+			if i > 0 {
+				w.WriteByte(',')
+			}
+			if err := b.writeJSON(w, item, depth+1); err != nil {
+				return err
+			}
+		}
+		w.WriteByte(']')
+	case isPlain && n.Value == "":
+		w.WriteString("null")
+	case isPlain && json.Valid([]byte(n.Value)):
+		w.WriteString(n.Value)
+	default:
+		writeJSONString(w, n.Value)
+	}
+	return nil
+}
+
+func (b *builder) writeJSONObject(w *bytes.Buffer, mapping *yaml.Node, depth int) error {
+	fields, err := b.fields(mapping, depth)
+	if err != nil {
+		return err
+	}
+	w.WriteByte('{')
+	for i, f := range fields {
+		if i > 0 {
+			w.WriteByte(',')
+		}
+		writeJSONString(w, f.name)
+		w.WriteByte(':')
+		if err := b.writeJSON(w, f.value, depth+1); err != nil {
+			return err
+		}
+	}
+	w.WriteByte('}')
+	return nil
+}
+
+func writeJSONString(w *bytes.Buffer, s string) {
+	encoder := json.NewEncoder(w)
+	encoder.SetEscapeHTML(false)
+	_ = encoder.Encode(s) // Encoding a string to memory cannot fail.
+	w.Truncate(w.Len() - len("\n"))
+}

@@ -1,0 +1,129 @@
+package source
+
+import (
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"unicode/utf16"
+
+	"holt/raftfsm/znode"
+)
+
+// describe lists the znodes of a tree as "path" or "path=data", without a root that has no data.
+func describe(tree *Tree, err error) string {
+	if err != nil {
+		return err.Error()
+	}
+	var all []string
+	for _, z := range tree.Znodes {
+		if z.HasData {
+			all = append(all, z.Path.String()+"="+z.Data)
+		} else if !z.Path.IsRoot() {
+			all = append(all, z.Path.String())
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// encodings returns text in the forms that Windows tools save.
+func encodings(text string) map[string]string {
+	crlf := strings.ReplaceAll(text, "\n", "\r\n")
+	var little, big []byte
+	for _, unit := range utf16.Encode([]rune("\ufeff" + crlf)) {
+		little = binary.LittleEndian.AppendUint16(little, unit)
+		big = binary.BigEndian.AppendUint16(big, unit)
+	}
+	return map[string]string{"plain": text, "BOM": "\ufeff" + text, "CRLF": crlf, "UTF-16LE": string(little), "UTF-16BE": string(big)}
+}
+
+func TestParse(t *testing.T) {
+	for _, tt := range []struct{ name, text, want string }{
+		{"empty", "# nothing\n---\n", ""},
+		{"typed values", "a: no\nb: 010\nc: 1.10\nd: 2024-01-02\ne: 123456789012345678901234\n010: 0x1F\nnull: <<",
+			"/a=no /b=010 /c=1.10 /d=2024-01-02 /e=123456789012345678901234 /010=0x1F /null=<<"},
+		{"null", "a:\nb: null\nc: ~\nd: 'null'\ne: {}", "/a= /b= /c= /d=null /e"},
+		{"list", "a: [1.10, 010, no, true, null, '5', !!str 6, a<b, {z: 1, y: }, []]", `/a=[1.10,"010","no",true,null,"5","6","a<b",{"z":1,"y":null},[]]`},
+		{"binary", "a: !!binary |\n  /w\n  A=\n", "/a=\xff\x00"},
+		{"own data and slashes", ".: r\ndb/host: h\ndb: {.: d, port: 1}\nx/.: y", "/=r /db=d /db/host=h /db/port=1 /x=y"},
+		{"merges", "a: &a {x: 1, y: 2}\nb: {<<: [*a, {x: 0, z: 4}], y: 3}\n'<<': [*a]", `/a /a/x=1 /a/y=2 /b /b/x=1 /b/z=4 /b/y=3 /<<=[{"x":1,"y":2}]`},
+		{"directive", "# c\n%YAML 1.2\n---\na: b\n...\n", "/a=b"},
+		{"JSON", "{\n\t\"a\"\n: \"\\ud83d\\ude00\\/\x7f\", \"<<\": 1.10, \"n\": null, \"s\": \"null\", \"l\": [1e3, \"1\", {}]}", "/a=😀/\x7f /<<=1.10 /n= /s=null /l=[1e3,\"1\",{}]"},
+		{"Spring", "spring:\n  datasource.url: jdbc:h2:${DB:mem}?a=1&b=2 # local\nlogging.level:\n  \"[org.shop]\": OFF\n",
+			"/spring /spring/datasource.url=jdbc:h2:${DB:mem}?a=1&b=2 /logging.level /logging.level/[org.shop]=OFF"},
+		{"Helm", "---\ntag: \"\"\nnotes:\n  shop.io/tier: web\nhosts:\n- path: /\n  port: 80\nscript: |\n  echo {{ .Name }}\n  exit\n",
+			"/tag= /notes /notes/shop.io /notes/shop.io/tier=web /hosts=[{\"path\":\"/\",\"port\":80}] /script=echo {{ .Name }}\nexit\n"},
+	} {
+		for encoding, text := range encodings(tt.text) {
+			if got := describe(Parse(strings.NewReader(text), "f", znode.Root)); got != tt.want {
+				t.Errorf("%s, %s: got %q, want %q", tt.name, encoding, got, tt.want)
+			}
+		}
+	}
+}
+
+func TestParseReportsMistakes(t *testing.T) {
+	bomb := func(first, format string) string {
+		lines := []string{"a0: &a0 " + first}
+		for i := range 40 {
+			lines = append(lines, fmt.Sprintf("a%[1]d: &a%[1]d "+format, i+1, i))
+		}
+		return strings.Join(lines, "\n")
+	}
+	for _, tt := range []struct{ file, text, want string }{
+		{"f", "a: {}\n'a': {}", "f: line 2: duplicate key"},
+		{"f", "a/b: 1\na:\n  b: 2", "line 3: duplicate key"},
+		{"f", "a:\n- x: 1\n  x: 2", "line 3: duplicate key"},
+		{"f", "{\"a\": {\n},\n\"a\": 2}", "line 3: duplicate key"},
+		{"f", "a: 1\n..: 2", "line 2: invalid path"},
+		{"f", "holt: 1", "reserved"},
+		{"f", "'': 1", "line 1: invalid key"},
+		{"f", ".: {a: 1}", "cannot be a mapping"},
+		{"f", "a: 1\n---\nb: 2", "line 2: a second document"},
+		{"f", "a: !secret", "line 1: unknown tag"},
+		{"f", "a: {{ .Name }}", "line 1: a key must be a name"},
+		{"f", "a: !!binary '*'", "line 1: illegal base64"},
+		{"f", "a=1\nb=2", "line 1: expected JSON"},
+		{"f", `{"a": "\ud83d"}`, "surrogate"},
+		{"f.json", "{\"a\": 1\n// two\n}", "line 2: invalid JSON"},
+		{"f", "a: &a {b: *a}", "128 levels"},
+		{"f", "a: &a [*a]", "128 levels"},
+		{"f", "a: &a {<<: *a}", "128 levels"},
+		{"f", bomb("[]", "[*a%[2]d, *a%[2]d]"), "limit of 1000000 values"},
+		{"f", bomb("{}", "{<<: [*a%[2]d, *a%[2]d]}"), "limit of 1000000 values"},
+		{"f", bomb(strings.Repeat("x", 1<<16), "{a: *a%[2]d, b: *a%[2]d}"), "limit of 67108864 bytes"},
+	} {
+		if _, err := Parse(strings.NewReader(tt.text), tt.file, znode.Root); err == nil || !strings.Contains(err.Error(), tt.want) {
+			t.Errorf("Parse(%.60q) = %v, want %q", tt.text, err, tt.want)
+		}
+	}
+}
+
+func TestReadMountedConfigMap(t *testing.T) {
+	dir := t.TempDir()
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	must(os.MkdirAll(filepath.Join(dir, "..2026/sub"), 0o700))
+	must(os.WriteFile(filepath.Join(dir, "..2026/app.yml"), []byte("\ufeffa: 1\r\n"), 0o600))
+	must(os.WriteFile(filepath.Join(dir, "..2026/sub/key"), []byte{0xff}, 0o600))
+	for link, target := range map[string]string{"..data": "..2026", "app.yml": "..data/app.yml", "sub": "..data/sub"} {
+		must(os.Symlink(target, filepath.Join(dir, link)))
+	}
+	if got, want := describe(Read(dir, znode.Root)), "/app.yml=\ufeffa: 1\r\n /sub /sub/key=\xff"; got != want {
+		t.Errorf("Read() = %q, want %q", got, want)
+	}
+	for target, want := range map[string]string{t.TempDir(): "outside", ".": "loop", "missing": "broken"} {
+		link := filepath.Join(dir, "link")
+		must(os.Symlink(target, link))
+		if _, err := Read(dir, znode.Root); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Read() with a link to %s = %v, want %q", target, err, want)
+		}
+		must(os.Remove(link))
+	}
+}
