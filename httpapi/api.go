@@ -62,7 +62,7 @@ func New(cfg Config) (*API, error) {
 		}
 		a.corsOrigins[origin] = true
 	}
-	a.hosts.fill(cfg.AllowedHosts, cfg.Cluster)
+	a.hosts.fill(&cfg)
 	a.requests.New = func() any { return new(request) }
 	a.meter = a.cfg.Metrics.Streams()
 	a.accessLevel = a.cfg.accessLevel()
@@ -125,9 +125,12 @@ type Config struct {
 	// Connections adds the connections of another protocol to the descriptions of sessions. It may be nil.
 	Connections ConnectionFinder
 
-	// AllowedHosts lists the names accepted in the Host header, in addition to localhost, loopback addresses, the
-	// address on which the request arrived and the hosts of members. Ports are ignored, and "*" allows every name.
+	// AllowedHosts lists the names accepted in the Host header, in addition to IP addresses, localhost, the names below it
+	// and the hosts of members. Ports are ignored, "*.example.test" allows the names below that one, and "*" allows all.
 	AllowedHosts []string
+	// AllowLocalNames also accepts names without a dot and names below .internal, except from browsers. It is meant for a
+	// member that listens beyond loopback.
+	AllowLocalNames bool
 	// CORSOrigins lists the origins whose web pages may use the API, with credentials. AnyOrigin allows anonymous reads.
 	CORSOrigins []string
 	// RequirePrecondition rejects a PUT or DELETE of a znode that has neither If-Match nor If-None-Match.

@@ -19,7 +19,9 @@ const memberHostsAge = time.Second
 // hostList holds the names that are accepted in the Host header.
 type hostList struct {
 	names   map[string]bool // in lower case, without port
+	domains []string        // suffixes that start with a dot
 	any     bool
+	local   bool // Config.AllowLocalNames
 	cluster Cluster
 	members atomic.Pointer[memberHosts] // nil until first needed
 }
@@ -32,33 +34,51 @@ type memberHosts struct {
 }
 
 // fill initializes the list with the configured names.
-func (l *hostList) fill(allowed []string, cluster Cluster) {
-	l.cluster = cluster
-	l.names = map[string]bool{"localhost": true, "127.0.0.1": true, "[::1]": true}
-	for _, host := range allowed {
-		l.names[hostName(host)] = true
-		l.any = l.any || host == "*"
+func (l *hostList) fill(cfg *Config) {
+	l.cluster = cfg.Cluster
+	l.local = cfg.AllowLocalNames
+	l.names = map[string]bool{"localhost": true}
+	l.domains = []string{".localhost"}
+	for _, host := range cfg.AllowedHosts {
+		switch name := hostName(host); {
+		case host == "*":
+			l.any = true
+		case strings.HasPrefix(name, "*."):
+			l.domains = append(l.domains, name[1:])
+		default:
+			l.names[name] = true
+		}
 	}
 }
 
 // allows reports whether r is addressed to this server. An unknown name is rejected because it is the mark of DNS
-// rebinding, by which a web page reaches servers on its visitor's network. Browsers always send a Host header.
+// rebinding, by which a web page reaches servers on its visitor's network. Browsers always send a Host header, and an
+// IP address cannot be rebound.
 func (l *hostList) allows(r *http.Request) bool {
-	if l.any || r.Host == "" || l.names[r.Host] {
+	name := hostName(r.Host)
+	if l.any || r.Host == "" || l.names[name] {
 		return true
 	}
-	name := r.Host
-	if i := strings.LastIndexByte(name, ':'); i > 0 && l.names[name[:i]] {
+	if _, err := netip.ParseAddr(strings.Trim(name, "[]")); err == nil {
 		return true
 	}
-	if name = hostName(name); l.names[name] {
+	if slices.ContainsFunc(l.domains, func(domain string) bool { return strings.HasSuffix(name, domain) }) {
 		return true
 	}
-	ip, err := netip.ParseAddr(strings.Trim(name, "[]"))
-	if err == nil && (ip.IsLoopback() || ip == localAddr(r)) {
-		return true
-	}
-	return l.ofMember(name)
+	return l.local && isLocalName(name) && !isFromBrowser(r) || l.ofMember(name)
+}
+
+// isLocalName reports whether name cannot be registered on the internet. A machine on the local network can still forge it.
+func isLocalName(name string) bool {
+	return !strings.Contains(name, ".") || strings.HasSuffix(name, ".internal")
+}
+
+// isFromBrowser reports whether r recognizably comes from a browser. Over plain HTTP, only the user agent identifies a
+// page's reads. Sec-Fetch-Mode proves nothing, because Node's fetch sends it too.
+func isFromBrowser(r *http.Request) bool {
+	agent := r.UserAgent()
+	isBrowserAgent := strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/")
+	return isBrowserAgent || r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil
 }
 
 // ofMember reports whether name is the host in a member's URL.
@@ -87,14 +107,6 @@ func originOf(u *url.URL) string {
 		origin = strings.TrimSuffix(origin, port)
 	}
 	return origin
-}
-
-// localAddr returns the address on which r arrived.
-func localAddr(r *http.Request) netip.Addr {
-	if addr, ok := r.Context().Value(http.LocalAddrContextKey).(interface{ AddrPort() netip.AddrPort }); ok {
-		return addr.AddrPort().Addr().Unmap()
-	}
-	return netip.Addr{}
 }
 
 // hostName returns host in lower case, without a port or a trailing dot.
@@ -171,13 +183,16 @@ const (
 var (
 	corsMethods        = []string{"GET, HEAD, PUT, POST, DELETE"}
 	corsReadMethods    = []string{"GET, HEAD"}
-	corsReadHeaders    = []string{"Cache-Control, Holt-Zxid, Holt-Lineage, If-None-Match, Last-Event-ID, Prefer, X-Request-Id, X-Requested-With"}
-	corsHeaders        = []string{corsReadHeaders[0] + ", Authorization, Content-Type, Holt-Session, Idempotency-Key, If-Match"}
+	corsReadHeaders    = "Cache-Control, Holt-Zxid, Holt-Lineage, If-None-Match, Last-Event-ID, Prefer, X-Request-Id, X-Requested-With"
+	corsHeaders        = corsReadHeaders + ", Authorization, Content-Type, Holt-Session, Idempotency-Key, If-Match"
 	corsExposedHeaders = []string{strings.Join(statHeaders[:], ", ") +
 		", Allow, Content-Disposition, Holt-Lineage, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After, WWW-Authenticate, X-Request-Id"}
 	corsMaxAge = []string{"600"} // seconds for which a browser may cache a preflight response
 	wildcard   = []string{"*"}
 )
+
+// corsIdentityHeaders lists the request headers that identify a caller, and the wildcard, which would include them.
+var corsIdentityHeaders = []string{"authorization", "holt-session", "x-forwarded-for", "*"}
 
 // ParseOrigin validates an entry of Config.CORSOrigins and returns it in the form in which browsers send it.
 func ParseOrigin(text string) (string, error) {
@@ -206,12 +221,29 @@ func (req *request) checkOrigin() (preflight bool, err error) {
 		return false, nil
 	}
 	h := req.Header()
-	h["Access-Control-Allow-Methods"], h["Access-Control-Allow-Headers"], h["Access-Control-Max-Age"] = corsMethods, corsHeaders, corsMaxAge
+	h["Access-Control-Allow-Methods"] = corsMethods
 	if req.access == anonymousAccess {
-		h["Access-Control-Allow-Methods"], h["Access-Control-Allow-Headers"] = corsReadMethods, corsReadHeaders
+		h["Access-Control-Allow-Methods"] = corsReadMethods
 	}
+	h["Access-Control-Max-Age"] = corsMaxAge
+	h.Set("Access-Control-Allow-Headers", req.allowedHeaders())
 	req.WriteHeader(http.StatusNoContent)
 	return true, nil
+}
+
+// allowedHeaders returns holt's own request headers and those that a preflight asks for, such as a tracing library's.
+// A page with anonymous access may not send the headers that identify a caller.
+func (req *request) allowedHeaders() string {
+	allowed := []string{corsHeaders}
+	if req.access == anonymousAccess {
+		allowed = []string{corsReadHeaders}
+	}
+	for name := range strings.FieldsSeq(strings.ReplaceAll(req.r.Header.Get("Access-Control-Request-Headers"), ",", " ")) {
+		if req.access == fullAccess || !slices.Contains(corsIdentityHeaders, strings.ToLower(name)) {
+			allowed = append(allowed, name)
+		}
+	}
+	return strings.Join(allowed, ", ")
 }
 
 func (req *request) grantAccess() pageAccess {

@@ -47,13 +47,13 @@ func TestThePagesOfMembersTrustEachOther(t *testing.T) {
 	}
 }
 
-func (s *server) preflight(origin, method string) http.Header {
+func (s *server) preflight(origin, method string, headers ...string) http.Header {
 	s.t.Helper()
 	r, err := http.NewRequest("OPTIONS", "http://"+s.addr+"/v1/znodes/a", nil)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	r.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {method}}
+	r.Header = http.Header{"Origin": {origin}, "Access-Control-Request-Method": {method}, "Access-Control-Request-Headers": headers}
 	res, err := s.bare().Do(r)
 	if err != nil {
 		s.t.Fatal(err)
@@ -108,6 +108,48 @@ func TestInvalidOriginsAreRejected(t *testing.T) {
 	for _, text := range []string{"", "null", "app.example", "https://*.example", "https://a.example/app", "https://u@a.example", "https://a.example?x", "ftp://a.example", "https://a.example:", "https://bücher.example"} {
 		if origin, err := httpapi.ParseOrigin(text); err == nil {
 			t.Errorf("%q was accepted as %q", text, origin)
+		}
+	}
+}
+
+func TestAPreflightAllowsTheRequestedHeaders(t *testing.T) {
+	s := start(t, func(c *apitest.Config) { c.CORSOrigins = []string{"https://app.example", httpapi.AnyOrigin} })
+	for origin, want := range map[string]string{
+		"https://app.example": "*, authorization, baggage, holt-session, traceparent",
+		"https://any.example": "X-Requested-With, baggage, traceparent",
+	} {
+		got := s.preflight(origin, "GET", "*,authorization,baggage, holt-session,traceparent").Get("Access-Control-Allow-Headers")
+		if !strings.HasSuffix(got, want) {
+			t.Errorf("%s may send %q, want a list that ends with %q", origin, got, want)
+		}
+	}
+}
+
+func TestHostsThatAWebPageCannotRebindAreAccepted(t *testing.T) {
+	clients := map[string]struct{ isBrowser bool }{
+		"User-Agent: curl/8.5.0":                                            {false},
+		"User-Agent: node\nSec-Fetch-Mode: cors":                            {false},
+		"User-Agent: Mozilla/5.0 (Windows NT; en-US) WindowsPowerShell/5.1": {false},
+		"User-Agent: Mozilla/5.0 (X11) Gecko/20100101 Firefox/140.0":        {true},
+		"Origin: http://holt:7070":                                          {true},
+		"Sec-Fetch-Site: same-origin":                                       {true},
+	}
+	for _, allowLocal := range []bool{false, true} {
+		s := start(t, func(c *apitest.Config) {
+			c.AllowedHosts = []string{"listed", "*.Example.test"}
+			c.AllowLocalNames = allowLocal
+		})
+		for headers, client := range clients {
+			expect := func(want bool, hosts ...string) {
+				for _, host := range hosts {
+					if status := s.do("GET /v1/cluster\nHost: " + host + "\n" + headers).status; (status == 200) != want {
+						t.Errorf("host %s with %q and AllowLocalNames=%v got %d, want accepted=%v", host, headers, allowLocal, status, want)
+					}
+				}
+			}
+			expect(true, "192.0.2.1:32768", "[fd00::2]:1", "app.localhost:7070", "listed", "a.example.test", "a.b.EXAMPLE.test.:80")
+			expect(allowLocal && !client.isBrowser, "holt:7070", "my_holt_1", "host.docker.internal:7070")
+			expect(false, "example.test", "badexample.test", "a.example.test.example", "holt.internal.example", "a.notinternal")
 		}
 	}
 }
