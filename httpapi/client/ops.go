@@ -20,6 +20,13 @@ func CreateOp(path string, data []byte, how Making) wire.Op {
 	return withData(op, data)
 }
 
+// PutOp returns an op that creates a znode or replaces its data. To add a condition, use CreateOp or SetOp instead.
+func PutOp(path string, data []byte, how Making) wire.Op {
+	op := CreateOp(path, data, how)
+	op.Op = "put"
+	return op
+}
+
 // SetOp returns an op that replaces the data of an existing znode. The server rejects the CreateOnly precondition.
 func SetOp(path string, data []byte, when Precondition) wire.Op {
 	return withData(when.applyTo(wire.Op{Op: "set", Path: path}), data)

@@ -129,6 +129,12 @@ export class Transaction {
     return this.#add("create", path, { data: toBase64(data), encoding: "base64", mode, ttl_ms: ttl, parents, acl: entries });
   }
 
+  /** Creates a znode or replaces its data. To add a condition, use `create` or `set` instead. */
+  put(path: string, data: Data, options: { parents?: boolean } = {}): this {
+    if ("ifMatch" in options) throw new BadArguments("put has no condition in a transaction; use set");
+    return this.#add("put", path, { data: toBase64(data), encoding: "base64", parents: options.parents });
+  }
+
   /** Replaces the data of an existing znode. */
   set(path: string, data: Data, options: Condition = {}): this {
     return this.#add("set", path, { data: toBase64(data), encoding: "base64", ...matchFields(options) });

@@ -134,6 +134,10 @@ class Transaction:
             arguments["acl"] = [_parse_acl_entry(entry) for entry in acl_entries(acl)]
         return self._add("create", path, **arguments)
 
+    def put(self, path: str, data: Data, *, parents: bool = False) -> "Transaction":
+        """Creates a znode or replaces its data. To add a condition, use `create` or `set` instead."""
+        return self._add("put", path, parents=parents, **_data_fields(data))
+
     def set(self, path: str, data: Data, *, if_match: Stat | int | None = None) -> "Transaction":
         """Replaces the data of an existing znode."""
         return self._add("set", path, **_data_fields(data), **_match_fields(if_match))
