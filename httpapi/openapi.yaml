@@ -4884,8 +4884,9 @@ components:
     TreeLine:
       description: |
         One znode of an exported tree. An export includes `data` and `encoding` with `include=data`, and `acl` with
-        `include=acl`. An import requires `data` and `encoding`, but not `stat`. If an imported line has no `acl`, a new
-        znode is open to everyone, and an existing znode keeps its ACL.
+        `include=acl`. An import requires only `path` and `data`, in any order of lines in which parents come first. It
+        treats a missing `mode` as `persistent`, and ignores unknown fields in `stat`. If an imported line has no `acl`,
+        a new znode is open to everyone, and an existing znode keeps its ACL.
       type: object
       additionalProperties: false
       required: [path, mode]
@@ -4995,12 +4996,15 @@ components:
         accepts either `version` and `czxid`, or `absent`. `get`, `children` and `exists` accept only `path`.
         `check_session` has no `path`; it accepts `owner`, which defaults to the request's session.
 
+        `put` creates the znode or replaces its data. It requires `data`, and accepts the fields of `create` except for a
+        sequential mode. An existing znode keeps its mode, TTL and ACL. The result has version 0 if the znode is new.
+
         A `version` that is -1 or absent matches any version. A `czxid` without a `version` compares only the czxid.
       type: object
       additionalProperties: false
       required: [op]
       properties:
-        op: {type: string, enum: [create, set, delete, check, check_session, get, children, exists, set_acl]}
+        op: {type: string, enum: [create, set, delete, check, check_session, get, children, exists, set_acl, put]}
         path: {type: string}
         data: {type: string}
         encoding: {$ref: "#/components/schemas/Encoding"}
@@ -5110,7 +5114,7 @@ components:
           additionalProperties: false
           required: [op, path, stat]
           properties:
-            op: {type: string, enum: [create, set, check, set_acl]}
+            op: {type: string, enum: [create, set, check, set_acl, put]}
             path: {type: string, description: "The znode's path. For a sequential create, it includes the assigned sequence number."}
             stat: {$ref: "#/components/schemas/StatOrNull"}
         - type: object

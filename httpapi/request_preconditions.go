@@ -92,8 +92,8 @@ func (req *request) checkPreconditions() error {
 	return nil
 }
 
-// checkConditional enforces Config.RequirePreconditionInTxns. It returns the index of the first unconditional set or
-// delete.
+// checkConditional enforces Config.RequirePreconditionInTxns. It returns the index of the first unconditional put, set
+// or delete.
 func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 	if !a.cfg.RequirePreconditionInTxns {
 		return 0, nil
@@ -104,6 +104,8 @@ func (a *API) checkConditional(ops []znode.Op) (failed int, err error) {
 		switch {
 		case op.Kind == znode.Check:
 			checked[op.Path] = true
+		case op.Kind == znode.Put && !checked[op.Path]:
+			return i, newProblem(wire.PreconditionRequired, "put requires an earlier check of the same path on this server; or use create, or set with a version").about(op.Path)
 		case (op.Kind == znode.Set || op.Kind == znode.Delete) && len(op.If) == 0 && !checked[op.Path]:
 			return i, newProblem(wire.PreconditionRequired, op.Kind.String()+" requires version or czxid on this server, or an earlier check of the same path").about(op.Path)
 		}

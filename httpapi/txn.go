@@ -152,6 +152,7 @@ func (a *API) checkOpSize(op *znode.Op, size *znode.TxnSize) error {
 // opFields lists the JSON fields that each op accepts.
 var opFields = map[string][]string{
 	"create":        {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
+	"put":           {"path", "data", "encoding", "mode", "ttl_ms", "parents", "acl"},
 	"set":           {"path", "data", "encoding", "version", "czxid"},
 	"delete":        {"path", "version", "czxid", "recursive"},
 	"check":         {"path", "version", "czxid", "absent"},
@@ -170,6 +171,8 @@ func (req *request) parseOp(o *wire.Op) (op znode.Op, err error) {
 	switch o.Op {
 	case "create":
 		return req.parseCreate(o)
+	case "put":
+		return req.parsePut(o)
 	case "check_session":
 		return req.parseCheckSession(o)
 	}
@@ -248,6 +251,20 @@ func (req *request) parseCreate(o *wire.Op) (op znode.Op, err error) {
 		op.TTL = *o.TTLMs
 	}
 	return op, checkTTL(mode, op.TTL, o.TTLMs != nil, "ttl_ms")
+}
+
+func (req *request) parsePut(o *wire.Op) (znode.Op, error) {
+	op, err := req.parseCreate(o)
+	switch {
+	case err != nil:
+		return op, err
+	case o.Data == nil:
+		return op, badArguments("put requires the field data; to clear a znode, pass an empty string")
+	case op.Mode.Sequential():
+		return op, badArguments("mode " + o.Mode + " requires the op create, because the server completes the name")
+	}
+	op.Kind = znode.Put
+	return op, nil
 }
 
 // checkTTL validates a TTL in milliseconds against the mode. name is the field or parameter that it came from.

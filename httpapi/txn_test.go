@@ -194,3 +194,29 @@ func TestADataLimitOfTheTransactionIsOfAllItsOps(t *testing.T) {
 		t.Errorf("limit %d, size %d", *p.Limit, *p.Size)
 	}
 }
+
+func TestPutOpCreatesOrReplaces(t *testing.T) {
+	const first, second = `{"op":"put","path":"/a/b","data":"one","parents":true}`, `{"op":"put","path":"/a/b","data":"two"}`
+	s := start(t)
+	s.do(txn(second)).fails(404, wire.NoNode)
+	for i, result := range read[wire.TxnDone](s.do(txn(first, second)).is(200)).Results {
+		if result.Op != "put" || result.Stat.Version != int64(i) {
+			t.Errorf("result %d = %+v, want a put with that version", i, result)
+		}
+	}
+	for _, fields := range []string{``, `,"data":"","version":1`, `,"data":"","mode":"persistent_sequential"`} {
+		s.do(txn(`{"op":"put","path":"/a/b"`+fields+`}`)).fails(400, wire.BadArguments)
+	}
+	s.do("GET /v1/znodes/a/b").says("two")
+
+	s = start(t, func(c *apitest.Config) { c.RequirePreconditionInTxns = true })
+	s.do(txn(first)).fails(428, wire.PreconditionRequired)
+	p := s.pipeline("HTTP/1.1")
+	p.send(first + "\n" + `{"txn":[{"op":"check","path":"/a/b","absent":true},` + first + "]}\n")
+	for _, want := range []int{428, 0} {
+		if got := p.next(); got.Status != want {
+			t.Errorf("got %s, want the status %d", got.raw, want)
+		}
+	}
+	s.do("GET /v1/znodes/a/b").says("one")
+}

@@ -21,6 +21,8 @@ var (
 // txnOps has a row for each op of a transaction. Each is sent to /v1/txn, and to /v1/pipeline in both forms.
 var txnOps = []row{
 	{request: httpRequest(`{"op":"create","path":"/app/new","data":"{data}"}`), access: denied, audit: "create"},
+	{request: httpRequest(`{"op":"put","path":"/app/new","data":"{data}"}`), access: denied, audit: "put"},
+	{request: httpRequest(`{"op":"put","path":"/app/leaf","data":"{data}"}`), access: denied, audit: "put"},
 	{request: httpRequest(`{"op":"set","path":"/app/leaf","data":"{data}"}`), access: denied, audit: "set"},
 	{request: httpRequest(`{"op":"set_acl","path":"/app/leaf","acl":` + ownACL + `}`), access: denied, audit: "set_acl"},
 	{request: httpRequest(`{"op":"delete","path":"/app/leaf"}`), access: denied, audit: "delete"},

@@ -26,6 +26,7 @@ func (cmd *Txn) Help() string {
 operations, with their optional fields on the right:
 
   {"op":"create","path":P}          data encoding mode ttl_ms parents acl
+  {"op":"put","path":P,"data":D}    encoding mode ttl_ms parents acl
   {"op":"set","path":P,"data":D}    encoding version czxid
   {"op":"delete","path":P}          version czxid recursive
   {"op":"check","path":P}           version czxid, or absent
