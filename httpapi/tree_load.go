@@ -4,9 +4,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"holt/httpapi/wire"
@@ -26,6 +29,9 @@ type treeLoad struct {
 	body  slowBody
 	lines *treeLines
 
+	counters     map[znode.Path]*treeCounter // the counters that loading the children has not yet restored
+	counterBytes int                         // the memory of counters
+
 	batch       *treeBatch // the batch being filled
 	inFlight    chan batchOutcome
 	next        int // the number of the next batch
@@ -37,6 +43,7 @@ type treeLoad struct {
 // is safe, because existing znodes that match are left unchanged.
 func (a *API) putTree(req *request) error {
 	l := &treeLoad{req: req, body: slowBody{req: req}, batch: new(treeBatch), allReplayed: true}
+	l.counters = make(map[znode.Path]*treeCounter)
 	l.done.SkippedPaths = []string{}
 	var err error
 	if l.target, err = req.znodePath(); err != nil {
@@ -122,16 +129,13 @@ func (l *treeLoad) run() error {
 		case err == io.EOF && l.from == "":
 			return badArguments("the body has no lines")
 		case err == io.EOF:
-			if err := l.closeDirs(0); err != nil {
-				return err
-			}
-			return l.finishBatches()
+			return l.finishBatches(true)
 		case errors.As(err, new(*batchError)):
 			return err
 		}
 		err = l.lineError(err)
 		if l.lines.intact() { // The lines before an invalid line are still loaded, as if they had been sent on their own.
-			if err := l.finishBatches(); err != nil {
+			if err := l.finishBatches(false); err != nil {
 				return err
 			}
 		}
@@ -146,56 +150,50 @@ func (l *treeLoad) line(text []byte) (err error) {
 	if err != nil {
 		return err
 	}
-	to, parent, err := l.locate(&in)
-	switch {
-	case err != nil:
-		return err
-	case parent < 0:
-		return l.firstLine(in)
-	}
-	if err := l.closeDirs(parent + 1); err != nil {
+	at, err := l.locate(&in)
+	if err != nil {
 		return err
 	}
-	return l.load(in, to, &l.ancestors[parent])
-}
-
-// firstLine adds the first line, whose znode is loaded at the target regardless of its own path.
-func (l *treeLoad) firstLine(in treeLine) error {
-	if !l.target.IsRoot() {
-		var ops []znode.Op
-		if l.parents {
-			for p := l.target.Parent(); !p.IsRoot(); p = p.Parent() {
-				ops = append([]znode.Op{znode.LoadOp(p, "", znode.Persistent, 0, false)}, ops...)
-			}
-		} else {
-			ops = append(ops, znode.CheckOp(l.target.Parent()))
-		}
-		l.batch.ops, l.batch.setupOps = ops, len(ops)
+	if at.to == l.target && !at.to.IsRoot() {
+		l.prepareParent()
 	}
-	return l.load(in, l.target, &treeDir{})
-}
-
-// load adds a znode to the batch, or records it as skipped.
-func (l *treeLoad) load(in treeLine, to znode.Path, parent *treeDir) error {
-	dir := treeDir{from: in.path.String(), to: to, created: in.created, skipped: in.ephemeral || parent.skipped}
-	if dir.skipped {
+	if at.skipped {
 		l.batch.count(l.lines.n)
-		l.batch.skip(to)
+		l.batch.skip(at.to)
+		return nil
+	}
+	return l.load(in, at)
+}
+
+// prepareParent starts the first batch with the ops that check or create the parent of the target.
+func (l *treeLoad) prepareParent() {
+	var ops []znode.Op
+	if l.parents {
+		for p := l.target.Parent(); !p.IsRoot(); p = p.Parent() {
+			ops = append([]znode.Op{znode.LoadOp(p, "", znode.Persistent, 0, false)}, ops...)
+		}
 	} else {
-		parent.loaded++
-		op := in.op
-		op.Path, op.Replace = to, l.replace
-		if err := l.checkACL(&op); err != nil {
-			return err
-		}
-		if err := l.add(op); err != nil {
-			return err
-		}
-		l.batch.count(l.lines.n)
-		l.batch.sourceZxid = max(l.batch.sourceZxid, in.sourceZxid)
+		ops = append(ops, znode.CheckOp(l.target.Parent()))
 	}
-	l.ancestors = append(l.ancestors, dir) // This must follow the last use of parent, which points into l.above.
-	return nil
+	l.batch.ops, l.batch.setupOps = ops, len(ops)
+}
+
+// load adds a znode to the batch.
+func (l *treeLoad) load(in treeLine, at treePosition) error {
+	op := in.op
+	op.Path, op.Replace = at.to, l.replace
+	if err := l.checkACL(&op); err != nil {
+		return err
+	}
+	if err := l.add(op); err != nil {
+		return err
+	}
+	if at.unknownParent {
+		l.batch.ops = append(l.batch.ops, znode.CheckOp(at.to.Parent()))
+	}
+	l.batch.count(l.lines.n)
+	l.batch.sourceZxid = max(l.batch.sourceZxid, in.sourceZxid)
+	return l.trackCounters(at, in.created)
 }
 
 // checkACL rejects an ACL until every member supports ACLs in a load. An open ACL is dropped instead, because it is the
@@ -211,16 +209,58 @@ func (l *treeLoad) checkACL(op *znode.Op) error {
 	return err
 }
 
-// closeDirs finishes the znodes deeper than depth, which get no more descendants. It restores their sequence counters,
-// so that new sequential names continue where the source left off.
-func (l *treeLoad) closeDirs(depth int) error {
-	for i := len(l.ancestors) - 1; i >= depth; i-- {
-		if d := &l.ancestors[i]; !d.skipped && d.created > d.loaded {
-			if err := l.add(znode.RaiseOp(d.to, d.created)); err != nil {
-				return err
-			}
+// treeCounter is the sequence counter of a loaded znode. Every new child advances the counter, and a child may be on any
+// later line, so the counter is raised as late as possible. Raising it earlier only skips some numbers.
+type treeCounter struct {
+	created uint64 // the number of children ever created in the source
+	loaded  uint64 // the number of children loaded
+}
+
+const (
+	// maxCounterBytes bounds the memory of the counters that wait to be raised.
+	maxCounterBytes = 2 << 20
+	// counterOverhead is the memory of one counter besides its path.
+	counterOverhead = 64
+)
+
+// trackCounters counts a loaded znode as a child of its parent, and remembers its own counter.
+func (l *treeLoad) trackCounters(at treePosition, created uint64) error {
+	if parent := l.counters[at.to.Parent()]; parent != nil && !at.repeated {
+		parent.loaded++
+		if parent.loaded == parent.created {
+			l.forgetCounter(at.to.Parent())
 		}
-		l.ancestors = l.ancestors[:i]
+	}
+	if own := l.counters[at.to]; own != nil {
+		own.created = max(own.created, created)
+	} else if created > 0 {
+		// The path may share the memory of its whole line.
+		l.counters[znode.MustPath(strings.Clone(at.to.String()))] = &treeCounter{created: created}
+		l.counterBytes += len(at.to.String()) + counterOverhead
+	}
+	if l.counterBytes > maxCounterBytes {
+		return l.raiseCounters(false)
+	}
+	return nil
+}
+
+func (l *treeLoad) forgetCounter(path znode.Path) {
+	delete(l.counters, path)
+	l.counterBytes -= len(path.String()) + counterOverhead
+}
+
+// raiseCounters restores the counters, so that new sequential names continue where the source left off. Unless all is
+// set, it omits the last line's znode and its ancestors, which are the only ones that get more children in an export.
+func (l *treeLoad) raiseCounters(all bool) error {
+	byPath := func(a, b znode.Path) int { return strings.Compare(a.String(), b.String()) }
+	for _, path := range slices.SortedFunc(maps.Keys(l.counters), byPath) {
+		if !all && l.isWithin(path) {
+			continue
+		}
+		if err := l.add(znode.RaiseOp(path, l.counters[path].created)); err != nil {
+			return err
+		}
+		l.forgetCounter(path)
 	}
 	return nil
 }
@@ -360,8 +400,11 @@ func (l *treeLoad) propose() error {
 	return nil
 }
 
-// finishBatches applies the remaining ops and waits for the outcome.
-func (l *treeLoad) finishBatches() error {
+// finishBatches applies the remaining ops and waits for the outcome. complete means that all lines were read.
+func (l *treeLoad) finishBatches(complete bool) error {
+	if err := l.raiseCounters(complete); err != nil {
+		return err
+	}
 	if len(l.batch.ops) > 0 {
 		if err := l.propose(); err != nil {
 			return err

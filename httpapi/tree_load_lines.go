@@ -3,7 +3,9 @@ package httpapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
+	"hash/maphash"
 	"io"
 	"strconv"
 	"strings"
@@ -140,8 +142,7 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 	}
 	var in wire.TreeLine
 	if preserve || !codec.ScanTreeLine(text, &in) { // The scanner discards the stat.
-		in = wire.TreeLine{}
-		switch err := wire.Decode(text, &in); {
+		switch in, err = codec.DecodeTreeLine(text); {
 		case errors.Is(err, wire.ErrCut):
 			return l, badArguments(err.Error() + ": write each znode on one line with path, mode and data, as jq -c . does")
 		case err != nil:
@@ -152,7 +153,7 @@ func parseTreeLine(text string, limit service.DataLimit, preserve bool) (l treeL
 	if err != nil {
 		return l, badPath(in.Path, err)
 	}
-	mode, ok := znode.ParseMode(in.Mode)
+	mode, ok := znode.ParseMode(cmp.Or(in.Mode, znode.Persistent.String()))
 	if !ok || mode.Sequential() {
 		return l, badArguments("mode must be persistent, ephemeral, container or persistent_with_ttl, not " + quoted(in.Mode))
 	}
@@ -213,47 +214,68 @@ type treeLine struct {
 	sourceZxid znode.Zxid // 0 unless the op preserves metadata
 }
 
-// treeShape checks that lines are in preorder: each znode is followed directly by its descendants. Siblings can be in
-// any order.
+// maxRememberedLines bounds the memory in which a treeShape looks for the parent of a line.
+const maxRememberedLines = 200_000
+
+// treeShape checks that parents come before their children, and maps the paths of lines to their destinations.
 type treeShape struct {
-	target    znode.Path // the destination of the first line's znode
-	from      string     // the path in the first line, or "" before it is read
-	ancestors []treeDir  // the last line's znode and its ancestors
+	target  znode.Path // the destination of the first line's znode
+	from    string     // the path in the first line, or "" before it is read
+	last    znode.Path // the destination of the last valid line
+	seed    maphash.Seed
+	skipped map[uint64]bool // has an entry for the hash of each remembered destination
 }
 
-// treeDir is a znode whose descendants may still follow.
-type treeDir struct {
-	from    string // its path in the input
-	to      znode.Path
-	created uint64 // the number of children ever created in the source
-	loaded  uint64 // the number of children loaded
-	skipped bool   // whether its whole subtree is skipped
+// treePosition describes where the znode of a line belongs.
+type treePosition struct {
+	to            znode.Path
+	skipped       bool // the znode is ephemeral or below one
+	repeated      bool // an earlier line had the same path
+	unknownParent bool // the input is too long to tell whether the parent had a line
 }
 
-// locate returns the destination of a line's znode and the index of its parent in above, which is -1 for the first line.
-func (s *treeShape) locate(in *treeLine) (to znode.Path, parent int, err error) {
-	path := in.path.String()
+// locate records the next line and returns its position.
+func (s *treeShape) locate(in *treeLine) (at treePosition, err error) {
 	if s.from == "" {
-		s.from = path
-		return s.target, -1, nil
+		s.from = in.path.String()
+		s.seed = maphash.MakeSeed()
+		s.skipped = make(map[uint64]bool)
+		at.to = s.target
+	} else if at, err = s.locateDescendant(in.path); err != nil {
+		return at, err
 	}
+	at.skipped = at.skipped || in.ephemeral
+	hash := maphash.String(s.seed, at.to.String())
+	_, at.repeated = s.skipped[hash]
+	if len(s.skipped) < maxRememberedLines {
+		s.skipped[hash] = at.skipped
+	}
+	s.last = at.to
+	return at, nil
+}
+
+func (s *treeShape) locateDescendant(in znode.Path) (at treePosition, err error) {
+	path := in.String()
 	if path == s.from || s.from != "/" && !strings.HasPrefix(path, s.from+"/") {
-		return to, 0, badArguments(path + " is not below " + s.from + ", the path of the first line").about(in.path)
+		return at, badArguments(path + " is not below " + s.from + ", the path of the first line").about(in)
 	}
-	up := in.path.Parent().String()
-	parent = len(s.ancestors) - 1
-	for parent >= 0 && s.ancestors[parent].from != up {
-		parent--
-	}
-	if parent < 0 {
-		return to, 0, badArguments("the parent of " + path +
-			" is missing or out of order: each znode must be followed directly by its descendants").about(in.path)
-	}
-	to, err = znode.ParsePath(strings.TrimSuffix(s.target.String(), "/") + strings.TrimPrefix(path, strings.TrimSuffix(s.from, "/")))
+	at.to, err = znode.ParsePath(strings.TrimSuffix(s.target.String(), "/") + strings.TrimPrefix(path, strings.TrimSuffix(s.from, "/")))
 	if err != nil {
-		return to, 0, badPath(path, err)
+		return at, badPath(path, err)
 	}
-	return to, parent, nil
+	skipped, remembered := s.skipped[maphash.String(s.seed, at.to.Parent().String())]
+	if !remembered && len(s.skipped) < maxRememberedLines {
+		return at, badArguments("the parent of " + path + " is missing or out of order: each znode must come after its parent").about(in)
+	}
+	at.skipped = skipped
+	at.unknownParent = !remembered && !s.isWithin(at.to.Parent())
+	return at, nil
+}
+
+// isWithin reports whether the last line's znode is in the subtree of dir.
+func (s *treeShape) isWithin(dir znode.Path) bool {
+	rest, ok := strings.CutPrefix(s.last.String(), dir.String())
+	return ok && (rest == "" || rest[0] == '/' || dir.IsRoot())
 }
 
 // TreeReader validates the lines of a tree exactly as PUT /v1/tree{path} does, without a cluster. It is meant for dry
@@ -308,21 +330,19 @@ func (t *TreeReader) Next() (*TreeZnode, error) {
 }
 
 func (t *TreeReader) take(in *treeLine) (*TreeZnode, error) {
-	s := &t.shape
-	to, parent, err := s.locate(in)
+	at, err := t.shape.locate(in)
 	if err != nil {
 		return nil, err
 	}
-	out := &TreeZnode{Path: to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data, Preserved: in.op.Preserved}
+	if at.skipped {
+		return &TreeZnode{Path: at.to, Skipped: true}, nil
+	}
+	out := &TreeZnode{Path: at.to, Mode: in.op.Mode, TTL: in.op.TTL, Data: in.op.Data, Preserved: in.op.Preserved}
 	if in.op.WithACL {
 		for e := range in.op.ACL.Entries() {
 			out.ACL = append(out.ACL, wire.ACLEntry{Scheme: e.Scheme.String(), ID: e.Name, Perms: e.Perms.String()})
 		}
 	}
-	if s.ancestors = s.ancestors[:parent+1]; in.ephemeral || parent >= 0 && s.ancestors[parent].skipped {
-		out = &TreeZnode{Path: to, Skipped: true}
-	}
-	s.ancestors = append(s.ancestors, treeDir{from: in.path.String(), to: to, skipped: out.Skipped})
 	return out, nil
 }
 

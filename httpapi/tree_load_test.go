@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"holt/raftfsm/acl"
 	"holt/raftfsm/command"
 	"holt/raftfsm/znode"
+	"holt/tests/tier"
 )
 
 // leaf is a line of a tree without its stat.
@@ -154,7 +156,6 @@ func TestHostileLines(t *testing.T) {
 		"a bad path":          {leaf("/a//b", ""), 400, wire.BadArguments, "line 2: "},
 		"no UTF-8":            {"{\"path\":\"/a/\xff\",\"mode\":\"persistent\",\"data\":\"\"}", 400, wire.BadArguments, "UTF-8"},
 		"half a character":    {`{"path":"/a/b","mode":"persistent","data":"\ud800"}`, 400, wire.BadArguments, "half a character"},
-		"no mode":             {`{"path":"/a/b","data":""}`, 400, wire.BadArguments, "mode"},
 		"another mode":        {`{"path":"/a/b","mode":"persistent_sequential","data":""}`, 400, wire.BadArguments, "mode"},
 		"no data":             {`{"path":"/a/b","mode":"persistent"}`, 400, wire.BadArguments, "include=data"},
 		"an encoding":         {`{"path":"/a/b","mode":"persistent","data":"","encoding":"hex"}`, 400, wire.BadArguments, "hex"},
@@ -342,4 +343,39 @@ func TestOnlyTheSuperuserPreservesVersionsAndTimes(t *testing.T) {
 	s.do("GET /v1/znodes/a").is(200).says("")
 	s.do(put("/a?preserve=true"+basic("root"), line)).loads("0 0 1 0 0 1")
 	s.do("PUT /v1/znodes/a\nIf-Match: \"7.9002\"\n\nx").is(200).has("ETag", `"8.9002"`)
+}
+
+func TestImportAcceptsAnyOrderWithParentsFirst(t *testing.T) {
+	s := start(t)
+	grove(s)
+	s.do("PUT /v1/znodes/app/q-sorts-before-the-children").is(201)
+	lines := strings.Split(strings.TrimSpace(s.do("GET /v1/tree/app?include=data").body), "\n")
+	depth := func(line string) int { return strings.Count(strings.Split(line, ",")[0], "/") }
+	for target, order := range map[string]func(a, b string) int{
+		"/sorted": strings.Compare, "/levels": func(a, b string) int { return depth(a) - depth(b) },
+	} {
+		s.do(put(target, slices.SortedFunc(slices.Values(lines), order)...)).loads("9 0 0 0 1 10")
+		if got, want := shape(s.state(), target), shape(s.state(), "/app"); got != want {
+			t.Errorf("%s is\n%swant:\n%s", target, got, want)
+		}
+	}
+	lines = append(lines, `{"path":"/app/q/new","data":"x","stat":{"version":1,"later":[1]}}`, leaf("/app/q/mine/below", ""))
+	s.do(put("/appended", lines...)).loads("10 0 0 0 2 12")
+	s.do("GET /v1/znodes/appended/q/new").says("x")
+}
+
+func TestImportFindsParentsBeyondTheRememberedLines(t *testing.T) {
+	tier.Long(t)
+	s := start(t)
+	lines := []string{leaf("/", "")}
+	for i := range 200_010 {
+		lines = append(lines, fmt.Sprintf(`{"path":"/%d","data":"","created":3}`, i))
+	}
+	s.do(put("/x", append(lines, leaf("/200005/late", ""))...)).loads("200012 0 0 0 0 200012")
+	for n := range s.state().Tree.Children(znode.MustPath("/x"), "") {
+		if n.Created() != 3 {
+			t.Fatalf("the counter of %s is %d, want 3", n.Path(), n.Created())
+		}
+	}
+	s.do(put("/x", append(lines, leaf("/missing/late", ""))...)).fails(404, wire.NoNode)
 }

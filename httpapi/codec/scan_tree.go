@@ -1,10 +1,28 @@
 package codec
 
 import (
+	"encoding/json"
+	"fmt"
 	"unicode/utf8"
 
 	"holt/httpapi/wire"
 )
+
+// DecodeTreeLine is wire.Decode for a line of a tree import. It ignores unknown fields in the stat, which a later release
+// may have exported.
+func DecodeTreeLine(text string) (wire.TreeLine, error) {
+	var in struct {
+		wire.TreeLine
+		Stat json.RawMessage `json:"stat"`
+	}
+	if err := wire.Decode(text, &in); err != nil || in.Stat == nil {
+		return in.TreeLine, err
+	}
+	if err := json.Unmarshal(in.Stat, &in.TreeLine.Stat); err != nil {
+		return in.TreeLine, fmt.Errorf("the stat is malformed: %.200w", err)
+	}
+	return in.TreeLine, nil
+}
 
 // ScanTreeLine is like ScanPipelineLine, for a line of a tree import. It validates the stat but does not store it,
 // because an import ignores it.

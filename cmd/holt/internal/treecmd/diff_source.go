@@ -13,6 +13,7 @@ import (
 	"holt/cmd/holt/backup"
 	"holt/cmd/holt/internal/cli"
 	"holt/httpapi/client"
+	"holt/httpapi/codec"
 	"holt/httpapi/wire"
 	"holt/raftfsm/znode"
 )
@@ -66,11 +67,11 @@ func fileSide(ctx context.Context, con *cli.Console, name string, keys *identity
 
 // checkExportLine rejects a malformed line, which would otherwise be reported as a difference.
 func checkExportLine(text string) error {
-	var line wire.TreeLine
-	if err := wire.Decode(text, &line); err != nil {
+	line, err := codec.DecodeTreeLine(text)
+	if err != nil {
 		return err
 	}
-	if mode, ok := znode.ParseMode(line.Mode); !ok || mode.Sequential() {
+	if mode, ok := znode.ParseMode(cmp.Or(line.Mode, string(client.Persistent))); !ok || mode.Sequential() {
 		return fmt.Errorf("mode must be persistent, ephemeral, container or persistent_with_ttl, not %q", line.Mode)
 	}
 	return nil
@@ -131,6 +132,7 @@ func (s *treeSide) advance() error {
 			n, err = client.ParseTreeLine(text)
 		}
 		if err == nil {
+			n.Mode = cmp.Or(n.Mode, client.Persistent)
 			err = s.setCurrent(n)
 		}
 		if err != nil {

@@ -237,6 +237,15 @@ func (cmd *Import) printSummary(con *cli.Console, done *client.Loaded, from *zoo
 		fmt.Fprintf(con.Out, "skipped %d more\n", n)
 	}
 	_, err := fmt.Fprintln(con.Out, importSummary(done.Made, done.Changed, done.Same, done.Kept, done.Skipped))
+	if err != nil || done.Kept == 0 {
+		return err
+	}
+	remedy := "--replace overwrites their data and ACLs"
+	if cmd.Replace {
+		remedy = "a znode must be deleted before it can get another mode or TTL"
+	}
+	err = con.Flush()
+	fmt.Fprintf(con.Err, "the kept znodes differ from the input; --dry-run lists them, and %s\n", remedy)
 	return err
 }
 
@@ -278,7 +287,7 @@ func (cmd *Import) explainFailure(con *cli.Console, err error) error {
 	case failed.Code() == client.OutcomeUnknown, d != nil && failed.Problem.Retryable:
 		return cli.WithRetryKey(err, "run the import again to load the remaining znodes", failed.Key)
 	case d == nil:
-	case failed.Code() == client.NoNode:
+	case failed.Code() == client.NoNode && d.Lines == 0:
 		return cli.WithAdvice(err, "use --parents to create the missing parents")
 	case failed.Code() == client.BadArguments, failed.Code() == client.TooLarge, failed.Code() == client.InvalidACL:
 		return cli.WithAdvice(err, "correct the export and run the import again")
