@@ -227,6 +227,7 @@ func (s *search) cpuContended(now time.Time) bool {
 
 // write sends the buffered lines.
 func (s *search) write() error {
+	s.req.holdState()
 	s.req.setWriteDeadline(time.Now().Add(s.req.api.cfg.AnswerTimeout))
 	_, err := s.req.Write(s.b)
 	s.b = s.b[:0]

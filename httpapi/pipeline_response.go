@@ -59,6 +59,7 @@ func (p *pipeline) release(b *service.Batch[inputLine]) {
 		reserved += b.Request(i).reserved
 	}
 	p.writes.Release(b)
+	p.req.releaseState()
 	p.req.claim.Release(limits.Bytes, int64(reserved))
 	p.req.responseMemory.Release(&p.req.caller)
 }
@@ -97,6 +98,9 @@ func (p *pipeline) writeBatch(b *service.Batch[inputLine]) {
 	for i := range b.Len() {
 		l, outcome := b.At(i)
 		size := p.resultBytes(outcome)
+		if size > 0 {
+			p.req.holdState() // The result of a read can refer to the whole tree.
+		}
 		if p.req.reserveResponse(size) != nil {
 			panic(http.ErrAbortHandler) // The line has been applied, so it must not be reported as throttled.
 		}

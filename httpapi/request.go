@@ -47,8 +47,9 @@ type request struct {
 	leaveLane      func()       // not nil while the request is in the lane for renewals
 	bodyBytes      int          // the units of limits.Bytes that are reserved for the body
 	responseMemory service.ResponseMemory
-	bodyRead       bool // whether the body has been read to its end
-	bytesExempt    bool // whether the request's lane covers its body and its response
+	hold           *service.Hold // not nil while a long response needs an old state
+	bodyRead       bool          // whether the body has been read to its end
+	bytesExempt    bool          // whether the request's lane covers its body and its response
 
 	failure     error         // the error that the handler returned
 	auditTarget string        // the member that an administrative action concerns
@@ -204,6 +205,9 @@ func (req *request) Unwrap() http.ResponseWriter { return req.ResponseWriter }
 func (req *request) setWriteDeadline(t time.Time) {
 	if d, ok := req.ResponseWriter.(deadliner); ok {
 		_ = d.SetWriteDeadline(t) // It fails only if the connection is closed.
+		if !req.hold.Renew() {
+			_ = d.SetWriteDeadline(longAgo) // The call above may have undone the revocation.
+		}
 	}
 }
 

@@ -109,6 +109,7 @@ func (req *request) release() {
 	if req.leaveLane != nil {
 		req.leaveLane()
 	}
+	req.releaseState()
 	req.claim.Close()
 }
 

@@ -110,21 +110,28 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 	if done || err != nil || wait == 0 {
 		return s, err
 	}
+	return p.await(s.Zxid, wait)
+}
+
+// await examines the state after each change that follows a zxid. It holds no view while it waits, because a view keeps
+// everything in memory that is overwritten in the meantime.
+func (p *poll) await(after znode.Zxid, wait time.Duration) (service.View, error) {
+	req := p.req
 	started, err := req.beginWait(wait)
 	if err != nil {
-		return s, err
+		return service.View{}, err
 	}
 	defer req.endWait(started)
-	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{path}, Data: true, Children: of == childrenAspect, ACL: of == aclAspect}, s.Zxid)
+	sub, err := req.api.service.Observe(service.Filter{Paths: []znode.Path{p.path}, Data: true, Children: p.of == childrenAspect, ACL: p.of == aclAspect}, after)
 	if err != nil {
-		return s, err
+		return service.View{}, err
 	}
 	defer sub.Close()
 	revoked, stopWatching := req.watchLogin()
 	defer stopWatching()
 	timeUp := time.NewTimer(wait)
 	defer timeUp.Stop()
-	for last := false; !last; {
+	for last := false; ; {
 		select {
 		case <-sub.Ready():
 			if !takeAll(sub) {
@@ -133,30 +140,34 @@ func (req *request) longPoll(path znode.Path, s service.View, of aspect) (servic
 		case <-timeUp.C:
 			last = true
 		case <-req.r.Context().Done():
-			return s, nil // The client has disconnected.
+			return req.current() // The client has disconnected.
 		case err := <-revoked:
-			return s, err
+			return service.View{}, err
 		case <-req.api.service.Sick():
-			return s, command.ErrSick
+			return service.View{}, command.ErrSick
 		case <-req.api.ending:
-			return s, command.ErrShuttingDown
+			return service.View{}, command.ErrShuttingDown
 		case <-sub.Done():
-			return s, command.ErrShuttingDown
+			return service.View{}, command.ErrShuttingDown
 		}
-		if s, err = req.current(); err == nil {
-			err = req.checkLogin()
-		}
-		if err == nil {
-			err = req.requireAlive()
-		}
-		if err != nil {
-			return s, err
-		}
-		if s, done, err = p.examine(s); done || err != nil {
-			return s, err
+		if v, done, err := p.examineCurrent(); done || last || err != nil {
+			return v, err
 		}
 	}
-	return s, nil
+}
+
+// examineCurrent is like examine for the current state. It first checks that the caller may still read.
+func (p *poll) examineCurrent() (v service.View, done bool, err error) {
+	if v, err = p.req.current(); err == nil {
+		err = p.req.checkLogin()
+	}
+	if err == nil {
+		err = p.req.requireAlive()
+	}
+	if err != nil {
+		return v, true, err
+	}
+	return p.examine(v)
 }
 
 // poll is the condition of a long poll.

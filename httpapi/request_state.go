@@ -27,6 +27,30 @@ func (req *request) readAt(consistency service.Consistency) (service.View, error
 // current returns this member's state without waiting, for the later steps of a request.
 func (req *request) current() (service.View, error) { return req.api.service.Current(&req.caller) }
 
+// longAgo is a deadline that has passed.
+var longAgo = time.Unix(1, 0)
+
+// holdState must be called when a response begins that is written piece by piece from a state that was just read. If slow
+// clients keep too many old states in memory, the writes of the slowest ones fail.
+func (req *request) holdState() {
+	d, canAbort := req.ResponseWriter.(deadliner)
+	if req.hold != nil || !canAbort {
+		return
+	}
+	if now, err := req.current(); err == nil {
+		req.hold = req.api.service.Hold(now, func() {
+			req.api.log.Warn("disconnected a slow reader, because slow readers keep too many old states in memory", "route", req.endpoint.route, "remote", req.r.RemoteAddr)
+			_ = d.SetWriteDeadline(longAgo)
+		})
+	}
+}
+
+// releaseState undoes holdState. The end of the request does so too.
+func (req *request) releaseState() {
+	req.hold.Release()
+	req.hold = nil
+}
+
 // readZnode returns the znode that the URL names and the view that contains it, after the long poll if there is one.
 func (req *request) readZnode(of aspect) (*znode.Znode, service.View, error) {
 	path, err := req.znodePath()

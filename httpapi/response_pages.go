@@ -54,8 +54,7 @@ type streamedResponse struct {
 	err       error // why the response cannot be completed
 }
 
-// minStreamedBytes is the least that a response of several parts reserves. It stands for the old state that the response
-// keeps in memory, and bounds the number of such responses.
+// minStreamedBytes is the least that a response of several parts reserves. It bounds the number of such responses.
 const minStreamedBytes = 256 << 10
 
 // beginCompute takes a turn on a CPU, which lasts until the next part is written.
@@ -138,6 +137,7 @@ func (w *streamedResponse) write() bool {
 	if req.head {
 		return false
 	}
+	req.holdState()
 	req.setWriteDeadline(time.Now().Add(req.api.cfg.AnswerTimeout))
 	n, err := req.ResponseWriter.Write(w.b)
 	req.claim.Count(0, n)

@@ -46,6 +46,7 @@ func (a *API) getSnapshot(req *request) error {
 	if req.head {
 		return nil
 	}
+	req.holdState()
 	return s.Unchecked().Encode(pieceWriter{req})
 }
 

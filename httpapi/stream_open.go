@@ -251,6 +251,8 @@ func (s *stream) startFrom(now service.View, reason string) error {
 			}
 		}
 	}
+	s.req.holdState()
+	defer s.req.releaseState()
 	// Subscribe from the state that is sent, because the history may not reach further back. The subscription of a
 	// stream that has lagged already continues from the start of the history.
 	if s.sub == nil || s.options.initial {

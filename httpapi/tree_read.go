@@ -153,6 +153,7 @@ func (req *request) sendTree(v service.View, n *znode.Znode, want subtree) error
 		h["Trailer"] = []string{treeEnd, treeLeftOut, treeMasked}
 	}
 	req.WriteHeader(http.StatusOK)
+	req.holdState()
 	b := buffers.Get().(*[]byte)
 	w := &treeWriter{req: req, b: *b, began: time.Now(), busy: time.Now()}
 	defer func() { *b = w.b; releaseBuffer(b) }()

@@ -34,6 +34,7 @@ type Machine struct {
 	sessionsView  *Sessions // the copy shared with the last State; nil once it is stale
 	usage         map[Owner]*sessionUsage
 	fired         uint64 // watch notifications since the machine was created; not replicated
+	replaced      int64  // see State.Footprint; not replicated
 	versionFaults int    // see VersionFaults
 
 	// The remaining fields describe the current transaction.
@@ -92,7 +93,8 @@ type State struct {
 	// Versions describes the previous versions of znodes. Timeline and Past read them.
 	Versions Versions
 
-	overage int64 // see Machine
+	overage  int64 // see Machine
+	replaced int64 // see Footprint
 }
 
 // retention holds the limits beyond which a machine evicts. Every member uses defaultRetention, and tests lower it.
@@ -152,7 +154,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Zxid: m.zxid, Time: m.time, Tree: m.tree.Copy(), Sessions: m.sessionsView, History: m.history, Outcomes: m.outcomes.view(), Rules: m.rules,
 		Settings: m.settings, overage: m.overage, Quotas: m.quotas.copy(), Versions: m.versions.copy(),
-		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage, TimeCeiling: m.timeCeiling,
+		Policies: m.policies, Accounts: m.accounts, Lineage: m.lineage, TimeCeiling: m.timeCeiling, replaced: m.replaced,
 	}
 }
 
@@ -203,6 +205,7 @@ func (m *Machine) applyTxn(txn *Txn) *Result {
 			m.recordVersions(txn.Author)
 		}
 		m.overage = min(m.overage, m.bytesOverQuota())
+		m.countReplaced()
 		clear(m.undo) // Let the replaced znodes be garbage collected.
 		clear(m.events)
 		m.tree.pack()

@@ -90,6 +90,26 @@ func (w *Watch) size() int64 { return int64(watchOverhead + len(w.Path.String())
 // deletes add to them, so counting them could leave a full state that no clean-up would shrink.
 func (s *State) Size() int64 { return s.LiveBytes() + s.Versions.Bytes() }
 
+// Footprint estimates the memory of the state, including its buffers. replaced is a running total of the memory that
+// transactions have replaced, so its difference between two states of one machine is the part that they do not share.
+func (s *State) Footprint() (size, replaced int64) {
+	return s.Size() + int64(s.History.Bytes()+s.Outcomes.Bytes()), s.replaced
+}
+
+// changeOverhead estimates the memory that a change replaces in addition to a path and its data: a znode, an event, and a
+// share of the tree's nodes.
+const changeOverhead = 512
+
+// countReplaced adds the current transaction to the total of Footprint.
+func (m *Machine) countReplaced() {
+	for _, c := range m.undo {
+		m.replaced += changeOverhead
+		if c.old != nil && (c.new == nil || c.new.mzxid != c.old.mzxid) {
+			m.replaced += int64(len(c.old.text))
+		}
+	}
+}
+
 // LiveBytes is like Size, but excludes the previous versions of znodes, which are evicted to make space for writes.
 func (s *State) LiveBytes() int64 {
 	size := s.Tree.size + s.Sessions.size

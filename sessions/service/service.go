@@ -95,6 +95,7 @@ type Service struct {
 	renewalLane    renewalLane
 	census         sessionCensus
 	openLogins     loginWatcher
+	holds          holdSet
 }
 
 // New returns a Service, or an error if cfg is invalid.

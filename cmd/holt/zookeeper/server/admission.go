@@ -66,6 +66,7 @@ func (x *executor) reserveOutput(size int) error {
 		if err := x.flush(); err != nil { // This releases the earlier reservations.
 			return err
 		}
+		defer x.holdView().Release()
 		return x.c.acquire(limits.Bytes, int64(n))
 	})
 }

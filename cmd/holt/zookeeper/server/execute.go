@@ -102,6 +102,7 @@ func (x *executor) run(frames []byte) error {
 	if err := x.appendEvents(x.view.Zxid); err != nil {
 		return err
 	}
+	x.view = service.View{} // The client may take long to read.
 	return x.flush()
 }
 
@@ -292,7 +293,19 @@ func (x *executor) flushIfFull() error {
 	return x.flush()
 }
 
+// holdView accounts for the view during a wait. The caller must release the result.
+func (x *executor) holdView() *service.Hold {
+	c := x.c
+	return x.service.Hold(x.view, func() {
+		c.warn("closed a slow ZooKeeper connection, because slow readers keep too many old states in memory")
+		c.fail(errSlowClient)
+	})
+}
+
 func (x *executor) flush() error {
+	if len(x.out) > 0 && x.view.HasState() {
+		defer x.holdView().Release()
+	}
 	x.memory.Charge(&x.c.caller, len(x.out)) // The output stays in memory for long if the client does not read.
 	err := x.c.send(x.out, x.responses, x.events)
 	x.memory.Release(&x.c.caller)
