@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"syscall"
 	"testing"
@@ -228,5 +229,25 @@ func TestAMemberTellsItsLimits(t *testing.T) {
 	}
 	if limits["waiting_writes"] == 0 || limits["disk_reserve_bytes"] == 0 {
 		t.Errorf("the limits of the core are missing: %s", body)
+	}
+}
+
+// The unit restarts a member after any status except that of an invalid configuration.
+func TestACrashUnderTheUnitDoesNotLookLikeAnInvalidConfiguration(t *testing.T) {
+	t.Parallel()
+	m := bin.NewMember(t, "a")
+	unit := string(readBytes(t, "../cmd/holt/dist/holt.service"))
+	for _, setting := range regexp.MustCompile(`(?m)^Environment=(GO\w+)=(.*)$`).FindAllStringSubmatch(unit, -1) {
+		m.Env[setting[1]] = setting[2]
+	}
+	for _, signal := range []syscall.Signal{syscall.SIGABRT, syscall.SIGSEGV} {
+		m.StartAs(nil, "/bin/sh", "-c", `ulimit -c 0 && exec "$0" serve`, bin.Path).Ready().Signal(signal)
+		if status := m.Exit(endTime); status == exitUsage || status == 0 {
+			t.Errorf("after the signal %q, the member exits with %d, and the unit would not restart it", signal, status)
+		}
+	}
+	m.Env["HOLT_HEARTBEAT"] = "never"
+	if status := m.Start().Exit(endTime); status != exitUsage {
+		t.Errorf("with an invalid setting, the member exits with %d, want %d", status, exitUsage)
 	}
 }
