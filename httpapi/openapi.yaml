@@ -2670,6 +2670,7 @@ paths:
             Holt-Zxid: {$ref: "#/components/headers/HoltZxid"}
             Cache-Control: {$ref: "#/components/headers/CacheControl"}
             X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+            Holt-Restored: {$ref: "#/components/headers/HoltRestored"}
           content:
             application/json:
               schema: {type: array, items: {$ref: "#/components/schemas/KeepaliveResult"}}
@@ -4241,6 +4242,7 @@ components:
       description: |
         The `Holt-Lineage` of the stream that is resumed. A cluster with another lineage responds with 503 `behind`, unless
         the position is older than its history, as after a restore or a recovery. The stream then starts with a `reset`.
+        Any write may also carry this header, and gets 503 `behind` from a cluster with another lineage.
       schema: {type: string}
     LastEventID:
       name: Last-Event-ID
@@ -4383,6 +4385,11 @@ components:
     HoltLineage:
       description: Identifies the cluster to which the stream's positions belong. It is absent if the member does not know it yet.
       schema: {type: string}
+    HoltRestored:
+      description: |
+        Present if a restore, and not an operator, ended the session. The reason is `killed` in both cases. For a list of
+        keepalives, it means that a restore ended at least one of the sessions.
+      schema: {type: string, enum: ["true"]}
     Unbuffered:
       description: Asks proxies to forward the response without buffering it.
       required: true
@@ -4611,6 +4618,7 @@ components:
         Idempotent-Replayed: {$ref: "#/components/headers/IdempotentReplayed"}
         Cache-Control: {$ref: "#/components/headers/CacheControl"}
         X-Content-Type-Options: {$ref: "#/components/headers/NoSniff"}
+        Holt-Restored: {$ref: "#/components/headers/HoltRestored"}
       content:
         application/problem+json:
           schema: {$ref: "#/components/schemas/Problem"}
