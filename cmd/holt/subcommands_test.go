@@ -81,6 +81,7 @@ var subcommandRows = map[string]subcommandRow{
 
 	"txn":      {args: "[" + createOp + "]"},
 	"pipeline": {},
+	"apply":    {args: "/new rules"},
 	"export":   {args: "/app"},
 	"import":   {args: "/new -i exported"},
 	"diff":     {args: "/app exported"},

@@ -35,13 +35,13 @@ func TestExportsOfOthers(t *testing.T) {
 		"consul": {"[\n\t{\n\t\t\"key\": \"app/\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"\"\n\t},\n\t{\n\t\t\"key\": \"app/db/é\",\n\t\t\"flags\": 42,\n" +
 			"\t\t\"value\": \"/w==\"\n\t},\n\t{\n\t\t\"key\": \"app-x\",\n\t\t\"flags\": 0,\n\t\t\"value\": \"MS41MA==\"\n\t}\n]\n",
 			[]string{"=", "/app=", "/app/db=", "/app/db/é=\xff", "/app-x=1.50"}},
-		"dump": {`{"app": {"port": 5432, "on": false, "none": null, "list": [1, "a"], "empty": {}}, "/app-x/é": "1.50"}`,
-			[]string{"=", "/app=", "/app/empty=", `/app/list=[1,"a"]`, "/app/none=null", "/app/on=false", "/app/port=5432", "/app-x=", "/app-x/é=1.50"}},
+		"dump": {`{"app": {"port": 5432, "on": false, "none": null, "list": [1, "a"], "empty": {}}, "app-x/é": "1.50"}`,
+			[]string{"=", "/app=", "/app/empty=", `/app/list=[1,"a"]`, "/app/none=", "/app/on=false", "/app/port=5432", "/app-x=", "/app-x/é=1.50"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t)
 			said := asPrinted(t, name, is.export)
-			if !strings.HasPrefix(said, fmt.Sprintf("%d created, ", len(is.want))) {
+			if !regexp.MustCompile(fmt.Sprintf("^%[1]d created, |applied %[1]d changes", len(is.want))).MatchString(said) {
 				t.Errorf("it said %s", said)
 			}
 			for _, znode := range is.want {
@@ -53,7 +53,7 @@ func TestExportsOfOthers(t *testing.T) {
 	}
 	t.Run("two keys that are one path", func(t *testing.T) {
 		s := serve(t)
-		if said := asPrinted(t, "dump", `{"a":"1","/a":"2"}`); !strings.Contains(said, "two keys are one path") || dataAt(s, "/dump") != "(none)" {
+		if said := asPrinted(t, "consul", `[{"key":"a","value":"MQ=="},{"key":"/a","value":"Mg=="}]`); !strings.Contains(said, "two keys are one path") || dataAt(s, "/consul") != "(none)" {
 			t.Errorf("it said %s", said)
 		}
 	})

@@ -5,8 +5,8 @@ package wire
 // Mode is persistent, ephemeral, container or persistent_with_ttl. TTLMs is 0 if the znode has no TTL. Created is the
 // number of children ever created under the znode, which determines the next sequence number.
 //
-// An export includes Data and Encoding with include=data, and ACL with include=acl. An import requires Data and
-// Encoding; Stat and ACL are optional.
+// An export includes Data and Encoding with include=data, and ACL with include=acl. An import requires only Path and
+// Data.
 type TreeLine struct {
 	Path     string  `json:"path"`
 	Mode     string  `json:"mode"`

@@ -72,3 +72,12 @@ func unescape(text *strings.Builder, literal string, inDoubleQuotes bool) error 
 	}
 	return nil
 }
+
+// Quote returns text as one word of a command line.
+func Quote(text string) string {
+	word, err := syntax.Quote(text, syntax.LangPOSIX)
+	if err != nil { // POSIX has no escapes for unprintable characters.
+		word, _ = syntax.Quote(text, syntax.LangBash) // This fails only for NUL, which no argument can contain.
+	}
+	return word
+}

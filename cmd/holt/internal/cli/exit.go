@@ -17,7 +17,7 @@ import (
 	"holt/httpapi/wire"
 )
 
-// Exit statuses. They mean the same in every subcommand except diff and access apply --dry-run, so scripts do not need to
+// Exit statuses. They mean the same in every subcommand except diff and the dry runs of apply, so scripts do not need to
 // parse messages.
 const (
 	ExitDone         = 0

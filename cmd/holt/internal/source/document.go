@@ -82,6 +82,7 @@ func (b *builder) addMapping(at znode.Path, mapping *yaml.Node) error {
 		return err
 	}
 	for _, f := range fields {
+		b.hasKeys = true
 		names := strings.Split(f.name, "/")
 		if slices.Contains(names, "") {
 			return yamlfile.ErrorAt(f.key, "invalid key %.200q: a name must not be empty, so a slash must be between two names", f.name)

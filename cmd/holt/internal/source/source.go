@@ -40,6 +40,8 @@ type Tree struct {
 	Znodes []Znode
 	// FromDirectory means that the names which start with a dot were skipped.
 	FromDirectory bool
+	// HasKeys is false if the source is empty, or is only a scalar or a list.
+	HasKeys bool
 }
 
 // IsEmpty reports whether the source has no keys, entries or data.
@@ -66,7 +68,7 @@ func Read(name string, root znode.Path) (*Tree, error) {
 	if err := b.addDirectory(root, []string{top}); err != nil {
 		return nil, err
 	}
-	return &Tree{Znodes: b.znodes, FromDirectory: true}, nil
+	return &Tree{Znodes: b.znodes, FromDirectory: true, HasKeys: len(b.znodes) > 1}, nil
 }
 
 // Parse is like Read for an open document. If name ends in .json, the document must be JSON.
@@ -79,15 +81,16 @@ func Parse(r io.Reader, name string, root znode.Path) (*Tree, error) {
 	if err := b.addDocument(root, contents, strings.EqualFold(filepath.Ext(name), ".json")); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
-	return &Tree{Znodes: b.znodes}, nil
+	return &Tree{Znodes: b.znodes, HasKeys: b.hasKeys}, nil
 }
 
 // builder collects the znodes of a source within the limits.
 type builder struct {
-	znodes []Znode
-	index  map[znode.Path]int // into znodes
-	values int
-	bytes  int
+	znodes  []Znode
+	index   map[znode.Path]int // into znodes
+	values  int
+	bytes   int
+	hasKeys bool // whether a mapping of the document has had a key
 }
 
 func newBuilder(root znode.Path) *builder {

@@ -175,8 +175,16 @@ func (p *copyPlan) applyInSteps(ctx context.Context, c *client.Client) (zxid uin
 	return zxid, nil
 }
 
-// opNumber is the prefix with which the server numbers a failed operation. The number means nothing to a user of cp or mv.
+// opNumber is the prefix with which the server numbers a failed operation. The number means nothing to a user who wrote no ops.
 var opNumber = regexp.MustCompile(`^op \d+: `)
+
+// withoutOpNumber returns a copy of the error of a transaction that does not refer to its operations.
+func withoutOpNumber(original *client.Error) *client.Error {
+	e := *original
+	e.Problem.Detail = opNumber.ReplaceAllString(e.Problem.Detail, "")
+	e.Problem.Failed, e.Problem.Results = nil, nil
+	return &e
+}
 
 // explain rewords the error of a transaction. state describes the changes that were committed earlier, and advice is the
 // next step in that state. Both are empty if there were no such changes.
@@ -185,8 +193,7 @@ func (p *copyPlan) explain(err error, state, advice string) error {
 	if !errors.As(err, &original) {
 		return err
 	}
-	e := *original
-	e.Problem.Detail, e.Problem.Failed, e.Problem.Results = opNumber.ReplaceAllString(e.Problem.Detail, ""), nil, nil
+	e := withoutOpNumber(original)
 	code := e.Code()
 	sourceChanged := (code == client.BadVersion || code == client.NotEmpty || code == client.NoNode) &&
 		strings.HasPrefix(e.Problem.Path+"/", p.src+"/")
@@ -206,10 +213,10 @@ func (p *copyPlan) explain(err error, state, advice string) error {
 	case code == client.NodeExists:
 		advice = "the destination is the new path itself, so choose one that does not exist"
 	default:
-		return cli.SuggestParents(&e)
+		return cli.SuggestParents(e)
 	}
 	if sourceChanged {
-		return cli.WithStatus(cli.WithAdvice(&e, advice), cli.ExitPrecondition)
+		return cli.WithStatus(cli.WithAdvice(e, advice), cli.ExitPrecondition)
 	}
-	return cli.WithAdvice(&e, advice)
+	return cli.WithAdvice(e, advice)
 }

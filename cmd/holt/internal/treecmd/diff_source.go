@@ -25,6 +25,11 @@ type treeSide struct {
 	next  func() ([]byte, error) // returns io.EOF after the last line
 	close func()
 	skip  func(*client.TreeNode) bool // selects the znodes to skip; may be nil
+	// nextZnode, if not nil, replaces next for a side that has no lines.
+	nextZnode func() (*client.TreeNode, error)
+
+	allowLeftOut bool  // whether a cluster may leave out the znodes that the caller cannot read
+	leftOut      int64 // the number of those znodes, once the side has ended
 
 	backup *znode.State // the backup that the side reads, or nil
 	path   string       // the path of a subtree that is read from a cluster
@@ -86,14 +91,18 @@ func liveSide(ctx context.Context, c *client.Client, path string, how client.Tre
 	if err != nil {
 		return nil, err
 	}
-	next := func() ([]byte, error) {
+	s := &treeSide{name: path, path: path, close: func() { tree.Close() }}
+	s.next = func() ([]byte, error) {
 		line, err := tree.Next()
-		if n := tree.LeftOut(); err == io.EOF && n > 0 {
-			err = cli.LeftOut(n) // unreadable znodes would otherwise look as if they did not exist
+		if err == io.EOF {
+			s.leftOut = tree.LeftOut()
+		}
+		if s.leftOut > 0 && !s.allowLeftOut {
+			err = cli.LeftOut(s.leftOut) // unreadable znodes would otherwise look as if they did not exist
 		}
 		return line, err
 	}
-	return &treeSide{name: path, path: path, next: next, close: func() { tree.Close() }}, nil
+	return s, nil
 }
 
 // rootPath returns the path of the subtree, before the first call of advance. It is that of the root for a backup, and for
@@ -114,10 +123,21 @@ func (s *treeSide) rootPath() string {
 	return "/"
 }
 
+func (s *treeSide) read() (*client.TreeNode, error) {
+	if s.nextZnode != nil {
+		return s.nextZnode()
+	}
+	text, err := s.next()
+	if err != nil {
+		return nil, err
+	}
+	return client.ParseTreeLine(text)
+}
+
 // advance moves to the next znode that is not skipped.
 func (s *treeSide) advance() error {
 	for {
-		text, err := s.next()
+		n, err := s.read()
 		if err == io.EOF {
 			s.node = nil
 			return nil
@@ -127,10 +147,6 @@ func (s *treeSide) advance() error {
 			return err
 		}
 		s.line++
-		var n *client.TreeNode
-		if err == nil {
-			n, err = client.ParseTreeLine(text)
-		}
 		if err == nil {
 			n.Mode = cmp.Or(n.Mode, client.Persistent)
 			err = s.setCurrent(n)
@@ -184,31 +200,38 @@ type treeDiff struct {
 	added, removed, changed, same int64
 }
 
-// run compares the two sides and calls found for each difference.
-func (d *treeDiff) run(a, b *treeSide) error {
-	if err := errors.Join(a.advance(), b.advance()); err != nil {
-		return err
-	}
-	if d.root == "" {
-		d.root = cmp.Or(b.root, a.root)
-	}
-	for a.node != nil || b.node != nil {
-		var err error
+// mergeSides calls visit for each relative path of either side, in export order. A znode is nil if its side lacks it.
+func mergeSides(a, b *treeSide, visit func(inA, inB *client.TreeNode) error) error {
+	err := errors.Join(a.advance(), b.advance())
+	for err == nil && (a.node != nil || b.node != nil) {
 		switch {
 		case b.node == nil, a.node != nil && treeLess(a.at, b.at):
-			d.removed++
-			err = errors.Join(d.found(cli.TreeChange{Change: "removed", Path: d.path(a.at), What: []string{}}), a.advance())
+			err = errors.Join(visit(a.node, nil), a.advance())
 		case a.node == nil, treeLess(b.at, a.at):
-			d.added++
-			err = errors.Join(d.found(cli.TreeChange{Change: "added", Path: d.path(b.at), What: []string{}}), b.advance())
+			err = errors.Join(visit(nil, b.node), b.advance())
 		default:
-			err = errors.Join(d.compareZnode(a, b), a.advance(), b.advance())
-		}
-		if err != nil {
-			return err
+			err = errors.Join(visit(a.node, b.node), a.advance(), b.advance())
 		}
 	}
-	return nil
+	return err
+}
+
+// run compares the two sides and calls found for each difference.
+func (d *treeDiff) run(a, b *treeSide) error {
+	setRoot := func() { d.root = cmp.Or(d.root, b.root, a.root) }
+	defer setRoot() // Every znode may have been skipped.
+	return mergeSides(a, b, func(inA, inB *client.TreeNode) error {
+		setRoot()
+		switch {
+		case inB == nil:
+			d.removed++
+			return d.found(cli.TreeChange{Change: "removed", Path: d.path(a.at), What: []string{}})
+		case inA == nil:
+			d.added++
+			return d.found(cli.TreeChange{Change: "added", Path: d.path(b.at), What: []string{}})
+		}
+		return d.compareZnode(a, b)
+	})
 }
 
 func (d *treeDiff) path(at string) string {

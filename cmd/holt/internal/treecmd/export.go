@@ -8,8 +8,10 @@ import (
 	"io"
 
 	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/source"
 	"holt/cmd/holt/plural"
 	"holt/httpapi/client"
+	"holt/raftfsm/znode"
 )
 
 type Export struct {
@@ -19,6 +21,7 @@ type Export struct {
 	cli.SessionFlags
 	Path   string `arg:"" default:"/" help:"The root of the subtree to export (default /)." completes:"znode"`
 	Output string `short:"o" placeholder:"FILE" help:"The output file (default: standard output). A regular file is written atomically, and a new one is readable only by its owner. A pipe or device is written directly." completes:"file"`
+	Format string `enum:"ndjson,yaml" default:"ndjson" help:"ndjson (default) is for holt import. yaml is for holt apply, and omits ephemerals, ACLs and modes."`
 	NoData bool   `help:"Omit the data. The result can be inspected and compared, but not imported."`
 	NoACLs bool   `name:"no-acls" help:"Omit the ACLs. Anyone can read and write the znodes that are imported from such an export."`
 	Depth  *int   `placeholder:"N" help:"Export only N levels below the root of the subtree."`
@@ -55,10 +58,23 @@ type exportReport struct {
 
 	LeftOut int64 `json:"left_out,omitempty"` // unreadable znodes, not counting their descendants
 	Masked  int64 `json:"masked,omitempty"`   // znodes whose ACL was exported without its hashes
+
+	Omitted yamlOmissions  `json:"omitted,omitzero"`
+	yaml    *source.Writer // nil for the default format
+}
+
+// yamlOmissions counts the parts of a subtree that YAML does not represent.
+type yamlOmissions struct {
+	Ephemerals int64 `json:"ephemerals"`
+	ACLs       int64 `json:"acls"`
+	Modes      int64 `json:"modes"`
 }
 
 // Run exports the subtree.
 func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
+	if cmd.Format == "yaml" && (cmd.NoData || cmd.ToZookeeper != "") {
+		return cli.Usagef("--format yaml cannot be combined with --no-data or --to-zookeeper")
+	}
 	if cmd.ToZookeeper != "" {
 		return cmd.exportToZookeeper(ctx, con)
 	}
@@ -74,6 +90,9 @@ func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
 	}
 	query := client.TreeQuery{Depth: cmd.Depth, WithData: !cmd.NoData, WithACL: !cmd.NoACLs, Consistency: cmd.Consistency}
 	done := exportReport{Path: cmd.Path, At: at}
+	if cmd.Format == "yaml" {
+		done.yaml = new(source.Writer)
+	}
 	switch {
 	case cmd.FromSnapshot == "":
 		err = cmd.exportCluster(ctx, con, query, &done)
@@ -82,9 +101,19 @@ func (cmd *Export) Run(ctx context.Context, con *cli.Console) error {
 	default:
 		err = cmd.exportBackup(ctx, con, query, &done)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	return cmd.printSummary(con, &done)
+}
+
+// printSummary reports on a finished export, and returns an error if the export is incomplete.
+func (cmd *Export) printSummary(con *cli.Console, done *exportReport) (err error) {
+	if o := done.Omitted; o != (yamlOmissions{}) && !cmd.JSON {
+		fmt.Fprintf(con.Err, "warning: the YAML leaves out %s, %s and %s other than persistent\n",
+			plural.Count(o.Ephemerals, "ephemeral"), plural.Count(o.ACLs, "ACL"), plural.Count(o.Modes, "mode"))
+	}
+	switch at := done.At; {
 	case cmd.JSON:
 		err = cli.WriteJSON(con.Err, done)
 	case at != "":
@@ -135,7 +164,7 @@ func (cmd *Export) exportBackup(ctx context.Context, con *cli.Console, query cli
 			}
 			done.Znodes++
 		}
-		return nil
+		return done.finish(w)
 	})
 }
 
@@ -145,7 +174,7 @@ func (e *exportReport) write(w io.Writer, tree *client.Tree) error {
 		line, err := tree.Next()
 		if err == io.EOF {
 			e.Znodes, e.LeftOut, e.Masked = tree.Lines(), tree.LeftOut(), tree.Masked()
-			return nil
+			return e.finish(w)
 		}
 		if err != nil {
 			return err
@@ -158,6 +187,9 @@ func (e *exportReport) write(w io.Writer, tree *client.Tree) error {
 
 // writeLine writes a line and its newline, and counts their bytes.
 func (e *exportReport) writeLine(w io.Writer, line []byte) error {
+	if e.yaml != nil {
+		return e.addToYAML(line)
+	}
 	n, err := w.Write(line)
 	if err == nil {
 		_, err = io.WriteString(w, "\n")
@@ -167,4 +199,50 @@ func (e *exportReport) writeLine(w io.Writer, line []byte) error {
 	}
 	e.Bytes += int64(n) + 1
 	return nil
+}
+
+func (e *exportReport) addToYAML(line []byte) error {
+	n, err := client.ParseTreeLine(line)
+	if err != nil {
+		return err
+	}
+	if isEphemeral(n) {
+		e.Omitted.Ephemerals++
+		return nil
+	}
+	if n.Mode != client.Persistent {
+		e.Omitted.Modes++
+	}
+	if !sameACL(n.ACL, openACL) {
+		e.Omitted.ACLs++
+	}
+	path, err := znode.ParsePath(n.Path)
+	if err != nil {
+		return err
+	}
+	if err := e.yaml.Add(path, string(n.Data)); err != nil {
+		return tooLargeForYAML(err)
+	}
+	return nil
+}
+
+// finish writes the YAML, if that is the format. Nothing is written earlier, because half of a document would still be
+// valid, and holt apply --prune would delete the other half.
+func (e *exportReport) finish(w io.Writer) error {
+	if e.yaml == nil {
+		return nil
+	}
+	document, err := e.yaml.YAML()
+	if err != nil {
+		return tooLargeForYAML(err)
+	}
+	e.Znodes -= e.Omitted.Ephemerals
+	e.Bytes = int64(len(document))
+	e.Masked = 0 // The document has no ACLs.
+	_, err = w.Write(document)
+	return err
+}
+
+func tooLargeForYAML(err error) error {
+	return cli.WithStatus(fmt.Errorf("holt apply could not read this export: %w; export smaller subtrees, or omit --format", err), cli.ExitRefused)
 }

@@ -1,0 +1,172 @@
+package treecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+
+	"holt/cmd/holt/internal/cli"
+	"holt/cmd/holt/internal/source"
+	"holt/cmd/holt/plural"
+	"holt/cmd/holt/shellwords"
+	"holt/httpapi/client"
+	"holt/raftfsm/znode"
+)
+
+type Apply struct {
+	cli.ClientFlags
+	cli.SessionFlags
+	Path   string `arg:"" help:"The root of the subtree. It is created if necessary, with its parents." completes:"znode"`
+	Source string `arg:"" help:"A YAML or JSON file, a directory, or - for standard input." completes:"file"`
+	Prune  bool   `help:"Also delete the znodes that the source lacks, except for ephemerals and their ancestors."`
+	DryRun bool   `help:"Print the plan and change nothing. The exit status is 0 if the plan is empty, 1 if it is not, and 2 after any error."`
+}
+
+// Help returns the detailed description for --help.
+func (*Apply) Help() string {
+	return `Prints one line for each step: + adds, ~ changes and - removes. The lines include short values, so discard them if the
+source has secrets. All steps are one transaction, which fails with status 4 if one of its znodes has changed meanwhile.
+
+A mapping becomes a znode with children, and the key "." holds its own data. Values keep their text, and a list becomes
+JSON. In a directory, each file becomes a znode; names that start with a dot are neither loaded nor pruned.
+
+To start from a live subtree, run 'holt export PATH --format yaml'.`
+}
+
+// Run plans the changes and applies them.
+func (cmd *Apply) Run(ctx context.Context, con *cli.Console) error {
+	err := cmd.planAndApply(ctx, con)
+	if cmd.DryRun && err != nil && !errors.Is(err, cli.ErrDifferent) {
+		return cli.DiffError{Err: err}
+	}
+	return err
+}
+
+func (cmd *Apply) planAndApply(ctx context.Context, con *cli.Console) error {
+	root, err := znode.ParsePath(cmd.Path)
+	if err != nil {
+		return cli.Usage(err)
+	}
+	tree, err := cmd.readSource(con, root)
+	if err != nil {
+		return err
+	}
+	if cmd.DryRun {
+		cmd.Session = "" // Only writes need the session.
+	}
+	c, err := cmd.Client()
+	if err != nil {
+		return err
+	}
+	plan := &applyPlan{root: cmd.Path, source: tree, prune: cmd.Prune}
+	if err := plan.build(ctx, c); err != nil {
+		return err
+	}
+	if err := cmd.printPlan(con, plan); err != nil || len(plan.steps) == 0 {
+		return err
+	}
+	if cmd.DryRun {
+		return cli.ErrDifferent
+	}
+	done, err := c.Txn(ctx, plan.ops())
+	if err != nil {
+		return explainApply(err)
+	}
+	undo := cmd.undoCommand(ctx, c, root, done.Zxid)
+	if cmd.JSON {
+		return cli.WriteJSON(con.Err, applyReport{done.Zxid, undo})
+	}
+	if undo != "" {
+		undo = "; to undo, run:\n" + undo
+	}
+	_, err = fmt.Fprintf(con.Out, "applied %s at zxid %d%s\n", plural.Count(len(plan.steps), "change"), done.Zxid, undo)
+	return err
+}
+
+// applyReport is the summary that apply prints with --json.
+type applyReport struct {
+	Zxid uint64 `json:"zxid"`
+	Undo string `json:"undo,omitempty"`
+}
+
+func (cmd *Apply) readSource(con *cli.Console, root znode.Path) (tree *source.Tree, err error) {
+	if cmd.Source == cli.Stdio {
+		tree, err = source.Parse(con.In, "standard input", root)
+	} else {
+		tree, err = source.Read(cmd.Source, root)
+	}
+	switch {
+	case errors.As(err, new(*fs.PathError)):
+		return nil, err
+	case err != nil:
+		return nil, cli.Usagef("%w; nothing was changed", err)
+	case cmd.Prune && !tree.HasKeys:
+		return nil, cli.Usagef("the source is empty or has no keys, so --prune would delete everything below %s; use 'holt rm --recursive' for that", root)
+	}
+	return tree, nil
+}
+
+func (cmd *Apply) printPlan(con *cli.Console, plan *applyPlan) error {
+	if len(plan.steps) == 0 && !cmd.JSON {
+		fmt.Fprintln(con.Out, "no changes")
+	}
+	for _, step := range plan.steps {
+		if err := con.Report(step.Step, "%s\n", step.line(con)); err != nil {
+			return err
+		}
+	}
+	err := con.Flush()
+	if plan.unlisted != "" && !cmd.JSON {
+		fmt.Fprintf(con.Err, "warning: the znodes that are not in the source, such as %s, stay unless you add --prune\n", cli.Printable(plan.unlisted))
+	}
+	return err
+}
+
+// explainApply rewords the error of the transaction.
+func explainApply(err error) error {
+	original, ok := errors.AsType[*client.Error](err)
+	if !ok {
+		return err
+	}
+	e := withoutOpNumber(original)
+	switch e.Code() {
+	case client.BadVersion, client.NodeExists, client.NoNode, client.NotEmpty, client.NoChildrenEphemerals:
+		return cli.WithStatus(cli.WithAdvice(e, "the subtree changed after it was read, so nothing was applied; run the command again"), cli.ExitPrecondition)
+	case client.OutcomeUnknown:
+		return cli.WithAdvice(e, "either all of the changes were applied or none; it is safe to run the command again")
+	case client.TooLarge:
+		return cli.WithAdvice(e, applyInParts)
+	default:
+		return e
+	}
+}
+
+// undoCommand returns the command that reverts the transaction with the given zxid, or "" if the history is off. The
+// transaction has been committed, so a read that fails here is not an error.
+func (cmd *Apply) undoCommand(ctx context.Context, c *client.Client, top znode.Path, zxid uint64) string {
+	if _, err := c.History(ctx, cmd.Path, client.HistoryQuery{Limit: 1}); errors.Is(err, client.HistoryExpired) {
+		return ""
+	}
+	for top.Depth() > 1 { // Include the parents that the transaction created.
+		parent, err := c.Stat(ctx, top.Parent().String(), client.Local)
+		if err != nil || parent.Stat.Czxid != zxid {
+			break
+		}
+		top = top.Parent()
+	}
+	undo := []string{fmt.Sprintf("holt revert %s --recursive --to %d --unchanged-since %d", shellwords.Quote(top.String()), zxid-1, zxid)}
+	// Without these flags, the command could reach another cluster.
+	for _, flag := range []struct{ name, variable, value string }{
+		{"--endpoints", "HOLT_ENDPOINTS", strings.Join(cmd.Endpoints, ",")}, {"--user", "HOLT_USER", cmd.User},
+		{"--password-file", "HOLT_PASSWORD_FILE", cmd.PasswordFile}, {"--token-file", "HOLT_TOKEN_FILE", cmd.TokenFile},
+		{"--ca", "HOLT_CA", cmd.CA}, {"--cert", "HOLT_CERT", cmd.Cert}, {"--key", "HOLT_KEY", cmd.Key},
+	} {
+		if flag.value != "" && flag.value != os.Getenv(flag.variable) {
+			undo = append(undo, flag.name, shellwords.Quote(flag.value))
+		}
+	}
+	return strings.Join(undo, " ")
+}
