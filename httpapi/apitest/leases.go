@@ -3,6 +3,7 @@ package apitest
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"holt/raftfsm/command"
@@ -29,6 +30,7 @@ func (n *Node) KeepaliveWithin(ctx context.Context, keys []znode.SessionKey, _ t
 		l := n.lease(n.state.Sessions.ByKey(keys[i]), n.state.Sessions.EndedByKey(keys[i]))
 		if l.Alive {
 			n.renewed[keys[i]]++
+			delete(n.idle, keys[i])
 		}
 		return l
 	})
@@ -74,6 +76,7 @@ func (n *Node) Touch(key znode.SessionKey) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.renewed[key]++
+	delete(n.idle, key)
 }
 
 // Renewed returns the total number of renewals of all sessions.
@@ -92,4 +95,34 @@ func (n *Node) Expire(o znode.Owner) {
 	if err != nil || res.Code != znode.OK {
 		panic("apitest: the session did not expire")
 	}
+}
+
+// Advance moves the clock forward by d, and expires the sessions, TTL znodes and empty containers that are due by then.
+// No session is renewed during that time. It panics if d is negative.
+func (n *Node) Advance(d time.Duration) {
+	if d < 0 {
+		panic("apitest: Advance needs a duration that is not negative")
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.skipped += d
+	n.machine.Advance(n.now(), 1)
+	for s := range n.state.Sessions.All(0) {
+		n.idle[s.Key] += d
+		if n.idle[s.Key].Milliseconds() >= s.Timeout {
+			n.machine.Apply(&znode.Txn{Ops: []znode.Op{znode.ExpireSessionOp(s.Owner, math.MaxInt64, 1)}})
+		}
+	}
+	for reaped := true; reaped; { // A deletion can make the parent due.
+		reaped = false
+		for _, z := range slices.Collect(n.machine.State().Tree.Due(n.now())) {
+			op := znode.ReapOp(z.Path(), znode.Tag{Version: z.Version(), Czxid: z.Czxid()})
+			if n.machine.Apply(&znode.Txn{Ops: []znode.Op{op}}).Code == znode.OK {
+				reaped = true
+			}
+		}
+	}
+	n.state = n.machine.State()
+	n.Hub.Publish(n.state)
+	n.wake()
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"holt/httpapi"
 	"holt/raftfsm/command"
@@ -14,7 +15,7 @@ import (
 )
 
 // Node is an in-memory cluster with a single member. Its clock is the number of proposals, unless SetTime has been
-// called. Its sessions never expire by themselves; see Expire.
+// called. Nothing expires by itself; see Advance and Expire.
 type Node struct {
 	// Hub receives every new state.
 	Hub *watch.Hub
@@ -24,8 +25,10 @@ type Node struct {
 	state    *znode.State
 	proposed int
 	asked    int
-	time     int64                    // the time given to SetTime, or 0
-	renewed  map[znode.SessionKey]int // the number of renewals of each session
+	time     int64                              // the time given to SetTime, or 0
+	renewed  map[znode.SessionKey]int           // the number of renewals of each session
+	skipped  time.Duration                      // the total time given to Advance
+	idle     map[znode.SessionKey]time.Duration // the time given to Advance since each session was renewed
 	faults   Faults
 	changed  chan struct{} // closed when the state or the faults change
 	leader   string        // the target of the last leadership transfer; "" means this member
@@ -62,7 +65,7 @@ func NewNode() *Node {
 	m.SetLineage(Lineage)
 	n := &Node{
 		Hub: watch.NewHub(watch.Config{}), machine: m, state: m.State(), changed: make(chan struct{}),
-		renewed: make(map[znode.SessionKey]int),
+		renewed: make(map[znode.SessionKey]int), idle: make(map[znode.SessionKey]time.Duration),
 	}
 	n.Hub.Publish(n.state)
 	return n
@@ -87,7 +90,7 @@ func (n *Node) SetTime(ms int64) {
 }
 
 // now returns the time of the latest proposal. The caller holds n.mu.
-func (n *Node) now() int64 { return cmp.Or(n.time, int64(n.proposed)) }
+func (n *Node) now() int64 { return cmp.Or(n.time, int64(n.proposed)) + n.skipped.Milliseconds() }
 
 // wake wakes all calls that are blocked in wait. The caller holds n.mu.
 func (n *Node) wake() {

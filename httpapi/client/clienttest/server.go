@@ -1,5 +1,7 @@
 // Package clienttest provides an in-memory holt server for testing programs that use the client. It serves the real
 // HTTP API, records the requests, and has hooks for injecting failures. It does not replicate or persist anything.
+//
+// Sessions, TTL znodes and containers never expire by themselves. A test lets time pass with [Server.Advance].
 package clienttest
 
 import (
@@ -9,6 +11,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"sync"
+	"time"
 
 	"holt/httpapi/apitest"
 	"holt/raftfsm/znode"
@@ -79,6 +82,10 @@ func (s *Server) Apply(ops ...znode.Op) {
 		panic(fmt.Sprintf("ops refused: %+v, %v", r, err))
 	}
 }
+
+// Advance lets the time d pass at once on the server, as if no client could reach it meanwhile. When it returns, the
+// sessions, TTL znodes and empty containers that were due have expired. Node.Expire expires a single session.
+func (s *Server) Advance(d time.Duration) { s.Node.Advance(d) }
 
 // State returns the current state.
 func (s *Server) State() *znode.State {

@@ -1,0 +1,42 @@
+package clienttest_test
+
+import (
+	"testing"
+	"time"
+
+	"holt/httpapi/client"
+	"holt/httpapi/client/clienttest"
+)
+
+func TestAdvanceExpiresTTLsAndSessions(t *testing.T) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	server := clienttest.New()
+	defer server.Close()
+	c, err := client.New(client.Config{Endpoints: []string{server.URL}})
+	check(err)
+	defer c.Close()
+	for _, path := range []string{"/note", "/note/child"} {
+		_, err = c.CreateAs(t.Context(), path, nil, client.Making{Mode: client.PersistentWithTTL, TTL: time.Minute})
+		check(err)
+	}
+	session, err := c.OpenSession(t.Context(), time.Hour)
+	check(err)
+	advance := func(d time.Duration, znodes, sessions int) {
+		t.Helper()
+		server.Advance(d)
+		if s := server.State(); s.Tree.Len() != znodes || s.Sessions.Len() != sessions {
+			t.Fatalf("Advance(%v) left %d znodes and %d sessions, want %d and %d", d, s.Tree.Len(), s.Sessions.Len(), znodes, sessions)
+		}
+	}
+	advance(59*time.Second, 3, 1)
+	advance(2*time.Second, 1, 1)
+	_, err = c.Keepalive(t.Context(), session.ID)
+	check(err)
+	advance(59*time.Minute, 1, 1)
+	advance(time.Minute, 1, 0)
+}
