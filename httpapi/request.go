@@ -126,6 +126,9 @@ func (req *request) dispatch(begun time.Time) error {
 			return err
 		}
 	}
+	if err := req.checkWriteLineage(); err != nil {
+		return err
+	}
 	return req.endpoint.handle(req)
 }
 

@@ -76,9 +76,11 @@ func isLocalName(name string) bool {
 // isFromBrowser reports whether r recognizably comes from a browser. Over plain HTTP, only the user agent identifies a
 // page's reads. Sec-Fetch-Mode proves nothing, because Node's fetch sends it too.
 func isFromBrowser(r *http.Request) bool {
-	agent := r.UserAgent()
-	isBrowserAgent := strings.HasPrefix(agent, "Mozilla/") && !strings.Contains(agent, "PowerShell/")
-	return isBrowserAgent || r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil
+	return hasBrowserAgent(r) || r.Header["Origin"] != nil || r.Header["Sec-Fetch-Site"] != nil
+}
+
+func hasBrowserAgent(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && !strings.Contains(r.UserAgent(), "PowerShell/")
 }
 
 // ofMember reports whether name is the host in a member's URL.
@@ -186,7 +188,7 @@ var (
 	corsReadHeaders    = "Cache-Control, Holt-Zxid, Holt-Lineage, If-None-Match, Last-Event-ID, Prefer, X-Request-Id, X-Requested-With"
 	corsHeaders        = corsReadHeaders + ", Authorization, Content-Type, Holt-Session, Idempotency-Key, If-Match"
 	corsExposedHeaders = []string{strings.Join(statHeaders[:], ", ") +
-		", Allow, Content-Disposition, Holt-Lineage, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After, WWW-Authenticate, X-Request-Id"}
+		", Allow, Content-Disposition, Holt-Lineage, Holt-Restored, Idempotent-Replayed, Link, Location, Preference-Applied, Retry-After, WWW-Authenticate, X-Request-Id"}
 	corsMaxAge = []string{"600"} // seconds for which a browser may cache a preflight response
 	wildcard   = []string{"*"}
 )

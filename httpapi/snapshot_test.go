@@ -282,7 +282,24 @@ func TestAPositionInTheFutureIsNotTakenForARestore(t *testing.T) {
 	if p := s.do(request).fails(503, wire.Behind); !strings.Contains(p.Detail, "restart the client") {
 		t.Errorf("the detail %q does not say what to do", p.Detail)
 	}
-	if body := s.do(request + eventSourceHeaders).is(200).body; strings.Contains(body, "event:") {
-		t.Errorf("an EventSource received %q, want no event", body)
+	if body := s.do(request + eventSourceHeaders + "\nHolt-Lineage: ff").is(200).body; strings.Contains(body, "event:") {
+		t.Errorf("a page that knows its lineage received %q, want no event", body)
 	}
+}
+
+func TestAPlainEventSourceIsResetAfterAWipe(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a\n\nnew").is(201)
+	body := s.do("GET /v1/watch/a?initial=true&include=data&once=true\nLast-Event-ID: 99" + eventSourceHeaders).is(200).body
+	for _, want := range []string{"event: reset", `"restored"`, `"new"`, "id: 1\n"} {
+		if !strings.Contains(body, want) {
+			t.Errorf("the stream %q lacks %q", body, want)
+		}
+	}
+}
+
+func TestAWriteForAnotherLineageIsRefused(t *testing.T) {
+	s := start(t)
+	s.do("PUT /v1/znodes/a\nHolt-Lineage: 00000000000000ff").fails(503, wire.Behind)
+	s.do("PUT /v1/znodes/a\nHolt-Lineage: " + apitest.Lineage.String()).is(201)
 }

@@ -21,7 +21,7 @@ import (
 const (
 	resetHistory  = "history"  // the position is older than the history, or invalid
 	resetLagged   = "lagged"   // the open stream fell behind the history
-	resetRestored = "restored" // the position predates a restore
+	resetRestored = "restored" // the position predates a restore or a wipe
 	resetAccess   = "access"   // the caller may read znodes whose events were hidden from it
 )
 
@@ -68,16 +68,21 @@ func (req *request) stream(w *streamOptions, now service.View) error {
 // postpone returns err, unless it has the code behind and the request comes from a browser's EventSource. That would never
 // reconnect after a 503, so it gets a stream that ends after a comment with the reason.
 func (req *request) postpone(err error) error {
-	h, refusal := req.r.Header, service.ErrorOf(err)
-	isBrowser := h.Get("Sec-Fetch-Mode") != "" || strings.HasPrefix(h.Get("User-Agent"), "Mozilla/")
-	isEventSource := req.endpoint.streams && isBrowser && h.Get("Accept") == "text/event-stream"
-	if !isEventSource || refusal.Code != service.Behind {
+	refusal := service.ErrorOf(err)
+	if !req.isEventSource() || refusal.Code != service.Behind {
 		return err
 	}
 	req.setStreamHeaders(service.View{})
 	req.WriteHeader(http.StatusOK)
 	_, err = req.Write(appendRetry(codec.AppendComment(nil, refusal.Detail)))
 	return err
+}
+
+// isEventSource reports whether the request looks like that of a browser's EventSource.
+func (req *request) isEventSource() bool {
+	h := req.r.Header
+	isBrowser := h.Get("Sec-Fetch-Mode") != "" || hasBrowserAgent(req.r)
+	return req.endpoint.streams && isBrowser && h.Get("Accept") == "text/event-stream"
 }
 
 func (req *request) setStreamHeaders(now service.View) {
@@ -151,6 +156,21 @@ func (s *stream) exchangeLineage(now service.View) error {
 	return err
 }
 
+// checkWriteLineage refuses a write that names another cluster. Its preconditions could match by accident, because ETags
+// repeat after a wipe.
+func (req *request) checkWriteLineage() error {
+	lineage := req.r.Header.Get(lineageHeader)
+	if lineage == "" || req.r.Method == http.MethodGet || req.r.Method == http.MethodHead {
+		return nil
+	}
+	now, err := req.current()
+	if err == nil && lineage != now.Lineage().String() {
+		return &service.Error{Code: service.Behind, Detail: "the write is for a cluster with the lineage " + quoted(lineage) +
+			", which this member does not have; if the cluster was wiped, read its data again"}
+	}
+	return err
+}
+
 // subscribe replaces the stream's subscription with one that starts after a zxid.
 func (s *stream) subscribe(after znode.Zxid) error {
 	if s.sub != nil {
@@ -177,7 +197,7 @@ func (s *stream) resetReason(now service.View) string {
 		return ""
 	case w.lost:
 		return resetHistory
-	case w.since < now.RestoredAt():
+	case w.since < now.RestoredAt() || w.since > now.Zxid:
 		return resetRestored
 	case w.since < now.EventsFloor():
 		return resetHistory
@@ -188,13 +208,17 @@ func (s *stream) resetReason(now service.View) string {
 
 // awaitPosition waits until this member has reached the client's position, which may come from another member. It
 // refuses the stream if a quorum confirms that the cluster has not reached that position, or if the cluster awaits data.
+//
+// A plain EventSource gets the earlier state instead, and thereby a reset. It can neither show the refusal nor send a
+// lineage, so it would resume silently once the cluster had passed its position.
 func (s *stream) awaitPosition() (service.View, error) {
 	ctx, stop := s.untilEnding()
 	defer stop()
 	position := max(s.options.since, s.req.caller.Seen)
+	isPlain := s.req.isEventSource() && s.req.caller.Seen == 0 && s.req.r.Header[lineageHeader] == nil
 	for {
 		now, err := s.req.api.service.CatchUp(ctx, &s.req.caller, position)
-		if err == nil {
+		if err == nil && !isPlain {
 			err = now.RequireReached(position)
 		}
 		_, refused := errors.AsType[*service.Error](err) // Any other error means that there is no quorum to ask yet.
