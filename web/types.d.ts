@@ -157,6 +157,7 @@ interface TextArea {
   element: HTMLElement
   value: string // the text as it is stored, with its original line endings
   keepsLineEndings: boolean // whether mixed line endings are preserved
+  yamlParser?: YamlParser
   focus(): void
   goTo(m: TextError): void
   mark(errors: TextError[]): void
@@ -165,6 +166,7 @@ interface TextArea {
   releaseTab(): void // makes the next Tab move the focus instead of indenting
   close(): void
 }
+type YamlParser = typeof import("./codemirror/codemirror.js").yamlParser
 interface XmlToken { kind: string; start: number; end: number; name: string } // kinds: open close empty text comment instruction doctype
 // Lines a..aEnd are replaced by lines b..bEnd of the other text.
 interface Change { a: number; aEnd: number; b: number; bEnd: number }
@@ -172,7 +174,7 @@ interface Hunk { kind: "same" | "mine" | "theirs" | "both" | "conflict"; base: s
 interface TextFormat { errors?(text: string): TextError[]; validMessage?: string; format?(text: string): string }
 type Bytes = Uint8Array<ArrayBuffer>
 /** The result of reading a znode. bytes is null if the data was not requested. */
-interface ZnodeSnapshot { znode: Znode; bytes: Bytes | null; etag: string; zxid: number }
+interface ZnodeSnapshot { znode: Znode; bytes: Bytes | null; etag: string; zxid: number; epoch: number }
 /** The data being edited. bytes and text are decompressed, and text is absent for binary data. */
 interface Draft { bytes: Bytes; gzipped: boolean; text?: string }
 /** The three versions of a text in an edit conflict, and the callbacks for the user's decision. */
@@ -199,7 +201,7 @@ interface ImportCounts { made: number; changed: number; same: number; kept: numb
 /** A znode to be deleted, with the number of its descendants and the size of the subtree's data. */
 interface DeleteTarget { path: string; stat: Stat; descendants: number; bytes: number }
 /** Deleted subtrees, and the ops that revert other changes made with them. undone is called after a successful undo. */
-interface UndoEntry { trees: TreeLine[][]; ops?: any[]; zxid: number; at: number; toast?: { close(): void }; undone?(): void }
+interface UndoEntry { epoch?: number; trees: TreeLine[][]; ops?: any[]; zxid: number; at: number; toast?: { close(): void }; undone?(): void }
 interface Preset { name?: string; mode?: Mode; data?: string; parents?: boolean }
 type OnPath = (app: App, path: string) => void
 type OnPaths = (app: App, paths: string[]) => void

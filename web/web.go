@@ -21,13 +21,13 @@ const (
 	// MaxBytes limits all files together, except for the editor library.
 	MaxBytes = 224 << 10
 	// MaxLibraryBytes limits the editor library, which is loaded at the first edit.
-	MaxLibraryBytes = 135 << 10
+	MaxLibraryBytes = 160 << 10
 )
 
 //go:embed static
 var static embed.FS
 
-// library is the CodeMirror bundle that codemirror/build.js produces.
+// library is the bundle of CodeMirror and a YAML parser that codemirror/build.js produces.
 //
 //go:embed codemirror/codemirror.js
 var library []byte

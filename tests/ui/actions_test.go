@@ -250,3 +250,20 @@ func TestReadOnly(t *testing.T) {
 	p.Gone("button", "Kill…")
 	p.AxeInBoth("read-only")
 }
+
+func TestMissingParentsAreOffered(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	p := chromium.Open(t, serve(t, nil).URL+"/ui/#/tree/", Options{})
+	p.Click("button", "Create child")
+	form, offer := p.Within("dialog", "Create a znode"), p.Within("dialog", "The parent is missing")
+	form.Fill("Name", "/a/b/c")
+	form.Fill("Data", "typed text")
+	form.Click("button", "Create")
+	offer.See("/a/b does not exist.")
+	offer.Click("button", "Cancel")
+	form.Click("button", "Create")
+	offer.Click("button", "Create with parents")
+	p.Gone("dialog", "Create a znode")
+	p.See("/a/b/c created.", "typed text")
+}

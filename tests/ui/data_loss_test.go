@@ -4,6 +4,8 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -225,4 +227,39 @@ func TestAFileThatMissesItsField(t *testing.T) {
 	if !dropped("dialog [type=file]") {
 		t.Error("its own field does not take it")
 	}
+}
+
+// A cluster that is wiped and filled again repeats its zxids and ETags. The proxy switches to such a cluster at once.
+func TestAnEditDoesNotOverwriteTheDataOfAWipedCluster(t *testing.T) {
+	t.Parallel()
+	before, after := serve(t, nil), serve(t, nil)
+	put(t, before, "/app", "first seed")
+	put(t, before, "/old", "")
+	put(t, after, "/app", "second seed")
+	put(t, after, "/new", "")
+	front := startProxy(t, before)
+	p := chromium.Open(t, front.URL+"/ui/#/tree/app", Options{})
+	p.See("first seed", "Live · zxid")
+	p.Click("button", "Edit")
+	p.Fill("Data of /app", "mine")
+	p.Click("button", "Save…")
+	d := p.Within("dialog", "Save changes?")
+	d.See("mine")
+
+	wiped := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: after.HTTPAddr})
+	front.do(func(w http.ResponseWriter, r *http.Request, _ http.Handler) bool {
+		wiped.ServeHTTP(w, r)
+		return true
+	})
+	before.Kill()
+	for range 2 { // The server stops the first attempt, and the page the second.
+		d.Click("button", "Save")
+		d.See("The cluster was wiped or restored in the meantime.")
+	}
+	d.Click("button", "Cancel")
+	p.Find("treeitem", "new")
+	p.Gone("treeitem", "old")
+	p.See("wiped or restored while you were editing")
+	p.Click("button", "Save…")
+	p.Within("dialog", "Changed by someone else").See("first seed", "mine", "second seed")
 }

@@ -89,3 +89,15 @@ func TestTheEditorIsNotLoaded(t *testing.T) {
 	p.Within("dialog", "Save changes?").Click("button", "Save")
 	p.See("Saved: version 1.")
 }
+
+func TestTheEditorParsesYAML(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	put(t, m, "/app", "\ufeffserver:\n  port: 1\nlog: info\n")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/app", Options{})
+	p.Click("button", "Edit")
+	p.See("No YAML errors found.")
+	p.Fill("Data of /app", "host: a\nport:8080\n")
+	p.See("Line 2, column 1", "Expected a colon and a space")
+}

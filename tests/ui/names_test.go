@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"holt/tests/tier"
 )
 
 // awaitUncut waits until each text is a part of the respective name, and that part is neither shortened nor clipped.
@@ -41,4 +43,15 @@ func TestSiblingsShowThePartInWhichTheyDiffer(t *testing.T) {
 		p.Click("button", "Back to the tree")
 		awaitUncut(p, treeRows, s.Variants)
 	}
+}
+
+func TestAPercentEncodedNameIsAlsoShownDecoded(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	m := serve(t, nil)
+	const name = "dubbo%3A%2F%2Fhost%3A20880%3Fa%3D%3Cb%3E%E2%80%AE"
+	put(t, m, "/"+name, "")
+	p := chromium.Open(t, m.URL+"/ui/#/tree/"+strings.ReplaceAll(name, "%", "%25"), Options{})
+	p.See(name, "Decoded name: dubbo://host:20880?a=<b>‹U+202E›")
+	p.AxeInBoth("a decoded name")
 }

@@ -18,10 +18,11 @@ const sheets = {
   }),
 }
 
-/** Returns the licence text that all packages share, with their copyright lines.
+/** Returns the licence text that CodeMirror's packages share, with their copyright lines.
  * @param {string[]} files the bundled files */
 function licence(files) {
   const packages = new Set(files.map((f) => /^node_modules\/(?:@[^/]+\/)?[^/]+/.exec(f)?.[0]).filter(Boolean))
+  packages.delete("node_modules/yaml")
   const texts = [...packages].map((p) => readFileSync(`${p}/LICENSE`, "utf8").trim())
   const [rest, ...others] = new Set(texts.map((t) => t.replace(/^.*Copyright \(C\).*\n/m, "").replace(/^MIT License\s*/, "").replace(/\s+/g, " ").trim()))
   if (others.length) throw new Error(`not all packages have the same licence: ${others[0]}`)
@@ -30,7 +31,8 @@ function licence(files) {
 }
 
 const made = await build({ absWorkingDir: here, entryPoints: ["parts.js"], bundle: true, minify: true, format: "esm", target: "es2022", legalComments: "none", plugins: [sheets], write: false, metafile: true })
-const text = `/* CodeMirror, made by web/codemirror/build.js; not to be changed by hand.\n\nMIT License\n\n${licence(Object.keys(made.metafile.inputs))}*/\n${made.outputFiles[0].text}`
+const yamlLicence = `The package yaml: ISC License\n\n${readFileSync("node_modules/yaml/LICENSE", "utf8")}`
+const text = `/* CodeMirror, made by web/codemirror/build.js; not to be changed by hand.\n\nMIT License\n\n${licence(Object.keys(made.metafile.inputs))}\n${yamlLicence}*/\n${made.outputFiles[0].text}`
 if (!process.argv.includes("--check")) writeFileSync("codemirror.js", text)
 else if (readFileSync("codemirror.js", "utf8") !== text) {
   console.error("web/codemirror/codemirror.js is not what node build.js makes")

@@ -78,3 +78,11 @@ export const properties: unknown
 export const jsonLanguage: Extension
 export const xmlLanguage: Extension
 export const yamlLanguage: Extension
+
+interface YamlNode { range: number[]; source?: string; value?: unknown; anchor?: string; items?: { key?: YamlNode }[] }
+interface YamlDocument { errors: { pos: number[]; message: string }[] }
+export const yamlParser: {
+  parseAllDocuments(text: string, options: Record<"prettyErrors" | "uniqueKeys" | "intAsBigInt", boolean>): YamlDocument[]
+  visit(doc: YamlDocument, visitor: Record<"Alias" | "Value", (key: unknown, node: YamlNode) => void>): void
+  isScalar(node: YamlNode): boolean
+}

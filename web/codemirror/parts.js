@@ -1,5 +1,8 @@
-// The parts of CodeMirror that the web UI uses.
+// The parts of CodeMirror and of the YAML parser that the editor uses.
 
+import { isScalar, parseAllDocuments, visit } from "yaml"
+
+export const yamlParser = { isScalar, parseAllDocuments, visit }
 export { history, historyKeymap, indentWithTab, standardKeymap } from "@codemirror/commands"
 export { jsonLanguage } from "@codemirror/lang-json"
 export { xmlLanguage } from "@codemirror/lang-xml"

@@ -8,7 +8,7 @@ const TIMEOUT = 15000 // ms to wait for a response
 const WRITE_TIME = 20000 // ms during which a write with an unknown outcome is retried
 const RETRY_DELAY = 400 // ms between two attempts
 // Errors that reveal nothing about the outcome of an earlier attempt.
-const INCONCLUSIVE_CODES = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt"]
+const INCONCLUSIVE_CODES = ["cancelled", "auth_failed", "no_auth", "wrong_host", "cross_origin", "disk_full", "internal", "not_holt", "replaced"]
 
 export class Api {
   /** @param {string} [server] the base URL */
@@ -17,6 +17,8 @@ export class Api {
     this.previousServers = /** @type {string[]} */ ([]) // servers used before a failover; their URLs are redirected to the current server
     this.login = "" // the Authorization header of the signed-in user
     this.zxid = 0 // the highest zxid in any response
+    this.lineage = "" // identifies the cluster whose data is shown
+    this.epoch = 0 // counts the wipes and restores, after which equal ETags no longer mean equal data
     /** Called with each error, and with null after each success. @type {(problem: Problem | null) => void} */
     this.onResult = () => {}
     this.readOnly = () => false
@@ -99,12 +101,15 @@ export class Api {
    * @param {string} method @param {string} url @param {RequestOptions} [options] */
   async write(method, url, options = {}) {
     if (this.readOnly()) throw new Problem({ code: "read_only", detail: "This page is read-only." })
-    const key = newIdempotencyKey()
+    const { epoch, lineage } = this
+    // The lineage protects a cluster that was wiped before this page could notice.
+    const headers = { ...options.headers, "Idempotency-Key": newIdempotencyKey(), ...(lineage && { "Holt-Lineage": lineage }) }
     const until = Date.now() + WRITE_TIME
     let unknown = false // whether an earlier attempt may have been applied
     for (;;) {
       try {
-        const response = await this.request(method, url, { ...options, headers: { ...options.headers, "Idempotency-Key": key } })
+        if (epoch !== this.epoch) throw new Problem({ code: "replaced" })
+        const response = await this.request(method, url, { ...options, headers })
         const text = await response.text()
         return { ...response, text: async () => text, json: async () => JSON.parse(text) }
       } catch (err) {

@@ -42,7 +42,7 @@ export async function listChildren(api, path, previous) {
   children.forEach((c, i) => {
     const old = known.get(c.name)
     if (!c.stat.data_length || c.stat.data_length > MAX_VALUE_BYTES) c.preview = ""
-    else if (old?.stat.mzxid === c.stat.mzxid) c.preview = old.preview
+    else if (old?.stat.mzxid === c.stat.mzxid && old.stat.mtime === c.stat.mtime) c.preview = old.preview // zxids repeat after a wipe
     if (c.preview !== undefined) return
     if (i > 0 && children[i - 1].preview === undefined) runs[runs.length - 1].limit++
     else runs.push({ after: children[i - 1]?.name, limit: 1 })
@@ -54,7 +54,7 @@ export async function listChildren(api, path, previous) {
 
 /** Fills the cells that can change while a child exists. @param {HTMLElement} row @param {Child} child */
 function updateRow(row, { preview, stat }) {
-  const version = [stat.mzxid, stat.num_children, preview].join()
+  const version = [stat.mzxid, stat.mtime, stat.num_children, preview].join()
   if (row.dataset.version === version) return row
   row.dataset.version = version
   const summary = [!preview && stat.data_length && size(stat.data_length), stat.num_children && plural(stat.num_children, "child", "children")].filter(Boolean).join(", ")
@@ -98,7 +98,7 @@ export function childrenTable(app, path, onRead) {
       if (closed) return
       children = result.children
       app.live.subscribe("children", { paths: children.map((c) => join(path, c.name)), since: result.zxid })
-      reconcile(rows, children, (c) => `${c.stat.czxid} ${c.name}`, createRow, updateRow)
+      reconcile(rows, children, (c) => `${c.stat.czxid} ${c.stat.ctime} ${c.name}`, createRow, updateRow)
       fitColumns()
       onRead(children)
       table.hidden = !children.length

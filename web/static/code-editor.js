@@ -3,7 +3,7 @@
 import {
   Compartment, Decoration, EditorState, EditorView, GutterMarker, HighlightStyle, RangeSet, StateEffect, StateField, StreamLanguage, Transaction, bracketMatching, gutterLineClass,
   highlightSpecialChars, history, historyKeymap, indentUnit, indentWithTab, jsonLanguage, keymap, lineNumbers, openSearchPanel, properties, search, searchKeymap,
-  standardKeymap, syntaxHighlighting, tags, xmlLanguage, yamlLanguage,
+  standardKeymap, syntaxHighlighting, tags, xmlLanguage, yamlLanguage, yamlParser,
 } from "./codemirror.js"
 import { editorAttributes } from "./text-area.js"
 import { h } from "./dom.js"
@@ -97,6 +97,7 @@ export class CodeArea {
   /** @param {string} label @param {() => void} onInput called after each change */
   constructor(label, onInput) {
     this.keepsLineEndings = true
+    this.yamlParser = yamlParser
     this.language = new Compartment()
     this.indent = new Compartment()
     this.extensions = [common, this.language.of([]), this.indent.of([]), EditorView.contentAttributes.of(editorAttributes(label)), EditorView.updateListener.of((u) => u.docChanged && onInput())]

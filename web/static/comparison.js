@@ -106,7 +106,8 @@ const below = (at, top) => at === top || at.startsWith(top + "/")
 
 /** Reports whether a znode is unchanged since it was compared.
  * @param {import("./tree-diff.js").ZnodeSummary | null} was @param {import("./tree-diff.js").ZnodeSummary} is */
-const unchanged = (was, is) => was?.version === is.version && was?.czxid === is.czxid && was?.aversion === is.aversion
+const unchanged = (was, is) => was?.version === is.version && was?.czxid === is.czxid && was?.aversion === is.aversion &&
+  was?.mtime === is.mtime // the other three repeat after a wipe
 
 /** Holds the differences between two trees in tree order, and counts the equal znodes. */
 export class Comparison {

@@ -5,7 +5,8 @@ import { curl } from "./curl.js"
 import { field, fill, h } from "./dom.js"
 import { openDialog } from "./dialog.js"
 import { pageSession } from "./page-session.js"
-import { base, join, pathError } from "./path.js"
+import { base, join, parent, pathError, visible } from "./path.js"
+import { asProblem } from "./problems.js"
 import { size } from "./format.js"
 
 const MODES = ["persistent", "persistent_sequential", "ephemeral", "ephemeral_sequential", "container", "persistent_with_ttl", "persistent_sequential_with_ttl"]
@@ -14,6 +15,20 @@ const UNITS = { hours: 36e5, seconds: 1e3, minutes: 6e4, days: 864e5 }
 /** Joins the parent and the name that the user entered. A name that starts with / is a full path.
  * @param {string} dir @param {string} name */
 export const fullPath = (dir, name) => name.startsWith("/") ? name : join(dir.replace(/\/+$/, "") || "/", name)
+
+/** Creates a znode. If its parent is missing, offers to create the parent too. In a transaction, the create must be the
+ * first op.
+ * @param {string} path @param {(parents: boolean) => Promise<void>} create */
+export async function withParents(path, create) {
+  try {
+    await create(false)
+  } catch (err) {
+    const { code, body } = asProblem(err)
+    if (code !== "no_node" || body.failed > 0) throw err
+    openDialog({ title: "The parent is missing", body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
+      buttons: [{ label: "Create with parents", kind: "main", run: () => create(true) }] })
+  }
+}
 
 /** Opens the dialog for creating a znode. @param {App} app @param {string} parentPath @param {Preset} [preset] */
 export function createDialog(app, parentPath, preset = {}) {
@@ -64,8 +79,16 @@ export function createDialog(app, parentPath, preset = {}) {
     toastSuccess(app, sequential ? `Created as ${base(created.path)}.` : `${created.path} created.`)
     showZnode(app, created.path)
   }
-  openDialog({
-    title: "Create a znode", buttons: [{ label: "Create", kind: "main", run: create }],
+  async function submit() {
+    await withParents(readForm().path, async (accepted) => {
+      parents.box.checked ||= accepted
+      await create()
+      dialog.close()
+    })
+    return false // the form keeps its input while the parents are offered
+  }
+  const dialog = openDialog({
+    title: "Create a znode", neverOutdated: true, buttons: [{ label: "Create", kind: "main", run: submit }],
     guard: () => (data.value === (preset.data || "") ? "" : "The data you typed is not saved."),
     body: [h("div", { oninput: draw }, field("Parent", dir), field("Name", name, "Or a full path, starting with /"), preview, parents.element,
       field("Mode", mode), meaning, time, session, field("Data", data), field("Or a file", file),

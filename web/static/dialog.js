@@ -2,7 +2,7 @@
 
 import { h, fill, uniqueId } from "./dom.js"
 import { visible } from "./path.js"
-import { asProblem, problemBox, errorMessage } from "./problems.js"
+import { asProblem, Problem, problemBox, errorMessage } from "./problems.js"
 
 /** @typedef {object} DialogButton
  * @property {string} label
@@ -10,10 +10,15 @@ import { asProblem, problemBox, errorMessage } from "./problems.js"
  * @property {() => void | boolean | Promise<void | boolean>} run the dialog closes afterwards, unless run returns
  *   false or throws an error, which is then shown */
 
+/** Makes the open dialogs refuse to act, because the data that they describe was replaced. */
+export function outdateDialogs() {
+  for (const e of document.querySelectorAll("dialog")) e.dataset.outdated = "true"
+}
+
 /** Opens a dialog. Enter activates the first button of kind main or danger. guard describes the work that closing the
- * dialog would lose, or returns "".
+ * dialog would lose, or returns "". A dialog that depends on no data that was read sets neverOutdated.
  * @param {{title: string, body: any[], buttons: DialogButton[], wide?: boolean, guard?: () => string, closed?: () => void,
- *   closeLabel?: string}} d */
+ *   closeLabel?: string, neverOutdated?: boolean}} d */
 export function openDialog(d) {
   const error = h("p", { class: "error", role: "alert" })
   const heading = h("h2", { id: uniqueId("dialog") }, d.title)
@@ -31,6 +36,7 @@ export function openDialog(d) {
     setBusy(true)
     fill(error)
     try {
+      if (element.dataset.outdated && !d.neverOutdated) throw new Problem({ code: "replaced" })
       if ((await b.run()) !== false) close()
     } catch (err) {
       if (element.isConnected) fill(error, errorMessage(err))

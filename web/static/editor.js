@@ -6,7 +6,7 @@ import { checkWritable } from "./helpers.js"
 import { bytesOf } from "./api.js"
 import { curl } from "./curl.js"
 import { openDialog } from "./dialog.js"
-import { withParents } from "./missing-znode.js"
+import { withParents } from "./create.js"
 import { visible } from "./path.js"
 import { asProblem } from "./problems.js"
 import { count, size } from "./format.js"
@@ -40,8 +40,8 @@ export class Editor {
     this.url = app.api.url("/v1/znodes", path)
     /** The znode as it was last read. @type {Znode | null} */
     this.lastRead = null
-    /** The version that the edits are based on. @type {Draft & {etag: string, version: number}} */
-    this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0 }
+    /** The version that the edits are based on. @type {Draft & {etag: string, version: number, epoch: number}} */
+    this.base = { bytes: new Uint8Array(), text: "", gzipped: false, etag: "", version: 0, epoch: 0 }
     /** Binary data to save instead of the text. @type {Bytes | null} */
     this.file = null
     this.kind = ""
@@ -96,7 +96,7 @@ export class Editor {
   /** Continues editing mine with theirs as the new base.
    * @param {ZnodeSnapshot} snapshot @param {Draft} theirs @param {Draft} mine */
   rebase(snapshot, theirs, mine) {
-    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version }
+    this.base = { ...theirs, etag: snapshot.etag, version: snapshot.znode.stat.version, epoch: snapshot.epoch }
     this.lastRead = snapshot.znode
     // A later read still has to be reported.
     if (this.pendingRead === snapshot) this.pendingRead = undefined
@@ -171,7 +171,7 @@ export class Editor {
   }
 
   check() {
-    const all = check(this.file ? "" : this.kind, this.area.value)
+    const all = check(this.file ? "" : this.kind, this.area.value, this.area.yamlParser)
     this.formatter.hidden = !all.format
     this.area.highlight(this.kind)
     this.area.mark(all.found)
@@ -210,7 +210,7 @@ export class Editor {
     const { base, app, pendingRead } = this
     if (this.busy || !checkWritable(app)) return
     if (pendingRead === null || !this.dirty()) return void app.shell.toast(pendingRead === null ? "This znode was deleted. Create it again, or stop editing." : "No changes to save.")
-    if (pendingRead) return void this.conflict()
+    if (pendingRead || base.epoch !== app.api.epoch) return void this.conflict()
     const syntaxErrors = this.check().found
     const mine = this.mine()
     this.busy = true
@@ -234,13 +234,14 @@ export class Editor {
    * @param {{acl: string, parents: boolean}} [recreate] the query parameters for recreating the deleted znode */
   async save(keepEditing, recreate) {
     const mine = this.mine()
+    const { epoch } = this.app.api
     try {
       const body = mine.gzipped ? await compress(mine.bytes) : mine.bytes
       const { mode = "persistent", ttl_ms = 0 } = (recreate && this.lastRead) || {}
       const url = this.app.api.url("/v1/znodes", this.path, recreate ? { mode: mode.replace(/ephemeral.*|_sequential/, "") || "persistent", ttl: ttl_ms ? `${ttl_ms}ms` : "", ...recreate } : {})
       const response = await this.app.api.write("PUT", url, { body, headers: recreate ? { "If-None-Match": "*" } : { "If-Match": this.base.etag } })
       const { stat } = await response.json()
-      this.base = { ...mine, etag: response.etag, version: stat.version }
+      this.base = { ...mine, etag: response.etag, version: stat.version, epoch }
       if (recreate) this.pendingRead = undefined
       this.app.shell.toast(`Saved: version ${count(stat.version)}.`, { kind: "good" })
       if (this.stopped) return
@@ -284,16 +285,18 @@ export class Editor {
     if (pendingRead === null) return showNotice(`This znode was deleted while you were editing.${this.lastRead?.stat.ephemeral_owner ? " It was ephemeral; the new one will be persistent." : ""}`, "Create it again", () => this.recreate())
     if (!pendingRead) return
     const { version } = pendingRead.znode.stat
-    if (pendingRead.etag === this.base.etag) {
+    if (pendingRead.etag === this.base.etag && pendingRead.epoch === this.base.epoch) {
       this.pendingRead = undefined
       return fill(this.notice)
     }
     const theirs = pendingRead.bytes && await toDraft(pendingRead.bytes)
     if (this.busy || this.pendingRead !== pendingRead) return
-    if (theirs && sameDraft(theirs, this.mine())) {
+    const isReplaced = pendingRead.epoch !== this.base.epoch
+    if (isReplaced && theirs && sameDraft(theirs, this.base)) this.rebase(pendingRead, theirs, this.dirty() ? this.mine() : theirs)
+    else if (theirs && sameDraft(theirs, this.mine())) {
       this.rebase(pendingRead, theirs, theirs)
       showNotice(`Your text is saved as version ${count(version)}.`)
-    } else if (this.dirty() || !theirs) showNotice(`Someone else saved version ${count(version)} while you were editing.`, "Compare", () => this.conflict())
+    } else if (this.dirty() || !theirs) showNotice(`${isReplaced ? "The cluster was wiped or restored" : `Someone else saved version ${count(version)}`} while you were editing.`, "Compare", () => this.conflict())
     else {
       this.rebase(pendingRead, theirs, theirs)
       showNotice(`Someone else saved version ${count(version)}. You had no changes, so it is shown here.`)
@@ -305,11 +308,12 @@ export class Editor {
     if (this.busy) return
     this.busy = true
     const { base, app } = this
+    const { epoch } = app.api
     try {
       const response = await app.api.request("GET", this.url + "?format=json")
       const znode = await response.json()
       if (this.stopped) return
-      const snapshot = (this.pendingRead = { znode, bytes: bytesOf(znode), etag: response.etag, zxid: response.zxid })
+      const snapshot = (this.pendingRead = { znode, bytes: bytesOf(znode), etag: response.etag, zxid: response.zxid, epoch })
       this.saved() // there may have been further changes
       const theirs = await toDraft(snapshot.bytes)
       const mine = this.mine()

@@ -23,7 +23,7 @@ const resetReasons = /** @type {Record<string, string>} */ ({
   history: "the server's history does not go back that far",
   lagged: "too many events at once",
   paused: "too many events while paused",
-  restored: "the cluster was restored from a backup",
+  restored: "the cluster was restored from a backup or wiped",
 })
 
 /** Records the events in a subtree, in order. */

@@ -2,7 +2,7 @@
 
 import { fill, h } from "./dom.js"
 import { nameParts } from "./elision.js"
-import { ancestors, pathError, percentDecoded, visible } from "./path.js"
+import { ancestors, decodedName, pathError, percentDecoded, visible } from "./path.js"
 import { link } from "./route.js"
 import { localError } from "./subtree.js"
 import { size } from "./format.js"
@@ -32,8 +32,9 @@ export const pathText = (path) => h("bdi", { class: "mono" }, visible(path))
  * @param {string} name @param {string[]} [siblings] their names, as visible() returns them */
 export function elidedName(name, siblings = []) {
   const text = visible(name)
-  if (text.length <= SHORT_NAME) return h("bdi", { class: "short" }, text)
-  return h("bdi", { class: "short", title: text }, h("span", { class: "sr-only" }, text),
+  const decoded = decodedName(name)
+  if (text.length <= SHORT_NAME) return h("bdi", { class: "short", title: decoded || null }, text)
+  return h("bdi", { class: "short", title: decoded ? `${text}\n\nDecoded name: ${decoded}` : text }, h("span", { class: "sr-only" }, text),
     h("span", { class: text.length > LONG_NAME && siblings.length > 1 ? "parts long" : "parts", "aria-hidden": "true" }, nameParts(text, siblings).map((p) => h("span", { class: p.kept && "kept", "data-text": p.text }))))
 }
 

@@ -16,6 +16,7 @@ const MAX_STRING = 4000
 // The number of characters in the preview of a collapsed value.
 const PREVIEW = 80
 const MAX_ERRORS = 50
+const BYTE_ORDER_MARK = "\ufeff"
 
 const scan = /[ \n\r\t]*(?:([{}[\],:])|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})[^"\\\0-\x1f]*)*(")|(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)(?![\w.+-])|([^ \n\r\t]))/y
 
@@ -23,6 +24,7 @@ const scan = /[ \n\r\t]*(?:([{}[\],:])|"[^"\\\0-\x1f]*(?:\\(?:["\\/bfnrt]|u[\da-
  * value, ! for an invalid token, and empty at the end of the text.
  * @param {string} text @param {number} i @returns {[string, number, number]} */
 function token(text, i) {
+  if (i === 0 && text.startsWith(BYTE_ORDER_MARK)) i++
   scan.lastIndex = i
   const m = scan.exec(text)
   if (!m) return ["", text.length, text.length]
@@ -64,7 +66,7 @@ export function jsonErrors(text) {
 
 /** Indents valid JSON by two spaces without changing how any value is written. @param {string} text */
 export function jsonFormat(text) {
-  let out = ""
+  let out = text.startsWith(BYTE_ORDER_MARK) ? BYTE_ORDER_MARK : ""
   let depth = 0
   let last = ""
   const line = () => "\n" + "  ".repeat(Math.min(depth, 100))

@@ -48,6 +48,8 @@ export class Live {
     this.failingOver = false
     /** Called after a failover. @type {(name: string) => void} */
     this.onFailover = () => {}
+    /** Called after a wipe or a restore, even while paused. */
+    this.onReplaced = () => {}
     this.resetting = false
     this.ticked = this.pinged = Date.now()
     this.polled = 0 // poll soon, so that the members are known before a failover is needed
@@ -185,14 +187,34 @@ export class Live {
       const { leader } = this.state // this is more recent than the hub's value
       return this.setState({ partial: m.partial, leader: leader === "?" ? m.leader : leader })
     }
-    const { zxid, leader = this.state.leader, events, reason } = m.data
+    const { zxid, leader = this.state.leader, events, reason, lineage } = m.data
     this.markResponsive()
     if (leader !== this.state.leader && this.state.leader !== "?") this.polled = 0 // the health has probably changed too
-    if (reason === "restored") this.api.zxid = zxid // the cluster may have been wiped, and never reach the zxids seen so far
+    this.observeLineage(lineage, zxid)
+    if (reason === "restored") this.startEpoch(zxid)
     this.api.observeZxid(zxid)
     if (m.name === "reset") this.reset(zxid, reason)
     else if (events) this.events(zxid, events)
     this.setState({ leader, zxid: reason ? zxid : Math.max(zxid, this.state.zxid) })
+  }
+
+  /** Starts over if another cluster has taken the place of the one that is shown. Its zxids may look like a continuation.
+   * @param {string | undefined} lineage @param {number} zxid */
+  observeLineage(lineage, zxid) {
+    const known = this.api.lineage
+    if (!lineage || lineage === known) return
+    this.api.lineage = lineage
+    if (!known) return
+    this.startEpoch(zxid)
+    this.reset(zxid, "restored")
+    this.setState({ zxid })
+  }
+
+  /** Records that the cluster's data was replaced. @param {number} zxid */
+  startEpoch(zxid) {
+    this.api.zxid = zxid // the cluster may never reach the zxids seen so far
+    this.api.epoch++
+    this.onReplaced()
   }
 
   /** @param {number} zxid @param {string} reason */
@@ -297,7 +319,8 @@ export class Live {
   async checkHealth() {
     this.polled = Date.now()
     const was = this.state.leader, id = ++this.healthChecks, headers = { "Holt-Zxid": "0" }
-    const { leader, members = [], may_diagnose } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
+    const { leader, members = [], may_diagnose, lineage, zxid } = await this.api.get("/v1/cluster", undefined, { query: { verbose: true }, timeout: POLL_TIMEOUT, headers })
+    this.observeLineage(lineage, zxid) // a stream that had to wait for its member reports no lineage
     this.members = members
     if (!may_diagnose) this.findings = null
     this.setState(assess({ leader, members }, this.findings))

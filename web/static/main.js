@@ -5,6 +5,7 @@ import { settings as makeSettings } from "./settings.js"
 import { Router, link } from "./route.js"
 import { makeShell } from "./shell.js"
 import { asProblem, moduleLoadError, problemBox } from "./problems.js"
+import { outdateDialogs } from "./dialog.js"
 import { fill, h } from "./dom.js"
 import { serverUrl, visible } from "./path.js"
 import { Live } from "./live.js"
@@ -89,6 +90,7 @@ async function start() {
   for (const kind of ["dragover", "drop"]) {
     addEventListener(kind, (e) => { if (/** @type {DragEvent} */ (e).dataTransfer?.types.includes("Files") && !/** @type {any} */ (e.target).closest?.("[type=file]")) e.preventDefault() })
   }
+  live.onReplaced = outdateDialogs
   live.onFailover = (name) => {
     shell.toast(visible(`Member ${config.member} is not responding. Switched to ${name}.`), { ms: FAILOVER_TOAST_MS })
     shell.member(visible(name))

@@ -2,12 +2,10 @@
 
 import { aclForRecreate } from "./acl.js"
 import { nearestExisting } from "./helpers.js"
-import { createDialog } from "./create.js"
-import { openDialog } from "./dialog.js"
+import { createDialog, withParents } from "./create.js"
 import { fill, h } from "./dom.js"
 import { znodeLink } from "./listing.js"
-import { base, isBelow, parent, visible } from "./path.js"
-import { asProblem } from "./problems.js"
+import { base, isBelow, parent } from "./path.js"
 
 /** Looks up an existing substitute for a missing path and links to it. @param {App} app @param {string} path */
 export function substituteLink(app, path) {
@@ -30,16 +28,4 @@ export async function recreateZnode(app, path, snapshot, lastAcl, onCreated) {
     await app.api.write("PUT", url, { body: bytes, headers: { "If-None-Match": "*" } })
     onCreated()
   }).catch(app.shell.showError)
-}
-
-/** Creates a znode. If its parent is missing, offers to create the parent too.
- * @param {string} path @param {(parents: boolean) => Promise<void>} create */
-export async function withParents(path, create) {
-  try {
-    await create(false)
-  } catch (err) {
-    if (asProblem(err).code !== "no_node") throw err
-    openDialog({ title: "The parent is missing", body: [h("p", null, `${visible(parent(path))} does not exist. Missing parents are created empty.`)],
-      buttons: [{ label: "Create with parents", kind: "main", run: () => create(true) }] })
-  }
 }

@@ -2,13 +2,14 @@
 
 import { sameAcl, Withheld } from "./acl.js"
 import { checkbox, curlBox, toastSuccess, input, fetchLimits, checkWritable, rejectIf, pathText, txn, txnUrl, unmark, showZnode, progress } from "./helpers.js"
+import { withParents } from "./create.js"
 import { curl } from "./curl.js"
 import { field, fill, h } from "./dom.js"
 import { openDialog } from "./dialog.js"
 import { pageSession } from "./page-session.js"
 import { isBelow, pathError, sequence, visible } from "./path.js"
 import { policyChangeWarning } from "./policy-change.js"
-import { problemBox } from "./problems.js"
+import { asProblem, problemBox } from "./problems.js"
 import { dataSize, restoreCounters, splitEphemerals, readTree, localError, samplePaths, copyTransaction } from "./subtree.js"
 import { plural, size } from "./format.js"
 
@@ -42,7 +43,9 @@ function copyDialog(app, path, moves) {
   }
   /** A transaction can check the version of the data but not that of the ACL, so the ACLs are compared just before it. */
   async function checkAcls() {
-    const current = new Map((await readSource()).lines.map((l) => [l.path, l.acl]))
+    // A missing source must not be taken for a missing parent of the target.
+    const source = await readSource().catch((err) => Promise.reject(asProblem(err).code === "no_node" ? localError(`${path} was deleted while this dialog was open.`) : err))
+    const current = new Map(source.lines.map((l) => [l.path, l.acl]))
     const changed = lines.find((l) => !sameAcl(l.acl, current.get(l.path)))
     if (changed) throw localError(`The ACL of ${changed.path} changed while this dialog was open, so nothing was done. Try again to use the new ACL.`)
   }
@@ -104,8 +107,16 @@ function copyDialog(app, path, moves) {
     if (moves) unmark(app, (p) => isBelow(p, path))
     showZnode(app, target)
   }
-  openDialog({
-    title: `${label} a znode`, buttons: [{ label, kind: "main", run }], closed: () => clearTimeout(typing),
+  async function submit() {
+    await withParents(to.value, async (accepted) => {
+      parents.box.checked ||= accepted
+      await run()
+      dialog.close()
+    })
+    return false // the form keeps its input while the parents are offered
+  }
+  const dialog = openDialog({
+    title: `${label} a znode`, buttons: [{ label, kind: "main", run: submit }], closed: () => clearTimeout(typing),
     body: [h("div", { oninput: onInput }, h("p", null, pathText(path), " and everything below it"), field("New path", to), parents.element, notes, policyNotice), box.element],
   })
   refresh()

@@ -76,6 +76,12 @@ export function percentDecoded(path) {
   }
 }
 
+/** Returns the readable form of a percent-encoded name, as Dubbo writes it, or "" for any other name. @param {string} name */
+export function decodedName(name) {
+  const decoded = percentDecoded(name)
+  return decoded === name ? "" : visible(decoded)
+}
+
 // Characters that are invisible or that change how adjacent characters are displayed.
 export const invisibleCharacters = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Bidi_Control}\u2028\u2029\ufff9-\ufffb]/gu
 

@@ -112,7 +112,8 @@ export class Stream {
       wait = Number(r.headers.get("Retry-After") || 0) * 1000
       if (r.status === 503) this.refused(c, await r.json())
       if (!r.ok || !r.body) throw r.status
-      const feed = parser((m) => this.receive(c, m), (ms) => { retry = ms })
+      const lineage = r.headers.get("Holt-Lineage")
+      const feed = parser((m) => this.receive(c, m, lineage), (ms) => { retry = ms })
       const reader = r.body.getReader()
       for (let part; !(part = await reader.read()).done && !c.signal.aborted; ) {
         clearTimeout(idle)
@@ -128,11 +129,12 @@ export class Stream {
     this.requestEnded(c, wait, denied)
   }
 
-  /** @param {AbortController} c @param {ServerEvent} m */
-  receive(c, m) {
+  /** @param {AbortController} c @param {ServerEvent} m @param {string | null} lineage */
+  receive(c, m, lineage) {
     if (c !== this.current && c !== this.next) return
     const data = m.cut ? { zxid: Number(m.id) || this.zxid, reason: "large", events: [] } : JSON.parse(m.data)
     const opens = m.name === "open"
+    if (opens && lineage) data.lineage = lineage
     if (opens && c === this.next) {
       this.current?.abort()
       this.current = c

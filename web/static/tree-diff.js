@@ -6,7 +6,7 @@ import { sameData, validateLine, localError } from "./subtree.js"
 
 /** The summary of a differing znode: enough to find it again and to detect later changes. An export file may lack
  * versions.
- * @typedef {{line: number, mode: string, children: number, version?: number, czxid?: number, aversion?: number}} ZnodeSummary */
+ * @typedef {{line: number, mode: string, children: number, version?: number, czxid?: number, aversion?: number, mtime?: number}} ZnodeSummary */
 /** A difference. at is the path relative to the roots, or "" for the roots themselves. what lists the attributes that
  * differ: data, mode, ttl, acl or counter.
  * @typedef {{change: "added" | "removed" | "changed", at: string, what: string[], a: ZnodeSummary | null, b: ZnodeSummary | null}} Difference */
@@ -122,7 +122,7 @@ export class Side {
   /** Returns the summary of the current znode. @returns {ZnodeSummary} */
   summary() {
     const { mode, stat } = this.node
-    return { line: this.line, mode, children: stat?.num_children || 0, version: stat?.version, czxid: stat?.czxid, aversion: stat?.aversion }
+    return { line: this.line, mode, children: stat?.num_children || 0, version: stat?.version, czxid: stat?.czxid, aversion: stat?.aversion, mtime: stat?.mtime }
   }
 }
 

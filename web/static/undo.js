@@ -5,7 +5,7 @@ import { button, toastSuccess, pathList, readTxn, txn } from "./helpers.js"
 import { h } from "./dom.js"
 import { openDialog } from "./dialog.js"
 import { pageSession } from "./page-session.js"
-import { errorMessage } from "./problems.js"
+import { errorMessage, Problem } from "./problems.js"
 import { createOps, restoreCounters, splitEphemerals, readTree, samplePaths } from "./subtree.js"
 import { ago, plural } from "./format.js"
 
@@ -57,6 +57,7 @@ export function checkUndoEntry({ trees }) {
 export function offerUndo(app, entry, text, unsure) {
   const kind = unsure ? undefined : "good"
   if (!entry) return void toastSuccess(app, text, { kind })
+  entry.epoch = app.api.epoch
   if (entry.trees.length) {
     const state = all.get(app) || { copies: [], chip: button("Undo…", () => undoDialog(app)) }
     all.set(app, state)
@@ -70,6 +71,7 @@ export function offerUndo(app, entry, text, unsure) {
  * exists again.
  * @param {App} app @param {UndoEntry} entry */
 async function undo(app, entry) {
+  if (entry.ops?.length && entry.epoch !== app.api.epoch) throw new Problem({ code: "replaced" })
   const own = pageSession(app), { kept, lost } = splitEphemerals(entry.trees.flat(), own.owner)
   const ops = [...createOps(kept, (p) => p), ...(entry.ops || [])]
   if (ops.length) await txn(app, ops, kept.some((l) => l.mode === "ephemeral") ? own.id : "")

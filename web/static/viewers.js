@@ -6,7 +6,7 @@ import { size } from "./format.js"
 import { displayNotes, textOf, textView } from "./text.js"
 import { jsonFormat, jsonErrors, jsonView } from "./json.js"
 import { xmlFormat, xmlTokens } from "./xml.js"
-import { highlightYaml, yamlErrors } from "./yaml.js"
+import { highlightYaml, MAX_YAML_LENGTH, yamlErrors } from "./yaml.js"
 import { hexView } from "./hex.js"
 import { imageType, imageView } from "./image.js"
 import { isGzip, decompress } from "./gzip.js"
@@ -22,19 +22,25 @@ export const kinds = { text: "Text", json: "JSON", yaml: "YAML", xml: "XML", pro
 const formats = {
   json: { errors: jsonErrors, validMessage: "Valid JSON.", format: jsonFormat },
   xml: { errors: (text) => xmlTokens(text).problems, validMessage: "Well-formed XML.", format: xmlFormat },
-  yaml: { errors: yamlErrors, validMessage: "No YAML errors found." },
+}
+
+/** Makes no claim about a text that it cannot parse. @param {string} text @param {YamlParser} [parser] @returns {TextFormat} */
+function yamlFormat(text, parser) {
+  if (!parser) return {}
+  if (text.length > MAX_YAML_LENGTH) return { validMessage: "This YAML is too large to check." }
+  return { errors: () => yamlErrors(text, parser), validMessage: "No YAML errors found." }
 }
 
 /** Checks a text. Returns its errors, the message for a successful check, and a formatter if the text can be formatted.
- * @param {string} kind @param {string} text */
-export function check(kind, text) {
-  const { errors = () => [], validMessage = "", format } = formats[kind] || {}
+ * @param {string} kind @param {string} text @param {YamlParser} [yamlParser] available once the editor has loaded */
+export function check(kind, text, yamlParser) {
+  const { errors = () => [], validMessage = "", format } = kind === "yaml" ? yamlFormat(text, yamlParser) : formats[kind] || {}
   /** @type {TextError[]} */
   let found = []
   try {
     if (text.trim()) found = errors(text)
   } catch {
-    // A regular expression can overflow its stack.
+    // A parser or a regular expression can overflow its stack.
     found.push({ line: 1, column: 1, message: "Too large to check." })
   }
   return { found, validMessage, format: found.every((m) => m.warning) ? format : undefined }

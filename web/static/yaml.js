@@ -1,89 +1,50 @@
-// Simple highlighting and checks for YAML. This is not a parser, so a text that passes may still be invalid.
+// Checks YAML with the parser in the editor's library, and highlights it without that library.
 
 import { h } from "./dom.js"
+import { errorAt, escapeLine } from "./text.js"
 
 const MAX_ERRORS = 50
-const keyed = /^("(?:[^"\\]|\\.)*"|'(?:[^']|'')*'|[^\s"'[\]{}#&*!|>@%`][^#]*?):(?=\s|$)/
+const MAX_MESSAGE = 200 // characters; a message may quote the text
+/** The length of the longest text that is checked, because the parser blocks the page. */
+export const MAX_YAML_LENGTH = 256 << 10
 
-/** Returns the errors that the checks find. @param {string} text */
-export function yamlErrors(text) {
-  /** @type {TextError[]} */
+/** Returns the first error of each line. It expands no aliases, and accepts unknown tags.
+ * @param {string} text @param {YamlParser} parser */
+export function yamlErrors(text, { parseAllDocuments, visit, isScalar }) {
+  /** @type {{offset: number, message: string}[]} */
   const found = []
-  /** The open mappings, with their keys, and the open lists. @type {{indent: number, keys: Set<string> | null}[]} */
-  const levels = []
-  /** The open brackets and quotes. @type {{sign: string, line: number, column: number}[]} */
-  const open = []
-  // The indentation that the lines of the current block scalar must exceed, or -1.
-  let block = -1
-  // Whether the last key already has a value.
-  let hasValue = false
-  let n = 0
-  const report = (/** @type {number} */ column, /** @type {string} */ message, line = n) => found.length < MAX_ERRORS && found.push({ line, column, message })
-
-  /** Returns the mapping or list at an indentation. @param {number} indent @param {Set<string> | null} keys */
-  function level(indent, keys) {
-    const depth = levels.length
-    while (levels.length && levels[levels.length - 1].indent > indent) levels.pop(), (hasValue = false)
-    let last = levels.at(-1)
-    if (last?.indent === indent && keys && !last.keys) {
-      // A list may have the same indentation as its key.
-      levels.pop()
-      last = levels.at(-1)
-      if (last?.indent !== indent) report(indent + 1, "Expected a list item, found a key.")
-    } else if (last?.indent !== indent && levels.length < depth) report(indent + 1, "The indentation matches no line above.")
-    else if (last?.keys && last.indent < indent && hasValue) report(indent + 1, "Unexpected indentation: the key above already has a value.")
-    if (last?.indent === indent && !last.keys === !keys) return last
-    hasValue = false
-    return levels[levels.push({ indent, keys }) - 1]
+  const start = text.startsWith("\ufeff") ? 1 : 0 // the parser can take a byte-order mark for indentation
+  // The parser's own search for duplicate keys takes quadratic time.
+  const documents = parseAllDocuments(text.slice(start), { prettyErrors: false, uniqueKeys: false, intAsBigInt: true })
+  for (const doc of documents) {
+    for (const { pos, message } of doc.errors) found.push({ offset: pos[0], message: explanations.get(message) || message })
+    const anchors = new Set()
+    visit(doc, {
+      Alias(_, { source, range }) {
+        if (!anchors.has(source)) found.push({ offset: range[0], message: `The alias *${source} has no anchor. Quote a value that starts with *` })
+      },
+      Value(_, { anchor, items = [] }) {
+        anchors.add(anchor)
+        const keys = new Set()
+        for (const { key } of items) {
+          if (!key || !isScalar(key) || key.value === "<<") continue
+          if (keys.has(key.value)) found.push({ offset: key.range[0], message: `The key ${key.source} appears twice` })
+          keys.add(key.value)
+        }
+      },
+    })
   }
-
-  /** Tracks quotes and brackets, which may span lines.
-   * @param {string} raw @param {number} from @param {number} indent */
-  function values(raw, from, indent) {
-    if (!open.length) from += /^\s*(?:[&!]\S*\s+)*/.exec(raw.slice(from))?.[0].length || 0
-    if (!open.length && /^[|>][-+\d]*\s*(#.*)?$/.test(raw.slice(from))) block = indent
-    // A quote opens a string only at the start of a value.
-    let fresh = true
-    for (let i = from; i < raw.length; i++) {
-      const c = raw[i]
-      const last = open.at(-1)?.sign
-      if (last === '"' || last === "'") {
-        if (c === "\\" && last === '"') i++
-        else if (c === last) c === "'" && raw[i + 1] === "'" ? i++ : open.pop()
-      } else if (c === "#" && (i === 0 || /\s/.test(raw[i - 1]))) return
-      else if (/\S/.test(c)) {
-        if ((fresh && /["'[{]/.test(c)) || (last && /[[{]/.test(c))) open.push({ sign: c, line: n, column: i + 1 })
-        else if (last && /[\]}]/.test(c) && open.pop()?.sign !== (c === "]" ? "[" : "{")) report(i + 1, `${c} does not match the open bracket.`)
-        fresh = open.length > 0 && /[[{,:]/.test(c)
-      }
-    }
-  }
-
-  for (const raw of text.split(/\r?\n/)) {
-    n++
-    const indent = raw.length - raw.trimStart().length
-    if (open.length) values(raw, 0, 0)
-    else if (indent === raw.length || raw[indent] === "#" || (block >= 0 && indent > block) || raw[0] === "%") continue
-    else if (/^(---|\.\.\.)(\s|$)/.test(raw)) levels.length = 0, (hasValue = false), (block = -1)
-    else if (raw.slice(0, indent).includes("\t")) report(raw.indexOf("\t") + 1, "Indent with spaces, not tabs.")
-    else {
-      block = -1
-      let at = indent
-      for (let m; (m = /^[-?](\s+|$)/.exec(raw.slice(at))); at += m[0].length) level(at, null)
-      const m = keyed.exec(raw.slice(at))
-      if (m) {
-        const { keys } = level(at, new Set())
-        const key = m[1].trimEnd()
-        if (key !== "<<" && keys?.has(key)) report(at + 1, `The key ${key} appears twice.`)
-        keys?.add(key)
-        hasValue = /^\s*[^\s#&!]/.test(raw.slice(at + m[0].length))
-      }
-      values(raw, at + (m?.[0].length || 0), m ? at : indent)
-    }
-  }
-  for (const o of open.slice(-1)) report(o.column, `${o.sign} is not closed.`, o.line)
-  return found.sort((x, y) => x.line - y.line)
+  return found.sort((a, b) => a.offset - b.offset).slice(0, MAX_ERRORS)
+    .map(({ offset, message }) => errorAt(text, start + offset, escapeLine(message.slice(0, MAX_MESSAGE)) + "."))
+    .filter((e, i, all) => e.line !== all[i - 1]?.line)
 }
+
+/** Replacements for the parser's messages about the most common mistakes, which use the terms of the specification. */
+const explanations = new Map([
+  ["Implicit keys need to be on a single line", "Expected a colon and a space after the key"],
+  ["Implicit map keys need to be followed by map values", "Expected a colon and a space after the key"],
+  ["Nested mappings are not allowed in compact mappings", "Quote a value that contains a colon and a space, or correct the indentation of the next line"],
+])
 
 /** Highlights the key and the comment in a line. @param {string} line */
 export function highlightYaml(line) {

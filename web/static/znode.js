@@ -2,7 +2,7 @@
 // while it is shown.
 
 import { fill, h, tabs } from "./dom.js"
-import { ancestors, base, isLockEntry, join, parent, visible } from "./path.js"
+import { ancestors, base, decodedName, isLockEntry, join, parent, visible } from "./path.js"
 import { bytesOf } from "./api.js"
 import { asProblem, moduleLoadError, Problem, problemBox, errorMessage } from "./problems.js"
 import { lastAuthor } from "./author.js"
@@ -80,6 +80,7 @@ class Pane {
     this.history = /** @type {{changed(): void} | null} */ (null)
     this.crumbs = h("ol")
     this.heading = h("h2", { tabindex: -1 })
+    this.decoded = h("p", { class: "decoded" })
     this.badges = h("p", { class: "badges" })
     this.actions = h("div", { class: "row", role: "group", "aria-label": "Actions" })
     this.note = h("div", { role: "status" })
@@ -87,7 +88,7 @@ class Pane {
     this.tabs = tabs("Znode details", tabList, "data", (id) => this.pick(id))
     this.content = h("div", null, this.tabs.bar, this.tabs.panel)
     this.element = h("section", { class: "znode", "aria-label": "Znode" }, h("nav", { "aria-label": "Path", class: "crumbs" }, this.crumbs),
-      this.heading, this.badges, this.actions, this.note, this.content, this.asOf)
+      this.heading, this.badges, this.decoded, this.actions, this.note, this.content, this.asOf)
     this.cleanups = /** @type {(() => void)[]} */ ([])
   }
 
@@ -114,6 +115,9 @@ class Pane {
       } }, h("bdi", null, visible(base(p)))))))
     fill(this.heading, h("bdi", null, visible(base(path))))
     this.heading.classList.toggle("long", base(path).length > LONG_NAME)
+    const decoded = decodedName(base(path))
+    fill(this.decoded, decoded && [h("span", { class: "quiet" }, "Decoded name: "), h("bdi", { class: "mono" }, decoded)])
+    this.decoded.hidden = !decoded
     this.tabs.offer("lock", false)
     if (focused) this.heading.focus()
     this.cleanups = [this.app.store.follow(path, (c) => {
@@ -198,7 +202,8 @@ class Pane {
    * @param {AbortSignal} signal @returns {Promise<ZnodeSnapshot>} */
   async fetch(signal) {
     const { api } = this.app
-    const { snapshot } = this
+    const { epoch } = api
+    const snapshot = this.snapshot?.epoch === epoch ? this.snapshot : null
     const body = new AbortController()
     const response = await api.request("GET", api.url("/v1/znodes", this.path, { format: "json" }), {
       signal: AbortSignal.any([signal, body.signal]), headers: snapshot?.bytes ? { "If-None-Match": snapshot.etag } : {} })
@@ -208,10 +213,10 @@ class Pane {
       // The headers contain everything except the mode.
       body.abort()
       const { children } = await api.get("/v1/children", parent(this.path), { signal, query: { prefix: base(this.path), limit: 1, include: "stat" } })
-      return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, etag, zxid }
+      return { znode: { path: this.path, mode: "persistent", ttl_ms: 0, ...children[0], stat: statOf(headers) }, bytes: null, etag, zxid, epoch }
     }
     const znode = await response.json()
-    return { znode, bytes: bytesOf(znode), etag, zxid }
+    return { znode, bytes: bytesOf(znode), etag, zxid, epoch }
   }
 
   /** @param {ZnodeSnapshot} now */
@@ -220,6 +225,7 @@ class Pane {
     if (!this.editing && (this.status !== "ready" || before?.etag !== now.etag || before.bytes !== now.bytes)) delete this.panels.data
     Object.assign(this, { snapshot: now, status: "ready", problem: null })
     delete this.panels.stat
+    if (before?.epoch !== now.epoch) for (const tab of ["history", "access"]) delete this.panels[tab]
     if (this.panels.lock) this.queue?.now()
     if (this.panels.history) this.history?.changed()
     this.editing?.changed(now)
@@ -246,9 +252,9 @@ class Pane {
   }
 
   /** Fetches the znode's ACL and the caller's permissions. @param {ZnodeSnapshot} seen */
-  async fetchPermissions({ znode: { stat } }) {
+  async fetchPermissions({ znode: { stat }, epoch }) {
     const { path } = this
-    const key = [path, stat.czxid, stat.aversion, this.app.api.login].join()
+    const key = [path, epoch, stat.czxid, stat.aversion, this.app.api.login].join()
     if (key === this.permissionsKey) return
     this.permissionsKey = key
     this.acl = undefined

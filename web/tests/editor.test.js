@@ -7,7 +7,7 @@ import { gate, page, refused, settle, told } from "./fake-app.js"
 const stat = (version, zxid) => ({ version, mzxid: zxid, czxid: 1, cversion: 0, ephemeral_owner: "", data_length: 1, num_children: 0 })
 const znode = (data, version, zxid) => ({ path: "/a", mode: "persistent", ttl_ms: 0, data, encoding: "utf8", stat: stat(version, zxid) })
 /** reading is what the page read of /a in a version, in the state of a zxid. */
-const reading = (data, version, zxid, made = 1) => ({ znode: znode(data, version, zxid), bytes: new TextEncoder().encode(data), etag: `"${version}.${made}"`, zxid })
+const reading = (data, version, zxid, made = 1) => ({ znode: znode(data, version, zxid), bytes: new TextEncoder().encode(data), etag: `"${version}.${made}"`, zxid, epoch: 0 })
 /** answer is one that holds it. */
 const answer = (data, version, zxid) => told(zxid, znode(data, version, zxid), { headers: { ETag: `"${version}.1"` } })
 

@@ -47,6 +47,7 @@ export class Streams {
     this.urls = []
     this.status = 200
     this.problem = "" // the body of a response with another status
+    this.lineage = ""
     this.last = null
     /** @type {(url: URL) => Response | Promise<Response>} */
     this.answer = () => cluster("n1")
@@ -55,7 +56,7 @@ export class Streams {
       this.urls.push(url)
       if (this.status !== 200) return new Response(this.problem, { status: this.status })
       this.last = new Connection(signal)
-      return new Response(this.last.body)
+      return new Response(this.last.body, { headers: { "Holt-Lineage": this.lineage } })
     })
   }
   /** @param {number} ms in steps of at most 50 */

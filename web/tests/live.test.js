@@ -167,6 +167,23 @@ test("the web UI starts over when the cluster has been wiped", async (t) => {
   assert.match(server.urls.at(-1), /since=5$/)
 })
 
+test("the web UI starts over when a stream or a poll reports another lineage", async (t) => {
+  const { server, api, live, told } = story(t)
+  live.subscribe("x", { paths: ["/a"] })
+  for (const lineage of ["a", "a", "b"]) {
+    server.lineage = lineage
+    server.last?.end()
+    await server.advance(500)
+    server.last.open(9)
+    await settle()
+  }
+  assert.deepEqual(told, ["reset 9 restored"])
+  server.answer = () => Response.json({ leader: "n1", lineage: "c", zxid: 4 }, { headers: { "Holt-Zxid": "4" } })
+  await live.poll()
+  assert.deepEqual(told, ["reset 9 restored", "reset 4 restored"])
+  assert.equal(api.zxid, 4)
+})
+
 test("the page says whether it knows: resuming, offline, no leader, signed out", async (t) => {
   const { server, api, live, names } = story(t)
   server.answer = () => Promise.reject(new Error("down"))

@@ -30,6 +30,21 @@ test("a move is told as it was done, whatever is typed meanwhile", async (t) => 
   assert.deepEqual([wrote, p.said, p.gone], [["/v1/txn", "/v1/tree/b"], ["/a was moved to /b."], ["#/tree/b"]])
 })
 
+test("a move below a missing parent offers to create it", async (t) => {
+  const p = page(t, (method, url, { body }) => {
+    if (method === "GET") return url.pathname === "/v1/limits" ? told(5, limits) : tree(url, [line("/a")])
+    return JSON.parse(body).ops[0].parents ? told(6, { results: [] }) : refused(5, 404, "no_node")
+  })
+  moveDialog(p.app, "/a")
+  await settle()
+  p.control("New path").value = "/b/c"
+  p.click("Move")
+  await settle()
+  p.click("Create with parents")
+  await settle()
+  assert.deepEqual(p.said, ["/a was moved to /b/c."])
+})
+
 test("what could not be looked at may be looked at again", async (t) => {
   for (const [what, dialog, sees] of [["move", moveDialog, /1 znode with .* of data/], ["delete", (app, path) => deleteDialog(app, [path]), /1 znode with/]]) {
     await t.test(what, async (t) => {

@@ -1,6 +1,10 @@
 import assert from "node:assert/strict"
 import { test } from "node:test"
-import { yamlErrors } from "../static/yaml.js"
+import { yamlParser } from "../codemirror/codemirror.js"
+import { check } from "../static/viewers.js"
+import { MAX_YAML_LENGTH } from "../static/yaml.js"
+
+const yamlErrors = (text) => check("yaml", text, yamlParser).found
 
 const good = `# a comment
 %YAML 1.2
@@ -51,14 +55,31 @@ test("what is right passes", () => {
   assert.deepEqual(yamlErrors("plain text\nof two lines"), [])
 })
 
-test("what it looks for is found", () => {
-  for (const [text, line, says] of /** @type {[string, number, RegExp][]} */ ([
-    ["a:\n\tb: 1", 2, /tab/], ["a:\n    b: 1\n  c: 2", 3, /indentation/], ["a: 'x\nb: 1", 1, /is not closed/], ['a: "x', 1, /is not closed/], ["a: [1, 2\nb: 3", 1, /\[ is not closed/],
-    ["a: {b: 1]", 1, /does not match/], ["a: 1\nb: 2\na: 3", 3, /twice/], ["x:\n  a: 1\n  a: 2", 3, /twice/], ["- a: 1\n  a: 2", 2, /twice/], ["a: 1\n  b: 2", 2, /Unexpected/],
-    ["{a: 1", 1, /not closed/]])) {
-    const found = yamlErrors(text)
-    assert.ok(found.some((p) => p.line === line && says.test(p.message)), text + JSON.stringify(found))
+test("ordinary mistakes are reported on their line", () => {
+  for (const line of ["port:8080", "port=8080", "password: @home", "cron: */5 * * * *", "hosts: *.example.test", "name: 'it's'", "note: a: b",
+    'dir: "C:\\users"', "share: %temp%", "run: `date`", "host: b", "- item", "a: {b: 1]", "a: [1,, 2]", 'a: "x" y', "a: > text", "a: - b"]) {
+    assert.equal(yamlErrors(`server:\n  host: a\n  ${line}\n  tls: true\n`)[0]?.line, 3, line)
   }
+  for (const text of ["a:\n\tb: 1", "a:\n    b: 1\n  c: 2", "a: 'x\nb: 1", "a: [1, 2\nb: 3", "a: 1\n  b: 2", "{a: 1", "a: &x 1\n---\nb: *x", "[".repeat(5000)]) {
+    assert.notDeepEqual(yamlErrors(text), [], text)
+  }
+  assert.deepEqual(yamlErrors("a: 1\nb:2\nc: 3"), [{ line: 2, column: 1, message: "Expected a colon and a space after the key." }])
+})
+
+test("unknown tags and long numeric keys are valid", () => {
+  assert.deepEqual(yamlErrors("a: !Ref b\n12345678901234567890: x\n12345678901234567891: y\n"), [])
+})
+
+test("a byte-order mark is not an error, and formatting keeps it", () => {
+  for (const [kind, text] of [["yaml", "a:\n  b: 1\nc: 2\n"], ["yaml", "- a\n- b\n"], ["json", '{"a":1}'], ["xml", '<?xml version="1.0"?><a/>']]) {
+    assert.deepEqual(check(kind, "\ufeff" + text, yamlParser).found, [], text)
+  }
+  assert.equal(check("json", "").format("\ufeff[ ]"), "\ufeff[]")
+})
+
+test("YAML that was not parsed is not called valid", () => {
+  assert.equal(check("yaml", "a: 1").validMessage, "")
+  assert.match(check("yaml", "a".repeat(MAX_YAML_LENGTH + 1), yamlParser).validMessage, /too large/)
 })
 
 test("the same key in another mapping is not repeated", () => {
